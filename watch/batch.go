@@ -26,7 +26,7 @@ func (s *Stream) include(w *watcher, i int) {
 	if last < 0 {
 		s.found = append(s.found, w)
 	}
-	if last >= 0 && (w.spans[last].to == i || s.batch.spans >= s.hub.window.told) {
+	if last >= 0 && (w.spans[last].to == i || s.batch.spans >= s.hub.window.matches) {
 		w.spans[last].to = i + 1
 	} else {
 		w.spans = append(w.spans, span{i, i + 1})

@@ -3,9 +3,9 @@
 //
 // # A cursor, not a queue
 //
-// The store keeps its history, and a Stream is a place in it. The writer of the store does not know who watches:
+// The store keeps its history, and a Stream is a cursor into it. The writer of the store does not know who watches:
 // it writes history and goes on. Hub.Advance looks at what is new, and only marks the streams that have a watcher
-// for it. A stream then reads from its own place on, as fast as its client takes what it is given. So a client
+// for it. A stream then reads from its own cursor on, as fast as its client takes what it is given. So a client
 // that stops reading takes no memory for what it misses, and holds up no other client.
 //
 // The hub keeps the newest events for which a client waits, once for all. A stream that lags further reads
@@ -13,10 +13,10 @@
 //
 // # What is promised
 //
-// Each watcher is told every change of its keys from its first revision on, in order and once. All changes of one
+// Each watcher receives every change of its keys from its first revision on, in order and once. All changes of one
 // revision come in one response, unless the watcher has asked for fragments. If a compaction forgets changes that
-// a watcher has not been told, the watcher is cancelled and told so. It ends in the same way at a revision that memory
-// has no room for: see Budget. Progress at revision R says that everything up to R has been told.
+// a watcher has not received, the watcher is cancelled and notified. It ends in the same way at a revision that does
+// not fit in memory: see Budget. Progress at revision R says that everything up to R has been delivered.
 //
 // # Who calls what
 //

@@ -14,7 +14,7 @@ type History interface {
 	Revision() (current, compacted int64)
 	// Events calls visit with the changes of a range of revisions, or fails with kv.ErrCompacted.
 	Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error
-	// Follow begins to follow new changes.
+	// Follow starts to follow new changes.
 	Follow() kv.Follower
 }
 
@@ -33,14 +33,14 @@ type Hub struct {
 	history  History
 	window   window
 	floors   floors
-	budget   Budget        // nil: there is always room
+	budget   Budget        // nil: unlimited
 	claimed  atomic.Int64  // what all streams hold of the budget
 	borrowed atomic.Int64  // and of floors.reserve
 	readers  chan struct{} // a semaphore for reads of the store
 
 	mu        sync.Mutex
 	follower  kv.Follower
-	told      int64 // the streams are marked for all events up to this revision
+	notified  int64 // the streams are marked for all events up to this revision
 	interests ranges[*Stream]
 	streams   map[*Stream]int // streams with watchers, and how many each has
 	previous  int             // how many watchers want previous values
@@ -55,15 +55,15 @@ type Hub struct {
 // NewHub returns a hub for the store.
 func NewHub(h History) *Hub {
 	f := h.Follow()
-	told, _ := f.Next(nil, nil)
+	notified, _ := f.Next(nil, nil)
 	return &Hub{
-		history: h, window: windowDefault, floors: floorsDefault, follower: f, told: told,
+		history: h, window: windowDefault, floors: floorsDefault, follower: f, notified: notified,
 		streams: map[*Stream]int{}, readers: make(chan struct{}, readersMax),
-		tail: tail{from: told + 1, max: tailBytesMax},
+		tail: tail{from: notified + 1, max: tailBytesMax},
 	}
 }
 
-// Advance tells the streams what is new in the store. Call it when the store has changed.
+// Advance notifies the streams of what is new in the store. Call it when the store has changed.
 func (h *Hub) Advance() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,7 +71,7 @@ func (h *Hub) Advance() {
 }
 
 func (h *Hub) advance() {
-	before, look := h.told, h.look
+	before, look := h.notified, h.look
 	if h.interests.len == 0 {
 		look = nil // otherwise every write would be looked at, and no stream wants it
 	}
@@ -81,17 +81,17 @@ func (h *Hub) advance() {
 	if h.counters.slow.Load() == 0 {
 		h.shared.all, h.shared.bytes = nil, 0
 	}
-	told, err := h.follower.Next(h.wantsPrevious, look)
-	h.told = told
+	notified, err := h.follower.Next(h.wantsPrevious, look)
+	h.notified = notified
 	switch {
-	case told == before:
+	case notified == before:
 	case err != nil: // the store was restored: each stream has to find out what its watchers have missed
 		for s := range h.streams {
 			s.mark(before + 1)
 		}
-		h.tail.clear(told + 1)
+		h.tail.clear(notified + 1)
 	case h.interests.len == 0 || h.found > h.tail.max:
-		h.tail.clear(told + 1)
+		h.tail.clear(notified + 1)
 	default:
 		for i := range h.fresh {
 			h.tail.add(newEvent(&h.fresh[i], h.previous > 0))
@@ -108,7 +108,7 @@ func (h *Hub) advance() {
 
 // firstUnread returns the first revision that a stream may still read from the tail.
 func (h *Hub) firstUnread() int64 {
-	first := h.told + 1
+	first := h.notified + 1
 	for s := range h.streams {
 		if unread := cmp.Or(s.reading, s.marked); unread != 0 {
 			first = min(first, unread)
@@ -140,7 +140,7 @@ func (h *Hub) look(e *kv.Event) {
 
 // enter has the hub mark the watcher's stream from now on. It returns the revision up to which the hub has not
 // done so.
-func (h *Hub) enter(s *Stream, w *watcher) (told int64) {
+func (h *Hub) enter(s *Stream, w *watcher) (notified int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.advance()
@@ -149,7 +149,7 @@ func (h *Hub) enter(s *Stream, w *watcher) (told int64) {
 	if w.previous {
 		h.previous++
 	}
-	return h.told
+	return h.notified
 }
 
 func (h *Hub) leave(s *Stream, w *watcher) {

@@ -18,7 +18,7 @@ type Budget interface {
 	// Take takes so many bytes, if they are there.
 	Take(bytes int64) bool
 	Give(bytes int64)
-	// Room is how much there is while nobody has taken any.
+	// Room is the total capacity, including what is taken.
 	Room() int64
 }
 
@@ -30,7 +30,7 @@ type floors struct {
 	// unclaimed is what a stream takes for events without the budget. So the smallest events flow whatever the budget
 	// holds, and cost no atomic operation.
 	unclaimed int
-	// When the budget has no room, a revision that takes at most small may come from a reserve that all streams share.
+	// When the budget is exhausted, a revision that takes at most small may come from a reserve that all streams share.
 	small   int
 	reserve int64
 	tail    int64 // what the hub's tail may hold
@@ -104,7 +104,7 @@ func (s *Stream) release() {
 // memory is short.
 func (s *Stream) Holds() bool { return s.claimed > 0 }
 
-// Stalled reports whether the last Next has found no room for what there is to tell. Then Wake may get no token, and
+// Stalled reports whether the last Next found no memory for the pending events. Then Wake may get no token, and
 // the caller tries again after a while.
 func (s *Stream) Stalled() bool { return s.unreadable || s.current.needs > 0 || s.late.needs > 0 }
 

@@ -10,13 +10,13 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// room is a Budget of so many bytes.
-type room struct{ all, left, least int64 }
+// fakeBudget is a Budget of so many bytes.
+type fakeBudget struct{ all, left, least int64 }
 
-func (r *room) Room() int64      { return r.all }
-func (r *room) Give(bytes int64) { r.left += bytes }
+func (r *fakeBudget) Room() int64      { return r.all }
+func (r *fakeBudget) Give(bytes int64) { r.left += bytes }
 
-func (r *room) Take(bytes int64) bool {
+func (r *fakeBudget) Take(bytes int64) bool {
 	if bytes > r.left {
 		return false
 	}
@@ -45,7 +45,7 @@ func largeDelete(t *testing.T, budget Budget, watchers ...Request) *Stream {
 	return s
 }
 
-// sizes says what each watcher is told for now.
+// sizes says what each watcher receives for now.
 func sizes(s *Stream) string {
 	got := map[int64]string{}
 	for r, ok := s.Next(); ok; r, ok = s.Next() {
@@ -58,8 +58,8 @@ func sizes(s *Stream) string {
 
 var allWithValues = Request{Key: []byte("k"), RangeEnd: []byte("l"), Previous: true}
 
-// TestLargeRevision: a revision that there is room for is told. Of another, only the watchers that wait for much of it
-// end. The hub keeps neither.
+// TestLargeRevision: a revision that fits in the budget is delivered. Of another, only the watchers that wait for much
+// of it end. The hub keeps neither.
 func TestLargeRevision(t *testing.T) {
 	one, withoutValues, onlyPuts := Request{Key: []byte("k39"), Previous: true}, allWithValues, allWithValues
 	withoutValues.Previous, onlyPuts.NoDeletes = false, true
@@ -72,7 +72,7 @@ func TestLargeRevision(t *testing.T) {
 		{10 << 20, []Request{allWithValues, one, withoutValues}, "map[0:compacted at 43 1:1 of 0 MiB 2:40 of 0 MiB]"},
 		{10 << 20, []Request{allWithValues, onlyPuts}, "map[0:compacted at 43]"},
 	} {
-		budget := &room{test.room, test.room, test.room}
+		budget := &fakeBudget{test.room, test.room, test.room}
 		got := sizes(largeDelete(t, budget, test.watchers...))
 		if got != test.want || budget.left != test.room || budget.least == test.room {
 			t.Errorf("with %d bytes: %v, want %s; the budget is %+v", test.room, got, test.want, *budget)
@@ -82,7 +82,7 @@ func TestLargeRevision(t *testing.T) {
 
 // TestLargeRevisionWaitsForOthers: no watcher ends because others have the budget for a while.
 func TestLargeRevisionWaitsForOthers(t *testing.T) {
-	budget := &room{all: 100 << 20, left: 5 << 20}
+	budget := &fakeBudget{all: 100 << 20, left: 5 << 20}
 	s := largeDelete(t, budget, allWithValues)
 	if got := sizes(s); got != "map[]" || !s.Stalled() || s.Holds() || budget.left != 5<<20 {
 		t.Errorf("without room it tells %s; the budget is %+v", got, *budget)
@@ -102,7 +102,7 @@ func TestRevisionIsSplitAmongWatchers(t *testing.T) {
 	for i := range 40 {
 		each = append(each, Request{Key: fmt.Appendf(nil, "k%02d", i), Previous: true})
 	}
-	budget := &room{all: 10 << 20, left: 10 << 20}
+	budget := &fakeBudget{all: 10 << 20, left: 10 << 20}
 	got := sizes(largeDelete(t, budget, append(each, allWithValues)...))
 	if strings.Count(got, ":1 of 0 MiB") != 40 || !strings.HasSuffix(got, "40:compacted at 43]") {
 		t.Error(got)
@@ -122,7 +122,7 @@ func TestFanOutSharesEvents(t *testing.T) {
 			ops[i] = kv.Op{DeleteRange: del(key).DeleteRange}
 		}
 	}
-	budget := &room{all: 100 << 20, left: 100 << 20}
+	budget := &fakeBudget{all: 100 << 20, left: 100 << 20}
 	hub := NewHub(store)
 	hub.SetBudget(budget)
 	s := hub.NewStream(1 << 20)
@@ -166,7 +166,7 @@ func (c *counted) Events(from, to int64, previous kv.Previous, visit func(*kv.Ev
 func TestSmallEventsFlowWithoutBudget(t *testing.T) {
 	store := &counted{Store: kv.New()}
 	apply(store.Store, put("a", "1"), put("a", strings.Repeat("x", 100<<10)))
-	hub, budget := NewHub(store), &room{all: 100 << 20}
+	hub, budget := NewHub(store), &fakeBudget{all: 100 << 20}
 	hub.SetBudget(budget)
 	s := hub.NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a"), Start: 1})
@@ -191,7 +191,7 @@ func TestReadAheadLeavesRoom(t *testing.T) {
 	for range 100 {
 		apply(store, put("a", strings.Repeat("x", 3<<10)))
 	}
-	hub, budget := NewHub(store), &room{all: 8 << 20, left: 8 << 20}
+	hub, budget := NewHub(store), &fakeBudget{all: 8 << 20, left: 8 << 20}
 	hub.SetBudget(budget)
 	for range 100 {
 		s := hub.NewStream(1 << 20)
@@ -240,7 +240,7 @@ func TestTailKeepsWhatIsUnread(t *testing.T) {
 	if write(true); hub.tail.bytes > 2*tailStepBytes {
 		t.Errorf("the tail has %d bytes that were read", hub.tail.bytes)
 	}
-	unread := hub.told + 1
+	unread := hub.notified + 1
 	write(false)
 	if events, ok := hub.tail.since(unread); !ok || len(events) != 300 {
 		t.Errorf("the tail has %d of 300 unread events", len(events))

@@ -6,19 +6,19 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// window limits how much is read before the events found are told. A single revision is always read as a whole,
+// window limits how much is read before the events found are delivered. A single revision is always read as a whole,
 // even if it exceeds a limit.
 type window struct {
-	events int // how many events are looked at
-	told   int // how many are found, counted for each watcher
-	bytes  int // how many bytes the found ones have
+	events  int // how many events are looked at
+	matches int // how many are found, counted for each watcher
+	bytes   int // how many bytes the found ones have
 }
 
 // A client that stops reading keeps this much in memory, and one response.
-var windowDefault = window{events: 4 << 10, told: 4 << 10, bytes: 256 << 10}
+var windowDefault = window{events: 4 << 10, matches: 4 << 10, bytes: 256 << 10}
 
 func (w window) reaches(most window) bool {
-	return w.events >= most.events || w.told >= most.told || w.bytes >= most.bytes
+	return w.events >= most.events || w.matches >= most.matches || w.bytes >= most.bytes
 }
 
 // read looks for events. It returns false if there was nothing to look at, or no memory for it.
@@ -41,7 +41,7 @@ func (s *Stream) look() bool {
 	}
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	s.until = s.hub.told
+	s.until = s.hub.notified
 	if s.marked == 0 {
 		s.current.at, s.reading = s.until+1, 0
 		return false
@@ -79,7 +79,7 @@ type reading struct {
 
 	revision int64 // of the last event that was looked at
 	whole    int   // how many of the events are of earlier revisions
-	short    bool  // the budget has no room for that revision
+	short    bool  // the budget has no space for that revision
 }
 
 // next reports whether the read goes on with an event of this revision.
@@ -98,7 +98,7 @@ func (r *reading) next(revision int64) bool {
 // wanted reports whether any watcher wants the event, and whether one of these wants its previous value.
 func (r *reading) wanted(key string, deleted bool) (wanted, previous bool) {
 	r.group.waitingFor(key, r.revision, deleted, func(w *watcher) {
-		r.seen.told++
+		r.seen.matches++
 		wanted, previous = true, previous || w.previous
 	})
 	return wanted, previous
@@ -248,7 +248,7 @@ func (s *Stream) overtaken(g *group) {
 	g.resume()
 }
 
-// overtake ends a watcher that cannot be told what was before a revision.
+// overtake ends a watcher that cannot receive the events before a revision.
 func (s *Stream) overtake(w *watcher, revision int64) {
 	s.end(w)
 	w.overtaken = true

@@ -13,9 +13,9 @@ import (
 )
 
 // TestSimulated: clients watch at any member, and go on at another one when their connection ends. Whatever goes
-// wrong, they are told every change of their keys once and in order.
+// wrong, they receive every change of their keys once and in order.
 func TestSimulated(t *testing.T) {
-	var now *simulated // a run begins with its Model
+	var now *simulated // a run starts with its Model
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
 		New:     func() balsa.StateMachine[kv.Command, kv.Response] { return kv.New() },
 		Command: randomCommand,
@@ -48,7 +48,7 @@ func randomCommand(r *rand.Rand) kv.Command {
 			{Put: &kv.PutRequest{Key: []byte("a"), Value: []byte("x")}}, {Put: &kv.PutRequest{Key: []byte(key + "b")}},
 		}}}
 	case 4:
-		return compact(2 + r.Int64N(300)) // mostly refused: it is over, or still to come
+		return compact(2 + r.Int64N(300)) // mostly rejected: it is over, or still to come
 	}
 	return put(key, fmt.Sprint(r.IntN(1000)))
 }
@@ -69,9 +69,9 @@ type simulated struct {
 	ended    bool // nothing goes wrong any more
 }
 
-// commit executes a command as every member is to.
-func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (answer kv.Response) {
-	reply := func(r kv.Response) { answer = r }
+// commit applies a command as every member is to.
+func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.Response) {
+	reply := func(r kv.Response) { response = r }
 	entry := balsa.NewEntry(e.Index, e.Term, e.Command, reply)
 	if err := s.truth.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{entry})); err != nil {
 		panic(err)
@@ -80,7 +80,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (answer kv.Re
 	if _, err := s.follower.Next(nil, keep); err != nil {
 		panic(err)
 	}
-	return answer
+	return response
 }
 
 // Start implements sim.Companion. Each process has a hub that looks at the store now and then.
@@ -115,7 +115,7 @@ type simulatedClient struct {
 	stream  *Stream
 }
 
-// connect begins a stream at any member.
+// connect opens a stream at any member.
 func (w *simulatedClient) connect() {
 	w.process, w.stream = w.Process(balsa.NodeID(1+w.Rand().IntN(w.Members()))), nil
 	if w.process == nil {
@@ -187,7 +187,7 @@ func (w *simulatedClient) take(r Response) bool {
 		if _, compacted := w.truth.Revision(); w.at+1 >= r.Compacted || r.Compacted > compacted {
 			w.Fail("a watch at revision %d is ended by the compaction at %d of %d", w.at, r.Compacted, compacted)
 		}
-		w.at = r.Compacted - 1 // what is forgotten nobody can tell it
+		w.at = r.Compacted - 1 // compacted events cannot be delivered
 		return false
 	}
 	to := r.Revision

@@ -33,7 +33,7 @@ func (h *Hub) Stats() Stats {
 // load is a stream's part in what Stats counts.
 type load struct{ slow, pending int }
 
-// report tells the hub what has changed. Each method that changes something calls it at its end.
+// report passes what has changed to the hub. Each method that changes something calls it at its end.
 func (s *Stream) report() {
 	now := load{len(s.arriving) + len(s.waiting), s.pending}
 	if now != s.reported {

@@ -14,11 +14,11 @@ var (
 	ErrEmptyRange = errors.New("mvcc: watcher range is empty")
 )
 
-// Request says what a watcher is to be told.
+// Request says what a watcher is to receive.
 type Request struct {
 	// Key and RangeEnd are a range as in kv.RangeRequest. An empty Key stands for the first key of all.
 	Key, RangeEnd []byte
-	// Start is the first revision to tell. 0 stands for what happens from now on.
+	// Start is the first revision to deliver. 0 stands for what happens from now on.
 	Start int64
 	// ID names the watcher; 0 lets the stream choose.
 	ID int64
@@ -26,20 +26,20 @@ type Request struct {
 	Previous  bool // with the previous values
 	NoPuts    bool
 	NoDeletes bool
-	Progress  bool // tell the watcher now and then how far it is: see Stream.Tick
+	Progress  bool // send periodic progress notifications: see Stream.Tick
 	Fragments bool // a revision may come in several responses
 }
 
 // Response is one message to the client. If Events is empty, it is a message of another kind.
 type Response struct {
 	ID       int64 // of the watcher; AllWatchers if it concerns all watchers of the stream
-	Revision int64 // with this response, the watcher has been told everything up to this revision
+	Revision int64 // with this response, the watcher has received everything up to this revision
 	Events   []Event
 	Bytes    int  // how many bytes AppendField makes of them
 	Previous bool // the watcher wants previous values
 	Fragment bool // more events of the same revision follow
 	// Compacted is the revision of the last compaction if the watcher has ended because its next events are
-	// forgotten, or the revision after one that memory has no room for. Otherwise it is 0.
+	// forgotten, or the revision after one that does not fit in memory. Otherwise it is 0.
 	Compacted int64
 }
 
@@ -52,20 +52,20 @@ type watcher struct {
 	key, end  string
 	single    bool
 	start     int64 // Request.Start
-	next      int64 // the watcher is told nothing older
+	next      int64 // the watcher receives nothing older
 	entered   int64 // the hub marks the stream for events after this revision
 	previous  bool
 	noPuts    bool
 	noDeletes bool
 	fragments bool
 	progress  bool
-	heard     bool    // the watcher was told something since the last Tick
+	heard     bool    // the watcher has received something since the last Tick
 	in        *group  // nil while the watcher is in Stream.waiting
 	deferred  bool    // see group.deferred
 	pending   int     // how many events were found, and not sent yet
 	spans     []span  // where these are in the stream's batch, until it is the watcher's turn
 	events    []Event // these events, from then on
-	overtaken bool    // a compaction has ended the watcher; its id stays in use until the client is told
+	overtaken bool    // a compaction has ended the watcher; its id stays in use until the client is notified
 }
 
 // accepts reports whether the watcher's filters pass a put or a delete.
@@ -77,10 +77,10 @@ func (w *watcher) covers(key string) bool {
 	return key == w.key || !w.single && key > w.key && before(key, w.end)
 }
 
-// Stream tells one client what its watchers wait for. All methods except Wake belong to one goroutine.
+// Stream delivers the events of one client's watchers. All methods except Wake belong to one goroutine.
 //
 // Its watchers are in one of two groups. The current ones wait for what comes: the hub marks the stream when there
-// is something. The late ones have begun in the past. They read the store until they have arrived where the
+// is something. The late ones started in the past. They read the store until they have arrived where the
 // current ones are.
 type Stream struct {
 	hub  *Hub
@@ -103,10 +103,10 @@ type Stream struct {
 	waiting  []*watcher // watchers that become late ones when those in late have arrived
 	lateTurn bool
 
-	found   []*watcher // watchers that have events to be told, in this order
-	notices []Response // responses without events, which are told first
+	found   []*watcher // watchers that have events to deliver, in this order
+	notices []Response // responses without events, which are sent first
 	ticked  bool
-	asked   []int64 // requests for progress: each is answered when everything up to its revision is told
+	asked   []int64 // progress requests: each is served when everything up to its revision is delivered
 	batch   batch
 
 	pending    int   // how many events the watchers have
@@ -118,7 +118,7 @@ type Stream struct {
 	fragmentBytes int
 }
 
-// group is the watchers that have been told everything before one revision.
+// group is the watchers that have received everything before one revision.
 type group struct {
 	ranges ranges[*watcher]
 	at     int64 // the first revision that is not read yet
@@ -132,7 +132,7 @@ type group struct {
 	deferred []*watcher
 }
 
-// askedMax is how many requests for progress can wait. Later ones are answered together with the last of them.
+// askedMax is how many progress requests can wait. Later ones are served together with the last of them.
 const askedMax = 64
 
 // NewStream returns a stream without watchers. The caller closes it. A response in fragments has at most about
@@ -141,7 +141,7 @@ func (h *Hub) NewStream(fragmentBytes int) *Stream {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := &Stream{hub: h, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{}, fragmentBytes: fragmentBytes}
-	s.current.at, s.until = h.told+1, h.told
+	s.current.at, s.until = h.notified+1, h.notified
 	h.counters.streams.Add(1)
 	return s
 }
@@ -211,7 +211,7 @@ func (g *group) add(w *watcher) {
 	g.ranges.add(w.key, w.end, w.single, w)
 }
 
-// Cancel ends a watcher, which is told nothing more. It reports whether the watcher existed.
+// Cancel ends a watcher, which receives nothing more. It reports whether the watcher existed.
 func (s *Stream) Cancel(id int64) bool {
 	defer s.report()
 	w := s.watchers[id]
@@ -255,11 +255,11 @@ func (s *Stream) Close() {
 	s.release()
 }
 
-// ids returns the watchers' ids in order, so that the same calls have the same answers.
+// ids returns the watchers' ids in order, so that the same calls have the same results.
 func (s *Stream) ids() []int64 { return slices.Sorted(maps.Keys(s.watchers)) }
 
-// AskProgress asks for a response for AllWatchers, which Next returns as soon as all watchers have been told what
-// has happened until now. As in etcd there is no answer if the stream has no watcher, or if one waits for a
+// AskProgress asks for a response for AllWatchers, which Next returns as soon as all watchers have received what
+// has happened until now. As in etcd there is no response if the stream has no watcher, or if one waits for a
 // revision that is still to come.
 func (s *Stream) AskProgress() {
 	revision, _ := s.hub.history.Revision()
@@ -269,7 +269,8 @@ func (s *Stream) AskProgress() {
 	s.asked = append(s.asked, revision)
 }
 
-// Tick has Next tell progress to the watchers that want it and have heard nothing since the last Tick.
+// Tick has Next send a progress notification to the watchers that want it and have received nothing since the last
+// Tick.
 func (s *Stream) Tick() { s.ticked = true }
 
 // Next returns the next response, or false if there is none for now.
@@ -293,7 +294,7 @@ func (s *Stream) Next() (Response, bool) {
 			s.found = s.found[1:]
 			continue
 		}
-		if s.unreadable || !s.read() && (s.Stalled() || !s.tellProgress()) {
+		if s.unreadable || !s.read() && (s.Stalled() || !s.sendProgress()) {
 			return Response{}, false
 		}
 	}
@@ -312,8 +313,8 @@ func (s *Stream) notify(r Response) bool {
 	return true
 }
 
-// tellProgress is called when everything that is known has been told. It reports whether there is more to do.
-func (s *Stream) tellProgress() bool {
+// sendProgress is called when everything that is known has been delivered. It reports whether there is more to do.
+func (s *Stream) sendProgress() bool {
 	if !s.ticked && len(s.asked) == 0 {
 		return false
 	}

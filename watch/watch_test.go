@@ -156,8 +156,8 @@ func TestCreateRefuses(t *testing.T) {
 	}
 }
 
-// TestProgressRequestsAreBounded: a client that asks for progress again and again, while it is told of the past,
-// is answered in the end.
+// TestProgressRequestsAreBounded: a client that asks for progress again and again, while it receives past events,
+// gets a response in the end.
 func TestProgressRequestsAreBounded(t *testing.T) {
 	store := kv.New()
 	s := NewHub(store).NewStream(1 << 20)
@@ -173,7 +173,7 @@ func TestProgressRequestsAreBounded(t *testing.T) {
 	}
 }
 
-// TestCompactedPast: a watcher that begins before the last compaction is told so, even if its key has not changed.
+// TestCompactedPast: a watcher that starts before the last compaction is notified, even if its key has not changed.
 func TestCompactedPast(t *testing.T) {
 	store := kv.New()
 	hub := NewHub(store)
@@ -185,7 +185,7 @@ func TestCompactedPast(t *testing.T) {
 		"0 compacted at 3", "1 @4; PUT a=2/0 2-3 v2; PUT a=3/0 2-4 v3")
 }
 
-// TestCurrentWatcherOutrunsCompaction: a watcher is told of a change although it is compacted before any stream
+// TestCurrentWatcherOutrunsCompaction: a watcher receives a change although it is compacted before any stream
 // could read it.
 func TestCurrentWatcherOutrunsCompaction(t *testing.T) {
 	store := kv.New()
@@ -235,7 +235,7 @@ func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 }
 
 // TestRandomWatches plays clients of all kinds over a store that changes, is compacted and is restored. It
-// compares what each watcher is told with what has happened.
+// compares what each watcher receives with what has happened.
 func TestRandomWatches(t *testing.T) {
 	for seed := range int64(100) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) }) {
@@ -252,11 +252,11 @@ type world struct {
 	hub     *Hub
 	history []happened // everything that has ever happened
 	clients []*client
-	budget  *room // nil: there is none
-	others  int64 // how much of it others hold
+	budget  *fakeBudget // nil: there is none
+	others  int64       // how much of it others hold
 }
 
-// happened is an event, and the text with which a client is told of it, without and with the previous value.
+// happened is an event, and the text that a client receives for it, without and with the previous value.
 type happened struct {
 	kv.Event
 	text, previous string
@@ -267,12 +267,12 @@ type client struct {
 	watches map[int64]*watched
 }
 
-// watched is what one watcher has asked for and been told.
+// watched is what one watcher has asked for and received.
 type watched struct {
 	Request
 	from     int64
-	told     []string
-	at       int64 // it was told everything up to here
+	received []string
+	at       int64 // it has received everything up to here
 	partial  bool  // the last response was a fragment
 	previous int64 // the revision of the last response
 }
@@ -281,10 +281,10 @@ func newWorld(t *testing.T, seed int64) *world {
 	w := &world{T: t, Rand: rand.New(rand.NewSource(seed)), store: kv.New()}
 	w.hub = NewHub(w.store)
 	w.hub.tail.max = w.Intn(2000)
-	w.hub.window = window{events: 1 + w.Intn(10), told: 1 + w.Intn(10), bytes: 1 + w.Intn(100)}
-	if seed%2 == 1 { // room for one to ten events
+	w.hub.window = window{events: 1 + w.Intn(10), matches: 1 + w.Intn(10), bytes: 1 + w.Intn(100)}
+	if seed%2 == 1 { // a budget for one to ten events
 		bytes := 300 + w.Int63n(2500)
-		w.budget, w.hub.floors = &room{all: bytes, left: bytes}, floors{unclaimed: w.Intn(300)}
+		w.budget, w.hub.floors = &fakeBudget{all: bytes, left: bytes}, floors{unclaimed: w.Intn(300)}
 		w.hub.floors.small, w.hub.floors.reserve = w.Intn(600), w.Int63n(600)
 		w.hub.SetBudget(w.budget)
 	}
@@ -490,7 +490,7 @@ func (w *world) take(c *client, n int) {
 		case len(r.Events) > 0 && r.Revision < x.previous, len(r.Events) > 0 && r.Revision == x.previous && !x.partial:
 			w.Errorf("watcher %d is told of revision %d after %d", r.ID, r.Revision, x.previous)
 		}
-		x.told = append(x.told, decoded(w.T, r)...)
+		x.received = append(x.received, decoded(w.T, r)...)
 		if len(r.Events) > 0 {
 			x.previous = r.Revision
 		}
@@ -520,7 +520,7 @@ func (w *world) neverFits(x *watched, revision int64) bool {
 	return w.budget != nil && int64(bytes) > w.budget.all
 }
 
-// compare checks that a watcher was told everything up to a revision, and nothing else.
+// compare checks that a watcher has received everything up to a revision, and nothing else.
 func (w *world) compare(id int64, x *watched, revision int64) {
 	w.Helper()
 	var want []string
@@ -536,7 +536,7 @@ func (w *world) compare(id int64, x *watched, revision int64) {
 		}
 	}
 	x.at = max(x.at, revision)
-	got := x.told
+	got := x.received
 	if len(got) == len(want) {
 		for i := range got { // what was before the first revision that is left is forgotten
 			if n := len(got[i]); n < len(want[i]) && want[i][:n]+" was" == want[i][:n+4] {
