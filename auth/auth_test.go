@@ -160,7 +160,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestCallers: who is refused, and how.
+// TestCallers: who is rejected, and how.
 func TestCallers(t *testing.T) {
 	old := enabled(t, []Permission{{"k", "", Read}}, nil)
 	s := made(t, old, Change{Op: UserAdd, User: "bob"})

@@ -109,7 +109,7 @@ func (m *model) change(c *Change) error {
 	return nil
 }
 
-// may asks for each key at which an answer can change: the first of the range, and those right after a permission.
+// may asks for each key at which the result can change: the first of the range, and those right after a permission.
 func (m *model) may(c Caller, key, end string, not Access) error {
 	u := m.users[c.User]
 	switch {

@@ -178,7 +178,7 @@ func (s spans) cover(key, rangeEnd []byte) bool {
 	if len(key) == 0 {
 		key = []byte{0} // the first key that there can be
 	}
-	// The last span that begins at the key or before it is the only one that can have it.
+	// The last span that starts at the key or before it is the only one that can have it.
 	i := sort.Search(len(s), func(i int) bool { return s[i].from > string(key) }) - 1
 	switch {
 	case i < 0:

@@ -179,7 +179,7 @@ func (t table[E]) get(name string) (e E) {
 	return e
 }
 
-// with returns the table with e, which takes the place of an element of the same name.
+// with returns the table with e, which replaces an element of the same name.
 func (t table[E]) with(e E) table[E] {
 	i, ok := t.find(e.name())
 	next := make(table[E], 0, len(t)+1)

@@ -1,5 +1,5 @@
 // Record has etcd's own package make random changes of users and roles, asks it who may do what, and prints its
-// answers. TestAsEtcd compares them. It needs etcd's server, so it runs in a module of its own:
+// decisions. TestAsEtcd compares them. It needs etcd's server, so it runs in a module of its own:
 //
 //	cd $(mktemp -d) && cp .../auth/testdata/record.go . && go mod init record
 //	go get go.etcd.io/etcd/server/v3@v3.7.3 && go mod tidy && go run . > .../auth/testdata/etcd.txt
@@ -21,7 +21,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// texts are what clients are told.
+// texts are the messages that clients receive.
 var texts = map[error]error{
 	auth.ErrRootUserNotExist: rpctypes.ErrRootUserNotExist, auth.ErrRootRoleNotExist: rpctypes.ErrRootRoleNotExist,
 	auth.ErrUserAlreadyExist: rpctypes.ErrUserAlreadyExist, auth.ErrUserEmpty: rpctypes.ErrUserEmpty,
@@ -125,7 +125,7 @@ func record(r *rand.Rand, path string) {
 		for range 2 {
 			user, key, end := pick("ann", "ann", "ann", "bob", "root"), key(), key()
 			if key == "" || end != "" && end != "\x00" && end <= key {
-				continue // such a range has no keys, and etcd's answer no meaning
+				continue // such a range has no keys, and etcd's response no meaning
 			}
 			by := &auth.AuthInfo{Username: user, Revision: s.Revision()}
 			fmt.Printf("may %q %q %q: %q %q %q\n", user, key, end,
