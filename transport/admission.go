@@ -12,7 +12,7 @@ import (
 )
 
 // ErrUnknownSender is what an error of Config.Admit wraps when this member takes no connections from the id at all,
-// whatever its data folder. Other errors of Admit say that it is the wrong data folder.
+// whatever its data directory. Other errors of Admit mean that it has the wrong data directory.
 var ErrUnknownSender = errors.New("connections from this member are rejected")
 
 // ErrRejected is wrapped by LaneStats.LastErr if a server responds at the peer's address, but the handshake fails for a
@@ -26,7 +26,7 @@ func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
 
 // classify marks the errors of a connection attempt that a retry will not cure.
 func classify(err error) error {
-	r, refused := errors.AsType[*refusal](err)
+	r, refused := errors.AsType[*rejectedError](err)
 	if refused && r.verdict == wire.WrongIncarnation {
 		err = condition.New(condition.RejectsDirectory, err, "")
 	} else if refused && r.verdict == wire.WrongMember {
@@ -41,22 +41,22 @@ func classify(err error) error {
 	return err
 }
 
-// refusal is the cause when a peer has refused our connection.
-type refusal struct {
+// rejectedError is the error when a peer has rejected our connection.
+type rejectedError struct {
 	verdict wire.Verdict
 	reason  string
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason) }
+func (r *rejectedError) Error() string { return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason) }
 
-// isPeers reports whether the peer itself has refused, and not another program that has its address now.
-func (r *refusal) isPeers() bool {
+// isPeers reports whether the peer itself rejected us, and not another process that now has its address.
+func (r *rejectedError) isPeers() bool {
 	return r.verdict != wire.WrongCluster && r.verdict != wire.WrongMember
 }
 
 // isFinal reports whether the peer's other addresses need not be tried. A server that waits with an empty directory
 // rejects an unknown sender too, while the peer may have moved with its own.
-func (r *refusal) isFinal() bool { return r.isPeers() && r.verdict != wire.UnknownSender }
+func (r *rejectedError) isFinal() bool { return r.isPeers() && r.verdict != wire.UnknownSender }
 
 // judge says whether the sender of h is let in. That it is no peer is no reason: its configuration may be newer than
 // this member's, or this member is new and has none.
@@ -115,10 +115,10 @@ func (t *Transport) admit(id raft.NodeID, incarnation uint64) (wire.Verdict, err
 	return wire.WrongIncarnation, err
 }
 
-// Recheck asks Config.Admit again for every connection that there is, and closes those that it refuses now, so that a
-// refused peer learns why when it dials again. Guests that it refuses end. What waits for a removed peer is written all
-// the same. It asks in the goroutine that calls, and does not wait for the connections' ends. Call it when what Admit
-// says has changed.
+// Recheck calls Config.Admit again for every open connection, and closes those that it now rejects, so that a
+// rejected peer learns why when it redials. Rejected guests are dropped. Packets queued for a removed peer are written
+// all the same. It asks in the goroutine that calls, and does not wait for the connections' ends. Call it when what
+// Admit says has changed.
 func (t *Transport) Recheck() {
 	if t.config.Admit == nil {
 		return
@@ -137,9 +137,9 @@ func (t *Transport) Recheck() {
 	}
 }
 
-// recheck closes p's connections that are refused now.
+// recheck closes p's connections that Admit now rejects.
 func (p *peer) recheck() {
-	p.recheckConversations()
+	p.recheckPeerStreams()
 	inbounds, outbounds, incarnation, guest := p.connections()
 	for _, in := range inbounds {
 		if _, err := p.t.admit(p.id, in.incarnation); err != nil {
@@ -165,7 +165,7 @@ func (p *peer) recheck() {
 	}
 }
 
-// outbound is a connection to a peer whose answer came from that data folder.
+// outbound is a connection to a peer whose handshake response came from that data directory.
 type outbound struct {
 	conn        net.Conn
 	incarnation uint64
@@ -180,7 +180,7 @@ func (p *peer) connections() (ins []*inbound, outs []outbound, incarnation uint6
 		if l.in != nil {
 			ins = append(ins, l.in)
 		}
-		if l.connected && !p.leaving { // it should still hear that it was removed, which may be why it is refused
+		if l.connected && !p.leaving { // it should still hear that it was removed, which may be why it is rejected
 			outs = append(outs, outbound{l.conn, l.incarnation})
 		}
 	}

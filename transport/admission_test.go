@@ -64,7 +64,7 @@ func TestAdvertise(t *testing.T) {
 
 var errWiped = errors.New("its folder was wiped; add it under a new id")
 
-// wipes is an Admit that refuses the incarnation 1 of each member that is told to it.
+// wipes is an Admit that rejects incarnation 1 of each member that it is given.
 type wipes struct {
 	mu  sync.Mutex
 	ids map[raft.NodeID]bool
@@ -88,7 +88,7 @@ func (w *wipes) admit(id raft.NodeID, incarnation uint64) error {
 	return nil
 }
 
-// Recheck closes what is refused now, in both directions, and nothing else; guests that are refused end.
+// Recheck closes what is rejected now, in both directions, and nothing else; guests that are rejected end.
 func TestRecheck(t *testing.T) {
 	var w wipes
 	peer, other := newFakePeer(t), newFakePeer(t)
@@ -102,7 +102,7 @@ func TestRecheck(t *testing.T) {
 			wire.Answer{Verdict: wire.Accepted, Boot: 1, Incarnation: incarnation, FrameBytesMax: 1 << 20}))
 		return f
 	}
-	greet := func(id raft.NodeID, incarnation uint64, class wire.Class) fake {
+	handshake := func(id raft.NodeID, incarnation uint64, class wire.Class) fake {
 		return dialAs(t, m, wire.Hello{
 			ClusterID: cluster, From: id, To: 1, Boot: 1, Incarnation: incarnation, Class: class,
 		}).mustAccept()
@@ -114,8 +114,8 @@ func TestRecheck(t *testing.T) {
 	outs = append(outs, accept(peer, 1))
 	eventually(t, "the bulk connection is there", func() bool { return m.peer(t, 2).Bulk.Connected })
 	ins := []fake{
-		greet(2, 1, wire.Main), greet(2, 2, wire.Bulk), greet(3, 1, wire.Main), greet(4, 1, wire.Main),
-		greet(5, 1, wire.Bulk),
+		handshake(2, 1, wire.Main), handshake(2, 2, wire.Bulk), handshake(3, 1, wire.Main), handshake(4, 1, wire.Main),
+		handshake(5, 1, wire.Bulk),
 	}
 
 	m.Recheck()
@@ -135,7 +135,7 @@ func TestRecheck(t *testing.T) {
 	if _, ok := m.guest(4); ok {
 		t.Error("a guest that is refused stays")
 	}
-	for i, id := range []raft.NodeID{2, 3, 5} { // those of another folder, or member, go on
+	for i, id := range []raft.NodeID{2, 3, 5} { // those of another data directory, or member, go on
 		f := []fake{ins[1], ins[2], ins[4]}[i]
 		if p := []wire.Packet{chunk(1), numbered(1), chunk(2)}[i]; true {
 			f.write(frameOf(p))
@@ -148,7 +148,7 @@ func TestRecheck(t *testing.T) {
 		t.Errorf("peer %+v", p)
 	}
 	f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 4, To: 1, Incarnation: 1})
-	if a := f.answer(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() {
+	if a := f.readResponse(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() {
 		t.Errorf("answer %+v", a)
 	}
 	if _, ok := m.guest(4); ok {
@@ -156,14 +156,14 @@ func TestRecheck(t *testing.T) {
 	}
 }
 
-// A guest that is refused ends although no connection from it is there just now.
+// A guest that is rejected ends although no connection from it is there just now.
 func TestRecheckEndsAbsentGuests(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
-		var refuse atomic.Bool
+		var rejecting atomic.Bool
 		m, err := tryStart(t, 1, func(c *Config) {
 			c.Listen = "n1:1"
 			c.Admit = func(raft.NodeID, uint64) error {
-				if refuse.Load() {
+				if rejecting.Load() {
 					return errWiped
 				}
 				return nil
@@ -172,19 +172,19 @@ func TestRecheckEndsAbsentGuests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.greet(t, m, 2, "n2:1").Close()
+		n.handshake(t, m, 2, "n2:1").Close()
 		synctest.Wait()
 		m.Recheck()
 		if _, ok := m.guest(2); !ok {
 			t.Fatal("no guest")
 		}
-		refuse.Store(true)
+		rejecting.Store(true)
 		m.Recheck()
 		m.expectNobody(t)
 	})
 }
 
-// A configuration that changes while a connection is being opened, so that Recheck does not find it, refuses it too.
+// A configuration that changes while a connection is being opened, so that Recheck does not find it, rejects it too.
 func TestAdmitIsAskedAgain(t *testing.T) {
 	var asked atomic.Int64
 	l := newFakePeer(t)
@@ -197,7 +197,7 @@ func TestAdmitIsAskedAgain(t *testing.T) {
 		}
 	})
 	f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 1})
-	if a := f.answer(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() || asked.Load() != 2 {
+	if a := f.readResponse(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() || asked.Load() != 2 {
 		t.Errorf("answer %+v, asked %d times", a, asked.Load())
 	}
 	f.waitClosed()
@@ -211,14 +211,14 @@ func TestAdmitIsAskedAgain(t *testing.T) {
 	}
 }
 
-// The handler is told of each refusal of the main connection, with what was said, and of nothing else.
+// The handler is notified of each rejection of the main connection, with its reason, and of nothing else.
 func TestHandlerIsToldOfRefusals(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		l, _ := n.listen("n2:1")
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"})
 		m.Send(2, chunk(1))
 		said := 0
-		verdict := func(i int) wire.Verdict { // each but those that refuse nothing
+		verdict := func(i int) wire.Verdict { // each but those that reject nothing
 			if i >= int(wire.Told) {
 				i++
 			}
@@ -253,7 +253,7 @@ func TestHandlerIsToldOfRefusals(t *testing.T) {
 			}
 		}
 		conn, _ := l.Accept()
-		conn.Close() // no answer is no refusal
+		conn.Close() // a missing response is not a rejection
 		l.Close()
 		time.Sleep(time.Minute)
 		if len(m.refused) != 0 || said == 0 || said == 10 {
@@ -286,7 +286,7 @@ func TestClustersThatMeet(t *testing.T) {
 	}
 }
 
-// TestFormerCluster: members of the cluster that this member's folder belonged to before are refused, and told why.
+// TestFormerCluster: members of the cluster that this member's directory belonged to before are rejected with a reason.
 func TestFormerCluster(t *testing.T) {
 	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
 	tr.cluster.Store(tr.config.ClusterID)
@@ -298,7 +298,7 @@ func TestFormerCluster(t *testing.T) {
 		verdict, err := tr.judge(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
 		if verdict != wire.WrongCluster || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("cluster %x: %v, %v; want %q", cluster, verdict, err, want)
-		} else if n := len(err.Error()); n > 512 { // what an answer carries
+		} else if n := len(err.Error()); n > 512 { // the limit of a response's reason
 			t.Errorf("cluster %x: the reason has %d bytes, and would be cut", cluster, n)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Ask asks the member at peer, host:port, which cluster it belongs to, and which member others reach at the
-// address about. The answer's Verdict is Told. It is what that member knows, which may be old.
+// address about. The response's Verdict is Told. It is what that member knows, which may be old.
 func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	return (*TLS)(nil).Ask(ctx, peer, about)
 }
@@ -46,7 +46,7 @@ func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, e
 	return t.net.askMember(ctx, peer, about)
 }
 
-// askMember is ask, and an answer that is none is an error.
+// askMember is ask, but returns an error if the verdict is not wire.Told.
 func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer, error) {
 	a, err := n.ask(ctx, peer, about)
 	if err == nil && a.Verdict != wire.Told {
@@ -79,16 +79,16 @@ func (n network) ask(ctx context.Context, peer, about string) (wire.Answer, erro
 	return a, err
 }
 
-// errAnswered is the end of a connection on which a question was answered.
-var errAnswered = errors.New("query served")
+// errQueryServed ends a connection whose query has been served.
+var errQueryServed = errors.New("query served")
 
-// answer answers a question.
-func (t *Transport) answer(conn net.Conn, h wire.Hello) error {
+// serveQuery responds to a query (see Ask).
+func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 	if rest, ok := strings.CutPrefix(h.Address, wire.AsMember); ok {
 		digits, _, _ := strings.Cut(rest, ".")
 		member, _ := strconv.ParseUint(digits, 16, 64)
 		if err := t.verify(conn, raft.NodeID(member)); err != nil {
-			t.refuse(conn, wire.UnknownSender, err)
+			t.reject(conn, wire.UnknownSender, err)
 			return err
 		}
 	}
@@ -96,6 +96,6 @@ func (t *Transport) answer(conn net.Conn, h wire.Hello) error {
 	if t.config.Find != nil {
 		a.Member, a.Incarnation, a.At = t.config.Find(h.Address)
 	}
-	conn.Write(wire.AppendAnswer(nil, a)) // if that fails there is nobody to tell
-	return errAnswered
+	conn.Write(wire.AppendAnswer(nil, a)) // a write error cannot be reported to anyone
+	return errQueryServed
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A server that knows only addresses is told the cluster and the member. Its question is no refusal, and nobody's
+// A server that knows only addresses learns the cluster and the member. Its query is not a rejection, and nobody's
 // connection.
 func TestAsk(t *testing.T) {
 	t.Parallel()

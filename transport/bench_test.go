@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// window holds how many packets are under way: as Raft does, the benchmarks wait for answers.
+// window holds how many packets are in flight: as Raft does, the benchmarks wait for responses.
 type window struct{ slots chan struct{} }
 
 func (w window) Receive(_ raft.NodeID, batch []wire.Packet) {
@@ -22,7 +22,7 @@ func (w window) Unreachable(raft.NodeID) {}
 
 func (w window) Refused(raft.NodeID, wire.Verdict, string) {}
 
-// BenchmarkThroughput is one direction of one connection, with at most 256 packets under way.
+// BenchmarkThroughput is one direction of one connection, with at most 256 packets in flight.
 func BenchmarkThroughput(b *testing.B) {
 	for _, c := range []struct {
 		name   string
@@ -85,7 +85,7 @@ func benchPair(b *testing.B, secure *TLS, h1, h2 Handler) (one, two *Transport) 
 	return one, two
 }
 
-// echo sends every packet back, and counts the answers that it gets.
+// echo sends every packet back, and counts the responses that it gets.
 type echo struct {
 	to   *Transport
 	back chan struct{}

@@ -335,7 +335,7 @@ func TestOneConnectionOfEachClass(t *testing.T) {
 	}
 }
 
-// What a peer sends on the wrong connection costs it that connection: a handler may wait for room for chunks and yet
+// What a peer sends on the wrong connection costs it that connection: a handler may wait for space for chunks and yet
 // never wait for them with a heartbeat in its hands.
 func TestPacketOfTheWrongClass(t *testing.T) {
 	m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"} })

@@ -164,7 +164,7 @@ func TestInboundConnectionHurriesTheDialler(t *testing.T) {
 		if took < 600*time.Millisecond {
 			return
 		}
-		if try == 5 { // not each time because the machine stood still
+		if try == 5 { // not each time because the host stalled
 			t.Fatalf("the dialler took %v", took)
 		}
 	}
@@ -224,7 +224,7 @@ func TestBlockedHandler(t *testing.T) {
 	}
 	first.waitClosed()
 	for _, f := range later[:4] {
-		f.waitClosed() // replaced before it was answered
+		f.waitClosed() // replaced before it got a response
 	}
 	eventually(t, "the replaced have gone", func() bool { return runtime.NumGoroutine() <= before+1 })
 	release()
@@ -290,7 +290,7 @@ func TestHostilePeer(t *testing.T) {
 			t.Errorf("%s: got %+v", c.name, d)
 		}
 	}
-	// What came before the damage is handed on.
+	// Packets before the corruption are delivered.
 	f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 1}).mustAccept()
 	f.write(append(bytes.Clone(good), flipped...))
 	f.waitClosed()
@@ -394,7 +394,7 @@ func TestSetPeer(t *testing.T) {
 
 // Close ends everything, in the middle of everything, and calls after it do nothing.
 func TestCloseLeavesNothing(t *testing.T) {
-	l := newFakePeer(t) // never answers a hello
+	l := newFakePeer(t) // never responds to a hello
 	ms := startAll(t, 3, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{8: l.address(), 9: "127.0.0.1:1"}
 		c.HandshakeTimeout = time.Hour

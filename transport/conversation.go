@@ -15,74 +15,74 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// ErrNoConversation is wrapped by the error of Dial if the other member is of 0.1.0, which knows no
-// conversations. It has to be upgraded first.
+// ErrNoConversation reports that a peer does not support peer streams. Dial's error wraps it if the other member runs
+// 0.1.0, which must be upgraded first.
 var ErrNoConversation = errors.New("its version does not support peer streams; upgrade it")
 
-// A conversation is a connection on which the programs of two members speak a protocol of their own. It is opened and
-// admitted as the connections for packets are, and ends with the peer; between these two it is the program's.
-type conversation struct {
+// A peerStream is a connection on which the applications of two members run their own protocol. It is opened and
+// admitted like a packet connection, and ends with the peer; in between, it belongs to the application.
+type peerStream struct {
 	net.Conn
 	peer        *peer
-	begun       bool   // by the peer
-	incarnation uint64 // of the peer's data folder
+	incoming    bool   // opened by the peer
+	incarnation uint64 // of the peer's data directory
 	boot        uint64 // of its process
 }
 
-// conversationsMax bounds the conversations that one peer has begun and that have not ended.
-const conversationsMax = 64
+// peerStreamsMax bounds the open inbound streams of one peer.
+const peerStreamsMax = 64
 
-var errConversationsFull = fmt.Errorf("too many peer streams: this member already has %d open from the dialing member",
-	conversationsMax)
+var errPeerStreamsFull = fmt.Errorf("too many peer streams: this member already has %d open from the dialing member",
+	peerStreamsMax)
 
-// Close ends the conversation. The program calls it; the transport ends those that the program still has with hangUp.
-func (c *conversation) Close() error {
+// Close ends the stream. The application calls it; the transport ends the remaining streams with hangUp.
+func (c *peerStream) Close() error {
 	c.peer.heardNow() // so that a guest stays for as long as after its other connections
 	c.peer.mu.Lock()
-	delete(c.peer.conversations, c)
+	delete(c.peer.peerStreams, c)
 	c.peer.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// hold makes c one of its peer's conversations, which end when the peer does.
-func (c *conversation) hold() error {
+// hold registers c with its peer, so that it is closed when the peer stops.
+func (c *peerStream) hold() error {
 	p := c.peer
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ctx.Err() != nil {
 		return errMoved // stop has run, and would not find c
 	}
-	begun := 0
-	for other := range p.conversations {
-		if other.begun {
-			begun++
+	incoming := 0
+	for other := range p.peerStreams {
+		if other.incoming {
+			incoming++
 		}
 	}
-	if c.begun && begun >= conversationsMax {
-		return errConversationsFull
+	if c.incoming && incoming >= peerStreamsMax {
+		return errPeerStreamsFull
 	}
-	if p.conversations == nil {
-		p.conversations = map[*conversation]struct{}{}
+	if p.peerStreams == nil {
+		p.peerStreams = map[*peerStream]struct{}{}
 	}
-	p.conversations[c] = struct{}{}
+	p.peerStreams[c] = struct{}{}
 	return nil
 }
 
-// hangUp ends the conversations for which over is true. The caller holds the mutex.
-func (p *peer) hangUp(over func(*conversation) bool) {
-	for c := range p.conversations {
+// hangUp ends the streams for which over is true. The caller holds the mutex.
+func (p *peer) hangUp(over func(*peerStream) bool) {
+	for c := range p.peerStreams {
 		if over(c) {
-			delete(p.conversations, c)
+			delete(p.peerStreams, c)
 			c.Conn.Close()
 		}
 	}
 }
 
-// recheckConversations ends those whose peer is refused now.
-func (p *peer) recheckConversations() {
+// recheckPeerStreams closes the streams that Admit now rejects.
+func (p *peer) recheckPeerStreams() {
 	p.mu.Lock()
-	var all []*conversation
-	for c := range p.conversations {
+	var all []*peerStream
+	for c := range p.peerStreams {
 		all = append(all, c)
 	}
 	p.mu.Unlock()
@@ -95,9 +95,9 @@ func (p *peer) recheckConversations() {
 	}
 }
 
-// Dial opens a conversation with another member, at the places where its packets are sent. The connection belongs
+// Dial opens a peer stream to another member, at the addresses to which its packets are sent. The connection belongs
 // to the caller, which sees by its own protocol, or by deadlines, whether the other end is still there. It ends
-// when the peer does, has restarted, or is refused by Config.Admit. ctx bounds the opening alone.
+// when the peer does, has restarted, or is rejected by Config.Admit. ctx bounds the opening alone.
 func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) {
 	return t.DialGroup(ctx, to, 0)
 }
@@ -114,34 +114,34 @@ func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.Gr
 	if p == nil {
 		return nil, fmt.Errorf("transport: no address of member %x is known", uint64(to))
 	}
-	c, err := p.converse(ctx, group)
+	c, err := p.dialStream(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("transport: cannot open a peer stream to member %x: %w", uint64(to), err)
 	}
 	return c, nil
 }
 
-// converse dials the peer's places in turn, first the one where it is connected. The error is that of the likeliest
-// place, or the peer's own.
-func (p *peer) converse(ctx context.Context, group raft.GroupID) (c *conversation, err error) {
+// dialStream tries the peer's addresses in turn, starting with the connected one. It returns the error of the likeliest
+// address, or the peer's own rejection.
+func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStream, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(p.ctx, func() { cancel(errMoved) })()
-	places, _ := p.places()
+	addresses, _ := p.dialAddresses()
 	connected := p.connectedAt()
-	if i := slices.Index(places, connected); i > 0 {
-		places = slices.Insert(slices.Delete(places, i, i+1), 0, connected)
+	if i := slices.Index(addresses, connected); i > 0 {
+		addresses = slices.Insert(slices.Delete(addresses, i, i+1), 0, connected)
 	}
 	err = errors.New("it has not advertised an address")
-	for i, address := range places {
-		c, failure := p.converseAt(ctx, group, address, address == connected)
+	for i, address := range addresses {
+		c, failure := p.dialStreamAt(ctx, group, address, address == connected)
 		if failure == nil {
 			return c, nil
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		r, refused := errors.AsType[*refusal](failure)
+		r, refused := errors.AsType[*rejectedError](failure)
 		if refused && r.isFinal() || errors.Is(failure, ErrNoConversation) {
 			return nil, failure
 		}
@@ -152,8 +152,8 @@ func (p *peer) converse(ctx context.Context, group raft.GroupID) (c *conversatio
 	return nil, err
 }
 
-// converseAt opens a conversation at one place. known says that the peer is there.
-func (p *peer) converseAt(ctx context.Context, group raft.GroupID, address string, known bool) (*conversation, error) {
+// dialStreamAt opens a stream at one address. known means that the peer is known to be there.
+func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string, known bool) (*peerStream, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.config.HandshakeTimeout)
 	defer cancel()
 	if err := p.t.vet(ctx, p.id, address, false); err != nil {
@@ -164,7 +164,7 @@ func (p *peer) converseAt(ctx context.Context, group raft.GroupID, address strin
 		return nil, plain(err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	c, err := p.begin(conn, group, known)
+	c, err := p.handshakeStream(conn, group, known)
 	if !stop() && err == nil {
 		c.Close()
 		return nil, ctx.Err() // conn has the deadline now
@@ -181,8 +181,8 @@ func (p *peer) converseAt(ctx context.Context, group raft.GroupID, address strin
 	return nil, plain(err)
 }
 
-// begin asks the program at the other end of conn whether it knows conversations, and says hello.
-func (p *peer) begin(conn net.Conn, group raft.GroupID, known bool) (*conversation, error) {
+// handshakeStream asks whether the other end of conn supports peer streams, and then sends the hello.
+func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*peerStream, error) {
 	t := p.t
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func (p *peer) begin(conn net.Conn, group raft.GroupID, known bool) (*conversati
 	case err != nil:
 		return nil, err
 	case a.Verdict != wire.Told:
-		return nil, &refusal{a.Verdict, a.Reason}
+		return nil, &rejectedError{a.Verdict, a.Reason}
 	case a.Member == 0 && known:
 		return nil, ErrNoConversation
 	case a.Member == 0:
@@ -212,9 +212,9 @@ func (p *peer) begin(conn net.Conn, group raft.GroupID, known bool) (*conversati
 		return nil, err
 	}
 	if a.Verdict != wire.Accepted {
-		return nil, &refusal{a.Verdict, a.Reason}
+		return nil, &rejectedError{a.Verdict, a.Reason}
 	}
-	c := &conversation{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
+	c := &peerStream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
 	if err := c.hold(); err != nil {
 		return nil, err
 	}
@@ -234,14 +234,14 @@ const (
 	forGroup = "+group:"
 )
 
-// agree answers the question before a conversation, and returns the hello that follows it, and its group.
+// agree responds to the query that precedes a peer stream, and returns the hello that follows it, and its group.
 func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := wire.Answer{
 		Verdict: wire.Told, ClusterID: t.cluster.Load(), Member: t.config.ID, Incarnation: t.config.Incarnation,
 		At: routesByGroup,
 	}
 	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
-		return wire.Hello{}, 0, errAnswered
+		return wire.Hello{}, 0, errQueryServed
 	}
 	var group uint64
 	h, err := wire.ReadHello(conn)
@@ -251,12 +251,12 @@ func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = errAnswered // that was all it wanted to know
+		err = errQueryServed // the dialer only wanted the response
 	}
 	return h, raft.GroupID(group), err
 }
 
-// take gives the program a conversation that the sender of h begins on conn.
+// take passes to the application the stream that the sender of h opens on conn.
 func (t *Transport) take(conn net.Conn, h wire.Hello, group raft.GroupID) {
 	l := t.queues.of(group)
 	if err := l.reserve(); err != nil {
@@ -270,24 +270,24 @@ func (t *Transport) take(conn net.Conn, h wire.Hello, group raft.GroupID) {
 	l.release()
 }
 
-// notTaken ends a conversation before it has begun.
+// notTaken rejects a stream during its handshake.
 func (t *Transport) notTaken(conn net.Conn, why error) {
-	t.refuse(conn, wire.NotTaken, why)
+	t.reject(conn, wire.NotTaken, why)
 	conn.Close()
 	if why != errNoListener { // which is no fault, and is asked again and again
 		t.turnedAway(conn, why)
 	}
 }
 
-// welcomeTo accepts the conversation. It returns nil if that has failed, and conn has ended.
-func (t *Transport) welcomeTo(conn net.Conn, h wire.Hello) *conversation {
+// welcomeTo accepts the stream. It returns nil if that has failed, and conn has ended.
+func (t *Transport) welcomeTo(conn net.Conn, h wire.Hello) *peerStream {
 	p, err := t.sender(h)
 	if err != nil {
 		conn.Close()
 		return nil
 	}
 	defer t.left(p.id)
-	c := &conversation{Conn: conn, peer: p, begun: true, incarnation: h.Incarnation, boot: h.Boot}
+	c := &peerStream{Conn: conn, peer: p, incoming: true, incarnation: h.Incarnation, boot: h.Boot}
 	if err := c.hold(); err != nil {
 		t.notTaken(conn, err)
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// converse opens a conversation from one member to another, whose program accepts it.
-func converse(t *testing.T, from, to *member) (here, there net.Conn) {
+// dialStream opens a peer stream from one member to another, whose application accepts it.
+func dialStream(t *testing.T, from, to *member) (here, there net.Conn) {
 	t.Helper()
 	l := to.Listener()
 	here, err := from.Dial(t.Context(), to.id)
@@ -29,7 +29,7 @@ func converse(t *testing.T, from, to *member) (here, there net.Conn) {
 	return here, there
 }
 
-// expectEnd checks that the other side, or the transport, has ended the conversation.
+// expectEnd checks that the other side, or the transport, has ended the stream.
 func expectEnd(t *testing.T, what string, conns ...net.Conn) {
 	t.Helper()
 	for _, c := range conns {
@@ -58,8 +58,8 @@ func expectAlive(t *testing.T, here, there net.Conn) {
 func TestConversation(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
-		here, there := converse(t, one, two)
-		back, from := converse(t, two, one)
+		here, there := dialStream(t, one, two)
+		back, from := dialStream(t, two, one)
 		time.Sleep(time.Hour)
 		expectAlive(t, here, there)
 		expectAlive(t, back, from)
@@ -110,14 +110,14 @@ func TestNoListener(t *testing.T) {
 			t.Errorf("accepted from a listener that is closed: %v", err)
 		}
 		refused("after it was closed")
-		converse(t, one, two)
+		dialStream(t, one, two)
 		if two.logs.count("rejected connection") != 0 {
 			t.Errorf("it is no fault:\n%s", two.logs)
 		}
 	})
 }
 
-// A member of 0.1.0 answers the question as any other, and is not asked for more.
+// A member of 0.1.0 responds to the query like any other, and is not asked for more.
 func TestConversationWithTheFirstRelease(t *testing.T) {
 	old := newFakePeer(t)
 	one := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: old.address()} })
@@ -147,7 +147,7 @@ func TestConversationWithTheFirstRelease(t *testing.T) {
 	}
 }
 
-// A conversation is admitted as any connection is, and ends when it would not be any more.
+// A peer stream is admitted as any connection is, and ends when it would not be any more.
 func TestConversationsAreAdmitted(t *testing.T) {
 	var refuses atomic.Uint64
 	ms := startAll(t, 3, func(c *Config) {
@@ -160,9 +160,9 @@ func TestConversationsAreAdmitted(t *testing.T) {
 		}
 	})
 	one, two, three := ms[0], ms[1], ms[2]
-	here, there := converse(t, one, two)
-	back, from := converse(t, two, one)
-	also, other := converse(t, one, three)
+	here, there := dialStream(t, one, two)
+	back, from := dialStream(t, two, one)
+	also, other := dialStream(t, one, three)
 	refuses.Store(2)
 	one.Recheck()
 	expectEnd(t, "begun here", here, there)
@@ -180,7 +180,7 @@ func TestConversationsAreAdmitted(t *testing.T) {
 	expectEnd(t, "with a peer that was removed", also, other)
 }
 
-// The configuration can change while a conversation begins, where Recheck does not see it.
+// The configuration can change while a stream is being opened, where Recheck does not see it.
 func TestConversationIsAdmittedAgain(t *testing.T) {
 	for name, asked := range map[string]int64{"at the acceptor": 1, "at the dialler": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -216,7 +216,7 @@ func TestConversationIsAdmittedAgain(t *testing.T) {
 	}
 }
 
-// When a peer comes back as another process, conversations with the one before end at once, whatever TCP knows.
+// When a peer comes back as another process, streams with the previous one end at once, whatever TCP knows.
 func TestConversationWithAnEarlierProcess(t *testing.T) {
 	one := start1(t, 1, nil)
 	l := one.Listener()
@@ -237,14 +237,14 @@ func TestConversationWithAnEarlierProcess(t *testing.T) {
 	expectEnd(t, "with the earlier process", c)
 }
 
-// Conversations that a peer begins, and those that nobody accepts, are bounded. A peer that is over a bound is
-// told so.
+// Streams that a peer opens, and those that nobody accepts, are bounded. A peer that is over a bound is
+// notified.
 func TestConversationsAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
 		three := n.start1(t, 3, "n3", map[raft.NodeID]string{1: "n1"})
 		l := one.Listener()
-		mustRefuse := func(from *member, why error) {
+		mustReject := func(from *member, why error) {
 			t.Helper()
 			if _, err := from.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), why.Error()) {
 				t.Errorf("%v, want %v", err, why)
@@ -262,19 +262,19 @@ func TestConversationsAreBounded(t *testing.T) {
 		for range waitingMax {
 			last = mustDial(two)
 		}
-		mustRefuse(three, errWaitingFull)
+		mustReject(three, errWaitingFull)
 		for range waitingMax {
 			l.Accept()
 		}
-		mustRefuse(two, errConversationsFull)
+		mustReject(two, errPeerStreamsFull)
 		mustDial(three)
 		last.Close()
 		synctest.Wait()
-		mustRefuse(two, errConversationsFull) // the program has to close it as well
+		mustReject(two, errPeerStreamsFull) // the application has to close it as well
 		one.mu.Lock()
 		peer := (*one.peers.Load())[2]
 		one.mu.Unlock()
-		for c := range peer.conversations {
+		for c := range peer.peerStreams {
 			c.Close()
 			break
 		}
@@ -285,14 +285,14 @@ func TestConversationsAreBounded(t *testing.T) {
 	})
 }
 
-// A guest stays while there is a conversation with it.
+// A guest stays while there is a peer stream with it.
 func TestConversationWithAGuest(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start1(t, 1, "n1:1", nil)
 		two := n.start1(t, 2, "n2:1", map[raft.NodeID]string{1: "n1:1"})
 		two.waitConnected(t, 1)
 		two.SetPeer(1, "")
-		here, there := converse(t, one, two)
+		here, there := dialStream(t, one, two)
 		time.Sleep(time.Hour)
 		expectAlive(t, here, there)
 		if _, ok := one.guest(2); !ok {
@@ -306,7 +306,7 @@ func TestConversationWithAGuest(t *testing.T) {
 	})
 }
 
-// Dial tries the places of the peer in turn, ends with its context, and says what is wrong.
+// Dial tries the peer's addresses in turn, ends with its context, and says what is wrong.
 func TestDialInVain(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		silent, _ := n.listen("silent:1")
@@ -318,8 +318,8 @@ func TestDialInVain(t *testing.T) {
 			}
 		}()
 		defer silent.Close()
-		stranger := n.start(t, 2, "stranger:1", func(c *Config) { c.ClusterID++ })
-		stranger.Listener()
+		foreign := n.start(t, 2, "stranger:1", func(c *Config) { c.ClusterID++ })
+		foreign.Listener()
 		three := n.start(t, 3, "three:1", func(*Config) {})
 		three.Listener()
 		one := n.start(t, 1, "n1:1", func(c *Config) {
@@ -361,7 +361,8 @@ func TestDialInVain(t *testing.T) {
 	})
 }
 
-// A stranger that asks about conversations and then says nothing, or something else, costs no more than any other.
+// An unidentified client that queries for peer streams and then says nothing, or something else, costs no more than any
+// other.
 func TestHostileConversations(t *testing.T) {
 	one := start1(t, 1, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
 	one.Listener()
@@ -372,20 +373,20 @@ func TestHostileConversations(t *testing.T) {
 		"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
 	} {
 		f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
-		if a := f.answer(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
+		if a := f.readResponse(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
 			t.Errorf("%s: answer %+v", name, a)
 		}
 		f.write(next)
 		f.waitClosed()
 	}
 	f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
-	f.answer()
+	f.readResponse()
 	before := one.Stats().Refused
 	f.Close() // it wanted to know no more
 	eventually(t, "it is no stranger any more", func() bool {
 		one.mu.Lock()
 		defer one.mu.Unlock()
-		return len(one.strangers) == 0
+		return len(one.unidentified) == 0
 	})
 	if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
 		t.Errorf("%+v, %d refused before", s, before)

@@ -48,8 +48,8 @@
 // query that 0.1.0 also understands:
 //
 //	dialer                                acceptor
-//	question: +conversation        ---->
-//	                               <----  told: I am member to; an old one: nobody, and the connection ends
+//	query: +conversation           ---->
+//	                               <----  response: I am member to; 0.1.0: no member, and it disconnects
 //	hello{cluster, from, to, ...}  ---->
 //	                               <----  response: accepted, or rejected and why
 //	what the programs like         <--->

@@ -113,18 +113,18 @@ func TestFlushWhileTLSWrites(t *testing.T) {
 	})
 }
 
-// roomy is a socket that takes everything.
-type roomy struct{ net.Conn }
+// unboundedSocket accepts every write.
+type unboundedSocket struct{ net.Conn }
 
-func (roomy) Write(b []byte) (int, error) { return len(b), nil }
-func (roomy) setNoWait(on bool) bool      { return on }
-func (roomy) hasBacklog() bool            { return false }
+func (unboundedSocket) Write(b []byte) (int, error) { return len(b), nil }
+func (unboundedSocket) setNoWait(on bool) bool      { return on }
+func (unboundedSocket) hasBacklog() bool            { return false }
 
 // flushing returns an outbox whose writer is idle, and a function that counts its writes. It needs a synctest bubble.
 func flushing(t *testing.T) (o *outbox, writes func() uint64) {
 	o = &outbox{}
 	o.init(1<<20, 1<<20)
-	o.attach(roomy{})
+	o.attach(unboundedSocket{})
 	go func() {
 		for batch, ok := o.take(nil); ok; batch, ok = o.take(batch) {
 		}

@@ -83,7 +83,7 @@ func (f *frameReader) fill() error {
 	if f.start == f.end {
 		f.start, f.end = 0, 0
 	} else if f.start > len(f.buf)/2 || f.end == len(f.buf) {
-		f.end = copy(f.buf, f.buf[f.start:f.end]) // little is moved, and a read has room again
+		f.end = copy(f.buf, f.buf[f.start:f.end]) // the copy is small, and frees space for the next read
 		f.start = 0
 	}
 	n, err := f.r.Read(f.buf[f.end:])
@@ -186,7 +186,7 @@ func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet
 	return packets, nil
 }
 
-// countPackets returns how many packets begin in a payload's first frameBytesTarget bytes. With many groups these are
+// countPackets returns how many packets start in a payload's first frameBytesTarget bytes. With many groups these are
 // hundreds. It looks no further, because nothing of them is checked yet.
 func countPackets(b []byte) (n int) {
 	for at, end := int64(0), int64(min(len(b), frameBytesTarget)); at+packetHeadBytes <= end; n++ {

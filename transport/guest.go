@@ -8,13 +8,13 @@ import (
 )
 
 // A guest is a member that SetPeer did not name and that has said hello: of a configuration that is newer than this
-// member's, or older, or the first that a new member hears. Raft answers it, so it is a peer at the address that it
+// member's, or older, or the first that a new member hears. Raft responds to it, so it is a peer at the address that it
 // gave. These are the differences:
 //
 //   - its connections are dialled when there is something to send and end when there is nothing, those of class Main
 //     too: two guests of each other would else stay so for ever, each for the other's connection;
-//   - it ends when there was no connection from it, and no conversation with it, for IdleTimeout;
-//   - there are at most guestsMax, with little room for each;
+//   - it ends when there was no connection from it, and no peer stream with it, for IdleTimeout;
+//   - there are at most guestsMax, with a small outbox each;
 //   - while it gives no address, what is sent to it is dropped.
 //
 // SetPeer makes a peer of it, and never the other way round: a peer that is removed ends, and its next hello makes
@@ -93,7 +93,7 @@ func (p *peer) idleLeft() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.t.config.IdleTimeout
-	if len(p.conversations) > 0 {
+	if len(p.peerStreams) > 0 {
 		return idle
 	}
 	for i := range p.lanes {
@@ -118,7 +118,7 @@ func (t *Transport) left(id raft.NodeID) {
 }
 
 // yield ends the count of a connection from the member id, or of a peer of that id. When nobody is counted, nobody is
-// handing on its packets, and strangers with ever new ids leave nothing behind. The caller holds the mutex.
+// delivering its packets, and unknown senders with ever new ids leave nothing behind. The caller holds the mutex.
 func (t *Transport) yield(id raft.NodeID) {
 	r := t.receiving[id]
 	if r.users--; r.users == 0 {

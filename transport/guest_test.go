@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// greet says hello to m as member id, which is reached at address, and shows signs of life until it is closed.
-func (n *memory) greet(t *testing.T, m *member, id raft.NodeID, address string) fake {
+// handshake sends a hello to m as member id, which is reached at address, and sends keepalives until it is closed.
+func (n *memory) handshake(t *testing.T, m *member, id raft.NodeID, address string) fake {
 	t.Helper()
 	f := n.dialAs(t, m, wire.Hello{ClusterID: cluster, From: id, To: m.id, Address: address}).mustAccept()
 	go io.Copy(io.Discard, f)
@@ -64,7 +64,7 @@ func (n *memory) startJoiner(t *testing.T) (joiner, other *member) {
 	return joiner, other
 }
 
-// A member that knows nobody hears any member that says hello, and can answer; it dials only to do so.
+// A member that knows nobody hears any member that says hello, and can respond; it dials only to do so.
 func TestGuestIsAnswered(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		joiner, other := n.startJoiner(t)
@@ -103,14 +103,14 @@ func TestGuestIsAnswered(t *testing.T) {
 func TestGuestEnds(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
-		f := n.greet(t, m, 2, "nowhere:1")
+		f := n.handshake(t, m, 2, "nowhere:1")
 		time.Sleep(time.Hour + idleTimeoutDefault*3/5)
 		f.Close()
 		time.Sleep(idleTimeoutDefault - time.Millisecond)
 		if _, ok := m.guest(2); !ok {
 			t.Fatal("the guest ended at once")
 		}
-		f = n.greet(t, m, 2, "nowhere:1")
+		f = n.handshake(t, m, 2, "nowhere:1")
 		time.Sleep(idleTimeoutDefault * 3 / 2)
 		if _, ok := m.guest(2); !ok {
 			t.Fatal("the guest ended although it came back")
@@ -158,17 +158,17 @@ func TestGuestsOfEachOtherEnd(t *testing.T) {
 func TestGuestsAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"})
-		n.greet(t, m, 2, "n2:1")
-		talks := n.greet(t, m, 100, "x:1")
+		n.handshake(t, m, 2, "n2:1")
+		talks := n.handshake(t, m, 100, "x:1")
 		for i := 1; i < guestsMax; i++ {
 			time.Sleep(time.Millisecond)
-			n.greet(t, m, raft.NodeID(100+i), "x:1")
+			n.handshake(t, m, raft.NodeID(100+i), "x:1")
 		}
 		talks.write(frameOf(numbered(1)))
 		m.next(t)
 		for i := range 10 {
 			time.Sleep(time.Millisecond)
-			n.greet(t, m, raft.NodeID(100+guestsMax+i), "x:1")
+			n.handshake(t, m, raft.NodeID(100+guestsMax+i), "x:1")
 		}
 		guests := 0
 		for _, p := range m.Stats().Peers {
@@ -197,13 +197,14 @@ func TestGuestsAreBounded(t *testing.T) {
 	})
 }
 
-// A guest that gives no address is heard and costs nothing; it is answered from when it gives one until it gives none.
+// A guest that gives no address is heard and costs nothing; it gets responses from when it gives one until it gives
+// none.
 func TestGuestWithoutAddress(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
 		// It has nobody to dial, or its connection would replace those that the test makes.
 		other := n.start1(t, 2, "n2:1", nil)
-		f := n.greet(t, m, 2, "")
+		f := n.handshake(t, m, 2, "")
 		f.write(frameOf(numbered(1)))
 		if d := m.next(t); d.from != 2 || d.packet != numbered(1) {
 			t.Errorf("got %+v", d)
@@ -224,12 +225,12 @@ func TestGuestWithoutAddress(t *testing.T) {
 		if s := m.Stats(); s.Peers[0].Breaks != 0 || len(m.unreachable) != 0 {
 			t.Errorf("no address was dialled: %+v", s.Peers[0])
 		}
-		n.greet(t, m, 2, "n2:1")
+		n.handshake(t, m, 2, "n2:1")
 		send(0)
 		if got := other.drain(); len(got) != 2 {
 			t.Errorf("answers %v", got)
 		}
-		n.greet(t, m, 2, "")
+		n.handshake(t, m, 2, "")
 		synctest.Wait()
 		if p, ok := m.guest(2); !ok || p.Connected || p.Bulk.Connected {
 			t.Errorf("peer %+v", p)
@@ -242,7 +243,7 @@ func TestGuestWithoutAddress(t *testing.T) {
 func TestGuestMoves(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
-		n.greet(t, m, 2, "old:1")
+		n.handshake(t, m, 2, "old:1")
 		m.Send(2, numbered(1))
 		synctest.Wait() // it is tried in vain
 		other := n.start1(t, 2, "new:1", map[raft.NodeID]string{1: "n1:1"})
@@ -254,20 +255,20 @@ func TestGuestMoves(t *testing.T) {
 		// The address of one in the configuration is the configuration's to say.
 		m.SetPeer(2, "new:1")
 		other.Close() // or it would dial again, and replace this connection
-		n.greet(t, m, 2, "old:1")
+		n.handshake(t, m, 2, "old:1")
 		if p := m.peer(t, 2); p.Address != "new:1" {
 			t.Errorf("a hello moved a peer: %+v", p)
 		}
 	})
 }
 
-// SetPeer makes a peer of a guest without breaking anything: it is connected to for good, and has a peer's room.
+// SetPeer makes a peer of a guest without breaking anything: it is connected to for good, and has a peer's outbox size.
 func TestGuestBecomesPeer(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		joiner, other := n.startJoiner(t)
 		joiner.Send(2, numbered(1))
 		other.drain()
-		f := n.greet(t, joiner, 3, "") // one that had no address
+		f := n.handshake(t, joiner, 3, "") // one that had no address
 		out := &(*joiner.peers.Load())[2].lanes[wire.Main].out
 		if out.bytesMax != guestBytesMax {
 			t.Errorf("a guest has room for %d bytes", out.bytesMax)
@@ -307,13 +308,13 @@ func TestGuestsTakeTurns(t *testing.T) {
 	release := sync.OnceFunc(func() { close(h.release) })
 	t.Cleanup(release) // or Close would wait for Receive
 	m := &member{Transport: tr, id: 1}
-	greet := wire.Hello{ClusterID: cluster, From: 2, To: 1}
-	first := dialAs(t, m, greet).mustAccept()
+	handshake := wire.Hello{ClusterID: cluster, From: 2, To: 1}
+	first := dialAs(t, m, handshake).mustAccept()
 	first.write(frameOf(numbered(1)))
 	<-h.entered
 	m.SetPeer(2, "")
 	first.waitClosed()
-	second := dialAs(t, m, greet)
+	second := dialAs(t, m, handshake)
 	eventually(t, "the second is there",
 		func() bool { return len(m.Stats().Peers) == 1 && newest(m, 2, wire.Main) != "" })
 	second.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -365,7 +366,7 @@ func TestCloseAsAGuestComes(t *testing.T) {
 	})
 }
 
-// Close ends guests in every state: heard, answered, being dialled, without an address, leaving.
+// Close ends guests in every state: heard, responded to, being dialled, without an address, leaving.
 func TestCloseEndsGuests(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{8: "n8:1", 9: "n9:1"})
@@ -374,11 +375,11 @@ func TestCloseEndsGuests(t *testing.T) {
 			others = append(others, n.start1(t, id, fmt.Sprintf("n%d:1", id), map[raft.NodeID]string{1: "n1:1"}))
 		}
 		others = append(others, n.start1(t, 8, "n8:1", nil))
-		n.listen("n9:1") // never answers
-		n.greet(t, m, 5, "")
-		n.greet(t, m, 6, "nowhere:1")
-		n.greet(t, m, 7, "n9:1")
-		gone := n.greet(t, m, 10, "nowhere:1")
+		n.listen("n9:1") // never responds
+		n.handshake(t, m, 5, "")
+		n.handshake(t, m, 6, "nowhere:1")
+		n.handshake(t, m, 7, "n9:1")
+		gone := n.handshake(t, m, 10, "nowhere:1")
 		for i := range 4 {
 			m.Send(raft.NodeID(3+i), numbered(1))
 			m.Send(raft.NodeID(3+i), chunk(1))

@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Each hello is refused with a verdict and a reason that say what is wrong, to the dialler and, once, in the log.
+// Each hello is rejected with a verdict and a reason that say what is wrong, to the dialler and, once, in the log.
 func TestHelloIsRefused(t *testing.T) {
 	m := start1(t, 2, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{1: "127.0.0.1:1", 3: "127.0.0.1:1"}
@@ -56,7 +56,7 @@ func TestHelloIsRefused(t *testing.T) {
 		for range 3 {
 			f := dialRaw(t, m)
 			f.write(c.hello)
-			if a := f.answer(); a.Verdict != c.verdict || !strings.Contains(a.Reason, c.reason) {
+			if a := f.readResponse(); a.Verdict != c.verdict || !strings.Contains(a.Reason, c.reason) {
 				t.Errorf("%s: answer %+v, want %v with %q", c.name, a, c.verdict, c.reason)
 			}
 			f.waitClosed()
@@ -84,7 +84,7 @@ func withChecksum(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(bytes.Clone(b[:n]), crc32.Checksum(b[:n], castagnoli))
 }
 
-// Two members that refuse each other say why, once, keep trying, and meet when the cause is gone.
+// Two members that reject each other say why, once, keep trying, and connect when the cause is gone.
 func TestRefusedDialerTriesOn(t *testing.T) {
 	var known atomic.Bool
 	a := start1(t, 1, func(c *Config) {
@@ -112,7 +112,7 @@ func TestRefusedDialerTriesOn(t *testing.T) {
 	a.waitConnected(t, 2)
 }
 
-// A member refuses a peer whose folder is another than it knows, whichever of them dials.
+// A member rejects a peer whose data directory is not the one it knows, whichever of them dials.
 func TestAdmitIsAskedWhenDialling(t *testing.T) {
 	l := newFakePeer(t)
 	m := start1(t, 1, func(c *Config) {
@@ -152,7 +152,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// What strangers send, or do not send, costs them their connection and nobody else anything.
+// What unidentified clients send, or do not send, costs them their connection and nobody else anything.
 func TestHostileStrangers(t *testing.T) {
 	t.Parallel()
 	ms := startAll(t, 2, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
@@ -180,24 +180,24 @@ func TestHostileStrangers(t *testing.T) {
 	}
 }
 
-// However many strangers come and say nothing, a member gets in.
+// However many unidentified clients connect and send nothing, a member gets in.
 func TestManyStrangers(t *testing.T) {
 	m := start1(t, 1, func(c *Config) {
 		c.HandshakeTimeout = time.Hour
 		c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"}
 	})
-	var strangers []fake
-	for range strangersMax + 10 {
-		strangers = append(strangers, dialRaw(t, m))
+	var unidentified []fake
+	for range unidentifiedMax + 10 {
+		unidentified = append(unidentified, dialRaw(t, m))
 	}
-	for _, f := range strangers[:10] {
+	for _, f := range unidentified[:10] {
 		f.waitClosed()
 	}
 	dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if n := len(m.strangers); n > strangersMax {
-		t.Errorf("%d strangers are waited for, the limit is %d", n, strangersMax)
+	if n := len(m.unidentified); n > unidentifiedMax {
+		t.Errorf("%d strangers are waited for, the limit is %d", n, unidentifiedMax)
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 	patience = 30 * time.Second
 )
 
-// member is a transport under test, with a handler that passes on what it is told.
+// member is a transport under test, with a handler that forwards the calls it receives.
 type member struct {
 	*Transport
 	id          raft.NodeID
@@ -36,7 +36,7 @@ type delivery struct {
 	packet wire.Packet
 }
 
-// refused is what Handler.Refused was told.
+// refused holds the arguments of Handler.Refused.
 type refused struct {
 	peer    raft.NodeID
 	verdict wire.Verdict
@@ -200,7 +200,7 @@ func (l *logs) String() string {
 
 func (l *logs) count(s string) int { return strings.Count(l.String(), s) }
 
-// numbered is a packet that can be told from others.
+// numbered is a packet that can be distinguished from others.
 func numbered(n int) wire.Packet {
 	return wire.Packet{Group: 5, Message: raft.ReadIndex{Term: 1, Seq: uint64(n)}}
 }
@@ -250,7 +250,7 @@ func (f fake) write(b []byte) {
 	}
 }
 
-func (f fake) answer() wire.Answer {
+func (f fake) readResponse() wire.Answer {
 	f.t.Helper()
 	a, err := wire.ReadAnswer(f)
 	if err != nil {
@@ -261,7 +261,7 @@ func (f fake) answer() wire.Answer {
 
 func (f fake) mustAccept() fake {
 	f.t.Helper()
-	if a := f.answer(); a.Verdict != wire.Accepted {
+	if a := f.readResponse(); a.Verdict != wire.Accepted {
 		f.t.Fatalf("answer %+v", a)
 	}
 	return f

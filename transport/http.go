@@ -79,7 +79,7 @@ func (t *Transport) serveHTTP(conn net.Conn, head []byte) error {
 	case err != nil:
 		return errHTTP
 	case r.etcdMember != 0:
-		t.refusals.Warn("an etcd member is still running, and cannot take part in this cluster: stop it, or start "+
+		t.rejectLog.Warn("an etcd member is still running, and cannot take part in this cluster: stop it, or start "+
 			"Balsa in its place", "member-id", r.etcdMember.Hex(), "from", hostOf(conn))
 		return errEtcd
 	case isEtcdProtocol(r.path):
@@ -89,7 +89,7 @@ func (t *Transport) serveHTTP(conn net.Conn, head []byte) error {
 	}
 	if body := (*get)(r.path); body != nil {
 		r.respond(conn, "200 OK", "application/json", body)
-		return errAnswered
+		return errQueryServed
 	}
 	r.respond(conn, "404 Not Found", "text/plain", []byte("This is a peer port: use a client URL\n"))
 	return errHTTP

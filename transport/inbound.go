@@ -17,7 +17,7 @@ import (
 // inbound is a connection that a peer dialled.
 type inbound struct {
 	conn        net.Conn
-	incarnation uint64        // of the dialler's data folder, as its hello gave it
+	incarnation uint64        // of the dialler's data directory, as its hello gave it
 	interval    time.Duration // of looking for signs of life
 
 	// Of the goroutine that reads.
@@ -69,7 +69,7 @@ func (in *inbound) Read(b []byte) (int, error) {
 }
 
 // pong shows the dialler a sign of life, unless it did so a moment ago. It also keeps Linux from acknowledging
-// every packet on its own, as it does where a program never answers.
+// every packet on its own, as it does where an application never responds.
 func (in *inbound) pong() error {
 	now := time.Now()
 	if now.Sub(in.ponged) < pongInterval {
@@ -80,8 +80,8 @@ func (in *inbound) pong() error {
 
 // What an acceptor writes. Diallers of 0.1.0 take either for a sign of life.
 const (
-	pongSign   = 0
-	pongAnswer = 1 // to a frame of no packets, at once
+	pongSign     = 0
+	pongResponse = 1 // the immediate response to an empty frame
 )
 
 func (in *inbound) show(now time.Time, pong byte) error {
@@ -91,11 +91,11 @@ func (in *inbound) show(now time.Time, pong byte) error {
 	return err
 }
 
-// serve finds out which member dialled accepted, a stranger, and hands on what it sends, until it ends. A conversation
-// goes to the program instead.
-func (t *Transport) serve(accepted *stranger) {
+// serve identifies the member that dialed accepted, and delivers its packets until the connection ends. A peer stream
+// goes to the application instead.
+func (t *Transport) serve(accepted *unidentifiedConn) {
 	accepted.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
-	conn, h, err := t.greet(accepted)
+	conn, h, err := t.handshake(accepted)
 	t.forget(accepted)
 	if err == nil && h.Class == wire.Conversation {
 		t.take(conn, h, accepted.group)
@@ -151,23 +151,23 @@ var errSaidNothing = errors.New("it connected but sent no handshake")
 
 // turnedAway counts and logs that conn was not let in.
 func (t *Transport) turnedAway(conn net.Conn, why error) {
-	if errors.Is(why, net.ErrClosed) || errors.Is(why, errAnswered) || errors.Is(why, errSaidNothing) {
-		return // closed here, because it gave way or all is closed, and that is told already; or it wanted no more
+	if errors.Is(why, net.ErrClosed) || errors.Is(why, errQueryServed) || errors.Is(why, errSaidNothing) {
+		return // closed locally (evicted, or shutting down) and already reported; or the dialer was done
 	}
 	t.refused.Add(1)
 	if why != errEtcd {
-		t.refusals.Warn("rejected connection on peer endpoint", "from", hostOf(conn), "cause", why)
+		t.rejectLog.Warn("rejected connection on peer endpoint", "from", hostOf(conn), "cause", why)
 	}
 }
 
-// greet returns the connection to speak on, and the dialler's hello, if that is let in.
-func (t *Transport) greet(accepted *stranger) (conn net.Conn, h wire.Hello, err error) {
-	if conn = accepted.Conn; t.net.greet != nil {
-		conn, err = t.net.greet(accepted)
+// handshake returns the connection to use and the dialer's hello, if it is admitted.
+func (t *Transport) handshake(accepted *unidentifiedConn) (conn net.Conn, h wire.Hello, err error) {
+	if conn = accepted.Conn; t.net.handshake != nil {
+		conn, err = t.net.handshake(accepted)
 	}
 	if err == errClear {
 		if _, failure := wire.ReadHello(conn); failure == nil {
-			t.refuse(conn, wire.WrongVersion, errTLS)
+			t.reject(conn, wire.WrongVersion, errTLS)
 		}
 	}
 	if err == nil {
@@ -176,8 +176,8 @@ func (t *Transport) greet(accepted *stranger) (conn net.Conn, h wire.Hello, err 
 	return conn, h, err
 }
 
-// welcome reads the dialler's hello. If it is to be refused it says so to the dialler and returns an error.
-func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, error) {
+// welcome reads the dialer's hello. If the hello is rejected, it notifies the dialer and returns an error.
+func (t *Transport) welcome(conn net.Conn, accepted *unidentifiedConn) (wire.Hello, error) {
 	var head bytes.Buffer
 	h, err := wire.ReadHello(io.TeeReader(conn, &head))
 	accepted.spoke.Store(head.Len() > 0)
@@ -193,19 +193,19 @@ func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, erro
 		h, accepted.group, err = t.agree(conn)
 	}
 	if errors.Is(err, wire.ErrVersion) {
-		t.refuse(conn, wire.WrongVersion, err)
+		t.reject(conn, wire.WrongVersion, err)
 	}
 	if err != nil {
 		return h, plain(err)
 	}
 	if h.Question() {
-		return h, t.answer(conn, h)
+		return h, t.serveQuery(conn, h)
 	}
 	if err := t.letIn(conn, h); err != nil {
 		return h, err
 	}
 	if err := t.vetCaller(h); err != nil {
-		t.refuse(conn, wire.UnknownSender, err)
+		t.reject(conn, wire.UnknownSender, err)
 		return h, fmt.Errorf("member %x: %w", h.From, err)
 	}
 	return h, nil
@@ -224,18 +224,18 @@ func (t *Transport) letIn(conn net.Conn, h wire.Hello) error {
 		}
 	}
 	if err != nil {
-		t.refuse(conn, verdict, err)
+		t.reject(conn, verdict, err)
 		return fmt.Errorf("member %x of cluster %x: %v: %w", h.From, h.ClusterID, verdict, err)
 	}
 	return nil
 }
 
-// refuse tells the dialler why. If that fails there is nobody to tell.
-func (t *Transport) refuse(conn net.Conn, v wire.Verdict, why error) {
+// reject sends the dialer the verdict and the reason. A write error cannot be reported to anyone.
+func (t *Transport) reject(conn net.Conn, v wire.Verdict, why error) {
 	conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: v, Reason: why.Error()}))
 }
 
-// accepted tells the dialler that it may send.
+// accepted notifies the dialer that it may send.
 func (t *Transport) accepted(conn net.Conn) error {
 	a := wire.Answer{
 		Verdict: wire.Accepted, Incarnation: t.config.Incarnation, Boot: t.boot,
@@ -298,7 +298,7 @@ func (l *lane) receive(in *inbound) error {
 	frames := newFrameReader(in, t.config.FrameBytesMax)
 	frames.stamped = in.stamped
 	frames.pinged = func() {
-		if in.show(time.Now(), pongAnswer) != nil {
+		if in.show(time.Now(), pongResponse) != nil {
 			in.conn.Close() // the next read says so
 		}
 	}

@@ -32,7 +32,7 @@ type lane struct {
 	receivedPackets, receivedBytes atomic.Uint64
 	malformed                      atomic.Uint64 // connections from the peer that ended because of what it sent
 
-	pinged atomic.Int64 // the transport's uptime when a ping was written that is not answered yet; zero: none
+	pinged atomic.Int64 // the transport's uptime when the outstanding ping was written; zero: none
 
 	redialed redialed // owned by run
 
@@ -41,7 +41,7 @@ type lane struct {
 	at          string   // the address that conn was dialled at
 	connected   bool     // conn's hello was accepted
 	boot        uint64   // of the process that accepted conn
-	incarnation uint64   // of its data folder
+	incarnation uint64   // of its data directory
 	breaks      uint64
 	lost        uint64 // of them, those that could be used before
 	lastErr     error
@@ -65,7 +65,7 @@ func newTurns() *turns {
 }
 
 // bulkBytesMax bounds the chunks of snapshots that wait for one peer. Chunks over it are dropped, and sent again
-// when no answer comes. A larger queue would only hold chunks that were sent again already.
+// when no response arrives. A larger queue would only hold chunks that were sent again already.
 const bulkBytesMax = 8 << 20
 
 // classOf says on which connection m travels.
@@ -83,7 +83,7 @@ func (l *lane) init(p *peer, class wire.Class, receiving chan struct{}) {
 	if track := p.t.config.Track; track != nil {
 		l.out.track = func(packet wire.Packet) func() { return track(p.id, packet) }
 	}
-	l.out.open(p.hasPlace())
+	l.out.open(p.hasDialAddress())
 	l.serve(p.guest)
 }
 
@@ -174,14 +174,14 @@ func (l *lane) session() (lived time.Duration, err error) {
 	return lived, err
 }
 
-// connect dials the peer's places in turn until the peer answers at one. The error is that of the likeliest place, or
-// the peer's own refusal.
+// connect dials the peer's addresses in turn until the peer responds. It returns the error of the likeliest address, or
+// the peer's own rejection.
 func (l *lane) connect() (conn net.Conn, err error) {
-	places, moves := l.peer.places()
-	if len(places) == 0 {
+	addresses, moves := l.peer.dialAddresses()
+	if len(addresses) == 0 {
 		return nil, errNowhere
 	}
-	for _, address := range places {
+	for _, address := range addresses {
 		if l.peer.hasMoved(moves) {
 			return nil, errMoved
 		}
@@ -189,7 +189,7 @@ func (l *lane) connect() (conn net.Conn, err error) {
 		if failure == nil {
 			return found, nil
 		}
-		r, refused := errors.AsType[*refusal](failure)
+		r, refused := errors.AsType[*rejectedError](failure)
 		switch {
 		case refused && r.isFinal(), failure == errMoved:
 			return nil, failure
@@ -200,7 +200,7 @@ func (l *lane) connect() (conn net.Conn, err error) {
 	return nil, err
 }
 
-// connectAt dials one place and says hello.
+// connectAt dials one address and performs the handshake.
 func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	p := l.peer
 	if err := p.t.vet(p.ctx, p.id, address, false); err != nil {
@@ -212,7 +212,7 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	if err != nil {
 		return nil, plain(err)
 	}
-	if err := l.greet(ctx, conn, address, moves); err != nil {
+	if err := l.handshake(ctx, conn, address, moves); err != nil {
 		conn.Close()
 		p.t.identifyCluster(ctx, address, err)
 		return nil, plain(err)
@@ -233,8 +233,8 @@ var (
 	errFlushed   = errors.New("all data was sent") // the peer leaves
 )
 
-// greet makes conn the lane's connection: it says hello and takes the answer, in the time that ctx leaves.
-func (l *lane) greet(ctx context.Context, conn net.Conn, address string, moves int) error {
+// handshake sends the hello and reads the response before ctx ends, and makes conn the lane's connection.
+func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, moves int) error {
 	p := l.peer
 	p.mu.Lock()
 	moved := p.moves != moves || p.ctx.Err() != nil
@@ -264,7 +264,7 @@ func (l *lane) greet(ctx context.Context, conn net.Conn, address string, moves i
 		return err
 	}
 	if a.Verdict != wire.Accepted {
-		return &refusal{a.Verdict, a.Reason}
+		return &rejectedError{a.Verdict, a.Reason}
 	}
 	if _, err := p.t.admit(p.id, a.Incarnation); err != nil {
 		return err
@@ -321,7 +321,7 @@ func (l *lane) watch(conn net.Conn) {
 		if n > 0 {
 			silent = 0
 			l.peer.noteContact()
-			if l.answered(b[:n]) && time.Since(asked) >= askInterval {
+			if l.handlePongs(b[:n]) && time.Since(asked) >= askInterval {
 				asked = time.Now()
 				l.out.wantPing()
 			}
@@ -346,15 +346,15 @@ func (l *lane) watch(conn net.Conn) {
 	conn.Close()
 }
 
-// answered takes in what the peer has shown, and reports whether somebody wants to know how long it takes to answer.
-func (l *lane) answered(signs []byte) bool {
-	tell := l.peer.t.config.RoundTrip
-	if tell == nil || l.class != wire.Main {
+// handlePongs processes the peer's keepalive bytes, and reports whether round-trip times are being measured.
+func (l *lane) handlePongs(signs []byte) bool {
+	report := l.peer.t.config.RoundTrip
+	if report == nil || l.class != wire.Main {
 		return false
 	}
-	if at := l.pinged.Load(); at > 0 && slices.Contains(signs, pongAnswer) {
+	if at := l.pinged.Load(); at > 0 && slices.Contains(signs, pongResponse) {
 		l.pinged.Store(0)
-		tell(l.peer.id, l.peer.t.uptime()-time.Duration(at))
+		report(l.peer.id, l.peer.t.uptime()-time.Duration(at))
 	}
 	return true
 }
@@ -362,7 +362,7 @@ func (l *lane) answered(signs []byte) bool {
 // startingTime is for how long after its own start a member says nothing of peers where nobody listens yet.
 const startingTime = 3 * time.Second
 
-// failed tells everyone that the connection broke, or could not be made, because of err.
+// failed reports that the connection broke, or could not be made, because of err.
 func (l *lane) failed(lived time.Duration, err error) {
 	p := l.peer
 	p.mu.Lock()
@@ -372,7 +372,7 @@ func (l *lane) failed(lived time.Duration, err error) {
 		return
 	}
 	if l.class == wire.Bulk {
-		// Whether the peer is alive is the main lane's to say, and the sender of a snapshot misses the answers.
+		// Only the main lane decides whether the peer is alive. A snapshot's sender notices the missing responses.
 		p.t.log.Warn("failed to open snapshot connection to peer",
 			"member-id", p.id.Hex(), "address", address, "cause", err)
 		return
@@ -389,13 +389,13 @@ func (l *lane) failed(lived time.Duration, err error) {
 	default:
 		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 	}
-	if r := (*refusal)(nil); errors.As(err, &r) {
+	if r := (*rejectedError)(nil); errors.As(err, &r) {
 		p.t.handler.Refused(p.id, r.verdict, r.reason)
 	}
 	p.t.handler.Unreachable(p.id)
 }
 
 func isWrongCluster(err error) bool {
-	r := (*refusal)(nil)
+	r := (*rejectedError)(nil)
 	return errors.As(err, &r) && r.verdict == wire.WrongCluster
 }

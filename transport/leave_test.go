@@ -18,12 +18,12 @@ import (
 func TestRemovedPeerIsAGuest(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "nowhere:1"})
-		f := n.greet(t, m, 2, "n2:1")
+		f := n.handshake(t, m, 2, "n2:1")
 		m.SetPeer(2, "")
 		time.Sleep(2 * flushTimeout)
 		m.expectNobody(t)
 		f.waitClosed()
-		n.greet(t, m, 2, "n2:1")
+		n.handshake(t, m, 2, "n2:1")
 		if p, ok := m.guest(2); !ok || p.Address != "n2:1" {
 			t.Errorf("peer %+v", p)
 		}
@@ -44,7 +44,7 @@ func TestRemovedPeerIsAGuest(t *testing.T) {
 				t.Errorf("%d peers leave", len(m.leaving))
 			}
 			m.mu.Unlock()
-			n.greet(t, m, 2, "n2:1")
+			n.handshake(t, m, 2, "n2:1")
 			synctest.Wait()
 			m.mu.Lock()
 			if len(m.leaving) != 0 {
@@ -137,14 +137,14 @@ func (c *halfClosed) Close() error {
 	return c.TCPConn.Close()
 }
 
-// What waits for a removed peer is written although it is refused by now, perhaps because it is removed.
+// What waits for a removed peer is written although it is rejected by now, perhaps because it is removed.
 func TestRemovedPeerIsRefused(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
-		var refuse atomic.Bool
+		var rejecting atomic.Bool
 		m, err := tryStart(t, 1, func(c *Config) {
 			c.Listen, c.Peers = "n1:1", map[raft.NodeID]string{2: "n2:1"}
 			c.Admit = func(raft.NodeID, uint64) error {
-				if refuse.Load() {
+				if rejecting.Load() {
 					return ErrUnknownSender
 				}
 				return nil
@@ -159,7 +159,7 @@ func TestRemovedPeerIsRefused(t *testing.T) {
 		n.mainRate = 10_000
 		m.Send(2, entries(1, 5000))
 		m.SetPeer(2, "")
-		refuse.Store(true)
+		rejecting.Store(true)
 		m.Recheck()
 		synctest.Wait()
 		if newest(other, 1, wire.Main) == "" || other.peer(t, 1).Connected {

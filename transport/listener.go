@@ -14,24 +14,24 @@ import (
 type listener struct {
 	t      *Transport
 	group  raft.GroupID
-	shared *listener          // has the conversations of groups that never had a listener; nil in that queue itself
-	seats  chan struct{}      // one taken for each conversation that is not accepted yet
-	ready  chan *conversation // never full: each has a seat
-	ctx    context.Context    // ends when the listener is closed
+	shared *listener        // has the streams of groups that never had a listener; nil in that queue itself
+	seats  chan struct{}    // semaphore: one slot per stream that is not accepted yet
+	ready  chan *peerStream // never full: each holds a slot of seats
+	ctx    context.Context  // ends when the listener is closed
 	cancel context.CancelFunc
 	once   sync.Once
 }
 
-// acceptQueues routes conversations to listeners.
+// acceptQueues routes peer streams to listeners.
 type acceptQueues struct {
 	mu sync.Mutex
-	// byGroup keeps nil for a group whose listener was closed, so that no other group accepts its conversations.
+	// byGroup keeps nil for a group whose listener was closed, so that no other group accepts its streams.
 	byGroup map[raft.GroupID]*listener
 	shared  *listener // nil while open is zero
 	open    int       // listeners that accept from shared
 }
 
-// waitingMax bounds the conversations that wait in one accept queue.
+// waitingMax bounds the streams that wait in one accept queue.
 const waitingMax = 64
 
 var (
@@ -40,13 +40,13 @@ var (
 		"this member", waitingMax)
 )
 
-// Listener returns the listener for conversations that peers begin with Dial. They are refused before the first call of
+// Listener returns the listener for streams that peers open with Dial. They are rejected before the first call of
 // Listener, and after the listener was closed until the next one. There is one at a time: while it is open, each call
 // returns it. Its Accept fails once it, or the transport, is closed, with an error that wraps net.ErrClosed.
 func (t *Transport) Listener() net.Listener { return t.GroupListener(context.Background(), 0) }
 
-// GroupListener is Listener for the conversations that peers open with DialGroup. It is closed when ctx ends.
-// Conversations for a group that has never had a listener go to any listener that accepts.
+// GroupListener is Listener for the streams that peers open with DialGroup. It is closed when ctx ends.
+// Streams for a group that has never had a listener go to any listener that accepts.
 func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.Listener {
 	if ctx.Err() != nil {
 		return t.newListener(ctx) // closed, and must not replace the listener of a later caller
@@ -70,12 +70,12 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 }
 
 func (t *Transport) newListener(ctx context.Context) *listener {
-	l := &listener{t: t, seats: make(chan struct{}, waitingMax), ready: make(chan *conversation, waitingMax)}
+	l := &listener{t: t, seats: make(chan struct{}, waitingMax), ready: make(chan *peerStream, waitingMax)}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	return l
 }
 
-// of returns the queue for the conversations of a group, or nil.
+// of returns the queue for the streams of a group, or nil.
 func (q *acceptQueues) of(group raft.GroupID) *listener {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -98,7 +98,7 @@ func (q *acceptQueues) remove(l *listener) (last bool) {
 	return q.open == 0
 }
 
-// Accept waits for the next conversation.
+// Accept waits for the next peer stream.
 func (l *listener) Accept() (net.Conn, error) {
 	if !l.isClosed() {
 		select {
@@ -115,7 +115,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, fmt.Errorf("transport: peer stream listener is closed: %w", net.ErrClosed)
 }
 
-// Close ends the conversations that wait, unless another listener can accept them. Those that were accepted go on.
+// Close closes the queued streams, unless another listener can accept them. Accepted streams stay open.
 func (l *listener) Close() error {
 	l.cancel()
 	l.once.Do(func() {
@@ -132,7 +132,7 @@ func (l *listener) Addr() net.Addr { return l.t.listeners[0].Addr() }
 
 func (l *listener) isClosed() bool { return l.ctx.Err() != nil || l.t.ctx.Err() != nil }
 
-// reserve takes a seat for a conversation. l is nil if there is no listener.
+// reserve takes a slot for a stream. l is nil if there is no listener.
 func (l *listener) reserve() error {
 	if l == nil || l.isClosed() {
 		return errNoListener
@@ -147,8 +147,8 @@ func (l *listener) reserve() error {
 
 func (l *listener) release() { <-l.seats }
 
-// deliver hands over a conversation that has a seat.
-func (l *listener) deliver(c *conversation) {
+// deliver queues a stream that has reserved a slot.
+func (l *listener) deliver(c *peerStream) {
 	l.ready <- c
 	if l.isClosed() {
 		l.dismiss() // Close may have looked before c was there

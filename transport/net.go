@@ -29,10 +29,10 @@ type Network interface {
 type network struct {
 	listen func(address string) (net.Listener, error)
 	dial   func(ctx context.Context, address string) (net.Conn, error)
-	// greet, if it is set, makes of an accepted connection the one to speak on. It may take as long as the
+	// handshake, if set, wraps an accepted connection, as TLS does. It may take as long as the
 	// connection's deadline allows, so it is never called where others wait. It returns a connection with each error,
 	// too.
-	greet func(net.Conn) (net.Conn, error)
+	handshake func(net.Conn) (net.Conn, error)
 }
 
 // network returns c.Network, or TCP if there is none.

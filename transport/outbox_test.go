@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// fill puts p until it finds no room, and checks the bound on the way.
+// fill puts p until the outbox is full, and checks the bound on the way.
 func fill(t *testing.T, o *outbox, p wire.Packet) (put int) {
 	t.Helper()
 	for o.put(p) == queued {
@@ -19,7 +19,7 @@ func fill(t *testing.T, o *outbox, p wire.Packet) (put int) {
 	return put
 }
 
-// The bound holds for what waits and what is being written together, and entries leave room for votes.
+// The bound holds for what waits and what is being written together, and entries leave space for votes.
 func TestOutboxBound(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1<<20)
@@ -51,7 +51,7 @@ func TestOutboxBound(t *testing.T) {
 	}
 }
 
-// A packet that is refused for its size leaves no trace in the bytes.
+// A packet that is rejected for its size leaves no trace in the bytes.
 func TestOutboxTooLarge(t *testing.T) {
 	for _, before := range [][]wire.Packet{nil, {numbered(1)}, {entries(1, 900)}} {
 		var o, clean outbox
@@ -72,7 +72,7 @@ func TestOutboxTooLarge(t *testing.T) {
 	}
 }
 
-// The first cause for which a connection is broken is the one that is told, and it does not outlive the
+// The first cause for which a connection is broken is the one that is reported, and it does not outlive the
 // connection.
 func TestOutboxBroken(t *testing.T) {
 	var o outbox

@@ -26,11 +26,11 @@ type peer struct {
 	leaving     bool     // changes once, to true
 	address     string   // SetPeer's, or a guest's own; empty: of a guest that gave none
 	moves       int      // how often address has changed
-	others      []string // other places at which it may be reached, the newest first
+	others      []string // alternative addresses, newest first
 	incarnation uint64   // as the peer last gave it
 	lastContact time.Time
 
-	conversations map[*conversation]struct{} // those that have not ended; nil until there is one
+	peerStreams map[*peerStream]struct{} // the open streams; nil until there is one
 }
 
 func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *turns) *peer {
@@ -60,7 +60,7 @@ func (p *peer) stop() {
 	for i := range p.lanes {
 		p.lanes[i].stop()
 	}
-	p.hangUp(func(*conversation) bool { return true })
+	p.hangUp(func(*peerStream) bool { return true })
 }
 
 // leave lets what waits for the peer be written, and ends its connections then. What it sends until then is handed on.
@@ -100,7 +100,7 @@ func (p *peer) moveTo(address string) {
 	p.moves++
 	for i := range p.lanes {
 		l := &p.lanes[i]
-		l.out.open(p.hasPlace())
+		l.out.open(p.hasDialAddress())
 		if l.connected && l.at == address {
 			continue // the configuration has followed the peer, and nothing need be sent again
 		}
@@ -124,7 +124,7 @@ func (p *peer) heard(h wire.Hello) {
 		p.lanes[i].heard(h)
 	}
 	// Those with another process of the peer lead nowhere, which TCP might not say for minutes.
-	p.hangUp(func(c *conversation) bool { return c.boot != h.Boot })
+	p.hangUp(func(c *peerStream) bool { return c.boot != h.Boot })
 }
 
 func (p *peer) heardNow() { p.heardAt.Store(int64(p.t.uptime())) }

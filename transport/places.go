@@ -9,32 +9,32 @@ import (
 )
 
 // A peer can come back at another address than SetPeer named, and then nobody but the peer may know of it. So a peer
-// has several places: SetPeer's address, the one in its newest hello, those of Config.Places, and those at which it was
-// found (see seek). They are dialled in turn until one answers as this peer. A wrong one costs an attempt and no more,
-// for the hello names the member that it is meant for, and every other member refuses it.
+// has several candidate addresses: SetPeer's address, the one in its newest hello, those of Config.Places, and those at
+// which it was found (see seek). They are dialed in turn until one responds as this peer. A wrong one costs an attempt
+// and no more, because the hello names the member that it is meant for, and every other member rejects it.
 
-// placesMax bounds the places of one peer beside SetPeer's address. The oldest gives way.
-const placesMax = 8
+// otherAddressesMax bounds a peer's addresses other than SetPeer's. The oldest is evicted.
+const otherAddressesMax = 8
 
 // AnyPort reports whether a member that listens at address takes any port that is free.
 func AnyPort(address string) bool { return strings.HasSuffix(address, ":0") && !IsSocket(address) }
 
-// places returns where the peer may be reached, the likeliest first, and a number that grows with each change of
-// SetPeer's address: what was begun before such a change is void.
-func (p *peer) places() (all []string, moves int) {
+// dialAddresses returns the peer's candidate addresses, likeliest first, and a counter that grows with each change of
+// SetPeer's address: a dial that started before such a change is stale.
+func (p *peer) dialAddresses() (all []string, moves int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, place := range append([]string{p.address}, p.others...) {
+	for _, candidate := range append([]string{p.address}, p.others...) {
 		// A member that takes any port is at port 0 until it has said which one it has.
-		if place != "" && !AnyPort(place) && !slices.Contains(all, place) {
-			all = append(all, place)
+		if candidate != "" && !AnyPort(candidate) && !slices.Contains(all, candidate) {
+			all = append(all, candidate)
 		}
 	}
 	return all, p.moves
 }
 
-// hasPlace reports whether there is anywhere to dial. The caller holds the mutex, if the peer is known to others yet.
-func (p *peer) hasPlace() bool { return p.address != "" || len(p.others) > 0 }
+// hasDialAddress reports whether the peer has any address. The caller holds the mutex, if the peer is already shared.
+func (p *peer) hasDialAddress() bool { return p.address != "" || len(p.others) > 0 }
 
 // hasMoved reports whether SetPeer has named another address since there were so many moves.
 func (p *peer) hasMoved(moves int) bool {
@@ -52,7 +52,7 @@ func (p *peer) mayBeAt(address string) {
 	known := address == p.address || slices.Contains(p.others, address)
 	p.others = slices.DeleteFunc(p.others, func(other string) bool { return other == address })
 	p.others = slices.Insert(p.others, 0, address)
-	p.others = p.others[:min(len(p.others), placesMax)]
+	p.others = p.others[:min(len(p.others), otherAddressesMax)]
 	if known {
 		return
 	}

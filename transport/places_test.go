@@ -125,7 +125,7 @@ func TestSeek(t *testing.T) {
 	})
 }
 
-// A member that knows nobody yet, and is not where the others dial it, greets those that it finds.
+// A member that knows nobody yet, and is not where the others dial it, handshakes with those that it finds.
 func TestSeekBeforeItKnowsAnybody(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		leader := n.start(t, 1, "n1:1", func(c *Config) { c.Peers = map[raft.NodeID]string{2: "old:1"} })
@@ -156,17 +156,18 @@ func TestSeekFindsOlderMembers(t *testing.T) {
 	})
 }
 
-// Hellos cannot make a peer's places grow without end.
+// Hellos cannot make a peer's address list grow without bound.
 func TestPlacesAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "nowhere:1"})
-		for i := range 3 * placesMax {
+		for i := range 3 * otherAddressesMax {
 			n.dialAs(t, one,
 				wire.Hello{ClusterID: cluster, From: 2, To: 1, Address: string(rune('a'+i)) + ":1"}).mustAccept()
 		}
-		places, _ := (*one.peers.Load())[2].places()
-		if len(places) != placesMax+1 || places[0] != "nowhere:1" || places[1] != string(rune('a'+3*placesMax-1))+":1" {
-			t.Errorf("places %q", places)
+		addresses, _ := (*one.peers.Load())[2].dialAddresses()
+		if len(addresses) != otherAddressesMax+1 || addresses[0] != "nowhere:1" ||
+			addresses[1] != string(rune('a'+3*otherAddressesMax-1))+":1" {
+			t.Errorf("places %q", addresses)
 		}
 	})
 }

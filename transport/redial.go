@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A dial that this host refuses is cheap, so a local peer that is down is dialed every redialInterval during the
-// backoff. These dials are not attempts of the lane: each of those would be reported to Handler.Unreachable, which
-// wakes quiesced groups.
+// A dial that fails locally with ECONNREFUSED is cheap, so a local peer that is down is dialed every redialInterval
+// during the backoff. These dials are not attempts of the lane: each of those would be reported to Handler.Unreachable,
+// which wakes quiesced groups.
 
 // redialed is a connection that was made during the backoff, for the next attempt.
 type redialed struct {
@@ -32,17 +32,17 @@ func (r *redialed) discard() {
 // nothing listens at a local address. Otherwise it returns nil.
 func (l *lane) redialer(err error) func() bool {
 	p := l.peer
-	places, _ := p.places()
+	addresses, _ := p.dialAddresses()
 	noListener := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrNotExist) // the latter for a Unix socket
-	if l.class != wire.Main || !noListener || len(places) == 0 || !endpoint.IsLocal(places[0]) {
+	if l.class != wire.Main || !noListener || len(addresses) == 0 || !endpoint.IsLocal(addresses[0]) {
 		return nil
 	}
 	return func() bool {
 		ctx, cancel := context.WithTimeout(p.ctx, p.t.config.HandshakeTimeout)
 		defer cancel()
-		conn, err := p.t.net.dial(ctx, places[0])
+		conn, err := p.t.net.dial(ctx, addresses[0])
 		if err == nil {
-			l.redialed = redialed{conn, places[0]}
+			l.redialed = redialed{conn, addresses[0]}
 		}
 		return err == nil
 	}

@@ -18,7 +18,7 @@ func (t *Transport) accept(l net.Listener) {
 		conn, err := l.Accept()
 		if err == nil {
 			pause.reset()
-			if s := t.meet(rawsock.Wrap(conn)); s != nil {
+			if s := t.trackUnidentified(rawsock.Wrap(conn)); s != nil {
 				t.running.Go(func() { t.serve(s) })
 			} else {
 				conn.Close()

@@ -10,9 +10,9 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Members can all come back at new addresses at once, as containers do, and be told a list of today's addresses that
+// Members can all come back at new addresses at once, as containers do, and be given a list of today's addresses that
 // does not say whose each is. So while a peer cannot be reached this member asks at each of Config.Seek's addresses who
-// is there, and dials the peer that it finds. A member that is found and is no peer is greeted all the same, once: it
+// is there, and dials the peer that it finds. A member that is found and is not a peer still gets one handshake: it
 // may be waiting for this one at an old address, as a leader does for a member that it has just added.
 
 const (
@@ -37,9 +37,9 @@ func (t *Transport) seek() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
-		places := t.config.Seek(ctx)
+		addresses := t.config.Seek(ctx)
 		cancel()
-		t.askAll(places[:min(len(places), seekMax)])
+		t.askAll(addresses[:min(len(addresses), seekMax)])
 		pause = min(2*pause, seekPauseMax)
 	}
 }
@@ -65,30 +65,30 @@ func (p *peer) isConnected() bool {
 	return p.lanes[wire.Main].connected
 }
 
-func (t *Transport) askAll(places []string) {
+func (t *Transport) askAll(addresses []string) {
 	var asked sync.WaitGroup
-	for _, place := range places {
-		asked.Go(func() { t.askAt(place) })
+	for _, address := range addresses {
+		asked.Go(func() { t.askAt(address) })
 	}
 	asked.Wait()
 }
 
-// askAt finds out which member is at a place, and lets it be reached there.
-func (t *Transport) askAt(place string) {
-	if place == t.config.Advertise || slices.Contains(t.ownAddresses(), place) {
+// askAt identifies the member at an address, and records the address for it.
+func (t *Transport) askAt(address string) {
+	if address == t.config.Advertise || slices.Contains(t.ownAddresses(), address) {
 		return
 	}
-	id := t.whoIsAt(place)
+	id := t.whoIsAt(address)
 	if id == 0 || id == t.config.ID {
 		return
 	}
 	if p := (*t.peers.Load())[id]; p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.mayBeAt(place)
+		p.mayBeAt(address)
 		return
 	}
-	t.greetOnce(id, place)
+	t.handshakeOnce(id, address)
 }
 
 func (t *Transport) ownAddresses() (all []string) {
@@ -98,12 +98,12 @@ func (t *Transport) ownAddresses() (all []string) {
 	return all
 }
 
-// whoIsAt returns the member of this cluster that answers at a place, zero if none does.
-func (t *Transport) whoIsAt(place string) raft.NodeID {
+// whoIsAt returns the member of this cluster that responds at an address, zero if none does.
+func (t *Transport) whoIsAt(address string) raft.NodeID {
 	// A member that does not understand the first question may know itself by this address.
-	for _, about := range []string{"", place} {
+	for _, about := range []string{"", address} {
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
-		a, err := t.net.ask(ctx, place, about)
+		a, err := t.net.ask(ctx, address, about)
 		cancel()
 		if err != nil || a.Verdict != wire.Told || a.ClusterID != t.cluster.Load() {
 			return 0
@@ -115,14 +115,14 @@ func (t *Transport) whoIsAt(place string) raft.NodeID {
 	return 0
 }
 
-// greetOnce says hello to a member, which learns from it where this one is, and no more.
-func (t *Transport) greetOnce(id raft.NodeID, place string) {
-	if t.vet(t.ctx, id, place, false) != nil {
+// handshakeOnce sends a member a hello, only so that it learns this member's address.
+func (t *Transport) handshakeOnce(id raft.NodeID, address string) {
+	if t.vet(t.ctx, id, address, false) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
 	defer cancel()
-	conn, err := t.net.dial(ctx, place)
+	conn, err := t.net.dial(ctx, address)
 	if err != nil {
 		return
 	}
@@ -132,5 +132,5 @@ func (t *Transport) greetOnce(id raft.NodeID, place string) {
 	if _, err := conn.Write(wire.AppendHello(nil, t.hello(id, wire.Main))); err != nil {
 		return
 	}
-	wire.ReadAnswer(conn) // a refusal is logged there, and there is nothing to be done about it here
+	wire.ReadAnswer(conn) // the other side logs a rejection; there is nothing to do here
 }

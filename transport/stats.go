@@ -13,7 +13,7 @@ import (
 type Stats struct {
 	Peers          []PeerStats // ascending by ID
 	DroppedUnknown uint64      // packets to members that are no peers, or that gave no address
-	Refused        uint64      // connections that were not let in
+	Refused        uint64      // rejected connections
 }
 
 // PeerStats is one peer's part of Stats.
@@ -39,7 +39,7 @@ type LaneStats struct {
 	SentPackets   uint64 // written to the connection; not necessarily received
 	SentBytes     uint64
 	Writes        uint64
-	DroppedFull   uint64 // packets that found no room in the outbox
+	DroppedFull   uint64 // packets dropped because the outbox was full
 	DroppedLarge  uint64 // packets that no frame can hold
 	DroppedBroken uint64 // packets that waited, or were being written, when the connection broke
 
@@ -48,7 +48,7 @@ type LaneStats struct {
 	Malformed       uint64 // connections from it that ended because of what it sent
 }
 
-// Refused returns how many connections were not let in.
+// Refused returns the number of rejected connections.
 func (t *Transport) Refused() uint64 { return t.refused.Load() }
 
 // Stats returns the counters as they are now.

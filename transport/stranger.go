@@ -8,15 +8,15 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// stranger is an accepted connection that has not identified itself yet.
-type stranger struct {
+// unidentifiedConn is an accepted connection that has not identified itself yet.
+type unidentifiedConn struct {
 	net.Conn
 	host  string
 	spoke atomic.Bool  // it has sent something
 	group raft.GroupID // whose listener it has asked for; zero: none
 }
 
-func (s *stranger) Read(b []byte) (int, error) {
+func (s *unidentifiedConn) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if n > 0 && !s.spoke.Load() {
 		s.spoke.Store(true)
@@ -24,30 +24,30 @@ func (s *stranger) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// meet takes conn in as a stranger. It returns nil if the transport is closed.
-func (t *Transport) meet(conn net.Conn) *stranger {
+// trackUnidentified registers conn as unidentified. It returns nil if the transport is closed.
+func (t *Transport) trackUnidentified(conn net.Conn) *unidentifiedConn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
 		return nil
 	}
-	if len(t.strangers) >= strangersMax {
-		i := oldestOfLargestGroup(t.strangers)
-		evicted := t.strangers[i]
+	if len(t.unidentified) >= unidentifiedMax {
+		i := oldestOfLargestGroup(t.unidentified)
+		evicted := t.unidentified[i]
 		evicted.Close()
-		t.strangers = slices.Delete(t.strangers, i, i+1)
+		t.unidentified = slices.Delete(t.unidentified, i, i+1)
 		t.refused.Add(1)
-		t.refusals.Warn("too many unidentified connections on the peer port; closed one",
-			"from", evicted.host, "limit", strangersMax)
+		t.rejectLog.Warn("too many unidentified connections on the peer port; closed one",
+			"from", evicted.host, "limit", unidentifiedMax)
 	}
-	s := &stranger{Conn: conn, host: hostOf(conn)}
-	t.strangers = append(t.strangers, s)
+	s := &unidentifiedConn{Conn: conn, host: hostOf(conn)}
+	t.unidentified = append(t.unidentified, s)
 	return s
 }
 
 // oldestOfLargestGroup groups connections by their host, and by whether they have sent something. If simply the oldest
 // were closed, a flood would close a peer's connection before the round trips of its handshake have ended.
-func oldestOfLargestGroup(all []*stranger) int {
+func oldestOfLargestGroup(all []*unidentifiedConn) int {
 	type group struct {
 		host  string
 		spoke bool
@@ -62,10 +62,10 @@ func oldestOfLargestGroup(all []*stranger) int {
 	return oldest
 }
 
-func (t *Transport) forget(s *stranger) {
+func (t *Transport) forget(s *unidentifiedConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if i := slices.Index(t.strangers, s); i >= 0 {
-		t.strangers = slices.Delete(t.strangers, i, i+1)
+	if i := slices.Index(t.unidentified, s); i >= 0 {
+		t.unidentified = slices.Delete(t.unidentified, i, i+1)
 	}
 }

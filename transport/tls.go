@@ -14,7 +14,7 @@ import (
 
 // TLS secures all that members say to each other. Package balsa explains the fields to those who set them.
 //
-// Everything stands inside of TLS: the hello, packets, conversations, and the questions of servers that are no members
+// Everything runs inside TLS: the hello, packets, peer streams, and the queries of servers that are not members
 // yet. The acceptor says with one byte that it has accepted the dialler's certificate, because in TLS 1.3 the dialler's
 // handshake ends before that:
 //
@@ -34,11 +34,11 @@ const (
 	// tlsProtocol is what both sides say that they speak. So a gRPC connection that was meant for another port, with
 	// other certificates of the same CA, ends in the handshake.
 	tlsProtocol = "balsa-peer"
-	// tlsHandshakeByte begins each connection with TLS. A hello begins with a letter.
+	// tlsHandshakeByte is the first byte of every TLS connection. A hello starts with a letter.
 	tlsHandshakeByte = 0x16
 )
 
-// Check returns an error that says which field would let no connection come about, or let strangers in.
+// Check returns an error that names the field that would prevent all connections, or admit unauthenticated ones.
 func (c *TLS) Check() error {
 	switch {
 	case c == nil:
@@ -116,7 +116,8 @@ func common(c *tls.Config) *tls.Config {
 	return c
 }
 
-// secured returns n with connections as c wants them. clear is told why TLS is not used where it could be.
+// secured returns n with its connections secured as c specifies. clear receives the reason when TLS is possible but
+// unused.
 func (n network) secured(c *TLS, clear func(address string, why error)) network {
 	if c == nil {
 		return n
@@ -130,7 +131,7 @@ func (n network) secured(c *TLS, clear func(address string, why error)) network 
 		clear(address, err)
 		return plain(ctx, address)
 	}
-	n.greet = c.Greet
+	n.handshake = c.Greet
 	return n
 }
 
@@ -182,7 +183,7 @@ func (c *secureConn) awaitCertified() error {
 	return nil
 }
 
-// Greet does the acceptor's part of the handshake on conn, which has a deadline, and returns the connection on which
+// Greet performs the server-side handshake on conn, which has a deadline, and returns the connection on which
 // the hello comes. It returns a connection with each error, too.
 func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
@@ -191,7 +192,7 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	} else if err != nil {
 		return conn, err
 	}
-	conn = &begunConn{conn, first}
+	conn = &prefixedConn{conn, first}
 	switch {
 	case first[0] == tlsHandshakeByte:
 	case c.OrClear:
@@ -260,13 +261,13 @@ type secureConn struct{ *tls.Conn }
 // closed under locks.
 func (c *secureConn) Close() error { return c.NetConn().Close() }
 
-// begunConn is a connection of which something was read already.
-type begunConn struct {
+// prefixedConn is a connection that replays the bytes already read from it.
+type prefixedConn struct {
 	net.Conn
 	read []byte
 }
 
-func (c *begunConn) Read(b []byte) (int, error) {
+func (c *prefixedConn) Read(b []byte) (int, error) {
 	if len(c.read) > 0 {
 		n := copy(b, c.read)
 		c.read = c.read[n:]

@@ -37,8 +37,8 @@ func secure2(t *testing.T, one, two *TLS) (a, b *member) {
 	return a, b
 }
 
-// waitRefused waits until b cannot reach a, and a has counted and logged that.
-func waitRefused(t *testing.T, a, b *member, why string) {
+// waitRejected waits until b cannot reach a, and a has counted and logged that.
+func waitRejected(t *testing.T, a, b *member, why string) {
 	t.Helper()
 	b.waitUnreachable(t, a.id)
 	eventually(t, "the connection is counted", func() bool { return a.Refused() > 0 })
@@ -107,7 +107,7 @@ func TestTLSRefuses(t *testing.T) {
 		name     string
 		one, two *TLS
 		why      string // in the log of member 1, which two dials
-		told     string // to member 2
+		told     string // reported to member 2
 	}{
 		{"another cluster's certificate", good(), trusting(secured(t, papers.NewCA(t)), good()),
 			"TLS handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority",
@@ -124,7 +124,7 @@ func TestTLSRefuses(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, b := secure2(t, c.one, c.two)
-			waitRefused(t, a, b, c.why)
+			waitRejected(t, a, b, c.why)
 			if cause := b.peer(t, 1).LastErr; !strings.Contains(cause.Error(), c.told) {
 				t.Errorf("member 2 knows %q, want %q", cause, c.told)
 			}
@@ -198,13 +198,13 @@ func TestTLSCheck(t *testing.T) {
 	}
 }
 
-// TestHandshakesThatNeverEnd: those that begin TLS and then say nothing take no place for long, and do not keep others
-// from being greeted.
+// TestHandshakesThatNeverEnd: clients that start TLS and then stall do not hold a slot for long, and do not keep others
+// from completing their handshakes.
 func TestHandshakesThatNeverEnd(t *testing.T) {
 	both := secured(t, papers.NewCA(t))
 	m := start1(t, 1, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Second })
 	var silent []fake
-	for range 2 * strangersMax {
+	for range 2 * unidentifiedMax {
 		f := dialRaw(t, m)
 		f.write([]byte{tlsHandshakeByte, 3, 1})
 		silent = append(silent, f)
@@ -212,7 +212,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 	eventually(t, "only so many are kept", func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return len(m.strangers) == strangersMax
+		return len(m.unidentified) == unidentifiedMax
 	})
 	if _, err := both.Ask(t.Context(), m.Addr(), ""); err != nil {
 		t.Error(err)
@@ -220,7 +220,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 	for _, f := range silent {
 		f.waitClosed()
 	}
-	eventually(t, "all are counted", func() bool { return m.Refused() == 2*strangersMax })
+	eventually(t, "all are counted", func() bool { return m.Refused() == 2*unidentifiedMax })
 	if n := m.logs.count("\n"); n > 3 {
 		t.Errorf("%d lines in the log", n)
 	}
@@ -244,7 +244,7 @@ func TestHealthChecks(t *testing.T) {
 			eventually(t, "all have left", func() bool {
 				m.mu.Lock()
 				defer m.mu.Unlock()
-				return len(m.strangers) == 0
+				return len(m.unidentified) == 0
 			})
 			eventually(t, "the intruder is counted", func() bool { return m.Refused() > 0 })
 			if n := m.Refused(); n != 1 || m.logs.count("\n") != 1 {
@@ -306,7 +306,7 @@ func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
 	}
 }
 
-// TestConversationByTLS: what a program has written before it ends a conversation arrives.
+// TestConversationByTLS: what an application has written before it closes a peer stream arrives.
 func TestConversationByTLS(t *testing.T) {
 	both := secured(t, papers.NewCA(t))
 	a, b := secure2(t, both, both)
@@ -334,13 +334,13 @@ func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
 	handshakeIsOldest := func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return len(m.strangers) > 0 && m.strangers[0].spoke.Load()
+		return len(m.unidentified) > 0 && m.unidentified[0].spoke.Load()
 	}
 	eventually(t, "the handshake has begun", handshakeIsOldest)
-	for range 2 * strangersMax {
+	for range 2 * unidentifiedMax {
 		dialRaw(t, m)
 	}
-	eventually(t, "the flood is accepted", func() bool { return m.Refused() > strangersMax })
+	eventually(t, "the flood is accepted", func() bool { return m.Refused() > unidentifiedMax })
 	if !handshakeIsOldest() {
 		t.Error("the handshake was evicted")
 	}

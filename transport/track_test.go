@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// TestTrack: each packet is reported when it is put, and when the connection begins to write it, which is before
+// TestTrack: each packet is reported when it is put, and when the connection starts to write it, which is before
 // it arrives. Packets that are dropped with a connection are never reported as written.
 func TestTrack(t *testing.T) {
 	var mu sync.Mutex

@@ -32,35 +32,35 @@ type Config struct {
 	Network Network
 	// TLS secures the connections with other members. Without it they are in the clear.
 	TLS *TLS
-	// Former are clusters that this member belonged to before its data folder became a new one. Their members are
-	// refused like those of any other cluster, and told what has happened.
+	// Former are the previous cluster IDs: clusters that this member belonged to before its data directory became a new
+	// one. Their members are rejected like those of any other cluster, with a reason that explains what happened.
 	Former []uint64
-	// Incarnation is that of this member's data folder. Peers are told it, and may refuse this member if they know
+	// Incarnation identifies this member's data directory. Peers receive it, and may reject this member if they know
 	// another.
 	Incarnation uint64
 	// Listen is the address to accept peers' connections on, as host:port; port 0 takes any that is free.
 	Listen string
 	// Advertise is where others reach this member, as host:port of at most 255 bytes. Every member that this one
-	// dials is told it, so that a member that does not know this one can answer.
+	// dials receives it, so that a member that does not know this one can respond.
 	//
 	// By default it is this member's own address among Peers, or else the address that is listened on. If that is
-	// a wildcard, it is empty, and members that do not know this one cannot answer it.
+	// a wildcard, it is empty, and members that do not know this one cannot respond to it.
 	Advertise string
 	// Peers are the addresses of the members, as host:port. This member's own may be among them.
 	Peers map[raft.NodeID]string
 	// ListenAlso are further addresses to accept peers' connections on.
 	ListenAlso []string
-	// Places are addresses at which members may be reached beside the one that SetPeer names, which is dialled first. A
-	// member that comes back at another address than it had is found there, or tells its new one in its hello.
+	// Places are alternative addresses of members, besides the one that SetPeer names, which is dialed first. A
+	// member that restarts at a different address is found there, or announces its new address in its hello.
 	Places map[raft.NodeID][]string
 	// Seek, if it is set, returns addresses at which members may be found, without saying which. It is called
 	// again and again while a peer cannot be reached, and by a member that has no peers; ctx bounds it.
 	Seek func(ctx context.Context) []string
-	// Admit, if it is set, decides whether peer may be the member with the data folder of that incarnation. It is
+	// Admit, if it is set, decides whether peer may be the member with the data directory of that incarnation. It is
 	// asked about every connection with a member of the right cluster, in either direction.
 	//
-	// An error refuses the connection. The verdict is UnknownSender if it wraps ErrUnknownSender, and
-	// WrongIncarnation otherwise. Its text is logged, and told to the other side if that has dialled, so it should
+	// An error rejects the connection. The verdict is UnknownSender if it wraps ErrUnknownSender, and
+	// WrongIncarnation otherwise. Its text is logged, and sent to the other side if it dialed, so it should
 	// say what to do.
 	//
 	// Admit is called from several goroutines, may be asked more than once about one connection, and must not call
@@ -72,23 +72,23 @@ type Config struct {
 	// MeetCluster, if it is set, is called with the cluster ID of a server that has rejected this member at a peer's
 	// address, because it belongs to another cluster. It is called from several goroutines.
 	MeetCluster func(id uint64)
-	// Find, if it is set, answers those that ask this member (see Ask). It returns the member that others reach at
-	// address, or zero; the incarnation of its data folder, or zero if it has not shown one; and the place in the
-	// log of the configuration that says so. It is called from several goroutines.
+	// Find, if it is set, serves queries to this member (see Ask). It returns the member that others reach at
+	// address, or zero; the incarnation of its data directory, or zero if it has not shown one; and the log
+	// index of the configuration that says so. It is called from several goroutines.
 	Find func(address string) (member raft.NodeID, incarnation uint64, at raft.Index)
 	// Track, if it is set, is called with each packet that is put for a peer. If it returns a function, that is
-	// called when the connection begins to write the packet. Neither may block or call the transport, or keep
+	// called when the connection starts to write the packet. Neither may block or call the transport, or keep
 	// anything of the packet.
 	Track func(to raft.NodeID, p wire.Packet) (sending func())
-	// RoundTrip, if it is set, is called about once a second for each peer. It is told how long the peer took to
-	// answer a ping that was sent after everything that had waited for it. It must not block or call the
+	// RoundTrip, if it is set, is called about once a second for each peer. It receives how long the peer took to
+	// respond to a ping that was sent after everything that was queued for it. It must not block or call the
 	// transport.
 	RoundTrip func(peer raft.NodeID, took time.Duration)
 	// Logger receives what operators should know; slog.Default by default.
 	Logger *slog.Logger
 
 	// OutboxBytesMax bounds what waits for one peer, encoded; 64 MiB by default. It should hold what the members let be
-	// under way to one peer: the unacknowledged entries of all groups, and on a follower its forwarded proposals.
+	// in flight to one peer: the unacknowledged entries of all groups, and on a follower its forwarded proposals.
 	// Snapshots are not among it: up to 8 MiB of their chunks wait for one peer besides.
 	OutboxBytesMax int
 	// FrameBytesMax bounds one packet, with four bytes to spare, in both directions; 64 MiB by default. It must exceed
@@ -109,15 +109,15 @@ type Handler interface {
 	// alias belong to the handler. A batch is of one class: either InstallSnapshots alone, or none. Receive is called
 	// from one goroutine at a time for one peer and class; the calls of two peers, or of two classes, overlap.
 	//
-	// It may block until there is room: then that peer's connection of that class, and no other, backs up. The peer
-	// takes one that is stuck for its IdleTimeout for broken. It must return soon once Close has been called.
+	// It may block until there is free space: then that peer's connection of that class, and no other, backs up. The
+	// peer takes one that is stuck for its IdleTimeout for broken. It must return soon once Close has been called.
 	Receive(from raft.NodeID, batch []wire.Packet)
 	// Unreachable says that the main connection to peer has broken, or that one could not be made, and that what was on
 	// its way is lost. It is called once for each such failure, so again and again while a peer is down. It must not
-	// block. Nobody is told when chunks of snapshots are lost: their sender misses the answers.
+	// block. Lost snapshot chunks are not reported: their sender notices the missing responses.
 	Unreachable(peer raft.NodeID)
-	// Refused says that peer refused our main connection, with the verdict and the text of its answer, which are to be
-	// judged as anything that comes from outside. It is called once for each refusal, before Unreachable, so again and
+	// Refused reports a rejection: peer rejected our main connection. The verdict and the reason from its response are
+	// untrusted input. It is called once for each rejection, before Unreachable, so again and
 	// again while the cause lasts. It must not block.
 	Refused(peer raft.NodeID, verdict wire.Verdict, reason string)
 }
@@ -133,10 +133,10 @@ type Transport struct {
 	handler   Handler
 	tracker   stamp.Tracker // of handler; nil if it has none
 	log       *ratelog.Dedup
-	refusals  *ratelog.Dedup // apart: strangers cause as many as they like
+	rejectLog *ratelog.Dedup // separate: unidentified clients can cause any number
 	net       network
 	listeners []net.Listener  // Config.Listen's first
-	ctx       context.Context // ends when Close begins
+	ctx       context.Context // ends when Close starts
 	cancel    context.CancelFunc
 	running   sync.WaitGroup // every goroutine
 
@@ -148,14 +148,14 @@ type Transport struct {
 	peers          atomic.Pointer[map[raft.NodeID]*peer]
 	droppedUnknown atomic.Uint64
 	refused        atomic.Uint64
-	queues         acceptQueues                             // for conversations
+	queues         acceptQueues                             // for peer streams
 	get            atomic.Pointer[func(path string) []byte] // see HandleGet
 
-	mu        sync.Mutex
-	closed    bool
-	strangers []*stranger            // accepted and not yet greeted, oldest first
-	leaving   map[raft.NodeID]*peer  // removed, and not yet ended
-	receiving map[raft.NodeID]*turns // of each id that has a peer, or still a connection from an earlier one
+	mu           sync.Mutex
+	closed       bool
+	unidentified []*unidentifiedConn    // accepted, handshake not finished; oldest first
+	leaving      map[raft.NodeID]*peer  // removed, and not yet ended
+	receiving    map[raft.NodeID]*turns // of each id that has a peer, or still a connection from an earlier one
 }
 
 const (
@@ -164,7 +164,7 @@ const (
 	handshakeTimeoutDefault = 2 * time.Second
 	idleTimeoutDefault      = 5 * time.Second
 
-	// pingInterval is how long a dialler hears nothing before it writes something to be answered, unless its
+	// pingInterval is how long a dialer hears nothing before it writes a ping, unless its
 	// IdleTimeout asks for more haste.
 	pingInterval = 500 * time.Millisecond
 	// silentMax is in how many parts an IdleTimeout is waited for. A process that was stopped finds all its deadlines
@@ -172,7 +172,7 @@ const (
 	silentMax = 4
 	// askInterval is how often a peer is pinged for RoundTrip, though it shows signs of life.
 	askInterval = time.Second
-	// pongInterval is how often an acceptor shows signs of life at most, but for answers to pings.
+	// pongInterval is the minimum interval between an acceptor's keepalives, except for responses to pings.
 	pongInterval = 300 * time.Millisecond
 
 	backoffMin = 20 * time.Millisecond
@@ -184,8 +184,9 @@ const (
 	// flushTimeout is how long what waits for a peer may take to be written after the peer was removed.
 	flushTimeout = time.Second
 
-	// strangersMax bounds connections that have not identified themselves. A new one evicts an older one: see meet.
-	strangersMax = 64
+	// unidentifiedMax bounds connections that have not identified themselves. A new one evicts an older one: see
+	// trackUnidentified.
+	unidentifiedMax = 64
 )
 
 // withDefaults returns c with its zero fields filled in, or an error that names the field that is wrong.
@@ -286,7 +287,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		started:   time.Now(),
 		listeners: listeners,
 		log:       ratelog.NewDedup(c.Logger),
-		refusals:  ratelog.NewDedup(c.Logger),
+		rejectLog: ratelog.NewDedup(c.Logger),
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*turns{},
 	}
@@ -354,8 +355,8 @@ func (t *Transport) uptime() time.Duration { return time.Since(t.started) }
 func (t *Transport) Addr() string { return t.listeners[0].Addr().String() }
 
 // Send queues p for the peer, an InstallSnapshot apart from everything else. It never blocks. p is encoded before Send
-// returns, so nothing of it is kept. If there is no room, or no such peer, or p is too large, it is dropped and counted
-// in Stats; a packet that is queued can be lost all the same.
+// returns, so nothing of it is kept. If the outbox is full, or there is no such peer, or p is too large, it is dropped
+// and counted in Stats; a packet that is queued can be lost all the same.
 func (t *Transport) Send(to raft.NodeID, p wire.Packet) { t.send(to, p, (*outbox).put) }
 
 func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) verdict) {
@@ -454,7 +455,7 @@ func (t *Transport) Close() error {
 		t.closed = true
 		t.cancel()
 		closeAll(t.listeners)
-		for _, conn := range t.strangers {
+		for _, conn := range t.unidentified {
 			conn.Close()
 		}
 		for _, p := range *t.peers.Load() {

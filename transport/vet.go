@@ -15,7 +15,7 @@ type Meeting struct {
 	Called bool
 	// Address is where the peer is said to be. It is empty if the peer has dialled and advertises none.
 	Address string
-	// Ask asks a question where the peer is said to be: see the function Ask. Somebody else may answer there.
+	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.
 	Ask func(about string) (wire.Answer, error)
 }
 
@@ -52,7 +52,7 @@ func (t *Transport) vetCaller(h wire.Hello) error {
 
 // identifyCluster calls Config.MeetCluster if a handshake has failed for the cluster ID. A rejection lacks the ID.
 func (t *Transport) identifyCluster(ctx context.Context, address string, cause error) {
-	var r *refusal
+	var r *rejectedError
 	if t.config.MeetCluster == nil || !errors.As(cause, &r) || r.verdict != wire.WrongCluster {
 		return
 	}

@@ -124,7 +124,7 @@ func (c *conn) leave() {
 	c.out.changed.Broadcast()
 }
 
-// vanish is the end of a connection whose host has crashed. The other end is not told.
+// vanish is the end of a connection whose host has crashed. The other end is not notified.
 func (c *conn) vanish() {
 	for _, s := range []*stream{c.in, c.out} {
 		s.sent = nil

@@ -123,7 +123,7 @@ func (h *Host) dial(ctx context.Context, network, to string) (*conn, address, er
 		peer := n.hosts[a.host]
 		switch wait := time.Until(there); {
 		case ctx.Err() != nil:
-			return nil, a, noAnswer(ctx)
+			return nil, a, dialContextError(ctx)
 		case h.crashed:
 			return nil, a, errCrashed
 		case wait > 0:
@@ -158,8 +158,8 @@ func (n *Network) wakeAfter(d time.Duration) {
 	})
 }
 
-// noAnswer is what a dialler is told whose context has ended.
-func noAnswer(ctx context.Context) error {
+// dialContextError returns the error of a dial whose context has ended.
+func dialContextError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return os.ErrDeadlineExceeded
 	}

@@ -101,7 +101,7 @@ func TestDelay(t *testing.T) {
 	})
 }
 
-// TestEnds: how a connection ends at one end, and what the other end is told.
+// TestEnds: how a connection ends at one end, and what the other end sees.
 func TestEnds(t *testing.T) {
 	const reset = "read tcp b:80->a:49152: read: connection reset by peer"
 	for name, test := range map[string]struct {
@@ -150,8 +150,8 @@ func TestEnds(t *testing.T) {
 	}
 }
 
-// TestWriteWaits: a writer does not get ahead of its reader without bound, and is woken when there is room, or when
-// nobody will read.
+// TestWriteWaits: a writer does not get ahead of its reader without bound, and is woken when there is free space, or
+// when nobody will read.
 func TestWriteWaits(t *testing.T) {
 	inBubble(t, func(p pair) {
 		all := bytes.Repeat([]byte("0123456789"), windowBytes/5)
@@ -176,7 +176,7 @@ func TestWriteWaits(t *testing.T) {
 	})
 }
 
-// TestDial: who is dialled, and what the dialler is told.
+// TestDial: who is dialled, and what the dialer sees.
 func TestDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()

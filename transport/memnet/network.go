@@ -26,7 +26,7 @@ type Link struct {
 	Delay time.Duration
 }
 
-// firstPort is where the ports begin that are given to whoever asks for any.
+// firstPort is the lowest ephemeral port, assigned to callers that ask for any port.
 const firstPort = 49152
 
 // New returns a network without hosts.

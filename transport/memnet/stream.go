@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// windowBytes bounds what is under way on a stream, and has arrived and is not read.
+// windowBytes bounds a stream's bytes that are in flight, or delivered but unread.
 const windowBytes = 256 << 10
 
 // stream is one direction of a connection.
@@ -17,12 +17,12 @@ type stream struct {
 	back    *stream   // the other direction
 	changed sync.Cond // signalled when a call at either end may have to look again
 
-	sent []packet // under way, the oldest first
+	sent []packet // in flight, oldest first
 	got  []byte   // has arrived, and is not read
 	held int      // bytes in sent and got
 
 	finished bool  // the writer has said that nothing more comes
-	end      error // what the reader is told after got; nil while more may come
+	end      error // returned to the reader after got; nil while more may come
 	deaf     bool  // the reader has closed the connection
 }
 
@@ -82,7 +82,7 @@ func (s *stream) take(p packet) {
 		s.end = io.EOF
 	default:
 		s.lose(p.end)
-		s.back.changed.Broadcast() // its writer is told, too
+		s.back.changed.Broadcast() // wake its writer too
 	}
 	if s.end != nil && s.deaf || s.end != nil && s.end != io.EOF {
 		delete(s.net.streams, s)
@@ -103,7 +103,7 @@ func (s *stream) finish() {
 	}
 }
 
-// reset tells the reader that the connection is gone.
+// reset notifies the reader that the connection is gone.
 func (s *stream) reset() {
 	if _, open := s.net.streams[s]; open {
 		s.finished = true
