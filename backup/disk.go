@@ -8,8 +8,8 @@ import (
 // OpenDisk opens a disk for keys that take about so many bytes, or returns nil if they may be read into memory. What is
 // written to the disk is of no use after kv.DurableStore.Close.
 //
-// A server of Balsa may have its keys only on the disk that it keeps in its data folder. Then source is that folder,
-// and the disk must begin with these keys, without a change to the folder. Otherwise source is empty, and so must the
+// A Balsa server may have its keys only on the disk that it keeps in its data directory. Then source is that directory,
+// and the disk must start with these keys, without modifying the directory. Otherwise source is empty, and so must the
 // disk be.
 type OpenDisk func(source string, bytes int64) (kv.Disk, error)
 
@@ -24,7 +24,8 @@ func (open OpenDisk) disk(source string, bytes int64) (kv.Disk, error) {
 	return open(source, bytes)
 }
 
-// store opens a store for keys that take about so many bytes. It begins with what source has, if that is not empty.
+// store opens a store for keys that take about so many bytes. It starts with the contents of source, if that is not
+// empty.
 func (open OpenDisk) store(source string, bytes int64) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	disk, err := open.disk(source, bytes)
 	switch {

@@ -104,7 +104,7 @@ func TestManyLeases(t *testing.T) {
 	}
 }
 
-// TestCompactionUnderWay: a compaction that an etcd has begun but not finished is in force.
+// TestCompactionUnderWay: a compaction that an etcd has started but not finished is in force.
 func TestCompactionUnderWay(t *testing.T) {
 	path := write(t, small(t))
 	db, err := bbolt.Open(path, 0o600, nil)

@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// readEtcdFolder reads the data directory of a stopped etcd: its db, and what is only in its WAL.
-func readEtcdFolder(path string, o Options) (*kv.Store, Info, error) {
+// readEtcdDir reads the data directory of a stopped etcd: its db, and what is only in its WAL.
+func readEtcdDir(path string, o Options) (*kv.Store, Info, error) {
 	dir, err := etcddata.OpenDir(path, o.WAL)
 	if err != nil {
 		return nil, Info{}, err

@@ -12,12 +12,12 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// readBalsaFolder reads the data folder of a stopped Balsa: its newest snapshot, and all of the log after it. If the
+// readBalsaDir reads the data directory of a stopped Balsa: its newest snapshot, and all of the log after it. If the
 // snapshot is a small one, the keys are on the disk that the server has kept them on.
-func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
-	store, folder, err := loadFolder(path, "", o)
+func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
+	store, dir, err := loadDataDir(path, "", o)
 	if errors.Is(err, balsa.ErrStateElsewhere) && o.OpenDisk != nil {
-		if store, folder, err = loadFolder(path, path, o); err != nil {
+		if store, dir, err = loadDataDir(path, path, o); err != nil {
 			return nil, Info{}, err
 		}
 	}
@@ -30,26 +30,26 @@ func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
 	case err != nil:
 		return nil, Info{}, err
 	}
-	info := Info{Kind: BalsaFolder, Entries: int(folder.LastIndex - folder.SnapshotIndex), Bytes: folderBytes(path)}
+	info := Info{Kind: BalsaFolder, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
 	return o.described(store, info, nil)
 }
 
-// loadFolder reads a data folder into a store that begins with what source has.
-func loadFolder(path, source string, o Options) (*kv.Store, balsa.Folder, error) {
-	store, machine, err := o.OpenDisk.store(source, folderBytes(filepath.Join(path, datadir.SnapshotsDir)))
+// loadDataDir reads a data directory into a store that starts with the contents of source.
+func loadDataDir(path, source string, o Options) (*kv.Store, balsa.Folder, error) {
+	store, machine, err := o.OpenDisk.store(source, dirBytes(filepath.Join(path, datadir.SnapshotsDir)))
 	if err != nil {
 		return nil, balsa.Folder{}, err
 	}
 	config := balsa.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
-	folder, err := balsa.LoadFolder(config, machine)
+	dir, err := balsa.LoadFolder(config, machine)
 	if err != nil {
 		closeStore(store)
 	}
-	return store, folder, err
+	return store, dir, err
 }
 
-// folderBytes is how many bytes the files of a folder have, as far as they can be read.
-func folderBytes(path string) (n int64) {
+// dirBytes returns the total size of the files in a directory, as far as they can be read.
+func dirBytes(path string) (n int64) {
 	filepath.WalkDir(path, func(_ string, e os.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			if info, err := e.Info(); err == nil {

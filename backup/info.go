@@ -8,8 +8,8 @@ type Kind string
 // The kinds of sources.
 const (
 	EtcdFile    Kind = "etcd file"    // what etcdctl or balsa have saved, or the db file of an etcd
-	EtcdFolder  Kind = "etcd folder"  // the data folder of an etcd
-	BalsaFolder Kind = "balsa folder" // the data folder of a Balsa
+	EtcdFolder  Kind = "etcd folder"  // an etcd data directory
+	BalsaFolder Kind = "balsa folder" // a Balsa data directory
 )
 
 // Info says what a source holds.

@@ -13,10 +13,10 @@ type Options struct {
 	// WithoutUsers leaves out users and roles, and authentication is off. So everybody who reaches the new cluster may
 	// read and write everything, also if nobody knows the password of root.
 	WithoutUsers bool
-	// WAL is the folder of the etcd's log, if it is not in the data folder: the one that etcd was given as
+	// WAL is the directory of etcd's WAL, if it is not in the data directory: the one that etcd was given as
 	// --wal-dir.
 	WAL string
-	// OpenDisk, if it is set, lets a source be read that has more keys than memory has room for, and the data folder of
+	// OpenDisk, if it is set, lets a source be read that has more keys than fit in memory, and the data directory of
 	// a Balsa that has them on a disk alone. The store that Read returns may be on such a disk: close it
 	// (kv.Store.OnDisk).
 	OpenDisk OpenDisk
@@ -38,7 +38,7 @@ func (o *Options) progress(done, total int64) {
 }
 
 // Read reads everything in a source: a file that etcdctl or balsa has saved, the db file of an etcd, or the data
-// folder of a stopped etcd or Balsa. It changes nothing there. Its errors say what to do.
+// directory of a stopped etcd or Balsa. It changes nothing there. Its errors say what to do.
 func Read(path string, o Options) (*kv.Store, Info, error) {
 	store, info, err := read(path, o)
 	if err != nil {
@@ -58,7 +58,7 @@ func read(path string, o Options) (*kv.Store, Info, error) {
 	case !at.IsDir():
 		return readEtcdFile(path, o)
 	case etcddata.IsDir(path):
-		return readEtcdFolder(path, o)
+		return readEtcdDir(path, o)
 	}
-	return readBalsaFolder(path, o)
+	return readBalsaDir(path, o)
 }

@@ -25,16 +25,16 @@ type RestoreOptions struct {
 	// KeepRevisions keeps the revisions and the history as they are. It is for a copy that is to be compared, or
 	// that no client of the old cluster will use.
 	KeepRevisions bool
-	// OpenDisk, if it is set, lets what was written be read back also if memory has no room for it.
+	// OpenDisk, if it is set, lets what was written be read back even if it does not fit in memory.
 	OpenDisk OpenDisk
 	// Progress, if it is set, is called now and then, first with how many bytes are written, and then with how
 	// many of them have been read back. total is zero while it is unknown.
 	Progress func(done, total int64)
 }
 
-// Restore makes the data folder of a member of a new cluster with the keys, leases and users of a store. The store
-// is of no use afterwards. Before the folder can be started, what was written is read back and compared by HashKV. Info
-// describes what the new cluster begins with. The leases have their full time again.
+// Restore creates the data directory of a member of a new cluster with the keys, leases and users of a store. The store
+// is of no use afterwards. Before a member can start from the directory, what was written is read back and compared by
+// HashKV. Info describes the new cluster's initial state. The leases get their full TTL again.
 //
 // config says which member of which cluster it is: see balsa.RestoreFolder, and server/bootstrap for a server's.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
@@ -53,7 +53,7 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 	if err != nil {
 		return Info{}, err
 	}
-	p := progress{tell: o.Progress}
+	p := progress{report: o.Progress}
 	err = balsa.RestoreFolder(config, balsa.State{
 		Write: func(w io.Writer) error { return write(io.MultiWriter(w, &p)) },
 		Check: func(r io.Reader) error {
@@ -90,15 +90,15 @@ func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.S
 
 // progress counts the bytes that pass, and reports them after every progressBytes.
 type progress struct {
-	tell              func(done, total int64)
+	report            func(done, total int64)
 	done, said, total int64
 }
 
 func (p *progress) Write(b []byte) (int, error) {
 	p.done += int64(len(b))
-	if p.tell != nil && (p.done >= p.said+progressBytes || p.done < p.said || p.done == p.total) {
+	if p.report != nil && (p.done >= p.said+progressBytes || p.done < p.said || p.done == p.total) {
 		p.said = p.done
-		p.tell(p.done, p.total)
+		p.report(p.done, p.total)
 	}
 	return len(b), nil
 }

@@ -20,7 +20,7 @@ func alone(dir string) balsa.Config {
 	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
-// restored restores a store into a folder and reads the folder.
+// restored restores a store into a data directory and reads it back.
 func restored(t *testing.T, s *kv.Store, o backup.RestoreOptions) (*kv.Store, backup.Info) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -39,7 +39,7 @@ func restored(t *testing.T, s *kv.Store, o backup.RestoreOptions) (*kv.Store, ba
 	return got, info
 }
 
-// TestRestore: the folder has the keys, history and leases of the store, but nothing that the old members
+// TestRestore: the directory has the keys, history and leases of the store, but nothing that the old members
 // published.
 func TestRestore(t *testing.T) {
 	s := small(t)
@@ -87,7 +87,7 @@ func TestRestoreRaises(t *testing.T) {
 }
 
 // TestRestoreVerifies: if a disk loses a write without an error, Restore notices it, and no member can start from
-// the folder.
+// the directory.
 func TestRestoreVerifies(t *testing.T) {
 	fs := memfs.New()
 	fs.SetHook(func(op memfs.Op, name string) error {
@@ -111,8 +111,8 @@ func TestRestoreVerifies(t *testing.T) {
 	}
 }
 
-// TestReadReleasedFolder: Read finds in the folders of each release what its members had, at each revision, and
-// does not change the folders.
+// TestReadReleasedFolder: Read finds in the data directories of each release what its members had, at each revision,
+// and does not change the directories.
 func TestReadReleasedFolder(t *testing.T) {
 	for _, release := range released.All(t) {
 		_, want, _ := strings.Cut(release.Text(t, "server.txt"), "\nrevision ")
@@ -154,7 +154,7 @@ func history(t *testing.T, s *kv.Store) string {
 	return out.String()
 }
 
-// files returns the names, sizes and times of the files in a folder.
+// files returns the names, sizes and times of the files in a directory.
 func files(t *testing.T, dir string) string {
 	var out strings.Builder
 	err := filepath.Walk(dir, func(name string, info os.FileInfo, err error) error {
@@ -169,7 +169,7 @@ func files(t *testing.T, dir string) string {
 	return out.String()
 }
 
-// TestReadRefuses: Read refuses a folder without data, a path without a folder, and a folder that is in use.
+// TestReadRefuses: Read rejects a directory without data, a path without a directory, and a directory that is in use.
 func TestReadRefuses(t *testing.T) {
 	dir := t.TempDir()
 	if _, _, err := backup.Read(dir, backup.Options{}); err == nil ||

@@ -40,8 +40,8 @@ func snapshotOf(t testing.TB, version string) []byte {
 	return b
 }
 
-// folderOf unpacks the data folder of an etcd that was killed.
-func folderOf(t testing.TB, version string) string {
+// unpackDataDir unpacks the data directory of an etcd that was killed.
+func unpackDataDir(t testing.TB, version string) string {
 	t.Helper()
 	dir := t.TempDir()
 	r := tar.NewReader(sample(t, version+"-folder.tar.gz"))
@@ -92,7 +92,7 @@ func TestSamples(t *testing.T) {
 		}{
 			{"snapshot", save(t, saved), snapshot, 0},
 			{"without its sum", save(t, saved[:len(saved)-32]), snapshot, 0},
-			{"folder", folderOf(t, version), folder, 21},
+			{"folder", unpackDataDir(t, version), folder, 21},
 		} {
 			store, info, err := backup.Read(c.path, backup.Options{})
 			if err != nil {
@@ -114,7 +114,7 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// TestDamaged: a saved file with a single changed byte is refused. Any other damage is an error too, and never a
+// TestDamaged: a saved file with a single changed byte is rejected. Any other corruption is an error too, and never a
 // panic.
 func TestDamaged(t *testing.T) {
 	saved := snapshotOf(t, "3.7.3")
@@ -130,7 +130,7 @@ func TestDamaged(t *testing.T) {
 			t.Errorf("%d bytes are accepted", len(b))
 		}
 	}
-	// Without a checksum damage can stay unseen, but it never ends the process.
+	// Without a checksum corruption can go undetected, but it never ends the process.
 	bare := saved[:len(saved)-32]
 	for at := 0; at < len(bare); at += 61 {
 		b := append([]byte(nil), bare...)
