@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// folder is a folder of certificates, and a clock that tests move.
-type folder struct {
+// certDir is a directory of certificates, and a clock that tests move.
+type certDir struct {
 	t   *testing.T
 	dir string
 	log bytes.Buffer
@@ -28,24 +28,24 @@ type folder struct {
 	accept, dial *tls.Config // of expect
 }
 
-func newFolder(t *testing.T) *folder { return &folder{t: t, dir: t.TempDir(), now: time.Now()} }
+func newCertDir(t *testing.T) *certDir { return &certDir{t: t, dir: t.TempDir(), now: time.Now()} }
 
-func (d *folder) path(name string) string { return filepath.Join(d.dir, name) }
+func (d *certDir) path(name string) string { return filepath.Join(d.dir, name) }
 
-func (d *folder) write(name string, content ...[]byte) {
+func (d *certDir) write(name string, content ...[]byte) {
 	d.t.Helper()
 	if err := os.WriteFile(d.path(name), bytes.Join(content, nil), 0o600); err != nil {
 		d.t.Fatal(err)
 	}
 }
 
-func (d *folder) writePair(name string, p PEM) {
+func (d *certDir) writePair(name string, p PEM) {
 	d.write(name+".crt", p.Cert)
 	d.write(name+".key", p.Key)
 }
 
 // load reads the files of a member with the names a.crt and a.key, and ca.crt.
-func (d *folder) load(c Config) *Files {
+func (d *certDir) load(c Config) *Files {
 	d.t.Helper()
 	c.Cert, c.Key, c.CA = d.path("a.crt"), d.path("a.key"), d.path("ca.crt")
 	c.Logger = slog.New(slog.NewTextHandler(&d.log, nil))
@@ -58,7 +58,7 @@ func (d *folder) load(c Config) *Files {
 }
 
 // later lets so much time pass that changed files are read.
-func (d *folder) later() { d.now = d.now.Add(time.Hour) }
+func (d *certDir) later() { d.now = d.now.Add(time.Hour) }
 
 func newTestCA(t *testing.T) *CA {
 	t.Helper()
@@ -97,7 +97,7 @@ func talk(accept, dial *tls.Config) (client, server string, err error) {
 	}()
 	err = c.Handshake()
 	if err == nil {
-		_, err = io.ReadFull(c, make([]byte, 1)) // in TLS 1.3 a client hears only now that it is refused
+		_, err = io.ReadFull(c, make([]byte, 1)) // in TLS 1.3 a client learns only now that it is rejected
 	}
 	b.Close()
 	if err := errors.Join(err, <-accepted); err != nil {
@@ -110,7 +110,7 @@ func talk(accept, dial *tls.Config) (client, server string, err error) {
 }
 
 // expect connects the files with themselves. accept and dial are as old as the test.
-func (d *folder) expect(f *Files, want string) {
+func (d *certDir) expect(f *Files, want string) {
 	d.t.Helper()
 	if d.accept == nil {
 		d.accept, d.dial = f.Accept("h2"), f.Dial("127.0.0.1")
@@ -122,7 +122,7 @@ func (d *folder) expect(f *Files, want string) {
 }
 
 func TestMutual(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	f := d.load(Config{})
@@ -137,18 +137,18 @@ func TestMutual(t *testing.T) {
 			t.Errorf("%s: the connection was accepted", what)
 		}
 	}
-	stranger := newFolder(t)
+	untrusted := newCertDir(t)
 	other := newTestCA(t)
-	stranger.write("ca.crt", other.Cert, ca.Cert)
-	stranger.writePair("a", issue(t, other, "stranger"))
-	if _, _, err := talk(f.Accept(), stranger.load(Config{}).Dial("127.0.0.1")); err == nil {
+	untrusted.write("ca.crt", other.Cert, ca.Cert)
+	untrusted.writePair("a", issue(t, other, "stranger"))
+	if _, _, err := talk(f.Accept(), untrusted.load(Config{}).Dial("127.0.0.1")); err == nil {
 		t.Error("a certificate of another CA was accepted")
 	}
 }
 
 // TestExchange writes a new pair file by file, in both orders. No handshake in between fails.
 func TestExchange(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	f := d.load(Config{})
@@ -186,7 +186,7 @@ func TestExchange(t *testing.T) {
 
 // TestNewCA takes a cluster from one CA to another: both, then only the new one.
 func TestNewCA(t *testing.T) {
-	d, old, next := newFolder(t), newTestCA(t), newTestCA(t)
+	d, old, next := newCertDir(t), newTestCA(t), newTestCA(t)
 	d.write("ca.crt", old.Cert)
 	d.writePair("a", issue(t, old, "old"))
 	f := d.load(Config{})
@@ -194,7 +194,7 @@ func TestNewCA(t *testing.T) {
 	d.write("ca.crt", old.Cert, next.Cert)
 	d.later()
 	d.expect(f, "old")
-	before := newFolder(t)
+	before := newCertDir(t)
 	before.write("ca.crt", old.Cert, next.Cert)
 	before.writePair("a", issue(t, old, "before"))
 	dial := before.load(Config{}).Dial("127.0.0.1")
@@ -220,7 +220,7 @@ func TestNewCA(t *testing.T) {
 
 // TestFilesBeingWritten: a list that is being written looks whole after each of its certificates.
 func TestFilesBeingWritten(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	f := d.load(Config{})
@@ -240,16 +240,16 @@ func TestFilesBeingWritten(t *testing.T) {
 	}
 }
 
-// TestMovedLink changes files as Kubernetes does: the folder's link is moved to a new folder.
+// TestMovedLink changes files as Kubernetes does: the directory's link is moved to a new directory.
 func TestMovedLink(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	for _, name := range []string{"one", "two"} {
 		if err := os.Mkdir(d.path(name), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		pair := issue(t, ca, name)
 		for file, content := range map[string][]byte{"ca.crt": ca.Cert, "a.crt": pair.Cert, "a.key": pair.Key} {
-			// Neither size nor time tells the new files from the old ones.
+			// Neither size nor time distinguishes the new files from the old ones.
 			d.write(name+"/"+file, content, bytes.Repeat([]byte("\n"), 2000-len(content)))
 			if err := os.Chtimes(d.path(name+"/"+file), d.now, d.now); err != nil {
 				t.Fatal(err)
@@ -275,7 +275,7 @@ func TestMovedLink(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	for _, c := range []struct {
@@ -301,7 +301,7 @@ func TestNames(t *testing.T) {
 // TestMembers: a client's certificate of the members' CA makes nobody a member. Those of other tools do that say
 // nothing of their use, or name both.
 func TestMembers(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	members, clients := d.load(Config{Members: true}), d.load(Config{})
@@ -339,7 +339,7 @@ func TestMembers(t *testing.T) {
 }
 
 func TestRevoked(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.writePair("a", issue(t, ca, "one"))
 	revoke := func(serials ...*big.Int) []byte {
@@ -392,7 +392,7 @@ func TestSelfSigned(t *testing.T) {
 
 // TestSelfSignedDir: the certificate outlasts a restart, and is replaced if it is corrupt or about to expire.
 func TestSelfSignedDir(t *testing.T) {
-	d := newFolder(t)
+	d := newCertDir(t)
 	load := func(dir string, valid time.Duration) *Files {
 		f, err := Load(Config{SelfSigned: &Request{CommonName: "auto", Valid: valid}, SelfSignedDir: dir,
 			Logger: slog.New(slog.NewTextHandler(&d.log, nil))})
@@ -422,7 +422,7 @@ func TestSelfSignedDir(t *testing.T) {
 }
 
 func TestLoadRefuses(t *testing.T) {
-	d, ca := newFolder(t), newTestCA(t)
+	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.write("empty", nil)
 	d.writePair("a", issue(t, ca, "one"))

@@ -64,7 +64,7 @@ func Load(config Config) (*Files, error) {
 	return f, nil
 }
 
-// parsePair refuses a certificate that has ended, but at the start: the one in use may be better.
+// parsePair rejects an expired certificate, except at startup: the one in use may be better.
 func (f *Files) parsePair(files [][]byte) (*tls.Certificate, error) {
 	pair, err := parsePair(files)
 	if err == nil && f.inUse.Load() != nil && time.Now().After(pair.Leaf.NotAfter) {

@@ -33,7 +33,7 @@ type Request struct {
 	Valid      time.Duration
 }
 
-// clockSkew is how far the clock of another machine may be behind the one on which a certificate is made.
+// clockSkew is how far the clock of another host may be behind the one on which a certificate is made.
 const clockSkew = 5 * time.Minute
 
 // NewCA creates a CA.

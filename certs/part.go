@@ -22,9 +22,9 @@ type part[T any] struct {
 	paths []string
 	parse func(files [][]byte) (T, error)
 
-	value T             // the last that could be used
-	read  []os.FileInfo // the files when they were last read, of use or not
-	told  string        // the last error in the log
+	value  T             // the last that could be used
+	read   []os.FileInfo // the files when they were last read, of use or not
+	logged string        // the last error that was logged
 }
 
 // result says what has come of a look at the files.
@@ -77,13 +77,13 @@ func (p *part[T]) again(now time.Time, log *slog.Logger) result {
 			return unsettled
 		}
 		if err = p.take(infos); err == nil {
-			p.told = ""
+			p.logged = ""
 			log.Info("reloaded "+p.what, "files", p.paths)
 			return taken
 		}
 	}
-	if text := err.Error(); text != p.told {
-		p.told = text
+	if text := err.Error(); text != p.logged {
+		p.logged = text
 		log.Warn("failed to reload changed TLS files; keeping the previous ones", "what", p.what,
 			"files", p.paths, "error", err)
 	}

@@ -16,18 +16,18 @@ var plainLines = strings.NewReplacer("\r\n", "\n", "\r", "\n", "----------BEGIN 
 // parsePEM returns the blocks of a file, and ignores the text between them. A block that cannot be read is an error.
 // pem.Decode would skip it, and with it a CA, or a list of revoked certificates.
 func parsePEM(file []byte) (blocks []*pem.Block, err error) {
-	var text []byte // of the block that has begun
-	begun, n := 0, 0
+	var text []byte // of the current block
+	startLine, n := 0, 0
 	for line := range strings.Lines(plainLines.Replace(plainText.Replace(string(file)))) {
 		n++
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "-----BEGIN") {
-			if begun != 0 {
+			if startLine != 0 {
 				break
 			}
-			begun, text = n, nil
+			startLine, text = n, nil
 		}
-		if begun == 0 {
+		if startLine == 0 {
 			continue
 		}
 		text = append(append(text, line...), '\n')
@@ -36,11 +36,11 @@ func parsePEM(file []byte) (blocks []*pem.Block, err error) {
 			if block == nil {
 				break
 			}
-			blocks, begun = append(blocks, block), 0
+			blocks, startLine = append(blocks, block), 0
 		}
 	}
-	if begun != 0 {
-		return nil, fmt.Errorf("the PEM block at line %d is truncated or corrupt", begun)
+	if startLine != 0 {
+		return nil, fmt.Errorf("the PEM block at line %d is truncated or corrupt", startLine)
 	}
 	return blocks, nil
 }

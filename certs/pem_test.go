@@ -38,7 +38,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"commented out":   func(s string) string { return "# " + replace("\n", "\n# ")(s) + "\n" + s },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, ca := newFolder(t), newTestCA(t)
+			d, ca := newCertDir(t), newTestCA(t)
 			saved := func(b []byte) []byte { return []byte(save(string(b))) }
 			pair := issue(t, ca, "one")
 			d.write("a.crt", saved(pair.Cert), saved(ca.Cert))
@@ -73,7 +73,7 @@ func TestFilesWithABrokenBlock(t *testing.T) {
 		{"ca.crt", "line 1 is truncated or corrupt", [][]byte{ca.Cert[:99], []byte("?"), ca.Cert[99:], ca.Cert}},
 		{"a.key", "is encrypted", [][]byte{pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY"})}},
 	} {
-		d := newFolder(t)
+		d := newCertDir(t)
 		d.writePair("a", pair)
 		d.write("ca.crt", ca.Cert)
 		d.write("crl", list)

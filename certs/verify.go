@@ -26,7 +26,7 @@ func (c Config) verifyServer(cas *x509.CertPool, state tls.ConnectionState) erro
 	return err
 }
 
-// verifyMember refuses those who connect with a certificate for clients alone, if members are wanted.
+// verifyMember rejects a client-only certificate if a member is required.
 func (c Config) verifyMember(state tls.ConnectionState) error {
 	if !c.Members || c.TrustAnybody || slices.ContainsFunc(state.VerifiedChains, isForServers) {
 		return nil
