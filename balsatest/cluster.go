@@ -164,14 +164,14 @@ const (
 // await tries until there is no error. If that takes too long it fails the test.
 func (c *Cluster[M, C, R]) await(what string, try func(context.Context) error) {
 	c.t.Helper()
-	for began := time.Now(); ; time.Sleep(tryNext) {
+	for start := time.Now(); ; time.Sleep(tryNext) {
 		ctx, cancel := context.WithTimeout(context.Background(), tryFor)
 		err := try(ctx)
 		cancel()
 		if err == nil {
 			return
 		}
-		if time.Since(began) > clusterPatience {
+		if time.Since(start) > clusterPatience {
 			c.t.Fatalf("balsatest: timed out after %v waiting for %s: %v\n%s",
 				clusterPatience, what, err, c.describe())
 		}

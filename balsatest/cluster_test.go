@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestCluster: what was answered stays, whatever happens to a minority, in a bubble and without one.
+// TestCluster: acknowledged writes survive, whatever happens to a minority, in a bubble and without one.
 func TestCluster(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, func(*testing.T)){
 		"in a bubble": synctest.Test, "in real time": func(t *testing.T, f func(*testing.T)) { f(t) },
@@ -130,8 +130,8 @@ func TestAllInABubble(t *testing.T) {
 	})
 }
 
-// TestKilledMemberAnswersNobody: a caller of a member that is killed is told so at once, and what it wanted is lost or
-// not, as with a process that is gone.
+// TestKilledMemberAnswersNobody: a caller of a member that is killed gets an error at once, and what it wanted is lost
+// or not, as with a process that is gone.
 func TestKilledMemberAnswersNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := balsatest.NewCluster(t, 3, newStock)
@@ -166,7 +166,7 @@ func (f *failing) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// TestFailuresSayWhatMembersDo: a test that waits for what cannot happen is told what each member does.
+// TestFailuresSayWhatMembersDo: a test that waits for what cannot happen reports each member's status.
 func TestFailuresSayWhatMembersDo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &failing{TB: t}

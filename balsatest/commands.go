@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// checkCommands: a command that was encoded and decoded means the same to the machine as the original.
+// checkCommands: a command that was encoded and decoded means the same to the state machine as the original.
 func (s *subject[C, R]) checkCommands(round uint64) {
 	asGiven := s.player("a state machine that gets the original commands")
 	again := s.sameCommands(round)
@@ -39,7 +39,7 @@ func (s *subject[C, R]) checkEncoding(i int, c C) {
 	}
 }
 
-// checkDecoding: Decode does not change its bytes. Bytes that end too early are refused, or are another command;
+// checkDecoding: Decode does not change its bytes. Truncated input is rejected, or decodes to another command;
 // they cause no panic.
 func (s *subject[C, R]) checkDecoding(i int) {
 	data := bytes.Clone(s.entry(i).data)

@@ -15,7 +15,7 @@ func TestDigestThatDependsOnBatching(t *testing.T) {
 			for e := range batch {
 				d.Sum++
 				e.SetDigest(d)
-				e.Reply(t.execute(e.Command))
+				e.Reply(t.applyCommand(e.Command))
 			}
 			return nil
 		}}

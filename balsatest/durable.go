@@ -73,8 +73,8 @@ func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 	}
 }
 
-// keeper is a player whose machine keeps its own state.
-type keeper[C, R any] struct {
+// durablePlayer is a player whose state machine persists its own state.
+type durablePlayer[C, R any] struct {
 	*player[C, R]
 	disk    Disk[C, R]
 	durable balsa.Durable
@@ -82,17 +82,17 @@ type keeper[C, R any] struct {
 	most    int // how many entries may be part of it
 	// fresh is how many entries a snapshot has that is being restored; zero if none is.
 	fresh int
-	slot  int // the machine's place in subject.opened
+	slot  int // the state machine's index in subject.opened
 }
 
-func (s *subject[C, R]) keeper(disk func() Disk[C, R], format string, args ...any) *keeper[C, R] {
-	k := &keeper[C, R]{player: &player[C, R]{s: s, name: fmt.Sprintf(format, args...)}, disk: disk()}
+func (s *subject[C, R]) durablePlayer(disk func() Disk[C, R], format string, args ...any) *durablePlayer[C, R] {
+	k := &durablePlayer[C, R]{player: &player[C, R]{s: s, name: fmt.Sprintf(format, args...)}, disk: disk()}
 	k.open()
 	return k
 }
 
-// open opens the machine, and asks it for its place in the history. It fails if the machine cannot be there.
-func (k *keeper[C, R]) open() {
+// open opens the state machine and reads its position in the history. It fails if that position is impossible.
+func (k *durablePlayer[C, R]) open() {
 	var err error
 	if k.machine, err = k.disk.Open(); err != nil {
 		failf("%s cannot be opened: %v", k.name, err)
@@ -104,7 +104,7 @@ func (k *keeper[C, R]) open() {
 	if k.durable, ok = k.machine.(balsa.Durable); !ok {
 		failf("%T does not implement balsa.Durable", k.machine)
 	}
-	k.at = k.place()
+	k.at = k.appliedCount()
 	if k.fresh > 0 && (k.at == 0 || k.at == k.fresh) {
 		return // see restoreAgain
 	}
@@ -114,8 +114,8 @@ func (k *keeper[C, R]) open() {
 	k.look()
 }
 
-// place returns how many commands are part of the state, as the machine says.
-func (k *keeper[C, R]) place() int {
+// appliedCount returns how many commands the state machine reports as applied.
+func (k *durablePlayer[C, R]) appliedCount() int {
 	index, term, err := k.durable.Applied()
 	if err != nil {
 		failf("%s: Applied: %v", k.name, err)
@@ -132,8 +132,8 @@ func (k *keeper[C, R]) place() int {
 	return 0
 }
 
-// run executes the history up to an entry.
-func (k *keeper[C, R]) run(end int) *keeper[C, R] {
+// run applies the history up to an entry.
+func (k *durablePlayer[C, R]) run(end int) *durablePlayer[C, R] {
 	for k.at < end {
 		n := min(k.s.some(), end-k.at)
 		k.most = max(k.most, k.at+n)
@@ -142,7 +142,7 @@ func (k *keeper[C, R]) run(end int) *keeper[C, R] {
 	return k
 }
 
-func (k *keeper[C, R]) sync() *keeper[C, R] {
+func (k *durablePlayer[C, R]) sync() *durablePlayer[C, R] {
 	if err := k.durable.Sync(); err != nil {
 		failf("%s: Sync: %v", k.name, err)
 	}
@@ -150,14 +150,14 @@ func (k *keeper[C, R]) sync() *keeper[C, R] {
 	return k
 }
 
-// crash lets the power fail, and opens the machine again.
-func (k *keeper[C, R]) crash() {
+// crash simulates a power failure, and reopens the state machine.
+func (k *durablePlayer[C, R]) crash() {
 	k.disk.Crash()
 	k.reopen()
 }
 
-// restart closes the machine, if it has a Close, and opens it again.
-func (k *keeper[C, R]) restart() {
+// restart closes the state machine, if it has a Close, and opens it again.
+func (k *durablePlayer[C, R]) restart() {
 	if c, ok := k.machine.(io.Closer); ok {
 		if err := c.Close(); err != nil {
 			failf("%s: Close: %v", k.name, err)
@@ -166,15 +166,15 @@ func (k *keeper[C, R]) restart() {
 	}
 }
 
-func (k *keeper[C, R]) reopen() {
-	// The old machine is gone, and must not be closed.
+func (k *durablePlayer[C, R]) reopen() {
+	// The old state machine is gone, and must not be closed.
 	k.s.opened[k.slot] = nil
 	k.open()
 	// What was lost is given again, perhaps in other batches.
 	k.most = k.at
 }
 
-// off is the panic with which a power failure ends a machine's method.
+// off is the panic with which a power failure ends a state machine's method.
 type off struct{}
 
 // until calls f. A power failure may end it.
@@ -187,10 +187,10 @@ func until(f func()) {
 	f()
 }
 
-// checkCrashes: after a crash the machine has the state that belongs to the place that it tells, and at least what
+// checkCrashes: after a crash the state matches the reported applied index, and includes at least what
 // was synced.
 func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a state machine restarted after a crash")
+	k := s.durablePlayer(disk, "a state machine restarted after a crash")
 	if k.at != 0 {
 		failf("a state machine on an empty disk reports %d commands as applied", k.at)
 	}
@@ -211,10 +211,10 @@ func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
 	k.checkGiven()
 }
 
-// checkCrashesInABatch: a crash in the middle of a batch leaves the state of a place in the batch, or before it.
+// checkCrashesInABatch: a crash in the middle of a batch leaves the state at an index within the batch, or before it.
 func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 	for range 8 {
-		k := s.keeper(disk, "a state machine that crashed in the middle of a batch")
+		k := s.durablePlayer(disk, "a state machine that crashed in the middle of a batch")
 		k.run(s.rand.IntN(s.length))
 		if s.rand.IntN(2) == 0 {
 			k.sync()
@@ -239,7 +239,7 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 
 // checkSyncs: Sync runs while Apply goes on, and keeps at least what had been applied when it was called.
 func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a state machine that was synced concurrently with Apply")
+	k := s.durablePlayer(disk, "a state machine that was synced concurrently with Apply")
 	for k.at < s.length {
 		k.run(min(k.at+s.some(), s.length))
 		at := k.at
@@ -255,17 +255,17 @@ func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 	k.run(s.length + tail)
 }
 
-// snapshotOn returns a snapshot that a machine on a disk has taken. at is after how many commands: more than half
+// snapshotOn returns a snapshot that a state machine on a disk has taken. at is after how many commands: more than half
 // of the history.
 func (s *subject[C, R]) snapshotOn(disk func() Disk[C, R]) (b []byte, at int) {
 	at = s.length - s.rand.IntN((s.length+1)/2)
-	k := s.keeper(disk, "a state machine that takes a snapshot").run(at)
+	k := s.durablePlayer(disk, "a state machine that takes a snapshot").run(at)
 	return k.snapshot(), at
 }
 
-// away returns a machine that has executed less than a snapshot after at commands holds.
-func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *keeper[C, R] {
-	k := s.keeper(disk, "%s from a snapshot after %d commands", name, at).run(s.rand.IntN(at))
+// away returns a lagging state machine: it has applied less than a snapshot after at commands holds.
+func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *durablePlayer[C, R] {
+	k := s.durablePlayer(disk, "%s from a snapshot after %d commands", name, at).run(s.rand.IntN(at))
 	if s.rand.IntN(2) == 0 {
 		k.sync()
 	}
@@ -273,7 +273,7 @@ func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *keepe
 	return k
 }
 
-// checkRestored: the place is part of the snapshot, and is kept with the rest of it.
+// checkRestored: the applied index is part of the snapshot, and is persisted with the rest of it.
 func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	for n := range 6 {
 		b, at := s.snapshotOn(disk)
@@ -299,9 +299,9 @@ func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	}
 }
 
-// restoreAgain does what Balsa does at a start: a machine that is older than the newest snapshot is restored from
+// restoreAgain does what Balsa does at startup: a state machine that is older than the newest snapshot is restored from
 // it. Any other must have the right state.
-func (k *keeper[C, R]) restoreAgain(b []byte) {
+func (k *durablePlayer[C, R]) restoreAgain(b []byte) {
 	at := k.fresh
 	if k.at == at {
 		k.look()
@@ -311,8 +311,8 @@ func (k *keeper[C, R]) restoreAgain(b []byte) {
 	k.most, k.fresh = at, 0
 }
 
-// checkCrashesInARestore: if a crash or an error ends a Restore, the machine has the old state, or the new one, or
-// says that it has none.
+// checkCrashesInARestore: if a crash or an error ends a Restore, the state machine has the old state, or the new one,
+// or says that it has none.
 func (s *subject[C, R]) checkCrashesInARestore(disk func() Disk[C, R]) {
 	for n := range 12 {
 		b, at := s.snapshotOn(disk)
@@ -357,7 +357,7 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 	}
 	b, at := s.snapshotOn(disk)
 	for n, failed := 1, true; failed; n++ {
-		k := s.keeper(disk, "a state machine whose disk failed from operation %d on", n)
+		k := s.durablePlayer(disk, "a state machine whose disk failed from operation %d on", n)
 		fired := k.disk.FailAt(n)
 		k.life(b, at)
 		failed = fired()
@@ -373,9 +373,9 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 	}
 }
 
-// life does to a machine what a member does: it lets the machine execute commands, syncs it, and restores it from
-// a snapshot. It ends when the machine says that its disk has failed, or when all is done.
-func (k *keeper[C, R]) life(b []byte, at int) {
+// life drives a state machine as a member does: it applies commands, syncs it, and restores it from
+// a snapshot. It ends when the state machine reports that its disk has failed, or when all is done.
+func (k *durablePlayer[C, R]) life(b []byte, at int) {
 	step := func(end int) error {
 		for k.at < end {
 			n := min(k.s.some(), end-k.at)

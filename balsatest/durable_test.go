@@ -28,24 +28,24 @@ type kept struct {
 }
 
 type plantedKept struct {
-	apart    bool // state and place are in two files
+	apart    bool // state and applied index are in two files
 	unsynced bool // Sync does nothing
-	early    bool // the place of a command is kept before its effect
-	homeless bool // a Restore does not take over the place
-	steps    bool // a Restore keeps first the place, and then the state
-	wiping   bool // a Restore begins with an empty state at the old place
-	lazy     bool // Sync does nothing if nothing was executed
-	termless bool // the place has no term
+	early    bool // the index of a command is persisted before its effect
+	homeless bool // a Restore does not adopt the applied index
+	steps    bool // a Restore persists first the applied index, and then the state
+	wiping   bool // a Restore starts with an empty state at the old applied index
+	lazy     bool // Sync does nothing if nothing was applied
+	termless bool // the applied index has no term
 	torn     bool // a file gets its name before its contents are durable
 	deaf     bool // Sync does not pass on the disk's errors
-	born     bool // an empty disk has a place
+	born     bool // an empty disk reports an applied index
 	unready  bool // Applied fails
 	cleaning bool // it removes its file when it is closed
 
-	dirty bool // for lazy: something was executed
+	dirty bool // for lazy: something was applied
 }
 
-// contentsAt is contents with their place.
+// contentsAt is contents with their applied index.
 type contentsAt struct {
 	contents
 	Index balsa.Index
@@ -133,11 +133,11 @@ func (k *kept) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 			if err := k.save(); err != nil {
 				return err
 			}
-			e.Reply(k.execute(e.Command))
+			e.Reply(k.applyCommand(e.Command))
 		}
 	} else {
 		for e := range batch {
-			e.Reply(k.execute(e.Command))
+			e.Reply(k.applyCommand(e.Command))
 			k.index, k.term = e.Index, e.Term
 		}
 	}
@@ -239,14 +239,14 @@ func TestDurableSound(t *testing.T) {
 	StateMachine(t, createOn(sound), randomOrder, o)
 }
 
-// placed is a kept machine whose snapshots do not have their place in the log.
-type placed struct{ *kept }
+// indexedRestorer is a durable state machine whose snapshots do not have their log index.
+type indexedRestorer struct{ *kept }
 
-func (m placed) Snapshot() (func(io.Writer) error, error) { return m.table.Snapshot() }
+func (m indexedRestorer) Snapshot() (func(io.Writer) error, error) { return m.table.Snapshot() }
 
-func (m placed) Restore(io.Reader) error { return errors.New("nobody says at which place") }
+func (m indexedRestorer) Restore(io.Reader) error { return errors.New("nobody says at which place") }
 
-func (m placed) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error {
+func (m indexedRestorer) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error {
 	var c contents
 	if err := json.NewDecoder(r).Decode(&c); err != nil {
 		return err
@@ -255,18 +255,18 @@ func (m placed) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error {
 	return m.save()
 }
 
-// TestRestorerAt: a machine that has to be told the place of a snapshot is told, as Balsa does.
+// TestRestorerAt: a state machine that needs a snapshot's index and term receives them, as in Balsa.
 func TestRestorerAt(t *testing.T) {
 	disk := inMemory(func(disk vfs.FS) (balsa.StateMachine[order, string], error) {
 		k, err := openKept(disk, func(*plantedKept) {})
-		return placed{k}, err
+		return indexedRestorer{k}, err
 	})
 	o := Options[order, string]{Commands: 100}
 	Durable(t, disk, randomOrder, o)
 	StateMachine(t, createOn(disk), randomOrder, o)
 }
 
-// TestDurablePlanted: each check fails on a machine with a planted mistake.
+// TestDurablePlanted: each check fails on a state machine with a planted bug.
 func TestDurablePlanted(t *testing.T) {
 	for _, test := range []struct {
 		name, check, want string
@@ -299,7 +299,7 @@ func TestDurablePlanted(t *testing.T) {
 	}
 }
 
-// TestDurableMistaken: a machine without the methods of balsa.Durable fails, and is not tested for less.
+// TestDurableMistaken: a state machine without the methods of balsa.Durable fails, and is not tested for less.
 func TestDurableMistaken(t *testing.T) {
 	disk := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return newTable(), nil })
 	expectDurableFailure(t, "crashes", "does not implement balsa.Durable", disk, Options[order, string]{})

@@ -15,13 +15,13 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// sum adds up numbers, and keeps the sum in a file, with its place in the log.
+// sum adds up numbers, and keeps the sum in a file, with its applied index.
 type sum struct {
 	disk vfs.FS
 	kept keptSum
 }
 
-// keptSum is the file, and the snapshots. Sum and place are in one file, so that no crash comes between them.
+// keptSum is the file, and the snapshots. Sum and index are in one file, so that no crash comes between them.
 type keptSum struct {
 	Sum   int
 	Index balsa.Index
@@ -95,8 +95,8 @@ func (s *sum) Restore(r io.Reader) error {
 
 var _ balsa.Durable = (*sum)(nil)
 
-// sumDisk returns a disk in memory. A machine on files of the operating system can copy its folder when it is to
-// crash: that is as if its process had been killed. Storage engines often have a file system of their own that can
+// sumDisk returns a disk in memory. A state machine on files of the operating system can copy its directory when it is
+// to crash: that is as if its process had been killed. Storage engines often have a file system of their own that can
 // lose power.
 func sumDisk() balsatest.Disk[int, int] {
 	disk := memfs.New()

@@ -20,7 +20,7 @@ type movement struct {
 	Pieces  int
 }
 
-// answer is the result of a movement. A command that is refused is a result like any other, not an error of Apply.
+// answer is the result of a movement. A command that is rejected is a result like any other, not an error of Apply.
 type answer struct {
 	Left    int
 	Refused string
@@ -57,7 +57,7 @@ func (s *stock) Restore(r io.Reader) error {
 	return err
 }
 
-// In a program this is a function TestStateMachine(t *testing.T) in the package of the machine.
+// In an application this is a function TestStateMachine(t *testing.T) in the package of the state machine.
 func ExampleStateMachine() {
 	_ = func(t *testing.T) {
 		balsatest.StateMachine(t,

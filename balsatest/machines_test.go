@@ -25,7 +25,7 @@ func randomOrder(r *rand.Rand) order {
 	return order{ops[r.IntN(len(ops))], string(rune('a' + r.IntN(8))), r.IntN(100)}
 }
 
-// table is a machine that keeps to the contract. Those in planted_test.go change one thing about it.
+// table is a state machine that follows the contract. Those in planted_test.go change one thing about it.
 type table struct {
 	values map[string]int
 	count  int // of all orders
@@ -35,12 +35,12 @@ func newTable() *table { return &table{values: map[string]int{}} }
 
 func (t *table) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	for e := range batch {
-		e.Reply(t.execute(e.Command))
+		e.Reply(t.applyCommand(e.Command))
 	}
 	return nil
 }
 
-func (t *table) execute(o order) string {
+func (t *table) applyCommand(o order) string {
 	t.count++
 	old := t.values[o.Key]
 	switch o.Op {
@@ -90,19 +90,19 @@ func (t *table) Restore(r io.Reader) error {
 // planted is a table with some of its methods replaced.
 type planted struct {
 	*table
-	apply    func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error
-	execute  func(t *table, o order) string
-	snapshot func(t *table) (func(io.Writer) error, error)
-	restore  func(t *table, r io.Reader) error
+	apply        func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error
+	applyCommand func(t *table, o order) string
+	snapshot     func(t *table) (func(io.Writer) error, error)
+	restore      func(t *table, r io.Reader) error
 }
 
 func (p *planted) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	switch {
 	case p.apply != nil:
 		return p.apply(p.table, batch)
-	case p.execute != nil:
+	case p.applyCommand != nil:
 		for e := range batch {
-			e.Reply(p.execute(p.table, e.Command))
+			e.Reply(p.applyCommand(p.table, e.Command))
 		}
 		return nil
 	}
@@ -123,7 +123,7 @@ func (p *planted) Restore(r io.Reader) error {
 	return p.table.Restore(r)
 }
 
-// texts is a machine whose commands are bytes, and which keeps them.
+// texts is a state machine whose commands are bytes, and which keeps them.
 type texts struct {
 	all   [][]byte
 	apply func(b []byte) // may be nil
@@ -156,7 +156,7 @@ func (t *texts) Restore(r io.Reader) error {
 
 func randomText(r *rand.Rand) []byte { return bytes.Repeat([]byte("zyx"), 1+r.IntN(3)) }
 
-// journal answers with the last command that it was told. C is the encoding under test.
+// journal returns the last command that it received. C is the encoding under test.
 type journal[C any] struct {
 	read func(C) string
 	last []string
@@ -180,12 +180,12 @@ func (j *journal[C]) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(&j.last)
 }
 
-// silent is a machine whose commands have no results.
+// silent is a state machine whose commands have no results.
 type silent struct{ table }
 
 func (s *silent) Apply(batch iter.Seq[balsa.Entry[order, struct{}]]) error {
 	for e := range batch {
-		s.execute(e.Command)
+		s.applyCommand(e.Command)
 	}
 	return nil
 }

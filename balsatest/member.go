@@ -131,10 +131,10 @@ func (m *Member[M, C, R]) Kill() {
 	m.end(m.node.Abort) // whatever it says of its disk
 }
 
-// end ends the node, and then the machine.
+// end stops the node, and then closes the state machine.
 func (m *Member[M, C, R]) end(node func() error) error { return errors.Join(node(), end(m.machine)) }
 
-// end closes a machine that can be closed.
+// end closes a state machine if it is an io.Closer.
 func end(machine any) error {
 	if c, ok := machine.(io.Closer); ok {
 		return c.Close()

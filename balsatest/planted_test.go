@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestSound: machines that keep to the contract pass, also those of unusual types.
+// TestSound: state machines that follow the contract pass, also those of unusual types.
 func TestSound(t *testing.T) {
 	StateMachine(t, func() balsa.StateMachine[order, string] { return newTable() }, randomOrder, Options[order, string]{
 		SameBytes: true,
@@ -42,7 +42,7 @@ func TestSound(t *testing.T) {
 		StateMachine(t, func() balsa.StateMachine[order, string] {
 			return &planted{table: newTable(), apply: func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
-					if answer := t.execute(e.Command); e.Command.Op != "delete" {
+					if answer := t.applyCommand(e.Command); e.Command.Op != "delete" {
 						e.Reply(answer)
 					}
 				}
@@ -81,7 +81,7 @@ func cmpOr(a, b int) int {
 	return b
 }
 
-// process is shared by mistake by all machines of one process.
+// process is shared by mistake by all state machines of one process.
 var process int
 
 // mapOrder returns a deterministic substitute for iteration over a map. As with a map of two keys, which is the hardest
@@ -115,7 +115,7 @@ func (m mutex) Lock() {
 
 func (m mutex) Unlock() { <-m.held }
 
-// TestPlanted: each check fails on a machine that has one planted mistake.
+// TestPlanted: each check fails on a state machine that has one planted bug.
 func TestPlanted(t *testing.T) {
 	var ctx context.Context // of the running subtest
 	keysOf := mapOrder()
@@ -126,26 +126,26 @@ func TestPlanted(t *testing.T) {
 		plant func(p *planted)
 	}{
 		{"the order of a map in an answer", "batches", "Members would diverge", func(p *planted) {
-			p.execute = func(t *table, o order) string {
+			p.applyCommand = func(t *table, o order) string {
 				if o.Op != "keys" {
-					return t.execute(o)
+					return t.applyCommand(o)
 				}
 				return fmt.Sprint(keysOf(t.values))
 			}
 		}},
 		{"the clock in an answer", "batches", "Members would diverge", func(p *planted) {
-			p.execute = func(t *table, o order) string {
+			p.applyCommand = func(t *table, o order) string {
 				time.Sleep(time.Microsecond) // or synctest's clock would not advance
-				return fmt.Sprint(t.execute(o), time.Now().UnixNano())
+				return fmt.Sprint(t.applyCommand(o), time.Now().UnixNano())
 			}
 		}},
 		{"an address in an answer", "batches", "Members would diverge", func(p *planted) {
-			p.execute = func(t *table, o order) string { return fmt.Sprintf("%s %p", t.execute(o), t) }
+			p.applyCommand = func(t *table, o order) string { return fmt.Sprintf("%s %p", t.applyCommand(o), t) }
 		}},
 		{"something that the machines of a process share", "batches", "Members would diverge", func(p *planted) {
-			p.execute = func(t *table, o order) string {
+			p.applyCommand = func(t *table, o order) string {
 				process++
-				return fmt.Sprint(t.execute(o), process)
+				return fmt.Sprint(t.applyCommand(o), process)
 			}
 		}},
 		{"what the batch is like", "batches", "Members would diverge", func(p *planted) {
@@ -153,7 +153,7 @@ func TestPlanted(t *testing.T) {
 				n := 0
 				for e := range batch {
 					n++
-					e.Reply(fmt.Sprint(t.execute(e.Command), n))
+					e.Reply(fmt.Sprint(t.applyCommand(e.Command), n))
 				}
 				return nil
 			}
@@ -162,7 +162,7 @@ func TestPlanted(t *testing.T) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				first := true
 				for e := range batch {
-					if answer := t.execute(e.Command); first {
+					if answer := t.applyCommand(e.Command); first {
 						e.Reply(answer)
 					}
 					first = false
@@ -175,7 +175,7 @@ func TestPlanted(t *testing.T) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
 					later()
-					answer := t.execute(e.Command)
+					answer := t.applyCommand(e.Command)
 					later = func() { e.Reply(answer) }
 				}
 				return nil
@@ -184,7 +184,7 @@ func TestPlanted(t *testing.T) {
 		{"a batch that is not read to its end", "answers", "returned from its batch of", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
-					e.Reply(t.execute(e.Command))
+					e.Reply(t.applyCommand(e.Command))
 					if e.Command.Op == "delete" {
 						break
 					}
@@ -201,7 +201,7 @@ func TestPlanted(t *testing.T) {
 					if _, ok := t.values[e.Command.Key]; e.Command.Op == "delete" && !ok {
 						return errors.New("no such key")
 					}
-					e.Reply(t.execute(e.Command))
+					e.Reply(t.applyCommand(e.Command))
 				}
 				return nil
 			}
@@ -403,7 +403,8 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// writeLines writes a snapshot whose end cannot be told from its middle. That is allowed: Balsa can tell.
+// writeLines writes a snapshot whose end cannot be distinguished from its middle. That is allowed: Balsa detects
+// truncation.
 func writeLines(t *table) (func(io.Writer) error, error) {
 	values, count := maps.Clone(t.values), t.count
 	return func(w io.Writer) error {
@@ -442,7 +443,7 @@ func TestLinesAreSound(t *testing.T) {
 	}, randomOrder, Options[order, string]{Commands: 60})
 }
 
-// TestPlantedBytes: a machine changes the bytes of commands, at once or later.
+// TestPlantedBytes: a state machine changes the bytes of commands, at once or later.
 func TestPlantedBytes(t *testing.T) {
 	for name, m := range map[string]func() balsa.StateMachine[[]byte, int]{
 		"at once": func() balsa.StateMachine[[]byte, int] { return &texts{apply: func(b []byte) { slices.Sort(b) }} },
@@ -460,7 +461,7 @@ func TestPlantedBytes(t *testing.T) {
 	}
 }
 
-// TestPlantedOptions: the options show mistakes that are in no answer.
+// TestPlantedOptions: the options reveal bugs that no result shows.
 func TestPlantedOptions(t *testing.T) {
 	create := func(plant func(p *planted)) func() balsa.StateMachine[order, string] {
 		return func() balsa.StateMachine[order, string] {
@@ -469,8 +470,8 @@ func TestPlantedOptions(t *testing.T) {
 			return p
 		}
 	}
-	unseen := create(func(p *planted) { // what it does not restore is in no answer
-		p.execute = func(t *table, o order) string { t.execute(o); return "done" }
+	unseen := create(func(p *planted) { // what it does not restore shows in no result
+		p.applyCommand = func(t *table, o order) string { t.applyCommand(o); return "done" }
 		p.snapshot = func(t *table) (func(io.Writer) error, error) {
 			c := contents{Values: maps.Clone(t.values)}
 			return func(w io.Writer) error { return json.NewEncoder(w).Encode(c) }, nil
@@ -557,7 +558,7 @@ func plantedEncoding[C any](t *testing.T, want string, command func(*rand.Rand) 
 	})
 }
 
-// closing is a table that counts the machines that are open.
+// closing is a table that counts the state machines that are open.
 type closing struct {
 	*table
 	open *int
@@ -565,8 +566,8 @@ type closing struct {
 
 func (c closing) Close() error { *c.open--; return nil }
 
-// TestCloseThatHangs: a machine whose lock is held for ever fails the test, and its Close does not keep the test from
-// its end. So it is with a database whose read transaction stays open.
+// TestCloseThatHangs: a state machine whose lock is held for ever fails the test, and its Close does not keep the test
+// from its end. So it is with a database whose read transaction stays open.
 func TestCloseThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expectFailure(t, "snapshots", "set Options.InitialMmapSize", func() balsa.StateMachine[order, string] {
@@ -618,7 +619,7 @@ func TestLateDifference(t *testing.T) {
 	}
 }
 
-// TestClose: each machine is closed once, whether or not it passes.
+// TestClose: each state machine is closed once, whether or not it passes.
 func TestClose(t *testing.T) {
 	open, made := 0, 0
 	for _, c := range checks[order, string]() {

@@ -11,24 +11,24 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// player lets a machine execute the history, and compares what the machine shows with what others have shown.
+// player applies the history to a state machine, and compares its results and state with those of the others.
 type player[C, R any] struct {
 	s       *subject[C, R]
 	name    string
 	machine balsa.StateMachine[C, R]
-	at      int     // entries that are part of the machine's state
-	given   []given // what the machine was given, and may still have
+	at      int     // entries that the state machine has applied
+	given   []given // commands that the state machine received, and may still reference
 
 	late atomic.Pointer[int] // the first entry whose Reply was called after Apply had returned
 }
 
-// given is the bytes of a command that a machine was given.
+// given is the bytes of a command that a state machine was given.
 type given struct {
 	entry int
 	data  []byte
 }
 
-// player returns a player with a machine that has executed nothing.
+// player returns a player with a state machine that has applied nothing.
 func (s *subject[C, R]) player(format string, args ...any) *player[C, R] {
 	m := s.create()
 	s.opened = append(s.opened, m)
@@ -36,7 +36,7 @@ func (s *subject[C, R]) player(format string, args ...any) *player[C, R] {
 	return &player[C, R]{s: s, name: fmt.Sprintf(format, args...), machine: m}
 }
 
-// to lets the machine execute the history up to an entry. size chooses the sizes of the batches.
+// to applies the history up to an entry. size chooses the sizes of the batches.
 func (p *player[C, R]) to(end int, size func() int) *player[C, R] {
 	for p.at < end {
 		p.apply(min(size(), end-p.at))
@@ -51,14 +51,14 @@ func (s *subject[C, R]) some() int { return 1 + s.rand.IntN(12) }
 
 func (s *subject[C, R]) all() int { return s.length + tail }
 
-// end lets the machine execute the rest of the history and the commands after it, and looks at the machine a last
+// end applies the rest of the history and the commands after it, and checks the state one last
 // time.
 func (p *player[C, R]) end() {
 	p.to(p.s.length+tail, p.s.some)
 	p.checkGiven()
 }
 
-// apply gives the machine a batch of the next n entries.
+// apply gives the state machine a batch of the next n entries.
 func (p *player[C, R]) apply(n int) {
 	if err := p.give(n, p.decode); err != nil {
 		failf("%s: Apply of commands %d to %d: %v\nAn error stops the member. To reject a command, reply with a "+
@@ -67,7 +67,7 @@ func (p *player[C, R]) apply(n int) {
 	}
 }
 
-// decode returns the command of entry i, as the machine gets it from the log.
+// decode returns the command of entry i, as the state machine gets it from the log.
 func (p *player[C, R]) decode(i int) C {
 	g := given{entry: i, data: bytes.Clone(p.s.entry(i).data)}
 	g.data = g.data[:len(g.data):len(g.data)]
@@ -79,7 +79,7 @@ func (p *player[C, R]) decode(i int) C {
 	return c
 }
 
-// give gives the machine the next n entries. command returns their commands. The error is that of Apply.
+// give gives the state machine the next n entries. command returns their commands. The error is that of Apply.
 func (p *player[C, R]) give(n int, command func(i int) C) error {
 	from := p.at
 	b := batch[C, R]{p: p, from: from, values: make([]R, n), digests: make([]balsa.Digest, n), command: command}
@@ -100,14 +100,14 @@ func (p *player[C, R]) give(n int, command func(i int) C) error {
 			p.name, p.s.describe(*late), *new(R))
 	}
 	for k := range n {
-		p.compareAnswer(from+k, b.values[k], n)
+		p.compareResult(from+k, b.values[k], n)
 		p.compareDigest(from+k, b.digests[k], n)
 	}
 	p.look()
 	return nil
 }
 
-// batch is some entries, as a machine sees them.
+// batch is some entries, as a state machine sees them.
 type batch[C, R any] struct {
 	p       *player[C, R]
 	from    int
@@ -142,12 +142,12 @@ func (b *batch[C, R]) reply(k int, r R) {
 	b.values[k] = r
 }
 
-// compareAnswer compares the answer to entry i with the one that another machine has given, if there is one.
-func (p *player[C, R]) compareAnswer(i int, r R, n int) {
+// compareResult compares the result of entry i with that of another state machine, if there is one.
+func (p *player[C, R]) compareResult(i int, r R, n int) {
 	by := fmt.Sprintf("%s, in a batch of %d", p.name, n)
-	first, ok := p.s.answers[i]
+	first, ok := p.s.results[i]
 	if !ok {
-		p.s.answers[i] = seen[R]{r, by}
+		p.s.results[i] = seen[R]{r, by}
 	} else if !p.s.options.Equal(first.value, r) {
 		was, is := showBoth(first.value, r)
 		failf("%s gets the reply %s from %s,\nand %s from %s\nMembers would diverge.",
@@ -155,7 +155,7 @@ func (p *player[C, R]) compareAnswer(i int, r R, n int) {
 	}
 }
 
-// compareDigest is compareAnswer for the digest of entry i.
+// compareDigest is compareResult for the digest of entry i.
 func (p *player[C, R]) compareDigest(i int, d balsa.Digest, n int) {
 	if d.Version == 0 && d.Sum != 0 {
 		failf("%s gets a digest with version 0, which members ignore\nSet Digest.Version.", p.s.describe(i))
@@ -169,7 +169,7 @@ func (p *player[C, R]) compareDigest(i int, d balsa.Digest, n int) {
 	}
 }
 
-// look compares the state with that of another machine after the same entry. Without Options.State there is
+// look compares the state with that of another state machine after the same entry. Without Options.State there is
 // nothing to compare.
 func (p *player[C, R]) look() {
 	if p.s.options.State == nil {
@@ -186,7 +186,7 @@ func (p *player[C, R]) look() {
 	}
 }
 
-// checkGiven checks that the machine has not changed the commands that it was given.
+// checkGiven checks that the state machine has not changed the commands that it was given.
 func (p *player[C, R]) checkGiven() {
 	for _, g := range p.given {
 		if want := p.s.entry(g.entry).data; !bytes.Equal(g.data, want) {
@@ -231,7 +231,7 @@ func (p *player[C, R]) compareBytes(at int, b []byte) {
 	}
 }
 
-// restore replaces the machine's state by that of a snapshot after at commands.
+// restore replaces the state with that of a snapshot after at commands.
 func (p *player[C, R]) restore(r io.Reader, at int) *player[C, R] {
 	if err := p.s.restoreMachine(p.machine, r, at); err != nil {
 		failf("%s: Restore of the snapshot after %d commands: %v", p.name, at, err)
@@ -241,9 +241,10 @@ func (p *player[C, R]) restore(r io.Reader, at int) *player[C, R] {
 	return p
 }
 
-// restoreMachine restores a machine from a snapshot after at commands. As in a member, a RestorerAt is told the place.
+// restoreMachine restores a state machine from a snapshot after at commands. As in a member, a RestorerAt receives the
+// index and term.
 func (s *subject[C, R]) restoreMachine(m balsa.StateMachine[C, R], r io.Reader, at int) error {
-	placed, ok := m.(balsa.RestorerAt)
+	restorer, ok := m.(balsa.RestorerAt)
 	if !ok {
 		return m.Restore(r)
 	}
@@ -251,5 +252,5 @@ func (s *subject[C, R]) restoreMachine(m balsa.StateMachine[C, R], r io.Reader, 
 	if at > 0 {
 		last = *s.entry(at - 1)
 	}
-	return placed.RestoreAt(r, last.index, last.term)
+	return restorer.RestoreAt(r, last.index, last.term)
 }

@@ -12,8 +12,8 @@ import (
 // up to 7 times in 8, so a single comparison often misses a snapshot that is written in map order.
 const sameBytesSamples = 32
 
-// checkSnapshots: a snapshot is the whole state at the moment when it was taken, whatever the machine executes
-// before and while it is written. Taking it does not change the machine.
+// checkSnapshots: a snapshot is the whole state at the moment when it was taken, whatever is applied
+// before and while it is written. Taking it does not change the state machine.
 func (s *subject[C, R]) checkSnapshots(uint64) {
 	s.player("a state machine that never takes a snapshot").to(s.length, one).end()
 	for _, at := range []int{0, s.position(), s.position(), s.length} {
@@ -41,7 +41,7 @@ func (s *subject[C, R]) checkSnapshots(uint64) {
 	s.checkRaces()
 }
 
-// whileWritten calls f, which lets the machine execute commands after a snapshot was pinned and before it is written.
+// whileWritten calls f, which applies commands after a snapshot was pinned and before it is written.
 func (p *player[C, R]) whileWritten(f func()) {
 	awaitOr(waitsForSnapshot, "Apply, while a snapshot is being written,", 1, f)
 }
@@ -53,7 +53,7 @@ const waitsForSnapshot = "\nThe member would apply nothing until the snapshot is
 // piecesMax is how many pieces of a snapshot are followed by commands.
 const piecesMax = 20
 
-// writeAndGoOn writes a snapshot. Each time a piece of it was written, the machine executes commands.
+// writeAndGoOn writes a snapshot. Each time a piece of it was written, the state machine applies commands.
 func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
 	var b bytes.Buffer
 	batches := 0
@@ -104,21 +104,21 @@ func (s *subject[C, R]) checkRaces() {
 	p.end()
 }
 
-// checkWriters: if a snapshot cannot be written, the machine reports it, wherever it happens. The machine and its
-// next snapshot stay as they were.
+// checkWriters: if a snapshot cannot be written, the state machine reports it, wherever it happens. The state machine
+// and its next snapshot stay as they were.
 func (s *subject[C, R]) checkWriters(uint64) {
 	p := s.player("a state machine whose snapshots cannot be written").to(s.length/2, s.some)
 	broken := errors.New("the writer is broken")
 	for k := range 12 {
 		size := len(p.snapshot())
-		room := min(s.rand.IntN(size+1), size-1)
+		capacity := min(s.rand.IntN(size+1), size-1)
 		if k == 0 {
-			room = 0
+			capacity = 0
 		}
 		if size == 0 {
 			break
 		}
-		write, left := p.pin(), room
+		write, left := p.pin(), capacity
 		await("the function returned by Snapshot, with a failing writer,", 1, func() {
 			err := write(writerFunc(func(b []byte) (int, error) {
 				n := min(left, len(b))
@@ -129,7 +129,7 @@ func (s *subject[C, R]) checkWriters(uint64) {
 			}))
 			if err == nil {
 				failf("%s: the writer failed after %d of %d bytes, but no error was returned\nThe log would be "+
-					"compacted behind a truncated snapshot.", p.name, room, size)
+					"compacted behind a truncated snapshot.", p.name, capacity, size)
 			}
 		})
 		await("Apply, after a snapshot that could not be written,", 1, func() { p.to(min(p.at+1, s.length), one) })
@@ -143,20 +143,20 @@ func (s *subject[C, R]) checkWriters(uint64) {
 	s.player("a state machine that never takes a snapshot").end()
 }
 
-// places returns some places in so many bytes, the first and the last among them.
-func (s *subject[C, R]) places(size int) (places []int) {
+// sampleOffsets returns some offsets below size, including the first and the last.
+func (s *subject[C, R]) sampleOffsets(size int) (offsets []int) {
 	if size == 0 {
 		return nil
 	}
-	places = []int{0, size - 1}
+	offsets = []int{0, size - 1}
 	for range 10 {
-		places = append(places, s.rand.IntN(size))
+		offsets = append(offsets, s.rand.IntN(size))
 	}
-	return places
+	return offsets
 }
 
-// checkRestores: a snapshot replaces the state of a machine that has executed less, such as that of a member that
-// was away. It does not matter in which pieces the machine reads it.
+// checkRestores: a snapshot replaces the state of a state machine that has applied less, such as that of a member that
+// was down. The sizes of the reads do not matter.
 func (s *subject[C, R]) checkRestores(uint64) {
 	p := s.player("a state machine that applies all commands").to(s.length, one)
 	b := p.snapshot()
@@ -170,13 +170,13 @@ func (s *subject[C, R]) checkRestores(uint64) {
 		"last bytes").restore(&endingReader{b}, s.length).end()
 }
 
-// checkReaders: a machine does not take a snapshot that it cannot read to its end for a whole one. It is always told
-// so: Balsa's reader never ends with io.EOF before the snapshot does.
+// checkReaders: a state machine does not mistake a truncated snapshot for a complete one. It always gets a read
+// error: Balsa's reader never ends with io.EOF before the snapshot does.
 func (s *subject[C, R]) checkReaders(uint64) {
 	p := s.player("a state machine that applies all commands").to(s.length, s.some)
 	b := p.snapshot()
 	p.end()
-	for k, n := range s.places(len(b)) {
+	for k, n := range s.sampleOffsets(len(b)) {
 		broken := []error{io.ErrUnexpectedEOF, errors.New("the reader is broken")}[k%2]
 		cut := s.player("a state machine restored from a snapshot of which it could read %d of %d bytes", n, len(b)).
 			to(s.length/2, s.some)
@@ -185,7 +185,7 @@ func (s *subject[C, R]) checkReaders(uint64) {
 		noPanic(what, func() {
 			err = s.restoreMachine(cut.machine, io.MultiReader(bytes.NewReader(b[:n]), failingReader{broken}), s.length)
 		})
-		// Without an error, the machine has read all that counts.
+		// Without an error, the state machine has read all that counts.
 		if err == nil {
 			cut.at = s.length
 			cut.look()

@@ -35,7 +35,7 @@ type check[C, R any] struct {
 func checks[C, R any]() []check[C, R] {
 	return []check[C, R]{
 		{"commands", (*subject[C, R]).checkCommands},
-		{"answers", (*subject[C, R]).checkAnswers},
+		{"answers", (*subject[C, R]).checkResults},
 		{"batches", (*subject[C, R]).checkBatches},
 		{"snapshots", (*subject[C, R]).checkSnapshots},
 		{"writers", (*subject[C, R]).checkWriters},
@@ -60,9 +60,9 @@ func try[C, R any](
 	return nil
 }
 
-// checkAnswers: no Reply comes after Apply has returned, and Apply returns no error. The bytes of the commands
-// stay as they are, also when the machine writes a snapshot and forgets them.
-func (s *subject[C, R]) checkAnswers(uint64) {
+// checkResults: no Reply comes after Apply has returned, and Apply returns no error. The bytes of the commands
+// stay as they are, also when the state machine writes a snapshot and forgets them.
+func (s *subject[C, R]) checkResults(uint64) {
 	p := s.player("a state machine").to(s.length, s.some)
 	p.checkGiven()
 	p.snapshot()
@@ -70,12 +70,12 @@ func (s *subject[C, R]) checkAnswers(uint64) {
 	p.end()
 }
 
-// checkBatches: machines that get the same commands in different batches do the same.
+// checkBatches: state machines that get the same commands in different batches do the same.
 func (s *subject[C, R]) checkBatches(uint64) {
 	s.player("a state machine").to(s.length, one).end()
 	s.player("a state machine").to(s.length, s.all).end()
 	s.player("a state machine").to(s.length, s.some).end()
-	// Side by side: then it shows if the two machines share anything by mistake.
+	// Side by side: then it shows if the two state machines share anything by mistake.
 	a, b := s.player("one of two state machines"), s.player("the other of two state machines")
 	for a.at < s.length {
 		a.apply(min(s.some(), s.length-a.at))

@@ -38,8 +38,8 @@ func (o Options[C, R]) withDefaults() Options[C, R] {
 	return o
 }
 
-// subject is a kind of machine and one history of commands. It remembers what the machines that executed the
-// history have answered.
+// subject is a kind of state machine and one history of commands. It records the results of the state machines that
+// applied the history.
 type subject[C, R any] struct {
 	options Options[C, R]
 	create  func() balsa.StateMachine[C, R]
@@ -48,12 +48,12 @@ type subject[C, R any] struct {
 	length  int // of the history; the commands after it only serve to tell states apart
 	opened  []balsa.StateMachine[C, R]
 
-	rand     *rand.Rand // for what happens to the machines
+	rand     *rand.Rand // for what happens to the state machines
 	commands *rand.Rand // only for the commands, so that they can be made again
 	log      []logged
 
-	// What the first machine has shown; all others must show the same.
-	answers map[int]seen[R]      // the answer to entry i
+	// What the first state machine has produced; all others must produce the same.
+	results map[int]seen[R]      // the result of entry i
 	states  map[int]seen[any]    // the state before entry i
 	written map[int]seen[[]byte] // the snapshot before entry i
 	digests map[int]seen[balsa.Digest]
@@ -66,13 +66,13 @@ type logged struct {
 	data  []byte
 }
 
-// seen is what a machine has shown, and which machine it was.
+// seen is an observed value, and the state machine that produced it.
 type seen[T any] struct {
 	value T
 	by    string
 }
 
-// tail is how many commands after the history tell whether two states are the same.
+// tail is how many commands after the history are used to check whether two states are the same.
 const tail = 50
 
 func newSubject[C, R any](
@@ -83,7 +83,7 @@ func newSubject[C, R any](
 		options: o, create: create, command: command, codec: balsa.CodecFor[C](),
 		length:  max(1, o.Commands>>(2*(rounds-1-round))),
 		rand:    rand.New(rand.NewPCG(o.Seed, 2*round)),
-		answers: map[int]seen[R]{}, states: map[int]seen[any]{}, written: map[int]seen[[]byte]{},
+		results: map[int]seen[R]{}, states: map[int]seen[any]{}, written: map[int]seen[[]byte]{},
 		digests: map[int]seen[balsa.Digest]{},
 	}
 	s.commands = s.sameCommands(round)
@@ -95,12 +95,12 @@ func (s *subject[C, R]) sameCommands(round uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(s.options.Seed, 2*round+1))
 }
 
-// failure is the value with which a check panics if the machine does not pass.
+// failure is the value with which a check panics if the state machine does not pass.
 type failure struct{ text string }
 
 func failf(format string, args ...any) { panic(failure{fmt.Sprintf(format, args...)}) }
 
-// run lets a check run to its end. The error says why the machine does not pass.
+// run lets a check run to its end. The error says why the state machine does not pass.
 func (s *subject[C, R]) run(check func(*subject[C, R])) (err error) {
 	defer s.close()
 	defer func() {
@@ -116,7 +116,7 @@ func (s *subject[C, R]) run(check func(*subject[C, R])) (err error) {
 	return nil
 }
 
-// close closes the machines that were opened. Whether Close works is for the machine's own tests. One that has failed
+// close closes the state machines that were opened. Whether Close works is for their own tests. One that has failed
 // because it hangs may hang in Close, too, and is left.
 func (s *subject[C, R]) close() {
 	opened, closed := s.opened, make(chan struct{})
@@ -142,7 +142,7 @@ func (s *subject[C, R]) entry(i int) *logged {
 		if n := len(s.log); n > 0 {
 			e = logged{index: s.log[n-1].index + 1, term: s.log[n-1].term}
 		}
-		// Sometimes an entry is not for the machine, as after an election.
+		// Sometimes an entry is not for the state machine, as after an election.
 		if s.rand.IntN(8) == 0 {
 			e.index++
 			e.term += balsa.Term(s.rand.IntN(2))
@@ -171,7 +171,7 @@ const shownMax = 200
 // show returns a value on one line of limited length.
 func show(v any) string { return excerpt([]rune(textOf(v)), 0) }
 
-// showBoth returns two values as show does, from a little before the place where they differ.
+// showBoth returns two values as show does, from a little before the offset where they differ.
 func showBoth(a, b any) (string, string) {
 	x, y := []rune(textOf(a)), []rune(textOf(b))
 	same := 0
@@ -206,7 +206,7 @@ func excerpt(text []rune, from int) string {
 	return before + string(text) + after
 }
 
-// position returns a place in the history, most often near its end.
+// position returns an index in the history, most often near its end.
 func (s *subject[C, R]) position() int {
 	if s.rand.IntN(4) == 0 {
 		return s.rand.IntN(s.length + 1)
