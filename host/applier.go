@@ -21,10 +21,10 @@ type Applier struct {
 	host *Host
 	pool *queue.Pool[applyWork]
 
-	// ending: callers are being told their outcomes, and then the applier will wake the shard. It is false again
+	// ending: callers are being notified of their outcomes, and then the applier will wake the shard. It is false again
 	// before that. Of several groups the one counts that has set it last.
 	ending atomic.Bool
-	yield  func() // lets the callers that were told go first; nil in a simulator
+	yield  func() // lets the notified callers run first; nil in a simulator
 }
 
 // applyWork is one item in a group's apply queue. The field that is set says which: entries to apply, a snapshot to
@@ -48,7 +48,8 @@ type applyWork struct {
 	barrier bool // see group_leave.go
 }
 
-// appliersMax bounds the machines that work at the same time, or that block. Others wait for one of them to be done.
+// appliersMax bounds the state machines that work at the same time, or that block. Others wait for one of them to be
+// done.
 const appliersMax = 1 << 10
 
 func newApplier(h *Host) *Applier {
@@ -59,7 +60,7 @@ func newApplier(h *Host) *Applier {
 
 func (a *Applier) put(work applyWork) { a.pool.Put(&work.group.toApply, work) }
 
-// Step executes everything that waits. It reports whether there is more to do.
+// Step applies all queued work. It reports whether there is more to do.
 func (a *Applier) Step() (more bool) { return a.pool.Step() }
 
 func (a *Applier) do(work *applyWork) {
@@ -86,7 +87,7 @@ func (a *Applier) do(work *applyWork) {
 	case work.taking != nil:
 		a.take(work.group, work.taking)
 	case work.group.refill.lacks.Load():
-		work.group.onApplier.unexecuted = append(work.group.onApplier.unexecuted, *work)
+		work.group.onApplier.unapplied = append(work.group.onApplier.unapplied, *work)
 	default:
 		a.apply(work.group, work.entries, work.since)
 	}
@@ -96,7 +97,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	if a.host.config.Tracer != nil {
 		a.host.hopEntries(g.id, trace.Applying, es)
 	}
-	g.onApplier.tellExecuted(es[0].Index-1, 0)
+	g.onApplier.reportReplayed(es[0].Index-1, 0)
 	again, err := g.onApplier.prepare(es)
 	if lacking := g.onApplier.lacking(); err == nil && len(lacking) > 0 {
 		if err = g.machine.Apply(lacking); err == nil {
@@ -123,7 +124,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	last := &es[len(es)-1]
 	g.onApplier.markApplied(es)
 	g.onApplier.taken = last.Index
-	g.onApplier.tellExecuted(last.Index, last.Term)
+	g.onApplier.reportReplayed(last.Index, last.Term)
 	g.executed.Store(uint64(max(last.Index, g.onApplier.kept)))
 	g.noteFeatureLevel()
 	a.ending.Store(true)
@@ -137,7 +138,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	a.again(g, again)
 	g.schedule.noteApplied(es)
 	g.onApplier.compaction.count(es)
-	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
+	// Until the log reaches what a durable state machine had applied before the start, the machine's state is not
 	// that of the last entry, but of a later one.
 	if last.Index >= g.onApplier.kept && g.Err() == nil {
 		a.compact(g, last.Index, last.Term)
@@ -152,7 +153,7 @@ func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
 	a.pin(g, i, t, false)
 }
 
-// pin has the snapshotter write a snapshot of the state as it is now, for this member or as an offer to others. That
+// pin has the snapshotter write a snapshot of the state as it is now, for this member or to send to others. That
 // is the state of entry i, of term t.
 func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error {
 	write, err := g.machine.Snapshot()
@@ -180,8 +181,8 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 	return nil
 }
 
-// canPin reports whether a snapshot can be taken of the machine: its state is that of the last entry that was applied,
-// and no other snapshot is being written.
+// canPin reports whether a snapshot can be taken of the state machine: its state is that of the last entry that was
+// applied, and no other snapshot is being written.
 func (g *applierSide) canPin() bool {
 	//mutant:true 2 snapshot-of-lost-state
 	return g.taken >= g.kept && !g.refill.lacks.Load() && !g.compaction.busy.Load()
@@ -226,14 +227,14 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 		a.fail(g, err)
 		return
 	}
-	g.refilled() // first, or the snapshotter would not sync the machine
+	g.refilled() // first, or the snapshotter would not sync the state machine
 	g.continues(m)
-	g.onApplier.unexecuted = nil // part of the snapshot
+	g.onApplier.unapplied = nil // part of the snapshot
 	g.onApplier.markRestored(s.Index, s.Term)
 	g.onApplier.taken = s.Index
-	g.onApplier.tellExecuted(s.Index, s.Term)
+	g.onApplier.reportReplayed(s.Index, s.Term)
 	g.executed.Store(uint64(max(s.Index, g.onApplier.kept)))
-	g.onApplier.tellConfiguration(s.Index)
+	g.onApplier.reportConfiguration(s.Index)
 	again := g.onApplier.skipped(s.Term)
 	g.onApplier.compaction.restart()
 	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
@@ -242,7 +243,7 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 
 // fail stops a group whose machine has a part of a state.
 func (a *Applier) fail(g *Group, err error) {
-	// At once: what already waits here would be executed on that part, and callers would believe the results.
+	// At once: what already waits here would be applied to that part, and callers would believe the results.
 	g.onApplier.broken = true
 	a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
@@ -254,15 +255,15 @@ func (a *Applier) again(g *Group, ps []*Proposal) {
 	}
 }
 
-// tellConfiguration tells the shard that machineAt, the configuration at entry i, is committed and applied.
-func (g *applierSide) tellConfiguration(i raft.Index) {
+// reportConfiguration notifies the shard that machineAt, the configuration at entry i, is committed and applied.
+func (g *applierSide) reportConfiguration(i raft.Index) {
 	c, err := raft.DecodeConfiguration(g.machineAt)
 	must.Be1(err == nil, "the configuration at %d was read before", i)
 	at := &raft.ConfigurationAt{Index: i, Configuration: c}
 	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g.Group, configuration: at}, 0, 0)
 }
 
-// restore feeds the machine from a snapshot, unless the machine has kept a state that includes it.
+// restore restores the state machine from a snapshot, unless it has kept a state that includes it.
 func (g *applierSide) restore(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
@@ -273,8 +274,8 @@ func (g *applierSide) restore(m snapshot.Meta) error {
 		// Otherwise a large state would be written again soon after every start.
 		g.compaction.snapshotSize.Store(r.Size())
 	}
-	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
-	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
+	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
+	state := &counted{Reader: r, tell: g.host.reportProgress, total: r.Size()}
 	err = g.restoreSessions(state, m.Index)
 	switch {
 	//mutant:false 2 state-rolled-back-to-snapshot
@@ -290,14 +291,14 @@ func (g *applierSide) restore(m snapshot.Meta) error {
 	if r.Meta().Compressed { // the cost of a snapshot depends on its size before compression
 		g.compaction.snapshotSize.Store(max(r.Size(), state.done))
 	}
-	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
+	g.host.reportProgress(RestoringSnapshot, state.total, state.total)
 	return nil
 }
 
-// continues tells the snapshotter that the machine goes on from a snapshot. The snapshotter syncs a durable machine,
-// which would otherwise have to be restored again after a crash. It also removes the snapshots before this one.
-// Otherwise a member that lags again and again would keep each snapshot that it was sent, until it has executed enough
-// for one of its own.
+// continues notifies the snapshotter that the state machine resumes from a snapshot. The snapshotter syncs a durable
+// machine, which would otherwise have to be restored again after a crash. It also removes the snapshots before this
+// one. Otherwise a member that lags again and again would keep each snapshot that it was sent, until it has applied
+// enough for one of its own.
 func (g *Group) continues(m snapshot.Meta) {
 	g.host.snapshotter.put(snapshotWork{group: g, meta: m})
 }
@@ -316,7 +317,7 @@ func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 		}
 		if e.Type == raft.EntryConfiguration {
 			g.machineAt = bytes.Clone(e.Data)
-			g.tellConfiguration(e.Index)
+			g.reportConfiguration(e.Index)
 		}
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
@@ -325,7 +326,7 @@ func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 				return again, err
 			}
 		default:
-			// The capacity keeps a machine that appends to its command from overwriting the bytes after it.
+			// The capacity keeps a state machine that appends to its command from overwriting the bytes after it.
 			command := e.Data[HeaderBytes:len(e.Data):len(e.Data)]
 			g.entries = append(g.entries, Entry{
 				Index: e.Index, Term: e.Term, Command: command, Proposal: g.proposalOf(e.Data),
@@ -335,21 +336,21 @@ func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 	return again, nil
 }
 
-// Callers that are told that their commands were applied often have the next command at once. So the applier lets
+// Callers that learn that their commands were applied often have the next command at once. So the applier lets
 // them go first, and reports to the shard after that. Their commands then come to the shard together with that
-// report, as one batch instead of many, and followers are told of the commit with the same messages.
+// report, as one batch instead of many, and followers learn of the commit with the same messages.
 const (
 	// yieldEvery is how many callers the applier yields once for. The scheduler comes back to a goroutine that has
 	// yielded after it has run some thirty others.
 	yieldEvery = 32
 	// yieldsMax bounds how often it yields for one batch, and yieldTime for how long. Each time can take ten
-	// milliseconds if other goroutines of the program keep the processors busy.
+	// milliseconds if other goroutines of the application keep the CPUs busy.
 	yieldsMax = 16
 	yieldTime = 2 * time.Millisecond
 )
 
-// unanswered returns an error if the entry is not after kept: the machine has its effect from a snapshot, and has
-// answered nothing.
+// unanswered returns an error if the entry is not after kept: the state machine has its effect from a snapshot, and has
+// produced no response.
 func (e *Entry) unanswered(kept raft.Index) error {
 	switch {
 	case e.Index > kept:

@@ -43,7 +43,7 @@ func (g *applierSide) markRestored(i raft.Index, t raft.Term) {
 	}
 }
 
-// markCommit tells the timeline when the leader commits. It must come before any message says so.
+// markCommit records in the timeline when the leader commits. It must come before any message says so.
 func (g *shardSide) markCommit() {
 	if g.timeline != nil && g.raft.Leader() == g.host.config.ID {
 		g.timeline.Leads(g.raft.Term(), g.raft.Status().CommitIndex)

@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Backup is what a backup says of itself. It is a stream that a new cluster can begin with: the state of a group's
+// Backup is the header of a backup. A backup is a stream from which a new cluster can bootstrap: the state of a group's
 // machine after some entry, and the sessions. docs/internals/formats.md has its bytes.
 type Backup struct {
 	Cluster uint64       // of the member that wrote it
@@ -31,7 +31,7 @@ type Backup struct {
 	Index   raft.Index   // of the last entry that the state reflects
 	Term    raft.Term    // that entry's
 	Time    time.Time    // when it was asked for
-	Machine string       // what the program calls its machine
+	Machine string       // the application's name for its state machine
 	Members raft.Configuration
 	Bytes   int64 // of the state and the sessions
 }
@@ -39,7 +39,7 @@ type Backup struct {
 const (
 	backupMagic  = "BLSb"
 	backupFormat = 1
-	// backupHeadMax bounds the fields of a header: a damaged length must not take memory.
+	// backupHeadMax bounds the fields of a header: a corrupt length must not allocate memory.
 	backupHeadMax  = 64 << 10
 	backupBlockMax = 64 << 10
 	machineNameMax = 1 << 10
@@ -114,7 +114,7 @@ func (b *Backup) Write(w io.Writer, state io.Reader) error {
 	}
 }
 
-// ErrBadBackup is wrapped by the errors of what is no backup, is damaged, or ends too early.
+// ErrBadBackup is wrapped by the errors for a stream that is not a backup, is corrupt, or is truncated.
 var ErrBadBackup = archive.ErrCorrupt
 
 func badBackup(format string, args ...any) error {
@@ -215,10 +215,10 @@ func (r *BackupReader) ends(err error) error {
 	return badBackup("it ends after %d bytes of the state: %w", r.Bytes, wire.NoEOF(err))
 }
 
-// Restore makes dir the data folder of a member that begins with a backup: see Begin. What is wrong with the header is
-// an error before anything is changed. What is wrong with the rest leaves a folder that nobody can start.
+// Restore makes dir the data directory of a member that bootstraps from a backup: see Begin. An invalid header is
+// an error before anything is changed. An invalid body leaves a directory in which no member can start.
 //
-// Of begins it needs what Begin needs, but for the state and its place.
+// Of begins it needs what Begin needs, but for the state and its log position.
 func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup, Identity, error) {
 	r, err := ReadBackup(from)
 	if err != nil {
@@ -238,7 +238,7 @@ func startFrom(b *Beginning, backup Backup, state io.Reader) {
 	}
 }
 
-// RestoreGroup makes a new group that begins with a backup, and with this host as its only member. It can be joined
+// RestoreGroup makes a new group that bootstraps from a backup, and with this host as its only member. It can be joined
 // after that, and others can be added to it. Its id must be a new one, which no host has ever used: nothing else keeps
 // it apart from the group that the backup is of. After an error there is no such group.
 func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
@@ -267,20 +267,20 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	return r.Backup, nil
 }
 
-// ErrGroupExists is wrapped by the error of RestoreGroup if the data folder has something of the group.
+// ErrGroupExists is wrapped by the error of RestoreGroup if the data directory has data of the group.
 var ErrGroupExists = errors.New("balsa: the group already exists on this host")
 
 // farthest bounds by how much the indexes of a new cluster are ahead of a backup's. It is far below what a member that
 // joins can be behind (raft.indexLeapMax).
 const farthest = 1 << 37
 
-// far returns the index with which a cluster begins whose state is that of entry i of another one.
+// far returns the index at which a cluster starts if its state is that of entry i of another cluster.
 //
 // The other cluster went on after the backup, and gave the indexes after i to entries and sessions that the backup does
 // not have. If the new cluster gave them away again, a client of the old one could take another client's session for
-// its own. Its commands would be answered, and not executed. So the new cluster begins so far ahead that the old one
+// its own. Its commands would be acknowledged but not applied. So the new cluster starts so far ahead that the old one
 // cannot have got there: half of farthest is a week at 100,000 entries a second. For the same reason two clusters that
-// begin with one backup should be apart. The members of one must agree, so their cluster's id decides where it is.
+// bootstrap from one backup should be apart. The members of one must agree, so their cluster's id decides where it is.
 func far(b *Beginning, i raft.Index) raft.Index {
 	drawn := b.ClusterID
 	if len(b.Members.Members) == 1 {

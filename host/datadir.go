@@ -80,7 +80,7 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error { return directory.ForgetNe
 
 // LoadFolder loads a group from the data directory dir into an empty state machine: the newest snapshot and all entries
 // after it, as if they were committed. It does not modify the directory, and fails as ReadFolder does. It reports its
-// progress to tell, unless that is nil.
+// progress to the callback tell, unless that is nil.
 //
 // If the newest snapshot has only metadata, the state machine must have the state itself: a copy of the member's.
 func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell func(Progress)) (f Folder, err error) {

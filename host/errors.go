@@ -26,7 +26,7 @@ func (e *outcomeError) Is(target error) bool {
 	return errors.Is(e.why, target)
 }
 
-// ErrSkipped is an ErrUnknownOutcome. This member continued from a snapshot while the proposal was under way, and
+// ErrSkipped is an ErrUnknownOutcome. This member continued from a snapshot while the proposal was in flight, and
 // the proposal may be part of the snapshot.
 var ErrSkipped = errorf("%w: this member installed a snapshot while the proposal was in flight", ErrUnknownOutcome)
 
@@ -38,24 +38,24 @@ var (
 	ErrUnknownOutcome = errors.New("balsa: outcome of the proposal unknown")
 	// ErrNoLeader is wrapped by errors of calls that ended while this member knew of no leader.
 	ErrNoLeader = errors.New("balsa: no leader")
-	// ErrOverloaded is wrapped by errors of calls that were refused because of a limit: try again later.
+	// ErrOverloaded is wrapped by errors of calls that were rejected because of a limit: try again later.
 	ErrOverloaded = errors.New("balsa: overloaded")
 	// ErrTooLarge is wrapped by errors of proposals whose command is larger than Config.CommandBytesMax.
 	ErrTooLarge = errors.New("balsa: command too large")
-	// ErrSessionExpired is wrapped by errors of commands whose session is not known any more. There is room for a
-	// limited number of sessions, and others were used since. Of the session's commands that were not answered,
+	// ErrSessionExpired is wrapped by errors of commands whose session is not known any more. The table holds a
+	// limited number of sessions, and others were used since. Of the session's commands that got no response,
 	// nobody will ever know which have taken effect.
 	ErrSessionExpired = errors.New("balsa: session expired")
-	// ErrAnswerLost says that a command of a session has taken effect, once, and that its answer is not known
+	// ErrAnswerLost says that a command of a session has taken effect, once, and that its response is not known
 	// here.
 	ErrAnswerLost = errors.New("balsa: the command was applied, but its result is lost")
-	// ErrClosed is returned once Close has begun.
+	// ErrClosed is returned once Close has been called.
 	ErrClosed = errors.New("balsa: closed")
 	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster.
 	ErrRemoved = condition.Sentinel(condition.Removed,
 		"balsa: this member was removed from the cluster; its data directory is obsolete")
-	// ErrReplaced is wrapped, with ErrFailed, if this member was started with an empty data folder, and the
-	// cluster knows its id with another folder.
+	// ErrReplaced is wrapped, with ErrFailed, if this member was started with an empty data directory, and the
+	// cluster knows its id with another directory. It is also wrapped after an interrupted replacement.
 	ErrReplaced = datadir.ErrReplaced
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file of the data directory.
 	ErrCorrupt = datadir.ErrCorrupt
@@ -65,7 +65,7 @@ var (
 	ErrFenced = datadir.ErrFenced
 	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority.
 	ErrDiverged = datadir.ErrDiverged
-	// ErrSuperseded is wrapped by the error of a change of the members that was begun, and that another change
+	// ErrSuperseded is wrapped by the error of a change of the members that was started, and that another change
 	// replaced before it was complete.
 	ErrSuperseded = errors.New("balsa: the membership change was superseded by another one")
 	// ErrFailed is wrapped by every call once the host, or the group, has stopped by itself.

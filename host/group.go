@@ -31,8 +31,8 @@ type Group struct {
 	sole    SoleKeeper    // machine, if small snapshots may do for it
 	leveled leveled       // machine, if it records the version of commands itself
 	origin  uint64        // marks the proposals of this start
-	began   bool          // this member is one of those that the cluster began with
-	resumed snapshot.Meta // from which the machine was restored by Join; zero: from none
+	began   bool          // this member is one of the cluster's initial members
+	resumed snapshot.Meta // from which the state machine was restored by Join; zero: from none
 
 	files    checkpoint.Store // of machine, if it sends and restores checkpoints
 	timeline archive.Recorder // nil unless the group is archived
@@ -49,7 +49,7 @@ type Group struct {
 	toSnapshot  queue.FIFO[snapshotWork]
 	incoming    incoming      // owned by the receiver
 	unwritten   error         // owned by the snapshotter: why the last snapshot of this member's own was not written
-	repairAgain time.Duration // owned by the sender: from then on it tries again to replace a damaged snapshot
+	repairAgain time.Duration // owned by the sender: from then on it tries again to replace a corrupt snapshot
 
 	checkpointing bool // owned by the sender: it has asked for a checkpoint
 
@@ -69,17 +69,17 @@ type shardSide struct {
 	active     bool // has had input since its effects were last carried out
 
 	// Proposals that wait to be given to the core.
-	held        []*Proposal
-	heldBytes   int
-	heldFenced  bool            // some may have a LeaderTerm
-	ordered     int             // how many of them may have an Order
-	passes      uint64          // calls of apart that have looked at them
-	batcher     batcher         // those that other members forward
-	refusedTerm raft.Term       // the leader of this term has refused proposals: they wait for a later term
-	pausedTerm  raft.Term       // the leader of this term is handing over: they wait for a later term, or the next tick
-	takenBack   bool            // the core has refused some that can perhaps be given again at once
-	batch       []raft.Proposal // scratch
-	uncommitted int64           // what Host.uncommitted knows of the core
+	held         []*Proposal
+	heldBytes    int
+	heldFenced   bool            // some may have a LeaderTerm
+	ordered      int             // how many of them may have an Order
+	passes       uint64          // calls of apart that have looked at them
+	batcher      batcher         // those that other members forward
+	rejectedTerm raft.Term       // the leader of this term has rejected proposals: they wait for a later term
+	pausedTerm   raft.Term       // the leader of this term is transferring leadership: they await a later term or tick
+	takenBack    bool            // the core has rejected some that may be retried at once
+	batch        []raft.Proposal // scratch
+	uncommitted  int64           // what Host.uncommitted knows of the core
 
 	// Other calls that wait.
 	readers readers
@@ -88,11 +88,11 @@ type shardSide struct {
 	// Whether this member was removed: see checkRemoval.
 	committed raft.ConfigurationAt // the last configuration that was applied
 	member    bool                 // this member was in some configuration that was applied
-	followed  []raft.Member        // other members, as the transport was told of them for this group
+	followed  []raft.Member        // other members, as reported to the transport for this group
 	silence   int                  // ticks since a leader was heard, or since stranger was set
 	stranger  raft.NodeID          // a member that has said since then that this server is no member; or zero
 
-	report raft.MachineReport // what the core was last told about the state machine
+	report raft.MachineReport // the last report to the core about the state machine
 
 	savedFirst raft.Index // First of the last Save
 	known      knownCommit
@@ -101,27 +101,27 @@ type shardSide struct {
 	applied raft.Index
 	told    raft.Index // the Tracer knows that all entries up to here are committed
 	waits   waits      // what a leader measures for the Meter
-	outline outline    // what Config.Notify was told
+	outline outline    // what was last reported to Config.Notify
 }
 
 // applierSide is what the applier owns of a group.
 type applierSide struct {
 	*Group
-	// taken is the last entry that came from the log, or in a snapshot. kept is the last one that a machine that
-	// keeps its state had executed before this start: it is not given the entries up to there again.
+	// taken is the last entry that came from the log, or in a snapshot. kept is the last one that a state machine that
+	// keeps its state had applied before this start: it is not given the entries up to there again.
 	taken, kept raft.Index
-	place       directory.Position // the last command of the machine's state, if placed says that it is known
+	place       directory.Position // the last command of the state machine; valid if placed is set
 	placed      bool
 	outgoingAt  [2]raft.Index // of outgoing snapshots: see noteOutgoing
 	appliedTerm raft.Term
 	machineAt   []byte  // the configuration that is in force at taken, encoded
-	broken      bool    // the machine has failed, and is given nothing more
+	broken      bool    // the state machine has failed, and is given nothing more
 	entries     []Entry // scratch
 	sessions    session.Table
-	settled     []settled // scratch: proposals that need no execution
+	settled     []settled // scratch: proposals that need not be applied
 	compaction  compaction
-	unexecuted  []applyWork // what waits until the machine has a state again
-	execution   execution   // how far the entries are executed that were in the log at the start
+	unapplied   []applyWork // what waits until the state machine is restored
+	execution   execution   // progress of the log replay after a start
 }
 
 // shared is what several parts need, and callers. Its values are atomic, or say who owns them.
@@ -134,7 +134,7 @@ type shared struct {
 	vouch         vouch
 	introductions introductions
 	replacement   atomic.Bool  // see awaitReplacement
-	rounds        atomic.Int32 // of reads, that are under way
+	rounds        atomic.Int32 // read rounds in flight
 	catchUp       catchUp
 	lag           lag
 	diskStuck     atomic.Bool
@@ -150,7 +150,7 @@ type shared struct {
 	readsAbandoned atomic.Int64 // since abandoned reads were last dropped
 
 	// Stored by the applier.
-	executed       atomic.Uint64 // the last entry that the machine reflects
+	executed       atomic.Uint64 // the last entry that the state machine has applied
 	sessionsKnown  atomic.Int64  // in the table
 	commandVersion atomic.Uint32 // in the table
 	featureLevel   atomic.Uint32 // see leveled
@@ -201,7 +201,7 @@ type Status struct {
 	Pending       int    // proposals that wait here for their outcome
 	Reads         int    // reads that wait here; some of their callers may have left
 	Sessions      int    // in the table
-	LacksState    bool   // the machine has lost its state, and waits for a snapshot
+	LacksState    bool   // the state machine has lost its state, and waits for a snapshot
 	SnapshotBytes int64  // size of the last snapshot that was written or restored since the start; or zero
 	Outcomes      Outcomes
 	// Divergence describes a mismatch with another member's digests that no majority has decided, or is nil.
@@ -281,7 +281,7 @@ func (g *Group) stop(err error) {
 	}
 }
 
-// Fail stops the group on this host, as a failure of its machine would: its calls end with an error that wraps
+// Fail stops the group on this host, as a failure of its state machine would: its calls end with an error that wraps
 // ErrFailed and err. It does not wait. Leave must still follow.
 func (g *Group) Fail(err error) {
 	g.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)

@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// groupFounders returns the founders that a group is joined with: the given ones, or else the stored ones. record is
-// for saveFounders; nil if there is nothing to save.
+// groupFounders returns the initial members that a group is joined with: the given ones, or else the stored ones.
+// record is for saveFounders; nil if there is nothing to save.
 func (h *Host) groupFounders(id raft.GroupID, given raft.Configuration) (c raft.Configuration, record []byte, _ error) {
 	if !h.config.KeepFounders || id >= directory.FoundersIDs {
 		return given, nil, nil

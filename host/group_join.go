@@ -26,7 +26,7 @@ var ErrJoined = errors.New("balsa: the host has already joined this group, or ha
 // goroutine, while the other groups keep running. It then receives the entries that follow.
 //
 // With Config.KeepFounders the first Join of a group waits for an fsync of the WAL, which concurrent calls share. A
-// later Join with an empty Configuration gets the same founders. To drop them, Remove the group.
+// later Join with an empty Configuration gets the same initial members. To drop them, Remove the group.
 //
 // A group that was removed from this host (Remove) can be joined again, as by a new member.
 //
@@ -110,7 +110,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g.onShard.startReports()
 	g.onApplier.taken = state.Applied
-	g.onApplier.awaitExecution(state)
+	g.onApplier.awaitApply(state)
 	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
 		g.onShard.applied = state.Applied
 		g.executed.Store(uint64(max(state.Applied, g.onApplier.kept)))

@@ -78,7 +78,7 @@ func (r *Receiver) barrier(g *Group) {
 
 // barrier is called when the state machine applies nothing any more.
 func (a *Applier) barrier(g *Group) {
-	g.onApplier.unexecuted = nil
+	g.onApplier.unapplied = nil
 	// Not put: all workers may be busy with the snapshots of other groups, for as long as those take.
 	a.host.snapshotter.pool.Finish(&g.toSnapshot, snapshotWork{group: g, barrier: true})
 }

@@ -19,7 +19,7 @@ import (
 // There cannot be a gap between the newest snapshot and the log, because the log is compacted only up to a durable
 // snapshot. repairSnapshots has dealt with one that was lost.
 //
-// If the group was removed from this host before, former is from its tombstone.
+// If the group was removed from this host before, former, its lost log position, is from its tombstone.
 func (g *Group) recover(former directory.Tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
@@ -104,13 +104,13 @@ func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 func (g *Group) findConfigurations(s *raft.LogState) error {
 	total := int64(s.Last - s.Applied)
 	if total > 0 {
-		g.host.tellProgress(ReadingEntries, 0, total)
+		g.host.reportProgress(ReadingEntries, 0, total)
 	}
 	if err := directory.FindConfigurations(g.host.log, g.host.config.Dir, g.id, s); err != nil {
 		return err
 	}
 	if total > 0 {
-		g.host.tellProgress(ReadingEntries, total, total)
+		g.host.reportProgress(ReadingEntries, total, total)
 	}
 	return nil
 }

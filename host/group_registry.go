@@ -147,8 +147,8 @@ func (h *Host) Stored() []raft.GroupID {
 	return slices.Compact(ids)
 }
 
-// Inspect reports what the data directory has of a group: entries or a snapshot; founders from an earlier Join (see
-// Config.KeepFounders); and the note that Remove has deleted entries of it.
+// Inspect reports what the data directory has of a group: entries or a snapshot; initial members from an earlier Join
+// (see Config.KeepFounders); and the note that Remove has deleted entries of it.
 func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
 	kept, _, err := directory.KeptFounders(h.log, id)
 	var r directory.Tombstone

@@ -175,7 +175,7 @@ func (h *Host) finishRemovals() error {
 	for _, id := range rejoined {
 		h.registry.noteRemoved(id, true)
 		r, err := directory.ReadTombstone(h.config.FS, h.removedDir(), directory.RejoinedName(id))
-		h.repairs.setPending(id, r.Repair || err != nil) // in doubt the former WALs are kept; Join reports the error
+		h.repairs.setPending(id, r.Repair || err != nil) // in doubt the old WALs are kept; Join reports the error
 	}
 	for _, id := range removed {
 		h.repairs.setPending(id, false)

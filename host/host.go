@@ -41,13 +41,13 @@ type Config struct {
 	ClusterID uint64
 	Rand      Rand
 	// Epoch should be larger at every start than at all earlier ones, as the wall clock in nanoseconds is. If it
-	// is not, the host takes a larger one, which it finds by a file in the data folder.
+	// is not, the host takes a larger one, which it finds by a file in the data directory.
 	Epoch uint64
 
 	Tick           time.Duration // one unit of the core's time; 10 ms by default
 	Promise, Lease time.Duration // as in raft.Config; zero by default, and then there are no leases
-	// Sleep is for how long a group has nothing to do before it falls asleep: until something comes in it costs no
-	// message and no time. Groups sleep only among hosts that all have this set. Zero, the default, is never.
+	// Sleep is the idle time after which a group quiesces: until it gets input it costs no
+	// message and no time. Groups quiesce only among hosts that all have this set. Zero, the default, is never.
 	Sleep time.Duration
 	// Addresses are where members are reached, whatever the configuration says; none by default.
 	Addresses       map[raft.NodeID]string
@@ -57,8 +57,8 @@ type Config struct {
 	// and not committed. By default there is no bound but that of each group.
 	SharedBytesMax int
 	// KeepFounders makes Join durable: the group is in Stored from then on, and can be joined again without its
-	// founders. The ids of the groups must differ in their lower 48 bits, and these must not be zero. Of the ids that
-	// start with 0xffff only the largest can be a group's, and its founders are not kept.
+	// initial members. The ids of the groups must differ in their lower 48 bits, and these must not be zero. Of the ids
+	// that start with 0xffff only the largest can be a group's, and its initial members are not kept.
 	KeepFounders bool
 	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
 	ScrubInterval time.Duration
@@ -72,13 +72,13 @@ type Config struct {
 	Observer   Observer     // none by default
 	Tracer     trace.Tracer // none by default
 	Meter      trace.Meter  // none by default
-	// Notify is told what has changed in a group, by the part that has changed it; none by default. It must not block
+	// Notify is called for each change in a group, by the component that made it; none by default. It must not block
 	// or call the host, except for Group.Status.
 	Notify func(raft.GroupID, Notice)
-	// Progress is told how far a start is; none by default. One goroutine at a time calls it: that of Open, and then
-	// those that join groups and execute their logs. It does not say which group it is about.
+	// Progress receives the progress of a start; none by default. One goroutine at a time calls it: that of Open, and
+	// then those that join groups and replay their logs. It does not say which group it is about.
 	Progress func(Progress)
-	// Stray is told of messages for groups that this host has not joined; none by default. It must not block.
+	// Stray is notified of messages for groups that this host has not joined; none by default. It must not block.
 	Stray func(from raft.NodeID, of raft.GroupID)
 	// AnyCluster ignores ClusterID. An existing data directory stays in its cluster, and a new one waits for Bind.
 	AnyCluster bool
@@ -108,7 +108,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Host is one member: a data folder, a log, and the groups that it takes part in.
+// Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
 	config    Config
 	logger    *slog.Logger
@@ -151,7 +151,7 @@ type Host struct {
 
 	shells shells
 	clock  func() time.Duration // the shard's; nil without a Meter, and before Start
-	peers  []peerAddress        // those that the transport was told of; owned by the shard
+	peers  []peerAddress        // those reported to the transport; owned by the shard
 
 	recheckSoon bool // with the next tick; owned by the shard
 
@@ -166,8 +166,8 @@ type Host struct {
 	err error // why the host has stopped
 }
 
-// Open opens the data folder of a member and recovers its log. Then come Connect, and Start. Groups can be joined
-// before and after that. An error says what is wrong with the folder, and leaves nothing open.
+// Open opens the data directory of a member and recovers its log. Then come Connect, and Start. Groups can be joined
+// before and after that. An error says what is wrong with the directory, and leaves nothing open.
 func Open(config Config) (_ *Host, err error) {
 	config = config.withDefaults()
 	fsys, dir := config.FS, config.Dir
@@ -287,7 +287,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 	o := c.Log
 	o.Summary = path.Join(c.Dir, datadir.SummaryName)
 	if o.ID == 0 {
-		o.ID = incarnation // so that a log that was copied from another folder is refused
+		o.ID = incarnation // so that a log that was copied from another directory is rejected
 	}
 	if o.BytesMax == 0 {
 		o.BytesMax = c.Compaction.sharedBytes()
@@ -334,11 +334,11 @@ func (h *Host) Connect(t Transport) {
 	h.registry.run()
 }
 
-// Identity returns the identity of the data folder.
+// Identity returns the identity of the data directory.
 func (h *Host) Identity() Identity { return *h.identity.Load() }
 
-// Former returns the clusters that the data folder belonged to before it became a new one, oldest first; mostly
-// none. The caller must not change them.
+// Former returns the previous clusters that the data directory belonged to before it became a new one, oldest first;
+// mostly none. The caller must not change them.
 func (h *Host) Former() []uint64 { return h.former }
 
 // LogStats describes the log on disk.
@@ -436,7 +436,7 @@ func (h *Host) Unreachable(peer raft.NodeID) {
 	h.shard.inbox.Put(input{kind: inputUnreachable, from: peer}, 0, 0)
 }
 
-// observe tells the Logger and the Observer of an event.
+// observe reports an event to the Logger and the Observer.
 func (h *Host) observe(g *Group, e raft.Event) {
 	level := slog.LevelDebug
 	switch e.Kind {
@@ -483,7 +483,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 	return first
 }
 
-// shutdown ends every wait, and closes the data folder. It is called when no part is stepped any more.
+// shutdown ends every wait, and closes the data directory. It is called when no part is stepped any more.
 func (h *Host) shutdown() error {
 	h.stopGroups()
 	h.shard.close(ErrClosed)

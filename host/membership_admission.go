@@ -20,9 +20,9 @@ import (
 //   - The peer is not in the local configuration. That may be older than the one that adds the peer, or newer than the
 //     last one that the peer knows.
 //   - This member does not take part yet with its current incarnation. It is catching up, and neither votes nor counts
-//     votes. The old configurations in its log may record a former incarnation of the leader, which has left and come
+//     votes. The old configurations in its log may record a previous incarnation of the leader, which has left and come
 //     back since.
-//   - A voter has vouched for the peer as leader, under its new incarnation: see vouch.
+//   - A voter has confirmed the peer as leader, under its new incarnation: see vouch.
 //   - The group of all hosts has replaced the peer, or added it again: see replacedHosts.
 //   - The application prefers a quorum to safety: see unsafeRejoin.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
@@ -86,14 +86,14 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrReplaced, uint64(peer)),
 		"Mount its volume. If that is lost, set Config.AutoReplace, or remove this member and add a new one")
 	for _, g := range h.registry.all() {
-		h.shard.inbox.Put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
+		h.shard.inbox.Put(input{kind: inputRejected, group: g, from: peer, err: err}, 0, 0)
 	}
 }
 
-// refusedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
+// rejectedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
 // because it would wait for its peers forever, unless the member is to be replaced. One with a log keeps running:
 // only a query can tell whether it is superseded, or the peer is outdated or of a second cluster.
-func (g *shardSide) refusedByPeer(err error) {
+func (g *shardSide) rejectedByPeer(err error) {
 	h := g.host
 	switch hosts := h.Group(allHosts); {
 	case g.raft.Status().LastIndex > 0:
@@ -111,7 +111,7 @@ func (g *shardSide) refusedByPeer(err error) {
 // A server with an empty log was meant to bootstrap the cluster. That has happened without it, so it stops at once. Any
 // other server may have been added again without the other member's knowledge, or have a leader already. It stops only
 // if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
-// configuration says so, and vouches for the leader's incarnation.
+// configuration says so, and confirms the leader's incarnation.
 func (g *shardSide) unknownTo(member raft.NodeID) {
 	if g.stranger == 0 {
 		g.silence = 0
@@ -130,7 +130,7 @@ func (g *shardSide) introduced(peer raft.NodeID, incarnation uint64) {
 	g.raft.Introduce(peer, incarnation)
 }
 
-// vouch holds what voters have reported about the incarnations of leaders. A voter vouches for a leader that an
+// vouch holds what voters have reported about the incarnations of leaders. A voter confirms a leader that an
 // outdated local configuration records with another incarnation: see raft/vouch.go. There is at most one Vouch for each
 // member. The shard writes them; Admit and Receive read them.
 type vouch struct {
@@ -190,11 +190,11 @@ func (g *Group) vouchedFor(said raft.Vouch) {
 		}
 	}
 	g.vouch.keep(said)
-	g.host.transport.Recheck() // the former incarnation may be connected, and must be rejected now
+	g.host.transport.Recheck() // the previous incarnation may be connected, and must be rejected now
 }
 
-// leadsOnly reports whether a peer was accepted only because a voter has vouched for it. Then it may lead this
-// member, and nothing else that it says counts.
+// leadsOnly reports whether a peer was accepted only because a voter has confirmed its incarnation. Then it may lead
+// this member, and nothing else that it says counts.
 func (g *Group) leadsOnly(peer raft.NodeID) bool {
 	for _, of := range g.vouch.load() {
 		if of.ID == peer {
@@ -258,7 +258,7 @@ type shownIncarnation struct {
 	others      bool // there were connections with other incarnations too
 }
 
-// shownMax bounds the peers that are remembered. Strangers can make up as many as they want.
+// shownMax bounds the peers that are remembered. Unidentified connections can make up as many as they want.
 const shownMax = 1 << 12
 
 // note records a connection, before the groups are asked to admit it. So a configuration that comes into force

@@ -53,8 +53,8 @@ func (g *Group) AbandonChange(c *MembersChange) {
 	g.host.shard.inbox.Put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
 }
 
-// Begun is closed when the first configuration of the change is committed. Servers that are to become voters are
-// then learners at least.
+// Begun is closed when the change has started: its first configuration is committed. Servers that are to become voters
+// are then learners at least.
 func (c *MembersChange) Begun() <-chan struct{} { return c.begun }
 
 // Done is closed when the members are what was wanted, or when it is certain that this change will not make them
@@ -221,7 +221,7 @@ const joinPatience = 10
 //
 // Either counts only when no leader has spoken to this member for two election timeouts. A member that was removed
 // and added again goes through its own removal as it catches up, and must not stop there. And a leader that was
-// removed hands over first.
+// removed transfers leadership first.
 func (g *shardSide) checkRemoval() {
 	g.silence++
 	if g.raft.HearsLeader() {

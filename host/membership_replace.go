@@ -169,11 +169,11 @@ func (g *shardSide) awaitReplacement() {
 	}
 }
 
-// bootstrapped stands for the founders in the record of a group that is known to exist: see Expect.
+// bootstrapped stands for the initial members in the record of a group that is known to exist: see Expect.
 var bootstrapped = raft.Configuration{Change: 1}
 
 // Expect durably records that a group exists and lists this host, which has lost its data of it. The group is then in
-// Stored, and Join ignores its founders. It needs Config.KeepFounders.
+// Stored, and Join ignores its initial members. It needs Config.KeepFounders.
 func (h *Host) Expect(id raft.GroupID) error {
 	kept, _, err := directory.KeptFounders(h.log, id)
 	if err != nil || id >= directory.FoundersIDs || h.hasEntries(id) || kept.Change == bootstrapped.Change {
@@ -185,7 +185,7 @@ func (h *Host) Expect(id raft.GroupID) error {
 }
 
 // Discard makes dir an empty data directory with the identity id, for which Replacing is true. It locks dir, calls
-// await, and changes nothing if that fails. The former contents replace those of the subdirectory corrupt/replaced.
+// await, and changes nothing if that fails. The previous contents replace those of the subdirectory corrupt/replaced.
 // After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
 func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 	return datadir.Replace(context.Background(), fsys, dir, datadir.Identity(id), await)

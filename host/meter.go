@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// What a Meter is told. The shard knows the time of its step, so most of that needs no look at the clock.
+// Reports to the Meter. The shard knows the time of its step, so most of that needs no clock read.
 
 // now is the shard's time for the other parts. It is zero if there is no Meter, and where a simulator steps the
 // parts.
@@ -21,28 +21,28 @@ func (h *Host) now() time.Duration {
 	return h.clock()
 }
 
-// tookSince tells the Meter, if there is one, how long a part has taken. began is a time that now has returned.
+// tookSince reports to the Meter, if there is one, how long a part has taken. began is a time that now has returned.
 func (h *Host) tookSince(part trace.Part, peer raft.NodeID, began time.Duration) {
 	if h.clock != nil {
 		h.config.Meter.Took(part, peer, h.clock()-began)
 	}
 }
 
-// observeTransfer tells the server's Meter that a leadership transfer starts a term. Its history would otherwise count
-// a rolling restart as a series of leader failures.
+// observeTransfer notifies the server's Meter that a leadership transfer starts a term. Its history would otherwise
+// count a rolling restart as a series of leader failures.
 func (h *Host) observeTransfer(term raft.Term) {
 	if meter, ok := h.config.Meter.(interface{ ObserveTransfer(raft.Term) }); ok {
 		meter.ObserveTransfer(term)
 	}
 }
 
-// wait is for the log to reach one place: on this member's disk, on a majority, or on a peer.
+// wait is for the log to reach an index: on this member's disk, on a quorum, or on a peer.
 type wait struct {
 	index raft.Index // zero: nothing is waited for
 	since time.Duration
 }
 
-// begin begins to wait for entries up to last, unless a wait is under way.
+// begin starts waiting for entries up to last, unless a wait is in progress.
 func (w *wait) begin(last raft.Index, now time.Duration) {
 	if w.index == 0 {
 		*w = wait{last, now}
@@ -90,7 +90,7 @@ func (g *shardSide) measure(s *raft.Status) {
 	}
 }
 
-// acknowledgedBy returns the wait for the i-th peer. When the members change, the waits begin anew from the first
+// acknowledgedBy returns the wait for the i-th peer. When the members change, the waits restart from the first
 // peer that differs.
 func (w *waits) acknowledgedBy(i int, peer raft.NodeID) *peerWait {
 	if i == len(w.acknowledged) || w.acknowledged[i].peer != peer {
@@ -99,7 +99,7 @@ func (w *waits) acknowledgedBy(i int, peer raft.NodeID) *peerWait {
 	return &w.acknowledged[i]
 }
 
-// reached ends a wait, and tells the Meter, if the log has come as far as at.
+// reached ends a wait, and notifies the Meter, if the log has reached index at.
 func (g *shardSide) reached(w *wait, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
 	if w.index > 0 && at >= w.index {
 		g.host.config.Meter.Took(part, peer, now-w.since)
@@ -113,7 +113,7 @@ type gathering struct {
 	since time.Duration
 }
 
-// gatherBegins is called, with mu held, with each proposal that begins to wait.
+// gatherBegins is called, with mu held, with each proposal that starts to wait.
 func (g *Group) gatherBegins(p *Proposal) {
 	if g.gathering.first == nil {
 		g.gathering = gathering{p, g.host.now()}
@@ -128,7 +128,7 @@ func (g *Group) gatherEnds(p *Proposal) {
 	}
 }
 
-// measureStall tells the Meter if a leader was not stepped for two heartbeats or more. It is called at each tick,
+// measureStall notifies the Meter if a leader was not stepped for two heartbeats or more. It is called at each tick,
 // before the tick counts.
 func (s *Shard) measureStall(now time.Duration) {
 	for _, g := range s.groups {
@@ -140,7 +140,7 @@ func (s *Shard) measureStall(now time.Duration) {
 	}
 }
 
-// What a Tracer is told. Everything here is called only if there is one.
+// Reports to the Tracer. Everything here is called only if there is one.
 
 func (h *Host) hop(g raft.GroupID, step trace.Step, first, last raft.Index) {
 	h.config.Tracer.Hop(trace.Hop{Step: step, Group: g, Node: h.config.ID, First: first, Last: last})
@@ -152,7 +152,7 @@ func (h *Host) hopEntries(g raft.GroupID, step trace.Step, es []raft.Entry) {
 	}
 }
 
-// hopEffects tells of entries that are committed, and of those that are handed out: what is to be saved is also
+// hopEffects traces entries that are committed, and those that are handed out: what is to be saved is also
 // what is to be sent.
 func (g *shardSide) hopEffects(e *raft.Effects) {
 	if commit := g.raft.Status().CommitIndex; commit > g.told {
@@ -170,7 +170,7 @@ func (h *Host) hopSaves(step trace.Step, saves []wal.Save) {
 	}
 }
 
-// hopMessage tells of a message to a peer, or from it.
+// hopMessage traces a message to a peer, or from it.
 func (h *Host) hopMessage(g raft.GroupID, peer raft.NodeID, m raft.Message, entries, reply trace.Step) {
 	hop := trace.Hop{Group: g, Node: h.config.ID, Peer: peer}
 	switch m := m.(type) {
@@ -191,14 +191,14 @@ func (h *Host) hopMessage(g raft.GroupID, peer raft.NodeID, m raft.Message, entr
 }
 
 // Track is for the transport of a host with a Tracer. The transport calls it with each packet that will be sent,
-// and calls the function that it returns when it begins to send the packet.
+// and calls the function that it returns when it starts to send the packet.
 func (h *Host) Track(to raft.NodeID, p wire.Packet) (sending func()) {
 	switch m := p.Message.(type) {
 	case raft.AppendEntries:
 		if len(m.Entries) == 0 {
 			return nil
 		}
-		// The entries belong to the core. Only their indexes are told.
+		// The entries belong to the core. Only their indexes are reported.
 		m.Entries = []raft.Entry{{Index: m.Entries[0].Index}, {Index: m.Entries[len(m.Entries)-1].Index}}
 		return func() { h.hopMessage(p.Group, to, m, trace.Sent, trace.Acknowledged) }
 	case raft.AppendEntriesReply:
@@ -207,11 +207,11 @@ func (h *Host) Track(to raft.NodeID, p wire.Packet) (sending func()) {
 	return nil
 }
 
-// Observer is told what happens inside a host, at the moment that it happens, by the part that does it. It must
+// Observer is notified of what happens inside a host, at the moment that it happens, by the part that does it. It must
 // not block or call the host. It keeps nothing that it is given after the call, except entries, which never
 // change.
 type Observer interface {
-	// Event tells what has happened inside a core. Called by the shard.
+	// Event reports what has happened inside a core. Called by the shard.
 	Event(g raft.GroupID, e raft.Event)
 	// Saving says that a batch is about to be written: from now on a crash may leave it on disk. Called by the writer.
 	Saving(batch []wal.Save)
@@ -220,7 +220,7 @@ type Observer interface {
 }
 
 // Record has the group's core recorded on t, from the shard's next step on. The tape ends when the group stops, at the
-// latest. A group that sleeps wakes once, and can fall asleep again while it is recorded.
+// latest. A quiescent group wakes once, and can quiesce again while it is recorded.
 func (g *Group) Record(t *recording.Tape) { g.wait(taping{t}) }
 
 // taping is a waiter that brings a tape to the core, and then waits for nothing.

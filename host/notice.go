@@ -27,7 +27,7 @@ const (
 	// NoticeSnapshotTaken: this member has written a snapshot of its own state at Index, or has failed to: then Err
 	// says why.
 	NoticeSnapshotTaken
-	// NoticeSnapshotReceived: the leader's snapshot at Index has taken the place of this member's log.
+	// NoticeSnapshotReceived: the leader's snapshot at Index has replaced this member's log.
 	NoticeSnapshotReceived
 	_ // balsa.EventStopped has this number
 	// NoticeRepair: Err describes the corruption that this member is repairing. It is nil once the repair is complete.
@@ -44,14 +44,14 @@ type Notice struct {
 	Err    error
 }
 
-// notify tells Config.Notify, if it is set. What the notice says is in Group.Status by then.
+// notify calls Config.Notify, if it is set. What the notice says is in Group.Status by then.
 func (g *Group) notify(kind NoticeKind, i raft.Index, err error) {
 	if tell := g.host.config.Notify; tell != nil {
 		tell(g.id, Notice{kind, raft.Term(g.term.Load()), raft.NodeID(g.leader.Load()), i, err})
 	}
 }
 
-// outline is what the program was told of the core's state last. Owned by the shard.
+// outline is the core's state as last reported to the application. Owned by the shard.
 type outline struct {
 	leader     raft.NodeID
 	leaderTerm raft.Term  // zero without a leader
@@ -76,9 +76,9 @@ var (
 		"start a member that has the state; if none has, restore a backup", ErrStateLost)
 )
 
-// tellChanges notifies the program of what has changed since the last call. The shard calls it after each step of the
+// notifyChanges notifies the program of what has changed since the last call. The shard calls it after each step of the
 // group, once others can see the state that the step has led to.
-func (g *shardSide) tellChanges(events []raft.Event) {
+func (g *shardSide) notifyChanges(events []raft.Event) {
 	if g.host.config.Notify == nil {
 		return
 	}
@@ -108,7 +108,7 @@ func (g *shardSide) tellChanges(events []raft.Event) {
 	}
 }
 
-// diskError says what is wrong with the disk, though this member goes on: it is stuck, or the log finds no room for
+// diskError says what is wrong with the disk, though this member goes on: it is stuck, or the log has no free space for
 // files that it will need soon. Pointers are compared, because errors of an embedder's file system may not be
 // comparable.
 func (g *Group) diskError() *error {
@@ -125,13 +125,13 @@ func valueOf(err *error) error {
 	return *err
 }
 
-// lag says whether this member executes what is committed within an election timeout.
+// lag says whether this member applies what is committed within an election timeout.
 type lag struct {
 	late atomic.Bool
 
 	// Owned by the shard.
 	committed raft.Index    // the last entry that is, as far as this member or its leader knows
-	awaited   raft.Index    // one that is committed, and was not executed at since; zero: there was none
+	awaited   raft.Index    // one that is committed, and was not applied at since; zero: there was none
 	since     time.Duration // by the shard's clock
 	lateAt    time.Duration // when awaited was last late
 }
@@ -174,7 +174,7 @@ type Outcomes struct{ Applied, Refused, Unknown uint64 }
 // count takes in the outcome of one.
 func (o *Outcomes) count(err error) {
 	switch {
-	case err == nil, errors.Is(err, ErrAnswerLost): // it was executed
+	case err == nil, errors.Is(err, ErrAnswerLost): // it was applied
 		o.Applied++
 	case errors.Is(err, ErrUnknownOutcome):
 		o.Unknown++
@@ -183,8 +183,8 @@ func (o *Outcomes) count(err error) {
 	}
 }
 
-// countRefused counts a proposal that was refused at once.
-func (g *Group) countRefused() {
+// countRejected counts a proposal that was rejected at once.
+func (g *Group) countRejected() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.outcomes.Refused++
@@ -227,8 +227,8 @@ func (p Progress) String() string {
 	return fmt.Sprintf("replaying the log: %d%% of %d entries", percent, p.Total)
 }
 
-// tellProgress tells Config.Progress, if there is one.
-func (h *Host) tellProgress(phase Phase, done, total int64) {
+// reportProgress calls Config.Progress, if there is one.
+func (h *Host) reportProgress(phase Phase, done, total int64) {
 	if h.config.Progress != nil {
 		h.telling.Lock()
 		defer h.telling.Unlock()
@@ -236,41 +236,41 @@ func (h *Host) tellProgress(phase Phase, done, total int64) {
 	}
 }
 
-// execution is how far the entries that were in the log at the start are executed.
+// execution is the progress of replaying the entries that were in the log at the start.
 type execution struct {
 	after, last raft.Index
 	term        raft.Term // of the last one
 	over        bool
 }
 
-// awaitExecution notes what was in the log at the start.
-func (g *applierSide) awaitExecution(s raft.LogState) {
+// awaitApply notes what was in the log at the start.
+func (g *applierSide) awaitApply(s raft.LogState) {
 	g.execution = execution{after: s.Applied, last: s.Last}
 	if n := len(s.Runs); n > 0 {
 		g.execution.term = s.Runs[n-1].Term
 	}
 	if s.Last <= s.Applied {
 		g.execution.over = true
-		g.host.tellProgress(ExecutingLog, 0, 0)
+		g.host.reportProgress(ExecutingLog, 0, 0)
 	}
 }
 
-// tellExecuted tells Config.Progress that all entries up to i, of term t, are executed.
-func (g *applierSide) tellExecuted(i raft.Index, t raft.Term) {
+// reportReplayed reports to Config.Progress that all entries up to i, of term t, are applied.
+func (g *applierSide) reportReplayed(i raft.Index, t raft.Term) {
 	e := &g.execution
 	if e.over {
 		return
 	}
 	total := int64(e.last - e.after)
-	// An entry of a later term shows that the entries that are not executed yet were replaced.
+	// An entry of a later term shows that the entries that are not applied yet were replaced.
 	if e.over = i >= e.last || t > e.term; e.over {
-		g.host.tellProgress(ExecutingLog, total, total)
+		g.host.reportProgress(ExecutingLog, total, total)
 		return
 	}
-	g.host.tellProgress(ExecutingLog, int64(i-e.after), total)
+	g.host.reportProgress(ExecutingLog, int64(i-e.after), total)
 }
 
-// counted is a snapshot's reader that tells how much was read.
+// counted is a snapshot's reader that reports how much was read.
 type counted struct {
 	io.Reader
 	tell        func(phase Phase, done, total int64)
@@ -285,7 +285,7 @@ func (c *counted) Read(b []byte) (int, error) {
 	if r, ok := c.Reader.(*snapshot.Reader); ok && r.Meta().Compressed {
 		done = r.Offset() // total is the size of the file
 	}
-	// The end is not told here, but when the machine has taken the state in. That may be long after the last byte
+	// The end is not reported here, but when the state machine is restored. That may be long after the last byte
 	// was read.
 	c.tell(RestoringSnapshot, min(done, c.total-1), c.total)
 	return n, err

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// HeaderBytes is how much room a proposal's Data leaves at its front. The host writes there which member proposed
+// HeaderBytes is how much space a proposal's Data leaves at its front. The host writes there which member proposed
 // it, and under which number:
 //
 //	origin u64 | id u64 | command
@@ -21,7 +21,7 @@ import (
 // start. It is never zero: see session_entry.go.
 const HeaderBytes = 16
 
-// Proposal is a command on its way through the log, and its caller's place to wait. Use it once.
+// Proposal is a command on its way through the log, and the handle on which its caller waits. Use it once.
 //
 // Group.mu guards how far it is:
 //
@@ -33,7 +33,7 @@ const HeaderBytes = 16
 // giveBatch, proposalOf and finish lead from each state to the next one, takeBack from given to held. It can be
 // finished in any state, because its caller may leave.
 type Proposal struct {
-	// Data is HeaderBytes of room, and then the command. It belongs to the host from Propose on.
+	// Data is HeaderBytes of reserved space, and then the command. It belongs to the host from Propose on.
 	Data []byte
 	// Owner is for the caller's Machine. The host does not look at it.
 	Owner any
@@ -70,13 +70,13 @@ func (g *Group) Propose(p *Proposal) error {
 		mark, header = session.MarkBytes, SessionHeaderBytes
 	}
 	if n := len(p.Data) - header; n > g.host.config.CommandBytesMax {
-		g.countRefused()
+		g.countRejected()
 		return errorf("%w: %w: %d bytes, the limit is %d",
 			ErrNotCommitted, ErrTooLarge, n, g.host.config.CommandBytesMax)
 	}
 	first, alone, err := g.register(p, p.Data[mark:])
 	if err != nil {
-		g.countRefused()
+		g.countRejected()
 		return err
 	}
 	if !first {
@@ -140,7 +140,7 @@ func (g *Group) admit(p *Proposal) error {
 // Done is closed when the outcome is known.
 func (p *Proposal) Done() <-chan struct{} { return p.done }
 
-// Outcome returns, for a proposal that is Done, its place in the log, or why it has none.
+// Outcome returns, for a proposal that is Done, its position in the log, or why it has none.
 func (g *Group) Outcome(p *Proposal) (raft.Index, error) { return p.index, p.err }
 
 // Do proposes, and waits for the outcome. If ctx ends first, Do abandons the proposal. The caller must not use
@@ -302,7 +302,7 @@ func (g *shardSide) proposeHeld() {
 
 // leaderTakes reports whether a leader is known that takes proposals. Called by the shard.
 func (g *shardSide) leaderTakes() bool {
-	return g.raft.Leader() != 0 && g.raft.Term() > max(g.refusedTerm, g.pausedTerm)
+	return g.raft.Leader() != 0 && g.raft.Term() > max(g.rejectedTerm, g.pausedTerm)
 }
 
 // giveBatch proposes g.batch, which has those proposals of ps that are not finished. It reports false if the core
@@ -317,7 +317,7 @@ func (g *shardSide) giveBatch(ps []*Proposal) bool {
 	}
 	term, err := g.raft.Propose(g.batch...)
 	switch {
-	case errors.Is(err, raft.ErrWindowFull): // the leader's next answer makes room, and brings the shard back here
+	case errors.Is(err, raft.ErrWindowFull): // the leader's next response opens the window and wakes the shard
 		return false
 	case errors.Is(err, raft.ErrTransferring):
 		g.pausedTerm = g.raft.Term()
@@ -358,7 +358,7 @@ func (g *shardSide) refused(r raft.Refused) {
 		p := g.waiting[id]
 		switch {
 		//mutant:false 2 stale-rejection-retries-a-proposal
-		case p == nil || p.term != r.Term: // an old refusal: the proposal has its outcome, or was given again
+		case p == nil || p.term != r.Term: // an old rejection: the proposal has its outcome, or was retried
 		case r.Reason == raft.RefusedOverloaded:
 			g.finish(p, 0, errLeaderOverloaded)
 		default:
@@ -369,7 +369,7 @@ func (g *shardSide) refused(r raft.Refused) {
 			if r.Reason == raft.RefusedTransferring {
 				g.pausedTerm = max(g.pausedTerm, r.Term)
 			} else {
-				g.refusedTerm = max(g.refusedTerm, r.Term)
+				g.rejectedTerm = max(g.rejectedTerm, r.Term)
 			}
 		}
 	}
@@ -408,7 +408,7 @@ func (g *applierSide) passed(t raft.Term) []*Proposal {
 
 // skipped takes in that the state machine has continued from a snapshot whose last entry is of term t. Proposals
 // that were given in term t or before may be part of the snapshot, and no entry will tell: they end with
-// ErrSkipped. Of a session's command the table in the snapshot tells what became of it. skipped returns the
+// ErrSkipped. Of a session's command the table in the snapshot shows what became of it. skipped returns the
 // proposals that have certainly had no effect. Called by the applier.
 func (g *applierSide) skipped(t raft.Term) (again []*Proposal) {
 	g.appliedTerm = max(g.appliedTerm, t)

@@ -21,8 +21,8 @@ type Read struct {
 	abandoned atomic.Bool
 }
 
-// sharedRead is the wait of all reads of one level that have begun since the shard last looked. The shard handles them
-// as one, so a read costs it nothing and allocates nothing under load.
+// sharedRead is the wait of all reads of one consistency that have started since the shard last looked. The shard
+// handles them as one, so a read costs it nothing and allocates nothing under load.
 type sharedRead struct {
 	group   *Group
 	level   Level
@@ -36,7 +36,7 @@ type sharedRead struct {
 }
 
 // openRead holds the sharedRead that further reads may join. It is in the shard's inbox: a read that joined one which
-// the shard has taken in could be confirmed by messages from before it began.
+// the shard has taken in could be confirmed by messages from before it started.
 type openRead struct {
 	mu      sync.Mutex
 	read    *sharedRead // nil if there is none
@@ -54,7 +54,7 @@ func (o *openRead) replace(r *sharedRead) {
 // Done is closed when the state machine is fresh enough to be read, or when the read has failed.
 func (r *Read) Done() <-chan struct{} { return r.shared.done }
 
-// Index returns, after Done, an entry that the state machine has executed, with all entries before it.
+// Index returns, after Done, an entry that the state machine has applied, with all entries before it.
 func (r *Read) Index() (raft.Index, error) { return r.shared.index, r.shared.err }
 
 // Abandon says that the caller does not wait any more. The error says what the read has waited for.
@@ -89,19 +89,19 @@ var errNotConfirmed = errors.New("balsa: the leader did not confirm the read, or
 const (
 	// readsMax bounds the reads that wait in one group.
 	readsMax = 1 << 17
-	// readAsksMax bounds the questions to the core that have no answer yet. While there are so many, further reads
+	// readAsksMax bounds the pending read index requests to the core. While there are so many, further reads
 	// wait.
 	readAsksMax = 1 << 10
 )
 
-// answered is what reads have as done that need not wait.
+// answered is the done channel of reads that need not wait.
 var answered = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// Read begins a read.
+// Read starts a read.
 func (g *Group) Read(level Level) (*Read, error) {
 	if i, is := g.isAnswered(level); is {
 		return &Read{shared: &sharedRead{group: g, level: level, done: answered, index: i}}, g.Err()
@@ -113,7 +113,7 @@ func (g *Group) Read(level Level) (*Read, error) {
 	return &Read{shared: r}, nil
 }
 
-// isAnswered reports whether a read of that level need not wait, and returns the last entry that is executed.
+// isAnswered reports whether a read of that consistency need not wait, and returns the last entry that is applied.
 func (g *Group) isAnswered(level Level) (raft.Index, bool) {
 	i := g.Executed()
 	switch level.kind {
@@ -174,7 +174,7 @@ func (g *Group) closeRead(r *sharedRead) {
 	}
 }
 
-// DoRead begins a read, waits for its end, and returns what Index does. If ctx ends first, DoRead abandons the
+// DoRead starts a read, waits for its end, and returns what Index does. If ctx ends first, DoRead abandons the
 // read.
 func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	if i, is := g.isAnswered(level); is {
@@ -187,7 +187,7 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	select {
 	case <-r.done:
 		return r.index, r.err
-	default: // looked at first, so that an answer that is there is given, whatever has become of ctx
+	default: // checked first, so that an available result is returned even if ctx has ended
 	}
 	select {
 	case <-r.done:
@@ -198,16 +198,16 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	}
 }
 
-// Executed returns the last entry that the state machine reflects.
+// Executed returns the applied index: the last entry that the state machine reflects.
 func (g *Group) Executed() raft.Index { return raft.Index(g.executed.Load()) }
 
 // readers are the reads that wait in a group. The shard owns them.
 //
 // A read is held until the core is asked for a read index, on behalf of all reads that are held. It is asked until
-// the core has answered, and ready until the state machine has executed that index.
+// the core has responded, and ready until the state machine has applied that index.
 type readers struct {
 	held   []*sharedRead // perhaps no leader is known
-	leased []*sharedRead // held, too; a lease may answer these
+	leased []*sharedRead // held, too; a lease may serve these
 	asked  map[raft.ReadID]asked
 	ready  readyReads
 	lastID raft.ReadID
@@ -225,12 +225,12 @@ type readers struct {
 type asked struct {
 	reads []*sharedRead
 	at    time.Duration // the time before the question
-	// lease: the answer does not prove that the state machine is fresh. It may rest on a lease, and so on clocks
+	// lease: the response does not prove that the state machine is fresh. It may rest on a lease, and so on clocks
 	// that may be worse than they should be.
 	lease bool
 }
 
-// readsAt are reads that end once the state machine has executed an entry.
+// readsAt are reads that end once the state machine has applied an entry.
 type readsAt struct {
 	index raft.Index
 	asked
@@ -251,7 +251,7 @@ func (q *readyReads) Pop() any {
 	return last
 }
 
-// roundsBusy is how many rounds of reads must be under way for others to wait for the end of one of them.
+// roundsBusy is how many rounds of reads must be in flight for others to wait for the end of one of them.
 const roundsBusy = 2
 
 // beginRead takes a read in, which came before now.
@@ -268,13 +268,13 @@ func (g *shardSide) beginRead(r *sharedRead, now time.Duration) {
 		g.awaitCaughtUp(r)
 	case r.level.kind == lease:
 		s.leased = append(s.leased, r)
-	default: // also an AtMostOld read: the answer then serves the AtMostOld reads that follow
+	default: // also an AtMostOld read: the response then serves the AtMostOld reads that follow
 		s.held = append(s.held, r)
 	}
 }
 
-// askHeld asks the core for one read index on behalf of all held reads that no lease may answer, and for another
-// one on behalf of those that a lease may answer.
+// askHeld asks the core for one read index on behalf of all held reads that no lease may serve, and for another
+// one on behalf of those that a lease may serve.
 func (g *shardSide) askHeld(now time.Duration) {
 	s := &g.readers
 	if g.ask(asked{reads: s.held, at: now}) {
@@ -309,7 +309,7 @@ func (g *shardSide) ask(a asked) bool {
 	return true
 }
 
-// confirmed takes in the core's answer: a read index.
+// confirmed handles the core's response: a read index.
 func (g *shardSide) confirmed(ready raft.ReadReady) {
 	s := &g.readers
 	for _, id := range ready.IDs {
@@ -322,7 +322,7 @@ func (g *shardSide) confirmed(ready raft.ReadReady) {
 	g.endReady()
 }
 
-// aborted holds reads again that the core will not answer, because the leader that it asked is gone.
+// aborted holds reads again that the core will not serve, because the leader that it asked is gone.
 func (g *shardSide) aborted(ids []raft.ReadID) {
 	s := &g.readers
 	for _, id := range ids {
@@ -335,7 +335,7 @@ func (g *shardSide) aborted(ids []raft.ReadID) {
 	}
 }
 
-// endReady ends the reads whose entry the state machine has executed.
+// endReady ends the reads whose entry the state machine has applied.
 func (g *shardSide) endReady() {
 	s := &g.readers
 	//mutant:true 2 read-before-apply

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own former WALs,
+// A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own old WALs,
 // for the entries after its last one (raft/repair.go). A peer without a leader asks back, because it may be the only
 // one that can be elected, and lack entries that only the others have.
 //
@@ -36,7 +36,7 @@ func isFetch(m raft.InstallSnapshotReply) bool {
 // fetch is the repair of a group that has started without entries that it had.
 type fetch struct {
 	err     atomic.Pointer[error]                // describes it, until the tombstone is gone
-	members atomic.Pointer[raft.ConfigurationAt] // of the former log, until the log has caught up
+	members atomic.Pointer[raft.ConfigurationAt] // of the lost log, until the log has caught up
 
 	// Owned by the shard.
 	active bool
@@ -83,7 +83,7 @@ func (g *shardSide) outgrowMembers() {
 	}
 }
 
-// withFormerMembers adds the members of the former log, which what is left of the log may not know.
+// withFormerMembers adds the members of the lost log, which what is left of the log may not know.
 func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
 	if !g.fetch.active || g.Err() != nil {
 		return members
@@ -124,8 +124,8 @@ func (g *shardSide) tickFetch() {
 	h.preparer.poke()
 }
 
-// tickAhead makes a repaired leader hand over if it cannot commit. Its state machine is ahead of its commit index, so
-// it has no snapshot to send, and the members that need one may be needed for the quorum.
+// tickAhead makes a repaired leader transfer leadership if it cannot commit. Its state machine is ahead of its commit
+// index, so it has no snapshot to send, and the members that need one may be needed for the quorum.
 func (g *shardSide) tickAhead() {
 	if f := &g.fetch; g.status.CommitIndex >= f.kept {
 		f.kept, f.stalled = 0, 0
@@ -237,7 +237,7 @@ func agreeing(log wal.Recovered, r raft.Repair) []raft.Entry {
 	return r.Entries
 }
 
-// filterFetched passes a response to the shard, without entries that the former log had superseded. Only a leader could
+// filterFetched passes a response to the shard, without entries that the lost log had superseded. Only a leader could
 // truncate those again.
 func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
 	var best wal.Recovered
@@ -252,7 +252,7 @@ func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
 	s.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: peer, message: r}, messageBytes(r), inboxBytesMax)
 }
 
-// oldLogs returns the former WALs, the newest first, while a group is being repaired.
+// oldLogs returns the old WALs, the newest first, while a group is being repaired.
 func (s *Sender) oldLogs(g *Group) (logs []*wal.Salvaged) {
 	h := s.host
 	if g.fetch.err.Load() == nil || g.leader.Load() != 0 {

@@ -212,7 +212,7 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	return errors.Join(err, log.Close())
 }
 
-// pruneOldWALs removes all former WALs but the newest. It is called when no group needs their entries.
+// pruneOldWALs removes all old WALs but the newest. It is called when no group needs their entries.
 func (h *Host) pruneOldWALs() {
 	dirs, _, _ := directory.OldWALs(h.config.FS, h.config.Dir)
 	for _, dir := range dirs[:max(len(dirs)-1, 0)] {

@@ -47,7 +47,7 @@ func (h *Host) onceBound(run func()) {
 	}
 }
 
-// letGo yields to callers that have been told their outcomes.
+// letGo yields to callers that have been notified of their outcomes.
 func (a *Applier) letGo(callers int) {
 	began := time.Now()
 	for range min((callers+yieldEvery-1)/yieldEvery, yieldsMax) {
@@ -231,17 +231,17 @@ func (s *Sender) run() {
 }
 
 // rest is the pause between two pieces of a long piece of work for which nobody waits. It leaves the disk and the
-// processors to the work that callers wait for. Where these are slow or busy, each piece takes longer, and so does
+// CPUs to the work that callers wait for. Where these are slow or busy, each piece takes longer, and so does
 // the rest after it.
 type rest struct {
 	group *Group
-	since time.Time // when the piece of work before this rest began
+	since time.Time // when the piece of work before this rest started
 }
 
 const (
 	// restShare is how many times longer a rest is than the piece before it.
 	restShare = 4
-	restMax   = 100 * time.Millisecond // else a piece during which the machine stood still would hold up the next one
+	restMax   = 100 * time.Millisecond // else a piece during which the host was suspended would hold up the next one
 )
 
 // take rests. It fails with ErrClosed once the group has stopped: work that is not finished by then never will be.

@@ -36,10 +36,10 @@ type Sender struct {
 	pace  commitPace
 	paced tokenBucket // for checkpoints
 
-	salvaged map[[2]string]*wal.Salvaged // former WALs by the directories of summary and segments, during a repair
+	salvaged map[[2]string]*wal.Salvaged // old WALs by the directories of summary and segments, during a repair
 }
 
-// sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a
+// sendWork is a member that needs a snapshot, or a response to a chunk, or entries that a member needs, or a
 // snapshot or checkpoint that was made for others.
 type sendWork struct {
 	group    *Group
@@ -51,7 +51,7 @@ type sendWork struct {
 	checkpoint *checkpointWork
 
 	respond, fetched *raft.Repair // see repair_fetch.go
-	repaired         bool         // the former WALs are no longer needed
+	repaired         bool         // the old WALs are no longer needed
 
 	barrier bool // see group_leave.go
 }
@@ -71,7 +71,7 @@ type stream struct {
 	moved   time.Duration
 	retried time.Duration // when chunks were last sent again
 	resent  uint64        // just beyond what had been sent then
-	looked  bool          // the file was checked for damage
+	looked  bool          // the file was checked for corruption
 	paused  time.Duration // until then no chunk is sent
 	offer   *outgoing     // if the file was taken for other members
 }
@@ -84,14 +84,14 @@ type streamFile interface {
 }
 
 const (
-	// streamWindow is how many chunks are under way to one member.
+	// streamWindow is how many chunks are in flight to one member.
 	streamWindow = 4
-	// streamRetry is how long an answer is awaited before chunks are sent again, and streamTimeout how long before
+	// streamRetry is how long a response is awaited before chunks are sent again, and streamTimeout how long before
 	// the stream is given up. A stream that moves may take as long as it needs.
 	streamRetry   = time.Second
 	streamTimeout = 30 * time.Second
-	// repairPause is how long a leader waits before it tries again to replace a damaged snapshot. On a full disk
-	// each attempt writes until there is no room.
+	// repairPause is how long a leader waits before it tries again to replace a corrupt snapshot. On a full disk
+	// each attempt writes until no free space is left.
 	repairPause = 5 * time.Second
 )
 
@@ -139,7 +139,7 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	s.chunks.refill(rate, streamWindow*int64(options.ChunkBytes), now)
 	s.paced.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), streamWindow*int64(options.ChunkBytes), now)
 	s.checkCheckpoints(now)
-	// The stream that was served the longest ago comes first. In any other order a member that does not answer
+	// The stream that was served the longest ago comes first. In any other order a member that does not respond
 	// could take the whole token bucket, chunk by chunk, as it comes.
 	slices.SortStableFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.served, b.served) })
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.move(st, now) })
@@ -212,7 +212,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 			g.repairAgain = now + repairPause
 			s.host.logger.Error("failed to open snapshot for a lagging member",
 				"group", uint64(g.id), "member-id", peer.Hex(), "error", err)
-			if errors.Is(err, snapshot.ErrCorrupt) { // the damage is known already, and could not be repaired then
+			if errors.Is(err, snapshot.ErrCorrupt) { // the corruption is known already, and could not be repaired then
 				s.host.applier.put(applyWork{group: g, damaged: g.Executed()})
 			}
 		}
@@ -224,8 +224,8 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		"index", uint64(st.file.Meta().Index), "bytes", st.file.Size(), "checkpoint", st.isCheckpoint())
 }
 
-// errFormer says that the newest snapshot was written before this folder became a new cluster. Other members would
-// refuse it, so another one has to be written.
+// errFormer says that the newest snapshot was written before this directory became a new cluster. Other members would
+// reject it, so another one has to be written.
 var errFormer = errors.New("the newest snapshot is of a former cluster")
 
 func (s *Sender) newest(g *Group, least raft.Index) (*snapshot.Stream, error) {
@@ -263,7 +263,7 @@ func (st *stream) retransmit() { st.sent, st.resent = st.there, max(st.resent, s
 // giveUp has the stream end at its next move.
 func (st *stream) giveUp(now time.Duration) { st.moved = now - streamTimeout - 1 }
 
-// answered takes in how much of the snapshot the member has.
+// answered handles a response that says how much of the snapshot the member has.
 func (s *Sender) answered(st *stream, r *raft.InstallSnapshotReply, now time.Duration) {
 	switch {
 	case r.LastIncludedIndex != st.file.Meta().Index || r.Term != st.term || st.isRevoked():
@@ -286,12 +286,12 @@ func (s *Sender) answered(st *stream, r *raft.InstallSnapshotReply, now time.Dur
 	}
 }
 
-// look is called when a member refuses a snapshot from its beginning on. The snapshot was damaged on the way, or
-// it is damaged here. If it is damaged here, it would be refused again: so Latest reports the damage from now on,
+// look is called when a member rejects a snapshot from its first byte. The snapshot was corrupted in transit, or
+// it is corrupt on disk. In the latter case, it would be rejected again: so Latest reports the corruption from now on,
 // and the applier replaces the snapshot.
 func (s *Sender) look(st *stream, now time.Duration) {
 	if st.looked {
-		// The open file may be damaged although no damage was found: another one can have been written under its
+		// The open file may be corrupt although no corruption was found: another one can have been written under its
 		// name since. So the stream ends.
 		st.giveUp(now)
 		s.fallBack(st)
@@ -321,7 +321,7 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 		return s.end(st, now)
 	}
 	// Chunks are sent again once in a while, and not whenever the token bucket allows: a member that does not
-	// answer would leave nothing to the others.
+	// respond would leave nothing to the others.
 	if now-max(st.moved, st.retried) > streamRetry && st.sent > st.there {
 		if st.retried = now; g.hears(st.peer) {
 			if st.isCheckpoint() {
@@ -387,7 +387,7 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 	return true
 }
 
-// end ends a stream and tells the core. The core sees from the member's answers whether it still needs a snapshot.
+// end ends a stream and notifies the core. The core sees from the member's responses whether it still needs a snapshot.
 func (s *Sender) end(st *stream, now time.Duration) bool {
 	st.file.Close()
 	s.outgoingSent(st, now)

@@ -112,7 +112,7 @@ func (g *applierSide) prepareSession(e *raft.Entry) error {
 		g.entries = append(g.entries, Entry{
 			Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a),
 		})
-	case what == session.Duplicate: // perhaps in this batch, so the answer is looked at after it
+	case what == session.Duplicate: // perhaps in this batch, so the response is read after it
 		g.settle(p, a.Index(), a, nil)
 	default:
 		g.settle(p, 0, nil, rejection(what))
@@ -142,7 +142,7 @@ func (g *applierSide) settle(p *Proposal, i raft.Index, a *session.Response, err
 // sessionAnswered stores the state machine's response to a session's command.
 func (g *applierSide) sessionAnswered(e *Entry) {
 	if e.Index <= g.kept {
-		e.Answer.Lose() // the machine has executed it before a restart
+		e.Answer.Lose() // the state machine has applied it before a restart
 	}
 	g.sessions.Store((*session.Response)(e.Answer))
 }
@@ -181,7 +181,7 @@ func (g *applierSide) lookUp(p *Proposal) bool {
 		return false
 	case session.Duplicate:
 		g.endAnswered(p, a.Index(), a, nil)
-	case session.Expired: // it may have been executed while the session lived
+	case session.Expired: // it may have been applied while the session lived
 		g.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
 	default:
 		g.finish(p, 0, rejection(what))

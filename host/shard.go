@@ -22,15 +22,15 @@ const (
 	inputRetry              // one is to be proposed again
 	inputRead
 	inputPersisted   // the writer has made a save durable
-	inputApplied     // the applier has executed entries, or restored a snapshot
-	inputRefilled    // the applier has given a state to a machine that had lost its own
+	inputApplied     // the applier has applied entries, or restored a snapshot
+	inputRefilled    // the applier has restored a state machine that had lost its state
 	inputLoaded      // old entries were read back from the log
 	inputUnreachable // the connection to a peer broke, or could not be made
 	inputWaiter
 	inputChangeAbandoned // the caller of a change of the members has left
 	inputConfigured      // a configuration was applied
-	inputIntroduced      // a member has shown its data folder, which the configuration does not have yet
-	inputRefused         // a peer refuses this member because of its data folder
+	inputIntroduced      // a member has presented its incarnation, which the configuration does not have yet
+	inputRejected        // a peer rejects this member because of its data directory
 	inputSnapshotted     // the snapshotter has made a snapshot durable
 	inputSnapshotSent    // the sender has sent a snapshot to a member, or has given up
 	inputFailed
@@ -54,7 +54,7 @@ type input struct {
 	waiter        waiter
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
-	incarnation   uint64                // inputIntroduced: of the data folder of from
+	incarnation   uint64                // inputIntroduced: of the data directory of from
 	version       uint32                // inputVersion: that from knows; zero if it did not respond
 	seq           uint64                // inputPersisted: raft.Save.Seq of the last save that is durable
 	applied       raft.Index            // inputApplied, inputRefilled: the last entry that was applied
@@ -62,7 +62,7 @@ type input struct {
 	spare         spare                 // inputSnapshotted: see Group.compact
 	load          raft.Load             // inputLoaded
 	entries       []raft.Entry          // inputLoaded
-	err           error                 // inputFailed, inputRefused
+	err           error                 // inputFailed, inputRejected
 }
 
 // Shard owns the cores of its groups: only Step touches them.
@@ -90,7 +90,7 @@ type Shard struct {
 	tick   time.Duration // how long a tick is
 	ticked time.Duration // when the last tick was
 	ticks  uint64        // how many there were
-	now    time.Duration // when the current step began
+	now    time.Duration // when the current step started
 	slept  bool          // the clock may have stood still since the last step
 	idle   idleState
 
@@ -106,8 +106,8 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 		s.host.hop(0, trace.Taken, 0, 0)
 	}
 	// The clock is read after the inbox. Suppose it was read before, and the process paused between the two. What
-	// came during the pause would then be handled at a time before it came: a read could be answered under a lease
-	// that has ended, and a promise would begin before the request that it answers.
+	// came during the pause would then be handled at a time before it came: a read could be served under a lease
+	// that has ended, and a promise would start before the request that it responds to.
 	s.now = clock()
 	if s.slept {
 		s.wakeUp()
@@ -135,7 +135,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	return s.endsSleep() || !s.inbox.Empty()
 }
 
-// take makes what has come in the batch. No read joins the batch afterwards: it would count as if it had begun before
+// take makes what has come in the batch. No read joins the batch afterwards: it would count as if it had started before
 // the clock was read.
 func (s *Shard) take() {
 	s.batch, s.onlyApplied = s.inbox.Take(s.batch), true
@@ -202,7 +202,7 @@ func (s *Shard) tickGroup(g *Group) {
 	s.mayQuiesce(g)
 	if !waits && !g.onShard.raft.IsIdle() {
 		s.noteEffects(g)
-		s.enlist(g) // not activate, which would wake a group that has just fallen asleep
+		s.enlist(g) // not activate, which would wake a group that has just quiesced
 	}
 }
 
@@ -213,7 +213,7 @@ func (g *shardSide) awaitsTick() bool {
 		g.lag.awaited > 0 || g.lag.late.Load() || g.refill.lacks.Load() || g.raft.Asleep()
 }
 
-// giveAgain gives the core the proposals that have just been refused, if another leader is known by now.
+// giveAgain gives the core the proposals that have just been rejected, if another leader is known by now.
 func (s *Shard) giveAgain(g *Group) {
 	if g.onShard.takenBack {
 		g.onShard.takenBack = false
@@ -292,8 +292,8 @@ func (s *Shard) accept(in *input) {
 		g.onShard.configured(*in.configuration)
 	case inputIntroduced:
 		g.onShard.introduced(in.from, in.incarnation)
-	case inputRefused:
-		g.onShard.refusedByPeer(in.err)
+	case inputRejected:
+		g.onShard.rejectedByPeer(in.err)
 	case inputPersisted:
 		g.onShard.raft.Persisted(in.seq)
 		if s.host.config.Tracer != nil {
@@ -478,7 +478,7 @@ func (s *Shard) carryOut(g *Group) {
 		g.onShard.aborted(e.Aborted)
 	}
 	g.onShard.publish()
-	g.onShard.tellChanges(e.Events)
+	g.onShard.notifyChanges(e.Events)
 	for _, ev := range e.Events { // after publish: the caller of a transfer may ask at once who leads
 		g.followTransfers(ev)
 	}

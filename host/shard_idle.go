@@ -58,7 +58,7 @@ func (s *Shard) catchUp() {
 	}
 }
 
-// noteInput tells heartbeats from work.
+// noteInput distinguishes heartbeats from work.
 func (s *Shard) noteInput(in *input) {
 	switch m := in.message.(type) {
 	case raft.AppendEntriesReply, raft.Digests:

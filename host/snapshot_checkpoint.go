@@ -164,8 +164,8 @@ func (s *Snapshotter) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool
 	}
 }
 
-// answerProbe tells a sender the format of the checkpoints that this member can restore.
-func (r *Receiver) answerProbe(g *Group, from raft.NodeID, term raft.Term) {
+// respondToProbe reports to a sender the format of the checkpoints that this member can restore.
+func (r *Receiver) respondToProbe(g *Group, from raft.NodeID, term raft.Term) {
 	reply := raft.InstallSnapshotReply{Term: term, LastIncludedIndex: checkpoint.ProbeIndex}
 	if g.files != nil {
 		reply.Offset = g.files.CheckpointFormat()

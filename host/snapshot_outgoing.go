@@ -293,8 +293,8 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	g.refilled()
 	a.host.shard.inbox.Put(input{kind: inputRefilled, group: g, applied: g.onApplier.taken}, 0, 0)
 	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the state machine
-	held := g.onApplier.unexecuted
-	g.onApplier.unexecuted = nil
+	held := g.onApplier.unapplied
+	g.onApplier.unapplied = nil
 	for _, work := range held {
 		if !g.onApplier.broken && g.Err() == nil {
 			a.apply(g, work.entries, work.since)
@@ -315,8 +315,8 @@ func (g *applierSide) restoreMachine(m snapshot.Meta) error {
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
-	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
-	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
+	state := &counted{Reader: r, tell: g.host.reportProgress, total: r.Size()}
+	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
 	if r.Meta().Small {
 		err = g.restoreCheckpoint(m)
 	} else if _, err = ReadSessionTable(state); err == nil {
@@ -325,7 +325,7 @@ func (g *applierSide) restoreMachine(m snapshot.Meta) error {
 	if err = errors.Join(err, r.Close()); err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
-	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
+	g.host.reportProgress(RestoringSnapshot, state.total, state.total)
 	return nil
 }
 

@@ -63,7 +63,7 @@ func (r *Receiver) take(work *receiveWork) {
 		return // this member has stopped, or the leader was deposed
 	}
 	if c.LastIncludedIndex == checkpoint.ProbeIndex {
-		r.answerProbe(g, work.from, c.Term)
+		r.respondToProbe(g, work.from, c.Term)
 		return
 	}
 	meta := snapshot.Meta{

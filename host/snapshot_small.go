@@ -108,7 +108,7 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	return true
 }
 
-// canSendNewest reports whether the newest snapshot is neither known to be corrupt nor of a former cluster.
+// canSendNewest reports whether the newest snapshot is neither known to be corrupt nor of a previous cluster.
 func (g *Group) canSendNewest() bool {
 	m, _, err := g.host.snapshots.Latest(g.id)
 	if err != nil {

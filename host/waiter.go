@@ -100,7 +100,7 @@ type Transfer struct {
 	to raft.NodeID
 
 	// Owned by the shard.
-	term  raft.Term // in which it began
+	term  raft.Term // in which it started
 	ticks int       // since then
 }
 
@@ -116,7 +116,7 @@ func (g *Group) Transfer(to raft.NodeID) *Transfer {
 // been known for too long.
 func (t *Transfer) Done() <-chan struct{} { return t.done }
 
-// Err says, after Done, why the lead was not handed over; nil if it was.
+// Err says, after Done, why leadership was not transferred; nil if it was.
 func (t *Transfer) Err() error { return t.err }
 
 func (t *Transfer) begin(g *Group) {

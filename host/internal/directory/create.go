@@ -268,7 +268,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 		return err
 	}
 	if b.Index == 0 {
-		// Without a former log, two such members would elect each other, and start a cluster without the state.
+		// Without a lost log position, two such members would elect each other, and start a cluster without the state.
 		former := Tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
 		removed := path.Join(dir, datadir.RemovedDir)
 		return errors.Join(fsys.MkdirAll(removed), former.Write(fsys, removed, RejoinedName(b.Group)))
@@ -315,7 +315,8 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 	return filled, err
 }
 
-// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the former clusters.
+// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the previous
+// clusters.
 func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 	return WithDir(fsys, dir, func(o datadir.Manifest) error {
 		o.Former, o.ClusterID = append(o.Former, former[max(0, len(former)+1-datadir.FormerMax):]...), cluster

@@ -11,8 +11,8 @@ import (
 )
 
 // A young group may have nothing in the log, or entries but not yet the members, or not this member's data directory. A
-// restart would forget the first kind. The others could not vote if they were joined again without the founders, and a
-// majority of such members would wait forever. So Join stores a record of the group (Config.KeepFounders).
+// restart would forget the first kind. The others could not vote if they were joined again without the initial members,
+// and a majority of such members would wait forever. So Join stores a record of the group (Config.KeepFounders).
 //
 // A file for each group would cost two fsyncs. The record is in the WAL instead, as the only entry of a group that
 // nobody joins:
@@ -32,7 +32,7 @@ func FoundersID(of raft.GroupID) raft.GroupID {
 	return FoundersIDs
 }
 
-// IsFounders reports whether what the log has is no group, but the founders of one.
+// IsFounders reports whether a WAL record holds a group's initial members, and not a group.
 func IsFounders(found wal.Recovered) bool {
 	return found.Group >= FoundersIDs && found.HardState == foundersState
 }
@@ -47,8 +47,8 @@ func FoundersSave(at raft.GroupID, record []byte) wal.Save {
 	return wal.Save{Group: at, HardState: foundersState, Entries: []raft.Entry{entry}}
 }
 
-// readFoundersRecord returns the group that the record under an id is of, and its encoded founders; zero if there is no
-// record.
+// readFoundersRecord returns the group that the record under an id is of, and its encoded initial members; zero if
+// there is no record.
 func readFoundersRecord(log recoveredLog, at raft.GroupID) (of raft.GroupID, founders []byte, _ error) {
 	if found := log.Group(at); !IsFounders(found) || found.FirstIndex != 1 || found.LastIndex != 1 {
 		return 0, nil, nil
@@ -63,7 +63,7 @@ func readFoundersRecord(log recoveredLog, at raft.GroupID) (of raft.GroupID, fou
 	return raft.GroupID(binary.LittleEndian.Uint64(es[0].Data)), es[0].Data[8:], nil
 }
 
-// KeptFounders returns the founders in a group's record, and whether there is one.
+// KeptFounders returns the initial members in a group's record, and whether there is one.
 func KeptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, found bool, _ error) {
 	of, founders, err := readFoundersRecord(log, FoundersID(id))
 	if err != nil || of == 0 || of != id { // it may be of another group with the same lower bits

@@ -26,7 +26,7 @@ const (
 	oldWALFormat = "wal-%08d"
 )
 
-// OldWALs returns the directories of former WALs, the newest last.
+// OldWALs returns the directories of old WALs, the newest last.
 func OldWALs(fsys vfs.FS, dir string) (dirs []string, next string, _ error) {
 	names, err := fsys.List(path.Join(dir, datadir.EvidenceDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

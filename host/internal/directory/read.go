@@ -178,7 +178,7 @@ func (c Stored) ReadGroups(f *Folder) error {
 			continue // a crash has left something of it
 		}
 		d, err := readGroup(c.Dir, id, log, snapshots)
-		// The founders say nothing of a group that has had a log here before.
+		// The initial members say nothing of a group that has had a log here before.
 		if _, back := slices.BinarySearch(rejoined, id); err == nil && !back && len(d.Configuration.Members) == 0 {
 			d.Configuration.Configuration, _, err = KeptFounders(log, id)
 		}
@@ -194,8 +194,8 @@ func (c Stored) ReadGroups(f *Folder) error {
 	return c.addHostsGroup(f)
 }
 
-// addHostsGroup gives the group of all hosts of balsa.OpenHost its founders, if other groups have started before it.
-// ForceNewCluster would otherwise leave the lost hosts in it, and no host could ever be added.
+// addHostsGroup gives the group of all hosts of balsa.OpenHost its initial members, if other groups have started before
+// it. ForceNewCluster would otherwise leave the lost hosts in it, and no host could ever be added.
 func (c Stored) addHostsGroup(f *Folder) error {
 	const hosts, marked raft.GroupID = math.MaxUint64, 1 << 48
 	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
