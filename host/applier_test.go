@@ -64,7 +64,7 @@ func running(t testing.TB, c *cluster) *Host {
 	return h
 }
 
-// TestABlockedMachineStopsNoOtherGroup: wherever it blocks, other groups execute commands, take snapshots, come and go.
+// TestABlockedMachineStopsNoOtherGroup: wherever it blocks, other groups apply commands, take snapshots, come and go.
 func TestABlockedMachineStopsNoOtherGroup(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{LogBytes: 1, TailBytes: 1} // a snapshot after each command

@@ -41,7 +41,7 @@ func (m *member) backup() []byte {
 	return out.Bytes()
 }
 
-// beginWith makes the member's folder from a backup.
+// beginWith makes the member's directory from a backup.
 func (m *member) beginWith(backup []byte) (Backup, Identity) {
 	m.c.t.Helper()
 	b, id, err := Restore(m.fs, "data", m.beginning(), bytes.NewReader(backup))
@@ -52,7 +52,7 @@ func (m *member) beginWith(backup []byte) (Backup, Identity) {
 }
 
 // TestRestore: a backup has the state and the sessions. In the new cluster a command that is in the backup is answered
-// and not executed, and one that is not is executed. A session that began later is not taken for a new one.
+// and not applied, and one that is not is applied. A session that began later is not taken for a new one.
 func TestRestore(t *testing.T) {
 	old := compacting(t, 3)
 	old.elect(1)
@@ -166,7 +166,7 @@ func TestRestoredFromOtherBackups(t *testing.T) {
 	}
 }
 
-// TestBadBackups: whatever is missing or damaged, no member starts with it. A folder with data stays as it is.
+// TestBadBackups: whatever is missing or corrupt, no member starts with it. A directory with data stays as it is.
 func TestBadBackups(t *testing.T) {
 	old := compacting(t, 1)
 	m := old.elect(1)
@@ -213,7 +213,7 @@ func TestBadBackups(t *testing.T) {
 	}
 }
 
-// disk names the files of the data folder.
+// disk names the files of the data directory.
 func disk(t *testing.T, fs *memfs.FS) string {
 	names, err := fs.List("data")
 	if err != nil {

@@ -48,7 +48,7 @@ func (m *member) force(id uint64) (told Folder, done bool) {
 	return told, done
 }
 
-// introduce tells a member which data folders the others have, as their connections would.
+// introduce tells a member which data directories the others have, as their connections would.
 func (c *cluster) introduce(to *member) {
 	for _, m := range c.members {
 		if m != to && m.host != nil {
@@ -133,7 +133,7 @@ func TestNewClusterOnce(t *testing.T) {
 	}
 }
 
-// TestNewClusterSendsItsSnapshots: a snapshot of before bears the old cluster's id, and others would refuse it. They
+// TestNewClusterSendsItsSnapshots: a snapshot of before bears the old cluster's id, and others would reject it. They
 // get a new one.
 func TestNewClusterSendsItsSnapshots(t *testing.T) {
 	c := compacting(t, 3)
@@ -190,7 +190,7 @@ func TestNewClusterOfASnapshotAlone(t *testing.T) {
 	}
 }
 
-// TestNewClusterRefuses: what is no survivor's folder, and what is damaged, stays as it is.
+// TestNewClusterRefuses: what is no survivor's directory, and what is corrupt, stays as it is.
 func TestNewClusterRefuses(t *testing.T) {
 	for _, test := range []struct {
 		want   string
@@ -232,7 +232,7 @@ func TestNewClusterRefuses(t *testing.T) {
 	}
 }
 
-// TestNewClusterIsChecked: the check of what the folder holds can say no, and then the folder stays as it is.
+// TestNewClusterIsChecked: the check of what the directory holds can say no, and then the directory stays as it is.
 func TestNewClusterIsChecked(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
@@ -246,7 +246,7 @@ func TestNewClusterIsChecked(t *testing.T) {
 	expect(t, "done when asked again", done, true)
 }
 
-// checkOneOf checks a folder that was to become a new cluster, after a failure. Either it belongs to the old
+// checkOneOf checks a directory that was to become a new cluster, after a failure. Either it belongs to the old
 // cluster, and its member is one of three. Or it belongs to the new one, and its member is alone. All that was
 // there still is.
 func (m *member) checkOneOf(what string) {

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestFounders: a folder keeps the members that its cluster begins with, for starts that are not told of them.
+// TestFounders: a directory keeps the members that its cluster begins with, for starts that are not told of them.
 func TestFounders(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.member(1)

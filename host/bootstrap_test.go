@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// beginners are members that are to begin a cluster with a state. None of them has a folder yet.
+// beginners are members that are to begin a cluster with a state. None of them has a directory yet.
 func beginners(t *testing.T, n int) *cluster {
 	c := newCluster(t, n)
 	for i := range c.raft.Configuration.Members {
@@ -137,7 +137,7 @@ func TestBeginAndJoin(t *testing.T) {
 	c.expectExecuted("a", "b", "c", "d")
 }
 
-// TestBeginWithoutOne: one of three first members has an empty folder, and joins as the member that it is to be.
+// TestBeginWithoutOne: one of three first members has an empty directory, and joins as the member that it is to be.
 // It cannot lead before it has the state, and it gets the state.
 func TestBeginWithoutOne(t *testing.T) {
 	c := beginners(t, 3)
@@ -199,7 +199,7 @@ func TestBeginRefuses(t *testing.T) {
 	m.begin()
 }
 
-// expectRefused checks that nobody starts the folder, not even without its state.
+// expectRefused checks that nobody starts the directory, not even without its state.
 func (m *member) expectRefused(what string) {
 	m.c.t.Helper()
 	h, err := Open(m.config())
@@ -212,7 +212,7 @@ func (m *member) expectRefused(what string) {
 	}
 }
 
-// checkBegun checks a folder in which Begin was interrupted, or has failed: either nothing of it is there, or nobody
+// checkBegun checks a directory in which Begin was interrupted, or has failed: either nothing of it is there, or nobody
 // starts it, or all of the state is there. In every case it can be done again.
 func (m *member) checkBegun(what string, finished bool) {
 	m.c.t.Helper()
@@ -278,14 +278,15 @@ func TestBeginFailsAnywhere(t *testing.T) {
 	}
 }
 
-// TestLoadFolder: a machine gets from a folder what its member has executed, once, and the folder stays as it is.
+// TestLoadFolder: a state machine gets from a directory what its member has applied, once, and the directory stays as
+// it is.
 func TestLoadFolder(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
 	session := m.register(SessionLimits{})
 	for round := range 3 {
 		c.fill(m, 100*round, 100)
-		for serial := range uint64(2) { // the second time it was executed before
+		for serial := range uint64(2) { // the second time it was applied before
 			m.try(SessionCommand{Session: session, Serial: 1 + serial, Wanted: 1}, fmt.Sprint("session's ", serial))
 			c.settle()
 		}

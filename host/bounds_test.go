@@ -127,7 +127,7 @@ func TestChunksThatWaitAreBounded(t *testing.T) {
 	}
 }
 
-// TestProposalsThatWaitAreBounded: a proposal over the limit is refused at once. Its size counts, and what it
+// TestProposalsThatWaitAreBounded: a proposal over the limit is rejected at once. Its size counts, and what it
 // occupies besides. The error says what the limit is.
 func TestProposalsThatWaitAreBounded(t *testing.T) {
 	for _, size := range []int{0, 1000, 20_000} {

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestK1_ALostAnswerIsNotRepeated: a command is executed, and the member that proposed it hears nothing, not even
+// TestK1_ALostAnswerIsNotRepeated: a command is applied, and the member that proposed it hears nothing, not even
 // that the leader has died. It does not propose the command again. It may do so only when it is certain that the
 // command is lost, and this one is not.
 func TestK1_ALostAnswerIsNotRepeated(t *testing.T) {
@@ -37,7 +37,7 @@ func TestK1_ALostAnswerIsNotRepeated(t *testing.T) {
 }
 
 // TestK2_AnotherCommandAtItsIndex: a deposed leader has a command at index 3 of its log, and another leader's
-// command is executed as entry 3. That is not taken for the answer.
+// command is applied as entry 3. That is not taken for the answer.
 func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -56,8 +56,8 @@ func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 	c.expectExecuted("another", "first", "second")
 }
 
-// TestK3_DeposedIsNotFailed: a leader is deposed with a command under way, and the caller stops waiting. The
-// command may still be executed, and it is. So the caller must not have been told that it failed.
+// TestK3_DeposedIsNotFailed: a leader is deposed with a command in flight, and the caller stops waiting. The
+// command may still be applied, and it is. So the caller must not have been told that it failed.
 func TestK3_DeposedIsNotFailed(t *testing.T) {
 	for _, test := range []struct {
 		name string

@@ -49,7 +49,7 @@ func TestGroupsShareWhatIsNotCommitted(t *testing.T) {
 	m.host.uncommitted.max = 10_000
 	propose := func() (outcome string) {
 		p := m.propose(strings.Repeat("x", 1000))
-		m.tick() // a few commands wait for those that are under way, for a tick at most
+		m.tick() // a few commands wait for those that are in flight, for a tick at most
 		c.network = nil
 		return m.outcome(p)
 	}

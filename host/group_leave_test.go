@@ -69,7 +69,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// describeNext is the outcome of the last command that a seat has executed.
+// describeNext is the outcome of the last command that a seat has applied.
 func describeNext(s *seat) string { return fmt.Sprintf("applied at %d", s.group.Executed()) }
 
 // TestLeaveWaitsForTheParts: as long as a part has something to do for the group, it has not left.
@@ -457,7 +457,7 @@ func (r *roam) collect() {
 	}
 }
 
-// end lets all members that can join the group, and compares what they have executed.
+// end lets all members that can join the group, and compares what they have applied.
 func (r *roam) end() {
 	c := r.c
 	var seats []*seat

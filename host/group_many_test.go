@@ -65,8 +65,8 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// TestJoinsShareOneRecheck: a group that does not know the folders of its members is told of those that are connected.
-// For all groups that are joined within a tick the transport is asked once, and nobody is told twice.
+// TestJoinsShareOneRecheck: a group that does not know the directories of its members is told of those that are
+// connected. For all groups that are joined within a tick the transport is asked once, and nobody is told twice.
 func TestJoinsShareOneRecheck(t *testing.T) {
 	c := newCluster(t, 3)
 	m := c.member(1)
@@ -89,7 +89,7 @@ func TestJoinsShareOneRecheck(t *testing.T) {
 	s.Recheck()
 	expect(t, "when they know them", len(queued(m.host.shard.inbox)), 0)
 
-	// Another folder of a member is an objection, and cannot wait.
+	// Another directory of a member is an objection, and cannot wait.
 	m.host.Admit(2, 99)
 	s.asked = 0
 	m.sit(7)
@@ -111,8 +111,8 @@ func TestShownIsBounded(t *testing.T) {
 	expect(t, "with another folder", s.mayDiffer(raft.Member{ID: 1, Incarnation: 6}), true)
 }
 
-// TestFoldersAreLearnedFromTheFirstGroup: a new group is told the folders that the first one knows, and the transport,
-// which would ask all groups, is not asked. A folder of which there is any doubt is not passed on.
+// TestFoldersAreLearnedFromTheFirstGroup: a new group is told the directories that the first one knows, and the
+// transport, which would ask all groups, is not asked. A directory of which there is any doubt is not passed on.
 func TestFoldersAreLearnedFromTheFirstGroup(t *testing.T) {
 	c := newCluster(t, 3)
 	m := c.member(1)

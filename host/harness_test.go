@@ -42,7 +42,7 @@ type cluster struct {
 	lease     time.Duration
 }
 
-// letter is a packet under way.
+// letter is a packet in flight.
 type letter struct {
 	from, to raft.NodeID
 	bytes    []byte
@@ -62,7 +62,7 @@ func (l letter) message(t *testing.T) raft.Message { return l.packet(t).Message 
 type member struct {
 	c       *cluster
 	id      raft.NodeID
-	cluster uint64 // that its folder is opened for
+	cluster uint64 // that its directory is opened for
 	fs      *memfs.FS
 	starts  uint64
 	clock   int64 // how far it is wrong
@@ -79,7 +79,7 @@ type member struct {
 	notices []Notice
 }
 
-// recorder is a state machine that notes what it executes.
+// recorder is a state machine that notes what it applies.
 type recorder struct {
 	commands []string
 	calls    int
@@ -194,7 +194,7 @@ func (m *member) start() {
 	h.Connect(post{m})
 }
 
-// kill ends the process: the disk keeps everything, the network what is under way.
+// kill ends the process: the disk keeps everything, the network what is in flight.
 func (m *member) kill() {
 	m.host, m.group, m.fs = nil, nil, m.fs.KillClone()
 }
@@ -273,7 +273,7 @@ func (c *cluster) settle() {
 	c.t.Fatal("the members do not settle")
 }
 
-// settleOnce delivers what is under way, and what comes of it, except chunks of snapshots: tests deliver those
+// settleOnce delivers what is in flight, and what comes of it, except chunks of snapshots: tests deliver those
 // themselves.
 func (c *cluster) settleOnce() {
 	c.t.Helper()
@@ -502,7 +502,7 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-// expectExecuted compares what the members that run have executed.
+// expectExecuted compares what the members that run have applied.
 func (c *cluster) expectExecuted(want ...string) {
 	c.t.Helper()
 	for _, m := range c.members {

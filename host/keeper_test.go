@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// keeper is a Durable recorder: it keeps what it executes on the member's disk. Apply appends to a journal and
+// keeper is a Durable recorder: it keeps what it applies on the member's disk. Apply appends to a journal and
 // does not sync it. So a power failure can take back any part of what came after the last Sync.
 type keeper struct {
 	recorder

@@ -96,7 +96,7 @@ func TestRestartKnowsTheMembersOfItsSnapshot(t *testing.T) {
 	}
 }
 
-// TestAdmit: a member that has lost its data folder is refused by members that know the old folder.
+// TestAdmit: a member that has lost its data directory is rejected by members that know the old directory.
 func TestAdmit(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
@@ -115,9 +115,9 @@ func TestAdmit(t *testing.T) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
-	// Now the configuration has this member without a folder. If the cluster began with this member, it takes
-	// part, and refuses another folder. If not, it was removed and has come back. Then it is catching up, and the
-	// configuration may be an old one, in which the leader has a former folder.
+	// Now the configuration has this member without a directory. If the cluster began with this member, it takes
+	// part, and rejects another directory. If not, it was removed and has come back. Then it is catching up, and the
+	// configuration may be an old one, in which the leader has a former directory.
 	g := m.host.shard.groups[0]
 	g.takesPart.Store(false)
 	old := *g.configuration.Load()
@@ -133,8 +133,8 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// TestAdmitByOneThatIsNoMember: a server that is catching up may know only old folders of the other members. Until
-// it comes to a configuration that has it with its present folder, it admits every peer. Otherwise it could refuse
+// TestAdmitByOneThatIsNoMember: a server that is catching up may know only old directories of the other members. Until
+// it comes to a configuration that has it with its present directory, it admits every peer. Otherwise it could reject
 // the leader, which alone can send it newer configurations.
 func TestAdmitByOneThatIsNoMember(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(3)
@@ -156,9 +156,9 @@ func TestAdmitByOneThatIsNoMember(t *testing.T) {
 	}
 }
 
-// TestFoldersAreWrittenDown: a cluster begins without knowing its members' folders. Each member is let in with the
-// first folder that it shows, and the leader writes that folder down. From then on the member is refused with
-// another folder.
+// TestFoldersAreWrittenDown: a cluster begins without knowing its members' directories. Each member is let in with the
+// first directory that it shows, and the leader writes that directory down. From then on the member is rejected with
+// another directory.
 func TestFoldersAreWrittenDown(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.raft.Configuration.Members {
@@ -177,7 +177,7 @@ func TestFoldersAreWrittenDown(t *testing.T) {
 }
 
 // TestAdmitByOneThatLeaves: a member that is being removed stands for election, and counts votes, until it knows
-// that its removal is committed. So it must refuse a peer that has another folder than the known one, and would
+// that its removal is committed. So it must reject a peer that has another directory than the known one, and would
 // vote for it.
 func TestAdmitByOneThatLeaves(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -239,7 +239,7 @@ func TestStrangerAsksOnceMore(t *testing.T) {
 
 // TestStrangerAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change
 // that added it again. If the member hears no leader at the next tick, it does not stop, whatever of the two is
-// committed and executed by then.
+// committed and applied by then.
 func TestStrangerAddedAgain(t *testing.T) {
 	for _, test := range []struct {
 		name      string
@@ -366,8 +366,8 @@ func TestStaleInDoubt(t *testing.T) {
 	expect(t, "taken, it has ended before the log tells", isClosed(ch.Done()), false)
 }
 
-// TestRefusedWithALog: a member that is refused because of its folder stops if the folder is empty. If it has a
-// log, the member goes on: people have to say which folder is the right one.
+// TestRefusedWithALog: a member that is rejected because of its directory stops if the directory is empty. If it has a
+// log, the member goes on: people have to say which directory is the right one.
 func TestRefusedWithALog(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
@@ -468,7 +468,7 @@ func TestChangeIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// TestRemovedStops: a member that has executed its own removal stops when no leader speaks to it any more. A new
+// TestRemovedStops: a member that has applied its own removal stops when no leader speaks to it any more. A new
 // server, which is in no configuration yet, waits for as long as it takes.
 func TestRemovedStops(t *testing.T) {
 	c := newCluster(t, 3).startAll()

@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestVouch: a member that was away knows another one with the folder that this one had before it was removed and
-// added again. A voter vouches for the new folder. The member then accepts the folder as its leader, and for
+// TestVouch: a member that was away knows another one with the directory that this one had before it was removed and
+// added again. A voter vouches for the new directory. The member then accepts the directory as its leader, and for
 // nothing else, until its own configuration has it.
 func TestVouch(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -69,7 +69,7 @@ func TestVouch(t *testing.T) {
 	}
 }
 
-// TestVouchForEach: two members came back with other folders by one configuration; one leads, and then the other.
+// TestVouchForEach: two members came back with other directories by one configuration; one leads, and then the other.
 func TestVouchForEach(t *testing.T) {
 	c := newCluster(t, 5).startAll()
 	m := c.elect(1)
@@ -97,9 +97,9 @@ type rechecked struct {
 
 func (r rechecked) Recheck() { r.recheck() }
 
-// TestVouchEndsWithItsConnection: a folder was accepted as leader on a voter's word, and was removed since. When
+// TestVouchEndsWithItsConnection: a directory was accepted as leader on a voter's word, and was removed since. When
 // the member's own configuration says so, the connection is checked again, by that configuration. Otherwise
-// everything that the folder says would count.
+// everything that the directory says would count.
 func TestVouchEndsWithItsConnection(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		vouchEndsWithItsConnection(t, late)
@@ -167,8 +167,8 @@ func TestVouchEndsForOne(t *testing.T) {
 	expect(t, "the folder of n3", v.folder(raft.Member{ID: 3, Incarnation: 3}), 3)
 }
 
-// TestVouchOnceMore: a leader has come back with yet another folder, and a later word says so. When the member's
-// own configuration has that folder, the folder may do everything that members do, although the word has not
+// TestVouchOnceMore: a leader has come back with yet another directory, and a later word says so. When the member's
+// own configuration has that directory, the directory may do everything that members do, although the word has not
 // ended.
 func TestVouchOnceMore(t *testing.T) {
 	g := newCluster(t, 3).startAll().member(1).group

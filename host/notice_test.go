@@ -159,8 +159,8 @@ func TestNoticesOfAFullDisk(t *testing.T) {
 	expect(t, "with room again", follower.noticed(), "disk")
 }
 
-// TestNoticesOfLag: a member notices that it executes too late, and that it has caught up; also if it is so late all
-// the time that there is always more to execute.
+// TestNoticesOfLag: a member notices that it applies too late, and that it has caught up; also if it is so late all
+// the time that there is always more to apply.
 func TestNoticesOfLag(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)

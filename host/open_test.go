@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestOpenSaysWhatIsWrong: each error says what, to which folder, and nothing is left open.
+// TestOpenSaysWhatIsWrong: each error says what, to which directory, and nothing is left open.
 // flipBoth corrupts a metadata file and its copy.
 func flipBoth(fs *memfs.FS, name string, at int64) {
 	fs.Flip("data/"+name, at, 1)
@@ -69,13 +69,13 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestOpenWithEveryOperationFailing: whatever fails while a folder is opened, the folder is not left locked, and
+// TestOpenWithEveryOperationFailing: whatever fails while a directory is opened, the directory is not left locked, and
 // opens when the disk is sound.
 func TestOpenWithEveryOperationFailing(t *testing.T) {
-	for _, made := range []bool{false, true} { // the folder is new, or has a log
+	for _, made := range []bool{false, true} { // the directory is new, or has a log
 		for n, fired := 1, true; fired; n++ {
 			c := newCluster(t, 1)
-			c.raft.Configuration = raft.NewConfiguration(1) // its folder may be made by a later start
+			c.raft.Configuration = raft.NewConfiguration(1) // its directory may be made by a later start
 			m := c.member(1)
 			if made {
 				m.start()
@@ -108,13 +108,13 @@ func TestOpenWithEveryOperationFailing(t *testing.T) {
 	}
 }
 
-// TestOpenAfterEveryCrash: the process may end at any moment while it makes its folder, and a later power failure
-// may take what was not synced. The folder still belongs to the same member, with everything that was durable.
+// TestOpenAfterEveryCrash: the process may end at any moment while it makes its directory, and a later power failure
+// may take what was not synced. The directory still belongs to the same member, with everything that was durable.
 func TestOpenAfterEveryCrash(t *testing.T) {
 	for seed := range uint64(3) {
 		for n := 1; ; n++ {
 			c := newCluster(t, 1)
-			c.raft.Configuration = raft.NewConfiguration(1) // its folder may be made by a later start
+			c.raft.Configuration = raft.NewConfiguration(1) // its directory may be made by a later start
 			m := c.member(1)
 			fault := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 			m.fs.SetHook(fault.Hook)
@@ -133,7 +133,7 @@ func TestOpenAfterEveryCrash(t *testing.T) {
 				Probability: float64(seed) / 2, Rand: rand.New(rand.NewPCG(seed, 0)),
 			})
 			m.host, m.group = nil, nil
-			m.start() // fails the test if the folder cannot be opened
+			m.start() // fails the test if the directory cannot be opened
 			c.elect(1)
 			expect(t, fmt.Sprintf("executed after a crash at operation %d", n), fmt.Sprint(m.machine.commands), "[a]")
 		}

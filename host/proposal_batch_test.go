@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// inFlight is a leader whose state machine has not executed the commands a and b yet.
+// inFlight is a leader whose state machine has not applied the commands a and b yet.
 func inFlight(t *testing.T) (*cluster, *member) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -20,7 +20,7 @@ func inFlight(t *testing.T) (*cluster, *member) {
 	return c, m
 }
 
-// TestFewCommandsWaitForThoseUnderWay: two commands are under way. A new one waits for them, and goes together
+// TestFewCommandsWaitForThoseUnderWay: two commands are in flight. A new one waits for them, and goes together
 // with the next commands of their callers, and with the commands that came from other members.
 func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
 	c, m := inFlight(t)

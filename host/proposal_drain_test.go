@@ -84,7 +84,7 @@ func TestTransferHoldsProposalsNoLongerThanItLasts(t *testing.T) {
 	expect(t, "held by a follower", firstWord(c.member(3).outcome(second)), "applied")
 }
 
-// TestRefusalAfterTheNextLeaderIsKnown: a proposal that is refused then is given to the next leader in the same
+// TestRefusalAfterTheNextLeaderIsKnown: a proposal that is rejected then is given to the next leader in the same
 // step.
 func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -119,9 +119,9 @@ func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
 	expect(t, "the proposal", m.outcome(p), "waits")
 }
 
-// TestTransferEndsWithoutASuccessor: a leader hands over, is cut off, and steps down. The caller of the transfer
-// is told that no other leader is known, or that the same member leads again. Otherwise it would wait for ever, or
-// take that for success.
+// TestTransferEndsWithoutASuccessor: a leader transfers leadership, is cut off, and steps down. The caller of the
+// transfer is told that no other leader is known, or that the same member leads again. Otherwise it would wait for
+// ever, or take that for success.
 func TestTransferEndsWithoutASuccessor(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)

@@ -8,13 +8,13 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestOutcomes: how a proposal ends for its caller, and how often it is executed. Each case begins with three
-// members and nothing under way, and n1 leads.
+// TestOutcomes: how a proposal ends for its caller, and how often it is applied. Each case begins with three
+// members and nothing in flight, and n1 leads.
 func TestOutcomes(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster)
-		want string // the commands that everybody has executed in the end, and nothing else
+		want string // the commands that everybody has applied in the end, and nothing else
 	}{
 		{"at the leader", func(t *testing.T, c *cluster) {
 			p := c.member(1).propose("a")
@@ -312,7 +312,7 @@ func TestOutcomes(t *testing.T) {
 
 		{"abandoned while it is executed together with an entry of the next term", func(t *testing.T, c *cluster) {
 			m := c.member(1)
-			m.stalled[PartWriter] = true // so that both become durable here, and are executed, at once
+			m.stalled[PartWriter] = true // so that both become durable here, and are applied, at once
 			p := m.propose("a")
 			m.work()
 			take[raft.AppendEntries](c, 3)
@@ -468,7 +468,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// refusedLate proposes a command on a member that follows n1. The command is forwarded, and refused, because n1
+// refusedLate proposes a command on a member that follows n1. The command is forwarded, and rejected, because n1
 // has stepped down; the member does not hear of that. The refusal is on its way.
 func (m *member) refusedLate(command string) *Proposal {
 	c := m.c

@@ -22,7 +22,7 @@ func newLeasing(t *testing.T) *cluster {
 }
 
 // TestLevels: when a read of each level ends, and what it then reflects. Entry 1 is the leader's first, and
-// nothing is under way.
+// nothing is in flight.
 func TestLevels(t *testing.T) {
 	for _, test := range []struct {
 		name string

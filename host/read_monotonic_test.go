@@ -10,7 +10,7 @@ import (
 )
 
 // TestMonotonic: after a start of its member a Monotonic read waits until the member has once caught up with the
-// cluster. Each case begins with three members. n1 leads, and all have executed entry 3, the second command. Then
+// cluster. Each case begins with three members. n1 leads, and all have applied entry 3, the second command. Then
 // n3 is started again: it has all entries on its disk, and does not know that they are committed.
 func TestMonotonic(t *testing.T) {
 	for _, test := range []struct {

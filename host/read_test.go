@@ -9,7 +9,7 @@ import (
 )
 
 // TestReads: when a read ends, and what it then reflects. Each case begins with three members. n1 leads, entry 1
-// is its first one, and nothing is under way.
+// is its first one, and nothing is in flight.
 func TestReads(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -236,7 +236,7 @@ func TestReads(t *testing.T) {
 			m.stalled[PartApplier] = true
 			m.propose("a")
 			c.settle()
-			ready := m.read() // confirmed, at an entry that is not executed
+			ready := m.read() // confirmed, at an entry that is not applied
 			c.settle()
 			asked := m.read()
 			m.work()

@@ -15,7 +15,7 @@ import (
 
 // TestC6_C7_StateAndPlaceAreOne: the power fails before any operation on the disk. The state that the member then
 // begins with belongs to the place in the log where it begins. So no command that was acknowledged is left out,
-// and none is executed twice.
+// and none is applied twice.
 func TestC6_C7_StateAndPlaceAreOne(t *testing.T) {
 	const commands = 32
 	stride := 2
@@ -102,7 +102,7 @@ func (b brittle) Restore(from io.Reader) error {
 }
 
 // TestN11_AFailedRestoreStops: a machine that has taken a part of a snapshot is no state of any member. Nothing is
-// executed on top of it, not even what waits after the snapshot already, and nothing is read. After a restart it
+// applied on top of it, not even what waits after the snapshot already, and nothing is read. After a restart it
 // is restored whole.
 func TestN11_AFailedRestoreStops(t *testing.T) {
 	c := compacting(t, 3)
@@ -136,7 +136,7 @@ func TestN11_AFailedRestoreStops(t *testing.T) {
 	c.sameState()
 }
 
-// TestN10_N13_NoSnapshotThatFits: the snapshot after which the log goes on is damaged or gone, and perhaps there
+// TestN10_N13_NoSnapshotThatFits: the snapshot after which the log goes on is corrupt or gone, and perhaps there
 // is an older one. The member must not begin with a state that lacks something. It does not start, says so, and
 // removes nothing.
 func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
@@ -188,7 +188,7 @@ func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
 	}
 }
 
-// copyFiles copies the files of a folder that the other disk does not have.
+// copyFiles copies the files of a directory that the other disk does not have.
 func copyFiles(t *testing.T, to, from *memfs.FS, folder string) {
 	t.Helper()
 	names, err := from.List(folder)
@@ -242,7 +242,7 @@ func describeFiles(t *testing.T, disk *memfs.FS) (text string) {
 // reset to it yet. Perhaps the member has not heard of the leader's term, either.
 //
 // The member starts from the snapshot, in the term of its last entry or a later one. Its vote in that term is the
-// one that it gave, or none. Otherwise the member would never start again: no log may end before what is executed,
+// one that it gave, or none. Otherwise the member would never start again: no log may end before what is applied,
 // or in a term that its server does not know.
 func TestSnapshotAheadOfTheLog(t *testing.T) {
 	for _, test := range []struct {

@@ -73,13 +73,13 @@ func of(session raft.Index, serial, wanted uint64) SessionCommand {
 	return SessionCommand{Session: session, Serial: serial, Wanted: wanted}
 }
 
-// TestSessions: how the commands of sessions end for their callers, and how often they are executed. Each case
+// TestSessions: how the commands of sessions end for their callers, and how often they are applied. Each case
 // begins with three members and a session that was registered at entry 2, and n1 leads.
 func TestSessions(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster)
-		want string // the commands that everybody has executed in the end, and nothing else
+		want string // the commands that everybody has applied in the end, and nothing else
 	}{
 		{"K1 tried again elsewhere", func(t *testing.T, c *cluster) {
 			expect(t, "at first", c.member(1).say(of(2, 1, 1), "a"), "applied at 3")
@@ -88,7 +88,7 @@ func TestSessions(t *testing.T) {
 			expect(t, "the next one", c.member(3).say(of(2, 2, 1), "b"), "applied at 6")
 		}, "a b"},
 
-		// Without sessions the client of the figure, which hears nothing, would have its command executed twice.
+		// Without sessions the client of the figure, which hears nothing, would have its command applied twice.
 		{"K1, figure 6.2: its leader dies before it answers", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			m.try(of(2, 1, 1), "a")
@@ -287,7 +287,7 @@ func TestK4_SessionsInSnapshots(t *testing.T) {
 }
 
 // TestK4_ProposalsThatWaitForASnapshot: a member is brought forward by a snapshot, while proposals of sessions
-// wait there. It knows from the snapshot which of them were executed.
+// wait there. It knows from the snapshot which of them were applied.
 func TestK4_ProposalsThatWaitForASnapshot(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -339,8 +339,8 @@ func TestK4_ProposalsThatWaitForASnapshot(t *testing.T) {
 	}
 }
 
-// TestSessionsOfADurableMachine: a machine that has kept its state executes nothing again. So after a restart it
-// is known there that earlier commands were executed, and their answers are not.
+// TestSessionsOfADurableMachine: a state machine that has kept its state applies nothing again. So after a restart it
+// is known there that earlier commands were applied, and their answers are not.
 func TestSessionsOfADurableMachine(t *testing.T) {
 	c := keeping(t, 3).startAll()
 	leader := c.elect(1)
@@ -436,7 +436,7 @@ func TestGoldenSessions(t *testing.T) {
 }
 
 // TestSessionsOfAFailedMachine: a command comes twice in the batch in which the machine fails. Neither was
-// executed, and the second caller must not be told that the first command was.
+// applied, and the second caller must not be told that the first command was.
 func TestSessionsOfAFailedMachine(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	id := m.register(SessionLimits{})

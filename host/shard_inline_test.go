@@ -84,7 +84,7 @@ func testYield(t *testing.T) {
 	yields = 0
 	m.host.applier.yield = func() {
 		yields++
-		time.Sleep(yieldTime * 3 / 4) // others keep the processors busy
+		time.Sleep(yieldTime * 3 / 4) // others keep the CPUs busy
 	}
 	m.host.applier.letGo(10 * yieldEvery)
 	expect(t, "yields that take long", yields, 2)

@@ -23,7 +23,7 @@ func (m *member) copy(least raft.Index) *Taking {
 	return t
 }
 
-// numbered reads a copy, and returns how many commands its machine had executed.
+// numbered reads a copy, and returns how many commands its state machine had applied.
 func (t *Taking) numbered(test *testing.T) int {
 	test.Helper()
 	if !isClosed(t.Done()) || t.Err() != nil {
@@ -214,8 +214,8 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// TestCompactAfterARestore: a machine that keeps its state alone was restored, and has executed nothing since. There is
-// no new snapshot, and an earlier failure is not taken for one of this call.
+// TestCompactAfterARestore: a state machine that keeps its state alone was restored, and has applied nothing since.
+// There is no new snapshot, and an earlier failure is not taken for one of this call.
 func TestCompactAfterARestore(t *testing.T) {
 	c := keepingAlone(t, 1).startAll()
 	m := c.elect(1)

@@ -34,7 +34,7 @@ func (c *cluster) fill(m *member, from, n int) {
 
 func (m *member) first() raft.Index { return m.group.Status().FirstIndex }
 
-// sameState checks that every member has executed the same commands.
+// sameState checks that every member has applied the same commands.
 func (c *cluster) sameState() {
 	c.t.Helper()
 	want := strings.Join(c.members[0].machine.commands, ",")
@@ -103,7 +103,7 @@ func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
 	}
 }
 
-// TestSnapshotsThatAreSentAreNotKept: a member lags again and again, and executes too little in between for a
+// TestSnapshotsThatAreSentAreNotKept: a member lags again and again, and applies too little in between for a
 // snapshot of its own. It keeps only the last snapshot that it was sent.
 func TestSnapshotsThatAreSentAreNotKept(t *testing.T) {
 	c := compacting(t, 3)
@@ -156,7 +156,7 @@ func TestN5_RestartsContinueFromTheSnapshot(t *testing.T) {
 	c.sameState()
 }
 
-// TestDamagedSnapshotIsReplaced: a member refuses a snapshot. The leader finds out that it is damaged on its own
+// TestDamagedSnapshotIsReplaced: a member rejects a snapshot. The leader finds out that it is corrupt on its own
 // disk, and writes another one.
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	for _, at := range []int64{20, 150} { // in its first chunk, and in a later one
@@ -184,7 +184,7 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotIsReplacedByItsLike: the leader's newest snapshot is damaged, and nothing can be committed
+// TestDamagedSnapshotIsReplacedByItsLike: the leader's newest snapshot is corrupt, and nothing can be committed
 // before the member that lacks the snapshot has it. So the leader writes another one of the same entry.
 func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
 	c := compacting(t, 3)
@@ -219,7 +219,7 @@ func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotOnAFullDisk: a leader cannot replace a damaged snapshot. It does not try again each time that
+// TestDamagedSnapshotOnAFullDisk: a leader cannot replace a corrupt snapshot. It does not try again each time that
 // the member which needs the snapshot asks. Once it can replace it, it does.
 func TestDamagedSnapshotOnAFullDisk(t *testing.T) {
 	c := compacting(t, 3)
@@ -271,7 +271,7 @@ func (c *cluster) streamToTwo(leader *member) {
 	}
 }
 
-// TestDamagedSnapshotIsReplacedForTwo: two members are being sent the damaged snapshot. Then it is replaced by one
+// TestDamagedSnapshotIsReplacedForTwo: two members are being sent the corrupt snapshot. Then it is replaced by one
 // of the same entry, which has the same name.
 func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 	c := compacting(t, 5)
@@ -337,7 +337,7 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 }
 
 // TestDamagedSnapshotOfWhatWasKept: a machine has kept its state to the end of the log, its member starts again,
-// and then the newest snapshot is damaged. It is replaced, although nothing may ever be executed after it.
+// and then the newest snapshot is corrupt. It is replaced, although nothing may ever be applied after it.
 func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
 	c := keeping(t, 3).startAll()
 	m := c.elect(1)
@@ -542,7 +542,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	expect(t, "being written", m.group.onApplier.compaction.busy.Load(), false)
 }
 
-// TestTermOfTheSnapshotAtAStart: a member that has executed nothing since its start knows the term of its
+// TestTermOfTheSnapshotAtAStart: a member that has applied nothing since its start knows the term of its
 // machine's last entry. A snapshot that it takes then has that term.
 func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	c := compacting(t, 1)
@@ -557,9 +557,9 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	expect(t, "term of what is executed", m.group.onApplier.appliedTerm, term)
 }
 
-// TestPlaceOfARestoredMachine: a member that has executed nothing since its machine was restored knows the entry
-// and the term of the state. It may then take a snapshot in place of a damaged one. With another entry in it, a
-// member that continues from the snapshot would execute commands twice.
+// TestPlaceOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the entry
+// and the term of the state. It may then take a snapshot in place of a corrupt one. With another entry in it, a
+// member that continues from the snapshot would apply commands twice.
 func TestPlaceOfARestoredMachine(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -581,7 +581,7 @@ func TestPlaceOfARestoredMachine(t *testing.T) {
 
 // TestNoSnapshotBeforeTheMachinesPlace: a machine that has kept its state is ahead of the entries that the host
 // goes over again. Until the host has come as far, the state is not that of the host's last entry. So no snapshot
-// is taken, not even in place of a damaged one.
+// is taken, not even in place of a corrupt one.
 func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
 	c := keeping(t, 3).startAll()
 	m := c.elect(1)

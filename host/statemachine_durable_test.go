@@ -65,7 +65,7 @@ func (m *member) startAgain() raft.Index {
 	return k.Index
 }
 
-// expectNumbered checks that every member has executed the first n commands of fill, each once.
+// expectNumbered checks that every member has applied the first n commands of fill, each once.
 func (c *cluster) expectNumbered(n int) {
 	c.t.Helper()
 	var want []string
@@ -77,7 +77,7 @@ func (c *cluster) expectNumbered(n int) {
 
 // TestDurableCrashesAnywhere: the power fails before any operation on the disk, whether of the log, the snapshots
 // or the machine, and any part of what was not synced is lost. Nothing that was acknowledged is lost, nothing is
-// executed twice, and the machine is never older than the newest snapshot.
+// applied twice, and the state machine is never older than the newest snapshot.
 func TestDurableCrashesAnywhere(t *testing.T) {
 	const commands = 32
 	stride := 1

@@ -13,7 +13,7 @@ type versionedRecorder struct{ *recorder }
 func (versionedRecorder) CommandVersion() uint32 { return 2 }
 
 // TestUnknownVersion: a member stops before the first command of a version that its machine does not know. It does not
-// start with a snapshot that may have such commands, and neither does a program that reads the folder.
+// start with a snapshot that may have such commands, and neither does a program that reads the directory.
 func TestUnknownVersion(t *testing.T) {
 	c := newCluster(t, 3)
 	c.versioned = func(id raft.NodeID) bool { return id != 3 }

@@ -223,8 +223,8 @@ func TestAnswersThatAreGoneAreForgotten(t *testing.T) {
 	}
 }
 
-// TestBadSessionTables: a table that no correct member has written, or that only a newer one can read, is refused
-// with a reason. A member that began with a part of it would execute commands again that the others do not.
+// TestBadSessionTables: a table that no correct member has written, or that only a newer one can read, is rejected
+// with a reason. A member that began with a part of it would apply commands again that the others do not.
 func TestBadSessionTables(t *testing.T) {
 	good := []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 1, 5, 0} // a session 3 with two answers
 	for _, test := range []struct {
