@@ -1,5 +1,5 @@
-// Package host is an implementation detail of package balsa. Its API is kept for compatibility: applications use package
-// balsa.
+// Package host is an implementation detail of package balsa. Its API is kept for compatibility: applications use
+// package balsa.
 //
 // It is the runtime around the pure core, package raft. A Host is one member, and drives all groups of that member over
 // one WAL and one transport.
