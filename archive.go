@@ -123,7 +123,7 @@ func (m *machine[C, R]) prepareArchive(a *Archive) {
 	}
 }
 
-// Timeline tells the host whether the group is archived.
+// Timeline reports to the host whether the group is archived.
 func (m *machine[C, R]) Timeline() archive.Recorder {
 	if m.timeline == nil {
 		return nil

@@ -186,8 +186,8 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if err := h.deleteEmpty(id); err != nil {
 		return Backup{}, err
 	}
-	// The mark is drawn, because nobody else begins with this group. So it is hardly ever taken for another group to
-	// which somebody has given the same ID.
+	// The mark is random, because no other host bootstraps this group. So it is hardly ever mistaken for another group
+	// to which somebody has given the same ID.
 	number := raft.GroupID(1+newRand().Uint64()%groupMarks)<<groupIDBits | id
 	b, err := h.hosts.host.RestoreGroup(number, r)
 	if err != nil {

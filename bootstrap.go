@@ -15,8 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// soloBootstrap detects a duplicate bootstrap: a single founder that lost its disk and started a new cluster with the
-// same ID. Until there is another voter, it asks each peer for its view of this member first (docs/adr/0032).
+// soloBootstrap detects a duplicate bootstrap: a sole initial member that lost its disk and started a new cluster with
+// the same ID. Until there is another voter, it asks each peer for its view of this member first (docs/adr/0032).
 type soloBootstrap struct {
 	still   atomic.Bool
 	changed chan struct{} // capacity 1: the members of some group have changed

@@ -398,7 +398,7 @@ func (c Config) raft() raft.Config {
 	}
 }
 
-// transport returns a configuration without peers: the host tells the transport who they are.
+// transport returns a configuration without peers: the host sets them later.
 func (c Config) transport(h *host.Host) transport.Config {
 	id := h.Identity()
 	t := transport.Config{

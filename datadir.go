@@ -65,13 +65,13 @@ type Folder struct {
 func ReadFolder(config Config) (Folder, error) {
 	data, err := host.ReadFolder(config.withDefaults().FS, config.Dir)
 	if err != nil {
-		return Folder{}, noFolder(config.Dir, err)
+		return Folder{}, noDataDir(config.Dir, err)
 	}
 	return config.folder(data)
 }
 
-// noFolder explains an error that means that dir has no identity file.
-func noFolder(dir string, err error) error {
+// noDataDir explains an error that means that dir has no identity file.
+func noDataDir(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errorf("balsa: %s is not the data directory of a member: %w", dir, err)
 	}
@@ -274,7 +274,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 	}
 	id, err := host.ReadIdentity(fsys, dir)
 	if err != nil {
-		return false, noFolder(dir, err)
+		return false, noDataDir(dir, err)
 	}
 	if config.ID != 0 && config.ID != id.Member {
 		return false, fmt.Errorf("balsa: %s belongs to member %x, not to %x", dir, uint64(id.Member), uint64(config.ID))

@@ -147,11 +147,11 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 		return nil, err
 	}
 	n.group.OnStop(n.end)
-	n.tell()
+	n.startEvents()
 	return n, nil
 }
 
-// configuration returns the members with which the group begins. Who joins knows none.
+// configuration returns the group's initial members. It is empty for a member that joins.
 func (c GroupConfig) configuration() raft.Configuration {
 	return Config{Members: preferring(c.ID, c.Members)}.configuration()
 }
@@ -280,7 +280,7 @@ func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistak
 			"GroupConfig.Members are the initial members, even if others were added since", config.ID, has)
 	case has != number:
 		return number, has, h.checkViable(ctx, config)
-	case !entries && founders && config.Join != 0: // as a founder it could help to bootstrap the group a second time
+	case !entries && founders && config.Join != 0: // as an initial member it could bootstrap the group again
 		return number, has, nil
 	}
 	return number, 0, nil
@@ -309,7 +309,7 @@ const viableTimeouts = 2
 func (h *Host) checkViable(ctx context.Context, config GroupConfig) error {
 	founders, number := config.configuration(), raft.GroupID(config.Cluster())
 	if _, is := founders.Member(h.hosts.config.ID); !is {
-		return nil // the founders may have been replaced long ago
+		return nil // the initial members may have been replaced long ago
 	}
 	_, _, removed, err := h.hosts.host.Inspect(number)
 	if err != nil || !removed && h.missingHosts(founders) == nil {
@@ -377,8 +377,8 @@ func (h *Host) isGone(ctx context.Context, number raft.GroupID) bool {
 	return all
 }
 
-// answerEntries serves the query anyEntries.
-func (p *process) answerEntries(group string) (member NodeID, incarnation uint64, version Index) {
+// serveEntriesQuery serves the query anyEntries.
+func (p *process) serveEntriesQuery(group string) (member NodeID, incarnation uint64, version Index) {
 	number, _ := strconv.ParseUint(group, 16, 64)
 	version = hasEntries
 	if entries, _, _, err := p.host.Inspect(raft.GroupID(number)); !entries && err == nil {

@@ -70,8 +70,8 @@ const (
 	readsLabels = "&" // alone: asks whether the member supports names and data
 )
 
-// answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.
-func (p *process) answer(about string) (member NodeID, incarnation uint64, version Index) {
+// serveQuery responds to other servers: which member is at an address or, if about is empty, which one this is.
+func (p *process) serveQuery(about string) (member NodeID, incarnation uint64, version Index) {
 	c := p.members.Configuration()
 	find := func(id NodeID) (NodeID, uint64, Index) {
 		m, _ := c.Member(id)
@@ -92,13 +92,13 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
 	}
 	if group, is := strings.CutPrefix(about, anyEntries); is {
-		return p.answerEntries(group)
+		return p.serveEntriesQuery(group)
 	}
 	if q, is := parseReplaceQuery(about); is {
-		return p.answerReplace(q)
+		return p.serveReplaceQuery(q)
 	}
 	if id, after, is := parseNextGroup(about); is {
-		return p.answerNextGroup(id, after)
+		return p.serveNextGroupQuery(id, after)
 	}
 	if id, is := strings.CutPrefix(about, byID); is {
 		wanted, _ := strconv.ParseUint(id, 16, 64)
@@ -147,7 +147,7 @@ func parseReplaceQuery(s string) (q replaceQuery, ok bool) {
 	return q, err == nil && q.String() == s
 }
 
-func (p *process) answerReplace(q replaceQuery) (member NodeID, incarnation uint64, state Index) {
+func (p *process) serveReplaceQuery(q replaceQuery) (member NodeID, incarnation uint64, state Index) {
 	s, id := p.members.Status(), p.host.Identity()
 	m, listed := s.Configuration.Member(q.member)
 	self, _ := s.Configuration.Member(id.Member)
@@ -172,9 +172,9 @@ func parseNextGroup(s string) (member NodeID, after raft.GroupID, ok bool) {
 	return member, after, err == nil
 }
 
-// answerNextGroup returns the group as the version. It leaves out groups that have not bootstrapped yet, because they
-// may need the member as a founder.
-func (p *process) answerNextGroup(member NodeID, after raft.GroupID) (NodeID, uint64, Index) {
+// serveNextGroupQuery returns the group as the version. It skips groups that have not bootstrapped yet, because they
+// may need the member as an initial member.
+func (p *process) serveNextGroupQuery(member NodeID, after raft.GroupID) (NodeID, uint64, Index) {
 	next := hostsGroup
 	for _, g := range p.host.Groups() {
 		if g.ID() <= after || g.ID() >= next {

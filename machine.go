@@ -35,14 +35,14 @@ type machine[C, R any] struct {
 	group    atomic.Pointer[host.Group] // nil until Open or Join has it, and in LoadFolder
 	batchMax int                        // how many commands the next call of user.Apply gets, if more than batchMin
 
-	strict      bool   // types that lose something are refused: see checkTypes
+	strict      bool   // types that lose data are rejected: see checkTypes
 	resultsLose string // what results lose if they are stored
 
 	logger   *slog.Logger
 	unstored atomic.Pointer[error] // the error of the latest result that could not be stored
 }
 
-// newMachine returns what the host is given for the user's machine. It fails if that has the methods of an optional
+// newMachine returns the host's adapter for the user's state machine. It fails if that has the methods of an optional
 // interface for other types than its own: they would never be called.
 func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
@@ -66,7 +66,7 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	return m, nil
 }
 
-// answer is a command of a session, and the waiter that takes what the state machine replies to it.
+// answer is a command of a session, and the waiter that receives the state machine's reply.
 type answer[R any] struct {
 	of     *host.Answer
 	waiter *waiter[R]
@@ -141,16 +141,16 @@ func (m *machine[C, R]) apply(batch []host.Entry) error {
 	case err != nil:
 		return errorf("apply entry %d: %w", batch[c.given].Index, err)
 	}
-	m.keepAnswers()
+	m.storeReplies()
 	return c.stopped
 }
 
 // applyCall is the state of one call of the state machine's Apply. In a closure each field would be an allocation.
 type applyCall struct {
 	batch    []host.Entry
-	given    int   // the last entry that the machine was given
+	given    int   // the last entry passed to the state machine
 	furthest int   // the last entry that any pass has reached
-	ended    bool  // the machine has asked for more entries than there are
+	ended    bool  // the state machine has asked for more entries than there are
 	stopped  error // why the group has stopped, if that has cut the batch short
 	bad      error // why a pass has ended early otherwise
 }
@@ -179,31 +179,31 @@ func (m *machine[C, R]) entries(yield func(Entry[C, R]) bool) {
 	c.ended = true
 }
 
-// keepAnswers gives the host the answers to commands of sessions, as Apply has left them.
-func (m *machine[C, R]) keepAnswers() {
+// storeReplies gives the host the replies to session commands, as Apply has left them.
+func (m *machine[C, R]) storeReplies() {
 	for _, a := range m.answers {
 		if a.waiter.replied {
-			m.keepAnswer(a.of, a.waiter.value)
+			m.storeReply(a.of, a.waiter.value)
 		}
 	}
 	clear(m.answers)
 	m.answers = m.answers[:0]
 }
 
-func (m *machine[C, R]) keepAnswer(a *host.Answer, result R) {
+func (m *machine[C, R]) storeReply(a *host.Answer, result R) {
 	var b []byte
 	switch err := codec.CatchPanic(func() (err error) { b, err = m.results.Append(nil, result); return err }); {
 	case len(b) == 0 && isNil(result):
 		// Without a stored result a retry returns the zero R. No bytes would decode to an empty one.
 	case err != nil:
-		m.loseAnswer(a, err)
+		m.dropReply(a, err)
 	default:
 		a.Keep(b)
 	}
 }
 
-// loseAnswer makes a retry fail with ErrAnswerLost. The command was applied, so the member must not stop.
-func (m *machine[C, R]) loseAnswer(a *host.Answer, why error) {
+// dropReply makes a retry fail with ErrAnswerLost. The command was applied, so the member must not stop.
+func (m *machine[C, R]) dropReply(a *host.Answer, why error) {
 	a.Lose()
 	if m.unstored.Swap(&why) == nil {
 		m.logger.Warn("failed to store the result of a session's command: a retry returns ErrAnswerLost", "error", why)

@@ -308,7 +308,8 @@ func targets(members []Member, now raft.Configuration) (wanted []Member) {
 
 // target returns the suffrage that m asks for. m may have been read at an earlier step of the change than now.
 func (m Member) target(now raft.Configuration) raft.Suffrage {
-	// Leaving does not tell removal from demotion, but the configuration does. A member that has left has no target.
+	// Leaving does not distinguish removal from demotion, but the configuration does. A member that has left has no
+	// target.
 	if is, ok := now.Member(m.ID); m.Leaving && (!ok || !m.editsLeaving(is)) {
 		return is.Target
 	}

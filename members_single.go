@@ -146,7 +146,7 @@ func invalidChange(format string, args ...any) error {
 }
 
 // amendmentBits is how many low bits of an amendment's ID are random. It inherits the others from the change in
-// progress, whose caller can then tell an amendment from a replacement.
+// progress, whose caller can then distinguish an amendment from a replacement.
 const amendmentBits = 40
 
 func amendment(now raft.Configuration, want raft.Member) raft.Change {

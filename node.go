@@ -39,7 +39,7 @@ type replica struct {
 	listening     context.Context
 	stopListening *context.CancelFunc // a pointer, because Node was released as a comparable type
 
-	leave patientOnce // the first Close hands over and drains before done is closed
+	leave patientOnce // the first Close transfers leadership and drains before done is closed
 	done  chan struct{}
 	once  sync.Once
 	err   error // why done is closed; written before that
@@ -81,7 +81,7 @@ func open[C, R any](
 	if err := m.checkTypes(config); err != nil {
 		return nil, err
 	}
-	p, err := openFolder(ctx, config)
+	p, err := openProcess(ctx, config)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func open[C, R any](
 		return nil, p.abandon(err)
 	}
 	p.onceAdded(func() { n.startArchive(config.Archive, 0) })
-	n.tell()
+	n.startEvents()
 	return n, nil
 }
 
@@ -117,8 +117,8 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 	return n
 }
 
-// tell has the node's events told from now on.
-func (n *Node[C, R]) tell() {
+// startEvents starts publishing the node's events.
+func (n *Node[C, R]) startEvents() {
 	if n.source != nil {
 		n.feed.join(n.source)
 	}
@@ -200,18 +200,18 @@ func (n *Node[C, R]) Propose(ctx context.Context, command C) (Result[R], error) 
 	return Result[R]{Value: w.value, Index: index}, nil
 }
 
-// noHeader is the room that encode leaves before a command.
+// noHeader is the zeroed space that encode reserves before a command.
 var noHeader [host.SessionHeaderBytes]byte
 
-// encode returns the encoded command after as many zero bytes as room says.
-func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
+// encode returns the encoded command after headerBytes zero bytes.
+func (n *Node[C, R]) encode(headerBytes int, command C) ([]byte, error) {
 	a := arena.Get()
 	defer arena.Put(a)
-	data, err := n.machine.codec.Append(a.Reserve(room), command)
+	data, err := n.machine.codec.Append(a.Reserve(headerBytes), command)
 	if err != nil {
 		return nil, errorf("%w: encode the command: %w", ErrNotCommitted, err)
 	}
-	if len(data) < room || !bytes.Equal(data[:room], noHeader[:room]) {
+	if len(data) < headerBytes || !bytes.Equal(data[:headerBytes], noHeader[:headerBytes]) {
 		return nil, errorf("%w: encode the command: Codec.Append must append to the bytes that it is given",
 			ErrNotCommitted)
 	}

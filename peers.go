@@ -96,8 +96,8 @@ func (p *process) setDown(peer transport.PeerStats, down bool) {
 	}
 }
 
-// admit is transport.Config.Admit. A member that has failed rejects its peers, or its keepalives would tell them that
-// it is up until the application closes it.
+// admit is transport.Config.Admit. A member that has failed rejects its peers, or its keepalives would signal to them
+// that it is up until the application closes it.
 func (p *process) admit(peer NodeID, incarnation uint64) error {
 	if err := p.host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
 		return err

@@ -26,11 +26,11 @@ import (
 type Pipeline[C, R any] struct {
 	node  *Node[C, R]
 	order host.Order
-	open  []*Pending[R] // under way, oldest first; and some that have ended
+	open  []*Pending[R] // in flight, oldest first; and some that have ended
 	bytes int           // of them
 }
 
-// These bound what a pipeline has under way. A single command may be larger.
+// These bound what a pipeline has in flight. A single command may be larger.
 const (
 	pipelineMax      = 1 << 10
 	pipelineBytesMax = 4 << 20
@@ -50,24 +50,24 @@ func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
 		err = p.node.mayPropose(ctx, p.node.machine.versionOf(command))
 	}
 	if err == nil {
-		err = p.makeRoom(ctx, len(data))
+		err = p.waitForSpace(ctx, len(data))
 	}
 	if err != nil {
 		group.BreakOrder(&p.order, err)
-		c.refused = withLeadershipLoss(ctx, err)
+		c.rejected = withLeadershipLoss(ctx, err)
 		return c
 	}
 	c.waiter.Owner, c.waiter.Data, c.size = &c.waiter, data, len(data)
 	c.waiter.LeaderTerm = p.node.leaderTerm(ctx)
-	c.refused = group.ProposeInOrder(&p.order, &c.waiter.Proposal, func() bool { return p.waitForOldest(ctx) == nil })
-	if c.refused == nil {
+	c.rejected = group.ProposeInOrder(&p.order, &c.waiter.Proposal, func() bool { return p.waitForOldest(ctx) == nil })
+	if c.rejected == nil {
 		p.open, p.bytes = append(p.open, c), p.bytes+c.size
 	}
 	return c
 }
 
-// makeRoom waits until a command of so many bytes can be under way, too.
-func (p *Pipeline[C, R]) makeRoom(ctx context.Context, size int) error {
+// waitForSpace waits until a command of size bytes fits within the in-flight limits.
+func (p *Pipeline[C, R]) waitForSpace(ctx context.Context, size int) error {
 	if err := ctx.Err(); err != nil {
 		return errorf("%w: %w", ErrNotCommitted, err)
 	}
@@ -79,7 +79,7 @@ func (p *Pipeline[C, R]) makeRoom(ctx context.Context, size int) error {
 	return nil
 }
 
-// waitForOldest waits until the oldest command that is under way has ended. It fails if there is none.
+// waitForOldest waits until the oldest in-flight command has ended. It fails if there is none.
 func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 	if len(p.open) == 0 {
 		return ErrOverloaded
@@ -97,10 +97,10 @@ func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 
 // Pending is the future of a command in a Pipeline. It is safe for concurrent use.
 type Pending[R any] struct {
-	waiter  waiter[R]
-	group   *host.Group
-	size    int
-	refused error // it was never under way
+	waiter   waiter[R]
+	group    *host.Group
+	size     int
+	rejected error // it was never in flight
 }
 
 var alwaysDone = func() <-chan struct{} {
@@ -111,7 +111,7 @@ var alwaysDone = func() <-chan struct{} {
 
 // Done returns a channel that is closed once the command has an outcome. Wait then returns at once.
 func (p *Pending[R]) Done() <-chan struct{} {
-	if p.refused != nil {
+	if p.rejected != nil {
 		return alwaysDone
 	}
 	return p.waiter.Done()
@@ -121,8 +121,8 @@ func (p *Pending[R]) Done() <-chan struct{} {
 // ErrUnknownOutcome. If ctx ends first, the command is abandoned, and later calls return that outcome too. Commands may
 // share a context.
 func (p *Pending[R]) Wait(ctx context.Context) (Result[R], error) {
-	if p.refused != nil {
-		return Result[R]{}, p.refused
+	if p.rejected != nil {
+		return Result[R]{}, p.rejected
 	}
 	var index Index
 	var err error

@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// process is what a process has once, however many groups it takes part in: a data folder with one log, an address,
+// process holds what all groups of a process share: a data directory with one log, an address,
 // and the connections to the other members.
 type process struct {
 	config    Config
@@ -33,7 +33,7 @@ type process struct {
 	feed      *feed // of all groups
 	// members is the group whose configuration says who the members of the cluster are, and where.
 	members *host.Group
-	// wasAt is the address that this member had when it last ran, as far as its folder tells. At its first start
+	// wasAt is the address that this member had when it last ran, according to its data directory. At its first start
 	// it is the address that it has.
 	wasAt string
 	// bootstrappedAt is this member's address in Config.Members, if this start has stored the initial members.
@@ -48,19 +48,19 @@ type process struct {
 	uploaders   sync.Map      // *archive.Runner by raft.GroupID
 	fullBackups chan struct{} // a semaphore
 
-	ctx     context.Context // ends when close begins
+	ctx     context.Context // ends when close starts
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	// versionsKnown has the version of commands that the machine of each group knows, by raft.GroupID.
+	// versionsKnown has the command version that each group's state machine supports, by raft.GroupID.
 	versionsKnown sync.Map
 
 	// stray is Host.stray, once there is a Host.
 	stray atomic.Pointer[func(NodeID, raft.GroupID)]
 }
 
-// openFolder locks the data folder and reads the log. Either connect or abandon must follow.
-func openFolder(ctx context.Context, config Config) (*process, error) {
+// openProcess locks the data directory and reads the log. Either connect or abandon must follow.
+func openProcess(ctx context.Context, config Config) (*process, error) {
 	bound, bindErr := config.bind()
 	if bindErr != nil {
 		// If a process runs on this directory, that is the cause, and ErrLocked the error.
@@ -133,7 +133,7 @@ func (p *process) connect(members *host.Group) (err error) {
 	t.Find = func(about string) (NodeID, uint64, Index) {
 		// A question may come before Listen has returned.
 		<-listening
-		return p.answer(about)
+		return p.serveQuery(about)
 	}
 	if p.transport, err = transport.Listen(t, p.host); err != nil {
 		return err

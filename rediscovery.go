@@ -168,7 +168,7 @@ func (n *Node[C, R]) reaches(ctx context.Context, peer, address string) bool {
 	return err == nil && a.Member == n.config.ID
 }
 
-// leadsHere reports whether this member is the one that answers peers at address.
+// leadsHere reports whether this member is the one that serves peers at address.
 func (n *Node[C, R]) leadsHere(ctx context.Context, address string) bool {
 	a, err := n.transport.Ask(ctx, address, "")
 	return err == nil && a.Member == n.config.ID && a.Incarnation == n.host.Identity().Incarnation
@@ -201,8 +201,8 @@ func (n *Node[C, R]) listAt(ctx context.Context, address string, version uint64)
 }
 
 // relisted returns the members with the new address of the member id. A member that is listed at that address
-// already gets the address at which it is reached, and so does a member that had no port when the cluster began. If
-// members have exchanged their addresses, all must change at once.
+// already gets the address at which it is reached, and so does a member that had no port when the cluster bootstrapped.
+// If members have exchanged their addresses, all must change at once.
 func relisted(members []Member, id NodeID, address string, reached map[NodeID]string) []Member {
 	members = slices.Clone(members)
 	for i := range members {
@@ -226,7 +226,7 @@ func relisted(members []Member, id NodeID, address string, reached map[NodeID]st
 }
 
 // proxiedName is a file that records a listed address which is not the member's own, but that of a load balancer, a NAT
-// or a DNS alias. Without it, a start during which that address lags could not be told from a move.
+// or a DNS alias. Without it, a start during which that address lags could not be distinguished from a move.
 const proxiedName = datadir.ProxiedName
 
 // listensAt reports whether address leads to one of this member's listeners directly.

@@ -75,7 +75,7 @@ func openOrReplace[C, R any](
 	return open(ctx, config, id, user)
 }
 
-// replacer asks the peers to replace this member's former data directory with the one that has the identity self.
+// replacer asks the peers to replace this member's previous data directory with the one that has the identity self.
 type replacer struct {
 	config Config
 	self   host.Identity

@@ -123,7 +123,7 @@ func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error
 	}
 	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, soleGroup, m.forHost(), config.Progress)
 	if err != nil {
-		return Folder{}, noFolder(config.Dir, err)
+		return Folder{}, noDataDir(config.Dir, err)
 	}
 	f, err := config.folder(data)
 	if err == nil && f.Groups != nil {

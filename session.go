@@ -29,8 +29,8 @@ type Session[C, R any] struct {
 	id   Index
 
 	mu     sync.Mutex
-	lowest uint64 // the lowest serial whose answer is still wanted
-	// closed[i] says that the answer of serial lowest+i is not wanted any more. The first is false, if there is
+	lowest uint64 // the lowest serial whose reply is still wanted
+	// closed[i] says that the reply of serial lowest+i is not wanted any more. The first is false, if there is
 	// one.
 	closed []bool
 }
@@ -162,11 +162,11 @@ func (s *Session[C, R]) Release(serial uint64) {
 type Ticket[C, R any] struct {
 	session *Session[C, R]
 	serial  uint64
-	// data has room for the host's header, and then the command. The first try gives it away as it is.
+	// data has space for the host's header, and then the command. The first try gives it away as it is.
 	data      []byte
 	version   int // of the command: see Versioned
 	tried     bool
-	uncertain bool // a try had no outcome, so the command may have been executed
+	uncertain bool // a try had no outcome, so the command may have been applied
 
 	ended  bool
 	result Result[R]
@@ -196,7 +196,7 @@ func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 		err := t.try(ctx)
 		switch {
 		case err == nil:
-		// A snapshot brought this member forward, so it cannot tell what became of the try. The log will, at the
+		// A snapshot caught this member up, so it does not know the attempt's outcome. The log reports it at the
 		// next one.
 		case errors.Is(err, host.ErrSkipped):
 			t.uncertain = true
@@ -247,7 +247,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	return nil
 }
 
-// wanted returns the lowest serial whose answer is still wanted.
+// wanted returns the lowest serial whose reply is still wanted.
 func (s *Session[C, R]) wanted() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -218,7 +218,7 @@ var _ host.SoleKeeper = soleKeeper[int, int]{}
 // KeepsAlone implements host.SoleKeeper.
 func (m soleKeeper[C, R]) KeepsAlone() (stateBytes int64, yes bool) { return m.sole.KeepsAlone() }
 
-// Diagnosis passes on what the machine knows about a loss of its state.
+// Diagnosis forwards what the state machine knows about a loss of its state.
 func (m soleKeeper[C, R]) Diagnosis() string {
 	if d, ok := m.sole.(interface{ Diagnosis() string }); ok {
 		return d.Diagnosis()
@@ -234,7 +234,7 @@ func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
 	return nil
 }
 
-// forHost returns the machine as the host sees it.
+// forHost returns the state machine as the host sees it.
 func (m *machine[C, R]) forHost() host.Machine {
 	d, ok := m.user.(Durable)
 	if !ok {

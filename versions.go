@@ -52,9 +52,9 @@ type versions struct {
 
 func newVersions() *versions { return &versions{turn: make(chan struct{}, 1)} }
 
-// refusalAge is how long a refusal counts for later commands. Callers try again at once, and the members would be asked
-// just as often.
-const refusalAge = 500 * time.Millisecond
+// rejectionAge is how long a rejection is cached for later commands. Callers retry at once, and the members would be
+// asked just as often.
+const rejectionAge = 500 * time.Millisecond
 
 // versionOf returns the version that members need to know for a command.
 func (m *machine[C, R]) versionOf(command C) int {
@@ -88,24 +88,24 @@ func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 	case <-ctx.Done():
 		return host.Outcome(ErrNotCommitted, ctx.Err())
 	}
-	// Another member may have begun with the version. And the members that are asked must be the newest.
+	// Another member may have activated the version. And the members that are asked must be the newest.
 	if _, err := n.Read(ctx, Linearizable); err != nil {
 		return host.Outcome(ErrNotCommitted, err)
 	}
 	if version <= int(n.group.CommandVersion()) {
 		return nil
 	}
-	if v := n.versions; v.refusal == nil || v.asked != version || time.Since(v.refusedAt) >= refusalAge {
+	if v := n.versions; v.refusal == nil || v.asked != version || time.Since(v.refusedAt) >= rejectionAge {
 		v.refusal, v.asked, v.refusedAt = n.askVersions(ctx, version), version, time.Now()
 	}
 	if err := n.versions.refusal; err != nil {
 		return err
 	}
-	return n.beginVersion(ctx, version)
+	return n.activateVersion(ctx, version)
 }
 
-// beginVersion says in the log that commands of a version may follow.
-func (n *Node[C, R]) beginVersion(ctx context.Context, version int) error {
+// activateVersion records in the log that commands of a version may follow.
+func (n *Node[C, R]) activateVersion(ctx context.Context, version int) error {
 	for {
 		p := &host.Proposal{}
 		p.SetCommandVersion(uint32(version))
@@ -144,10 +144,10 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 }
 
 // lacksVersion says what has to be done before a member knows a version, or returns nothing. A member that has never
-// shown a data folder has most likely never started, and does not count unless it answers.
+// reported a data directory has most likely never started, and does not count unless it responds.
 func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
-	// A member with an older Balsa does not know the question, and answers that it knows no such place.
+	// A member with an older Balsa does not know the query, and responds that the address is unknown.
 	is, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
 	switch {
 	case err == nil && (is.Member == m.ID || is.Member == 0) && is.Version < Index(version):

@@ -40,10 +40,10 @@ type auditResult struct {
 	rekey   bool  // some objects are not encrypted as new ones are
 
 	repairedAt  time.Time
-	repairPause time.Duration // damage that a full backup does not repair must not cause one after the other
+	repairPause time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
 }
 
-// errOtherKey is damage: the key may be lost, which is a common reason for a change.
+// errOtherKey counts as corruption: the key may be lost, which is a common reason for a change.
 var errOtherKey = errors.New("it was encrypted for other keys")
 
 // errYielded ends an audit in favor of a full backup. The next one continues where it has stopped.

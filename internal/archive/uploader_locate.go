@@ -111,8 +111,8 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 	return c.claim.Encrypted, nil
 }
 
-// candidates returns this cluster's histories, the most likely one first. The cluster ID does not tell them: a cluster
-// that is bootstrapped or restored again has the same one, but other data directories. A clone has those too.
+// candidates returns this cluster's histories, the most likely one first. The cluster ID does not identify them: a
+// cluster that is bootstrapped or restored again has the same one, but other data directories. A clone has those too.
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
 	members, here := u.source.Incarnations(), u.here
 	for _, h := range c.intact() {
@@ -257,7 +257,7 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
 		former = append(slices.Clone(former), u.options.Cluster)
 	}
-	// A snapshot file does not say which cluster it is from, so the addresses have to tell.
+	// A snapshot file does not say which cluster it is from, so the addresses have to identify it.
 	fromFile := o.History == 0 && (o.Kind == datadir.FromBackup || o.Kind == datadir.Migrated)
 	isKnown := func(id string) bool { return slices.Contains(ids, id) }
 	for n := -1; n < len(ids); {

@@ -169,7 +169,7 @@ func (u *Uploader) skip(ctx context.Context, c cursor, applied Point) error {
 	return nil
 }
 
-// recordGap lets Verify tell an outage from deleted segments.
+// recordGap lets Verify distinguish an outage from deleted segments.
 func (u *Uploader) recordGap(ctx context.Context, history string, after, last raft.Index) error {
 	return u.archive.put(ctx, gapName(history, after, last), []byte(objectMagic))
 }

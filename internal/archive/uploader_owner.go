@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Nothing in a data directory tells a copy from its original, or a drill from the restore of a lost cluster. The one
-// difference is whether the original still runs. So a leader asks, and the holder of a history objects.
+// Nothing in a data directory distinguishes a copy from its original, or a drill from the restore of a lost cluster.
+// The one difference is whether the original still runs. So a leader asks, and the holder of a history objects.
 
 const (
 	// pollMax is the longest time between two listings of the records by a leader.
@@ -222,7 +222,7 @@ func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error
 	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
-// mayReplace reports whether the new history of m may take the place of h, if the holder of that is gone. A history
+// mayReplace reports whether the new history of m may replace h, if h's holder is gone. A history
 // that has started without doing so is left to an operator: a drill must not take over when production fails.
 func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m header) (bool, error) {
 	if u.tenure.holds == m.History || m.Last.Index != 0 || len(h.fulls) == 0 || !slices.Contains(m.Replaces, h.id) {

@@ -148,7 +148,7 @@ func (c *cluster) addFailure(o Observation) {
 
 func (m *member) runs() bool { return m.seen.Report != nil }
 
-// reason returns why a member is down. A client's error is preferred, because it can tell of a full disk.
+// reason returns why a member is down. A client's error is preferred, because it can report a full disk.
 func (m *member) reason() string { return trim(cmp.Or(m.failed.Error, m.seen.Error, "no response")) }
 
 // condition returns the kind of a member's problem, according to the member or else to its peers, or "".

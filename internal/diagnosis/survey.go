@@ -135,7 +135,7 @@ func (s Survey) QuorumOnly() Survey {
 }
 
 // sharesHistory reports whether a knows one of the data directories that b knows, or none at all. The cluster ID does
-// not tell: a cluster that is bootstrapped or restored twice has the same one both times.
+// not decide this: a cluster that is bootstrapped or restored twice has the same one both times.
 func sharesHistory(a, b *Report) bool {
 	ours, theirs := incarnations(a), incarnations(b)
 	return len(ours) == 0 || slices.ContainsFunc(ours, func(id ID) bool { return slices.Contains(theirs, id) })

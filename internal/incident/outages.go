@@ -12,7 +12,7 @@ import (
 // no message may show it.
 const outageOver = 10 * time.Second
 
-// Outages knows which members cannot be reached. The core is told so again at each attempt, and people only once.
+// Outages knows which members cannot be reached. The core is notified at each attempt, and operators only once.
 type Outages []outage
 
 type outage struct {

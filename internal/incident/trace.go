@@ -18,7 +18,7 @@ const (
 	// linesMax keeps a trace below what the playground holds.
 	linesMax = 90_000
 	// flight is how long a message is shown on its way. Real ones are too quick to be seen. So the time of a trace
-	// falls behind while it waits for an answer, and catches up afterwards.
+	// falls behind while it waits for a response, and catches up afterwards.
 	flight = 25 * time.Millisecond
 	// routine is how often the usual work is shown: of each kind of message on each link, and of the log's growth.
 	routine = 90 * time.Millisecond
@@ -30,14 +30,14 @@ type Trace struct {
 	First, Last uint64 // the steps that it has
 
 	ids     []raft.NodeID
-	members []raft.NodeID // at the beginning
+	members []raft.NodeID // at the start
 	lines   []record.TraceLine
 	outages Outages
 
 	began     time.Time
 	real, now time.Duration // since then: on the member, and in the trace
 	shown     map[topic]time.Duration
-	asked     map[topic]time.Duration       // when a request arrives whose answer is not shown yet
+	asked     map[topic]time.Duration       // when a request arrives whose response is not shown yet
 	told      map[raft.NodeID]time.Duration // when a member has a vote or the like: it acts after that
 	status    string                        // as it was shown last
 
@@ -166,7 +166,7 @@ func (t *Trace) isDue(of topic) bool {
 	return true
 }
 
-// message shows a message. Of the usual ones it shows a request now and then, and the next answer.
+// message shows a message. Of the usual ones it shows a request now and then, and the next response.
 func (t *Trace) message(from, to raft.NodeID, m raft.Message) {
 	if from == 0 || to == 0 {
 		return

@@ -1,4 +1,4 @@
-// Package incident tells people what a recorded member has done: in sentences, and as a trace for the playground.
+// Package incident describes what a recorded member has done: in sentences, and as a trace for the playground.
 package incident
 
 import (

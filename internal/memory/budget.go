@@ -1,7 +1,7 @@
 // Package memory accounts for the memory that a server's calls hold.
 //
 // A process has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or
-// to stored data charges the call's account first, at the place where it allocates. So no table of request types has
+// to stored data charges the call's account first, where it allocates. So no table of request types has
 // to foresee what a request costs. The owner of an account closes it, which returns everything that was charged.
 package memory
 

@@ -2,7 +2,7 @@
 //
 // An assertion states what the program itself guarantees, so it fails only if Balsa has a bug. Then the process
 // must not go on: a consensus core that has lost an invariant can only make things worse. What comes from outside
-// (a peer, a file, a client) is never asserted. It is checked, and answered with an error.
+// (a peer, a file, a client) is never asserted. It is checked, and rejected with an error.
 package must
 
 import "fmt"

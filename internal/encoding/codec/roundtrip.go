@@ -290,8 +290,8 @@ func marshalerOf(has func(reflect.Type) bool, marshal func(any) ([]byte, error))
 	}
 }
 
-// isPromoted reports whether the struct v is encoded exactly as one of its embedded fields is. Reflection cannot tell a
-// promoted method from a declared one.
+// isPromoted reports whether the struct v is encoded exactly as one of its embedded fields is. Reflection cannot
+// distinguish a promoted method from a declared one.
 func isPromoted(v reflect.Value, marshal func(reflect.Value) []byte) bool {
 	for i := range v.NumField() {
 		if !v.Type().Field(i).Anonymous {

@@ -50,7 +50,7 @@ type Place struct {
 	First    bool               // no key was before it when it was put or found
 	Found    bool               // the key existed already: a lease has one key in a queue
 	Value    []byte             // the key's value
-	Header   *pb.ResponseHeader // of the answer to Join
+	Header   *pb.ResponseHeader // of the response to Join
 }
 
 // Join puts the key of a lease at the end of the queue, or finds it there. Repeating it does no harm.
@@ -106,7 +106,7 @@ func (q *Queue) end() []byte {
 	return end
 }
 
-// Wait returns when no key is before the place in the queue. It watches only the key next before it. If all places
+// Wait returns when no key is before p in the queue. It watches only the preceding key. If all waiters
 // watched the first key, the end of each lock would wake them all.
 func (q *Queue) Wait(ctx context.Context, p *Place) error {
 	for {
@@ -141,7 +141,7 @@ func (q *Queue) awaitDelete(ctx context.Context, key []byte, revision int64) err
 	return err
 }
 
-// Replace gives the key of a place another value, and returns ErrNotLeader if the key has gone.
+// Replace sets the value of a waiter's key, and returns ErrNotLeader if the key has gone.
 func (q *Queue) Replace(ctx context.Context, p *Place, value []byte) (*pb.ResponseHeader, error) {
 	request := &pb.PutRequest{Key: p.Key, Value: value, Lease: p.Lease}
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
@@ -157,7 +157,7 @@ func (q *Queue) Replace(ctx context.Context, p *Place, value []byte) (*pb.Respon
 	return r.Header, nil
 }
 
-// Leave deletes the key of a place, if it is still the key that Join returned.
+// Leave deletes a waiter's key, if it is still the key that Join returned.
 func (q *Queue) Leave(ctx context.Context, p *Place) (*pb.ResponseHeader, error) {
 	request := &pb.DeleteRangeRequest{Key: p.Key}
 	del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: request}}

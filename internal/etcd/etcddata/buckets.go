@@ -7,7 +7,7 @@ import (
 )
 
 // bbolt keeps small buckets in the page of their parent. It copies them out of the file, and believes what they
-// say about their own length. If such a bucket is damaged, bbolt reads on in this process' memory. So the buckets
+// say about their own length. If such a bucket is corrupt, bbolt reads on in this process' memory. So the buckets
 // are checked before bbolt opens the file.
 
 const (
@@ -113,7 +113,7 @@ func checkBucket(b []byte) error {
 		return io.ErrUnexpectedEOF
 	}
 	if binary.LittleEndian.Uint64(b) != 0 {
-		return nil // its pages are read in their places in the file
+		return nil // its pages are read at their offsets in the file
 	}
 	page := b[bucketHeadBytes:]
 	elements, err := pageElements(page)

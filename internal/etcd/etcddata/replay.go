@@ -17,7 +17,7 @@ import (
 // leaseTTLMin is the shortest time to live, in seconds, that an etcd with default settings gives a lease.
 const leaseTTLMin = 2
 
-// alarm is an alarm of an etcd. While there is one, the etcd refuses some of the requests in its log.
+// alarm is an etcd alarm. While it is active, etcd rejects some of the requests in its log.
 type alarm struct {
 	member uint64
 	kind   pb.AlarmType
@@ -93,10 +93,10 @@ func (r *Replay) request(q *pb.InternalRaftRequest) error {
 	if err != nil || !ok {
 		return err
 	}
-	if r.refused(&c) || !r.asked(&c, q.Header) {
+	if r.rejected(&c) || !r.asked(&c, q.Header) {
 		return nil
 	}
-	// What the store refuses, etcd has refused, too. The entry has no index: it has no place in a log of Balsa's.
+	// What the store rejects, etcd rejected too. The entry has no index: it is not in a Balsa log.
 	return r.store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		yield(balsa.NewEntry[kv.Command, kv.Response](0, 0, c, nil))
 	})
@@ -129,7 +129,7 @@ func (r *Replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err 
 	return c, true, nil
 }
 
-// checkKnown refuses a request of a kind that is newer than this version, because it may change keys.
+// checkKnown rejects a request of a kind that is newer than this version, because it may change keys.
 func checkKnown(q *pb.InternalRaftRequest) error {
 	if unknown := q.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		return errors.New("a newer etcd wrote it: use a newer Balsa, or save a snapshot from that etcd")
@@ -137,8 +137,8 @@ func checkKnown(q *pb.InternalRaftRequest) error {
 	return nil
 }
 
-// refused reports whether the etcd has refused the command because of an alarm.
-func (r *Replay) refused(c *kv.Command) bool {
+// rejected reports whether etcd rejected the command because of an alarm.
+func (r *Replay) rejected(c *kv.Command) bool {
 	full := false
 	for a := range r.alarms {
 		switch a.kind {

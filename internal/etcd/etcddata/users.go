@@ -177,8 +177,9 @@ func loggedHash(password, hashed string) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(hashed)
 }
 
-// asked adds the user who has made a request. It returns false if the etcd has refused the request because users or
-// roles had changed since the user had authenticated. The store does not mind changes of others, so it cannot tell.
+// asked adds the user who has made a request. It returns false if etcd rejected the request because users or
+// roles had changed since the user had authenticated. The store ignores changes to other users, so it cannot detect
+// this.
 func (r *Replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
 	a := r.store.Auth()
 	if !a.Enabled() || c.Compact != nil {

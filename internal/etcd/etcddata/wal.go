@@ -21,11 +21,11 @@ import (
 //	record: 1 type, 2 crc32c of the data of all records up to here, 3 data
 //	padding
 //
-// The first record of a file has the checksum so far. A file's name has its place in the sequence, and the first
+// The first record of a file has the checksum so far. A file's name has its sequence number, and the first
 // entry in it.
 //
 // The last file ends with zeros, or with a record that was being written when the etcd was killed. No client was
-// told of that record. As etcd does, we recognise it by a sector of zeros in it, or by a length that goes beyond
+// notified of that record. As etcd does, we recognise it by a sector of zeros in it, or by a length that goes beyond
 // the file.
 
 // The types of records.
@@ -214,7 +214,7 @@ func (l *etcdLog) addEntry(data []byte) error {
 type recordReader struct {
 	r    *bufio.Reader
 	size int64 // of the file
-	at   int64 // where the next record begins
+	at   int64 // the offset of the next record
 	sum  uint32
 }
 

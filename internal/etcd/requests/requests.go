@@ -1,4 +1,4 @@
-// Package requests converts the requests of etcd's API to those of the store. The server needs it to answer
+// Package requests converts the requests of etcd's API to those of the store. The server needs it to serve
 // clients, and package backup to read an etcd's log.
 //
 // The byte slices are shared, not copied, and must not be changed. The result may be nonsense. Check it with kv's

@@ -33,7 +33,7 @@ const (
 	Clone             Kind = "clone"              // its directory is a copy of another member's
 	BootstrappedTwice Kind = "bootstrapped-twice" // it has started a second cluster in an empty directory
 	Corrupt           Kind = "corrupt"
-	Unusable          Kind = "unusable"      // it cannot tell what it has promised, or its files do not belong together
+	Unusable          Kind = "unusable"      // it does not know what it promised, or its files do not belong together
 	ForeignFiles      Kind = "foreign-files" // they may be the only copy of another member's data
 	Diverged          Kind = "diverged"
 	LostWrite         Kind = "lost-write" // it has committed entries that the leader lacks

@@ -28,7 +28,7 @@ var identityFile = File{
 
 const identityBytes = 3 * 8
 
-// body returns the fields that both versions of the file begin with.
+// body returns the fields that both versions of the file start with.
 func (id Identity) body() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, id.ClusterID)
 	b = binary.LittleEndian.AppendUint64(b, uint64(id.Member))
@@ -51,7 +51,7 @@ func decodeIdentity(content []byte) (Identity, error) {
 	return identityOf(body), nil
 }
 
-// Open reads the manifest in dir, and checks that it has the cluster and the member of want. It also accepts a former
+// Open reads the manifest in dir, and checks that it has the cluster and the member of want. It also accepts a previous
 // cluster's ID, because the member's configuration still has that. A directory without an identity gets want.
 func Open(fsys vfs.FS, dir string, want Identity) (Manifest, error) {
 	m, err := ReadManifest(fsys, dir)

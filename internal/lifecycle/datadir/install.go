@@ -176,7 +176,7 @@ func Inspected(ctx context.Context) (s State, ok bool) {
 var ErrChanged = condition.Sentinel(condition.Restarting, "balsa: the data directory has changed")
 
 // Replace makes dir an empty data directory with the identity id, and marks it with ReplacingName. It locks dir, calls
-// await, and changes nothing if that fails. The old files take the place of those that the last replacement has kept.
+// await, and changes nothing if that fails. The old files replace those that the last replacement has kept.
 // After a crash the directory is unchanged, complete, or Discarding.
 func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await func() error) error {
 	if err := fsys.MkdirAll(dir); err != nil {

@@ -31,16 +31,16 @@ type Manifest struct {
 var ErrPartialRestore = errors.New("the directory is only partially restored, because the restore failed or was " +
 	"interrupted; restore it again, or delete it")
 
-// manifestFile is version 2 of the identity file: the fields of version 1, flags u32, number of former clusters u32,
-// their IDs u64 each.
+// manifestFile is version 2 of the identity file: the fields of version 1, flags u32, number of previous cluster IDs
+// u32, their IDs u64 each.
 var manifestFile = File{
 	Name: IdentityName, Noun: "an identity", Magic: "BALSAID2", BodyBytes: manifestBytes + 8*FormerMax, Varies: true,
 	Mirror: MirrorDir,
 }
 
 const (
-	manifestBytes = identityBytes + 2*4 // without the former clusters
-	// FormerMax bounds the former clusters of a directory.
+	manifestBytes = identityBytes + 2*4 // without the previous cluster IDs
+	// FormerMax bounds the previous cluster IDs of a directory.
 	FormerMax = 1000
 
 	flagUnfinished, flagForced, flagRestoring = 1, 2, 4 // flags
@@ -115,5 +115,5 @@ func (m Manifest) Write(fsys vfs.FS, dir string) error {
 	return manifestFile.Write(fsys, dir, m.body())
 }
 
-// Clusters returns the IDs of the former clusters and of the current one.
+// Clusters returns the IDs of the previous clusters and of the current one.
 func (m Manifest) Clusters() []uint64 { return append(slices.Clone(m.Former), m.ClusterID) }

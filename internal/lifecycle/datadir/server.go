@@ -26,7 +26,7 @@ func ClaimStore(fsys vfs.FS, dir string) error {
 
 const placeholderName = EtcdDir + "/snap"
 
-// BlockEtcd puts a file in the place of etcd's directory member/snap. Without it, an etcd that is started on dir by
+// BlockEtcd puts a file at the path of etcd's directory member/snap. Without it, an etcd that is started on dir by
 // mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
 func BlockEtcd(fsys vfs.FS, dir string) error {
 	const notice = "This data directory belongs to Balsa. This file keeps etcd from starting an empty cluster here.\n" +

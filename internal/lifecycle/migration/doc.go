@@ -4,5 +4,5 @@
 // A swapped member waits until a majority of the members is swapped, and meanwhile loads its db into a store
 // (prepare.go). It then fences that majority, so that etcd cannot start there again (layout.go), and applies the
 // entries that it lacks from the best log among them. Several members may do so, and they elect one of them, the
-// founder (election.go). The founder starts the Balsa cluster with its store. All others join it with an empty one.
+// initial member (election.go). It bootstraps the Balsa cluster with its store. All others join it with an empty one.
 package migration

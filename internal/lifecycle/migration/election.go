@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// The founder is elected with single-decree Paxos. Raft cannot do it: its members must start from the same state.
+// The initial member is elected with single-decree Paxos. Raft cannot do it: its members must start from the same
+// state.
 
-// ballot orders the attempts to elect a founder.
+// ballot orders the attempts to elect the initial member.
 type ballot struct{ Round, Member uint64 }
 
 func (b ballot) compare(o ballot) int {
@@ -25,7 +26,7 @@ func (v vote) promise(b ballot) vote {
 	return v
 }
 
-// accept returns the vote after a request to accept b.Member as the founder.
+// accept returns the vote after a request to accept b.Member as the initial member.
 func (v vote) accept(b ballot) vote {
 	if b.compare(v.Promised) >= 0 {
 		v.Promised, v.Accepted = b, b
@@ -51,8 +52,8 @@ func favorite(votes map[uint64]vote) uint64 {
 	return newest.Member
 }
 
-// campaign tries to elect b.Member, and reports whether it is the founder. ask sends a request to all members, and
-// returns the votes of those that have stored theirs.
+// campaign tries to elect b.Member, and reports whether it is the initial member. ask sends a request to all members,
+// and returns the votes of those that have stored theirs.
 func campaign(b ballot, voters [][]uint64, ask func(op operation, b ballot) map[uint64]vote) bool {
 	votes := ask(opPromise, b)
 	if !hasQuorum(voters, func(id uint64) bool { return votes[id].Promised == b }) {

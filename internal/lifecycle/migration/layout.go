@@ -50,7 +50,7 @@ func (l layout) fence() error {
 
 func (l layout) isFenced() bool { return exists(filepath.Join(l.wal(), etcddata.FenceName)) }
 
-// isCommitted reports whether this member has become the founder or joined it, and only finish is left to do.
+// isCommitted reports whether this member has become the initial member or joined it, and only finish is left to do.
 func (l layout) isCommitted() bool { return exists(l.work("committed")) && l.isFenced() }
 
 // readVote returns the stored vote. Without a fence it is from an attempt that was rolled back, and does not count.

@@ -72,7 +72,7 @@ func (m *member) setPrepared(yes bool) {
 	m.prepared = yes
 }
 
-// await returns once this member is the founder, or can join it. It has then written work("new").
+// await returns once this member is the initial member, or can join it. It has then written work("new").
 func (m *member) await(ctx context.Context) error {
 	defer func() { m.preparation.close() }()
 	m.peers.awaitFirstPolls(ctx)
@@ -109,7 +109,7 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	m.watch(ctx, best.Log.Members)
 	f := favorite(votesOf(swapped))
 	_, answers := swapped[f]
-	// The founder does not answer while it restarts. Converting the db then would only prolong the pause.
+	// The initial member does not respond while it restarts. Converting the db then would only prolong the pause.
 	if !quorum && (f == 0 || answers) {
 		m.reportMissing(best.Log, view)
 		m.startPreparing(ctx)
@@ -144,7 +144,7 @@ func (m *member) isAheadOf(p peer) bool {
 	return m.log.Commit > p.origin.Index || m.log.LastTerm > p.origin.Term || restored
 }
 
-// isVoterIn reports whether the last configuration of a log lets this member campaign, as the founder must.
+// isVoterIn reports whether the last configuration of a log lets this member campaign, as the initial member must.
 func (m *member) isVoterIn(l etcddata.Log) bool {
 	return slices.Contains(l.Voters[len(l.Voters)-1], m.log.Member)
 }
@@ -267,7 +267,7 @@ func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 	return c
 }
 
-// found writes the data directory of the founder.
+// found writes the data directory of the initial member.
 func (m *member) found(start etcddata.Log) error {
 	m.Logger.Info("starting the Balsa cluster with etcd's data", "index", start.LastIndex, "term", start.Term)
 	revision, _ := m.preparation.store.Revision()

@@ -21,7 +21,7 @@ const (
 	pollSlow = 3 * time.Second
 	// pollFast is the interval for swapped peers while writes are paused.
 	pollFast = 50 * time.Millisecond
-	// peersMax is the number of polled members at which further unknown callers are answered, but not polled.
+	// peersMax is the number of polled members at which further unknown callers get a response, but are not polled.
 	peersMax = 64
 )
 
@@ -79,8 +79,8 @@ func (ps *peers) view() map[uint64]peer {
 	return maps.Clone(ps.all)
 }
 
-// awaitFirstPolls gives the swapped peers a moment to answer, so that this member converts nothing in vain. etcd lets a
-// poll time out.
+// awaitFirstPolls gives the swapped peers a moment to respond, so that this member converts nothing in vain. etcd lets
+// a poll time out.
 func (ps *peers) awaitFirstPolls(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 4*pollFast)
 	defer cancel()
@@ -100,7 +100,7 @@ func (m *member) calledBy(ctx context.Context, r request) {
 	case known && p.swapped == nil:
 		signal(p.wake)
 	case !known && r.PeerURL != "" && len(view) < peersMax:
-		// Otherwise the caller would wait for this member to become the founder, and this member for a quorum.
+		// Otherwise the caller would wait for this member to become the initial member, and this member for a quorum.
 		m.watch(ctx, []etcddata.Member{{ID: r.From, PeerURLs: []string{r.PeerURL}}})
 	}
 }
@@ -134,7 +134,7 @@ func (m *member) watch(ctx context.Context, members []etcddata.Member) {
 }
 
 func (m *member) keepPolling(ctx context.Context, id uint64) {
-	var seen time.Time // as a swapped member; its port is closed for a moment when it becomes the founder
+	var seen time.Time // as a swapped member; its port is closed for a moment when it becomes the initial member
 	for ctx.Err() == nil {
 		result := m.poll(ctx, m.peers.view()[id])
 		if result.swapped != nil {

@@ -48,7 +48,7 @@ type status struct {
 	Log      etcddata.Log
 	DB       etcddata.Summary
 	Vote     vote
-	Prepared bool // it has loaded its db, and can become the founder without delay
+	Prepared bool // it has loaded its db, and can become the initial member without delay
 }
 
 // batch is a part of the response to opEntries.

@@ -103,7 +103,7 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 		return ifExists(from, to)
 	}
 	steps := []func() error{l.fence, func() error { return in.Clear() }}
-	if exists(built) { // etcd's former files make way
+	if exists(built) { // move etcd's old files aside
 		steps = append(steps,
 			func() error { return setAside(snap, filepath.Join(aside, datadir.EtcdDir, "snap")) },
 			func() error { return moveWAL(l.wal(), etcddata.WALDir(aside, "")) },

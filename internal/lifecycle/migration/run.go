@@ -24,7 +24,7 @@ type Config struct {
 	WALDir string // etcd's --wal-dir
 	// Alone makes this member the only one, as --force-new-cluster does.
 	Alone bool
-	// OpenStore opens an empty store in a directory, which the founder then moves into Dir.
+	// OpenStore opens an empty store in a directory, which the initial member then moves into Dir.
 	OpenStore func(dir string) (kv.Disk, error)
 }
 
@@ -161,7 +161,7 @@ func (m *member) read() (err error) {
 		"cluster-id", fmt.Sprintf("%x", m.log.Cluster), "member-id", fmt.Sprintf("%x", m.log.Member),
 		"members", len(m.log.Members), "last-index", m.log.LastIndex)
 	if m.vote, err = m.files.readVote(); m.Alone {
-		// Otherwise this member could wait for a founder among the members that it has given up.
+		// Otherwise this member could wait for an initial member among the members that it has given up.
 		m.vote = vote{}
 	}
 	return err

@@ -17,7 +17,7 @@ import (
 
 // serverLog is what is readable of a server's log.
 type serverLog struct {
-	wals       []walReader // the current one, and during a repair the former ones, newest first
+	wals       []walReader // the current one, and during a repair the previous ones, newest first
 	last       raft.Index  // as far as the member had entries, readable or not
 	openEnd    bool        // it may have had more
 	summarized bool

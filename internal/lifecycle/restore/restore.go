@@ -30,7 +30,7 @@ import (
 type Options struct {
 	// Raise is added to the revision, and all earlier revisions are compacted. Zero means Bump.
 	Raise int64
-	// Above is the highest revision that clients may have seen, if an archive tells.
+	// Above is the highest revision that clients may have seen, if an archive records it.
 	Above int64
 	// KeepRevisions keeps the revisions and the history instead.
 	KeepRevisions bool

@@ -1,5 +1,6 @@
-// Package batchsend lets the host tell the transport where a batch of packets ends, without exported methods on either.
-// With such methods, a user's type that embeds the transport would inherit them, and its own Send would be bypassed.
+// Package batchsend lets the host signal to the transport where a batch of packets ends, without exported methods on
+// either. With such methods, a user's type that embeds the transport would inherit them, and its own Send would be
+// bypassed.
 package batchsend
 
 import (

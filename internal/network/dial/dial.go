@@ -61,7 +61,7 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 	at := endpoint.Of(target)
 	var failure atomic.Pointer[error] // set by gRPC's goroutines
 	conn, err := grpc.NewClient("passthrough:///"+at.Authority(), append([]grpc.DialOption{
-		grpc.WithTransportCredentials(greeted{insecure.NewCredentials(), at.Secure}),
+		grpc.WithTransportCredentials(handshakeDone{insecure.NewCredentials(), at.Secure}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<31 - 1)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			c, err := d.connect(ctx, endpoint.Dialer(caller), at)
@@ -92,16 +92,16 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 	return conn, nil
 }
 
-// greeted are the credentials for a connection on which TLS is spoken already, or not at all. gRPC would not say why a
-// server refuses a certificate.
-type greeted struct {
+// handshakeDone is the credentials for a connection that has finished its TLS handshake, or uses no TLS. gRPC would not
+// say why a server rejects a certificate.
+type handshakeDone struct {
 	credentials.TransportCredentials
 	secure bool
 }
 
 // Info lets gRPC write https into the headers of calls over TLS. Some servers look there for whether there are
 // certificates.
-func (c greeted) Info() credentials.ProtocolInfo {
+func (c handshakeDone) Info() credentials.ProtocolInfo {
 	info := c.TransportCredentials.Info()
 	if c.secure {
 		info.SecurityProtocol = "tls"
@@ -110,7 +110,7 @@ func (c greeted) Info() credentials.ProtocolInfo {
 }
 
 // Clone implements credentials.TransportCredentials.
-func (c greeted) Clone() credentials.TransportCredentials { return c }
+func (c handshakeDone) Clone() credentials.TransportCredentials { return c }
 
 // connect connects to an endpoint, and makes the handshake of TLS if it is spoken there.
 func (d Dialer) connect(ctx context.Context, dial endpoint.DialFunc, at endpoint.Endpoint) (net.Conn, error) {
@@ -162,7 +162,7 @@ func (c *listened) Read(b []byte) (int, error) {
 	var cause error
 	switch {
 	case c.secure && err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed):
-		// In TLS 1.3 a client learns only after its handshake that its certificate is refused.
+		// In TLS 1.3 a client learns only after its handshake that its certificate is rejected.
 		cause = &TLSError{explain(err)}
 	case !c.secure && bytes.HasPrefix(b[:n], []byte("HTTP/1.")) && bytes.Contains(b[:n], []byte("https://")):
 		cause = &TLSError{errors.New("the server requires TLS: use https://")}

@@ -30,7 +30,7 @@ type Meter struct {
 	MessageBytesMax int
 	// ClientStreams has the full names of the methods that take more than one request.
 	ClientStreams map[string]bool
-	// Received and Sent are told the size of each message.
+	// Received and Sent are called with the size of each message.
 	Received, Sent func(bytes int)
 
 	// queued is the frames of large requests that are not admitted yet. They may take half of the budget: with all of

@@ -29,7 +29,7 @@ type inbox struct {
 	current      int64         // what the request holds that Receive has returned last
 	kept         int64         // the part of current that stays when the handler asks for the next request
 	single       bool          // the method takes one request
-	begun        bool          // a request has begun
+	begun        bool          // a request has started
 	ended        bool          // the client has sent everything
 	receiving    bool          // grpc-go reads the oldest request
 	rejected     error         // a frame was discarded, so no later request can be read
@@ -164,7 +164,7 @@ func (c *Call) Receive(stream grpc.ServerStream, into proto.Message) error {
 	return c.notDecoded
 }
 
-// admit waits until the next request has begun and fits, or until RecvMsg has an error to report.
+// admit waits until the next request has started and fits, or until RecvMsg has an error to report.
 func (c *Call) admit() error {
 	c.conn.mu.Lock()
 	if c.current > c.kept {

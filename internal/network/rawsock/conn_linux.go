@@ -108,7 +108,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return w.n, err
 }
 
-// result returns the error that a net.TCPConn would have: callers tell a lost connection by its Op.
+// result returns the error that a net.TCPConn would have: callers recognize a lost connection by its Op.
 func (c *conn) result(op string, of *call, err error) error {
 	of.b = nil
 	if raw, ok := err.(*net.OpError); ok {

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// Block is code on a page, between two lines that begin with ```.
+// Block is code on a page, between two lines that start with ```.
 type Block struct {
-	Page     string // its path, relative to the module's folder
-	Line     int    // the line of the page at which Text begins
+	Page     string // its path, relative to the module's directory
+	Line     int    // the line of the page at which Text starts
 	Language string // what follows the first ```
 	Text     string
 }
@@ -21,7 +21,7 @@ type Block struct {
 // At returns where people find the block.
 func (b Block) At() string { return fmt.Sprintf("%s:%d", b.Page, b.Line) }
 
-// Read returns the blocks of README.md and of all pages in docs, in their order. root is the module's folder.
+// Read returns the blocks of README.md and of all pages in docs, in their order. root is the module's directory.
 func Read(root string) ([]Block, error) {
 	names := []string{"README.md"}
 	err := filepath.WalkDir(filepath.Join(root, "docs"), func(name string, _ fs.DirEntry, err error) error {

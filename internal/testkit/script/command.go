@@ -24,10 +24,10 @@ type Command struct {
 
 type pair struct{ key, value string }
 
-// Pos is the command's place, "file:line".
+// Pos is the command's position, "file:line".
 func (c Command) Pos() string { return fmt.Sprintf("%s:%d", c.File, c.Line) }
 
-// Fatalf ends the test with a message that begins with the command's place.
+// Fatalf ends the test with a message that starts with the command's position.
 func (c Command) Fatalf(format string, args ...any) {
 	c.t.Helper()
 	c.t.Fatalf("%s: %s: %s", c.Pos(), c.Name, fmt.Sprintf(format, args...))
@@ -198,7 +198,7 @@ func parseCommand(line string) (Command, error) {
 	return c, nil
 }
 
-// cutKey takes an identifier and an equals sign off s, if s begins so.
+// cutKey takes an identifier and an equals sign off s, if s starts with them.
 func cutKey(s string) (key, rest string, ok bool) {
 	for i, r := range s {
 		switch {

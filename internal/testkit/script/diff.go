@@ -24,7 +24,7 @@ func diff(want, got string) string {
 	return s.String()
 }
 
-// commonLines tells for each i and j how many lines a[i:] and b[j:] have in common, in order. Outputs are short: the
+// commonLines computes for each i and j how many lines a[i:] and b[j:] have in common, in order. Outputs are short: the
 // table costs the product of their lengths.
 func commonLines(a, b []string) [][]int {
 	n := make([][]int, len(a)+1)

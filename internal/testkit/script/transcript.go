@@ -61,7 +61,7 @@ func frame(output string) string {
 }
 
 // canShow reports whether a transcript can hold the output. It cannot if the output contains the doubled rules, or
-// ends with them: then it cannot be told from its own frame.
+// ends with them: then it cannot be distinguished from its own frame.
 func canShow(output string) bool {
 	p := parser{lines: slices.Collect(strings.Lines(frame(output)))}
 	shown, err := p.output()

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// changeTimeout is how long a change of the members may take by default. A leader that is removed hands over
+// changeTimeout is how long a change of the members may take by default. A leader that is removed transfers leadership
 // first.
 const changeTimeout = 15 * time.Second
 

@@ -33,7 +33,7 @@ With --endpoints, also check that the archive keeps up with the running cluster,
 and compare HashKV. An encrypted archive needs --identity for the trial restore
 and HashKV.`,
 		Args: cli.ArgCount(1, 1, "backup verify URL [flags]"),
-		// An endpoint in the environment may be another cluster's, and RunE cannot tell it from the flag.
+		// An endpoint in the environment may be another cluster's, and RunE cannot distinguish it from the flag.
 		PreRun: func(cmd *cobra.Command, _ []string) { v.live = cmd.Flags().Changed("endpoints") },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("command-timeout") {

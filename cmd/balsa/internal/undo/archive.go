@@ -17,7 +17,7 @@ import (
 
 const storeCacheBytes = 32 << 20
 
-// isArchive tells an archive from a snapshot file or a data directory. Any of them may be a path or a file URL.
+// isArchive distinguishes an archive from a snapshot file or a data directory. Any of them may be a path or a file URL.
 func isArchive(from string) bool {
 	dir, err := archiveurl.Dir(from)
 	if err != nil || dir == "" {

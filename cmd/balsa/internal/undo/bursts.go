@@ -15,7 +15,7 @@ const (
 	deletesMax = 20
 	// A burst ends after such a pause or, where times are unknown, after so many revisions without a delete.
 	burstPause, burstRevisions = 10 * time.Second, 100
-	// terminatingMax bounds the objects whose deletion is known to have begun. Further ones start with their delete.
+	// terminatingMax bounds the objects whose deletion is known to have started. Further ones start with their delete.
 	terminatingMax = 1 << 20
 )
 
@@ -23,14 +23,14 @@ const (
 type deletion struct {
 	Revision     int64     `json:"revision"` // of the first delete
 	LastRevision int64     `json:"last_revision"`
-	UndoRevision int64     `json:"undo_revision"` // before the first delete, or before Kubernetes began with it
+	UndoRevision int64     `json:"undo_revision"` // before the first delete, or before Kubernetes started the deletion
 	Time         time.Time `json:"time,omitzero"`
 	Keys         int64     `json:"keys"`
 	FirstKey     []byte    `json:"first_key"`
 	Namespace    string    `json:"namespace,omitempty"` // if the burst is the deletion of that
 
 	written int64 // the lowest revision that has all of its keys
-	began   int64 // the revision at which the last of its deletes began
+	began   int64 // the revision at which the last of its deletes started
 }
 
 // deletions are what the cluster's history has of them, oldest first.
