@@ -12,7 +12,7 @@ import (
 
 // TestChangeAtAMemberThatLags: a caller has seen a change end at one member, and asks for another one at a member
 // that has not heard of the first. If the caller does not say what its change is based on, it means the members as
-// they are. So the change waits until this member knows them. It is not refused as a change that would undo the
+// they are. So the change waits until this member knows them. It is not rejected as a change that would undo the
 // first.
 func TestChangeAtAMemberThatLags(t *testing.T) {
 	m := newMail(t)
@@ -48,7 +48,7 @@ func TestChangeAtAMemberThatLags(t *testing.T) {
 }
 
 // TestChangeEndsWithItsContext: a change waits for a server that never starts. The call returns when its context
-// ends, and does not say that the change is made. With Change.Begin it returns as soon as the change has begun.
+// ends, and does not say that the change is made. With Change.Begin it returns as soon as the change has started.
 func TestChangeEndsWithItsContext(t *testing.T) {
 	m := newMail(t)
 	leader, _, _ := m.leader()

@@ -17,7 +17,7 @@ type unexported struct {
 	amount int
 }
 
-// TestOpenRefusesLoss: a new member refuses a type that loses something, with the field's name. One that has data goes
+// TestOpenRefusesLoss: a new member rejects a type that loses data, with the field's name. One that has data goes
 // on, and warns.
 func TestOpenRefusesLoss(t *testing.T) {
 	var log bytes.Buffer

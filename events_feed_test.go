@@ -11,7 +11,7 @@ import (
 )
 
 // TestSlowLoop: a loop over the events of ten thousand groups stands still while each of them has some. It keeps few of
-// them. When it goes on it is told how each group is now, once, and how many events are left out; then comes what is
+// them. When it resumes it gets each group's current state, once, and how many events are left out; then comes what is
 // new. A group that has stopped meanwhile says so.
 func TestSlowLoop(t *testing.T) {
 	const groups, rounds = 10_000, 3

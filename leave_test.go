@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestLeaderAsksAnotherBeforeItCloses: a leader that closes hands over. The others would also notice that it is
-// gone, but those that have promised it not to vote would wait for an election timeout.
+// TestLeaderAsksAnotherBeforeItCloses: a leader that closes transfers leadership. The others would also notice that it
+// is gone, but those that have promised it not to vote would wait for an election timeout.
 func TestLeaderAsksAnotherBeforeItCloses(t *testing.T) {
 	for range 5 {
 		m := newMail(t)
@@ -27,7 +27,7 @@ func TestLeaderAsksAnotherBeforeItCloses(t *testing.T) {
 		select {
 		case <-asked:
 			return
-		default: // the machine stood still, and the member was not the leader any more
+		default: // the host stalled, and the member was not the leader any more
 		}
 	}
 	t.Error("leaders close and ask nobody to take over")
@@ -37,7 +37,7 @@ func TestLeaderAsksAnotherBeforeItCloses(t *testing.T) {
 // it hears of that. The caller still gets the result, and not an unknown outcome.
 func TestCallersHearBeforeTheirMemberCloses(t *testing.T) {
 	var err error
-	for range 5 { // if the machine stands still for longer than Close waits, callers are left in doubt
+	for range 5 { // if the host stalls for longer than Close waits, callers are left in doubt
 		if err = closeUnderWay(t); err == nil {
 			return
 		}
@@ -45,7 +45,7 @@ func TestCallersHearBeforeTheirMemberCloses(t *testing.T) {
 	t.Errorf("the caller of a member that closes is told: %v", err)
 }
 
-// closeUnderWay closes a member while a command is under way, and returns the error of that command.
+// closeUnderWay closes a member while a command is in flight, and returns the error of that command.
 func closeUnderWay(t *testing.T) error {
 	t.Helper()
 	m := newMail(t)
@@ -65,7 +65,7 @@ func closeUnderWay(t *testing.T) error {
 	<-given
 	go func() { closed <- closes.Close() }()
 	select {
-	case err := <-outcome: // no member has told it anything
+	case err := <-outcome: // no member has sent it anything
 		return errors.Join(err, <-closed)
 	case <-time.After(50 * time.Millisecond):
 	}

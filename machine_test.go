@@ -56,7 +56,7 @@ func TestNoEntryIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestAnswersAreGivenAway: the machine does not keep what it has noted of a batch with commands of sessions.
+// TestAnswersAreGivenAway: the adapter does not keep what it has noted of a batch with commands of sessions.
 func TestAnswersAreGivenAway(t *testing.T) {
 	m := &machine[int, string]{user: &hasty{}, codec: CodecFor[int](), results: CodecFor[string]()}
 	for range 3 {
@@ -123,7 +123,7 @@ func (*wrong) Codecs() (Codec[string], Codec[string])  { return nil, nil }
 func (*mistaken) CommandVersion() int                  { return 2 }
 func (*mistaken) VersionOf(command string) (level int) { return 2 }
 
-// TestCoded: a machine's own codec is used, and a method that would never be called is an error.
+// TestCoded: a state machine's own codec is used, and a method that would never be called is an error.
 func TestCoded(t *testing.T) {
 	m, err := newMachine(&coded{})
 	if err != nil {

@@ -36,7 +36,7 @@ type mail struct {
 	entries map[place]raft.Entry
 }
 
-// letter is a message under way.
+// letter is a message in flight.
 type letter struct {
 	from, to NodeID
 	message  raft.Message
@@ -121,7 +121,7 @@ func (m *mail) open(config Config) *Node[string, string] {
 	return n
 }
 
-// repeater answers each command with the command itself.
+// repeater replies to each command with the command itself.
 type repeater struct{}
 
 func (repeater) Apply(batch iter.Seq[Entry[string, string]]) error {

@@ -25,13 +25,13 @@ func (c *oneTry) Err() error {
 }
 
 // TestTicketThatASnapshotPassedOver: while a member waits for a command, a snapshot brings it forward, so it
-// cannot tell whether the command was executed. Then the time is over before it can ask. The second try has had no
+// cannot tell whether the command was applied. Then the time is over before it can ask. The second try has had no
 // effect. But the command as a whole may have had one, and the error must say so.
 func TestTicketThatASnapshotPassedOver(t *testing.T) {
 	for range 5 {
 		err, passed := passOver(t)
 		if !passed {
-			continue // the machine stood still, and there was another leader: then the member knows the outcome
+			continue // the host stalled, and there was another leader: then the member knows the outcome
 		}
 		if !errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrNotCommitted) ||
 			!errors.Is(err, context.DeadlineExceeded) {
@@ -86,8 +86,8 @@ func signal(c chan struct{}) {
 }
 
 // TestTicketTriedAgainLeavesTheFirstTry: a command is in the leader's log, and the other members have not received
-// it yet. By the time it is proposed again, the session wants other answers. This must not change the entry that
-// is in the log: members would have different entries at the same place. mail would notice that.
+// it yet. By the time it is proposed again, the session wants other replies. This must not change the entry that
+// is in the log: members would have different entries at the same index. mail would notice that.
 func TestTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
 	m := newMail(t)
 	leader, _, _ := m.leader()

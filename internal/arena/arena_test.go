@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestArena: pieces of all sizes are kept apart, and begin with zeros whatever was written before.
+// TestArena: pieces of all sizes are kept apart, and are zeroed whatever was written before.
 func TestArena(t *testing.T) {
 	a := &Arena{}
 	var pieces [][]byte

@@ -57,7 +57,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestBuckets: each bucket begins where the one before it ends.
+// TestBuckets: each bucket starts where the one before it ends.
 func TestBuckets(t *testing.T) {
 	for i := range octavesMax*octave - 1 {
 		if d := bucketEnd(i); bucketOf(d) != i || bucketOf(d+1) != i+1 {

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
-// TestArchiveHeals damages an archive. A restore must work again within 150 LogIntervals, which are five minutes by
+// TestArchiveHeals corrupts an archive. A restore must work again within 150 LogIntervals, which are five minutes by
 // default, and without any write.
 func TestArchiveHeals(t *testing.T) {
 	remove := func(b *bucket, name string) { b.objects.Delete(name) }

@@ -32,8 +32,8 @@ func (c *cluster) mustRestore(i int, backup []byte) {
 	}
 }
 
-// TestBackup: a member writes a backup while others write. A new cluster begins with it on one server, others join and
-// have the state, and a client goes on with its session.
+// TestBackup: a member writes a backup while others write. A new cluster bootstraps from it on one server, others join
+// and have the state, and a client goes on with its session.
 func TestBackup(t *testing.T) {
 	old := newCluster(t, 3)
 	session := old.session(0)
@@ -80,7 +80,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestBackupThatEnds: whoever reads the backup has no room, is slow, or has no more time. The member goes on.
+// TestBackupThatEnds: whoever reads the backup has no free space, is slow, or has no more time. The member goes on.
 func TestBackupThatEnds(t *testing.T) {
 	c := newCluster(t, 1)
 	c.add(0, 7)
@@ -142,7 +142,7 @@ func TestBackupWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses: what cannot be restored is refused with a reason, and the folder cannot be started.
+// TestRestoreRefuses: what cannot be restored is rejected with a reason, and the directory cannot be started.
 func TestRestoreRefuses(t *testing.T) {
 	old := newCluster(t, 1)
 	old.add(0, 7)

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// grown is a cluster that server 1 has begun alone, in a bubble.
+// grown is a cluster that server 1 has bootstrapped alone, in a bubble.
 type grown struct {
 	t     *testing.T
 	net   *memnet.Network
@@ -62,7 +62,7 @@ func (g *grown) start(id balsa.NodeID) member {
 	return member{n, machine}
 }
 
-// change begins a change of the members, and leaves it the time to end.
+// change starts a change of the members, and leaves it the time to end.
 func (g *grown) change(by func(context.Context, balsa.Change) error, ids ...balsa.NodeID) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
@@ -102,7 +102,8 @@ func (g *grown) expectStop(twin member) {
 	}
 }
 
-// TestBegunTwice: the second founder stops for good when it is reached. Its folder can still become a new cluster.
+// TestBegunTwice: the duplicate initial member stops for good when it is reached. Its directory can still become a new
+// cluster.
 func TestBegunTwice(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		second := g.loseFounder()
@@ -126,7 +127,7 @@ func TestBegunTwice(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndAddedAgain: the leader would take the second founder's entries of term 1 for its own.
+// TestBegunTwiceAndAddedAgain: the leader would take the duplicate initial member's entries of term 1 for its own.
 func TestBegunTwiceAndAddedAgain(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		second := g.loseFounder()
@@ -145,7 +146,8 @@ func TestBegunTwiceAndAddedAgain(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndGrowing: a second founder that the cluster has forgotten adds the servers that it added at first.
+// TestBegunTwiceAndGrowing: a duplicate initial member that the cluster has forgotten adds the servers that it added at
+// first.
 func TestBegunTwiceAndGrowing(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		second := g.loseFounder()
@@ -160,8 +162,8 @@ func TestBegunTwiceAndGrowing(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceSparesTheFirst: a second cluster that has grown cannot stop the first founder, even if that is alone
-// again.
+// TestBegunTwiceSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even if that
+// is alone again.
 func TestBegunTwiceSparesTheFirst(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		first, other := g.start(1), g.start(4)
@@ -178,7 +180,7 @@ func TestBegunTwiceSparesTheFirst(t *testing.T) {
 	})
 }
 
-// TestBegunOnce: a founder that is the only voter knows its own learner again, also one that gives no address.
+// TestBegunOnce: an initial member that is the only voter knows its own learner again, also one that gives no address.
 func TestBegunOnce(t *testing.T) {
 	for _, listen := range []string{"2:7000", ":7000"} {
 		withGrown(t, func(t *testing.T, g *grown) {
@@ -196,7 +198,7 @@ func TestBegunOnce(t *testing.T) {
 	}
 }
 
-// TestGroupBegunTwice: a host comes back rightly with an empty folder, but begins a group as it did at first.
+// TestGroupBegunTwice: a host comes back rightly with an empty directory, but bootstraps a group as it did at first.
 func TestGroupBegunTwice(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		open := func(id balsa.NodeID, join bool) *balsa.Host {

@@ -99,7 +99,7 @@ func (r *records) Restore(from io.Reader) error {
 // catchUp is a cluster of three members with callers that write without a pause. A fourth member may join.
 type catchUp struct {
 	t      *testing.T
-	like   *cluster // folders and addresses
+	like   *cluster // directories and addresses
 	nodes  []*balsa.Node[[]byte, struct{}]
 	leader int
 	writes atomic.Int64
@@ -170,14 +170,14 @@ func (c *catchUp) isThere(i int) func(time.Duration, int64) bool {
 }
 
 // TestCatchUp measures what it costs the callers when a member comes back after a million writes, and when a new
-// one joins. Each is brought forward by a snapshot and the log after it. All members share the processors and the
+// one joins. Each catches up from a snapshot and the log after it. All members share the CPUs and the
 // disk of this machine.
 func TestCatchUp(t *testing.T) {
 	if *catchUpFlag == 0 {
 		t.Skip("a measurement, with -catchup")
 	}
 	c := &catchUp{t: t, like: newCluster(t, 3)}
-	for i := range 3 { // all of them first: members that still ran would refuse the new folders of the others
+	for i := range 3 { // all of them first: members that still ran would reject the new directories of the others
 		c.like.stop(i)
 	}
 	for i := range 3 {

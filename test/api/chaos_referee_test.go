@@ -14,15 +14,15 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// referee knows the one history of a group. It outlives all crashes. So if a command is lost that was executed
-// anywhere, the next one takes its place, and the referee sees it.
+// referee knows the one history of a group. It outlives all crashes. So if a command is lost that was applied
+// anywhere, the next one takes its position, and the referee sees it.
 type referee struct {
 	mu       sync.Mutex
 	executed []uint64 // the commands' numbers, in order
 	refused  []uint64
 }
 
-// execute takes in that a machine executes a command as its n-th.
+// execute records that a state machine applies a command as its n-th.
 func (r *referee) execute(n int, command uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +78,7 @@ type chaosSeat struct {
 	machine chaosMachine
 }
 
-// command returns a command that begins with a number of its own.
+// command returns a command that starts with a number of its own.
 func (c *chaos) command(padding int) []byte {
 	b := make([]byte, 8+padding)
 	binary.LittleEndian.PutUint64(b, c.commands.Add(1))
@@ -113,7 +113,7 @@ func (s *chaosSeat) answered(command []byte, place int, err error) error {
 	return err
 }
 
-// read checks that a linearizable read sees all that was executed anywhere before it.
+// read checks that a linearizable read sees all that was applied anywhere before it.
 func (s *chaosSeat) read(ctx context.Context) error {
 	before := s.group.referee.length()
 	if _, err := s.Read(ctx, balsa.Linearizable); err != nil {
@@ -129,7 +129,7 @@ func (s *chaosSeat) read(ctx context.Context) error {
 	return nil
 }
 
-// chaosMachine counts commands, answers each with its place, and shows the referee all that it does.
+// chaosMachine counts commands, replies to each with its position, and shows the referee all that it does.
 type chaosMachine struct {
 	seat  *chaosSeat
 	count atomic.Uint64

@@ -27,13 +27,13 @@ var (
 const (
 	chaosHosts    = 5
 	chaosTimeout  = time.Second     // of elections
-	chaosPatience = 3 * time.Minute // once all is mended; a leader may pause for 96 timeouts before it hands over
+	chaosPatience = 3 * time.Minute // once all is healed; a leader may pause for 96 timeouts before it steps down
 )
 
 // TestChaos runs many groups of three members on five hosts, by the public API, on disks and a network in memory. Hosts
 // and links fail (chaos_hosts_test.go), and groups come, go and move (chaos_groups_test.go), while callers write and
-// read. Each group's referee sees all that is executed and answered (chaos_referee_test.go). In the end everything is
-// mended, and every member of every group must serve, have all that was executed anywhere, and fall asleep again.
+// read. Each group's referee sees all that is applied and returned (chaos_referee_test.go). In the end everything is
+// healed, and every member of every group must serve, have all that was applied anywhere, and quiesce again.
 //
 // It covers what the simulator's workload "groups" cannot: package balsa, the transport, real goroutines, and thousands
 // of groups. The seed decides the faults, but not the order of goroutines, so a failure may take several runs to recur.
@@ -81,7 +81,7 @@ func (c *chaos) run() {
 		g.seat()
 		g.mustServe()
 	})
-	time.Sleep(3 * chaosTimeout) // all fall asleep
+	time.Sleep(3 * chaosTimeout) // all quiesce
 	asleep := c.traffic()
 
 	ctx, stop := context.WithCancel(context.Background())
@@ -143,7 +143,7 @@ func (c *chaos) each(do func(*chaosGroup)) {
 	all.Wait()
 }
 
-// pick returns a group. A few are busy, and the others have the time to fall asleep.
+// pick returns a group. A few are busy, and the others have the time to quiesce.
 func (c *chaos) pick(r *rand.Rand) *chaosGroup {
 	if r.IntN(4) > 0 {
 		return c.groups[r.IntN(min(len(c.groups), 6+len(c.groups)/50))]

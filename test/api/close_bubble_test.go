@@ -8,7 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// TestTwoClosesInABubble: time passes while the second Close waits for the first to hand over. Otherwise this hangs.
+// TestTwoClosesInABubble: time passes while the second Close waits for the first to transfer leadership. Otherwise this
+// hangs.
 func TestTwoClosesInABubble(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {
 		first, _ := g.start(1), g.start(2)

@@ -59,7 +59,7 @@ func TestCloseTwice(t *testing.T) {
 			if err := n.Close(); err != nil {
 				t.Error(err)
 			}
-			again, err := openOne(t, dir, &adder{}) // the folder is free
+			again, err := openOne(t, dir, &adder{}) // the directory is unlocked
 			if err == nil {
 				again.Close()
 			} else if !strings.Contains(err.Error(), "in use: locked") {
@@ -177,14 +177,14 @@ func TestCloseEndsEveryCall(t *testing.T) {
 						calls.Add(1)
 						switch err := do(); {
 						case err == nil:
-							// Reads that need not wait would keep the processors from all other goroutines.
+							// Reads that need not wait would starve all other goroutines of CPU.
 							runtime.Gosched()
 						case closed(err):
 							if !documented(err) {
 								t.Errorf("%s, %s: %v", test.name, what, err)
 							}
 							return
-						case what == "transfer" || what == "change": // refused, or overtaken, or without effect
+						case what == "transfer" || what == "change": // rejected, or overtaken, or without effect
 							if n.Err() != nil {
 								return
 							}
@@ -252,7 +252,7 @@ func TestCloseEndsEveryCall(t *testing.T) {
 	}
 }
 
-// TestOpenThatFailsLeavesNothing: when the address is taken, the folder is free again.
+// TestOpenThatFailsLeavesNothing: when the address is taken, the directory is unlocked again.
 func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// TestOddConfigurations: a configuration that looks odd either works, or is refused with the name of the field.
+// TestOddConfigurations: a configuration that looks odd either works, or is rejected with the name of the field.
 func TestOddConfigurations(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*balsa.Config)
@@ -124,7 +124,7 @@ func testMembersInAnyOrder(t *testing.T, c *cluster) {
 	c.members = sorted
 }
 
-// TestAFolderBelongsToItsMembers: a member of three is started again as the only one. It must be refused: it would
+// TestAFolderBelongsToItsMembers: a member of three is started again as the only one. It must be rejected: it would
 // be a majority by itself, without what the other two have acknowledged.
 func TestAFolderBelongsToItsMembers(t *testing.T) { simulated(t, 3, testAFolderBelongsToItsMembers) }
 
@@ -152,7 +152,7 @@ func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
 	c.members = all
 }
 
-// TestMembersThatDisagreeDoNotMeet: two members were told of three members, and three were told of five. Both
+// TestMembersThatDisagreeDoNotMeet: two members were configured with three members, and three with five. Both
 // groups are majorities, and must not write into each other's logs.
 func TestMembersThatDisagreeDoNotMeet(t *testing.T) {
 	long.Test(t)

@@ -78,8 +78,8 @@ func shortly(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestJoinIsDurable: groups without a single entry survive a power cut, and go on with the ID alone. No two founders
-// have met before.
+// TestJoinIsDurable: groups without a single entry survive a power cut, and go on with the ID alone. No two initial
+// members have met before.
 func TestJoinIsDurable(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		const id = balsa.GroupIDMax

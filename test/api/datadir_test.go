@@ -104,7 +104,7 @@ func TestForceNewCluster(t *testing.T) {
 	}
 }
 
-// TestForceNewClusterIsRefused: a new cluster is refused if it would do harm, or nothing.
+// TestForceNewClusterIsRefused: a new cluster is rejected if it would do harm, or nothing.
 func TestForceNewClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -20,7 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// TestConversations: members speak the program's own protocol with each other, whichever of them begins, and also
+// TestConversations: members speak the application's own protocol over peer streams, whichever of them dials, and also
 // after one of them has started again.
 func TestConversations(t *testing.T) {
 	t.Parallel()

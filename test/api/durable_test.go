@@ -101,8 +101,8 @@ func (d *diary) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(&d.kept)
 }
 
-// TestDurable: members go on from what their machines have kept. Each restart loses a part of that, while the logs
-// are compacted.
+// TestDurable: members resume from what their state machines have stored. Each restart loses a part of that, while the
+// logs are compacted.
 func TestDurable(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -122,7 +122,7 @@ func TestDurable(t *testing.T) {
 		if nodes[i], err = balsa.Open(t.Context(), config, diaries[i]); err != nil {
 			t.Fatal(err)
 		}
-		// The member may have heard the leader by now, and executed entries that are no commands.
+		// The member may have heard the leader by now, and applied entries that are no commands.
 		if at, err := nodes[i].Read(t.Context(), balsa.Local); err != nil || at < kept {
 			t.Errorf("member %d begins at %d, %v, and its machine was at %d", i, at, err, kept)
 		}
@@ -185,8 +185,8 @@ func TestDurable(t *testing.T) {
 	}
 }
 
-// TestDurableElsewhere: a machine that has kept the state of another log is refused. After that the folder is free
-// again.
+// TestDurableElsewhere: a state machine that has kept the state of another log is rejected. After that the directory is
+// unlocked again.
 func TestDurableElsewhere(t *testing.T) {
 	dir := t.TempDir()
 	kept := diaryKept{Commands: []uint64{1}, Indexes: []balsa.Index{7}, Term: 3}

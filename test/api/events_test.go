@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestEvents: each member of a cluster tells who leads and who the members are, from its first event on, and at last
+// TestEvents: each member of a cluster reports who leads and who the members are, from its first event on, and at last
 // that it has stopped. The status that comes with an event is never behind the event or an earlier status.
 func TestEvents(t *testing.T) { simulated(t, 3, testEvents) }
 

@@ -95,7 +95,7 @@ func TestHostRestarts(t *testing.T) {
 	}
 }
 
-// blocking is a machine that waits in Apply.
+// blocking is a state machine that waits in Apply.
 type blocking struct {
 	adder
 	busy, goOn chan struct{}
@@ -107,7 +107,7 @@ func (b *blocking) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 	return b.adder.Apply(batch)
 }
 
-// TestOneGroupBlocks: a machine that blocks holds up its own group, and no other.
+// TestOneGroupBlocks: a state machine that blocks holds up its own group, and no other.
 func TestOneGroupBlocks(t *testing.T) {
 	f := newFleet(t, 1)
 	machine := &blocking{busy: make(chan struct{}, 1), goOn: make(chan struct{})}
@@ -128,7 +128,7 @@ func TestOneGroupBlocks(t *testing.T) {
 	}
 }
 
-// TestGroupMovesToANewHost: a fourth host comes, and takes the place of another one in a group.
+// TestGroupMovesToANewHost: a fourth host comes, and replaces another one in a group.
 func TestGroupMovesToANewHost(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
@@ -257,8 +257,8 @@ func TestOverloadOfManyGroups(t *testing.T) {
 	}
 }
 
-// TestGroupOfOtherMembers: a host that is added to a group, and is told today's members instead of the first ones,
-// would wait for ever. Its program is told so. The group itself goes on.
+// TestGroupOfOtherMembers: a host that is added to a group, and is given the current members instead of the initial
+// ones, would wait for ever. Its application is notified. The group itself goes on.
 func TestGroupOfOtherMembers(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

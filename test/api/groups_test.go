@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// fleet is hosts in this process, with loopback addresses and with folders of the test.
+// fleet is hosts in this process, with loopback addresses and with temporary directories.
 type fleet struct {
 	t       *testing.T
 	dir     string
@@ -152,7 +152,7 @@ func TestManyGroups(t *testing.T) {
 	})
 }
 
-// faulty is a machine that fails at a negative number.
+// faulty is a state machine that fails at a negative number.
 type faulty struct{ adder }
 
 func (f *faulty) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
@@ -164,7 +164,8 @@ func (f *faulty) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 	return f.adder.Apply(batch)
 }
 
-// TestOneGroupFails: a machine that fails stops its group on this host. All other groups go on, and so does the host.
+// TestOneGroupFails: a state machine that fails stops its group on this host. All other groups go on, and so does the
+// host.
 func TestOneGroupFails(t *testing.T) {
 	f := newFleet(t, 1)
 	config := balsa.GroupConfig{ID: 1, Members: f.members}

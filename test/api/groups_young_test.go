@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestYoungGroupsLosePower: all hosts lose power, with groups at each moment of their beginning. A host that has
+// TestYoungGroupsLosePower: all hosts lose power, with groups at each moment of their bootstrap. A host that has
 // anything of a group needs only its ID to go on.
 func TestYoungGroupsLosePower(t *testing.T) {
 	withGrown(t, func(t *testing.T, g *grown) {

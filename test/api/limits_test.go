@@ -114,7 +114,7 @@ func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 	}
 }
 
-// TestTheLimitIsInTheError: a command over the limit is refused at once, on any member and by any call, with or
+// TestTheLimitIsInTheError: a command over the limit is rejected at once, on any member and by any call, with or
 // without a leader.
 func TestTheLimitIsInTheError(t *testing.T) {
 	t.Parallel()
@@ -187,7 +187,7 @@ type flood struct {
 	callers          sync.WaitGroup
 	stop             atomic.Bool
 	applied, refused atomic.Int64
-	slowest          atomic.Int64 // refusal, in nanoseconds
+	slowest          atomic.Int64 // rejection, in nanoseconds
 }
 
 func (f *flood) begin(n *balsa.Node[[]byte, struct{}], callers, size int) {
@@ -231,7 +231,7 @@ func (f *flood) await(what string, count *atomic.Int64, n int64) {
 	}
 }
 
-// TestOverloadIsRefusedEarly: while the disks are stuck, every member refuses at once what exceeds its limit. No
+// TestOverloadIsRefusedEarly: while the disks are stuck, every member rejects at once what exceeds its limit. No
 // caller has to wait for its deadline. Commands that were accepted before get their outcome when the disks go on.
 func TestOverloadIsRefusedEarly(t *testing.T) {
 	for _, members := range []int{1, 3} {
@@ -253,7 +253,7 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 		applied := f.applied.Load()
 		f.await("stuck disks", &f.refused, 2000)
 		for i, n := range b.nodes {
-			// For a moment nothing waits: the leader has refused, and the callers have not tried again yet.
+			// For a moment nothing waits: the leader has rejected them, and the callers have not tried again yet.
 			s := n.Status()
 			for until := time.Now().Add(patience); s.Pending == 0 && time.Now().Before(until); s = n.Status() {
 				time.Sleep(time.Millisecond)
@@ -280,7 +280,7 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 	expectNoGoroutines(t)
 }
 
-// TestFloodIsRefusedEarly: there are more callers than room, while the disks work well.
+// TestFloodIsRefusedEarly: there are more callers than the limits admit, while the disks work well.
 func TestFloodIsRefusedEarly(t *testing.T) {
 	long.Test(t)
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.FS, c.PendingBytesMax = memfs.New(), 50_000 })

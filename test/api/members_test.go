@@ -42,8 +42,8 @@ func (c *cluster) change(i int, change balsa.Change) error {
 	return c.nodes[i].ChangeMembers(ctx, change)
 }
 
-// mustChange makes a change. A leader may refuse it for a while: it hears no other member for as long as the
-// machine stands still.
+// mustChange makes a change. A leader may reject it for a while: it hears no other member for as long as the
+// host stalls.
 func (c *cluster) mustChange(i int, members ...balsa.Member) {
 	c.t.Helper()
 	for until := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
@@ -129,7 +129,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	}
 }
 
-// TestM10_WipedMember: a member with a new, empty folder under its old ID is refused. The error says what to do.
+// TestM10_WipedMember: a member with a new, empty directory under its old ID is rejected. The error says what to do.
 func TestM10_WipedMember(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -165,7 +165,7 @@ func TestM10_WipedMember(t *testing.T) {
 		t.Errorf("the new member reads %d", got)
 	}
 	c.stop(wiped)
-	ends(balsa.ErrRemoved, "add it, and let it join") // by now no member knows which folder it had
+	ends(balsa.ErrRemoved, "add it, and let it join") // by now no member knows which directory it had
 
 	// Once it is added again, it comes back with its old ID and its old configuration, as a pod has to.
 	c.stop(wiped)
@@ -180,7 +180,7 @@ func TestM10_WipedMember(t *testing.T) {
 }
 
 // TestChangeDecidedOnTheFirstMembers: two changes are based on the same members, here the first ones. The second
-// is refused, because it would undo the first.
+// is rejected, because it would undo the first.
 func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
 	simulated(t, 3, testChangeDecidedOnTheFirstMembers)
 }
@@ -252,7 +252,7 @@ func TestChangeReady(t *testing.T) {
 
 // awaitSilence waits until the leader has not heard from a member for an election timeout. Before that the leader
 // cannot know that the member is down. The connection breaks at some time after the process has ended, and an
-// earlier answer may be read even later than that.
+// earlier response may be read even later than that.
 func (c *cluster) awaitSilence(of balsa.NodeID) {
 	c.t.Helper()
 	for until := time.Now().Add(patience); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
@@ -304,7 +304,7 @@ func TestFindPlace(t *testing.T) {
 			t.Errorf("%s: %+v, %v", about, got, err)
 		}
 	}
-	// A member that takes the place of another one at the same address is found there before the other one has
+	// A member that replaces another one at the same address is found there before the other one has
 	// left.
 	old := c.members[2]
 	five := balsa.Member{ID: 9, Address: old.Address}

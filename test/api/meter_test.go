@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// meter counts how often it was told of each part, for each member that was named.
+// meter counts how often it was called for each part, for each member that was named.
 type meter struct {
 	mu   sync.Mutex
 	told map[trace.Part]map[balsa.NodeID]int
@@ -38,7 +38,7 @@ func (m *meter) times(part trace.Part, peer balsa.NodeID) int {
 	return m.told[part][peer]
 }
 
-// TestMeter: each member tells how long each step of a write takes, and how fast the others answer, whichever
+// TestMeter: each member reports how long each step of a write takes, and how fast the others respond, whichever
 // member leads.
 func TestMeter(t *testing.T) {
 	long.Test(t)

@@ -60,7 +60,7 @@ func (a *adder) value() int {
 	return a.sum
 }
 
-// cluster is a number of members in this process, with loopback addresses and with folders of the test.
+// cluster is a number of members in this process, with loopback addresses and with temporary directories.
 type cluster struct {
 	t        *testing.T
 	dir      string
@@ -391,7 +391,7 @@ func TestAStateMachineThatFailsStopsItsMember(t *testing.T) {
 	}
 }
 
-// settings is a machine with many keys, so its snapshot takes several chunks, and its log outgrows the snapshot.
+// settings is a state machine with many keys, so its snapshot takes several chunks, and its log outgrows the snapshot.
 type settings struct {
 	mu sync.Mutex
 	m  map[int][]byte
@@ -522,7 +522,7 @@ func TestTheLeadIsHandedOver(t *testing.T) {
 				t.Error(err)
 				break
 			}
-			// The member has lost the lead, or the other one is too slow: the machine stands still.
+			// The member has lost leadership, or the other one is too slow: the host stalls.
 			t.Logf("not handed over: %v", err)
 			continue
 		}

@@ -71,14 +71,14 @@ func openSpeech(t testing.TB, s *speech, changes ...func(*balsa.Config)) *balsa.
 	return n
 }
 
-// TestPipeline: one goroutine proposes on each member, and waits afterwards. Each member's commands are executed in its
+// TestPipeline: one goroutine proposes on each member, and waits afterwards. Each member's commands are applied in its
 // order, and each has its own result.
 func TestPipeline(t *testing.T) { simulated(t, 3, testPipeline) }
 
 func testPipeline(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	const each = 3000 // more than can be under way
+	const each = 3000 // more than can be in flight
 	var callers sync.WaitGroup
 	for member, n := range c.nodes {
 		callers.Go(func() {
@@ -98,7 +98,7 @@ func testPipeline(t *testing.T, c *cluster) {
 		})
 	}
 	callers.Wait()
-	// The others may have their answers before this member has executed their commands.
+	// The others may have their replies before this member has applied their commands.
 	if _, err := c.nodes[0].Read(ctx, balsa.Linearizable); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func testPipeline(t *testing.T, c *cluster) {
 	}
 }
 
-// TestPipelineEnds: after a command that is refused, or given up, none is executed. Those before it are.
+// TestPipelineEnds: after a command that is rejected, or given up, none is applied. Those before it are.
 func TestPipelineEnds(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -157,7 +157,7 @@ func TestPipelineEnds(t *testing.T) {
 }
 
 // TestPipelineWithoutLeader: commands that wait for a leader can be given up, and those after them end, too. Propose
-// waits for room no longer than its context.
+// waits for space no longer than its context.
 func TestPipelineWithoutLeader(t *testing.T) { simulated(t, 3, testPipelineWithoutLeader) }
 
 func testPipelineWithoutLeader(t *testing.T, c *cluster) {
@@ -192,7 +192,7 @@ func testPipelineWithoutLeader(t *testing.T, c *cluster) {
 
 var pipelineCallers = flag.Int("pipeline.callers", 256, "how many callers BenchmarkPropose compares a pipeline with")
 
-// BenchmarkPropose: the same number of commands under way, by as many callers or by one goroutine with a pipeline. They
+// BenchmarkPropose: the same number of commands in flight, by as many callers or by one goroutine with a pipeline. They
 // take turns, so that both see the same machine. The result is how many times faster the pipeline is.
 func BenchmarkPropose(b *testing.B) {
 	n := openSpeech(b, &speech{silent: true})

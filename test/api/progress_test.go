@@ -31,7 +31,7 @@ func TestProgress(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	// life runs the member until it has executed some more commands, and returns the phases that have ended.
+	// life runs the member until it has applied some more commands, and returns the phases that have ended.
 	life := func(commands int) (ended []balsa.Progress) {
 		told = nil
 		node, err := balsa.Open(ctx, config, &shelf{})

@@ -43,7 +43,7 @@ func addressesOf(members []balsa.Member) (all []string) {
 	return all
 }
 
-// TestAllMembersMove: all members come back at other addresses. They find each other by what they were told at the
+// TestAllMembersMove: all members come back at other addresses. They find each other by what they were given at the
 // start, serve, and list each other there. This works even if they exchange their addresses.
 func TestAllMembersMove(t *testing.T) {
 	long.Test(t)
@@ -83,7 +83,7 @@ func TestAllMembersMove(t *testing.T) {
 	}
 }
 
-// TestOneMemberMoves: the others are not told, and find it all the same. A member that is started later, with
+// TestOneMemberMoves: the others are not notified, and find it all the same. A member that is started later, with
 // addresses of long ago, knows from its log where the others are.
 func TestOneMemberMoves(t *testing.T) { withJitter(t, 3, testOneMemberMoves) }
 
@@ -134,7 +134,7 @@ func TestSeek(t *testing.T) {
 }
 
 // TestLoneMemberMoves: the only member of a cluster lists its own new address. It does not if the list is right,
-// and what the member was told is old.
+// and what the member was given is old.
 func TestLoneMemberMoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -162,7 +162,7 @@ func TestLoneMemberMoves(t *testing.T) {
 
 // TestAddressOfTheNextMove: an administrator tells the cluster a new address before the member is there. The
 // address stays, and the member is still reached where it is. The member has started before the change, so what it
-// was told is older.
+// was given is older.
 func TestAddressOfTheNextMove(t *testing.T) { withJitter(t, 3, testAddressOfTheNextMove) }
 
 func testAddressOfTheNextMove(t *testing.T, c *cluster) {
@@ -191,8 +191,8 @@ func testAddressOfTheNextMove(t *testing.T, c *cluster) {
 	c.awaitAddresses(next)
 }
 
-// TestAnyPort: members that take any free port find each other if each is told where those are that started before it.
-// They are listed where they are, also when each has come back at another port.
+// TestAnyPort: members that take any free port find each other if each is given the addresses of those that started
+// before it. They are listed where they are, also when each has come back at another port.
 func TestAnyPort(t *testing.T) {
 	t.Parallel()
 	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], 3), machines: make([]*adder, 3)}

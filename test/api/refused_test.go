@@ -31,7 +31,7 @@ func (s *stock) Snapshot() (func(io.Writer) error, error) {
 func (s *stock) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&s.left) }
 
 // TestC9_RefusedWhenExecuted: all commands made sense when they were proposed, but only some of them can be
-// executed, one after the other. No command has a promised result before it is executed. A refusal is an answer,
+// applied, one after the other. No command has a promised result before it is applied. A rejection is a reply,
 // and the member goes on.
 func TestC9_RefusedWhenExecuted(t *testing.T) {
 	machine := &stock{left: 3}

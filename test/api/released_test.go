@@ -22,7 +22,7 @@ import (
 // It is in this file because internal/released/add compiles the released*_test.go files without the others.
 const patience = 30 * time.Second
 
-// booking is a command of an embedder's program, and its answer the new balance.
+// booking is a command of an embedder's application, and its reply is the new balance.
 type booking struct {
 	Account string
 	Amount  int
@@ -98,7 +98,7 @@ func openBank(t *testing.T, c balsa.Config) branch {
 	return b
 }
 
-// openCommand is a command of a session that was executed, but whose answer the session's owner has not seen.
+// openCommand is a command of a session that was applied, but whose reply the session's owner has not seen.
 type openCommand struct {
 	Session balsa.SessionState
 	Serial  uint64
@@ -133,7 +133,7 @@ type bankContent struct {
 	Open     []openCommand
 }
 
-// expectBank compares what a member knows with want. It also asks the member for the answers that the owner has
+// expectBank compares what a member knows with want. It also asks the member for the replies that the owner has
 // not seen.
 func expectBank(t *testing.T, b branch, want bankContent) {
 	t.Helper()
@@ -167,7 +167,7 @@ func expectBank(t *testing.T, b branch, want bankContent) {
 }
 
 // TestReleasedEmbedder: what an embedder's program has stored with each release is still there: the state, the
-// members, and which commands were executed.
+// members, and which commands were applied.
 func TestReleasedEmbedder(t *testing.T) {
 	if released.Recording() != "" {
 		recordBank(t)

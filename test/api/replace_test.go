@@ -97,7 +97,7 @@ func TestAutoReplace(t *testing.T) {
 	}
 }
 
-// TestAutoReplaceStartsFirst: two of five are empty, and start before any peer can tell them.
+// TestAutoReplaceStartsFirst: two of five are empty, and start before any peer can notify them.
 func TestAutoReplaceStartsFirst(t *testing.T) {
 	withWipeable(t, 5, func(t *testing.T, w *wipeable) {
 		w.bootstrap()

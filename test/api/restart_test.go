@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// journal is a state machine that notes every command, and answers with their number.
+// journal is a state machine that records every command, and replies with their number.
 type journal struct {
 	mu       sync.Mutex
 	commands []uint64
@@ -66,7 +66,7 @@ func (j *journal) last() balsa.Index {
 	return j.indexes[len(j.indexes)-1]
 }
 
-// seat is a member that is restarted again and again. A caller keeps using the node with which it has begun.
+// seat is a member that is restarted again and again. A caller keeps using the node with which it started.
 type seat struct {
 	mu      sync.Mutex
 	node    *balsa.Node[uint64, int]
@@ -79,12 +79,12 @@ func (s *seat) get() (*balsa.Node[uint64, int], *journal) {
 	return s.node, s.machine
 }
 
-// load is a number of callers with little patience, and what they were told.
+// load is a number of callers with short timeouts, and their results.
 type load struct {
 	t       *testing.T
 	seats   []*seat
 	next    atomic.Uint64
-	floor   atomic.Uint64 // the last index that a caller was told
+	floor   atomic.Uint64 // the last index that a caller received
 	ended   atomic.Bool
 	mu      sync.Mutex
 	applied map[uint64]balsa.Result[int]
@@ -134,7 +134,7 @@ func (l *load) read(rng *rand.Rand) {
 }
 
 // TestRestartsUnderLoad: members close and start again, while callers write and read on all of them and may give
-// up at any moment. Whatever was acknowledged is there, once, at its place. Whatever was refused is not. No read
+// up at any moment. Whatever was acknowledged is there, once, at its index. Whatever was rejected is not. No read
 // is stale.
 func TestRestartsUnderLoad(t *testing.T) {
 	c := newCluster(t, 3)

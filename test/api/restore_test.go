@@ -19,7 +19,7 @@ func adding(sum string) balsa.State {
 	return balsa.State{Write: func(w io.Writer) error { _, err := io.WriteString(w, sum); return err }}
 }
 
-// unstarted is a cluster of members that have no folders yet.
+// unstarted is a cluster of members that have no data directories yet.
 func unstarted(t *testing.T, n int) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], n), machines: make([]*adder, n)}
 	for i := range n {
@@ -40,8 +40,8 @@ func (c *cluster) restore(i int, s balsa.State) {
 	}
 }
 
-// TestRestoreFolder: a cluster is gone, and its state is taken from one member's folder. A new cluster of three
-// begins with this state, with the old configuration, and goes on after its last entry.
+// TestRestoreFolder: a cluster is gone, and its state is taken from one member's directory. A new cluster of three
+// bootstraps from this state, with the old configuration, and goes on after its last entry.
 func TestRestoreFolder(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t, 3)
@@ -87,7 +87,7 @@ func TestRestoreFolder(t *testing.T) {
 	}
 }
 
-// TestRestoreFolderForOne: one member begins with a state, and others join and get it.
+// TestRestoreFolderForOne: one member bootstraps from a state, and others join and get it.
 func TestRestoreFolderForOne(t *testing.T) {
 	t.Parallel()
 	c := unstarted(t, 1)
@@ -102,8 +102,8 @@ func TestRestoreFolderForOne(t *testing.T) {
 	}
 }
 
-// TestRestoredApart: three members should begin with one state, but one of them was given another state, or none.
-// That member is refused, and says why. The other two are a cluster.
+// TestRestoredApart: three members should bootstrap from one state, but one of them was given another state, or none.
+// That member is rejected, and says why. The other two are a cluster.
 func TestRestoredApart(t *testing.T) {
 	for _, test := range []struct {
 		name, want string
@@ -165,7 +165,7 @@ func (l *lockedLog) String() string {
 	return l.Builder.String()
 }
 
-// TestRestoreFolderRefuses: settings that cannot work are refused, and the state is released all the same.
+// TestRestoreFolderRefuses: settings that cannot work are rejected, and the state is released all the same.
 func TestRestoreFolderRefuses(t *testing.T) {
 	for want, change := range map[string]func(*balsa.Config){
 		"Config.Join is set":           func(c *balsa.Config) { c.Join, c.Members = 5, nil },

@@ -16,8 +16,8 @@ import (
 
 var rollsFlag = flag.Int("rolls", 3, "how many leaders TestRollingRestart restarts")
 
-// roll is a number of callers that write without a pause, on any member. When a member refuses, they try another
-// one.
+// roll is a number of callers that write without a pause, on any member. When a member rejects a write, they try
+// another one.
 type roll struct {
 	t     *testing.T
 	seats []*seat
@@ -78,8 +78,8 @@ func (r *roll) stall(from, to time.Time) (gap, longest time.Duration) {
 }
 
 // TestRollingRestart: while callers write everywhere, one leader after the other closes and starts again. No write
-// fails or ends in doubt, and another member leads before each leader has closed, unless the machine stands still
-// so long that there are elections. The test logs how long writes stand still, and does not check it: the machine
+// fails or ends in doubt, and another member leads before each leader has closed, unless the host stalls
+// so long that there are elections. The test logs how long writes stall, and does not check it: the host
 // may be busy.
 func TestRollingRestart(t *testing.T) {
 	long.Test(t)

@@ -122,7 +122,7 @@ func testTicketIsTriedAgain(t *testing.T, c *cluster) {
 	s := c.session(0)
 	leader, ticket, ctx, err := c.loseMajority(s)
 	for tries := 1; errors.Is(err, balsa.ErrNotCommitted) && tries < 20; tries++ {
-		// The machine stood still: the member was not the leader any more when it was given the command, or the
+		// The host stalled: the member was not the leader any more when it was given the command, or the
 		// time was over before.
 		ticket.Release()
 		c.start((leader + 1) % 3)
@@ -145,7 +145,7 @@ func testTicketIsTriedAgain(t *testing.T, c *cluster) {
 }
 
 // TestSessionsCountOnce: many clients propose at all members, with contexts that are too short, while members
-// restart. Each command is executed once.
+// restart. Each command is applied once.
 func TestSessionsCountOnce(t *testing.T) { simulated(t, 3, testSessionsCountOnce) }
 
 func testSessionsCountOnce(t *testing.T, c *cluster) {
@@ -202,7 +202,7 @@ func testSessionsCountOnce(t *testing.T, c *cluster) {
 	}
 }
 
-// TestSessionEnds: commands after the end of a session are certainly refused, unless an earlier try of them is in
+// TestSessionEnds: commands after the end of a session are certainly rejected, unless an earlier try of them is in
 // doubt.
 func TestSessionEnds(t *testing.T) {
 	c := newCluster(t, 1)
@@ -279,7 +279,7 @@ func TestSessionWindow(t *testing.T) {
 	}
 }
 
-// echo gives each command the answer that the command names.
+// echo gives each command the reply that the command names.
 type echo[R any] struct{ answer func(string) (R, bool) }
 
 func (m *echo[R]) Apply(batch iter.Seq[balsa.Entry[string, R]]) error {
@@ -296,7 +296,7 @@ func (m *echo[R]) Snapshot() (func(io.Writer) error, error) {
 }
 func (m *echo[R]) Restore(io.Reader) error { return nil }
 
-// TestAnswersOfAllTypes: an answer that is given a second time is the same one, whatever its type.
+// TestAnswersOfAllTypes: a reply that is given a second time is the same one, whatever its type.
 func TestAnswersOfAllTypes(t *testing.T) {
 	type pair struct {
 		Key   string

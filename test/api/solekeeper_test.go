@@ -86,7 +86,7 @@ func (c *soleDiaries) write(i, n int) {
 	}
 }
 
-// expectAll waits until a member has executed everything.
+// expectAll waits until a member has applied everything.
 func (c *soleDiaries) expectAll(i int) {
 	c.t.Helper()
 	for until := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
@@ -111,7 +111,7 @@ func (c *soleDiaries) await(what string, holds func() bool) {
 }
 
 // TestSoleKeeper: the log is compacted without whole snapshots. A member that has lost its disk is replaced, and sent
-// the state. So is one whose machine alone has lost its state.
+// the state. So is one whose state machine alone has lost its state.
 func TestSoleKeeper(t *testing.T) {
 	long.Test(t)
 	c := newSoleDiaries(t)
@@ -167,7 +167,7 @@ func TestSoleKeeper(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperAlone: a machine that has lost its state does not start with a hole if nobody else has it.
+// TestSoleKeeperAlone: a state machine that has lost its state does not start with a hole if nobody else has it.
 func TestSoleKeeperAlone(t *testing.T) {
 	dir := t.TempDir()
 	config := balsa.Config{
@@ -203,8 +203,8 @@ func TestSoleKeeperAlone(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperFolder: what reads a data folder says that the state is not in it, and goes on from a copy of the
-// machine's files.
+// TestSoleKeeperFolder: what reads a data directory says that the state is not in it, and goes on from a copy of the
+// state machine's files.
 func TestSoleKeeperFolder(t *testing.T) {
 	t.Parallel()
 	c := newSoleDiaries(t)

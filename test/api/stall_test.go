@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// nap is how long a watch sleeps. If a nap lasts longer than awake, the machine has stood still.
+// nap is how long a watch sleeps. If a nap lasts longer than awake, the host has stalled.
 const nap, awake = 2 * time.Millisecond, 10 * time.Millisecond
 
 // stalls measures for how long this machine had no time for the process. Other programs may have had it, or the
@@ -39,7 +39,7 @@ func watchStalls(t *testing.T) *stalls {
 // since returns the time lost since the last look.
 func (s *stalls) since() time.Duration { return max(0, time.Since(s.last)-awake) }
 
-// sum returns the time lost since the watch began. It includes what was lost since the last look, because the
+// sum returns the time lost since the watch started. It includes what was lost since the last look, because the
 // caller may go on before the watch does.
 func (s *stalls) sum() time.Duration {
 	s.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// TestTracer: members tell of each step of a write, so its whole way is known, from the proposal to the answer.
+// TestTracer: members report each step of a write, so its whole path is known, from the proposal to the reply.
 func TestTracer(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.nodes {

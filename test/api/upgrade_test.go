@@ -49,7 +49,7 @@ func (p *process) stop() {
 	}
 }
 
-// ask sends the member a line, and returns the numbers of its answer.
+// ask sends the member a line, and returns the numbers of its response.
 func (p *process) ask(format string, args ...any) (numbers [3]int) {
 	p.t.Helper()
 	fmt.Fprintf(p.stdin, format+"\n", args...)

@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// tab is the machine of a program of which there are two versions. It counts what guests owe.
+// tab is the state machine of an application of which there are two versions. It counts what guests owe.
 type tab[C any] struct {
 	mu      sync.Mutex
 	owes    map[string]int
@@ -72,7 +72,7 @@ func newTab() *tab[order] {
 	return &tab[order]{owes: map[string]int{}, execute: func(owes map[string]int, c order) { owes[c.Guest] += c.Price }}
 }
 
-// newerTab is the new program's machine.
+// newerTab is the new version's state machine.
 type newerTab struct{ tab[newOrder] }
 
 func (*newerTab) CommandVersion() int { return 2 }
@@ -130,7 +130,7 @@ func hireNew(t *testing.T, c balsa.Config) (*waitress, error) {
 }
 
 // TestRollingChange: the members of a program are replaced one by one by those of a newer program, whose commands have
-// one more field, while callers write. The field is refused until all members know it. After that a member of the old
+// one more field, while callers write. The field is rejected until all members know it. After that a member of the old
 // program does not come back, and says why. All members agree all the time.
 func TestRollingChange(t *testing.T) {
 	t.Parallel()
@@ -233,7 +233,7 @@ func TestRollingChange(t *testing.T) {
 	}
 }
 
-// newestTab is the machine of a third program, in which a negative tip is new.
+// newestTab is the state machine of a third version, in which a negative tip is new.
 type newestTab struct{ *newerTab }
 
 func (newestTab) CommandVersion() int { return 3 }

@@ -106,7 +106,7 @@ func TestCerts(t *testing.T) {
 	}
 }
 
-// TestClientTLS: a command reaches a server with TLS, in whichever way it is told to, and otherwise says what is
+// TestClientTLS: a command reaches a server with TLS, however that is configured, and otherwise says what is
 // missing.
 func TestClientTLS(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,7 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// These expressions match what differs from run to run, only in the places where it stands.
+// These expressions match what differs from run to run, only where it appears.
 var (
 	jsonSizes = regexp.MustCompile(`"(dbSize|dbSizeInUse|dbSizeQuota|raftIndex|raftAppliedIndex)":\d+`)
 	memberIDs = regexp.MustCompile(`\b[0-9a-f]{10,16}\b`)

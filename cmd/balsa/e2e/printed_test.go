@@ -140,7 +140,7 @@ func checkMentioned(cmd *cobra.Command, line string) error {
 	return nil
 }
 
-// printed returns the commands that an output offers for copying.
+// printed returns the commands that an output suggests for copying.
 func printed(t *testing.T, out string, want int) []string {
 	t.Helper()
 	var lines []string

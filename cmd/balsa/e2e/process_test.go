@@ -212,7 +212,7 @@ type load struct {
 
 	mu    sync.Mutex
 	acked map[string]string
-	// first is when a write was acknowledged that had begun after the last mark.
+	// first is when a write was acknowledged that had started after the last mark.
 	mark, first time.Time
 	failed      map[string]int // by error
 }
@@ -274,7 +274,7 @@ func (l *load) put(member int, key string) bool {
 	return true
 }
 
-// from sets a mark, and returns a function. That waits until a write is acknowledged that has begun since, and
+// from sets a mark, and returns a function. That waits until a write is acknowledged that has started since, and
 // returns how long after the mark this was.
 func (l *load) from(t *testing.T) func() time.Duration {
 	l.mu.Lock()

@@ -80,7 +80,7 @@ func testCodec[C any](t *testing.T, c C, want string) {
 	}
 }
 
-// TestCodecRefuses: a command that could not be read back is refused before it is in the log. There it would stop
+// TestCodecRefuses: a command that could not be read back is rejected before it is in the log. There it would stop
 // every member at every start.
 func TestCodecRefuses(t *testing.T) {
 	refuse(t, odd{kind("a")}, "read back")

@@ -49,7 +49,7 @@ func TestJSONLoss(t *testing.T) {
 		N string
 	}
 	type left struct{ N int }
-	twins := reflect.StructOf([]reflect.StructField{ // written out, go vet would refuse it
+	twins := reflect.StructOf([]reflect.StructField{ // written out, go vet would reject it
 		{Name: "A", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
 		{Name: "B", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
 	})
@@ -83,7 +83,7 @@ func TestJSONLoss(t *testing.T) {
 	}
 }
 
-// TestValuesThatJSONLoses: what only some values lose is refused with the value.
+// TestValuesThatJSONLoses: what only some values lose is rejected with the value.
 func TestValuesThatJSONLoses(t *testing.T) {
 	refuse(t, math.NaN(), "NaN")
 	refuse(t, map[string]string{"\xff": ""}, "not UTF-8")

@@ -34,7 +34,7 @@ func replayed(t *testing.T, all ...*pb.InternalRaftRequest) (int64, error) {
 	return revision, err
 }
 
-// TestReplayUnderAlarms: a request that an etcd refused because of an alarm is not applied here either.
+// TestReplayUnderAlarms: a request that etcd rejected because of an alarm is not applied here either.
 func TestReplayUnderAlarms(t *testing.T) {
 	const on, off = pb.AlarmRequest_ACTIVATE, pb.AlarmRequest_DEACTIVATE
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("b")}}}
@@ -63,7 +63,7 @@ func TestReplayUnderAlarms(t *testing.T) {
 	}
 }
 
-// TestReplayOfOtherVersions: entries for the API v2 are skipped, and entries of a future kind are refused.
+// TestReplayOfOtherVersions: entries for the API v2 are skipped, and entries of a future kind are rejected.
 func TestReplayOfOtherVersions(t *testing.T) {
 	old := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), []byte("SYNC"))
 	for _, field := range []protowire.Number{3, 4, 6} { // which are a range, a put and a transaction today

@@ -29,7 +29,7 @@ func byUser(q *pb.InternalRaftRequest, name string, revision uint64) *pb.Interna
 	return q
 }
 
-// TestReplayWithUsers: what an etcd has refused to a user is not applied here either.
+// TestReplayWithUsers: a request that etcd denied to a user is not applied here either.
 func TestReplayWithUsers(t *testing.T) {
 	grant := &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 60}}
 	revoke := &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}}

@@ -109,7 +109,7 @@ func TestEtcdLog(t *testing.T) {
 	}
 }
 
-// TestEtcdLogFiles: the log begins in the file that has the first entry, and none may be missing.
+// TestEtcdLogFiles: the log starts in the file that has the first entry, and none may be missing.
 func TestEtcdLogFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "etcd[1]") // as a pattern it would not match itself
 	if err := os.Mkdir(dir, 0o700); err != nil {

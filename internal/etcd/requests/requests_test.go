@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestTxn: each field arrives in its place.
+// TestTxn: each field is converted to its counterpart.
 func TestTxn(t *testing.T) {
 	key, end, value := []byte("key"), []byte("kez"), []byte("value")
 	get := &pb.RangeRequest{

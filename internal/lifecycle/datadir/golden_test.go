@@ -11,7 +11,7 @@ import (
 // u64 is the body of a file that has a single number.
 func u64(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
 
-// TestGoldenFiles pins the bytes of the data folder's small files.
+// TestGoldenFiles pins the bytes of the data directory's small files.
 func TestGoldenFiles(t *testing.T) {
 	identity := Identity{ClusterID: 0x1122334455667788, Member: 3, Incarnation: 0xfedcba9876543210}
 	for _, c := range []struct {
@@ -37,7 +37,7 @@ func TestGoldenFiles(t *testing.T) {
 }
 
 // TestOwner: the second version of the identity file is read back, and the first one is still read. A program that
-// knows only the first refuses the second with the error that it has for that.
+// knows only the first rejects the second with the error that it has for that.
 func TestManifest(t *testing.T) {
 	identity := Identity{ClusterID: 9, Member: 3, Incarnation: 5}
 	for _, m := range []Manifest{

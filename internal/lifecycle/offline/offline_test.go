@@ -264,7 +264,7 @@ func planFor(d *Dir, dead ...string) *recovery.Plan {
 	return must(recovery.NewPlan([]recovery.Report{must(d.Report())}, o))
 }
 
-// TestIncompleteRepair: the entries after the lost one are only in the former WAL.
+// TestIncompleteRepair: the entries after the lost one are only in the previous WAL.
 func TestIncompleteRepair(t *testing.T) {
 	dir, want := fixture(t, true)
 	d := openCopy(t, dir)

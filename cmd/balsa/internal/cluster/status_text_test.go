@@ -97,7 +97,7 @@ func TestStatusText(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		all  []*memberStatus
-		want string // the beginning of the text
+		want string // a prefix of the text
 	}{
 		{"well", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), answeringMember(3, 1)}, `
 The cluster is healthy: all 3 members respond, and n1 is the leader.

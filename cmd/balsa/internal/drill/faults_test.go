@@ -265,14 +265,14 @@ func (d *drill) foreignStore(h *host) {
 	h.corrupted, d.everCorrupted = true, true
 }
 
-// testHost returns a machine beside production, which gets production's settings.
+// testHost returns a host beside production, which gets production's settings.
 func (d *drill) testHost() *host {
 	h := d.newHost(fmt.Sprint("test", len(d.hosts)))
 	h.isTest = true
 	return h
 }
 
-// runTest restores the archive on another machine, and writes to that cluster.
+// runTest restores the archive on another host, and writes to that cluster.
 func (d *drill) runTest(flags ...string) {
 	if !d.Backup {
 		return
@@ -311,10 +311,10 @@ func (d *drill) startTest(h *host) {
 	}
 }
 
-// cloneHost starts a disk snapshot of a running member on another machine.
+// cloneHost starts a disk snapshot of a running member on another host.
 func (d *drill) cloneHost(h *host) {
 	if !isRunning(h) || !h.intact || slices.ContainsFunc(d.members, func(h *host) bool { return h.disturbed }) {
-		return // nobody could tell the clone from a member that has moved
+		return // nobody could distinguish the clone from a member that has moved
 	}
 	clone := d.testHost()
 	d.say("  clone the disk of %s to %s", h, clone)

@@ -189,7 +189,7 @@ func (d *drill) kill(hosts ...*host) {
 	synctest.Wait()
 }
 
-// powerOff differs from a kill in that nobody is told, and no command can run on the host.
+// powerOff differs from a kill in that nobody is notified, and no command can run on the host.
 func (d *drill) powerOff(hosts ...*host) {
 	for _, h := range filter(hosts, isOn) {
 		d.say("  power off %s", h)

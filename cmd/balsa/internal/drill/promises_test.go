@@ -99,7 +99,7 @@ func (d *drill) doctor() (found diagnosis.Diagnosis) {
 // isGreen reports whether the doctor sees nothing to do or to wait for.
 func isGreen(found diagnosis.Diagnosis) bool {
 	return !slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool {
-		return f.Check != "corruption" || f.Severity != diagnosis.Notice // that one tells of a repair for a day
+		return f.Check != "corruption" || f.Severity != diagnosis.Notice // that one reports a repair for a day
 	})
 }
 
@@ -114,7 +114,7 @@ func summarize(found diagnosis.Diagnosis) (text string) {
 const (
 	// reactionTime is how long the operator leaves Balsa alone before each look.
 	reactionTime = 10 * time.Second
-	// auditTime is how long a leader may take to notice damage to the archive.
+	// auditTime is how long a leader may take to notice corruption in the archive.
 	auditTime = 2*time.Minute + reactionTime
 	// patience is how long a condition may last that no advice applies to.
 	patience    = time.Minute + auditTime

@@ -34,7 +34,7 @@ func TestDeploySettings(t *testing.T) {
 	}
 }
 
-// TestDeployJoin: once the cluster runs, the files say what to write in the place of its first members. The server
+// TestDeployJoin: once the cluster runs, the files say what to write instead of its initial members. The server
 // accepts that too.
 func TestDeployJoin(t *testing.T) {
 	unit, container := clitest.UnitLaunches(t)[1], clitest.ComposeLaunches(t, clitest.ReadCompose(t))[1]
