@@ -3,7 +3,7 @@
 // extended.
 //
 // All that the pages need is in this package, so they work without a network. They are plain files: static/play.html is
-// the page, main.js what begins, style.css what other pages share. The simulator is static/play.wasm.gz, which
+// the page, main.js the entry point, style.css what other pages share. The simulator is static/play.wasm.gz, which
 // "bash page/build" builds of package page/play/wasm; docs/internals/playground.md says when that is needed.
 //
 // Embedders do not get this into their programs: only cmd/balsa imports it.
@@ -32,7 +32,7 @@ func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Cache-Control", "no-cache") // another version may answer at this address tomorrow
+		w.Header().Set("Cache-Control", "no-cache") // another version may be served at this address tomorrow
 		mux.ServeHTTP(w, r)
 	})
 }

@@ -97,7 +97,7 @@ func (s stage) leads(ticks int, is raft.Status, beats bool) {
 	}
 }
 
-// takes has n1, which leads term 1, begin to save commands of those sizes, one after the other. Its quota is 150 bytes,
+// takes has n1, which leads term 1, start saving commands of those sizes, one after the other. Its quota is 150 bytes,
 // to which each entry adds some of its own.
 func (s stage) takes(sizes ...int) {
 	s.Knobs.Raft.UncommittedBytesMax = 150
@@ -120,7 +120,7 @@ func (s stage) takes(sizes ...int) {
 	check.CheckerOf(s).Saved(s.Member(2), batch)
 }
 
-// answers has a member answer a read that was just asked, as of entry i. n1 has executed entry 1, the others nothing.
+// answers has a member serve a read that was just asked, as of entry i. n1 has applied entry 1, the others nothing.
 func (s stage) answers(id raft.NodeID, a check.Ask, i raft.Index) {
 	m := s.Member(id)
 	if m.Machine = cluster.NewRegister(m); id == 1 {

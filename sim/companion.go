@@ -33,7 +33,7 @@ type Cluster[C, R any] struct {
 	rand      *rand.Rand
 	companion Companion[C, R]
 	processes map[raft.NodeID]*Process[C, R]
-	lacks     string // its last answer
+	lacks     string // its last response
 	over      bool
 }
 
@@ -242,7 +242,7 @@ func (c *Cluster[C, R]) talk(from, to *cluster.Member, arrives func()) {
 	})
 }
 
-// beside begins what runs beside the machines.
+// beside starts what runs beside the state machines.
 func (t *trial[C, R]) beside() {
 	t.cluster = nil
 	if t.Beside != nil {

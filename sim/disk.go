@@ -10,30 +10,30 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// embeddedDisk is the disk of a machine, with what is known of it.
+// embeddedDisk is the disk of a state machine, with what is known of it.
 //
-// Package fault has it fill up and damages it. With a full disk, the machine must return an error that wraps the
-// disk's (syscall.ENOSPC) from whatever was called. With a damaged disk, it must return an error when it reads
-// what it has not written, or go on from an earlier place up to which everything is sound.
+// Package fault has it fill up and corrupts it. With a full disk, the state machine must return an error that wraps the
+// disk's (syscall.ENOSPC) from whatever was called. With a corrupt disk, it must return an error when it reads
+// what it has not written, or go on from an earlier index up to which everything is intact.
 type embeddedDisk[C, R any] struct {
 	balsatest.Disk[C, R]
 	given  raft.Index // the last entry that may be on it
 	synced raft.Index // the last entry that must be on it
-	rotten bool       // some of it is damaged
-	said   bool       // a machine has returned an error since
-	fresh  bool       // it took the place of a damaged one, and nothing was synced on it yet
+	rotten bool       // some of it is corrupt
+	said   bool       // a state machine has returned an error since
+	fresh  bool       // it replaced a corrupt one, and nothing was synced on it yet
 
 	failed func() bool // of FailAt, during a call in which it may fail: see diskerror.go
 }
 
-// diskOf returns the disk of a member's machine; nil if the machine keeps nothing, or was never started.
+// diskOf returns the disk of a member's state machine; nil if the state machine keeps nothing, or was never started.
 func (t *trial[C, R]) diskOf(m *cluster.Member) *embeddedDisk[C, R] {
 	d, _ := m.Disk.Embedded.(*embeddedDisk[C, R])
 	return d
 }
 
-// diskFor returns the disk on which a member's machine starts. If a machine has reported damage, its operator has
-// emptied the disk.
+// diskFor returns the disk on which a member's state machine starts. If a state machine has reported corruption, its
+// operator has emptied the disk.
 func (t *trial[C, R]) diskFor(m *cluster.Member) *embeddedDisk[C, R] {
 	d := t.diskOf(m)
 	if d != nil && d.said {
@@ -46,8 +46,8 @@ func (t *trial[C, R]) diskFor(m *cluster.Member) *embeddedDisk[C, R] {
 	return d
 }
 
-// excuses reports whether the machine may return this error. It may say that there is no room if its disk is full,
-// or was when the machine can have met that. It may return any error if its disk is damaged, or has failed.
+// excuses reports whether the state machine may return this error. It may say that there is no space if its disk is
+// full, or was when the state machine can have met that. It may return any error if its disk is corrupt, or has failed.
 func (v *visitor[C, R]) excuses(err error) bool {
 	switch {
 	case v.disk == nil || v.m == nil:
@@ -105,8 +105,8 @@ func (t *trial[C, R]) IsDamaged(m *cluster.Member) bool {
 	return d != nil && d.said
 }
 
-// Replace implements cluster.Embedder. A machine that has not noticed the damage until now is started once more on
-// what it has, apart from the cluster. It executes all later commands, and must answer them as the others did.
+// Replace implements cluster.Embedder. A state machine that has not noticed the corruption until now is started once
+// more on what it has, apart from the cluster. It applies all later commands, and must reply to them as the others did.
 func (t *trial[C, R]) Replace(m *cluster.Member) {
 	d := t.diskOf(m)
 	if d == nil || !d.rotten {

@@ -21,10 +21,10 @@ import (
 )
 
 // logbook is a ledger that keeps its orders in a file, one after the other. The checksum of each goes on from the one
-// before. A restored logbook begins its file with all that it knows. A planted fault changes one of these things.
+// before. A restored logbook starts its file with all that it knows. A planted fault changes one of these things.
 type logbook struct {
 	*ledger
-	// mu guards what follows: Sync is called while commands are executed, and while a snapshot is restored.
+	// mu guards what follows: Sync is called while commands are applied, and while a snapshot is restored.
 	mu   sync.Mutex
 	disk vfs.FS
 	file vfs.File
@@ -35,9 +35,9 @@ type logbook struct {
 }
 
 type plantedLogbook struct {
-	deaf     bool // it takes no notice when a page finds no room
+	deaf     bool // it takes no notice when a page finds no space
 	deafSync bool // nor when a Sync does
-	behind   bool // nor then, and writes after the part of a page that there was room for
+	behind   bool // nor then, and writes after the part of a page that there was space for
 	panics   bool // it panics then
 	vague    bool // it says so in words of its own
 	trusting bool // it reads what is there
@@ -76,7 +76,7 @@ func openLogbook(disk vfs.FS, planted plantedLogbook) (balsa.StateMachine[order,
 	return d, f.Truncate(d.end)
 }
 
-// take takes the page in with which b begins, if there is one.
+// take reads the page at the start of b, if there is one.
 func (d *logbook) take(b []byte) bool {
 	if len(b) < logbookHead {
 		return false
@@ -235,7 +235,7 @@ func TestDiskOfMachine(t *testing.T) {
 	}
 }
 
-// TestDiskErrorsOfMachine: a machine that tells of errors passes, and one that hides those of a Sync does not.
+// TestDiskErrorsOfMachine: a state machine that reports errors passes, and one that hides those of a Sync does not.
 func TestDiskErrorsOfMachine(t *testing.T) {
 	long.Test(t)
 	m := logbooks(plantedLogbook{})

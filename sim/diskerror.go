@@ -12,9 +12,9 @@ import (
 // have come to that operation.
 var diskErrorChances = map[string]int{"Apply": 20, "Sync": 100, "Restore": 300}
 
-// withDiskError calls f, which calls the machine. Perhaps the machine's disk fails meanwhile, from any of its
-// operations on. Then the member dies when f has returned. So the disk is as after a crash at that operation, and the
-// machine has promised whatever it has said since.
+// withDiskError calls f, which calls the state machine. Perhaps the state machine's disk fails meanwhile, from any of
+// its operations on. Then the member dies when f has returned. So the disk is as after a crash at that operation, and
+// the state machine has promised whatever it has said since.
 func (v *visitor[C, R]) withDiskError(what string, f func() error) error {
 	w := v.w
 	if !v.mayHaveDiskError() {

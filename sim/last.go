@@ -11,11 +11,11 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// tail is with how many commands machines are compared at the end of a run.
+// tail is with how many commands state machines are compared at the end of a run.
 const tail = 40
 
-// Last implements cluster.Embedder. What a run has left in the machines shows in how they answer more commands.
-// One machine has its snapshot written late, and others are restored from that.
+// Last implements cluster.Embedder. What a run has left in the state machines shows in how they reply to more commands.
+// One state machine has its snapshot written late, and others are restored from that.
 func (t *trial[C, R]) Last(members []*cluster.Member) {
 	if t.w.Failure != nil || len(members) == 0 {
 		return
@@ -39,7 +39,7 @@ func (t *trial[C, R]) Last(members []*cluster.Member) {
 	}
 }
 
-// applyAll executes the entries in batches.
+// applyAll applies the entries in batches.
 func (v *visitor[C, R]) applyAll(es []host.Entry) {
 	for len(es) > 0 && v.w.Failure == nil {
 		n := 1 + v.w.Rand.IntN(min(len(es), 8))
@@ -55,7 +55,7 @@ func (v *visitor[C, R]) applyAll(es []host.Entry) {
 	}
 }
 
-// comeBack executes the entries, and has the machine die in between.
+// comeBack applies the entries, and has the state machine die in between.
 func (v *visitor[C, R]) comeBack(es []host.Entry) {
 	for len(es) > 0 && v.w.Failure == nil {
 		n := 1 + v.w.Rand.IntN(len(es))
@@ -74,7 +74,7 @@ func (v *visitor[C, R]) comeBack(es []host.Entry) {
 	}
 }
 
-// reopen ends the machine, and returns the one that is then opened on its disk.
+// reopen ends the state machine, and returns the one that is then opened on its disk.
 func (v *visitor[C, R]) reopen() *visitor[C, R] {
 	v.Die()
 	again := &visitor[C, R]{trial: v.trial, m: v.m, name: v.name, disk: v.disk}
@@ -84,8 +84,8 @@ func (v *visitor[C, R]) reopen() *visitor[C, R] {
 	return again
 }
 
-// passOn takes a snapshot, and writes it when half of the entries have been executed. Two machines are then
-// restored from it: a new one, and one that has executed some of the commands before.
+// passOn takes a snapshot, and writes it when half of the entries have been applied. Two state machines are then
+// restored from it: a new one, and one that has applied some of the commands before.
 func (v *visitor[C, R]) passOn(es []host.Entry) {
 	at := v.at
 	var b bytes.Buffer
@@ -115,7 +115,7 @@ func (v *visitor[C, R]) passOn(es []host.Entry) {
 	}
 }
 
-// log returns what was executed after entry from, up to entry to.
+// log returns what was applied after entry from, up to entry to.
 func (t *trial[C, R]) log(from, to raft.Index) (es []host.Entry) {
 	for _, i := range t.order {
 		if x := t.executed[i]; i > from && i <= to {
@@ -125,8 +125,8 @@ func (t *trial[C, R]) log(from, to raft.Index) (es []host.Entry) {
 	return es
 }
 
-// begin restores the machine from a snapshot, and executes the entries after it. A machine that keeps its state
-// dies in between.
+// begin restores the state machine from a snapshot, and applies the entries after it. A state machine that keeps its
+// state dies in between.
 func (v *visitor[C, R]) begin(snapshot []byte, at raft.Index, es []host.Entry) {
 	if v.w.Failure != nil || v.Restore(bytes.NewReader(snapshot), at) != nil {
 		return

@@ -210,7 +210,7 @@ func (m *Machine[C, R]) again(t *testing.T, o Options) error {
 	return nil
 }
 
-// shrunk returns a failure as Test tells it, of a smaller run if there is one.
+// shrunk returns a failure as Test reports it, of a smaller run if there is one.
 func (m *Machine[C, R]) shrunk(t *testing.T, o Options, err error, limit time.Duration) error {
 	first := (*Violation)(nil)
 	if !errors.As(err, &first) {
@@ -229,7 +229,7 @@ func (m *Machine[C, R]) shrunk(t *testing.T, o Options, err error, limit time.Du
 	return asFailed(m.summed(t, o, first), replay(t, o))
 }
 
-// asFailed returns a failure as Test tells it.
+// asFailed returns a failure as Test reports it.
 func asFailed(err error, replay string) error {
 	if v := (*Violation)(nil); errors.As(err, &v) {
 		return &failed{v, front(v, replay)}
@@ -296,7 +296,7 @@ func (f *failed) Error() string { return f.text }
 
 func (f *failed) Unwrap() error { return f.violation }
 
-// summed runs a failed run once more for its summary, and returns how it fails. A machine that depends on
+// summed runs a failed run once more for its summary, and returns how it fails. A state machine that depends on
 // something that it is not given may not fail again: then there is no summary.
 func (m *Machine[C, R]) summed(t *testing.T, o Options, v *Violation) *Violation {
 	o.Story = io.Discard

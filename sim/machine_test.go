@@ -171,7 +171,7 @@ func expect[C, R any](t *testing.T, m Machine[C, R], wants ...string) {
 	expectFrom(t, m, 0, wants...)
 }
 
-// expectFrom begins with another seed than the first. Rare failures are found sooner from there.
+// expectFrom starts with another seed than the first. Rare failures are found sooner from there.
 func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...string) {
 	t.Helper()
 	start := time.Now()
@@ -196,7 +196,7 @@ func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...s
 	}
 }
 
-// ofReference is how a failure goes on of the machine that executes all commands one by one.
+// ofReference is how a failure goes on of the state machine that applies all commands one by one.
 const ofReference = " does not hold: the state machine that applies all commands one by one: Apply of entry N, {Op:sum"
 
 // TestPlanted: each of these breaks one rule.
@@ -326,11 +326,11 @@ type keeper struct {
 	*ledger
 	disk vfs.FS
 
-	placeApart bool // the place is in a file of its own, which is durable at once
+	placeApart bool // the applied index is in a file of its own, which is durable at once
 	lazy       bool // Sync does nothing
-	stays      bool // Restore leaves the place as it was
+	stays      bool // Restore leaves the applied index as it was
 	ahead      bool // Applied says more than it was given
-	checks     bool // the file begins with a checksum, which is looked at
+	checks     bool // the file starts with a checksum, which is looked at
 }
 
 func write(disk vfs.FS, name string, v any, sync bool) error {
@@ -551,7 +551,7 @@ func TestGoroutines(t *testing.T) {
 	}
 }
 
-// closing is a ledger with a goroutine that executes the commands.
+// closing is a ledger with a goroutine that applies the commands.
 type closing struct {
 	*ledger
 	work chan func()
@@ -576,7 +576,7 @@ type hidden struct {
 	balsa.StateMachine[order, string]
 }
 
-// TestPlantedOptions: what answers do not show, or cannot, what a Machine says beside them can.
+// TestPlantedOptions: what replies do not show, or cannot, what a Machine says beside them can.
 func TestPlantedOptions(t *testing.T) {
 	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -620,7 +620,7 @@ func TestPlantedOptions(t *testing.T) {
 	}
 }
 
-// TestMachineRefused: what cannot be run is refused with a reason.
+// TestMachineRefused: what cannot be run is rejected with a reason.
 func TestMachineRefused(t *testing.T) {
 	n := 0
 	for want, spoil := range map[string]func(m *Machine[order, string]){

@@ -88,9 +88,9 @@ func (d *memory) room(bytes int64) {
 	}
 }
 
-// rot damages one to some hundred bytes of a file.
+// rot corrupts one to some hundred bytes of a file.
 func (d *memory) rot(r *rand.Rand) (what string) {
-	synced := d.fs.CrashClone(memfs.CrashConfig{}) // what a crash would keep: nothing else is damaged
+	synced := d.fs.CrashClone(memfs.CrashConfig{}) // what a crash would keep: nothing else is corrupt
 	names := filesIn(synced, ".")
 	for range 8 {
 		if len(names) == 0 {
@@ -116,7 +116,7 @@ func (d *memory) rot(r *rand.Rand) (what string) {
 	return ""
 }
 
-// filesIn returns the files of a folder and of those in it. fs is a copy, without a hook.
+// filesIn returns the files of a directory and of those in it. fs is a copy, without a hook.
 func filesIn(fs *memfs.FS, dir string) (names []string) {
 	in, err := fs.List(dir)
 	if err != nil {

@@ -46,7 +46,7 @@ func (r *rows) Restore(from io.Reader) error {
 }
 
 // writers run on each member, and give it steps one after the other without waiting for their outcomes. When a
-// pipeline has failed they begin another.
+// pipeline has failed they start another.
 type writers struct {
 	*Cluster[step, bool]
 	unordered bool // they use no pipelines

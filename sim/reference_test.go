@@ -36,7 +36,7 @@ func endOf(i, session raft.Index) raft.Entry {
 	return sessionEntry(i, p)
 }
 
-// TestReference plants one wrong decision on what is executed at a time.
+// TestReference plants one wrong decision on what is applied at a time.
 func TestReference(t *testing.T) {
 	all, two := host.SessionLimits{}, host.SessionLimits{SessionsMax: 2}
 	least := host.SessionLimits{OpenMax: 1, AnswersMax: 1}

@@ -127,7 +127,7 @@ func runSeed(t *testing.T, o Options) *Report {
 // failing keeps a second failure from being shrunk beside the first.
 var failing sync.Mutex
 
-// report tells of a failure, and how to see it again.
+// report prints a failure, and how to see it again.
 func report(t *testing.T, o Options, err error) {
 	t.Helper()
 	failing.Lock()
@@ -197,7 +197,7 @@ func (s *total) checkCoverage(t *testing.T) {
 	}
 }
 
-// checkReads demands that every level was asked of members in every state, and answered by leaders and followers.
+// checkReads demands that every level was asked of members in every state, and served by leaders and followers.
 func (s *total) checkReads(t *testing.T) {
 	t.Helper()
 	for l := range s.reads {

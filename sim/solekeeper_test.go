@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// soleLogbook is a logbook that wants no copy of itself, once it has executed some commands.
+// soleLogbook is a logbook that wants no copy of itself, once it has applied some commands.
 type soleLogbook struct {
 	*logbook
 	from       int // so many commands
@@ -38,8 +38,8 @@ func soleLogbooks(planted plantedLogbook, from int, stateBytes int64) Machine[or
 	}
 }
 
-// TestSoleKeeperMachine: machines that keep the only copy of their state pass, from the beginning or from some moment
-// on. Their disks are full at times, and have rot.
+// TestSoleKeeperMachine: state machines that keep the only copy of their state pass, from the beginning or from some
+// moment on. Their disks are full at times, and have rot.
 func TestSoleKeeperMachine(t *testing.T) {
 	long.Test(t)
 	balsatest.Durable(t, soleLogbooks(plantedLogbook{}, 0, 0).Disk, randomOrder,

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// BenchmarkRun says how much time is simulated in a second of processor time, with five members, the usual clients
+// BenchmarkRun says how much time is simulated in a second of CPU time, with five members, the usual clients
 // and all faults.
 func BenchmarkRun(b *testing.B) {
 	var simulated time.Duration

@@ -19,30 +19,30 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// trial is one run with an embedder's machines. It implements cluster.Embedder.
+// trial is one run with an embedder's state machines. It implements cluster.Embedder.
 //
-// It has a machine of its own, the judge, which executes all commands one by one in the order of the log, and is
-// never restarted or restored. The members' machines must answer as the judge does, or as the model does if there
+// It has a state machine of its own, the judge, which applies all commands one by one in the order of the log, and is
+// never restarted or restored. The members' state machines must reply as the judge does, or as the model does if there
 // is one.
 type trial[C, R any] struct {
 	*Machine[C, R]
 	w     *cluster.World
 	codec balsa.Codec[C]
 	t     *testing.T
-	since time.Time // when the run began, by the simulator's clock; zero: machines see the computer's
+	since time.Time // when the run started, by the simulator's clock; zero: state machines see the computer's
 
 	cluster *Cluster[C, R] // as companions see it; nil: there are none
 
 	judge    *visitor[C, R]
 	model    func(balsa.Entry[C, R]) R
 	executed map[raft.Index]*executed[R]
-	empty    any // State of a machine that has executed nothing
+	empty    any // State of a state machine that has applied nothing
 
-	order  []raft.Index // the entries that were executed
+	order  []raft.Index // the entries that were applied
 	opened []balsa.StateMachine[C, R]
-	torn   map[balsa.StateMachine[C, R]]bool // machines that died in the middle of a call
+	torn   map[balsa.StateMachine[C, R]]bool // state machines that died in the middle of a call
 
-	diskCalls uint64 // so far, in which a machine's disk could fail
+	diskCalls uint64 // so far, in which a state machine's disk could fail
 }
 
 // executed is what is known of a command.
@@ -66,7 +66,7 @@ func (m *Machine[C, R]) trial(t *testing.T) *trial[C, R] {
 	return &trial[C, R]{Machine: m, t: t}
 }
 
-// Around implements cluster.Embedder. It gives the machines the simulator's clock.
+// Around implements cluster.Embedder. It gives the state machines the simulator's clock.
 func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error) {
 	if t.RealTime || t.Disk != nil {
 		return run()
@@ -103,7 +103,7 @@ func (t *trial[C, R]) Begin(w *cluster.World) {
 	t.beside()
 }
 
-// adjust has more happen that concerns machines, and makes room for commands and snapshots that are larger than
+// adjust has more happen that concerns state machines, and makes room for commands and snapshots that are larger than
 // registers.
 func (t *trial[C, R]) adjust(k *plan.Knobs) {
 	o := t.w.Options
@@ -129,7 +129,7 @@ func (t *trial[C, R]) adjust(k *plan.Knobs) {
 	}
 }
 
-// harmDisks has the machines' disks fill up and rot more often. It draws from a source of its own.
+// harmDisks has the state machines' disks fill up and become corrupt more often. It draws from a source of its own.
 func (t *trial[C, R]) harmDisks(k *plan.Knobs) {
 	t.w.With(t.w.Stream(plan.OfEmbeddedDisks, 0, 0), func() {
 		more := t.DiskFaults()
@@ -173,15 +173,16 @@ func (t *trial[C, R]) End() {
 		switch {
 		case !ok || t.torn[m]:
 		case t.Disk != nil && t.w.Failure != nil:
-			// The run was broken off. The machine may wait for the end of a snapshot, which nobody writes any more.
+			// The run was broken off. The state machine may wait for the end of a snapshot, which nobody writes any
+			// more.
 			go c.Close()
 		default:
-			c.Close() // its error is a matter for the machine's own tests
+			c.Close() // its error is a matter for the state machine's own tests
 		}
 	}
 }
 
-// judged returns how the command of an entry must be answered. When the first member executes the entry, the judge
+// judged returns the expected reply to the command of an entry. When the first member applies the entry, the judge
 // does, too.
 func (t *trial[C, R]) judged(e *host.Entry) *executed[R] {
 	if x := t.executed[e.Index]; x != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// visitor is the machine of one process of a member, or the judge's. It implements cluster.Embedded.
+// visitor is the state machine of one process of a member, or the judge's. It implements cluster.Embedded.
 type visitor[C, R any] struct {
 	*trial[C, R]
 	m       *cluster.Member // nil: it is the judge's
@@ -27,13 +27,13 @@ type visitor[C, R any] struct {
 	disk    *embeddedDisk[C, R]
 	at      raft.Index  // the last command that is part of the state
 	origin  string      // where the state comes from
-	calls   int         // how many calls are under way
+	calls   int         // how many calls are in progress
 	doing   *host.Entry // the entry that Apply works on; nil: none
 	refused error       // why it could not be opened
 	spoiled bool        // it has returned an error, so its state is not known
 }
 
-// Open makes the machine, or opens the one on its disk.
+// Open makes the state machine, or opens the one on its disk.
 func (v *visitor[C, R]) Open() {
 	v.refused = v.call("New", func() (err error) {
 		if v.disk == nil {
@@ -56,8 +56,8 @@ func (v *visitor[C, R]) Open() {
 // errEnded is what the host is told when the run has failed.
 var errEnded = errors.New("the run has ended")
 
-// call calls the machine. An error or a panic ends the run, except for an error that says what is wrong with the
-// machine's disk.
+// call calls the state machine. An error or a panic ends the run, except for an error that says what is wrong with the
+// state machine's disk.
 func (v *visitor[C, R]) call(what string, f func() error) (err error) {
 	if !v.since.IsZero() {
 		time.Sleep(time.Until(v.since.Add(v.w.Now)))
@@ -92,7 +92,8 @@ func (v *visitor[C, R]) call(what string, f func() error) (err error) {
 	return nil
 }
 
-// ownStack is the machine's part of a stack: from the panic down to the function here that called the machine.
+// ownStack is the state machine's part of a stack: from the panic down to the function here that called the state
+// machine.
 func ownStack(stack string) string {
 	if i := strings.Index(stack, "\npanic("); i >= 0 {
 		stack = stack[i+1:]
@@ -103,7 +104,7 @@ func ownStack(stack string) string {
 	return stack
 }
 
-// history says what has happened to the machine.
+// history says what has happened to the state machine.
 func (v *visitor[C, R]) history() string {
 	switch {
 	case v.origin == "":
@@ -151,7 +152,7 @@ func (v *visitor[C, R]) apply(batch []host.Entry) error {
 	return nil
 }
 
-// rightly names what knows the right answer.
+// rightly names what knows the correct reply.
 func (t *trial[C, R]) rightly() record.Mention {
 	if t.model != nil {
 		return "the model"
@@ -159,7 +160,7 @@ func (t *trial[C, R]) rightly() record.Mention {
 	return t.judge.name
 }
 
-// answers gives the machine a batch, and returns its answers.
+// answers gives the state machine a batch, and returns its replies.
 func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
 	given := make([]R, len(batch))
 	err := v.call("Apply", func() error {
@@ -193,7 +194,7 @@ func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
 	return given, err
 }
 
-// take takes in that the machine is given an entry.
+// take records that the state machine is given an entry.
 func (v *visitor[C, R]) take(e *host.Entry) {
 	v.at, v.doing = e.Index, e
 	if v.disk != nil {
@@ -201,7 +202,7 @@ func (v *visitor[C, R]) take(e *host.Entry) {
 	}
 }
 
-// of names the command that the machine works on.
+// of names the command that the state machine works on.
 func (v *visitor[C, R]) of() record.Mention {
 	if v.doing == nil {
 		return ""
@@ -209,7 +210,7 @@ func (v *visitor[C, R]) of() record.Mention {
 	return record.Mention(fmt.Sprintf(" of entry %d, %s", v.doing.Index, v.executed[v.doing.Index].command))
 }
 
-// state returns what readers see of the machine.
+// state returns what readers see of the state machine.
 func (v *visitor[C, R]) state() (s any) {
 	if v.State != nil && v.machine != nil && v.w.Failure == nil {
 		v.call("State", func() error {
@@ -291,7 +292,7 @@ func (v *visitor[C, R]) compareBytes(at raft.Index, b *bytes.Buffer) {
 	x.written = append(b.Bytes(), []byte{}...)
 }
 
-// watchedWriter remembers its errors, so that they can be told from the machine's own.
+// watchedWriter remembers its errors, so that they can be distinguished from the state machine's own.
 type watchedWriter struct {
 	w    io.Writer
 	err  error
@@ -348,7 +349,7 @@ func (v *visitor[C, R]) Durable() cluster.EmbeddedDurable {
 	return v
 }
 
-// Applied implements cluster.EmbeddedDurable. It checks that the machine has kept what was synced, and nothing
+// Applied implements cluster.EmbeddedDurable. It checks that the state machine has kept what was synced, and nothing
 // that it was not given.
 func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// TestSleep runs clusters whose group sleeps whenever nobody calls.
+// TestSleep runs clusters whose group quiesces whenever nobody calls.
 func TestSleep(t *testing.T) {
 	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }

@@ -6,8 +6,8 @@
 // do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can make at
 // all, and that no other site's page can make them.
 //
-// static/live.html is the page, and main.js is what begins. There is no build step. Whatever bytes users have stored
-// reach the page through text() and element() of page/static/dom.js, as text.
+// static/live.html is the page, and main.js is the entry point. There is no build step. Whatever bytes users have
+// stored reach the page through text() and element() of page/static/dom.js, as text.
 package live
 
 import (
@@ -56,7 +56,7 @@ var (
 const prefix = "/live"
 
 // Handler serves the page at /, its files below /live/, and below /live/v3/ the calls that it makes. It passes these on
-// to calls, which answers them below /v3/. The other pages are beside it: see package page.
+// to calls, which serves them below /v3/. The other pages are beside it: see package page.
 func Handler(calls http.Handler, o Options) http.Handler {
 	mux, others := http.NewServeMux(), page.Handler()
 	mux.Handle("/play", others)
@@ -84,7 +84,7 @@ func Handler(calls http.Handler, o Options) http.Handler {
 	return o.guard(mux)
 }
 
-// onlyJSON refuses what a page of another site can send without asking the server first.
+// onlyJSON rejects what a page of another site can send without asking the server first.
 func onlyJSON(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
@@ -95,7 +95,7 @@ func onlyJSON(h http.Handler) http.Handler {
 	})
 }
 
-// withSecret refuses calls that lack Options.Secret. That is in no cookie, which browsers send to all ports of a host.
+// withSecret rejects calls that lack Options.Secret. That is in no cookie, which browsers send to all ports of a host.
 func (o Options) withSecret(h http.Handler) http.Handler {
 	if o.Secret == "" {
 		return h
@@ -109,7 +109,7 @@ func (o Options) withSecret(h http.Handler) http.Handler {
 	})
 }
 
-// guard refuses requests that browsers make for other sites.
+// guard rejects requests that browsers make for other sites.
 func (o Options) guard(h http.Handler) http.Handler {
 	foreign := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -128,7 +128,7 @@ func (o Options) guard(h http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-		w.Header().Set("Cache-Control", "no-cache") // another version may answer at this address tomorrow
+		w.Header().Set("Cache-Control", "no-cache") // another version may be served at this address tomorrow
 		if r.Method == http.MethodPost {
 			w.Header().Set("Cache-Control", "no-store")
 		}

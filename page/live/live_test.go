@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// calls answers with the path that it is called by.
+// calls responds with the path that it is called by.
 var calls = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "call "+r.URL.Path) })
 
-// ask makes a request as a browser does for a page of the site, and returns the status and the answer.
+// ask makes a request as a browser does for a page of the site, and returns the status and the response.
 func ask(o Options, method, url, site, kind string) (int, string, http.Header) {
 	r := httptest.NewRequest(method, url, strings.NewReader("{}"))
 	if site != "" {

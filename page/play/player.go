@@ -42,7 +42,7 @@ type Player struct {
 	over  bool
 }
 
-// Open begins a run. Nothing has happened yet.
+// Open starts a run. Nothing has happened yet.
 func Open(r Run) (p *Player, err error) {
 	p = &Player{deeds: r.Deeds}
 	if p.run, err = r.open(&p.lines); err != nil {
@@ -81,7 +81,7 @@ func (p *Player) On(until time.Duration, steps int) (ms []Moment) {
 	return ms
 }
 
-// tell lets the story begin the beats that wait for these lines, or for the time that it is.
+// tell starts the story's beats that wait for these lines, or for the time that it is.
 func (p *Player) tell(lines []json.RawMessage) (ms []Moment) {
 	for p.story != nil {
 		deeds, say, begins := p.story.next(&lines, p.run.Now(), p.Header)

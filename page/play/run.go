@@ -33,7 +33,7 @@ type Deed struct {
 	Do   string `json:"do"`
 }
 
-// open begins the run.
+// open starts the run.
 func (r Run) open(trace io.Writer) (source, error) {
 	if r.Calm {
 		if r.Members < 1 {

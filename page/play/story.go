@@ -22,7 +22,7 @@ type Story struct {
 
 // Beat is something that the story says, and perhaps does. A name in braces stands for a member, as {A}.
 type Beat struct {
-	// When has fields of a line of the trace: the beat begins with the first such line after the beat before. Text
+	// When has fields of a line of the trace: the beat starts with the first such line after the beat before. Text
 	// matches if it is a part of the line's, and * matches any value.
 	When map[string]any `json:"when,omitempty"`
 	// After is how many milliseconds of virtual time pass first, if there is no When.
@@ -39,12 +39,12 @@ type Beat struct {
 
 // telling is a story that is being told.
 type telling struct {
-	Story                   // Beats are those that have not begun
+	Story                   // Beats are those that have not started
 	names map[string]string // of members: the number by the name
-	since time.Duration     // when the last beat began
+	since time.Duration     // when the last beat started
 }
 
-// next begins the next beat if its moment has come, and returns what the beat does and says. It takes the lines up to
+// next starts the next beat if its moment has come, and returns what the beat does and says. It takes the lines up to
 // the one that the beat has waited for.
 func (t *telling) next(lines *[]json.RawMessage, now time.Duration, header json.RawMessage) (
 	deeds []string, say string, begins bool,

@@ -35,7 +35,7 @@ func TestWasm(t *testing.T) {
 	}
 }
 
-// BenchmarkWasm measures the program that browsers get, with all that it tells the page. The start of node counts.
+// BenchmarkWasm measures the program that browsers get, with all that it sends to the page. The start of node counts.
 func BenchmarkWasm(b *testing.B) {
 	for name, run := range map[string]Run{"calm": {Calm: true, Members: 3}, "faults": {Flags: "members=3"}} {
 		b.Run(name, func(b *testing.B) {

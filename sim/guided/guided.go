@@ -1,8 +1,8 @@
 // Package guided runs simulations step by step, and lets the caller act between two steps. This package is an
 // implementation detail: it serves the playground. Its API is kept compatible, but is not extended.
 //
-// It does not import package sim, which knows the machines of embedders. With those a browser would have to load TLS
-// and package testing, too.
+// It does not import package sim, which knows the state machines of embedders. With those a browser would have to load
+// TLS and package testing, too.
 package guided
 
 import (
@@ -26,12 +26,12 @@ type Run struct {
 	over bool
 }
 
-// Begin begins the run that sim.Run plays. Nothing has happened yet.
+// Begin starts the run that sim.Run plays. Nothing has happened yet.
 func Begin(o plan.Options) (*Run, error) {
 	return begin(o, plan.Attempt{}, func(w *cluster.World) { whole.Play(w) })
 }
 
-// BeginCalm begins a run of o.Members servers in which nothing goes wrong and no client asks, unless Do says so. It
+// BeginCalm starts a run of o.Members servers in which nothing goes wrong and no client asks, unless Do says so. It
 // has no end.
 func BeginCalm(o plan.Options) (*Run, error) {
 	o.Without, _ = plan.ParseDecisions("calls")

@@ -10,7 +10,7 @@ import (
 )
 
 // DrawKnobs decides on a run. The order in which it draws is part of every seed's run. embedder says that the
-// machines are an embedder's.
+// state machines are an embedder's.
 func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 	k := Knobs{
 		Members:  loop.Pick(r, 1, 3, 3, 3, 3, 5, 5, 5),
@@ -93,7 +93,7 @@ func (k *Knobs) drawMonotonic(o Options) {
 	k.Leases.Monotonic = loop.Pick(r, 0, 0, 100+r.IntN(500))
 }
 
-// drawSleep has the group sleep whenever it can, from a source of its own.
+// drawSleep has the group quiesce whenever it can, from a source of its own.
 func (k *Knobs) drawSleep(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfSleep)))
 	k.Sleep = loop.Pick(r, Tick, Tick, 5*Tick, k.ElectionTimeout())
@@ -102,9 +102,9 @@ func (k *Knobs) drawSleep(o Options) {
 	k.Raft.FirstLeader = raft.NodeID(loop.Pick(r, 0, 1, k.Members))
 }
 
-// drawRemovals has hosts remove the group, from a source of its own. No data folder is lost or damaged in such a run:
-// together with what is removed, that would be more than a cluster can lose. Nor does a machine keep its state itself,
-// because the host does not remove that.
+// drawRemovals has hosts remove the group, from a source of its own. No data directory is lost or corrupt in such a
+// run: together with what is removed, that would be more than a cluster can lose. Nor does a state machine keep its
+// state itself, because the host does not remove that.
 func (k *Knobs) drawRemovals(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfRemovals)))
 	if o.Members == 0 {
@@ -134,7 +134,7 @@ func (k *Knobs) drawGroups(o Options) {
 	k.Drawn, k.Ruin = k.Faults, false
 }
 
-// drawAlone decides whether machines that keep their state want no copy of it, from a source of its own.
+// drawAlone decides whether state machines that keep their state want no copy of it, from a source of its own.
 func (k *Knobs) drawAlone(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofSoleKeepers)))
 	if k.Keeps && r.IntN(3) == 0 {
@@ -180,7 +180,7 @@ func (k *Knobs) drawDisks(o Options, embedder bool) {
 	k.SetBack = r.IntN(4) == 0
 }
 
-// drawSingly takes in each fault with a source of its own, or leaves it out.
+// drawSingly includes each fault with a source of its own, or leaves it out.
 func (k *Knobs) drawSingly(o Options) {
 	for i := range KindsOfFaults {
 		r := rand.New(rand.NewPCG(o.Seed, loop.Mix(loop.Mix(0, ofItself), uint64(i))))

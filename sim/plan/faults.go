@@ -20,7 +20,7 @@ const (
 	FaultPartition
 	// FaultCut cuts single directions of single links.
 	FaultCut
-	// FaultPause stops a member's process for a while, as if no time passed; or it suspends the member's machine,
+	// FaultPause stops a member's process for a while, as if no time passed; or it suspends the member's host machine,
 	// whose clock then stands still.
 	FaultPause
 	// FaultSlowDisk makes a member's writes and reads take long.
@@ -40,13 +40,13 @@ const (
 	// FaultReorder lets messages overtake each other. Without it a link keeps their order, except for late
 	// messages.
 	FaultReorder
-	// FaultTransfer asks a leader to hand the lead over.
+	// FaultTransfer asks a leader to transfer leadership.
 	FaultTransfer
 	// FaultMembers adds, removes, promotes and demotes members.
 	FaultMembers
-	// FaultWipe takes a member's data folder away. The member must then be replaced.
+	// FaultWipe takes a member's data directory away. The member must then be replaced.
 	FaultWipe
-	// FaultStall leaves a member's writes and syncs without an answer for seconds.
+	// FaultStall blocks a member's writes and syncs for seconds.
 	FaultStall
 	// FaultClock changes how fast members' clocks go, within the bound that the members are told.
 	FaultClock
@@ -68,8 +68,8 @@ const (
 	// FaultJump makes a member's clock jump forward. It may jump farther than leases bear: then lease reads, and
 	// nothing else, may be old (see balsa.Config.ClockDrift).
 	FaultJump
-	// FaultRecycle removes a member and adds it again under its id with an empty folder. Then it starts the old
-	// folder in place of the new one.
+	// FaultRecycle removes a member and adds it again under its id with an empty directory. Then it starts the old
+	// directory in place of the new one.
 	FaultRecycle
 	// FaultTear lets a loss of power tear sectors that were not synced: one part has what was written, and the
 	// other what was there before.
@@ -77,12 +77,12 @@ const (
 	// FaultReadError fails one read of a member's disk: of its log, of a snapshot, or of a file with which it
 	// starts. If the member stops, it is restarted later.
 	FaultReadError
-	// FaultFull leaves a member's disk little room or none, for a while or until everything is mended. If the
-	// member stops, it is restarted later. The disk of an embedder's machine fills up too, if it has a Disk.Room.
+	// FaultFull leaves a member's disk little free space or none, for a while or until everything is mended. If the
+	// member stops, it is restarted later. The disk of an embedder's state machine fills up too, if it has a Disk.Room.
 	FaultFull
 	// FaultRot flips bits in a member's files, truncates them or deletes them. The member must repair them. In a
-	// few runs more members are damaged than a cluster can lose. The disk of an embedder's machine that has
-	// FindsRot is damaged too, and the machine is then given an empty one.
+	// few runs more members are corrupt than a cluster can lose. The disk of an embedder's state machine that has
+	// FindsRot is corrupt too, and the state machine is then given an empty one.
 	FaultRot
 	// FaultNone lets nothing go wrong.
 	FaultNone

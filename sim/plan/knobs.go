@@ -8,10 +8,10 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Knobs are what a seed decides before the run begins. Limits are often tiny, so that what they guard happens all
+// Knobs are what a seed decides before the run starts. Limits are often tiny, so that what they guard happens all
 // the time.
 type Knobs struct {
-	Members  int // with which the cluster begins
+	Members  int // with which the cluster starts
 	Spares   int // other servers, which can become members
 	Duration time.Duration
 	Drawn    Faults // kinds of faults, by the seed or by the options
@@ -41,9 +41,9 @@ type Knobs struct {
 	BurstMax   int           // how many writes a client hands in at once, at most
 	ValueBytes int           // padding of a value, at most
 
-	Ruin    bool // rot may damage more members than the cluster can do without
+	Ruin    bool // corruption may affect more members than the cluster can do without
 	SetBack bool // wall clocks may show less at a start than at the one before
-	Keeps   bool // machines keep their state on their member's disk themselves
+	Keeps   bool // state machines keep their state on their member's disk themselves
 	Alone   Alone
 
 	SessionClients int // clients with sessions
@@ -60,10 +60,10 @@ type Knobs struct {
 	Kinds      [MessageKinds]messageFaults
 }
 
-// Alone says when machines that keep their state want no copy of it on their member: see host.SoleKeeper.
+// Alone says when state machines that keep their state want no copy of it on their member: see host.SoleKeeper.
 type Alone struct {
 	Yes        bool
-	From       time.Duration // since the run began
+	From       time.Duration // since the run started
 	StateBytes int64         // what they say to have
 }
 

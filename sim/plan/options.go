@@ -12,7 +12,7 @@ import (
 // Options say which run is wanted. What is zero, the seed decides.
 type Options struct {
 	Seed uint64
-	// Members is with how many members the cluster begins, up to 9. The seed chooses 1, 3 or 5.
+	// Members is the initial number of members, up to 9. The seed chooses 1, 3 or 5.
 	Members int
 	// Duration is for how long faults and clients go on, in virtual time. The seed chooses 30 to 90 seconds. After
 	// that everything is mended, and the run goes on for some time.
@@ -46,7 +46,7 @@ type Attempt struct {
 	Calm     bool           // nothing goes wrong by itself, and no client asks: see Knobs.Calm
 }
 
-// Decides takes in a decision that the run has.
+// Decides records a decision that the run has.
 func (a *Attempt) Decides(d Decision) {
 	if a.Decided != nil {
 		a.Decided(d)
@@ -125,7 +125,7 @@ const HasArchive = runtime.GOOS != "js"
 // workloadGroups has hosts with many groups.
 const workloadGroups = "groups"
 
-// workloadSleep has clients that come seldom, and a group that sleeps when nobody does.
+// workloadSleep has clients that come seldom, and a group that quiesces when nobody does.
 const workloadSleep = "sleep"
 
 // workloadRemovals has hosts that remove the group from time to time, and join it again.

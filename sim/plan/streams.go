@@ -9,7 +9,7 @@ package plan
 //
 // The numbers are part of every seed's run: a new purpose comes last.
 const (
-	ofKnobs = iota // what the run begins with
+	ofKnobs = iota // what the run starts with
 	OfNemesis
 	OfClient
 	OfMember

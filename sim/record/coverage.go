@@ -132,7 +132,7 @@ const (
 	RefusedStays
 	MovedAndListed
 	OlderThanShown
-	// These come up in runs in which the group sleeps.
+	// These come up in runs in which the group quiesces.
 	Sleeps
 	WakesForLeader
 	SleepsWithout
@@ -307,7 +307,7 @@ var activityMeanings = [activities]string{
 	"it began less than an election timeout ago",
 }
 
-// Struck takes in that a fault strikes. doing is the set of activities that go on, a bit each.
+// Struck records that a fault strikes. doing is the set of activities that go on, a bit each.
 func (r *Recorder) Struck(f plan.Faults, doing uint32) {
 	row := &r.Report.Coverage.Pairs[bits.TrailingZeros64(uint64(f))]
 	for a := range row {
@@ -315,7 +315,7 @@ func (r *Recorder) Struck(f plan.Faults, doing uint32) {
 	}
 }
 
-// Reach takes in that a situation has come up.
+// Reach records that a situation has come up.
 func (r *Recorder) Reach(s State) { r.Report.Coverage.States[s]++ }
 
 // ReachIf is Reach if yes holds.
@@ -443,7 +443,7 @@ var rareWith = map[plan.Faults][]Activity{
 func runsFor(f plan.Faults, a Activity) int {
 	switch {
 	case f == plan.FaultWipe && (a == DoesCatchUp || a == DoesJoint):
-		return cannotBe // a folder is wiped only while the configuration is at rest
+		return cannotBe // a directory is wiped only while the configuration is at rest
 	case f == plan.FaultRot && a == DoesJoint:
 		return 5 * runsMany
 	case slices.Contains(rareWith[f], a):

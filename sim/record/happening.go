@@ -48,7 +48,7 @@ type Diary struct {
 	Sends map[uint64]int // where in all the sending of a message is, by the message's id
 }
 
-// add takes in a line of the trace. It keeps no bytes that members hold.
+// add records a line of the trace. It keeps no bytes that members hold.
 func (d *Diary) add(h Happening) {
 	if m, ok := h.msg.(raft.AppendEntries); ok {
 		h.entries, m.Entries = placesOf(m.Entries), nil
@@ -183,7 +183,7 @@ func DescribeSaves(batch []wal.Save) string {
 	return strings.Join(parts, "; ")
 }
 
-// DescribeConfiguration lists the members, and the data folder of each.
+// DescribeConfiguration lists the members, and the data directory of each.
 func DescribeConfiguration(cfg raft.Configuration) string {
 	text := cfg.String()
 	for _, m := range cfg.Members {

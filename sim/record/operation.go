@@ -35,19 +35,19 @@ type Operation struct {
 	Call    uint64 // Call and Return are numbers of events, and order the operations of a run
 	Return  uint64 // Never if the outcome is unknown, because the effect may come at any time
 	Outcome Outcome
-	Index   raft.Index // of an applied write, its place in the log; of a read, the last entry that its answer reflects
+	Index   raft.Index // of an applied write, its log index; of a read, the last entry that its response reflects
 }
 
 // Never is the Return of an operation whose end is not known.
 const Never = ^uint64(0)
 
-// Call is what the record has of a client's call. The client goes on filling it in while the call is under way. So
+// Call is what the record has of a client's call. The client goes on filling it in while the call is in flight. So
 // a story, which is told at the end, knows how each call has ended.
 type Call struct {
 	Operation
 	Ended   bool
 	Err     error      // of a write that has ended
-	Control bool       // it writes nothing: a session begins or ends
+	Control bool       // it writes nothing: a session starts or ends
 	Leaving bool       // a session ends
 	Level   plan.Level // of a read
 	Floor   raft.Index // of a read: what it must reflect
@@ -129,7 +129,7 @@ func reason(err error) string {
 	return strings.ReplaceAll(text, "balsa: ", "")
 }
 
-// vain reports whether a call has no effect and no answer, and never will have one.
+// vain reports whether a call has no effect and no response, and never will have one.
 func (op *Call) vain() bool {
 	return op.Outcome == OutcomeRefused || op.Ended && !op.Write && op.Outcome != OutcomeApplied
 }

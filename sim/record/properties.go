@@ -173,7 +173,7 @@ var Properties = map[string]property{
 		"raft/invariant.go, internal/must", aboutMembers,
 	},
 
-	// Machines of an embedder: see Test.
+	// State machines of an embedder: see Test.
 	"Command": {
 		"A command can be encoded and decoded.",
 		"sim.Machine", aboutMembers,

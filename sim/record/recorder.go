@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Recorder takes in what happens in a run, and keeps what is to be left of it: counts, the first failure, a trace
+// Recorder observes what happens in a run, and keeps what is to be left of it: counts, the first failure, a trace
 // for programs and a story for people.
 type Recorder struct {
 	*loop.Loop

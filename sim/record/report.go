@@ -18,10 +18,10 @@ type Report struct {
 	Recovery time.Duration // how long the mended cluster took until all was well
 
 	Counts
-	// LackedRoom is how often an embedder's machines said that their disk is full, and NoticedRot how often they
-	// said that it is damaged.
+	// LackedRoom is how often an embedder's state machines said that their disk is full, and NoticedRot how often they
+	// said that it is corrupt.
 	LackedRoom, NoticedRot int
-	// DiskErrorsOfMachines is how often the disk of an embedder's machine has failed in the middle of a call.
+	// DiskErrorsOfMachines is how often the disk of an embedder's state machine has failed in the middle of a call.
 	DiskErrorsOfMachines int
 
 	Coverage Coverage
@@ -29,7 +29,7 @@ type Report struct {
 	// ReadsBy counts reads by level and by the state of the member that was asked.
 	ReadsBy ReadCounts
 
-	// History is what the clients did, in the order in which it ended. Reads without an answer are left out, and
+	// History is what the clients did, in the order in which it ended. Reads without a response are left out, and
 	// so are reads that may be old.
 	History []Operation
 }
@@ -50,36 +50,36 @@ type Counts struct {
 	Committed, Applied         int
 	Forwards, ForwardRefusals  int
 	Writes, Refused, Unknown   int
-	Sessions, SessionsExpired  int // sessions begun; and tries of commands whose session was forgotten
+	Sessions, SessionsExpired  int // sessions started; and tries of commands whose session was forgotten
 	Tries                      int // of commands of sessions
-	AnsweredAgain              int // of the tries, those of a command that had been executed before
-	AnsweredFromSnapshots      int // of these, those at a member that has the answer from a snapshot
-	AnswersLost                int // answers to commands of sessions, lost for lack of room
+	AnsweredAgain              int // of the tries, those of a command that had been applied before
+	AnsweredFromSnapshots      int // of these, those at a member that has the response from a snapshot
+	AnswersLost                int // responses to commands of sessions, lost for lack of space
 	Reads, ReadsUnanswered     int
-	Snapshots, Compactions     int // snapshots taken; and logs that were made to begin later
+	Snapshots, Compactions     int // snapshots taken; and logs that were made to start later
 	Streams, StreamsResumed    int // of snapshots to members; and those that found a part of it there
 	Chunks, Restores           int
-	StartsBehind               int // starts with a log that begins after a snapshot
+	StartsBehind               int // starts with a log that starts after a snapshot
 	ResetsAtStart              int // starts with a snapshot that was newer than the log
 	SnapshotErrors             int // errors of a disk that do not stop the member
 	ReadErrors                 int // of disks
-	Full                       int // disks with little room
-	Rots                       int // damages to bytes that were synced
+	Full                       int // disks with little free space
+	Rots                       int // corruptions of bytes that were synced
 	ChunksLost                 int // in a mended cluster, on purpose
 	Transfers                  int // asked for
 	TransfersDone              int
 	TransfersFailed            int
 	Changes, ChangesDone       int // of the members
-	Recycled                   int // members that come back with empty folders
-	LostStates                 int // starts of machines that had lost the only copy of their state
+	Recycled                   int // members that come back with empty directories
+	LostStates                 int // starts of state machines that had lost the only copy of their state
 	Survivors                  int // copies of disks on which a member went on alone
-	Backups, Restored          int // backups of running members; and clusters that began with one
-	// Removals are members that stopped because they were removed, Wipes are data folders that were lost, and
-	// Refusals are members that stopped because the others refuse their folder.
+	Backups, Restored          int // backups of running members; and clusters that were bootstrapped from one
+	// Removals are members that stopped because they were removed, Wipes are data directories that were lost, and
+	// Refusals are members that stopped because the others reject their directory.
 	Removals, Wipes, Refusals int
-	ReadsUnderLease           int // reads answered by a lease
-	ReadsNotOld               int // reads answered because an earlier answer was not too old
-	ReadsOfDeposed            int // reads begun at a member that believed to lead, when a later leader had committed
+	ReadsUnderLease           int // reads served under a lease
+	ReadsNotOld               int // reads served because an earlier response was not too old
+	ReadsOfDeposed            int // reads started at a member that believed to lead, when a later leader had committed
 }
 
 // Violation says which property did not hold, and how to see it again.
@@ -108,7 +108,7 @@ type Condition uint8
 const (
 	Leads     Condition = iota
 	Deposed             // it believes to lead, and a later term has a leader
-	HandsOver           // it leads, and a transfer is under way
+	HandsOver           // it leads, and a transfer is in progress
 	Follows
 	Learns
 	Stands // for election, or it knows no leader

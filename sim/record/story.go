@@ -22,7 +22,7 @@ type story struct {
 type told struct {
 	at     time.Duration
 	text   string
-	op     *Call // the call that begins or ends; nil: another line
+	op     *Call // the call that starts or ends; nil: another line
 	ends   bool
 	repeat bool // the line says the same as one shortly before it
 }
@@ -34,7 +34,7 @@ func (r *Recorder) Tell(format string, args ...any) {
 	}
 }
 
-// TellCall adds that a call begins or ends.
+// TellCall adds that a call starts or ends.
 func (r *Recorder) TellCall(op *Call, ends bool) {
 	if r.Story == nil {
 		return
@@ -81,7 +81,7 @@ func (r *Recorder) TellEvent(id raft.NodeID, e raft.Event) {
 	r.Story.lines = append(r.Story.lines, told{at: r.Now, text: fmt.Sprintf("n%d %s", id, text), repeat: repeat})
 }
 
-// repeatsMax is how many different texts are remembered, so that each is told once while they repeat. A cluster
+// repeatsMax is how many different texts are remembered, so that each is printed once while they repeat. A cluster
 // that gets nowhere says a few texts in turn.
 const repeatsMax = 4
 
@@ -106,7 +106,7 @@ const notation = "n1 is member 1, t3 is term 3, 36:t3 is entry 36 of term 3, [36
 const notationShort = "Repeated events such as heartbeats are omitted, and rejected calls take one line. --all " +
 	"prints everything; --trace writes it as data.\n"
 
-// storyMax is how many lines are told. A cluster that gets nowhere for minutes says little in many lines, so those
+// storyMax is how many lines are printed. A cluster that gets nowhere for minutes says little in many lines, so those
 // in the middle are left out.
 const storyMax = 6000
 

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestFold: what is refused is one line, what repeats is none, and the rest stays.
+// TestFold: what is rejected is one line, what repeats is none, and the rest stays.
 func TestFold(t *testing.T) {
 	var lines []told
 	w := NewRecorder(loop.NewLoop(1), plan.Options{})

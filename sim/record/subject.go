@@ -21,7 +21,7 @@ type Subject struct {
 	call *Call
 }
 
-// EntryAt is a place in logs. A term of zero means any term.
+// EntryAt is a log position. A term of zero means any term.
 type EntryAt struct {
 	Index raft.Index
 	Term  raft.Term

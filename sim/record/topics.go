@@ -152,7 +152,7 @@ func (t *trails) entrySent(h *Happening, i raft.Index) (int, string) {
 		if near {
 			weight := bearing
 			if note != "" {
-				weight = central // it is to be refused
+				weight = central // it is to be rejected
 			}
 			return t.once(weight, fmt.Sprint("near", h.Peer, h.Node, m.Term, note)), note
 		}

@@ -28,7 +28,7 @@ type TraceHeader struct {
 	Seed    uint64        `json:"seed"`
 	Flags   string        `json:"flags,omitempty"` // of balsa sim replay, but for the seed
 	Servers []raft.NodeID `json:"servers"`         // all servers that there can be
-	Members []raft.NodeID `json:"members"`         // with which the cluster begins
+	Members []raft.NodeID `json:"members"`         // with which the cluster starts
 	Knobs   string        `json:"knobs"`           // what the seed has decided, for people
 }
 
@@ -76,7 +76,7 @@ type TraceStatus struct {
 	Terms    []TraceTerm   `json:"terms,omitempty"` // of the entries First to Last
 }
 
-// TraceTerm says that entries have a term, from From up to where the next TraceTerm begins.
+// TraceTerm says that entries have a term, from From up to where the next TraceTerm starts.
 type TraceTerm struct {
 	From raft.Index `json:"from"`
 	Term raft.Term  `json:"term"`
@@ -99,7 +99,7 @@ type TraceCall struct {
 
 // The kinds of lines.
 const (
-	TraceStart  = "start"  // a process begins
+	TraceStart  = "start"  // a process starts
 	TraceDeath  = "death"  // a process ends
 	TraceEvent  = "event"  // something that a core says of itself; What is the name of a raft.EventKind
 	TraceState  = "status" // what a member says of itself has changed
@@ -110,9 +110,9 @@ const (
 	TraceSaved  = "saved"   // something is durable
 	TraceFault  = "fault"   // one of the run's decisions; Text has its name
 	TraceLinks  = "links"   // which links are cut has changed
-	TraceBegin  = "call"    // a client's call begins
+	TraceBegin  = "call"    // a client's call starts
 	TraceEnd    = "answer"  // a client's call ends
-	TraceRest   = "restore" // a machine continues from a snapshot
+	TraceRest   = "restore" // a state machine continues from a snapshot
 	TraceMended = "mended"  // nothing goes wrong from now on
 	TraceFailed = "failed"  // a property does not hold; What names it. The last line of such a run
 	TraceDone   = "done"    // the last line of a run in which all held
@@ -210,7 +210,7 @@ func (r *Recorder) RecordStatus(id raft.NodeID, incarnation int, s raft.Status) 
 	}
 }
 
-// RecordCall adds that a client's call begins or has ended.
+// RecordCall adds that a client's call starts or has ended.
 func (r *Recorder) RecordCall(op *Call, ended bool) {
 	if r.Lines == nil {
 		return

@@ -47,7 +47,7 @@ type trails struct {
 	commit  map[raft.NodeID]raft.Index
 	seen    map[string]bool // what has been shown once: it matters less the next time
 	until   map[string]int  // where in the diary the last happening of a member and a kind is
-	cuts    map[int]bool    // places in the diary at which a message truncates the entry that matters
+	cuts    map[int]bool    // positions in the diary at which a message truncates the entry that matters
 	// before has, for each term of the entry that matters, the term of the entry before it where it was first
 	// saved.
 	before map[raft.Term]raft.Term

@@ -18,7 +18,7 @@ var player *play.Player
 
 func main() {
 	js.Global().Set("balsa", map[string]any{
-		// open begins a run, in place of the one before.
+		// open starts a run that replaces the previous one.
 		"open": function(func(args []js.Value) (any, error) {
 			var r play.Run
 			if err := json.Unmarshal([]byte(args[0].String()), &r); err != nil {

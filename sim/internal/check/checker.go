@@ -9,7 +9,7 @@ import (
 
 // Checker knows what has happened in the whole cluster, and checks the properties that bind several members, or
 // several incarnations of one. What it knows comes from outside of the members' memories: messages on the wire,
-// batches that are durable, commands that are executed, and what members report of themselves.
+// batches that are durable, commands that are applied, and what members report of themselves.
 //
 // To check another property:
 //
@@ -33,8 +33,8 @@ type Checker struct {
 	votes      map[ballot]raft.NodeID
 	campaigns  map[ballot]place         // the last entry of each candidate
 	handed     map[ballot]bool          // elections that a leader has asked for
-	asked      map[askedBy]uint64       // the data folder with which a candidate last asked for a vote
-	folders    map[raft.NodeID][]uint64 // incarnations of the data folders with which a member has voted
+	asked      map[askedBy]uint64       // the data directory with which a candidate last asked for a vote
+	folders    map[raft.NodeID][]uint64 // incarnations of the data directories with which a member has voted
 
 	// Logs: log.go and commits.go.
 	entries   map[place]linked                       // every entry that was ever seen
@@ -44,7 +44,7 @@ type Checker struct {
 	Jumps     []time.Duration                        // when clocks have jumped farther than leases bear, of late
 
 	// Commands and sessions: machines.go and sessions.go.
-	written   map[uint64]raft.Index // where the command that writes a value was executed
+	written   map[uint64]raft.Index // where the command that writes a value was applied
 	refused   map[uint64]bool       // values whose clients were told that they will never be written
 	sessionOf map[uint64]raft.Index // of values that are written in sessions
 	gone      map[raft.Index]bool   // sessions of which clients were told that they have expired
@@ -54,10 +54,11 @@ type Checker struct {
 	reference reference
 
 	// Snapshots on their way: snapshots.go.
-	streams map[streamed]uint64   // how many bytes were sent
-	sizes   map[streamed]uint64   // see sized
-	spared  map[streamed]bool     // the leader keeps what comes after the snapshot: see checkSpared
-	filled  map[ballot]raft.Index // by member, its folder, and the leader's term: the last snapshot that it has all of
+	streams map[streamed]uint64 // how many bytes were sent
+	sizes   map[streamed]uint64 // see sized
+	spared  map[streamed]bool   // the leader keeps what comes after the snapshot: see checkSpared
+	// by member, its directory, and the leader's term: the last snapshot that it has all of
+	filled map[ballot]raft.Index
 
 	// Members: configurations.go.
 	Configurations configurations
@@ -102,7 +103,7 @@ func BeginChecks(w *cluster.World) {
 	}
 }
 
-// Event takes in an event that a core reports.
+// Event records an event that a core reports.
 func Event(m *cluster.Member, e raft.Event) {
 	c := CheckerOf(m.W)
 	c.W.Report.Events[e.Kind]++
@@ -118,7 +119,7 @@ func Event(m *cluster.Member, e raft.Event) {
 	}
 }
 
-// Sent takes in a message at the moment that it leaves its sender.
+// Sent records a message at the moment that it leaves its sender.
 func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	c := CheckerOf(m.W)
 	if m.DiskFailed && m.Host.Err() != nil {
@@ -164,14 +165,14 @@ func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	}
 }
 
-// Observe takes in the status of a member after a step.
+// Observe records the status of a member after a step.
 func Observe(m *cluster.Member, s raft.Status) {
 	c := CheckerOf(m.W)
 	c.machineAt(m, s.AppliedIndex)
 	c.Says(m, s)
 }
 
-// Says takes in which entries a member says to be committed, and by which configuration it goes.
+// Says records which entries a member says to be committed, and by which configuration it goes.
 func (c *Checker) Says(m *cluster.Member, s raft.Status) {
 	if s.CommitIndex < m.Commit {
 		c.W.Fail("Commit Monotone", "n%d's commitIndex falls from %d to %d", m.ID, m.Commit, s.CommitIndex)

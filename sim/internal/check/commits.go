@@ -16,7 +16,7 @@ type Committed struct {
 	term     raft.Term
 	in       raft.Term     // the term in which it was first declared committed
 	At       time.Duration // when that was
-	executed bool          // it was, by some machine; state is the machine's state after it
+	executed bool          // some state machine has applied it; state is the state machine's state after it
 	state    uint64
 }
 
@@ -38,7 +38,7 @@ func (c *Checker) CommittedEntry(i raft.Index) cluster.EntrySum {
 	return cluster.EntrySum{Term: term, Sum: c.entries[place{i, term}].sum}
 }
 
-// commits takes in that the leader of a term says that entries up to last are committed.
+// commits records that the leader of a term says that entries up to last are committed.
 func (c *Checker) commits(m *cluster.Member, term raft.Term, last raft.Index) {
 	before := c.CommittedTo() + 1
 	if last < before {
@@ -114,13 +114,13 @@ func (c *Checker) holders(i raft.Index) (s string) {
 
 // held returns the entry at i that counts as being on a member's disk. What is at or before the newest snapshot is
 // in the snapshot. If the log does not have the snapshot's last entry, whatever the log has after it does not
-// count: after a restart, the member's log would begin anew after the snapshot.
+// count: after a restart, the member's log would restart after the snapshot.
 func (c *Checker) held(m *cluster.Member, i raft.Index) cluster.EntrySum {
 	return entryIn(cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable}, c, i)
 }
 
 // counts reports whether a leader may count on a member for the entry of that term at i. What was in a lost data
-// folder counts, too. Its member will not vote again, so every later majority has another member that had the
+// directory counts, too. Its member will not vote again, so every later majority has another member that had the
 // entry. And so does what a host had when it removed the group: the member will vote as if it still had that.
 func (c *Checker) counts(m *cluster.Member, i raft.Index, term raft.Term) bool {
 	if m.Shelf != nil && entryIn(m.Shelf.Has, c, i).Term == term {
@@ -130,7 +130,7 @@ func (c *Checker) counts(m *cluster.Member, i raft.Index, term raft.Term) bool {
 	return c.held(m, i).Term == term || m.Wiped && had(m.Had) || slices.ContainsFunc(m.Disk.Former, had)
 }
 
-// entryIn returns the entry at i that counts as being in a data folder: see held.
+// entryIn returns the entry at i that counts as being in a data directory: see held.
 func entryIn(f cluster.Folder, c *Checker, i raft.Index) cluster.EntrySum {
 	switch {
 	case i == 0 || i > f.Snapshot.Index && f.Log.At(f.Snapshot.Index).Term != f.Snapshot.Term:

@@ -19,7 +19,7 @@ type configurations struct {
 
 	begun   map[uint64]bool          // changes of which a configuration is committed
 	done    map[uint64][]raft.Member // changes that have ended, and what the members are since
-	Refused map[uint64]bool          // changes of which an operator was told that they have not begun
+	Refused map[uint64]bool          // changes of which an operator was told that they have not started
 	Bases   map[uint64]uint64        // the change before, as the operator knew it when it decided on this one
 
 	lastChange    uint64 // the last that is committed
@@ -36,7 +36,7 @@ func newConfigurations(first raft.Configuration) configurations {
 	}
 }
 
-// seeConfiguration takes in an entry that may be a configuration.
+// seeConfiguration records an entry that may be a configuration.
 func (c *Checker) seeConfiguration(m *cluster.Member, e *raft.Entry) {
 	if e.Type != raft.EntryConfiguration {
 		return
@@ -60,7 +60,7 @@ func (c *Checker) noteConfiguration(m *cluster.Member, at place, cfg raft.Config
 	}
 }
 
-// notSent takes in the configuration that a leader has in force. It counts already, even if the leader has neither
+// notSent records the configuration that a leader has in force. It counts already, even if the leader has neither
 // sent nor saved it yet. Noted here, it is compared with what the leader sends later.
 func (c *Checker) notSent(m *cluster.Member, term raft.Term) {
 	if m.Group == nil {
@@ -77,7 +77,7 @@ func (c *Checker) notSent(m *cluster.Member, term raft.Term) {
 	}
 }
 
-// notSeen takes in a configuration that nobody could see. Within one step, a leader can take a joint configuration
+// notSeen records a configuration that nobody could see. Within one step, a leader can take a joint configuration
 // back, go by what is left, and lose that to the next leader. What was left is the old half of the joint
 // configuration.
 func (c *Checker) notSeen(m *cluster.Member, term raft.Term) {
@@ -195,7 +195,7 @@ func appendWithTarget(of []raft.Configuration, cfg raft.Configuration) []raft.Co
 	return append(of, raft.NewConfiguration(voters...))
 }
 
-// committedChange takes in that a configuration is committed, and each is in its turn. Its change must have been
+// committedChange records that a configuration is committed, and each is in its turn. Its change must have been
 // decided on the members that the change before it has made. Otherwise it could undo a change that its operator
 // did not know of.
 func (c *Checker) committedChange(cfg raft.Configuration) {
@@ -207,25 +207,25 @@ func (c *Checker) committedChange(cfg raft.Configuration) {
 		c.Configurations.lastChange = cfg.Change
 	}
 	c.Configurations.begun[cfg.Change] = true
-	c.checkRefused(cfg.Change)
+	c.checkRejected(cfg.Change)
 	if cfg.AtRest() && cfg.Change != 0 {
 		c.Configurations.done[cfg.Change] = cfg.Members
 	}
 }
 
-// RefusedChange takes in that an operator was told that its change has not begun.
+// RefusedChange records that an operator was told that its change has not started.
 func (c *Checker) RefusedChange(id uint64) {
 	c.Configurations.Refused[id] = true
-	c.checkRefused(id)
+	c.checkRejected(id)
 }
 
-func (c *Checker) checkRefused(change uint64) {
+func (c *Checker) checkRejected(change uint64) {
 	if c.Configurations.Refused[change] && c.Configurations.begun[change] {
 		c.W.Fail("Members", "change %x was said not to have begun, and it is committed", change)
 	}
 }
 
-// Changed takes in that an operator was told that its change is done. Then a configuration with the members that
+// Changed records that an operator was told that its change is done. Then a configuration with the members that
 // it wanted was committed.
 func (c *Checker) Changed(m *cluster.Member, id uint64, want []raft.Member) {
 	got, ok := c.Configurations.done[id]
@@ -247,8 +247,8 @@ func (c *Checker) Changed(m *cluster.Member, id uint64, want []raft.Member) {
 }
 
 // checkSteps checks each configuration that a leader appends. Before the leader has committed something of its own
-// term, it may not know of a change that an earlier leader has begun, so it must not go on with the members. To
-// record data folders is no such step.
+// term, it may not know of a change that an earlier leader has started, so it must not go on with the members. To
+// record data directories is no such step.
 func (c *Checker) checkSteps(m *cluster.Member, msg *raft.AppendEntries) {
 	log := c.Logs[msg.Term]
 	for i := range msg.Entries {

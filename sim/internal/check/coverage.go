@@ -19,12 +19,12 @@ import (
 type progress struct {
 	LedFrom   raft.Index // the first entry of the term that it has led last; zero: it does not lead
 	Repairs   raft.Index // it has truncated its log here, and has not committed as much since
-	Restores  raft.Index // its machine is to go on from a snapshot at this index
+	Restores  raft.Index // its state machine is to go on from a snapshot at this index
 	Receives  bool       // it has a part of a snapshot
 	LastChunk bool       // the last chunk of a snapshot has come in
 	HoldsLast bool       // a scene makes that chunk wait
-	loadedFor uint64     // the shard's step that receives entries which were read to be executed
-	HandsOver bool       // it hands the lead over
+	loadedFor uint64     // the shard's step that receives entries which were read to be applied
+	HandsOver bool       // it is transferring leadership
 	inForce   raft.Index // of its configuration
 
 	local raft.Index // what the last local read of this incarnation has reflected
@@ -34,7 +34,7 @@ var Progresses = cluster.NewProcessNote[progress]()
 
 // memberPast is what is known of a member over all its incarnations.
 type memberPast struct {
-	Shown raft.Index // the most that any answer has reflected
+	Shown raft.Index // the most that any response has reflected
 	// SendsLate is where the log ended when a scene made the member's sender slow. Whatever the sender was to send
 	// then it still sends.
 	SendsLate raft.Index
@@ -42,7 +42,7 @@ type memberPast struct {
 
 var Pasts = cluster.NewNote[memberPast]()
 
-// follow takes in an event that a core reports.
+// follow records an event that a core reports.
 func (c *Checker) follow(m *cluster.Member, e raft.Event) {
 	w := c.W
 	switch e.Kind {
@@ -83,14 +83,14 @@ func (c *Checker) follow(m *cluster.Member, e raft.Event) {
 	}
 }
 
-// CoverStep takes in that a part is about to work.
+// CoverStep records that a part is about to work.
 func CoverStep(m *cluster.Member, p host.Part) {
 	if p == host.PartReader {
 		Progresses.Of(m).loadedFor = m.StepsShard + 1
 	}
 }
 
-// CoverArrival takes in a message that a member is about to be given. It loses none.
+// CoverArrival records a message that a member is about to be given. It loses none.
 func CoverArrival(m *cluster.Member, sent cluster.Packet, msg raft.Message) bool {
 	c := CheckerOf(m.W)
 	c.W.ReachIf(record.StaleMessage, sent.At < m.Started)
@@ -114,7 +114,7 @@ func (c *Checker) hasOthersBehind(m *cluster.Member, in *raft.InstallSnapshot) b
 	return i > in.LastIncludedIndex && hasLast && c.Logs[in.Term][i] != log.At(i).Term
 }
 
-// coverOvertaken takes in that a snapshot up to i takes the place of the log.
+// coverOvertaken records that a snapshot up to i replaces the log.
 func coverOvertaken(m *cluster.Member, i raft.Index) {
 	s := m.Group.Status() // as it was before
 	saves := s.DurableIndex < s.LastIndex && !m.Host.Idle(host.PartWriter)
@@ -122,7 +122,7 @@ func coverOvertaken(m *cluster.Member, i raft.Index) {
 	m.W.ReachIf(record.InstallOverLoad, Progresses.Of(m).loadedFor == m.StepsShard)
 }
 
-// coverSave takes in what a save does to the log that is there.
+// coverSave records what a save does to the log that is there.
 func (c *Checker) coverSave(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 	w, d := c.W, &m.Disk
 	if s.Reset {
@@ -150,7 +150,7 @@ func (c *Checker) coverSave(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 			w.ReachIf(record.FigureD, i > c.CommittedTo())
 		}
 	}
-	if d.Writes > 1 { // the save has begun a segment: its header was written first, and what the log restates there
+	if d.Writes > 1 { // the save has started a segment: its header was written first, and what the log restates there
 		d.Rolls, d.Writes = append(d.Rolls, first), 0
 	}
 }
@@ -162,14 +162,14 @@ func (c *Checker) onMajority(i raft.Index, term raft.Term) bool {
 	return cluster.Enough(cfg, func(id raft.NodeID) bool { return c.W.Member(id).Disk.Durable.At(i).Term == term })
 }
 
-// coverAcknowledged takes in that a leader is told of an entry of an earlier term. It must not count that.
+// coverAcknowledged records that a leader is told of an entry of an earlier term. It must not count that.
 func (c *Checker) coverAcknowledged(term raft.Term, i raft.Index) {
 	if i > c.CommittedTo() && c.Logs[term][i] < term {
 		c.W.ReachIf(record.FigureC, c.onMajority(i, c.Logs[term][i]))
 	}
 }
 
-// coverConfiguration takes in that a configuration is committed.
+// coverConfiguration records that a configuration is committed.
 func (c *Checker) coverConfiguration(cfg raft.Configuration, by raft.NodeID) {
 	w, was := c.W, c.Configurations.lastCommitted
 	if was.Joint() && !cfg.Joint() {
@@ -183,7 +183,7 @@ func (c *Checker) coverConfiguration(cfg raft.Configuration, by raft.NodeID) {
 	c.Configurations.lastCommitted, c.Configurations.lastBy = cfg, by
 }
 
-// CoverDeath takes in that a process is about to end.
+// CoverDeath records that a process is about to end.
 func CoverDeath(m *cluster.Member, d cluster.Death) {
 	w := m.W
 	for i := range m.Disk.Saving {

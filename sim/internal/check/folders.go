@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// What a member's folders hold when it has nothing to do. The files must be those that the member knows of, and
+// What a member's directories hold when it has nothing to do. The files must be those that the member knows of, and
 // not many more than its live data needs. Otherwise a file that every part has forgotten stays until an operator
 // looks for what fills the disk.
 
@@ -34,7 +34,7 @@ type tidy struct {
 
 var tidies = cluster.NewProcessNote[tidy]()
 
-// CheckNamed takes in that a snapshot gets its name.
+// CheckNamed records that a snapshot gets its name.
 func CheckNamed(m *cluster.Member, op memfs.Op, name string) error {
 	if op == memfs.OpRename && cluster.OfSnapshots(name) && !isOfFurtherGroup(path.Base(name)) {
 		checkSynced(m, name)
@@ -43,14 +43,14 @@ func CheckNamed(m *cluster.Member, op memfs.Op, name string) error {
 	return nil
 }
 
-// named takes in that a part of the member renames a file among its snapshots.
+// named records that a part of the member renames a file among its snapshots.
 func (t *tidy) named(name string, by host.Part) {
 	if i, temp, ok := parseSnapshot(path.Base(name)); ok && temp == ".tmp" && by == host.PartSnapshotter {
 		t.wrote = i
 	}
 }
 
-// CountUnremoved takes in that an operation on a snapshot has failed.
+// CountUnremoved records that an operation on a snapshot has failed.
 func CountUnremoved(m *cluster.Member, op memfs.Op, _ string) {
 	tidies.Of(m).erred = true
 	tidies.Of(m).unremoved += cluster.Bit(op == memfs.OpRemove)
@@ -72,12 +72,12 @@ func parseSnapshot(name string) (i raft.Index, suffix string, ok bool) {
 	return i, path.Ext(name), true
 }
 
-// CheckFolders looks at the folders of all members that are well and have nothing to do.
+// CheckFolders looks at the directories of all members that are well and have nothing to do.
 func CheckFolders(w *cluster.World) {
 	for _, m := range Cluster(w) {
 		if w.Failure == nil && isWell(m) && isIdle(m) {
-			checkLogFolder(m)
-			checkSnapshotsFolder(m)
+			checkLogDir(m)
+			checkSnapshotDir(m)
 		}
 	}
 }
@@ -100,9 +100,9 @@ func isIdle(m *cluster.Member) bool {
 	return !m.Host.Sending()
 }
 
-// checkLogFolder checks that the log's files are those that the log counts, that what it takes for live data is
+// checkLogDir checks that the log's files are those that the log counts, that what it takes for live data is
 // that, and that the rest is within the bound that package wal gives.
-func checkLogFolder(m *cluster.Member) {
+func checkLogDir(m *cluster.Member) {
 	w, fs, is := m.W, m.Disk.FS.KillClone(), m.Host.LogStats()
 	names, err := fs.List(cluster.LogDir)
 	if err != nil {
@@ -130,7 +130,7 @@ func checkLogFolder(m *cluster.Member) {
 		w.Fail("Room", "n%d takes %d bytes of its log for alive, and %d are", m.ID, is.Live, has)
 	}
 	if w.Knobs.SegmentBytes < 8*cluster.BlockBytes {
-		// There is no such bound. A segment has room for a frame or two, and what the log moves out of old segments
+		// There is no such bound. A segment holds a frame or two, and what the log moves out of old segments
 		// never makes a new one, so little is moved.
 		return
 	}
@@ -143,9 +143,9 @@ func checkLogFolder(m *cluster.Member) {
 	}
 }
 
-// checkSnapshotsFolder checks that snapshots before the last one that the member has written are gone, and that
+// checkSnapshotDir checks that snapshots before the last one that the member has written are gone, and that
 // nothing is left of a snapshot that was never finished.
-func checkSnapshotsFolder(m *cluster.Member) {
+func checkSnapshotDir(m *cluster.Member) {
 	w, t := m.W, tidies.Of(m)
 	names, err := m.Disk.FS.KillClone().List(cluster.SnapshotsDir)
 	if err != nil {
@@ -204,7 +204,7 @@ func Hoards(m *cluster.Member) string {
 	return fmt.Sprintf("n%d has %d snapshots: %v", m.ID, n, names)
 }
 
-// Rests takes in that a member's log was let settle. If nothing was written since the last time, the end of the
+// Rests records that a member's log was let settle. If nothing was written since the last time, the end of the
 // log is looked at, once.
 func Rests(m *cluster.Member) {
 	checkHealed(m)
@@ -212,7 +212,7 @@ func Rests(m *cluster.Member) {
 		tidies.Of(m).appends, tidies.Of(m).looked = appends, false
 	} else if !tidies.Of(m).looked {
 		tidies.Of(m).looked = true
-		checkVouched(m, "has been idle")
+		checkTailCorruption(m, "has been idle")
 	}
 }
 
@@ -220,17 +220,17 @@ func Rests(m *cluster.Member) {
 func CheckStarted(m *cluster.Member) {
 	const part = 3
 	if m.Incarnation%part == 0 && m.Host.LogStats().Appends == 0 {
-		checkVouched(m, "was just read by a start")
+		checkTailCorruption(m, "was just read by a start")
 	}
 }
 
-// checkVouched checks that damage at the end of a log is noticed. It damages the last frame, and then the header
-// of the frame's segment, each on a copy.
+// checkTailCorruption checks that corruption at the end of a log is noticed. It corrupts the last frame, and then the
+// header of the frame's segment, each on a copy.
 //
-// The last write to a log cannot be told from an interrupted one until something on disk says that it was durable.
-// The log writes that once it has been idle for a while, and each start does before it goes on. From then on
-// damage is noticed wherever it is.
-func checkVouched(m *cluster.Member, log string) {
+// The last write to a log cannot be distinguished from an interrupted one until something on disk says that it was
+// durable. The log writes that once it has been idle for a while, and each start does before it goes on. From then on
+// corruption is noticed wherever it is.
+func checkTailCorruption(m *cluster.Member, log string) {
 	if m.Disk.Rotten || m.DiskFailed || m.Host.Err() != nil || m.W.Failure != nil {
 		return
 	}
@@ -243,7 +243,7 @@ func checkVouched(m *cluster.Member, log string) {
 	}
 }
 
-// checkNoticed damages a byte of a log's file. The log must then be refused.
+// checkNoticed corrupts a byte of a log's file. The log must then be rejected.
 func checkNoticed(m *cluster.Member, fs *memfs.FS, log, name string, at int64) {
 	w := m.W
 	if err := fs.Flip(name, at, 1); err != nil {

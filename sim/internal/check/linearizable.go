@@ -11,9 +11,9 @@ import (
 )
 
 // CheckLinearizable checks what the clients saw, and nothing else: could one register for each key have given
-// these answers, each at a moment between the call and its return?
+// these responses, each at a moment between the call and its return?
 //
-// Values are unique, so each read names its write, and there is a fast answer (Gibbons and Korach, Testing Shared
+// Values are unique, so each read names its write, and there is a fast algorithm (Gibbons and Korach, Testing Shared
 // Memories, 1997). Take each write together with its reads. If one of these operations returns before another is
 // called, the register must hold the value from that return to that call. Two values cannot be held at once. If
 // instead all operations of a value overlap, the register must hold the value at one moment of the stretch that

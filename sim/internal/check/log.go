@@ -22,7 +22,7 @@ type linked struct {
 	previous raft.Term
 }
 
-// appended takes in what a leader says of its log.
+// appended records what a leader says of its log.
 func (c *Checker) appended(m *cluster.Member, msg *raft.AppendEntries) {
 	if was := c.Leaders[msg.Term]; was.Member != m.ID || was.incarnation != m.Incarnation {
 		c.W.Fail("Election Safety", "n%d sends AppendEntries in term %d, which it was not elected to lead",
@@ -50,7 +50,7 @@ func (c *Checker) appended(m *cluster.Member, msg *raft.AppendEntries) {
 	c.checkSteps(m, msg)
 }
 
-// see takes in an entry, in whichever log or message it is. If two logs have an entry with the same index and
+// see records an entry, in whichever log or message it is. If two logs have an entry with the same index and
 // term, the logs must be identical up to it.
 func (c *Checker) see(m *cluster.Member, e *raft.Entry, previous raft.Term) {
 	at, is := place{e.Index, e.Term}, linked{cluster.SumOf(e).Sum, previous}
@@ -97,7 +97,7 @@ func (c *Checker) mismatch(m *cluster.Member, at place, is, was linked) {
 		m.ID, at.index, at.term, is.sum, c.Leaders[at.term].Member, was.sum)
 }
 
-// acknowledged takes in that a follower says to have what its leader has, up to an index. It must be durable.
+// acknowledged records that a follower says to have what its leader has, up to an index. It must be durable.
 func (c *Checker) acknowledged(m *cluster.Member, msg *raft.AppendEntriesReply) {
 	want, ok := c.Logs[msg.Term][msg.MatchIndex]
 	// Two logs may count. The follower may have a snapshot on disk that it has not taken over yet, and meanwhile
@@ -110,18 +110,18 @@ func (c *Checker) acknowledged(m *cluster.Member, msg *raft.AppendEntriesReply) 
 	c.coverAcknowledged(msg.Term, msg.MatchIndex)
 }
 
-// SavedAll takes in that the batch is durable that was given to the log last.
+// SavedAll records that the batch is durable that was given to the log last.
 func SavedAll(m *cluster.Member, batch []wal.Save) {
 	c := CheckerOf(m.W)
 	overTail := slices.ContainsFunc(batch, func(s wal.Save) bool { return s.Reset && m.Disk.Durable.Last() >= s.First })
 	c.Saved(m, batch)
 	m.Disk.Saving = nil
-	if overTail { // now, before other entries take the place of those that must be gone
+	if overTail { // now, before other entries replace those that must be gone
 		c.Audit(m)
 	}
 }
 
-// Saved takes in that a batch is durable.
+// Saved records that a batch is durable.
 func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 	g := &m.Disk.Durable
 	for i := range batch {
@@ -161,7 +161,7 @@ func Add(g *cluster.Image, c *Checker, batch []wal.Save) {
 	}
 }
 
-// Recovered takes in how a member starts. It must have what was durable, and perhaps the batch that was being
+// Recovered records how a member starts. It must have what was durable, and perhaps the batch that was being
 // written when it died, as a whole.
 func Recovered(m *cluster.Member) {
 	c := CheckerOf(m.W)

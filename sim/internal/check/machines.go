@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Applied takes in that a register has executed a command; previous is the command before it.
+// Applied records that a register has applied a command; previous is the command before it.
 func Applied(r *cluster.Register, previous raft.Index, e *host.Entry, value uint64) {
 	c := CheckerOf(r.M.W)
 	m := r.M
@@ -45,7 +45,7 @@ func Applied(r *cluster.Register, previous raft.Index, e *host.Entry, value uint
 	}
 }
 
-// executed takes in that a value's command was executed for the first time, by any machine.
+// executed records that a value's command was applied for the first time, by any state machine.
 func (c *Checker) executed(i raft.Index, value uint64) {
 	if was, ok := c.written[value]; ok {
 		c.W.Fail("Exactly Once", "the write of %d takes effect at entry %d and again at entry %d",
@@ -57,7 +57,7 @@ func (c *Checker) executed(i raft.Index, value uint64) {
 	c.written[value] = i
 }
 
-// Wrote takes in what a client is told of its write.
+// Wrote records what a client is told of its write.
 func (c *Checker) Wrote(op *record.Call) {
 	at, ok := c.written[op.Value]
 	switch op.Outcome {
@@ -73,7 +73,7 @@ func (c *Checker) Wrote(op *record.Call) {
 	}
 }
 
-// machineAt checks that a machine has executed what its member says to have applied.
+// machineAt checks that a state machine has applied what its member reports as applied.
 func (c *Checker) machineAt(m *cluster.Member, i raft.Index) {
 	if at, _ := c.stateAt(min(i, c.CommittedTo())); m.Machine.Applied < at && !m.Group.Status().LacksState {
 		c.W.Fail("State Machine Safety", "n%d says to have applied entry %d, and its machine is at command %d of %d",
@@ -81,7 +81,7 @@ func (c *Checker) machineAt(m *cluster.Member, i raft.Index) {
 	}
 }
 
-// stateAt returns what every machine has at index i: its last command, and the hash of all commands.
+// stateAt returns what every state machine has at index i: its last command, and the hash of all commands.
 func (c *Checker) stateAt(i raft.Index) (raft.Index, uint64) {
 	for ; i > 0; i-- {
 		if known := &c.Committed[i-1]; known.executed {
@@ -91,7 +91,7 @@ func (c *Checker) stateAt(i raft.Index) (raft.Index, uint64) {
 	return 0, 0
 }
 
-// checkState checks that a machine, or a snapshot, at index i has the state that all others have there, whether
+// checkState checks that a state machine, or a snapshot, at index i has the state that all others have there, whether
 // entries or a snapshot brought it.
 func (c *Checker) checkState(m *cluster.Member, whose string, i, applied raft.Index, state uint64) {
 	if at, want := c.stateAt(i); at != applied || want != state {
@@ -101,7 +101,7 @@ func (c *Checker) checkState(m *cluster.Member, whose string, i, applied raft.In
 	}
 }
 
-// started checks where a member and its machine are when it starts.
+// started checks where a member and its state machine are when it starts.
 func (c *Checker) started(m *cluster.Member, s host.Status, newest snapshot.Meta) {
 	if newest.Small && (s.LacksState || s.AppliedIndex < newest.Index) {
 		c.lacksState(m, newest)
@@ -126,8 +126,8 @@ func (c *Checker) started(m *cluster.Member, s host.Status, newest snapshot.Meta
 	c.checkState(m, "the machine of", at, m.Machine.Applied, m.Machine.State)
 }
 
-// lacksState takes in that a machine has less than its member's small snapshot says. Only rot can bring that about:
-// the machine was synced before that snapshot was there.
+// lacksState records that a state machine has less than its member's small snapshot says. Only corruption can bring
+// that about: the state machine was synced before that snapshot was there.
 func (c *Checker) lacksState(m *cluster.Member, newest snapshot.Meta) {
 	if !newest.Small || !cluster.HadRot(m) {
 		c.W.Fail("Machine Durable", "n%d's machine is at command %d, and its disk is sound: "+
@@ -135,7 +135,7 @@ func (c *Checker) lacksState(m *cluster.Member, newest snapshot.Meta) {
 	}
 }
 
-// Restored takes in that a machine goes on from a snapshot.
+// Restored records that a state machine goes on from a snapshot.
 func Restored(r *cluster.Register) {
 	c := CheckerOf(r.M.W)
 	c.W.Mix(uint64(r.M.ID), uint64(r.Applied), r.State)
@@ -146,7 +146,7 @@ func Restored(r *cluster.Register) {
 	c.checkState(r.M, "the restored machine of", r.Applied, r.Applied, r.State)
 }
 
-// Resumed takes in up to which command a register's own journal is sound at a start.
+// Resumed records up to which command a register's own journal is intact at a start.
 func Resumed(j *cluster.Journal) {
 	c := CheckerOf(j.M.W)
 	m := j.M
@@ -162,7 +162,7 @@ func Resumed(j *cluster.Journal) {
 	}
 }
 
-// lookAtJournal notes whether a start has found the damage in a register's journal. last is the last command that
+// lookAtJournal notes whether a start has found the corruption in a register's journal. last is the last command that
 // is sound, snapshot the one of the newest snapshot.
 func lookAtJournal(m *cluster.Member, last, snapshot raft.Index) {
 	if !m.Disk.RottenJournal {
@@ -177,7 +177,7 @@ func lookAtJournal(m *cluster.Member, last, snapshot raft.Index) {
 }
 
 // checkSynced checks a snapshot that a member has taken, when it gets its name. What the register has kept by
-// itself must be durable up to the same command: otherwise a machine that has its state would have to be restored
+// itself must be durable up to the same command: otherwise a state machine that has its state would have to be restored
 // after the next loss of power. The snapshot of a received checkpoint needs that checkpoint to be durable instead.
 func checkSynced(m *cluster.Member, name string) {
 	if m.Machine == nil || !m.Machine.Keeps() || !strings.HasSuffix(name, ".tmp") {
@@ -207,8 +207,8 @@ func checkSynced(m *cluster.Member, name string) {
 	}
 }
 
-// Note takes in the register's part of a command that an embedder's machine executes. The first machine to execute
-// it counts.
+// Note records the register's part of a command that an embedder's state machine applies. The first state machine to
+// apply it counts.
 func Note(w *cluster.World, p cluster.Put) {
 	c := CheckerOf(w)
 	if n := len(c.puts); n == 0 || c.puts[n-1].Index < p.Index {
@@ -231,5 +231,5 @@ func Rebuild(r *cluster.Register, i raft.Index) {
 // WrittenAt returns the entry by which a value was written; zero: by none.
 func (c *Checker) WrittenAt(value uint64) raft.Index { return c.written[value] }
 
-// StateAt returns what every machine has after entry i: its last command, and the hash of all commands.
+// StateAt returns what every state machine has after entry i: its last command, and the hash of all commands.
 func (c *Checker) StateAt(i raft.Index) (last raft.Index, state uint64) { return c.stateAt(i) }

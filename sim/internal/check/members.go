@@ -61,13 +61,13 @@ func DescribeMembers(ms []raft.Member) string {
 	return strings.TrimSpace(b.String())
 }
 
-// MayBe reports whether a configuration's record of a server fits the data folder that the server has. It does if
+// MayBe reports whether a configuration's record of a server fits the data directory that the server has. It does if
 // none is recorded yet.
 func MayBe(m *cluster.Member, known raft.Member) bool {
 	return known.Incarnation == 0 || known.Incarnation == m.Identity.Incarnation
 }
 
-// KnowsFolder reports whether the configuration in o's log records which data folder m has.
+// KnowsFolder reports whether the configuration in o's log records which data directory m has.
 func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
 	cfg := c.lastConfigurationOf(&o.Disk.Durable)
 	is, _ := cfg.Member(m.ID)

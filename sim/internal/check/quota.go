@@ -7,7 +7,7 @@ import (
 )
 
 // quota has the commands that a leader has taken in its term and does not know to be committed, as far as it has
-// begun to save them.
+// started to save them.
 //
 // A leader that cannot commit must not take more commands than its quota. Otherwise its memory and its disk fill
 // up for as long as it is cut off.
@@ -24,7 +24,7 @@ type takenEntry struct {
 	bytes uint64
 }
 
-// CheckQuota takes in what a member is going to save. Together with what is uncommitted, a leader takes only
+// CheckQuota records what a member is going to save. Together with what is uncommitted, a leader takes only
 // commands that fit into its quota. With nothing uncommitted it may take a larger one. Entries that it appends on
 // its own behalf do not count.
 func CheckQuota(m *cluster.Member, batch []wal.Save) {

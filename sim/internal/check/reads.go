@@ -15,7 +15,7 @@ type Ask struct {
 	Level    plan.Level
 	Index    raft.Index    // of plan.AtLeast
 	Age      time.Duration // of plan.AtMostOld
-	Hopeless bool          // it may never be answered
+	Hopeless bool          // it may never be served
 }
 
 // Of returns the level as the host knows it.
@@ -35,7 +35,7 @@ func (a Ask) Of() host.Level {
 	return host.Linearizable
 }
 
-// Floor returns the entry that a read which begins now at a member must reflect.
+// Floor returns the entry that a read which starts now at a member must reflect.
 func (c *Checker) Floor(m *cluster.Member, a Ask) raft.Index {
 	switch a.Level {
 	case plan.AtLeast:
@@ -49,13 +49,13 @@ func (c *Checker) Floor(m *cluster.Member, a Ask) raft.Index {
 	case plan.AtMostOld:
 		const granularity = 2 // nanoseconds, of clocks
 		since := m.LastShown(m.Clock() - a.Age - granularity)
-		const before = 1 // nanosecond: what is committed at the very moment of waking may come after the read began
+		const before = 1 // nanosecond: what is committed at the very moment of waking may come after the read started
 		return c.committedBy(min(m.W.Now, max(since, m.WokeAt(m.W.Now)-before)))
 	}
 	return c.CommittedTo()
 }
 
-// LeaseFloor returns the entry that a lease read which begins now must reflect. After a clock has jumped farther
+// LeaseFloor returns the entry that a lease read which starts now must reflect. After a clock has jumped farther
 // than leases bear, such reads may be as old as the jump, for as long as a promise lasts.
 func (c *Checker) LeaseFloor() raft.Index {
 	lasts, _ := c.W.Knobs.PromiseLasts()
@@ -68,14 +68,14 @@ func (c *Checker) LeaseFloor() raft.Index {
 	return c.CommittedTo()
 }
 
-// Shown takes in that a client's answer from a member has reflected entry i. A Monotonic read at that member, in
+// Shown records that a client's response from a member has reflected entry i. A Monotonic read at that member, in
 // whichever later incarnation, must not reflect less.
 func (c *Checker) Shown(m *cluster.Member, i raft.Index) {
 	Pasts.Of(m).Shown = max(Pasts.Of(m).Shown, i)
 }
 
-// Fresh checks that a read reflects what its level promises, that the member's machine has executed it, and that a
-// member's local reads never go back.
+// Fresh checks that a read reflects what its consistency level promises, that the member's state machine has applied
+// it, and that a member's local reads never go back.
 func (c *Checker) Fresh(m *cluster.Member, op *record.Call, a Ask, i raft.Index) {
 	if i < op.Floor {
 		c.W.Fail("Read Freshness", "%v (%v) reflects entry %d, and must reflect %d", op, a.Of(), i, op.Floor)

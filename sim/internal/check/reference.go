@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// Which commands the machines must execute depends on the entries of the log alone. They are all commands but two
-// kinds of those of sessions: commands that were executed before, and commands of which nothing is known any more
+// Which commands the state machines must apply depends on the entries of the log alone. They are all commands but two
+// kinds of those of sessions: commands that were applied before, and commands of which nothing is known any more
 // (thesis §6.3). The file has the same table as package host, written once more, as simply as can be. It is not
 // enough that the members agree, because all of them could leave out a command, or forget a session that is in
 // use.
@@ -21,7 +21,7 @@ type reference struct {
 	limits   host.SessionLimits
 	sessions []openSession // the least recently used first
 	answers  int           // of all sessions
-	due      []raft.Index  // commands that must be executed, and were not yet; ascending
+	due      []raft.Index  // commands that must be applied, and were not yet; ascending
 	not      map[raft.Index]verdict
 }
 
@@ -45,14 +45,14 @@ const sessionKindOffset = 8 + host.HeaderBytes
 // openSession is a session that is known.
 type openSession struct {
 	id     raft.Index
-	wanted uint64   // the client wants no answer to earlier commands any more
-	serial []uint64 // the commands that were executed, from wanted on
+	wanted uint64   // the client wants no response to earlier commands any more
+	serial []uint64 // the commands that were applied, from wanted on
 }
 
-// verdict is why a command must not be executed.
+// verdict is why a command must not be applied.
 type verdict string
 
-// saw takes in an entry that was not seen before.
+// saw records an entry that was not seen before.
 func (f *reference) saw(e *raft.Entry) {
 	le := binary.LittleEndian
 	if e.Type != raft.EntryCommand || len(e.Data) < host.HeaderBytes {
@@ -77,7 +77,7 @@ func (f *reference) saw(e *raft.Entry) {
 	f.entries[place{e.Index, e.Term}] = is
 }
 
-// commit takes in that an entry is committed.
+// commit records that an entry is committed.
 func (f *reference) commit(at place) {
 	is, ok := f.entries[at]
 	if !ok {
@@ -115,7 +115,7 @@ func (f *reference) register(i raft.Index, l host.SessionLimits) {
 	f.sessions = append(f.sessions, openSession{id: i})
 }
 
-// take decides whether a session's command must be executed, and returns why not.
+// take decides whether a session's command must be applied, and returns why not.
 func (f *reference) take(c host.SessionCommand) verdict {
 	k := slices.IndexFunc(f.sessions, func(s openSession) bool { return s.id == c.Session })
 	if k < 0 {
@@ -147,7 +147,7 @@ func (f *reference) forgetOldest() {
 	f.sessions = f.sessions[1:]
 }
 
-// executes takes in that a machine is the first to execute the command at i. Whatever had to be executed before i
+// executes records that a state machine is the first to apply the command at i. Whatever had to be applied before i
 // must have been.
 func (c *Checker) executes(m *cluster.Member, i raft.Index) {
 	f := &c.reference

@@ -10,7 +10,7 @@ import (
 // Hosts that remove the group, and join it again. The log is gone then, and the member must go on to vote as if it
 // were not. So what it had counts for what is committed, and Leader Completeness shows whether it keeps that promise.
 
-// Removes takes in that a member's host is about to remove the group.
+// Removes records that a member's host is about to remove the group.
 func Removes(m *cluster.Member) {
 	c, d := CheckerOf(m.W), &m.Disk
 	if d.Removing {
@@ -38,7 +38,7 @@ func Removes(m *cluster.Member) {
 	d.Removing, d.Promised = true, d.Durable.HardState
 }
 
-// Removed takes in that the host has removed the group.
+// Removed records that the host has removed the group.
 func Removed(m *cluster.Member) {
 	c, d := CheckerOf(m.W), &m.Disk
 	d.Durable = cluster.Image{HardState: d.Promised, First: 1}
@@ -54,7 +54,7 @@ func (c *Checker) forgetFilled(m *cluster.Member) {
 	}
 }
 
-// rejoins takes in that the host has joined the group again, if it had removed it. From now on nothing of what was
+// rejoins records that the host has joined the group again, if it had removed it. From now on nothing of what was
 // removed may come back.
 func (c *Checker) rejoins(m *cluster.Member) {
 	if d := &m.Disk; d.Removing {
@@ -69,7 +69,7 @@ func (c *Checker) LacksFormer(m *cluster.Member) bool {
 	return lacks
 }
 
-// lacksFormer returns the first folder of which that is true.
+// lacksFormer returns the first directory of which that is true.
 func (c *Checker) lacksFormer(m *cluster.Member) (f cluster.Folder, lacks bool) {
 	if len(m.Disk.Former) == m.Disk.Outgrown {
 		return f, false
@@ -83,10 +83,10 @@ func (c *Checker) lacksFormer(m *cluster.Member) (f cluster.Folder, lacks bool) 
 	return f, false
 }
 
-// endOf returns the last entry in a folder.
+// endOf returns the last entry in a directory.
 func (c *Checker) endOf(f cluster.Folder) (raft.Term, raft.Index) {
 	last := max(f.Log.Last(), f.Snapshot.Index)
-	if entryIn(f, c, last).Term == 0 { // the snapshot takes the log's place
+	if entryIn(f, c, last).Term == 0 { // the snapshot replaces the log
 		last = f.Snapshot.Index
 	}
 	return entryIn(f, c, last).Term, last

@@ -106,8 +106,8 @@ func (c *Checker) isLeadersLog(g *cluster.Image) bool {
 	return true
 }
 
-// checkFormer checks that a member does not vote for a log that is behind one that it has lost.
-func (c *Checker) checkFormer(m *cluster.Member, term raft.Term, candidate raft.NodeID) {
+// checkLostLog checks that a member does not vote for a log that is behind one that it has lost.
+func (c *Checker) checkLostLog(m *cluster.Member, term raft.Term, candidate raft.NodeID) {
 	is := c.campaigns[ballot{member: candidate, term: term}]
 	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
 		if t, i := c.endOf(f); is.before(place{i, t}) {

@@ -9,14 +9,14 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Opened takes in that a client begins a command in a session.
+// Opened records that a client starts a command in a session.
 func (c *Checker) Opened(value uint64, session raft.Index) { c.sessionOf[value] = session }
 
-// Expired takes in that a client was told that its session has expired. From now on none of the session's commands
+// Expired records that a client was told that its session has expired. From now on none of the session's commands
 // takes effect, on any member.
 func (c *Checker) Expired(session raft.Index) { c.gone[session] = true }
 
-// Replied takes in what a machine has answered to a session's command.
+// Replied records what a state machine has replied to a session's command.
 func (c *Checker) Replied(value uint64, answer []byte) {
 	was, ok := c.answers[value]
 	c.answers[value] = answer
@@ -30,7 +30,7 @@ func (c *Checker) Replied(value uint64, answer []byte) {
 	}
 }
 
-// Answered takes in which answer a client is given.
+// Answered records which response a client is given.
 func (c *Checker) Answered(op *record.Call, tries int, answer []byte, kept bool) {
 	want, ok := c.answers[op.Value]
 	at := c.written[op.Value]
@@ -40,14 +40,14 @@ func (c *Checker) Answered(op *record.Call, tries int, answer []byte, kept bool)
 	}
 }
 
-// TooMuch takes in that a client was told that its answer is lost. That happens only for lack of room.
+// TooMuch records that a client was told that its response is lost. That happens only for lack of space.
 func (c *Checker) TooMuch(value uint64) {
-	if !c.answersMayDiffer() {
+	if !c.repliesMayDiffer() {
 		c.W.Fail("Session", "the answer to the write of %d was lost, and there is room", record.WriteOf(value))
 	}
 }
 
-// Refuse takes in that a client was told that its value will never be written.
+// Refuse records that a client was told that its value will never be written.
 func (c *Checker) Refuse(value uint64) {
 	c.refused[value] = true
 	if at, ok := c.written[value]; ok {
@@ -55,7 +55,7 @@ func (c *Checker) Refuse(value uint64) {
 	}
 }
 
-// SessionsAt compares the tables of sessions in all snapshots at an index. They differ at most in answers that
+// SessionsAt compares the tables of sessions in all snapshots at an index. They differ at most in responses that
 // were lost.
 func (c *Checker) SessionsAt(m *cluster.Member, i raft.Index, table []byte) {
 	if !c.MatchesSnapshots(i, table) {
@@ -73,12 +73,12 @@ func (c *Checker) MatchesSnapshots(i raft.Index, table []byte) bool {
 
 // SameSessions reports whether two session tables differ at most in responses that members may have lost.
 func (c *Checker) SameSessions(a, b []byte) bool {
-	return bytes.Equal(a, b) || c.answersMayDiffer() && host.SameSessions(a, b)
+	return bytes.Equal(a, b) || c.repliesMayDiffer() && host.SameSessions(a, b)
 }
 
-// losesAnswers reports whether the answers to sessions' commands are lost when a member restarts. They are if the
-// machine keeps its state, because then it does not execute those commands again.
-func (c *Checker) losesAnswers() bool {
+// losesReplies reports whether the responses to sessions' commands are lost when a member restarts. They are if the
+// state machine keeps its state, because then it does not apply those commands again.
+func (c *Checker) losesReplies() bool {
 	if c.W.Knobs.Keeps {
 		return true
 	}
@@ -90,8 +90,8 @@ func (c *Checker) losesAnswers() bool {
 	return false
 }
 
-// answersMayDiffer reports whether members may have lost different answers. Lack of room is another cause: what is
-// lost then depends on how many commands were executed together.
-func (c *Checker) answersMayDiffer() bool {
-	return c.W.Knobs.Sessions.AnswerBytesMax > 0 || c.losesAnswers()
+// repliesMayDiffer reports whether members may have lost different responses. Lack of space is another cause: what is
+// lost then depends on how many commands were applied together.
+func (c *Checker) repliesMayDiffer() bool {
+	return c.W.Knobs.Sessions.AnswerBytesMax > 0 || c.losesReplies()
 }

@@ -24,7 +24,7 @@ func (c *Checker) SnapshotOf(m *cluster.Member) snapshot.Meta {
 	if k := &m.Disk.Kept; k.Stale {
 		k.Stale = false
 		newest := c.readSnapshot(m, m.Disk.FS.CrashClone(memfs.CrashConfig{}))
-		if m.Disk.Rotten && newest.Index < k.Newest.Index { // it was there before the damage
+		if m.Disk.Rotten && newest.Index < k.Newest.Index { // it was there before the corruption
 			newest = k.Newest
 		}
 		if newest.Index < k.Newest.Index && !m.Disk.Removing {
@@ -121,7 +121,7 @@ func (c *Checker) CheckBackup(m *cluster.Member, backup []byte) {
 	c.checkState(m, "the backup of", r.Index, applied, state)
 }
 
-// checkPlace checks that a small snapshot has the place of the last command before it.
+// checkPlace checks that a small snapshot has the position of the last command before it.
 func (c *Checker) checkPlace(m *cluster.Member, meta snapshot.Meta, b []byte) {
 	i, t := raft.Index(binary.LittleEndian.Uint64(b)), raft.Term(binary.LittleEndian.Uint64(b[8:]))
 	if at, _ := c.stateAt(meta.Index); i != at || i > 0 && c.Committed[i-1].term != t {
@@ -143,13 +143,14 @@ func (c *Checker) checkSnapshotMembers(m *cluster.Member, meta snapshot.Meta) {
 	}
 }
 
-// begins takes in that a member's log is to begin after entry First-1 of a save.
+// begins records that a member's log is to begin after entry First-1 of a save.
 func (c *Checker) begins(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 	first := max(s.First, 1)
 	switch newest := c.SnapshotOf(m); {
 	case first < g.First:
 		c.W.Fail("Compaction", "n%d's log begins with entry %d, and is to begin with %d", m.ID, g.First, first)
-	case first > g.First && first-1 > newest.Index && !m.Disk.Rotten: // with rot, that snapshot may be damaged by now
+	// with corruption, that snapshot may be corrupt by now
+	case first > g.First && first-1 > newest.Index && !m.Disk.Rotten:
 		c.W.Fail("Compaction", "n%d's log is to begin with entry %d, and its newest durable snapshot is at %d",
 			m.ID, first, newest.Index)
 	case first > g.First && c.CommittedEntry(first-1).Term != s.BaseTerm:
@@ -176,7 +177,7 @@ func begin(g *cluster.Image, c *Checker, first raft.Index, base raft.Term, reset
 }
 
 // resume does to an image what a member does to its log when it starts: if the log does not have the last entry of
-// the newest snapshot, the snapshot takes the log's place.
+// the newest snapshot, the snapshot replaces the log.
 func resume(g *cluster.Image, c *Checker, s snapshot.Meta) {
 	if s.Index == 0 || g.At(s.Index).Term == s.Term && s.Index >= g.First-1 {
 		return
@@ -199,13 +200,13 @@ type streamed struct {
 // sized returns the key of a snapshot's size. All snapshots at an index have the same size, unless members may
 // have other bytes there. Then only those that one leader sends can be compared.
 func (c *Checker) sized(t raft.Term, at place) streamed {
-	if c.W.Embedder == nil && !c.answersMayDiffer() {
+	if c.W.Embedder == nil && !c.repliesMayDiffer() {
 		t = 0
 	}
 	return streamed{term: t, at: at}
 }
 
-// chunk takes in a part of a snapshot at the moment that it leaves its sender.
+// chunk records a part of a snapshot at the moment that it leaves its sender.
 func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshot) {
 	c.W.Report.Chunks++
 	was := c.Leaders[msg.Term]
@@ -264,8 +265,8 @@ func extent(msg *raft.InstallSnapshot) (size, end uint64) {
 }
 
 // checkSpared checks that a member that a leader has sent a snapshot finds what comes after it in the leader's log, and
-// is sent no other one. If the machine wanted no copy of its state when the first chunk was sent, the log is kept for
-// such a member, up to a limit.
+// is sent no other one. If the state machine wanted no copy of its state when the first chunk was sent, the log is kept
+// for such a member, up to a limit.
 func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 	k := &c.W.Knobs
 	i, ok := c.filled[ballot{to.ID, to.Identity.Incarnation, t}]
@@ -282,7 +283,7 @@ func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 	}
 }
 
-// received takes in how much of a snapshot a member says to have.
+// received records how much of a snapshot a member says to have.
 func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshotReply) {
 	if msg.LastIncludedIndex > raft.UnknownIndex { // a probe for checkpoints, or a request for lost entries
 		return

@@ -109,7 +109,7 @@ Log Matching does not hold
 	}
 }
 
-// TestTrailOfRefusal: a message that must be refused is in the trail, however much else there is.
+// TestTrailOfRefusal: a message that must be rejected is in the trail, however much else there is.
 func TestTrailOfRefusal(t *testing.T) {
 	p := newPast()
 	p.saves(3, raft.HardState{CurrentTerm: 1}, 1, 1, 2)

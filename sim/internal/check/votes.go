@@ -14,7 +14,7 @@ type leadership struct {
 	incarnation int
 }
 
-// ballot is one member's vote in one term, with one data folder.
+// ballot is one member's vote in one term, with one data directory.
 type ballot struct {
 	member raft.NodeID
 	folder uint64
@@ -24,7 +24,7 @@ type ballot struct {
 // askedBy is a candidate that asks a voter.
 type askedBy struct{ voter, candidate raft.NodeID }
 
-// elected takes in that a member leads a term.
+// elected records that a member leads a term.
 func (c *Checker) elected(m *cluster.Member, term raft.Term) {
 	now := leadership{Member: m.ID, incarnation: m.Incarnation}
 	if was, ok := c.Leaders[term]; ok && was != now {
@@ -65,7 +65,7 @@ func (c *Checker) lastLed(m *cluster.Member) (last raft.Term, ok bool) {
 	return last, ok
 }
 
-// vote takes in that a member says to have voted for a candidate, or for itself.
+// vote records that a member says to have voted for a candidate, or for itself.
 func (c *Checker) vote(m *cluster.Member, term raft.Term, candidate raft.NodeID, how string) {
 	b := ballot{member: m.ID, folder: m.Identity.Incarnation, term: term}
 	if was, ok := c.votes[b]; ok && was != candidate {
@@ -76,7 +76,7 @@ func (c *Checker) vote(m *cluster.Member, term raft.Term, candidate raft.NodeID,
 		c.folders[m.ID] = append(c.folders[m.ID], b.folder)
 	}
 	c.checkPart(m, term, how)
-	c.checkFormer(m, term, candidate)
+	c.checkLostLog(m, term, candidate)
 	c.checkVote(m, term, candidate, how)
 	c.W.ReachIf(record.VotesWithoutLog, c.LacksFormer(m))
 }
@@ -113,8 +113,8 @@ func (c *Checker) keepsPromise(m *cluster.Member, term raft.Term, candidate raft
 	}
 }
 
-// hasVoted reports whether a member has voted for the candidate in that term, with the data folder that cfg
-// records for it. If cfg records none, any folder counts that the member has had.
+// hasVoted reports whether a member has voted for the candidate in that term, with the data directory that cfg
+// records for it. If cfg records none, any directory counts that the member has had.
 func (c *Checker) hasVoted(cfg raft.Configuration, id raft.NodeID, term raft.Term, candidate raft.NodeID) bool {
 	is, _ := cfg.Member(id)
 	return slices.ContainsFunc(c.folders[id], func(folder uint64) bool {
@@ -124,7 +124,7 @@ func (c *Checker) hasVoted(cfg raft.Configuration, id raft.NodeID, term raft.Ter
 }
 
 // checkPart checks that a member that votes, for another or for itself, is a member by its own log, with the data
-// folder that it has. A server that has lost its folder has forgotten how it voted.
+// directory that it has. A server that has lost its directory has forgotten how it voted.
 func (c *Checker) checkPart(m *cluster.Member, term raft.Term, how string) {
 	if at, cfg, ok := c.takesPart(m); !ok {
 		c.W.Fail("Vote of a Member",
@@ -135,9 +135,9 @@ func (c *Checker) checkPart(m *cluster.Member, term raft.Term, how string) {
 }
 
 // takesPart looks on a member's disk for a configuration that may be in force and names the member with the data
-// folder that it has. Those that may be in force are the last one that the member knows to be committed, and all
-// after it; if none of them fits, takesPart returns the former. Until a configuration records the folder of one of
-// the first members, whatever folder it has is the right one.
+// directory that it has. Those that may be in force are the last one that the member knows to be committed, and all
+// after it; if none of them fits, takesPart returns the former. Until a configuration records the directory of one of
+// the first members, whatever directory it has is the right one.
 //
 // A member whose host has removed the group goes by the log that it had, until it has as much again.
 func (c *Checker) takesPart(m *cluster.Member) (at raft.Index, cfg raft.Configuration, ok bool) {
@@ -160,15 +160,15 @@ func (c *Checker) takesPart(m *cluster.Member) (at raft.Index, cfg raft.Configur
 	}
 }
 
-// Asks takes in that a candidate's request for a vote arrives, and the data folder with which it was sent.
+// Asks records that a candidate's request for a vote arrives, and the data directory with which it was sent.
 func (c *Checker) Asks(voter *cluster.Member, p cluster.Packet, msg raft.Message) {
 	if q, ok := msg.(raft.RequestVote); ok && !q.PreVote {
 		c.asked[askedBy{voter.ID, p.From}] = p.Incarnation
 	}
 }
 
-// checkKnown checks that a voter knows the candidate with the data folder that has asked for the vote, by some
-// configuration that may be in force. Otherwise a vote for one folder could be taken for a vote for another.
+// checkKnown checks that a voter knows the candidate with the data directory that has asked for the vote, by some
+// configuration that may be in force. Otherwise a vote for one directory could be taken for a vote for another.
 func (c *Checker) checkKnown(m *cluster.Member, candidate raft.NodeID, term raft.Term) {
 	folder := c.asked[askedBy{m.ID, candidate}]
 	if f, lacks := c.lacksFormer(m); lacks {
@@ -192,7 +192,7 @@ func (c *Checker) checkKnown(m *cluster.Member, candidate raft.NodeID, term raft
 	}
 }
 
-// checkVouch checks what a voter says of its leader's data folder: a committed configuration must record it.
+// checkVouch checks what a voter says of its leader's data directory: a committed configuration must record it.
 func (c *Checker) checkVouch(m *cluster.Member, of raft.Vouch) {
 	if of == (raft.Vouch{}) {
 		return

@@ -46,5 +46,5 @@ func Doing(m *cluster.Member) (set uint32) {
 	return set
 }
 
-// isProbed reports whether a leader looks for the place from which a follower's log differs.
+// isProbed reports whether a leader looks for the index from which a follower's log differs.
 func isProbed(p raft.PeerStatus) bool { return p.Probing && p.Active }

@@ -21,11 +21,11 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// BeginWithBackup asks, if the operator has a backup: what if a new cluster began with it now?
+// BeginWithBackup asks, if the operator has a backup: what if a new cluster were bootstrapped from it now?
 //
-// One or three servers begin with the backup, in spite of crashes, and one more joins them. All must have the state
+// One or three servers bootstrap from the backup, in spite of crashes, and one more joins them. All must have the state
 // that the run had at the backup's entry. Then clients propose commands of their sessions once more. What is in the
-// backup must not be executed again. The run itself does not notice.
+// backup must not be applied again. The run itself does not notice.
 func BeginWithBackup(w *cluster.World) {
 	b := operator.Backups.Of(w)
 	if b.Bytes == nil {
@@ -39,7 +39,7 @@ func BeginWithBackup(w *cluster.World) {
 	w.Report.Restored++
 }
 
-// newCluster is a cluster that begins with a backup. Nothing goes wrong any more once it runs.
+// newCluster is a cluster that is bootstrapped from a backup. Nothing goes wrong any more once it runs.
 type newCluster struct {
 	w      *cluster.World
 	rand   *rand.Rand
@@ -50,7 +50,7 @@ type newCluster struct {
 	servers    []*server
 	letters    []letter
 	now        time.Duration
-	stateBytes int // of the backup's machine
+	stateBytes int // of the backup's state machine
 }
 
 type letter struct {
@@ -116,7 +116,7 @@ func (n *newCluster) live() error {
 	return n.compare()
 }
 
-// restore makes the server's folder from the backup.
+// restore makes the server's directory from the backup.
 func (s *server) restore() error {
 	_, _, err := host.Restore(s.fs, cluster.DataDir, host.Beginning{
 		Group: cluster.Group, ID: s.id, ClusterID: cluster.ClusterID, Members: s.of.founders,
@@ -216,7 +216,7 @@ func (n *newCluster) until(what string, done func() bool) error {
 				return err
 			}
 			if int(l.to) > len(n.servers) {
-				continue // it has not begun
+				continue // it has not started
 			}
 			to, from := n.servers[l.to-1].host, n.servers[l.from-1].host
 			if err := to.Admit(l.from, from.Identity().Incarnation); err != nil {
@@ -301,7 +301,7 @@ func (post) SetPeer(raft.NodeID, string) {}
 // Recheck implements host.Transport.
 func (post) Recheck() {}
 
-// heir is a machine that has the state of a backup, whatever that is, and the values that were written since.
+// heir is a state machine that has the state of a backup, whatever that is, and the values that were written since.
 type heir struct {
 	of    *newCluster
 	state []byte

@@ -17,7 +17,7 @@ import (
 // Clients put and read registers on any member of a run.
 type Clients struct {
 	W       *cluster.World
-	Stopped bool // no client begins anything new
+	Stopped bool // no client starts anything new
 	Calm    bool // no client gives up
 
 	QuietUntil time.Duration // no client writes anything new before; see KeepQuiet
@@ -37,7 +37,7 @@ func ClientsOf(w interface{ Notebook() *cluster.Notes }) *Clients { return allCl
 // BeginClients gives a run its clients.
 func BeginClients(w *cluster.World) { *allClients.Of(w) = Clients{W: w, acts: make(map[int]int)} }
 
-// Start lets the clients begin.
+// Start lets the clients start.
 func (c *Clients) Start() {
 	for i := range c.W.Knobs.Clients {
 		c.think(i)
@@ -80,7 +80,7 @@ func (c *Clients) act(client int, d plan.Decision) {
 	c.next(c.Write(client, m, key))
 }
 
-// next begins an operation, and lets its client go on when it has ended.
+// next starts an operation, and lets its client go on when it has ended.
 func (c *Clients) next(op *Operation) {
 	op.Done = func(op *Operation) {
 		if op.Outcome == record.OutcomeRefused { // at once it would be refused again
@@ -113,7 +113,7 @@ func (c *Clients) KeepQuiet(until time.Duration) { c.QuietUntil = max(c.QuietUnt
 
 func (c *Clients) quiet() bool { return c.W.Chaos && c.W.Now < c.QuietUntil }
 
-// Operation is a client's call that is under way.
+// Operation is a client's call that is in flight.
 type Operation struct {
 	record.Call
 	M        *cluster.Member // that was asked
@@ -124,19 +124,19 @@ type Operation struct {
 	// Of a read.
 	Ask        check.Ask
 	read       *host.Read
-	began      raft.Index       // what was committed when it began
-	condition  record.Condition // of its member when it began
-	shardSteps uint64           // that its member's shard had done when it began
+	began      raft.Index       // what was committed when it started
+	condition  record.Condition // of its member when it started
+	shardSteps uint64           // that its member's shard had done when it started
 
 	// Of a session's command.
 	Command *Command // that this is a try of
-	Answer  []byte   // that the machine gave to this try
+	Answer  []byte   // that the state machine gave to this try
 }
 
 // called is what clients have asked of a member's process, and what has not ended.
 type called struct{ Waits []*Operation }
 
-// Calls are the operations that each member's process has to answer.
+// Calls are the operations that each member's process has to serve.
 var Calls = cluster.NewProcessNote[called]()
 
 func (c *Clients) operation(client int, m *cluster.Member, key int) *Operation {
@@ -183,7 +183,7 @@ func propose(g *host.Group, o *host.Order, p *host.Proposal) error {
 	return g.ProposeInOrder(o, p, func() bool { return false })
 }
 
-// ending draws the bytes with which a command ends: padding, or a command of the embedder's machine.
+// ending draws the bytes with which a command ends: padding, or a command of the embedder's state machine.
 func (c *Clients) ending() (b []byte) {
 	if c.W.Embedder == nil {
 		return make([]byte, c.W.Rand.IntN(c.W.Knobs.ValueBytes+1))
@@ -295,7 +295,7 @@ func (c *Clients) lost(op *Operation) {
 	c.finished(op)
 }
 
-// EndWrite takes in the outcome of a proposal, as the member's host returns it.
+// EndWrite records the outcome of a proposal, as the member's host returns it.
 func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 	op.Ended, op.Err = true, err
 	switch {

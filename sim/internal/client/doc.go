@@ -6,7 +6,7 @@
 //   - Clients make one call after the other, as the seed decides (Clients.Start). Some have sessions: they try a
 //     command again until it has an outcome (session.go).
 //   - Extra calls are made by nobody in particular. They go to the member, and come at the moment, at which an
-//     answer can be wrong (extra.go; package fault adds its own).
+//     response can be wrong (extra.go; package fault adds its own).
 //   - Probe writes until a mended cluster serves the write.
 //
 // ClientsOf returns the clients of a run. A call is an Operation: Read or Write makes it, Begin gives it a time

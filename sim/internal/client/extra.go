@@ -35,8 +35,8 @@ func (c *Clients) AskLater(m *cluster.Member, delay time.Duration, a check.Ask) 
 	})
 }
 
-// Unrest takes in that a leader was elected or gave up. Soon after, some calls go to members that have not heard
-// of it: there an answer can be wrong, and by chance alone few calls would go there.
+// Unrest records that a leader was elected or gave up. Soon after, some calls go to members that have not heard
+// of it: there a response can be wrong, and by chance alone few calls would go there.
 func (c *Clients) Unrest() {
 	c.Extra(func() {
 		for range 6 {
@@ -77,7 +77,7 @@ func (c *Clients) call(m *cluster.Member) {
 	}
 }
 
-// Elected takes in that a leader was elected. Other members may still believe that they lead, and are asked.
+// Elected records that a leader was elected. Other members may still believe that they lead, and are asked.
 func (c *Clients) Elected(leader *cluster.Member) {
 	for _, m := range c.W.Members {
 		if m != leader && m.Up && m.Group.Status().Role == raft.Leader && m.Group.Err() == nil {
@@ -101,7 +101,7 @@ func (c *Clients) doubt(m *cluster.Member) {
 	}
 }
 
-// Rush makes some calls to other members than the victim, so that something is under way when the victim dies.
+// Rush makes some calls to other members than the victim, so that something is in flight when the victim dies.
 func (c *Clients) Rush(victim *cluster.Member) {
 	c.Extra(func() {
 		for range 6 {

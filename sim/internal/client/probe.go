@@ -46,7 +46,7 @@ func Probe(w *cluster.World, m *cluster.Member, patient bool, enough func() bool
 	try()
 }
 
-// Converged says what still differs between the members of a mended cluster, or is still under way; "" if nothing
+// Converged says what still differs between the members of a repaired cluster, or is still in progress; "" if nothing
 // does.
 func Converged(w *cluster.World) string {
 	leader := w.Leader()

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// DrawAsk is what a client may want of a read: a level, and how old the answer may be.
+// DrawAsk is what a client may want of a read: a consistency level, and how old the response may be.
 func (c *Clients) DrawAsk() check.Ask {
 	w := c.W
 	n, l := 0, plan.Linearizable
@@ -32,7 +32,7 @@ func (c *Clients) DrawAsk() check.Ask {
 			last+raft.Index(w.Rand.IntN(100)))
 		a.Hopeless = a.Index > last
 	}
-	if n := w.Knobs.Leases.Monotonic; n > 0 && w.Chance(n) { // in the place of the other one
+	if n := w.Knobs.Leases.Monotonic; n > 0 && w.Chance(n) { // instead of the other one
 		return check.Ask{Level: plan.Monotonic}
 	}
 	return a
@@ -59,7 +59,7 @@ func (c *Clients) Read(client int, m *cluster.Member, key int, a check.Ask) *Ope
 	return op
 }
 
-// endRead takes in a read's answer, which reflects the entries up to i, and checks what its level promises.
+// endRead records a read's response, which reflects the entries up to i, and checks what its level promises.
 func (c *Clients) endRead(op *Operation, i raft.Index, err error) {
 	op.Ended = true
 	m, w := op.M, c.W
@@ -71,7 +71,7 @@ func (c *Clients) endRead(op *Operation, i raft.Index, err error) {
 	op.Value = m.Machine.Values[op.Key]
 	w.TellCall(&op.Call, true)
 	w.Report.ReadsBy[op.Level][op.condition].Answered++
-	// Within one step of the shard no message can have come back: the member has answered without asking the
+	// Within one step of the shard no message can have come back: the member has responded without asking the
 	// others.
 	if m.StepsShard <= op.shardSteps+1 && len(m.Group.Status().Configuration.Voters()) > 1 {
 		switch op.Level {

@@ -19,21 +19,21 @@ import (
 
 // sessionClient is a client with a session. A command that has no outcome is tried again, on any member, and must
 // take effect once. A command that has an outcome is sometimes tried again, too, and must be given the same
-// answer.
+// response.
 type sessionClient struct {
 	c         *Clients
 	number    int // among all clients
 	limits    host.SessionLimits
 	id        raft.Index // of its session; zero: it has none
 	next      uint64     // serial number in the session
-	Open      []*Command // whose answers it wants, by ascending serial number
-	registers bool       // it has asked for a session, and has no answer
+	Open      []*Command // whose responses it wants, by ascending serial number
+	registers bool       // it has asked for a session, and has no response
 }
 
 // sessionClientsFrom is the number of the first client with a session.
 const sessionClientsFrom = 1000
 
-// openMax is how many commands such a client has under way at most.
+// openMax is how many commands such a client has in flight at most.
 const openMax = 4
 
 func (c *Clients) startSessionClients() {
@@ -44,10 +44,10 @@ func (c *Clients) startSessionClients() {
 	}
 }
 
-// think lets the client wait before it begins something.
+// think lets the client wait before it starts something.
 func (p *sessionClient) think() { p.c.turn(p.number, p.act) }
 
-// act is the client's turn: it asks for a session, or begins a command in the session that it has.
+// act is the client's turn: it asks for a session, or starts a command in the session that it has.
 func (p *sessionClient) act(d plan.Decision) {
 	c, w := p.c, p.c.W
 	m := c.chooseAvailable()
@@ -128,7 +128,7 @@ func (p *sessionClient) endSession(m *cluster.Member) {
 	p.c.propose(op)
 }
 
-// propose hands op's proposal to its member, and begins op.
+// propose hands op's proposal to its member, and starts op.
 func (c *Clients) propose(op *Operation) {
 	if err := op.M.Group.Propose(op.Proposal); err != nil {
 		c.EndWrite(op, 0, err)
@@ -136,7 +136,7 @@ func (c *Clients) propose(op *Operation) {
 	c.Begin(op)
 }
 
-// lowestWanted is the lowest serial number of a session whose answer the client still wants.
+// lowestWanted is the lowest serial number of a session whose response the client still wants.
 func (p *sessionClient) lowestWanted(session raft.Index) uint64 {
 	for _, cmd := range p.Open {
 		if cmd.Session == session {
@@ -157,7 +157,7 @@ type Command struct {
 	ending    []byte
 	tries     int
 	uncertain bool // a try had no outcome
-	answered  bool // the client has the answer; further tries only show whether it stays the same
+	answered  bool // the client has the response; further tries only show whether it stays the same
 }
 
 // try proposes the command at a member.
@@ -177,7 +177,7 @@ func (cmd *Command) try(m *cluster.Member) {
 	c.propose(op)
 }
 
-// data is the command's bytes, with room for a header.
+// data is the command's bytes, with space for a header.
 func (cmd *Command) data() []byte {
 	data := append(make([]byte, host.SessionHeaderBytes+cluster.CommandBytes), cmd.ending...)
 	binary.LittleEndian.PutUint64(data[host.SessionHeaderBytes:], cmd.Value)
@@ -198,7 +198,7 @@ func (cmd *Command) tryAgain() {
 	})
 }
 
-// tried takes in how a try has ended.
+// tried records how a try has ended.
 func (cmd *Command) tried(op *Operation) {
 	c, w := cmd.by.c, cmd.by.c.W
 	expired := errors.Is(op.Err, host.ErrSessionExpired)
@@ -230,7 +230,7 @@ func (cmd *Command) tried(op *Operation) {
 	cmd.close(op)
 }
 
-// applied takes in that the command was executed, and checks the answer to this try.
+// applied records that the command was applied, and checks the response to this try.
 func (cmd *Command) applied(op *Operation) {
 	w := cmd.by.c.W
 	if !cmd.answered {
@@ -256,7 +256,7 @@ func (cmd *Command) applied(op *Operation) {
 	check.CheckerOf(w).Answered(&op.Call, cmd.tries, answer, kept)
 }
 
-// close takes in that the client no longer wants the command's answer.
+// close records that the client no longer wants the command's response.
 func (cmd *Command) close(op *Operation) {
 	p, w := cmd.by, cmd.by.c.W
 	p.Open = slices.DeleteFunc(p.Open, func(o *Command) bool { return o == cmd })
@@ -271,8 +271,8 @@ func (cmd *Command) close(op *Operation) {
 	}
 }
 
-// copyLate sometimes proposes a command once more although the client has its answer, like a copy that was under
-// way for long. The copy must not be executed.
+// copyLate sometimes proposes a command once more although the client has its response, like a copy that was in
+// flight for long. The copy must not be applied.
 func (cmd *Command) copyLate() {
 	c, w := cmd.by.c, cmd.by.c.W
 	if !cmd.answered || !w.Chaos || !w.Chance(200) {

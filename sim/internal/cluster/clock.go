@@ -11,11 +11,11 @@ import (
 
 // A member's clock goes at a speed of its own, which changes, but stays within what members are told of each
 // other's clocks (raft.Config.Lease). It goes on while the process is paused. It stands still while the machine is
-// suspended, and the process is told of that when it goes on. It may also jump (package fault).
+// suspended, and the process is notified when it resumes. It may also jump (package fault).
 
 // ClockSegment is a stretch of time in which a clock goes at one speed.
 type ClockSegment struct {
-	At    time.Duration // when it begins
+	At    time.Duration // when it starts
 	Shown time.Duration // what the clock shows then
 	Rate  int64         // how fast it goes, in thousandths
 }
@@ -92,7 +92,8 @@ func (m *Member) WokeAt(t time.Duration) time.Duration {
 	return 0
 }
 
-// wakeUp tells the process that its clock has stood still. If the clock still does, the process is told again later.
+// wakeUp notifies the process that its clock has stood still. If the clock still does, the process is notified again
+// later.
 func (m *Member) wakeUp() {
 	if m.Asleep {
 		leads := m.Group != nil && m.Group.Status().Role == raft.Leader

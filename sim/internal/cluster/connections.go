@@ -5,11 +5,11 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// When a connection is made, each side asks its host whether the right data folder is at the other end
+// When a connection is made, each side asks its host whether the right data directory is at the other end
 // (Host.Admit). After that it asks only when its host says so (host.Transport's Recheck). So a connection that
 // nobody asks about again stays, whatever has become known since.
 
-// connection is the one over which a member sends to another: from one process and its data folder to another.
+// connection is the one over which a member sends to another: from one process and its data directory to another.
 type connection struct {
 	from, to             int // incarnations of the processes; zero: there is no connection
 	folderFrom, folderTo uint64
@@ -20,7 +20,7 @@ func (c *connection) Joins(from, to *Member) bool {
 	return c.to != 0 && from.Up && to.Up && c.from == from.Incarnation && c.to == to.Incarnation
 }
 
-// admits reports whether a packet that was sent from a data folder is let in: over the connection that there is,
+// admits reports whether a packet that was sent from a data directory is let in: over the connection that there is,
 // or over one that is made for it.
 func (n *Network) admits(from, to *Member, folder uint64) bool {
 	c := &n.Link(from.ID, to.ID).Connection
@@ -40,7 +40,7 @@ func (n *Network) admits(from, to *Member, folder uint64) bool {
 }
 
 // asks does what both sides do when a connection is made. It reports whether each admits the other one's data
-// folder.
+// directory.
 func (n *Network) asks(from, to *Member, incarnation uint64) bool {
 	if err := to.Host.Admit(from.ID, incarnation); err != nil {
 		n.W.ReachIf(record.OldRefused, from.Shelf != nil)
@@ -58,7 +58,7 @@ func (n *Network) asks(from, to *Member, incarnation uint64) bool {
 	return !from.Up || from.Host.Admit(to.ID, to.Identity.Incarnation) == nil
 }
 
-// recheck ends the connections of a member whose other end its host refuses now.
+// recheck ends the connections of a member whose other end its host rejects now.
 func (n *Network) recheck(m *Member) {
 	for _, o := range n.W.Members {
 		if o == m {

@@ -28,7 +28,7 @@ const (
 // Disk is what of a member outlives its process.
 type Disk struct {
 	FS       *memfs.FS
-	Embedded any        // the disk of an embedder's machine that keeps its state, or nil
+	Embedded any        // the disk of an embedder's state machine that keeps its state, or nil
 	Keeps    raft.Index // the last command that is durable in the register's own journal
 
 	Slow      time.Duration // what an operation takes at most, while SlowUntil lies ahead
@@ -41,17 +41,17 @@ type Disk struct {
 	Rotten        bool // a file was corrupted, and the member has not healed yet (check/repair.go)
 	RottenLog     bool // one of those files is a WAL segment
 	MayReport     bool // a file was corrupted or a read has failed, at any time
-	RottenJournal bool // bytes of the register's own journal are damaged
+	RottenJournal bool // bytes of the register's own journal are corrupt
 	JournalHadRot bool // they were, or a sync of it failed, and the register was not restored since
 	Refuses       bool // the corruption is beyond repair
 
-	IsFull  bool // its room is limited
-	NoNames bool // there is no room for the name of another file
-	Full    int  // how often its room was limited
-	WasFull int  // the last incarnation that was given room
+	IsFull  bool // its space is limited
+	NoNames bool // there is no space for the name of another file
+	Full    int  // how often its space was limited
+	WasFull int  // the last incarnation that was given space
 
 	// What stays when the host removes the group, or repairs its log. Package check compares.
-	Removing bool           // it has begun to, and has not joined the group again; what is on disk may be gone or not
+	Removing bool           // it has started to, and has not joined the group again; what is on disk may be gone or not
 	Promised raft.HardState // the member's, when the group was last removed
 	Former   []Folder       // what there was before each removal or repair
 	Outgrown int            // how many of those the log has caught up with
@@ -60,20 +60,20 @@ type Disk struct {
 	Durable Image
 	Kept    kept
 	Saving  []wal.Save   // given to the log and not known to be durable: a crash may or may not leave it there
-	Writes  int          // to the log, since a save began
+	Writes  int          // to the log, since a save started
 	Tail    string       // the segment that was written to last
-	Rolls   []raft.Index // the first entry of each segment, if the save that began the segment had any
+	Rolls   []raft.Index // the first entry of each segment, if the save that started the segment had any
 }
 
 func NewDisk() Disk { return Disk{FS: memfs.New(), Durable: Image{First: 1}} }
 
-// Folder is what a data folder holds.
+// Folder is what a data directory holds.
 type Folder struct {
 	Snapshot snapshot.Meta
 	Log      Image
 }
 
-// OldFolder is a data folder that a server had before, or one that it has and does not use for now.
+// OldFolder is a data directory that a server had before, or one that it has and does not use for now.
 type OldFolder struct {
 	Disk     Disk
 	Identity host.Identity
@@ -83,11 +83,11 @@ type OldFolder struct {
 
 // kept is what package check knows of the snapshots on a disk.
 type kept struct {
-	Stale  bool          // the folder has changed since it was looked at
+	Stale  bool          // the directory has changed since it was looked at
 	Newest snapshot.Meta // the newest that a crash would leave; zero: none
 }
 
-// OfSnapshots reports whether a file or folder belongs to the snapshots.
+// OfSnapshots reports whether a file or directory belongs to the snapshots.
 func OfSnapshots(name string) bool { return strings.HasPrefix(name, SnapshotsDir) }
 
 // Contents returns the bytes of a file, or nil if it cannot be read.

@@ -13,11 +13,12 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// An embedder's machine lives in the register of a member's process. Each command of the register ends with a
-// command of the machine, where it has padding otherwise, and each snapshot of the register ends with a snapshot
-// of the machine. So whatever is checked with registers is checked with an embedder's machines too.
+// An embedder's state machine lives in the register of a member's process. Each command of the register ends with a
+// command of the state machine, where it has padding otherwise, and each snapshot of the register ends with a snapshot
+// of the state machine. So whatever is checked with registers is checked with an embedder's state machines too.
 
-// Embedder makes an embedder's machines, and knows what their answers must be. Package sim implements it for Test.
+// Embedder makes an embedder's state machines, and knows what their replies must be. Package sim implements it for
+// Test.
 type Embedder interface {
 	// Around calls run, which is the whole run.
 	Around(run func() (*record.Report, error)) (*record.Report, error)
@@ -25,11 +26,11 @@ type Embedder interface {
 	Begin(w *World)
 	// DrawCommand returns the bytes of a random command.
 	DrawCommand(r *rand.Rand) []byte
-	// Open returns the machine of a process that starts.
+	// Open returns the state machine of a process that starts.
 	Open(m *Member) Embedded
 	// Started is called when that process has recovered.
 	Started(m *Member)
-	// Accompanied reports whether something runs beside the machines. If so, Calm is called when everything is
+	// Accompanied reports whether something runs beside the state machines. If so, Calm is called when everything is
 	// mended, and then Settle, which waits until it has ended.
 	Accompanied() bool
 	Calm()
@@ -41,54 +42,56 @@ type Embedder interface {
 	embedderDisks
 }
 
-// embedderDisks is what operator and faults do with the disks of an embedder's machines. A call does nothing if
-// the machine keeps nothing, or if the embedder's test cannot do that to a disk.
+// embedderDisks is what operator and faults do with the disks of an embedder's state machines. A call does nothing if
+// the state machine keeps nothing, or if the embedder's test cannot do that to a disk.
 type embedderDisks interface {
-	// Limit leaves room for so many bytes more; negative: for as many as the machine wants. It reports whether it
-	// could.
+	// Limit leaves space for so many bytes more; negative: for as many as the state machine wants. It reports whether
+	// it could.
 	Limit(m *Member, bytes int64) bool
 	// DiskFaults returns which of FaultFull and FaultRot the disks can have.
 	DiskFaults() plan.Faults
-	// Rot damages something, and says what.
+	// Rot corrupts something, and says what.
 	Rot(m *Member) (what string)
-	// IsDamaged reports whether the machine has noticed that its disk is damaged.
+	// IsDamaged reports whether the state machine has noticed that its disk is corrupt.
 	IsDamaged(m *Member) bool
-	// SoleKeepers reports whether the machines may have the only copy of their state on a member.
+	// SoleKeepers reports whether the state machines may have the only copy of their state on a member.
 	SoleKeepers() bool
-	// HadRot reports whether the machine's disk is damaged, or was since the machine last had all of its state.
+	// HadRot reports whether the state machine's disk is corrupt, or was since the state machine last had all of its
+	// state.
 	HadRot(m *Member) bool
-	// Replace takes a damaged disk away. A machine that has not noticed the damage is started on it once more first.
+	// Replace takes a corrupt disk away. A state machine that has not noticed the corruption is started on it once more
+	// first.
 	Replace(m *Member)
 }
 
-// Embedded is an embedder's machine in a member's process.
+// Embedded is an embedder's state machine in a member's process.
 type Embedded interface {
-	Apply(batch []host.Entry) error // each entry has the machine's part of the command
+	Apply(batch []host.Entry) error // each entry has the state machine's part of the command
 	Snapshot() (func(io.Writer) error, error)
 	Restore(r io.Reader, i raft.Index) error // i is the last command that is in the snapshot
-	// Durable returns nil if the machine keeps nothing by itself.
+	// Durable returns nil if the state machine keeps nothing by itself.
 	Durable() EmbeddedDurable
 	// Die is called when the process dies.
 	Die()
 }
 
-// EmbeddedDurable is a machine that keeps its state by itself: see host.Durable.
+// EmbeddedDurable is a state machine that keeps its state by itself: see host.Durable.
 type EmbeddedDurable interface {
 	Applied() (raft.Index, raft.Term, error)
 	Sync() error
-	// IsSoleKeeper reports whether the machine has the method that follows: see host.SoleKeeper.
+	// IsSoleKeeper reports whether the state machine has the method that follows: see host.SoleKeeper.
 	IsSoleKeeper() bool
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 
-// receive opens the embedder's machine for a process that starts.
+// receive opens the embedder's state machine for a process that starts.
 func (r *Register) receive() {
 	if gs := r.M.W.Embedder; gs != nil {
 		r.Embedded = gs.Open(r.M)
 	}
 }
 
-// applyEmbedded gives the embedder's machine its part of each command.
+// applyEmbedded gives the embedder's state machine its part of each command.
 func (r *Register) applyEmbedded(batch []host.Entry) error {
 	if r.Embedded == nil || r.M.W.Failure != nil {
 		return nil
@@ -104,7 +107,7 @@ func (r *Register) applyEmbedded(batch []host.Entry) error {
 	return r.Embedded.Apply(own)
 }
 
-// withEmbedded returns a function that writes a snapshot: b, which is the register's, and after it the machine's.
+// withEmbedded returns a function that writes a snapshot: b, which is the register's, and after it the state machine's.
 func (r *Register) withEmbedded(b []byte) (func(io.Writer) error, error) {
 	write := func(io.Writer) error { return nil }
 	if r.Embedded != nil {
@@ -140,7 +143,7 @@ func (r *Register) ownSnapshot(from io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// restoreEmbedded gives the embedder's machine the rest of the snapshot.
+// restoreEmbedded gives the embedder's state machine the rest of the snapshot.
 func (r *Register) restoreEmbedded(from io.Reader) error {
 	if r.Embedded == nil || r.M.W.Failure != nil {
 		return nil
@@ -148,7 +151,7 @@ func (r *Register) restoreEmbedded(from io.Reader) error {
 	return r.Embedded.Restore(from, r.Applied)
 }
 
-// brokenWriter fails every write: the machine's snapshot must still be ended when the register's could not be
+// brokenWriter fails every write: the state machine's snapshot must still be ended when the register's could not be
 // written.
 type brokenWriter struct{ err error }
 

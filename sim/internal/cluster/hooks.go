@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Hooks are the functions by which the rooms after this one follow a run, and act in it. whole/wiring.go says which
+// Hooks are the functions by which the packages after this one follow a run, and act in it. whole/wiring.go says which
 // function is called by which hook.
 //
 // The functions of a hook are called in the order of its list. What they draw at random and the events that they
@@ -25,8 +25,8 @@ import (
 //
 // At any moment a function may find that a property does not hold. It says so with World.Fail, which ends the run.
 type Hooks struct {
-	// Created is called once, when members and network exist and nothing has happened yet. Rooms begin their notes
-	// of the run here.
+	// Created is called once, when members and network exist and nothing has happened yet. Packages initialize their
+	// notes of the run here.
 	Created []func(w *World)
 
 	// Doing returns what a running member is in the middle of (an election, a snapshot, ...): bit i is
@@ -35,13 +35,13 @@ type Hooks struct {
 
 	// The life of a process: between steps. But a death (Dies, PowerCut, Died) may come within a step.
 
-	// Starts: a new process begins, and has read nothing from its disk. Host and Group are nil.
+	// Starts: a new process starts, and has read nothing from its disk. Host and Group are nil.
 	Starts []func(m *Member)
 	// Removes: the host is about to remove the group, which the process then joins again.
 	Removes []func(m *Member)
 	// Removed: the host has removed it.
 	Removed []func(m *Member)
-	// Opened: the host has recovered from its data folder. Nothing is scheduled yet.
+	// Opened: the host has recovered from its data directory. Nothing is scheduled yet.
 	Opened []func(m *Member)
 	// Started: its clock ticks, and it goes on from here.
 	Started []func(m *Member)
@@ -54,7 +54,7 @@ type Hooks struct {
 	Excuses []func(m *Member, err error) (excused bool)
 	// Dies: the process is about to end. Everything is still as it was.
 	Dies []func(m *Member, d Death)
-	// PowerCut: the machine has lost power. Member.Disk has what is left, and before is the disk as it was.
+	// PowerCut: the host machine has lost power. Member.Disk has what is left, and before is the disk as it was.
 	PowerCut []func(m *Member, before *memfs.FS, d Death)
 	// Died: nothing of the process is left. Host, Group and Machine are nil.
 	Died []func(m *Member)
@@ -82,7 +82,7 @@ type Hooks struct {
 	Saving []func(m *Member, batch []wal.Save)
 	// Saved: the batch is durable.
 	Saved []func(m *Member, batch []wal.Save)
-	// Reads: an operation that does not change the disk begins. If a function returns an error, the operation
+	// Reads: an operation that does not change the disk starts. If a function returns an error, the operation
 	// fails with it, and no further function is called.
 	Reads []func(m *Member, op memfs.Op, name string) error
 	// Changes: the same for an operation that changes the disk.
@@ -92,20 +92,20 @@ type Hooks struct {
 
 	// The state machine, within a step.
 
-	// Applied: the register has executed entry e, which writes value; previous is the command before it.
+	// Applied: the register has applied entry e, which writes value; previous is the command before it.
 	Applied []func(r *Register, previous raft.Index, e *host.Entry, value uint64)
-	// Answered: the register has answered a command of a session. Called before Applied for that command.
+	// Answered: the register has replied to a command of a session. Called before Applied for that command.
 	Answered []func(r *Register, e *host.Entry, value uint64, answer []byte)
-	// Executed: the register has executed a whole batch.
+	// Executed: the register has applied a whole batch.
 	Executed []func(r *Register, batch []host.Entry)
 	// Restored: the register goes on from a snapshot.
 	Restored []func(r *Register)
 	// Resumes: a register that keeps its own state goes on from its journal.
 	Resumes []func(j *Journal)
-	// Rebuilds: an embedder's machine has kept its state up to command i. A function must bring the register,
-	// which keeps nothing, to the same place.
+	// Rebuilds: an embedder's state machine has kept its state up to command i. A function must bring the register,
+	// which keeps nothing, to the same index.
 	Rebuilds []func(r *Register, i raft.Index)
-	// EmbeddedApplies: an embedder's machine is about to execute its part of a command. The register's part is p.
+	// EmbeddedApplies: an embedder's state machine is about to apply its part of a command. The register's part is p.
 	EmbeddedApplies []func(w *World, p Put)
 	// CommittedTerm returns the term of a committed entry.
 	CommittedTerm func(w *World, i raft.Index) raft.Term
@@ -122,7 +122,7 @@ type Hooks struct {
 	// Loses: is the message lost? The first true loses it, and no further function is called. None is called if the
 	// link is cut, or if the message is lost by chance.
 	Loses []func(w *World, p Packet, to raft.NodeID, m raft.Message) bool
-	// Leaves: what becomes of the message? The strongest answer counts: see Fate.
+	// Leaves: what becomes of the message? The strongest result counts: see Fate.
 	Leaves []func(from *Member, to raft.NodeID, p Packet, m raft.Message) Fate
 	// Left: the message is on its way, or is kept by a function that delivers it later.
 	Left []func(from *Member, to raft.NodeID, m raft.Message)
@@ -147,7 +147,7 @@ type Hooks struct {
 	GroupSends []func(from *Member, to raft.NodeID, id raft.GroupID, m raft.Message)
 }
 
-// Fate is what becomes of a message that leaves its sender. Of several answers the greatest counts.
+// Fate is what becomes of a message that leaves its sender. Of several results the greatest counts.
 type Fate uint8
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// What a member's host is given, and what it tells: its configuration, its observer, its transport and its logger.
+// What a member's host is given, and what it reports: its configuration, its observer, its transport and its logger.
 
 const ClusterID = 0xba15a
 
@@ -40,7 +40,7 @@ func (m *Member) config() host.Config {
 	}
 }
 
-// LogOptions returns the options with which a room can open the member's log.
+// LogOptions returns the options with which a package can open the member's log.
 func (m *Member) LogOptions() wal.Options {
 	k := &m.W.Knobs
 	return wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments, ID: m.Identity.Incarnation}

@@ -29,7 +29,7 @@ func SumOf(e *raft.Entry) EntrySum {
 
 // ReadImage reads the log on a disk. It changes the disk, as every recovery does, so give it a copy.
 func ReadImage(fs *memfs.FS, o wal.Options) (Image, error) {
-	fs.SetCapacity(0) // recovery must not fail for lack of room
+	fs.SetCapacity(0) // recovery must not fail for lack of space
 	l, err := wal.Open(fs, LogDir, o)
 	if err != nil {
 		return Image{}, err

@@ -21,7 +21,7 @@ const (
 // Journal is the file in which a register keeps its state on its member's disk, as host.Durable demands. Registers
 // do so in one run of four. A crash may tear its end.
 //
-// Each batch of commands appends a record. A restored snapshot begins another file. A record is
+// Each batch of commands appends a record. A restored snapshot starts another file. A record is
 //
 //	length u32 | crc32c u32 | index, term u64 | hash of all commands u64 | for each register: value u64, key u8
 //
@@ -35,7 +35,7 @@ type Journal struct {
 	crc  uint32
 
 	opened   bool
-	restored bool       // since the process began
+	restored bool       // since the process started
 	Synced   raft.Index // the last command that a crash would keep
 	Last     raft.Index // the last command that the journal has
 	Term     raft.Term  // of Last
@@ -119,7 +119,7 @@ func (j *Journal) take(r *Register, file []byte) bool {
 	return true
 }
 
-// executed keeps what a batch has done.
+// executed appends the keys that a batch changed to the journal.
 func (j *Journal) executed(r *Register, t raft.Term, keys []int) (err error) {
 	if j.file == nil {
 		if j.file, err = j.fs.Create(JournalFile); err != nil {
@@ -130,7 +130,7 @@ func (j *Journal) executed(r *Register, t raft.Term, keys []int) (err error) {
 	return j.append(r, t, slices.Compact(keys))
 }
 
-// append adds a record with the register's place and the values of keys.
+// append adds a record with the register's position and the values of keys.
 func (j *Journal) append(r *Register, t raft.Term, keys []int) error {
 	b := make([]byte, journalHead, journalHead+journalPlace+len(keys)*CommandBytes)
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.Applied))
@@ -149,8 +149,8 @@ func (j *Journal) append(r *Register, t raft.Term, keys []int) error {
 	return nil
 }
 
-// begin keeps a restored state in place of all else. A crash may leave the old journal, the new one, perhaps with
-// less in it, or none. With none the register begins at zero.
+// begin replaces the journal with a restored state. A crash may leave the old journal, the new one, perhaps with
+// less in it, or none. With none the register starts at zero.
 func (j *Journal) begin(r *Register, t raft.Term) error {
 	const temp = JournalFile + ".new"
 	if err := j.fs.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {

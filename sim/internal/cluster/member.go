@@ -25,20 +25,20 @@ type Member struct {
 	// What its operator has done to it (package operator).
 	Standing standing
 	Address  string   // where it is reached, in runs in which that matters
-	Joins    bool     // it starts without a configuration, and is told one by the leader
-	Wiped    bool     // its data folder was lost
-	Had      Folder   // what the lost folder held
-	Emptied  []uint64 // incarnations of the data folders that were thrown away for it to join again
-	Recycled bool     // it was removed, and comes back with another folder
+	Joins    bool     // it starts without a configuration, and receives one from the leader
+	Wiped    bool     // its data directory was lost
+	Had      Folder   // what the lost directory held
+	Emptied  []uint64 // incarnations of the data directories that were thrown away for it to join again
+	Recycled bool     // it was removed, and comes back with another directory
 	Removes  bool     // its next start removes the group, and joins it again
 
 	AutoReplace bool // host.Config.AutoReplace
 
-	Old   *OldFolder // the folder that it had before it was emptied; nil: none
-	Shelf *OldFolder // the folder that it should have, while it runs in the old one; nil: it runs in the right one
+	Old   *OldFolder // the directory that it had before it was emptied; nil: none
+	Shelf *OldFolder // the directory that it should have, while it runs in the old one; nil: it runs in the right one
 
 	Incarnation int           // rises with each start
-	Identity    host.Identity // of the data folder, once it has been opened
+	Identity    host.Identity // of the data directory, once it has been opened
 
 	// The process that runs, if there is one.
 	Up      bool
@@ -54,7 +54,7 @@ type Member struct {
 	Rate     int64          // how fast it goes, in thousandths
 	Clocks   []ClockSegment // what it has shown in this incarnation
 	RateHeld time.Duration  // the speed does not change before
-	Asleep   bool           // it has stood still, and the process was not told yet
+	Asleep   bool           // it has stood still, and the process was not notified yet
 
 	// Its parts: see steps.go.
 	due        [host.PartCount]bool // the part's next step is scheduled
@@ -72,7 +72,7 @@ type Member struct {
 	StuckButReads bool          // but reads do
 	SlowMachine   time.Duration // its state machine is slow
 	Strike        *Strike       // waits for an operation; nil: nothing does
-	Fails         bool          // the operation on the disk that has begun fails
+	Fails         bool          // the operation on the disk that has started fails
 	DiskFailed    bool          // an operation of this incarnation was made to fail
 }
 
@@ -80,9 +80,9 @@ type Member struct {
 type standing uint8
 
 const (
-	IsSpare   standing = iota // it was not started yet, or was removed and may come back with the folder that it has
+	IsSpare   standing = iota // it was not started yet, or was removed and may come back with the directory that it has
 	IsMember                  // it runs, or will run again
-	IsRefused                 // it stays down: its folder is damaged, or was lost and the others have told it so
+	IsRefused                 // it stays down: its directory is corrupt, or was lost and the others have told it so
 )
 
 func newMember(w *World, id raft.NodeID) *Member {
@@ -121,7 +121,7 @@ func (m *Member) Tell(format string, args ...any) {
 	}
 }
 
-// start begins a new incarnation.
+// start starts a new incarnation.
 func (m *Member) start() {
 	m.Incarnation++
 	m.rand = m.W.Stream(plan.OfMember, uint64(m.ID), uint64(m.Incarnation))
@@ -152,7 +152,7 @@ func (m *Member) begin() {
 	}
 }
 
-// open starts the host on the member's data folder.
+// open starts the host on the member's data directory.
 func (m *Member) open() {
 	h, err := host.Open(m.config())
 	if err != nil {
@@ -212,7 +212,7 @@ func (m *Member) removeGroup(h *host.Host) bool {
 	return true
 }
 
-// refused takes in that the data folder could not be opened. Only a fault of the disk may bring that about.
+// refused records that the data directory could not be opened. Only a fault of the disk may bring that about.
 func (m *Member) refused(err error) {
 	if m.isDealtWith(err) {
 		return

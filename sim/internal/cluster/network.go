@@ -32,7 +32,7 @@ type Network struct {
 type Packet struct {
 	From        raft.NodeID
 	id          uint64        // of the message, in the trace
-	Incarnation uint64        // of its sender's data folder
+	Incarnation uint64        // of its sender's data directory
 	At          time.Duration // when it was sent
 	Bytes       []byte
 	group       raft.GroupID // may be zero for the first group
@@ -284,7 +284,7 @@ func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 	m.Wake()
 }
 
-// isSevered reports whether a packet is lost because its link is cut. What was under way when the link was cut may
+// isSevered reports whether a packet is lost because its link is cut. What was in flight when the link was cut may
 // still arrive.
 func (n *Network) isSevered(sent Packet, to raft.NodeID) bool {
 	l := n.Link(sent.From, to)
@@ -314,7 +314,7 @@ func (n *Network) broke(of *Member) {
 	}
 }
 
-// Rumour tells a member that another one cannot be reached, which may be wrong.
+// Rumour notifies a member that another one cannot be reached, which may be wrong.
 func (n *Network) Rumour(m *Member, of raft.NodeID) {
 	if m.Up {
 		n.W.Strikes(plan.FaultRumour, m)

@@ -1,7 +1,7 @@
 package cluster
 
-// Notes is the place where other rooms remember something of a member or of a run, without a field in Member or
-// World for each idea. Member and World embed it. A room declares a struct of its own and a variable for it, and
+// Notes is where other packages remember something of a member or of a run, without a field in Member or
+// World for each idea. Member and World embed it. A package declares a struct of its own and a variable for it, and
 // asks that variable:
 //
 //	var stalls = cluster.NewProcessNote[stall]()
@@ -23,10 +23,10 @@ type note[T any] struct {
 var noteKinds []bool
 
 // NewNote declares a note that lasts as long as the member or the run that it is on. It is called for variables of
-// packages alone: all notes must be declared before a run begins.
+// packages alone: all notes must be declared before a run starts.
 func NewNote[T any]() note[T] { return addNote[T](false) }
 
-// NewProcessNote declares a note on a member that lasts as long as one process: the next one begins with a zero T.
+// NewProcessNote declares a note on a member that lasts as long as one process: the next one starts with a zero T.
 func NewProcessNote[T any]() note[T] { return addNote[T](true) }
 
 func addNote[T any](ofProcess bool) note[T] {
@@ -48,7 +48,7 @@ func (n note[T]) Of(on interface{ Notebook() *Notes }) *T {
 	return t
 }
 
-// endProcess forgets the notes on the process that has ended. It is called when the next one begins, so that the
+// endProcess forgets the notes on the process that has ended. It is called when the next one starts, so that the
 // notes can still be read after a death.
 func (n *Notes) endProcess() {
 	for i := range n.kept {

@@ -16,10 +16,10 @@ type Strike struct {
 	Death *Death // nil: the operation fails, and the process lives
 }
 
-// hook is told of every operation on the disk before it happens. An error that it returns is the operation's.
+// hook is notified of every operation on the disk before it happens. An error that it returns is the operation's.
 func (m *Member) hook(op memfs.Op, name string) error {
 	if !changes(op) {
-		return m.tellOf(m.W.Hooks.Reads, op, name)
+		return m.callDiskHooks(m.W.Hooks.Reads, op, name)
 	}
 	m.W.Mix(uint64(op))
 	if op == memfs.OpWriteAt && m.Part == host.PartWriter && strings.HasPrefix(name, LogDir+"/") {
@@ -29,7 +29,7 @@ func (m *Member) hook(op memfs.Op, name string) error {
 		// Only at the end: a hook that looks at the snapshots meanwhile sees them as they are before the operation.
 		defer func() { m.Disk.Kept.Stale = true }()
 	}
-	if err := m.tellOf(m.W.Hooks.Changes, op, name); err != nil {
+	if err := m.callDiskHooks(m.W.Hooks.Changes, op, name); err != nil {
 		return err
 	}
 	if m.Fails || m.struck() {
@@ -60,8 +60,8 @@ func changes(op memfs.Op) bool {
 	return op != memfs.OpReadAt && op != memfs.OpOpen && op != memfs.OpList && op != memfs.OpLock
 }
 
-// tellOf calls hooks for an operation on the disk. It returns the first error.
-func (m *Member) tellOf(hooks []func(*Member, memfs.Op, string) error, op memfs.Op, name string) error {
+// callDiskHooks calls hooks for an operation on the disk. It returns the first error.
+func (m *Member) callDiskHooks(hooks []func(*Member, memfs.Op, string) error, op memfs.Op, name string) error {
 	for _, f := range hooks {
 		if err := f(m, op, name); err != nil {
 			return err

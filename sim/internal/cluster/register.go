@@ -22,7 +22,7 @@ type Register struct {
 	State   uint64     // hash of all commands so far, with their indexes
 
 	RestoredTo raft.Index // the last command that came with a snapshot
-	Embedded   Embedded   // an embedder's machine, which gets a part of each command; nil: there is none
+	Embedded   Embedded   // an embedder's state machine, which gets a part of each command; nil: there is none
 	Journal    *Journal   // of the register's own state; nil: it keeps nothing
 
 	Misapplies bool // it reports another change for the next command than the other members do
@@ -38,7 +38,7 @@ type Put struct {
 	Value uint64
 }
 
-// NewRegister returns the machine of a process that starts, without any state yet.
+// NewRegister returns the state machine of a process that starts, without any state yet.
 func NewRegister(m *Member) *Register {
 	r := &Register{M: m, Values: make(map[int]uint64)}
 	r.receive()
@@ -84,9 +84,9 @@ func (r *Register) Apply(batch []host.Entry) error {
 	return r.applyEmbedded(batch)
 }
 
-// answer answers a session's command.
+// answer replies to a session's command.
 func (r *Register) answer(e *host.Entry, value, previous uint64) {
-	answer := answerOf(value, previous)
+	answer := replyTo(value, previous)
 	if answer != nil {
 		e.Answer.Keep(answer)
 	}
@@ -95,8 +95,8 @@ func (r *Register) answer(e *host.Entry, value, previous uint64) {
 	}
 }
 
-// answerOf returns the answer to a session's command: the same on every member, and nil for some commands.
-func answerOf(value, previous uint64) []byte {
+// replyTo returns the reply to a session's command: the same on every member, and nil for some commands.
+func replyTo(value, previous uint64) []byte {
 	if value%5 == 0 {
 		return nil
 	}
@@ -108,7 +108,7 @@ func answerOf(value, previous uint64) []byte {
 const paddingKey = 255
 
 // stateBytes is the size of the head of a register's snapshot: the last command u64, the hash of all commands u64.
-// If there is an embedder's machine, the number of bytes that are the register's own follows, u32.
+// If there is an embedder's state machine, the number of bytes that are the register's own follows, u32.
 const stateBytes = 16
 
 // Snapshot implements host.Machine.
@@ -169,7 +169,7 @@ func (r *Register) Restore(from io.Reader) error {
 	return r.restoreEmbedded(from)
 }
 
-// forHost returns the machine as the host sees it.
+// forHost returns the state machine as the host sees it.
 func (r *Register) forHost() host.Machine {
 	switch {
 	case r.IsSoleKeeper():
@@ -180,12 +180,12 @@ func (r *Register) forHost() host.Machine {
 	return r
 }
 
-// IsDurable reports whether the machine keeps its state by itself, as a host.Durable does.
+// IsDurable reports whether the state machine keeps its state by itself, as a host.Durable does.
 func (r *Register) IsDurable() bool {
 	return r.Keeps() || r.Embedded != nil && r.Embedded.Durable() != nil
 }
 
-// IsSoleKeeper reports whether the machine may be content with small snapshots, as a host.SoleKeeper is.
+// IsSoleKeeper reports whether the state machine may be content with small snapshots, as a host.SoleKeeper is.
 func (r *Register) IsSoleKeeper() bool {
 	if r.Keeps() {
 		return r.M.W.Knobs.Alone.Yes
@@ -207,17 +207,18 @@ func (r soleRegister) KeepsAlone() (stateBytes int64, yes bool) {
 	return r.Embedded.Durable().KeepsAlone()
 }
 
-// KeepAlone reports whether the machines of a run may have the only copy of their state on a member.
+// KeepAlone reports whether the state machines of a run may have the only copy of their state on a member.
 func KeepAlone(w *World) bool {
 	return w.Knobs.Keeps && w.Knobs.Alone.Yes || w.Embedder != nil && w.Embedder.SoleKeepers()
 }
 
-// HadRot reports whether the disk of a member's machine is damaged, or was since the machine last had all of its state.
+// HadRot reports whether the disk of a member's state machine is corrupt, or was since the state machine last had all
+// of its state.
 func HadRot(m *Member) bool {
 	return m.Disk.JournalHadRot || m.W.Embedder != nil && m.W.Embedder.HadRot(m)
 }
 
-// durableRegister is a register that keeps its state by itself, or one whose embedder's machine does. In the
+// durableRegister is a register that keeps its state by itself, or one whose embedder's state machine does. In the
 // second case the register keeps nothing: package check, which knows all commands, rebuilds it.
 type durableRegister struct{ *Register }
 

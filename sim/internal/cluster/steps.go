@@ -103,7 +103,7 @@ func readsDisk(p host.Part) bool { return p == host.PartReader || p == host.Part
 func (m *Member) delay(p host.Part) time.Duration {
 	r := m.rand
 	if p == host.PartSnapshotter && m.W.Embedder != nil {
-		// Long enough for an embedder's machine to execute commands between Snapshot and the writing.
+		// Long enough for an embedder's state machine to apply commands between Snapshot and the writing.
 		return loop.Between(r, 0, loop.Pick(r, 10*time.Millisecond, 2*time.Second))
 	}
 	switch p {
@@ -163,7 +163,7 @@ func (m *Member) Step(p host.Part) {
 	m.Wake()
 }
 
-// observe takes in the status that the member reports.
+// observe records the status that the member reports.
 func (m *Member) observe() {
 	s := m.Group.Status().Status
 	m.W.RecordStatus(m.ID, m.Incarnation, s)

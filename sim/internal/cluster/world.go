@@ -17,7 +17,7 @@ type World struct {
 	*record.Recorder
 	Knobs    plan.Knobs
 	Attempt  plan.Attempt
-	Embedder Embedder // brings the machines of an embedder's test; nil: the members have registers alone
+	Embedder Embedder // brings the state machines of an embedder's test; nil: the members have registers alone
 
 	Chaos    bool          // faults happen
 	MendedAt time.Duration // when everything was mended
@@ -26,7 +26,7 @@ type World struct {
 	Network *Network
 }
 
-// NewWorld prepares the run of a seed. The members that it begins with are not started yet.
+// NewWorld prepares the run of a seed. The initial members are not started yet.
 func NewWorld(o plan.Options, a plan.Attempt, gs Embedder, h Hooks) *World {
 	w := &World{Hooks: h, Recorder: record.NewRecorder(loop.NewLoop(o.Seed), o), Attempt: a, Embedder: gs, Chaos: true}
 	w.Until, w.Over = a.Until, func() { w.Fail(record.Undecided, "the time is over") }
@@ -60,7 +60,7 @@ func NewWorld(o plan.Options, a plan.Attempt, gs Embedder, h Hooks) *World {
 	return w
 }
 
-// Member returns the member with an id. Ids begin with 1.
+// Member returns the member with an id. IDs start at 1.
 func (w *World) Member(id raft.NodeID) *Member { return w.Members[id-1] }
 
 // Leader returns the member that leads the latest term, or nil.

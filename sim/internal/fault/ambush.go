@@ -134,7 +134,7 @@ func AmbushStart(m *cluster.Member) {
 	})
 }
 
-// AmbushSave perhaps ends a process in the middle of a save that truncates the log, begins it anew, or is large.
+// AmbushSave perhaps ends a process in the middle of a save that truncates the log, resets it, or is large.
 func AmbushSave(m *cluster.Member, batch []wal.Save) {
 	w, bytes := m.W, 0
 	rare := slices.ContainsFunc(batch, func(s wal.Save) bool {
@@ -161,8 +161,8 @@ func AmbushSave(m *cluster.Member, batch []wal.Save) {
 }
 
 // AmbushLog sees each operation that changes a member's disk, and perhaps ends the process where the files of the
-// log change: when a segment begins, and its header is written and not synced; when old segments lose their names
-// or get others, and the folder is not synced; and in a start, which makes a file of its own. Each is a few
+// log change: when a segment starts, and its header is written and not synced; when old segments lose their names
+// or get others, and the directory is not synced; and in a start, which makes a file of its own. Each is a few
 // operations among thousands.
 func AmbushLog(m *cluster.Member, op memfs.Op, name string) error {
 	if op == memfs.OpWriteAt && m.Part == host.PartWriter && isSegment(name) {
@@ -185,7 +185,7 @@ func ambushHeader(m *cluster.Member, name string) {
 }
 
 // ambushFrame perhaps cuts the power while a member writes to its log. This happens more often when a segment
-// begins, and when nothing was ever written. n counts the writes of a save: at the second a segment begins, and
+// starts, and when nothing was ever written. n counts the writes of a save: at the second a segment starts, and
 // its header is there.
 func ambushFrame(m *cluster.Member, n int) {
 	w, part := m.W, 2

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// A fault does harm only if somebody is answered wrongly. The functions of this file make the calls that could be,
+// A fault does harm only if a client gets a wrong response. The functions of this file make the calls that could be,
 // at the moment at which they could be.
 
 // askBoth has clients ask a leader that may have lost its office, and write to the others, for some time.
@@ -52,9 +52,9 @@ func freshen(c *client.Clients, m *cluster.Member) {
 	})
 }
 
-// askAtWaking asks a member that sleeps, just when it wakes up, for reads that may be some time old. The member's
-// clock does not tell it how long it has slept, so it must not take what it knew before for new. How old the
-// answers may be is measured by a clock that has gone on.
+// askAtWaking asks a member whose host is suspended, just when it resumes, for reads that may be some time old. The
+// member's clock does not tell it how long it was suspended, so it must not take what it knew before for new. How old
+// the responses may be is measured by a clock that has gone on.
 func askAtWaking(c *client.Clients, m *cluster.Member) {
 	w, incarnation, at := c.W, m.Incarnation, m.PausedUntil
 	c.Extra(func() {
@@ -70,11 +70,11 @@ func askAtWaking(c *client.Clients, m *cluster.Member) {
 	})
 }
 
-// GivesUp lets callers leave while their commands are being executed. The simulator steps a member's parts one
+// GivesUp lets callers leave while their commands are being applied. The simulator steps a member's parts one
 // after the other, so elsewhere a caller leaves before its command is looked at, or after it is done.
 //
-// Most callers leave if a later term has begun. Then an entry of that term may be in the same batch, and what the
-// entry says of commands that were not executed is not about the commands in this batch.
+// Most callers leave if a later term has started. Then an entry of that term may be in the same batch, and what the
+// entry says of commands that were not applied is not about the commands in this batch.
 func GivesUp(r *cluster.Register, batch []host.Entry) {
 	m := r.M
 	if m.Group == nil || !m.W.Chaos {

@@ -29,10 +29,10 @@ func harmClock(w *cluster.World, m *cluster.Member) {
 // all reads are as fresh as ever.
 //
 // Any other jump lets the promises that its member has given end too early. A lease that rests on them lasts as
-// long as promises do, at most. So a lease read that begins within that time must reflect only what was committed
+// long as promises do, at most. So a lease read that starts within that time must reflect only what was committed
 // before the jump (see Checker.LeaseFloor), and everything else is demanded as ever. A leader's own jump ends no
 // promise: it gives none while it leads, and those that it gave before were to leaders that hold no lease any
-// more. It makes the leader's leases shorter, and how old an answer may be is measured by the member's own clock.
+// more. It makes the leader's leases shorter, and how old a response may be is measured by the member's own clock.
 
 // harmJump makes a clock jump: within the bound, or beyond it. Or the clocks of all but the leader jump beyond it.
 func harmJump(w *cluster.World, m *cluster.Member) {
@@ -116,7 +116,7 @@ func jump(m *cluster.Member, by time.Duration) {
 	}
 	JumpBy(m, by)
 	if m.W.Chance(300) {
-		m.Host.Slept() // a host whose other clock has not jumped believes that it has slept
+		m.Host.Slept() // a host whose other clock has not jumped believes that it was suspended
 	}
 	m.Wake()
 }

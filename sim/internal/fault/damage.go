@@ -37,7 +37,7 @@ func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) erro
 		w.Reach(record.RotInLog)
 	case cluster.OfSnapshots(name):
 		w.Reach(record.RotInSnapshot)
-		readDamaged(check.CheckerOf(w), m, name, before, m.Disk.FS.KillClone())
+		readCorrupt(check.CheckerOf(w), m, name, before, m.Disk.FS.KillClone())
 	case cluster.Twin(name) != "" || name == cluster.SummaryFile:
 		w.Reach(record.RotInFile)
 	default:
@@ -123,16 +123,16 @@ func isOfCheckpoint(name string) bool {
 	return strings.HasPrefix(path.Base(name), "ckpt-") && !strings.HasSuffix(name, ".part")
 }
 
-// readDamaged checks that the reader of a damaged snapshot is given a beginning of what it was, and then an error.
-// No other byte may come, because a machine may act on what it reads before it reads the end.
-func readDamaged(c *check.Checker, m *cluster.Member, name string, before, now *memfs.FS) {
+// readCorrupt checks that the reader of a corrupt snapshot is given a prefix of what it was, and then an error.
+// No other byte may come, because a state machine may act on what it reads before it reads the end.
+func readCorrupt(c *check.Checker, m *cluster.Member, name string, before, now *memfs.FS) {
 	sound, err := check.OpenSnapshots(before)
 	if err != nil {
 		return
 	}
 	damaged, err := check.OpenSnapshots(now)
 	if err != nil {
-		return // this says that something is damaged
+		return // this says that something is corrupt
 	}
 	for _, meta := range sound.List(cluster.Group) {
 		want, err := check.ReadSnapshot(sound, meta)

@@ -42,8 +42,8 @@ func harmDisk(w *cluster.World, m *cluster.Member) {
 }
 
 // harmRead fails one of the next reads of a member's disk; perhaps a read of its next start. What cannot be read
-// must not be taken for absent: the member stops, or its start is refused. A snapshot's stream ends, and another
-// one begins.
+// must not be taken for absent: the member stops, or its start fails. A snapshot's stream ends, and another
+// one starts.
 func harmRead(w *cluster.World, m *cluster.Member) {
 	diskFaults.Of(m).readsUntilError = 1 + w.Rand.IntN(loop.Pick(w.Rand, 1, 4, 20))
 	if m.Up && w.Chance(300) {
@@ -84,9 +84,9 @@ func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	return syscall.EIO
 }
 
-// harmFull leaves a disk with little room, or with none. A log that gets no segment stops its member, and a start
-// is refused; both for lack of room, and for nothing else. A snapshot that finds no room is given up, and the log
-// is kept. With room all goes on.
+// harmFull leaves a disk with little space, or with none. A log that gets no segment stops its member, and a start
+// fails; both for lack of space, and for nothing else. A snapshot that finds no space is given up, and the log
+// is kept. With space all goes on.
 func harmFull(w *cluster.World, m *cluster.Member) {
 	room := w.Rand.Int64N(1 + loop.Pick[int64](w.Rand, 0, 600, 10_000, 100_000))
 	beginFull(m)
@@ -94,10 +94,10 @@ func harmFull(w *cluster.World, m *cluster.Member) {
 	m.Tell("has a disk with room for %d bytes", room)
 	fillNames(m)
 	fillEmbedded(m)
-	makeRoomLater(m)
+	freeSpaceLater(m)
 }
 
-// beginFull takes in that a disk has little room from now on.
+// beginFull records that a disk has little space from now on.
 func beginFull(m *cluster.Member) {
 	m.W.Report.Full++
 	m.W.Strikes(plan.FaultFull, m)
@@ -105,9 +105,9 @@ func beginFull(m *cluster.Member) {
 	m.Disk.IsFull = true
 }
 
-// makeRoomLater makes room on a full disk after a while; or never, and then the disk has room when everything is
+// freeSpaceLater frees space on a full disk after a while; or never, and then the disk has space when everything is
 // mended.
-func makeRoomLater(m *cluster.Member) {
+func freeSpaceLater(m *cluster.Member) {
 	w := m.W
 	if w.Chance(300) {
 		return
@@ -140,10 +140,10 @@ func LacksRoom(m *cluster.Member, err error) bool {
 	return (m.Disk.IsFull || m.Disk.WasFull == m.Incarnation) && errors.Is(err, syscall.ENOSPC)
 }
 
-// fillNames sometimes leaves a full disk without room for names, for some seconds.
+// fillNames sometimes leaves a full disk without space for names, for some seconds.
 //
-// A disk may have room for bytes and none for names: no inode is left, or a folder needs another block. Then no
-// file or folder can be made or renamed, and what was changed in a folder cannot be synced. This does not last,
+// A disk may have space for bytes and none for names: no inode is left, or a directory needs another block. Then no
+// file or directory can be made or renamed, and what was changed in a directory cannot be synced. This does not last,
 // because a member that cannot start meets nothing else.
 func fillNames(m *cluster.Member) {
 	w, full := m.W, m.Disk.Full
@@ -160,7 +160,7 @@ func fillNames(m *cluster.Member) {
 	})
 }
 
-// FailNames sees every operation that changes a disk, and fails those that need room for names where there is
+// FailNames sees every operation that changes a disk, and fails those that need space for names where there is
 // none.
 func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 	if !m.Disk.NoNames || !m.W.Chaos {
@@ -172,7 +172,7 @@ func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 	}
 	if op == memfs.OpMkdirAll {
 		if _, err := m.Disk.FS.KillClone().List(name); err == nil {
-			return nil // the folder is there
+			return nil // the directory is there
 		}
 	}
 	m.Tell("the disk has no room to %v %s", op, name)
@@ -181,7 +181,7 @@ func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 	return syscall.ENOSPC
 }
 
-// needNames has the operations that need room for names, and what is reached when they fail.
+// needNames has the operations that need space for names, and what is reached when they fail.
 var needNames = map[memfs.Op]record.State{
 	memfs.OpCreate:   record.FullCreate,
 	memfs.OpRename:   record.FullRename,

@@ -8,28 +8,29 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// embeddedFault is what is to go wrong on the disks of an embedder's machines, in a run.
+// embeddedFault is what is to go wrong on the disks of an embedder's state machines, in a run.
 type embeddedFault struct {
 	callsUntilFull map[string]int // by the name of the call; zero: none of these finds its disk full
-	rotsAtStart    int            // disks that are to rot before a machine reads them
+	rotsAtStart    int            // disks that are to be corrupted before a state machine reads them
 	rots           uint64
 }
 
 var embeddedFaults = cluster.NewNote[embeddedFault]()
 
-// BeginEmbedder has the disks of some embedded machines fill up or rot, beside those that the nemesis chooses.
+// BeginEmbedder has the disks of some embedded state machines fill up or become corrupt, beside those that the nemesis
+// chooses.
 //
-// An embedder's machine may keep its state on a disk of its own. That disk fills up when its member's disk does,
-// and it rots. With FaultFull the machine must return an error that wraps the disk's (syscall.ENOSPC) from
-// whatever was called. With FaultRot, if it says FindsRot, it must return an error when it reads what it has not
-// written, or go on from an earlier place up to which all is sound. A machine that has noticed nothing by the end
-// is started once more on what it has, apart from the cluster, and must answer all later commands as the others
+// An embedder's state machine may keep its state on a disk of its own. That disk fills up when its member's disk does,
+// and it becomes corrupt. With FaultFull the state machine must return an error that wraps the disk's (syscall.ENOSPC)
+// from whatever was called. With FaultRot, if it says FindsRot, it must return an error when it reads what it has not
+// written, or go on from an earlier index up to which all is intact. A machine that has noticed nothing by the end
+// is started once more on what it has, apart from the cluster, and must reply to all later commands as the others
 // did.
 //
-// The member's operator makes room, and empties the disk if the machine says that it is damaged. What was there
-// comes back from the member's own snapshot and log. No other member is needed for that, so any machine may be
-// struck, whatever state the other members are in. If the machine is a balsa.SoleKeeper, there may be no copy on its
-// member. Then it may only be struck if the others have theirs.
+// The member's operator frees space, and empties the disk if the state machine says that it is corrupt. What was there
+// comes back from the member's own snapshot and log. No other member is needed for that, so any state machine may be
+// struck, whatever state the other members are in. If the state machine is a balsa.SoleKeeper, there may be no copy on
+// its member. Then it may only be struck if the others have theirs.
 func BeginEmbedder(w *cluster.World) {
 	can := plan.Faults(0)
 	if w.Embedder != nil {
@@ -48,7 +49,7 @@ func BeginEmbedder(w *cluster.World) {
 	}
 }
 
-// fillEmbedded leaves the disk of a member's machine with little room, or with none.
+// fillEmbedded leaves the disk of a member's state machine with little space, or with none.
 func fillEmbedded(m *cluster.Member) {
 	w := m.W
 	if w.Embedder == nil {
@@ -56,15 +57,15 @@ func fillEmbedded(m *cluster.Member) {
 	}
 	w.With(w.Stream(plan.OfEmbeddedRoom, uint64(m.ID), uint64(w.Report.Full)), func() {
 		limitEmbedded(m, w.Rand.Int64N(1+loop.Pick[int64](w.Rand, 0, 0, 50, 300, 3000)))
-		if w.Chance(300) { // then the member's own disk is another one, and has room
+		if w.Chance(300) { // then the member's own disk is another one, and has space
 			m.Disk.NoNames = false
 			m.Disk.FS.SetCapacity(0)
 		}
 	})
 }
 
-// limitEmbedded leaves the disk of a member's machine with so much room. If there is none, there is a little after
-// a while: a machine that can do nothing meets nothing else.
+// limitEmbedded leaves the disk of a member's state machine with so much space. If there is none, there is a little
+// after a while: a state machine that can do nothing meets nothing else.
 func limitEmbedded(m *cluster.Member, room int64) {
 	w, full := m.W, m.Disk.Full
 	if !w.Embedder.Limit(m, room) {
@@ -81,8 +82,8 @@ func limitEmbedded(m *cluster.Member, room int64) {
 	})
 }
 
-// CallsEmbedded perhaps fills the disk of a machine that is about to be called. A machine seldom writes at a
-// moment that chance alone chooses.
+// CallsEmbedded perhaps fills the disk of a state machine that is about to be called. A state machine seldom writes at
+// a moment that chance alone chooses.
 func CallsEmbedded(w *cluster.World, m *cluster.Member, what string) {
 	calls := embeddedFaults.Of(w).callsUntilFull
 	if !w.Chaos || calls[what] == 0 || m.Disk.IsFull {
@@ -92,19 +93,19 @@ func CallsEmbedded(w *cluster.World, m *cluster.Member, what string) {
 		w.With(w.Stream(plan.OfEmbeddedCall, uint64(m.ID), uint64(w.Report.Full)), func() {
 			beginFull(m)
 			limitEmbedded(m, w.Rand.Int64N(1+loop.Pick[int64](w.Rand, 0, 100)))
-			makeRoomLater(m)
+			freeSpaceLater(m)
 		})
 	}
 }
 
-// StartsEmbedded perhaps damages the disk on which a machine is about to start.
+// StartsEmbedded perhaps corrupts the disk on which a state machine is about to start.
 func StartsEmbedded(w *cluster.World, m *cluster.Member) {
 	if faults := embeddedFaults.Of(w); faults.rotsAtStart > 0 && rotEmbedded(w, m) {
 		faults.rotsAtStart--
 	}
 }
 
-// rotEmbedded damages the disk of a member's machine, and perhaps has a member that runs start again. It reports
+// rotEmbedded corrupts the disk of a member's state machine, and perhaps has a member that runs start again. It reports
 // whether there was something on the disk.
 func rotEmbedded(w *cluster.World, m *cluster.Member) (yes bool) {
 	if w.Embedder == nil || !w.Chaos || m.Shelf != nil || cluster.KeepAlone(w) && !MayLose(w, m) {
@@ -127,7 +128,7 @@ func rotEmbedded(w *cluster.World, m *cluster.Member) (yes bool) {
 	return yes
 }
 
-// EmbeddedSaysDamaged reports whether a member's machine has said that its disk is damaged, and whether that is
+// EmbeddedSaysDamaged reports whether a member's state machine has said that its disk is corrupt, and whether that is
 // true.
 func EmbeddedSaysDamaged(m *cluster.Member, _ error) bool {
 	return m.W.Embedder != nil && m.W.Embedder.IsDamaged(m)

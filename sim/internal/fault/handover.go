@@ -12,9 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Faults around a handover. A leader hands over by asking its target to stand for election (raft.TimeoutNow). The
-// worst moment for the target to hear of it is just after the leader has given up, and goes on: the target has
-// followed it again meanwhile. By chance alone the request is rarely late by so much and no more.
+// Faults around a leadership transfer. A leader transfers leadership by asking its target to stand for election
+// (raft.TimeoutNow). The worst moment for the target to hear of it is just after the leader has given up, and goes on:
+// the target has followed it again meanwhile. By chance alone the request is rarely late by so much and no more.
 
 // handover is what is to become of requests to stand for election, in a run.
 type handover struct {
@@ -27,7 +27,7 @@ type handover struct {
 
 var handovers = cluster.NewNote[handover]()
 
-// handOverLate has a leader asked to hand over, and lets the target hear of it late: some time after the leader
+// handOverLate asks a leader to transfer leadership, and lets the target hear of it late: some time after the leader
 // has given up, or exactly then.
 func handOverLate(w *cluster.World, m *cluster.Member, exactly bool) {
 	cfg := m.Group.Status().Configuration
@@ -69,7 +69,7 @@ func keepsRequest(w *cluster.World, from *cluster.Member, to raft.NodeID, b []by
 	return true
 }
 
-// patience is for how long a leader tries to hand over before it gives up, by the clock that it has now.
+// patience is for how long a leader tries to transfer leadership before it gives up, by the clock that it has now.
 func patience(m *cluster.Member) time.Duration {
 	return time.Duration(m.W.Knobs.Raft.ElectionTicks) * plan.Tick * 1000 / time.Duration(m.Rate)
 }
@@ -119,7 +119,7 @@ func deliverWhenGivenUp(w *cluster.World, from *cluster.Member, to raft.NodeID, 
 	}
 }
 
-// leaderGaveUp takes in that a leader has given up to hand over.
+// leaderGaveUp records that a leader has abandoned a leadership transfer.
 func leaderGaveUp(m *cluster.Member) {
 	h := handovers.Of(m.W)
 	if deliver := h.gaveUp; deliver != nil && m.W.Chaos {
@@ -128,7 +128,7 @@ func leaderGaveUp(m *cluster.Member) {
 	}
 }
 
-// HandsOver takes in that a leader asks another member to stand for election. Sometimes the leader hears nothing
+// HandsOver records that a leader asks another member to stand for election. Sometimes the leader hears nothing
 // more.
 func HandsOver(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
 	w := m.W

@@ -90,7 +90,7 @@ func echoAcks(m *cluster.Member) {
 	}
 }
 
-// readAnswers are the first answers that a leader has given, in its term, to the read requests of a member. They
+// readAnswers are the first responses that a leader has given, in its term, to the read requests of a member. They
 // are heard again when the member has doubted its leader, and comes back to it in the same term: then they are of
 // no use to what the member asks now.
 type readAnswers struct {
@@ -121,7 +121,7 @@ type following struct {
 
 var followings = cluster.NewProcessNote[following]()
 
-// followsAgain takes in whom a member follows. If that is the leader that it has followed last, it has doubted
+// followsAgain records whom a member follows. If that is the leader that it has followed last, it has doubted
 // that leader since, and is asked for reads: see AsksAgain.
 func followsAgain(m *cluster.Member, e raft.Event) {
 	w, f := m.W, followings.Of(m)
@@ -149,7 +149,7 @@ func followsAgain(m *cluster.Member, e raft.Event) {
 }
 
 // AsksAgain sees what a member sends. If it asks its leader on behalf of reads, it may hear the leader's old
-// answers.
+// responses.
 func AsksAgain(m *cluster.Member, _ raft.NodeID, _ cluster.Packet, msg raft.Message) cluster.Fate {
 	w := m.W
 	if w.Now < followings.Of(m).hearsAgain {
@@ -166,17 +166,17 @@ func AsksAgain(m *cluster.Member, _ raft.NodeID, _ cluster.Packet, msg raft.Mess
 	return cluster.GoesOn
 }
 
-// refusal is a leader's refusal of what a member has forwarded to it, in a term that is over. It is kept back.
+// refusal is a leader's rejection of what a member has forwarded to it, in a term that is over. It is kept back.
 //
-// It can do harm between two steps of the member: an entry of a later term was executed, so the member's proposals
-// are known to be lost, and are being given to the next leader. By chance alone no refusal arrives just then.
+// It can do harm between two steps of the member: an entry of a later term was applied, so the member's proposals
+// are known to be lost, and are being given to the next leader. By chance alone no rejection arrives just then.
 type refusal struct {
 	cluster.Packet
 	term  raft.Term
 	until time.Duration // then it arrives in any case
 }
 
-// KeepsRefusal perhaps keeps a refusal back until its moment, or for two election timeouts.
+// KeepsRefusal perhaps keeps a rejection back until its moment, or for two election timeouts.
 func KeepsRefusal(from *cluster.Member, to raft.NodeID, p cluster.Packet, msg raft.Message) cluster.Fate {
 	const most = 8
 	w, m := from.W, from.W.Member(to)
@@ -195,8 +195,8 @@ func KeepsRefusal(from *cluster.Member, to raft.NodeID, p cluster.Packet, msg ra
 	return cluster.IsKept
 }
 
-// DeliverRefusals delivers the refusals that a member is still to hear, if their time is over, or if their moment
-// has come: the member is just executing entries, and is in a later term.
+// DeliverRefusals delivers the rejections that a member is still to hear, if their time is over, or if their moment
+// has come: the member is just applying entries, and is in a later term.
 func DeliverRefusals(m *cluster.Member, executes bool) {
 	w, t := m.W, tapes.Of(m)
 	if len(t.refusals) == 0 || !m.Up || m.Group == nil {
@@ -269,7 +269,7 @@ func Repeat(n *cluster.Network, to *cluster.Member) {
 	w := n.W
 	kind := w.Rand.IntN(plan.MessageKindsFrequent + 2)
 	if kind >= plan.MessageKindsFrequent {
-		kind = plan.KindOf(raft.RequestVote{}) // more often, because there are more ways to answer it
+		kind = plan.KindOf(raft.RequestVote{}) // more often, because there are more ways to respond to it
 	}
 	of := tapes.Of(to).outdated[kind]
 	if len(of) == 0 || !to.Up {

@@ -13,7 +13,7 @@ import (
 
 // AttackJointLease sometimes attacks a leader for its lease when its configuration has become joint.
 //
-// A leader that has just begun to replace voters may hear a majority of the new voters, and those may be less than
+// A leader that has just started to replace voters may hear a majority of the new voters, and those may be less than
 // a majority of the old ones. The other old voters have not heard of the change, and elect another leader as soon
 // as their promises have ended. So the leader is left alone with as few members as are a majority of the new
 // voters.
@@ -29,7 +29,7 @@ func AttackJointLease(m *cluster.Member, s raft.Status) {
 		return
 	}
 	if w.Now < w.Network.QuickUntil && !replaces {
-		return // another attack is under way
+		return // another attack is in progress
 	}
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfLeaseAttacks, uint64(d.Number), 0), func() {
@@ -84,7 +84,7 @@ func newMajority(w *cluster.World, m *cluster.Member, cfg raft.Configuration) ma
 	return side
 }
 
-// replaceVoter has a spare server take the place of a voter, in one step, so that the configuration becomes joint.
+// replaceVoter has a spare server replace a voter, in one step, so that the configuration becomes joint.
 // It reports whether the leader m is asked for that.
 func replaceVoter(w *cluster.World, m *cluster.Member) bool {
 	s := m.Group.Status()

@@ -79,7 +79,7 @@ func askAfterJump(c *client.Clients, m *cluster.Member) {
 		c.AskLater(m, delay+5*time.Millisecond, check.Ask{Level: plan.Lease})
 		c.AskLater(m, delay+12*time.Millisecond, check.Ask{Level: plan.AtMostOld, Age: 10 * time.Millisecond})
 		if follower != nil {
-			// The follower asks its leader once for both reads: at the level that no lease may answer.
+			// The follower asks its leader once for both reads: at the level that no lease may serve.
 			c.AskLater(follower, delay, check.Ask{Level: plan.Linearizable})
 			c.AskLater(follower, delay, check.Ask{Level: plan.Lease})
 		}
@@ -89,9 +89,9 @@ func askAfterJump(c *client.Clients, m *cluster.Member) {
 // attackUnheard lets a member hear of an election only when the next one is over. It reports false if no members
 // are there for that.
 //
-// Leader m hands over to next, and member o hears nothing of it: it still waits for m's answer to a read. Then the
-// clocks of the others jump, and they depose next, which counts on its lease. Now o hears of next's election, and
-// asks next to read. Neither next nor o knows what was committed since.
+// Leader m transfers leadership to next, and member o hears nothing of it: it still waits for m's response to a read.
+// Then the clocks of the others jump, and they depose next, which counts on its lease. Now o hears of next's election,
+// and asks next to read. Neither next nor o knows what was committed since.
 func attackUnheard(w *cluster.World, m *cluster.Member) bool {
 	next, o := twoFollowers(w, m)
 	if o == nil {
@@ -158,7 +158,7 @@ func outjumpUnheard(w *cluster.World, next, o *cluster.Member, cuts int) {
 	jumpBeyond(w, next, side)
 }
 
-// askUnheard asks the member that has not heard of m's election for linearizable reads, which no lease may answer,
+// askUnheard asks the member that has not heard of m's election for linearizable reads, which no lease may serve,
 // and then lets it hear of the election.
 func askUnheard(c *client.Clients, m *cluster.Member) {
 	w, attack := c.W, leaseAttacks.Of(m)

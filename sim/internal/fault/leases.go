@@ -143,12 +143,12 @@ func whileLeading(m *cluster.Member, delay time.Duration, f func()) {
 // as they may.
 func cutOff(w *cluster.World, m *cluster.Member) {
 	w.Network.LeaveAlone(m)
-	tellEnded(w, m)
+	notifyEnded(w, m)
 	w.Network.QuickUntil = w.Now + attackLasts(w)
 	mendAfter(w, attackLasts(w))
 }
 
-func tellEnded(w *cluster.World, m *cluster.Member) {
+func notifyEnded(w *cluster.World, m *cluster.Member) {
 	for _, o := range w.Members {
 		if o != m {
 			w.After(loop.Between(w.Rand, 0, 20*time.Millisecond), func() { w.Network.Rumour(o, m.ID) })
@@ -164,7 +164,7 @@ func isolate(w *cluster.World, m *cluster.Member) {
 	if jumps {
 		lead += goSlowlyBut(w, m)
 	}
-	if w.Chance(400) { // answers of an earlier round come when the next round has begun
+	if w.Chance(400) { // responses of an earlier round come when the next round has started
 		round := w.Knobs.Heartbeat() * 1000 / time.Duration(1000-w.Knobs.Drift) // by the leader's clock, which is slow
 		late = loop.Pick(w.Rand, loop.Between(w.Rand, 0, 3*w.Knobs.Heartbeat()), round,
 			round+loop.Between(w.Rand, 0, round))
@@ -178,7 +178,7 @@ func isolate(w *cluster.World, m *cluster.Member) {
 	whileLeading(m, lead, func() {
 		mute(w.Network, m)
 		whileLeading(m, late, func() { cutOff(w, m) })
-		tellEnded(w, m)
+		notifyEnded(w, m)
 		for _, o := range w.Members {
 			switch {
 			case o == m || !o.Up:
@@ -193,7 +193,7 @@ func isolate(w *cluster.World, m *cluster.Member) {
 }
 
 // oversleep suspends a leader's machine until the others have committed something without it. In half of the cases
-// what was under way to the leader reaches it first.
+// what was in flight to the leader reaches it first.
 func oversleep(w *cluster.World, m *cluster.Member) {
 	setClocks(w, m, false)
 	delay := loop.Between(w.Rand, 0, 2*w.Knobs.Heartbeat())
@@ -214,7 +214,7 @@ func oversleep(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// attackHandover has a leader told to hand over while nothing is written. The other member hears of it when the
+// attackHandover asks a leader to transfer leadership while nothing is written. The other member hears of it when the
 // leader has given up.
 func attackHandover(w *cluster.World, m *cluster.Member) {
 	setClocks(w, m, false)
@@ -264,8 +264,8 @@ func outlastSome(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// CommittedWithout takes in that a leader has committed something in a term. A member that led before, and does
-// not know of that term, answers wrongly if it is asked now. So it is.
+// CommittedWithout records that a leader has committed something in a term. A member that led before, and does
+// not know of that term, responds wrongly if it is asked now. So it is.
 func CommittedWithout(by *cluster.Member, term raft.Term) {
 	w := by.W
 	for _, m := range w.Members {

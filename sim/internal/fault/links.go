@@ -53,7 +53,7 @@ func mendAfter(w *cluster.World, delay time.Duration) {
 	})
 }
 
-// whileCut takes in that links were cut. It returns a function that does something after a delay, unless links are
+// whileCut records that links were cut. It returns a function that does something after a delay, unless links are
 // cut once more until then, by another fault.
 func whileCut(n *cluster.Network) (do func(delay time.Duration, f func())) {
 	w := n.W

@@ -14,7 +14,7 @@ import (
 type nemesis struct {
 	turns    int   // that the nemesis had
 	ambushes int   // that were numbered; see nextAmbush
-	Plot     *plot // nil: none is under way
+	Plot     *plot // nil: none is in progress
 
 	// undisturbedUntil is when an attack that takes several steps is over. The nemesis draws nothing that strikes
 	// before.

@@ -27,15 +27,15 @@ func harmMembers(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// harmWipe takes the data folder from a voter, if it may lose it.
+// harmWipe takes the data directory from a voter, if it may lose it.
 func harmWipe(w *cluster.World, m *cluster.Member) {
 	if MayLose(w, m) {
 		operator.Lose(m)
 	}
 }
 
-// harmRecycle removes a member and adds it again with an empty folder; or, if that was done before, starts its old
-// folder in place of the new one.
+// harmRecycle removes a member and adds it again with an empty directory; or, if that was done before, starts its old
+// directory in place of the new one.
 func harmRecycle(w *cluster.World, m *cluster.Member) {
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if o := w.Members[i]; operator.CanStartOld(o) && w.Chance(700) {
@@ -64,7 +64,7 @@ func harmRecycle(w *cluster.World, m *cluster.Member) {
 	addAgain(w, back, looks)
 }
 
-// addAgain adds a member with an empty folder once it is removed. Some time later its old folder may be started.
+// addAgain adds a member with an empty directory once it is removed. Some time later its old directory may be started.
 func addAgain(w *cluster.World, back raft.Member, looks int) {
 	timeout := w.Knobs.ElectionTimeout()
 	w.After(loop.Between(w.Rand, 0, timeout/2), func() {
@@ -86,7 +86,7 @@ func addAgain(w *cluster.World, back raft.Member, looks int) {
 	})
 }
 
-// harmTransfer hands the lead over, or asks for what cannot be: a member that does not lead is asked, or the lead
+// harmTransfer transfers leadership, or asks for what cannot be: a member that does not lead is asked, or leadership
 // is to go to a server that there is not.
 func harmTransfer(w *cluster.World, m *cluster.Member) {
 	if w.Knobs.Leases.Promise == 0 && w.Chance(600) {

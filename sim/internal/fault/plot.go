@@ -15,16 +15,16 @@ import (
 // plot lets several things go wrong in an order that chance alone does not find.
 //
 // Some of the first members, the ignorant, are kept from hearing of almost all entries. Another member loses its
-// folder, and is left alone with them. If it counted as the member that it was, they would together be a majority
-// of the first members, and would begin the cluster anew, or go on from where the ignorant are.
+// directory, and is left alone with them. If it counted as the member that it was, they would together be a majority
+// of the initial members, and would bootstrap the cluster again, or go on from where the ignorant are.
 //
-// There are two plots. In one the member loses its folder (lose). In the other it is removed, and added again with
-// an empty folder (remove).
+// There are two plots. In one the member loses its directory (lose). In the other it is removed, and added again with
+// an empty directory (remove).
 type plot struct {
 	w        *cluster.World
 	ignorant []*cluster.Member
 	upTo     raft.Index      // the last entry that the ignorant have
-	lost     *cluster.Member // that loses its folder
+	lost     *cluster.Member // that loses its directory
 	heard    map[*cluster.Member]hearing
 	until    time.Duration // the plot is given up then
 }
@@ -35,7 +35,7 @@ type hearing struct {
 	first              time.Duration
 }
 
-// DrawPlot perhaps begins a plot.
+// DrawPlot perhaps starts a plot.
 func DrawPlot(w *cluster.World) {
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfAmbush, uint64(d.Number), 0), func() {
@@ -78,7 +78,7 @@ func (p *plot) later(next func()) {
 
 // End lets all entries through again.
 //
-// The member that has lost its folder stays apart from the ignorant, which do not know it, at least until
+// The member that has lost its directory stays apart from the ignorant, which do not know it, at least until
 // everything is mended. Otherwise they might take it in as the member that it was; this is known.
 func (p *plot) End() {
 	Nemeses.Of(p.w).Plot = nil
@@ -104,7 +104,7 @@ func (p *plot) Loses(to raft.NodeID, m raft.Message) bool {
 	return false
 }
 
-// Hears takes in that a message arrives.
+// Hears records that a message arrives.
 func (p *plot) Hears(m *cluster.Member, msg raft.Message) {
 	if ae, ok := msg.(raft.AppendEntries); p == nil || !ok || ae.LeaderCommit == 0 {
 		return
@@ -117,8 +117,8 @@ func (p *plot) Hears(m *cluster.Member, msg raft.Message) {
 	p.heard[m] = h
 }
 
-// Starts takes in that a member starts. If it is one of the ignorant, it no longer knows that the cluster has
-// begun, and the plot ends.
+// Starts records that a member starts. If it is one of the ignorant, it no longer knows that the cluster has
+// started, and the plot ends.
 func (p *plot) Starts(m *cluster.Member) {
 	if p != nil && p.upTo == 0 && p.lost != nil && p.lost != m && slices.Contains(p.ignorant, m) {
 		p.End()
@@ -145,7 +145,7 @@ func (p *plot) other(leader *cluster.Member) *cluster.Member {
 	return nil
 }
 
-// lose takes the folder from a member that is of the majority which began the cluster. The ignorant must have
+// lose takes the directory from a member that is of the majority which bootstrapped the cluster. The ignorant must have
 // heard of the leader by then, and often enough.
 func (p *plot) lose() {
 	leader := p.leader()
@@ -199,7 +199,7 @@ func (p *plot) remove() {
 	p.later(p.remove)
 }
 
-// comeBack has the member that was removed join again with an empty folder, alone with the ignorant.
+// comeBack has the member that was removed join again with an empty directory, alone with the ignorant.
 func (p *plot) comeBack(leader *cluster.Member) {
 	w, m := p.w, p.lost
 	if m.Up {
@@ -217,7 +217,7 @@ func (p *plot) comeBack(leader *cluster.Member) {
 	operator.Install(m)
 }
 
-// leaveAlone leaves the ignorant alone with the member that has lost its folder. Some time later the plot ends.
+// leaveAlone leaves the ignorant alone with the member that has lost its directory. Some time later the plot ends.
 func (p *plot) leaveAlone() {
 	w := p.w
 	side := map[raft.NodeID]bool{p.lost.ID: true}
@@ -236,8 +236,8 @@ func (p *plot) leaveAlone() {
 	})
 }
 
-// Reunite lets an ignorant member and the member that had lost its folder hear of each other again, once there is
-// no danger: the ignorant one has on its disk, committed, that the other is no member with the folder that it has.
+// Reunite lets an ignorant member and the member that had lost its directory hear of each other again, once there is
+// no danger: the ignorant one has on its disk, committed, that the other is no member with the directory that it has.
 // It is no longer deceived. And perhaps it is the only one left that the other can ask, and that can tell it so.
 func Reunite(n *cluster.Network) {
 	n.Parted = slices.DeleteFunc(n.Parted, func(pair [2]*cluster.Member) bool {

@@ -61,7 +61,7 @@ func harmBlackout(w *cluster.World, _ *cluster.Member) {
 }
 
 // harmPause stops a process, or its machine, for a while. In half of the cases the member is asked for reads
-// before, so that it knows, when it goes to sleep, that its state is fresh.
+// before, so that it knows, when it is suspended, that its state is fresh.
 func harmPause(w *cluster.World, m *cluster.Member) {
 	if !m.Up {
 		return

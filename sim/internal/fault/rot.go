@@ -33,15 +33,15 @@ type rotting struct {
 
 var rottings = cluster.NewNote[rotting]()
 
-// harmRot damages some bytes of a member's files; or, if m may not lose them, of the next member that may.
+// harmRot corrupts some bytes of a member's files; or, if m may not lose them, of the next member that may.
 func harmRot(w *cluster.World, m *cluster.Member) {
 	rotJournal(w, m)
 	rotEmbedded(w, m)
 	rotSoon(w, m, 30)
 }
 
-// BeginRot has some member get rot, beside those that the nemesis chooses: there are not many moments at which one
-// may.
+// BeginRot has some member suffer disk corruption, beside those that the nemesis chooses: there are not many moments at
+// which one may.
 func BeginRot(w *cluster.World) {
 	if !w.Knobs.Drawn.Has(plan.FaultRot) {
 		return
@@ -53,7 +53,7 @@ func BeginRot(w *cluster.World) {
 	sometime(w, plan.FaultRot, func() { losePromises(victim(w)) })
 }
 
-// rotSoon damages a member's files; or tries again each second with another victim, if this one may not lose them.
+// rotSoon corrupts a member's files; or tries again each second with another victim, if this one may not lose them.
 func rotSoon(w *cluster.World, m *cluster.Member, tries int) {
 	switch {
 	case !w.Chaos || tries == 0:
@@ -159,7 +159,7 @@ func losePromises(m *cluster.Member) {
 	flip(m, cluster.SummaryFile, 0, 1)
 }
 
-// flipBytes damages n bytes. Many bytes are turned into zeros in half of the cases.
+// flipBytes corrupts n bytes. Many bytes are turned into zeros in half of the cases.
 func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) {
 	b, zero := cluster.Contents(fs.KillClone(), name), n > 4 && w.Chance(500)
 	zero = zero && b[at] != 0
@@ -177,13 +177,14 @@ func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) {
 	}
 }
 
-// rotJournal perhaps damages the journal of a machine that keeps its state itself, and has its member start again.
+// rotJournal perhaps corrupts the journal of a state machine that keeps its state itself, and has its member start
+// again.
 //
-// The machine finds by its checksums where what is sound ends, and goes on from there, as after a torn write. That
-// may be before what it had synced, and nothing else may be wrong. The host had counted on what was synced when it
-// forgot its log, and must bring the machine forward all the same: from the log, or from the member's own
+// The state machine finds by its checksums where what is sound ends, and goes on from there, as after a torn write.
+// That may be before what it had synced, and nothing else may be wrong. The host had counted on what was synced when it
+// forgot its log, and must bring the state machine forward all the same: from the log, or from the member's own
 // snapshot. No other member is needed for that, so any member may be struck, whatever state the others are in. If the
-// machine wants no copy of its state on its member, the others are needed, and must have theirs.
+// state machine wants no copy of its state on its member, the others are needed, and must have theirs.
 func rotJournal(w *cluster.World, m *cluster.Member) {
 	if !w.Knobs.Keeps || w.Knobs.Alone.Yes && !MayLose(w, m) {
 		return
@@ -207,8 +208,8 @@ func rotJournal(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// rotRead perhaps damages an entry that a running member is about to read back from its log, to execute it or to
-// send it to a member that lags. Damage at any other place is seldom read before the next start, which reads
+// rotRead perhaps corrupts an entry that a running member is about to read back from its log, to apply it or to
+// send it to a member that lags. Corruption anywhere else is seldom read before the next start, which reads
 // everything.
 func rotRead(m *cluster.Member) {
 	w, run := m.W, rottings.Of(m.W)
@@ -229,7 +230,7 @@ func rotRead(m *cluster.Member) {
 	})
 }
 
-// readsNext is which entries are being read, as far as can be told: those that are to be executed, or that a
+// readsNext is which entries are being read, as far as can be told: those that are to be applied, or that a
 // member lacks.
 func readsNext(m *cluster.Member) (from, to raft.Index) {
 	s := m.Group.Status()
@@ -272,8 +273,8 @@ func findEntry(m *cluster.Member, i raft.Index) (name string, at int64, n int) {
 	return name, at, n
 }
 
-// rotPart perhaps damages what a member has received of a snapshot, when that is synced. The member reads it once
-// more when it has all, throws away what is damaged, and is sent it again. So any member may be struck.
+// rotPart perhaps corrupts what a member has received of a snapshot, when that is synced. The member reads it once
+// more when it has all, throws away what is corrupt, and is sent it again. So any member may be struck.
 func rotPart(m *cluster.Member, name string) {
 	if !m.W.Knobs.Drawn.Has(plan.FaultRot) {
 		return

@@ -12,17 +12,17 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// MayLose reports whether a member may lose its folder without harm to what was acknowledged. At most one voter is
-// without its folder at a time, and the others must know which folder it had.
+// MayLose reports whether a member may lose its directory without harm to what was acknowledged. At most one voter is
+// without its directory at a time, and the others must know which directory it had.
 //
 // Two dangers are known, and nothing can be done about them. If a server was never heard of since the first
-// election, its empty folder can pass for the right one. And a majority of the first members, if they know
-// nothing, begin the cluster anew.
+// election, its empty directory can pass for the right one. And a majority of the first members, if they know
+// nothing, bootstrap the cluster again.
 func MayLose(w *cluster.World, m *cluster.Member) bool {
 	return !operator.WouldBeginAnew(w, m) && mayBeLost(w, m, nil)
 }
 
-// mayBeLost is MayLose, but the cluster may begin anew. Servers that are forgiven need not know which folder m
+// mayBeLost is MayLose, but the cluster may bootstrap again. Servers that are forgiven need not know which directory m
 // had.
 func mayBeLost(w *cluster.World, m *cluster.Member, forgiven []*cluster.Member) bool {
 	c := check.CheckerOf(w)
@@ -48,7 +48,7 @@ func mayBeLost(w *cluster.World, m *cluster.Member, forgiven []*cluster.Member) 
 	return known.Incarnation != 0 && known.Incarnation == m.Identity.Incarnation
 }
 
-// lacksState reports whether the machine of another member than m may have lost the only copy of its state.
+// lacksState reports whether the state machine of another member than m may have lost the only copy of its state.
 func lacksState(w *cluster.World, m *cluster.Member) bool {
 	return cluster.KeepAlone(w) && slices.ContainsFunc(w.Members, func(o *cluster.Member) bool {
 		return o != m && cluster.HadRot(o)
@@ -80,12 +80,12 @@ func IsRuined(w *cluster.World) bool {
 	return true
 }
 
-// soundSuffice reports whether the servers whose folders are neither lost nor damaged are a majority by each
+// soundSuffice reports whether the servers whose directories are neither lost nor corrupt are a majority by each
 // configuration that may be in force: the last that is committed, later ones in a log that has it, what these are
 // to become, and what an operator has asked for.
 //
-// They may not suffice although rot has a bound. One voter of three may have rot. If a change was under way, it
-// may leave two voters, one of them that one, and what it has lost may have no other copy.
+// They may not suffice although corruption has a bound. One voter of three may be corrupt. If a change was in progress,
+// it may leave two voters, one of them that one, and what it has lost may have no other copy.
 func soundSuffice(w *cluster.World) bool {
 	lost := operator.Impaired(w)
 	if len(lost) == 0 {
@@ -105,8 +105,8 @@ func soundSuffice(w *cluster.World) bool {
 	})
 }
 
-// EndRuined ends a run in which too much is damaged. All members that can be started are, and are asked for reads:
-// no answer may be wrong. Nothing is demanded to go on.
+// EndRuined ends a run in which too much is corrupt. All members that can be started are, and are asked for reads:
+// no response may be wrong. Nothing is demanded to go on.
 func EndRuined(w *cluster.World) {
 	const reads = 3 // of each member
 	c := client.ClientsOf(w)

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// harmStall leaves a disk without an answer for a while, and sometimes the disks of others with it. Some members
+// harmStall makes a disk unresponsive for a while, and sometimes the disks of others with it. Some members
 // go on when their disk does, and some end first.
 func harmStall(w *cluster.World, m *cluster.Member) {
 	timeout := w.Knobs.ElectionTimeout()
@@ -92,7 +92,7 @@ func FollowStall(m *cluster.Member, s raft.Status) {
 	}
 }
 
-// Beat takes in that AppendEntries was sent.
+// Beat records that AppendEntries was sent.
 func Beat(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	if _, ok := msg.(raft.AppendEntries); ok && stalledLeaders.Of(m).beats != nil {
 		stalledLeaders.Of(m).beats[to] = m.Ticks

@@ -53,7 +53,7 @@ func harmUsurp(w *cluster.World, m *cluster.Member) {
 				w.After(loop.Between(w.Rand, 0, 200*time.Millisecond), o.Restart)
 			}
 		}
-	case 3: // answers come so late that the next leader is there before them
+	case 3: // responses come so late that the next leader is there before them
 		late := loop.Between(w.Rand, 0, timeout)
 		for _, o := range w.Members {
 			Slow(w.Network.Link(o.ID, m.ID), late, w.Now+long)

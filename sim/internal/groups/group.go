@@ -63,7 +63,7 @@ type replica struct {
 	removeAfterSaves int // remove it again after that many writes to its WAL
 
 	stored  bool // the host may have data of the group
-	founder bool // it is a founder, and has never been left out of the members
+	founder bool // it is an initial member, and has never been left out of the members
 	wasOut  bool // a change has left it out, so it may stop with host.ErrRemoved
 
 	replicaFacts

@@ -82,7 +82,7 @@ type replicaFacts struct {
 	joined      bool   // Host.Join has succeeded since the last removal
 	removing    bool   // Host.Remove has been called, and has not returned nil
 	removedAt   uint64 // run.commands at its last removal, plus one; zero: it has applied a later command since
-	former      logEnd // offered, at its last removal
+	former      logEnd // the value of offered at its last removal
 	lacksSince  time.Duration
 	leadsSince  time.Duration // without state
 	mustBeEmpty bool          // it was removed, and has not been joined since

@@ -62,7 +62,7 @@ func Do(w *cluster.World, text string) (err error) {
 	h := hands.Of(w)
 	w.With(w.Stream(plan.OfHands, h.done, 0), func() { err = perform(w, deeds[i].do, object) })
 	if err == nil {
-		h.done++ // what was refused leaves no trace: a run without it is the same run
+		h.done++ // what was rejected leaves no trace: a run without it is the same run
 	}
 	return err
 }
@@ -115,7 +115,7 @@ type handed struct {
 var hands = cluster.NewNote[handed]()
 
 // latency is what each message takes longer in a calm run. With it a message is on its way for long enough to be
-// seen, and a heartbeat is answered before the next.
+// seen, and a heartbeat is acknowledged before the next.
 const latency = 70 * time.Millisecond
 
 // Begin prepares a calm run: nothing goes wrong from the start, and messages take their time.

@@ -123,7 +123,7 @@ func readAs(m *cluster.Member, level plan.Level) error {
 // somebody is the client of calls that no client of the run makes.
 const somebody = -1
 
-// ask begins a call that waits for as long as it takes.
+// ask starts a call that waits for as long as it takes.
 func ask(m *cluster.Member, call func(*client.Clients) *client.Operation) error {
 	if !m.Up {
 		return isDown(m)

@@ -1,7 +1,7 @@
 // Package loop is the virtual time of a run.
 //
 // Whatever happens in a run is an event of its Loop: a function that is called at a moment of virtual time, all of
-// them in one goroutine. The Loop also has the run's sources of randomness, which begin with the seed, and a hash
+// them in one goroutine. The Loop also has the run's sources of randomness, which derive from the seed, and a hash
 // of all that has happened (Loop.Trace). So a seed always gives the same run, and two runs with the same trace are
 // the same run.
 //

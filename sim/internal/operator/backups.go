@@ -86,7 +86,7 @@ func FollowTakings(m *cluster.Member) {
 	r.Takings = waiting
 }
 
-// ended takes in how a call has ended.
+// ended records how a call has ended.
 func (t *taking) ended(m *cluster.Member) {
 	defer t.Close()
 	switch err := t.Err(); {

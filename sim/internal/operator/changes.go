@@ -31,7 +31,7 @@ type requested struct {
 
 var Requests = cluster.NewProcessNote[requested]()
 
-// ForgetRequests takes in that a process has died.
+// ForgetRequests records that a process has died.
 func ForgetRequests(m *cluster.Member) { *Requests.Of(m) = requested{} }
 
 // wish is a request to change the members.
@@ -180,7 +180,7 @@ func EndWishes(w *cluster.World, before time.Duration) {
 	}
 }
 
-// Changing reports whether a change of the members is under way, or an old data folder is in use.
+// Changing reports whether a change of the members is in progress, or an old data directory is in use.
 func Changing(w *cluster.World) bool {
 	return slices.ContainsFunc(w.Members, func(m *cluster.Member) bool {
 		return len(Requests.Of(m).Wishes) > 0 || m.Shelf != nil

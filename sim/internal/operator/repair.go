@@ -23,24 +23,24 @@ func Mend(m *cluster.Member) {
 	m.Restart()
 }
 
-// MakeRoom ends the lack of room on a member's disk.
+// MakeRoom ends the lack of space on a member's disk.
 func MakeRoom(m *cluster.Member) {
 	if m.Disk.IsFull {
 		m.Disk.IsFull, m.Disk.NoNames, m.Disk.WasFull = false, false, m.Incarnation
 		m.Disk.FS.SetCapacity(0)
-		giveEmbeddedRoom(m)
+		freeEmbeddedSpace(m)
 		m.Tell("has room on its disk")
 	}
 }
 
-// giveEmbeddedRoom makes room on the disk of an embedder's machine.
-func giveEmbeddedRoom(m *cluster.Member) {
+// freeEmbeddedSpace frees space on the disk of an embedder's state machine.
+func freeEmbeddedSpace(m *cluster.Member) {
 	if m.W.Embedder != nil {
 		m.W.Embedder.Limit(m, -1)
 	}
 }
 
-// mendEmbedded takes a damaged disk away from an embedder's machine.
+// mendEmbedded takes a corrupt disk away from an embedder's state machine.
 func mendEmbedded(m *cluster.Member) {
 	if m.W.Embedder != nil && m.W.Failure == nil {
 		m.W.Embedder.Replace(m)
@@ -162,7 +162,7 @@ func repairMembers(w *cluster.World) {
 			want = append(want, raft.Member{ID: known.ID, Suffrage: known.Target, Priority: known.Priority})
 		}
 	}
-	if !slices.ContainsFunc(want, isVoter) { // the change under way was to leave only lost voters
+	if !slices.ContainsFunc(want, isVoter) { // the change in progress was to leave only lost voters
 		want = remaining(w, cfg.Configuration, lost)
 	}
 	if missing && len(Requests.Of(leader).Wishes) == 0 {
@@ -183,7 +183,7 @@ func remaining(w *cluster.World, cfg raft.Configuration, lost []raft.NodeID) (wa
 }
 
 // IsOutdated reports whether a member can never follow the leader again. Its own configuration is old and records
-// another data folder of the leader, so it refuses the leader. And no voter that it can ask for a vote is still a
+// another data directory of the leader, so it rejects the leader. And no voter that it can ask for a vote is still a
 // member, so nobody can tell it better.
 func IsOutdated(m *cluster.Member, leader *cluster.Member) bool {
 	if !m.Up || m == leader || m.Host.Admit(leader.ID, leader.Identity.Incarnation) == nil {
@@ -201,7 +201,7 @@ func IsOutdated(m *cluster.Member, leader *cluster.Member) bool {
 	})
 }
 
-// mistaken reports whether the cluster takes another data folder for the server's own. It records the folder that
+// mistaken reports whether the cluster takes another data directory for the server's own. It records the directory that
 // shows itself first after the server was added, and that can be the old one. Then the operator has to remove the
 // server once more.
 func mistaken(m *cluster.Member, known raft.Member) bool {

@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Stops takes in that a member has stopped by itself. It returns true if the reason is what the others say of its
-// data folder, or that it was removed, and then it has dealt with the member.
+// Stops records that a member has stopped by itself. It returns true if the reason is what the others say of its
+// data directory, or that it was removed, and then it has dealt with the member.
 func Stops(m *cluster.Member, err error) bool {
 	if m.Host == nil {
 		return false // it cannot start
@@ -34,7 +34,7 @@ func Stops(m *cluster.Member, err error) bool {
 	return true
 }
 
-// wasRemoved takes in that a member stops because it was removed, and checks that it was.
+// wasRemoved records that a member stops because it was removed, and checks that it was.
 func wasRemoved(m *cluster.Member) {
 	w, c := m.W, check.CheckerOf(m.W)
 	at, cfg := c.CommittedConfiguration(m.Commit)
@@ -65,9 +65,9 @@ func startMember(m *cluster.Member) {
 	}
 }
 
-// returns takes in that a member is told that the cluster knows it with another data folder. That is right for an
-// old folder. A member that has come back with a new one may be told so too, by others that have not heard of the
-// new folder yet, and its operator tries again. returns reports whether it was one of the two.
+// returns records that a member is told that the cluster knows it with another data directory. That is right for an
+// old directory. A member that has come back with a new one may be told so too, by others that have not heard of the
+// new directory yet, and its operator tries again. returns reports whether it was one of the two.
 func returns(m *cluster.Member) bool {
 	if m.Shelf == nil && !m.Recycled {
 		return false

@@ -24,14 +24,14 @@ type survivor struct {
 	fs   *memfs.FS
 	rand *rand.Rand
 	had  cluster.Image // its log when the others were lost
-	data host.Folder   // what its folder said then
+	data host.Folder   // what its directory said then
 
 	plan *recovery.Plan
 
-	applied raft.Index // the last command that its machine has executed
+	applied raft.Index // the last command that its state machine has applied
 	clock   uint64     // the epoch of its last start
 
-	// If the newest snapshot is small, its machine has kept the state of this entry: 0 before the first command.
+	// If the newest snapshot is small, its state machine has kept the state of this entry: 0 before the first command.
 	keeps    bool
 	kept     raft.Index
 	keptTerm raft.Term
@@ -40,10 +40,10 @@ type survivor struct {
 // LoseMajority asks for one member: what if all others were lost now, with their disks?
 //
 // The member's disk is copied as a power failure would leave it. The copy becomes a new cluster, in spite of
-// further crashes. A host on it has to lead alone, and to execute everything that was in the log. The run itself
+// further crashes. A host on it has to lead alone, and to apply everything that was in the log. The run itself
 // does not notice: nothing is drawn from its own sources, and no other member hears of the copy.
 //
-// A member whose disk is damaged is not asked: what such a disk says is checked in package fault.
+// A member whose disk is corrupt is not asked: what such a disk says is checked in package fault.
 func LoseMajority(w *cluster.World) {
 	r := w.Stream(plan.OfSurvivors, 0, 0)
 	m := w.Members[r.IntN(len(w.Members))]
@@ -63,7 +63,7 @@ func LoseMajority(w *cluster.World) {
 	w.Report.Survivors++
 }
 
-// goOn begins the new cluster, and compares what it has in the end with what the member had.
+// goOn bootstraps the new cluster, and compares what it has in the end with what the member had.
 func (s *survivor) goOn() (err error) {
 	if s.data, err = host.ReadFolder(s.fs, cluster.DataDir); err != nil {
 		return fmt.Errorf("its folder cannot be read: %w", err)
@@ -99,7 +99,7 @@ func (s *survivor) goOn() (err error) {
 	return s.compare(&has)
 }
 
-// findKept finds out which state the machine must have kept.
+// findKept finds out which state the state machine must have kept.
 func (s *survivor) findKept() error {
 	for _, g := range s.data.Groups {
 		if !g.Snapshot.Small {
@@ -152,7 +152,7 @@ func (s *survivor) config() host.Config {
 	}
 }
 
-// lead runs a host until it leads and has executed everything.
+// lead runs a host until it leads and has applied everything.
 func (s *survivor) lead() error {
 	h, err := host.Open(s.config())
 	if err != nil {
@@ -227,7 +227,7 @@ func (s *survivor) Restore(from io.Reader) error {
 	return err
 }
 
-// keptSurvivor is a survivor whose machine has kept its state.
+// keptSurvivor is a survivor whose state machine has kept its state.
 type keptSurvivor struct{ *survivor }
 
 // Applied implements host.Durable.

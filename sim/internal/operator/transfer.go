@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// handover is a request to hand the lead over.
+// handover is a request to transfer leadership.
 type handover struct {
 	*host.Transfer
 	to    raft.NodeID
@@ -17,7 +17,7 @@ type handover struct {
 	began uint64 // Member.Ticks when it was asked
 }
 
-// Transfer asks a member to hand the lead over to another one.
+// Transfer asks a member to transfer leadership to another one.
 func Transfer(m *cluster.Member, to raft.NodeID) *handover {
 	h := &handover{Transfer: m.Group.Transfer(to), to: to, began: m.Ticks, leads: m.Group.Status().Role == raft.Leader}
 	m.W.Report.Transfers++

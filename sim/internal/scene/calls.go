@@ -15,7 +15,7 @@ import (
 
 // Calls to a cluster in which nothing is wrong, or next to nothing.
 
-// demandTransfer checks that the leader can hand over to another voter.
+// demandTransfer checks that the leader can transfer leadership to another voter.
 func demandTransfer(w *cluster.World) {
 	leader := w.Leader()
 	to := check.Voters(w)[w.Rand.IntN(len(check.Voters(w)))].ID
@@ -40,8 +40,8 @@ func demandTransfer(w *cluster.World) {
 	}
 }
 
-// demandNextTarget checks that a leader that may choose its successor hands over although a voter has just been cut
-// off. No connection breaks, so the leader may choose that voter first.
+// demandNextTarget checks that a leader that may choose its successor transfers leadership although a voter has just
+// been cut off. No connection breaks, so the leader may choose that voter first.
 func demandNextTarget(w *cluster.World) {
 	w.Run(w.MendedAt+w.Knobs.LateMax+2*w.Knobs.ElectionTimeout(), nil) // what was late has arrived
 	leader, voters := w.Leader(), check.Voters(w)
@@ -70,7 +70,7 @@ func hammer(w *cluster.World, m *cluster.Member, done func() bool) {
 	}
 }
 
-// demandReads checks that every member answers reads of every level.
+// demandReads checks that every member serves reads at every consistency level.
 func demandReads(w *cluster.World) {
 	var open []*client.Operation
 	for _, m := range check.Cluster(w) {

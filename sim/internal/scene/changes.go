@@ -19,7 +19,7 @@ import (
 
 // demandChanging checks that a cluster goes on when servers are lost in the middle of a change.
 //
-// The leader is cut off while the change is under way, and as many servers as possible are gone for good. The
+// The leader is cut off while the change is in progress, and as many servers as possible are gone for good. The
 // servers that are left are a majority by each configuration that may be in force. So they must be able to elect a
 // leader by any of these, serve clients, and end the change. The member that has the last configuration may have
 // left by it (figure 4.6), and a member that is a voter by it may not know that yet.
@@ -53,7 +53,7 @@ func demandChanging(w *cluster.World) {
 }
 
 // momentOf draws at which step of a change something is to happen: when the leader has an uncommitted
-// configuration that is joint, or the last one, or any. The change begins after the configuration at index at.
+// configuration that is joint, or the last one, or any. The change starts after the configuration at index at.
 func momentOf(w *cluster.World, leader *cluster.Member, at raft.Index) func() bool {
 	step := w.Rand.IntN(4)
 	return func() bool {
@@ -272,11 +272,11 @@ func electWith(w *cluster.World, late, leader *cluster.Member, others []*cluster
 	w.ReachIf(record.LateVoterVotes, w.Failure == nil && needed)
 }
 
-// demandRefusedStays checks that a change that was refused never begins.
+// demandRefusedStays checks that a change that was rejected never starts.
 //
-// A follower passes on a change, and is told that it is refused, because a voter that the change needs is not
+// A follower passes on a change, and is told that it is rejected, because a voter that the change needs is not
 // heard. A copy of the request is late on the network, and arrives when that voter is heard again. The copy must
-// begin nothing: the operator was told that nothing has changed.
+// start nothing: the operator was told that nothing has changed.
 func demandRefusedStays(w *cluster.World) {
 	leader := w.Leader()
 	others := slices.DeleteFunc(check.Voters(w), func(m *cluster.Member) bool { return m == leader })
@@ -317,7 +317,7 @@ func requestFor(n *cluster.Network, leader *cluster.Member, change uint64) *clus
 	return nil
 }
 
-// demandOldMajority checks that a leader resigns that has begun to remove a majority of the voters and does not
+// demandOldMajority checks that a leader resigns that has started to remove a majority of the voters and does not
 // hear them before that is committed. The old voters have not heard of the change, and go on with another leader.
 func demandOldMajority(w *cluster.World) {
 	leader, voters := w.Leader(), check.Voters(w)
@@ -341,7 +341,7 @@ func demandOldMajority(w *cluster.World) {
 	endChange(w)
 }
 
-// demandAlone checks that a leader answers all reads when its own change leaves it alone, and the others are
+// demandAlone checks that a leader serves all reads when its own change leaves it alone, and the others are
 // switched off at once. Clients read there all the time.
 func demandAlone(w *cluster.World) {
 	leader, reading := w.Leader(), true
@@ -355,7 +355,7 @@ func demandAlone(w *cluster.World) {
 	read()
 	if alone := shrinks(w, leader, func(c raft.ConfigurationAt) bool { return len(c.Members) == 1 }); alone {
 		w.Network.LeaveAlone(leader)
-		w.Network.SeveredAt = w.Now // nobody answers any more
+		w.Network.SeveredAt = w.Now // nobody responds any more
 		w.Tell("n%d is all that is left", leader.ID)
 		w.Reach(record.ReadsAlone)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Servers that were removed and come back under their ids. A server that comes back with an empty folder has
+// Servers that were removed and come back under their ids. A server that comes back with an empty directory has
 // forgotten what it acknowledged and whom it voted for. It counts for nothing until its log says that it is a
 // member again.
 
@@ -59,14 +59,14 @@ func addAgain(w *cluster.World, own raft.Member) {
 // demandComebackTwice is demandComeback for a server that loses its disk twice in the term of one leader.
 //
 // Clients wait at the server whenever it comes back. So the first that the leader hears of it is what it passes on
-// for them. The first new folder is started twice, and numbers its messages from a higher number on than the
+// for them. The first new directory is started twice, and numbers its messages from a higher number on than the
 // second, empty one. The leader must serve both.
 func demandComebackTwice(w *cluster.World) {
 	old, m := w.Leader(), anotherVoter(w)
 	own, _ := old.Group.Status().Configuration.Member(m.ID)
 	m.Die(cluster.Death{})
 	m.Standing = cluster.IsSpare
-	old.Die(cluster.Death{}) // so that the next leader has heard nothing of the server's former folder
+	old.Die(cluster.Death{}) // so that the next leader has heard nothing of the server's previous directory
 	old.Restart()
 	awaitLeader(w)
 	if w.Chance(500) {
@@ -97,9 +97,9 @@ func demandComebackTwice(w *cluster.World) {
 // demandOtherBetween checks that a member can be replaced, and added again when its replacement is given up.
 //
 // A member passes on a write to the leader, and is cut off before it hears of the outcome. Its operator replaces
-// it under its id by a server with an empty folder. That server connects and does no more, so both are given up,
+// it under its id by a server with an empty directory. That server connects and does no more, so both are given up,
 // and the member, whose process has run all the time, is added again. It passes on once more what it waits for.
-// All must go on as if the other folder had never been.
+// All must go on as if the other directory had never been.
 func demandOtherBetween(w *cluster.World) {
 	leader, m := w.Leader(), anotherVoter(w)
 	own, _ := leader.Group.Status().Configuration.Member(m.ID)
@@ -110,7 +110,7 @@ func demandOtherBetween(w *cluster.World) {
 	client.ClientsOf(w).Begin(op)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return leader.Group.Status().LastIndex > last })
 	w.Network.LeaveAlone(m)
-	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // what is under way arrives
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // what is in flight arrives
 	letThrough(w)
 	leaveOut := func(want []raft.Member) []raft.Member { return operator.LeftOut(m, want) }
 	demandMembers(w, leaveOut)
@@ -133,7 +133,7 @@ func demandOtherBetween(w *cluster.World) {
 }
 
 // addUnder has the leader add a server under m's id, and reports whether all others come to know it with that
-// folder.
+// directory.
 func addUnder(w *cluster.World, own raft.Member, m *cluster.Member, folder uint64) bool {
 	leader := w.Leader()
 	if w.Failure != nil || leader == nil {
@@ -150,7 +150,7 @@ func addUnder(w *cluster.World, own raft.Member, m *cluster.Member, folder uint6
 	return w.Failure == nil && known()
 }
 
-// knowsWith reports whether the configuration that m goes by has a member with that id and that folder.
+// knowsWith reports whether the configuration that m goes by has a member with that id and that directory.
 func knowsWith(m *cluster.Member, id raft.NodeID, folder uint64) bool {
 	is, in := m.Group.Configuration().Member(id)
 	return in && is.Incarnation == folder

@@ -16,7 +16,7 @@ import (
 // What compaction promises when nothing is wrong: logs get shorter, and a snapshot's stream goes on soon after a
 // message of it was lost.
 
-// demandCompaction checks that all members forget the beginnings of their logs while commands come. The options
+// demandCompaction checks that all members compact their logs while commands come. The options
 // and the size of the state bound how long a log may be.
 func demandCompaction(w *cluster.World) {
 	at := check.CheckerOf(w).CommittedTo()
@@ -75,7 +75,7 @@ func writeUntil(w *cluster.World, m *cluster.Member, bytesMax int64, done func()
 	w.Knobs.ValueBytes = max(was, 300)
 	defer func() { w.Knobs.ValueBytes = was }()
 	written, writes, waiting := int64(0), 0, 0
-	// Bytes alone are not enough. A few large commands are executed at once, and the next snapshot may keep all of
+	// Bytes alone are not enough. A few large commands are applied at once, and the next snapshot may keep all of
 	// them in the log before it.
 	enough := func() bool { return done() || written > bytesMax && writes > 4*atOnce }
 	var next func()
@@ -103,7 +103,7 @@ func writeUntil(w *cluster.World, m *cluster.Member, bytesMax int64, done func()
 		next()
 	}
 	w.Run(w.Now+w.Patience(), func() bool { return waiting == 0 && enough() })
-	// A member looks whether a snapshot is due when it executes something, and begins none while it still writes
+	// A member looks whether a snapshot is due when it applies something, and starts none while it still writes
 	// one. So one more command may be needed for the next snapshot.
 	for range 6 {
 		if w.Run(w.Now+10*time.Second, done); done() || w.Failure != nil || !m.Up {
@@ -154,7 +154,7 @@ type lostChunk struct {
 	longest time.Duration // for how long has did not rise, at most, since the loss
 }
 
-// loses takes in a message, and reports whether it is the one to be lost.
+// loses inspects a message, and reports whether it is the one to be lost.
 func (l *lostChunk) loses(w *cluster.World, from, to raft.NodeID, m raft.Message) bool {
 	switch msg := m.(type) {
 	case raft.InstallSnapshot:

@@ -4,7 +4,7 @@
 // removal only after it was added again. A scene builds such a situation step by step, and then demands one thing,
 // such as "clients are served". A run plays some of the scenes, after all that was wrong has been mended.
 //
-// Begin to read at the table acts in scenes.go: it lists all scenes. File stage.go has what they share. File
+// Start reading at the table acts in scenes.go: it lists all scenes. File stage.go has what they share. File
 // recovery.go has what every run demands at its end, whichever scenes it plays.
 //
 // # To add a scene

@@ -15,7 +15,7 @@ import (
 // Elections that must succeed although something makes them slow.
 
 // demandOverOutdated checks that the others elect a leader when theirs is gone, although each of them gets
-// messages of earlier terms all the time. Such a message is no sign of life, so no timer may begin anew because of
+// messages of earlier terms all the time. Such a message is no sign of life, so no timer may restart because of
 // it.
 func demandOverOutdated(w *cluster.World) {
 	old, over, served := fault.OutlastLate(w), false, false
@@ -69,12 +69,12 @@ const (
 )
 
 // demandSlowDisks checks that an election succeeds when a write to a disk takes almost the shortest election
-// timeout. A candidate asks for votes only when its own vote is durable, so its timer must begin anew at that
+// timeout. A candidate asks for votes only when its own vote is durable, so its timer must restart at that
 // moment.
 func demandSlowDisks(w *cluster.World) { electWithSlowDisks(w, 18, slowTimeouts) }
 
 // demandSlowerDisks checks the same when a write takes longer than the shortest election timeout. A new leader
-// repeats its first entry until the followers have saved it. They must answer each repetition, or the leader hears
+// repeats its first entry until the followers have saved it. They must respond to each repetition, or the leader hears
 // nobody and resigns, again and again.
 func demandSlowerDisks(w *cluster.World) { electWithSlowDisks(w, 24, slowerTimeouts) }
 
@@ -121,7 +121,7 @@ const (
 // ever succeed. Pre-votes that are as strict as votes keep it from that. The links stay slow for good, so waiting
 // does not help.
 //
-// Nothing less shows this. A server that cannot win does not get beyond pre-votes, so a vote is seldom refused
+// Nothing less shows this. A server that cannot win does not get beyond pre-votes, so a vote is seldom rejected
 // because of a short log. And another server's pre-votes hinder the one that can win only if its candidacy
 // outlasts their patience.
 func demandLongest(w *cluster.World) {

@@ -25,9 +25,9 @@ import (
 //
 // A leader that can lead stays (demandStays). Each voter of its majority hears it within every election timeout,
 // and so neither votes nor grants pre-votes. The others are no majority, so none of them stands for election, and
-// no term rises. All of the majority answer, so the leader does not resign.
+// no term rises. All of the majority respond, so the leader does not resign.
 //
-// A leader that cannot lead resigns (demandResigns). Only the servers that hear it and that it hears can answer
+// A leader that cannot lead resigns (demandResigns). Only the servers that hear it and that it hears can respond
 // it, and they are no majority. Until then it may hold back servers that hear it and that it does not hear.
 //
 // A voter that can lead is elected (DemandLeader), if the logs allow it. Suppose that a voter can lead, and that
@@ -40,8 +40,8 @@ import (
 // whose hub lacks entries that a majority of the others has. In a ring, and in a balanced bridge with an odd
 // number of voters, each voter can lead, and so the one with the best log can be elected.
 //
-// All this holds as long as nothing but links is wrong. A voter that answers a leader and can store nothing keeps
-// that leader in office all the same. So all voters have room on their disks, also those whose disks are damaged.
+// All this holds as long as nothing but links is wrong. A voter that responds to a leader and can store nothing keeps
+// that leader in office all the same. So all voters have free space on their disks, also those whose disks are corrupt.
 
 const (
 	// leastTimeouts is for how many election timeouts nothing may change in a network that stays as it is.
@@ -86,7 +86,7 @@ func DemandLeader(w *cluster.World) {
 	client.ClientsOf(w).Stopped = true
 	operator.EndWishes(w, math.MaxInt64)
 	if !check.CheckerOf(w).ConfigurationsSettled(at) {
-		return // a member that was paused has begun a change that it was asked for before
+		return // a member that was paused has started a change that it was asked for before
 	}
 	well := mendVoters(w, cfg)
 	if len(well) == 0 || w.Failure != nil {
@@ -126,8 +126,8 @@ func DemandLeader(w *cluster.World) {
 	}
 }
 
-// mendVoters mends all voters that still have their folders, and returns those whose disks are sound. The others
-// are mended too, because a leader counts on a voter as long as it answers.
+// mendVoters mends all voters that still have their directories, and returns those whose disks are sound. The others
+// are mended too, because a leader counts on a voter as long as it responds.
 func mendVoters(w *cluster.World, cfg raft.Configuration) (well []*cluster.Member) {
 	for _, id := range cfg.Voters() {
 		m := w.Member(id)
@@ -171,7 +171,7 @@ func anyShape(w *cluster.World) fault.Shape {
 }
 
 // servesAround reports whether clients are served at the leader and at all members that hear it and that it hears,
-// before the lead changes or the time is over.
+// before the leader changes or the time is over.
 func servesAround(w *cluster.World, leader *cluster.Member, of []*cluster.Member, end time.Duration) bool {
 	term, over, left := operator.LatestTerm(w), false, 0
 	for _, m := range of {
@@ -226,7 +226,7 @@ func demandStays(w *cluster.World) {
 	stays("all links are mended")
 }
 
-// breakConnections tells some voters, one after the other, that the leader cannot be reached, and checks that it
+// breakConnections notifies some voters, one after the other, that the leader cannot be reached, and checks that it
 // leads on. The rest hears it, and each of these voters defends it again as soon as it hears it.
 func breakConnections(w *cluster.World, leader *cluster.Member, voters []*cluster.Member) {
 	term := operator.LatestTerm(w)
@@ -298,7 +298,7 @@ func demandResigns(w *cluster.World) {
 func expectResigned(w *cluster.World, leader *cluster.Member) {
 	term := leader.Group.Status().Term
 	leads := func() bool { s := leader.Group.Status(); return s.Role == raft.Leader && s.Term == term }
-	const slack = 3 // ticks: for messages that are under way, and for the timer
+	const slack = 3 // ticks: for messages that are in flight, and for the timer
 	timeout := time.Duration(w.Knobs.Raft.ElectionTicks+slack) * plan.Tick * 1000 / time.Duration(leader.Rate)
 	w.Run(w.Now+timeout, func() bool { return !leads() })
 	if w.Failure == nil && leads() {

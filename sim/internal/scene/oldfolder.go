@@ -12,13 +12,13 @@ import (
 )
 
 // Old disks that were replaced and not thrown away. Such a disk is started in place of the new one, and what its
-// folder says must count for nothing.
+// directory says must count for nothing.
 
-// demandLeaving checks that the old folder's vote does not elect a member that is leaving.
+// demandLeaving checks that the old directory's vote does not elect a member that is leaving.
 //
 // A member is removed, and does not know yet that this is committed when the leader is gone. It stands for
 // election, because it may be the only one that knows of the change (§4.2.2, figure 4.6). Another member's disk
-// was replaced some time ago, and its old disk is started at that moment. Without the old folder's vote, the
+// was replaced some time ago, and its old disk is started at that moment. Without the old directory's vote, the
 // voters that are left are one too few.
 func demandLeaving(w *cluster.World) {
 	leaves, back := drawLeaving(w)
@@ -84,7 +84,7 @@ func votersOfAtLeast(w *cluster.World, least int) []*cluster.Member {
 	return check.Voters(w)
 }
 
-// startOldAmid ends the leader and starts the old folder. So many of the others go on that they lack one vote.
+// startOldAmid ends the leader and starts the old directory. So many of the others go on that they lack one vote.
 func startOldAmid(w *cluster.World, leader, leaves, back *cluster.Member) {
 	w.Network.LeaveAlone(leader)
 	leader.Die(cluster.Death{})
@@ -108,22 +108,22 @@ func startOldAmid(w *cluster.World, leader, leaves, back *cluster.Member) {
 type oldConnection struct {
 	w    *cluster.World
 	away *cluster.Member // it does not hear that back's disk is replaced
-	back *cluster.Member // it comes back in its old folder
+	back *cluster.Member // it comes back in its old directory
 	rest []*cluster.Member
 }
 
-// demandOldConnected checks that an old folder elects nobody over a connection that was made before the other end
+// demandOldConnected checks that an old directory elects nobody over a connection that was made before the other end
 // knew better.
 //
 //  1. Member away is cut off while the disk of member back is replaced (replace).
-//  2. The old disk is started in place of the new one. Neither away nor the old folder knows of the replacement,
+//  2. The old disk is started in place of the new one. Neither away nor the old directory knows of the replacement,
 //     so they connect (connect).
 //  3. A leader that has just started tells away of the replacement. It does not know yet that this is committed;
 //     soon after it is (inform).
 //  4. The rest loses so many members that it lacks one vote (elect).
 //
 // What the connection was made by is outdated after step 3. So the connection must end at once, and not by chance:
-// otherwise what the old folder says would count in step 4.
+// otherwise what the old directory says would count in step 4.
 func demandOldConnected(w *cluster.World) {
 	c := drawOldConnection(w)
 	if c == nil {
@@ -270,7 +270,7 @@ func (c *oldConnection) inform() bool {
 	return w.Failure == nil && committed()
 }
 
-// elect leaves away and the old folder with so few of the rest that one vote is lacking, and gives them time to
+// elect leaves away and the old directory with so few of the rest that one vote is lacking, and gives them time to
 // elect a leader.
 func (c *oldConnection) elect() {
 	w := c.w

@@ -33,7 +33,7 @@ func DemandService(w *cluster.World) {
 	if len(core) == len(w.Members) || !cluster.Enough(cfg, has) {
 		return
 	}
-	// A change that is under way may need more than a majority, or make another majority count.
+	// A change that is in progress may need more than a majority, or make another majority count.
 	if !cfg.AtRest() || !check.CheckerOf(w).ConfigurationsSettled(at) {
 		return
 	}
@@ -41,7 +41,7 @@ func DemandService(w *cluster.World) {
 	client.ClientsOf(w).Stopped = true
 	operator.EndWishes(w, math.MaxInt64) // another change could make those count that the majority does without
 	if !check.CheckerOf(w).ConfigurationsSettled(at) {
-		return // a member that was paused has begun a change that it was asked for before
+		return // a member that was paused has started a change that it was asked for before
 	}
 	if isolateMajority(w, core); w.Failure != nil {
 		return
@@ -81,9 +81,9 @@ func isolateMajority(w *cluster.World, core map[raft.NodeID]bool) {
 
 // lacksVouching reports whether the members of core, all of whom are needed, rightly elect nobody.
 //
-// Suppose that A was away while B was removed and added again with an empty folder. A takes B for a server that
-// has lost its disk, and refuses it. If B alone has a log that is long enough to be elected, B needs A's vote and
-// does not get it. Others can tell A only of a leader's new folder (raft/vouch.go), and nobody leads. So the
+// Suppose that A was away while B was removed and added again with an empty directory. A takes B for a server that
+// has lost its disk, and rejects it. If B alone has a log that is long enough to be elected, B needs A's vote and
+// does not get it. Others can tell A only of a leader's new directory (raft/vouch.go), and nobody leads. So the
 // members wait for a server outside of core.
 func lacksVouching(w *cluster.World, core map[raft.NodeID]bool) bool {
 	found := false
@@ -164,7 +164,7 @@ func DemandListed(w *cluster.World) {
 }
 
 // DemandGone checks that servers that were removed and do not know it are told so, and stop. Once everything is
-// mended they ask the others for votes, and hear it in the answer.
+// repaired they ask the others for votes, and hear it in the response.
 func DemandGone(w *cluster.World) {
 	unaware := func() *cluster.Member {
 		_, cfg := committedConfiguration(w)

@@ -70,8 +70,8 @@ func removeCutOff(w *cluster.World, stranger *cluster.Member) {
 
 // demandLateWord checks that a member does not stop because it hears late that it was removed.
 //
-// The member is removed while it is cut off, and asks for votes. The answers say that it is no member any more,
-// and are kept back. Meanwhile it is added again with the folder that it has. The answers arrive when the member
+// The member is removed while it is cut off, and asks for votes. The responses say that it is no member any more,
+// and are kept back. Meanwhile it is added again with the directory that it has. The responses arrive when the member
 // knows that and hears no leader. It has heard of its removal and of more, so it must go on.
 func demandLateWord(w *cluster.World) {
 	m := anotherVoter(w)
@@ -83,7 +83,7 @@ func demandLateWord(w *cluster.World) {
 	if demandMembers(w, func(want []raft.Member) []raft.Member { return without(m, want) }); w.Failure != nil {
 		return
 	}
-	// Those that do not lead may answer it. The leader would bring it the log.
+	// Those that do not lead may respond to it. The leader would bring it the log.
 	for _, o := range check.Voters(w) {
 		if o != w.Leader() {
 			w.Network.Link(m.ID, o.ID).Cut, w.Network.Link(o.ID, m.ID).Cut = false, false

@@ -249,7 +249,7 @@ func demandFailingSource(t trio) {
 }
 
 // PlayLast sometimes corrupts the same entry on all members. The cluster need not recover, but no member may be elected
-// without the entry, or give a wrong answer.
+// without the entry, or give a wrong response.
 func PlayLast(w *cluster.World) {
 	w.With(w.Stream(plan.OfRepairs, 1, 0), func() {
 		if !corrupts(w) || w.Embedder != nil || len(check.Voters(w)) < 3 || !w.Chance(150) {

@@ -22,8 +22,8 @@ type absence struct {
 
 // demandReplaced checks that a member follows leaders whose disks were replaced while it was away.
 //
-// While member A is away, member B is removed and comes back under its id with an empty folder. When A is back, B
-// leads, and A still knows it with the folder that is lost. By chance all that seldom comes together, and then
+// While member A is away, member B is removed and comes back under its id with an empty directory. When A is back, B
+// leads, and A still knows it with the directory that is lost. By chance all that seldom comes together, and then
 // another leader soon follows.
 func demandReplaced(w *cluster.World) {
 	a := drawAbsence(w)
@@ -98,8 +98,8 @@ func (a *absence) withAway(want []raft.Member) []raft.Member {
 }
 
 // isInformed reports whether the member that is to be away knows enough to be found again. It must know that it is
-// a member: otherwise it would stop while it is away. It must know the others with their present folders. And it
-// must know a voter whose disk is not replaced, because such a voter has to tell it with which folder the others
+// a member: otherwise it would stop while it is away. It must know the others with their present directories. And it
+// must know a voter whose disk is not replaced, because such a voter has to tell it with which directory the others
 // lead.
 func (a *absence) isInformed() bool {
 	if !a.away.Up {
@@ -140,7 +140,7 @@ func (a *absence) follows(leader *cluster.Member, within time.Duration) bool {
 }
 
 // demandInTurn checks that the member that was away follows the first leader at once when that one leads again
-// after another: it has been told of the first leader's folder before. What the member says of its log is lost, so
+// after another: it has been told of the first leader's directory before. What the member says of its log is lost, so
 // its log stays as it is all the time.
 func (a *absence) demandInTurn() {
 	w, first, second := a.w, a.replaced[0], a.replaced[len(a.replaced)-1]

@@ -12,11 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Groups that sleep, in runs that let them.
+// Groups that quiesce, in runs that let them.
 
 func sleeps(w *cluster.World) bool { return w.Knobs.Sleep > 0 }
 
-// awaitSleep lets time pass until all members that run are asleep. It reports whether that comes about.
+// awaitSleep lets time pass until all members that run are quiescent. It reports whether that comes about.
 func awaitSleep(w *cluster.World) bool {
 	asleep := func() bool {
 		return w.Leader() != nil && !slices.ContainsFunc(check.Cluster(w), func(m *cluster.Member) bool {
@@ -35,7 +35,7 @@ func shortest(w *cluster.World) time.Duration {
 	return time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick
 }
 
-// demandNothing checks that a group that sleeps costs no message, and that two hosts send each other one beat at
+// demandNothing checks that a quiescent group costs no message, and that two hosts send each other one beat at
 // each interval of heartbeats at most.
 func demandNothing(w *cluster.World) {
 	w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message wakes them
@@ -76,8 +76,8 @@ func demandNothing(w *cluster.World) {
 	}
 }
 
-// demandCallWakes checks that a group serves a client of any member at once although it sleeps: nobody has to wait
-// for an election.
+// demandCallWakes checks that a group serves a client of any member at once although it is quiescent: nobody has to
+// wait for an election.
 func demandCallWakes(w *cluster.World) {
 	for _, m := range check.Cluster(w) {
 		if !awaitSleep(w) {
@@ -97,13 +97,13 @@ func demandCallWakes(w *cluster.World) {
 	}
 }
 
-// asleepTimeouts is within how many election timeouts a group has a new leader although it sleeps, and nobody calls.
-// For one of them the old leader's host is not missed, for another one the groups wake one after the other. Promises
-// last two.
+// asleepTimeouts is within how many election timeouts a group has a new leader although it is quiescent, and nobody
+// calls. For one of them the old leader's host is not missed, for another one the groups wake one after the other.
+// Promises last two.
 const asleepTimeouts = 8
 
-// demandWakes checks that a group does not sleep on when its leader is gone: its process ends, or comes back at once,
-// or is not heard any more. Nobody calls.
+// demandWakes checks that a group does not stay quiescent when its leader is gone: its process ends, or comes back at
+// once, or is not heard any more. Nobody calls.
 func demandWakes(w *cluster.World) {
 	if !awaitSleep(w) {
 		return
@@ -134,7 +134,7 @@ func demandWakes(w *cluster.World) {
 	awaitLeader(w)
 }
 
-// demandReturn checks that the others sleep without a member that is down, and that it catches up when it is back
+// demandReturn checks that the others quiesce without a member that is down, and that it catches up when it is back
 // although nobody calls.
 func demandReturn(w *cluster.World) {
 	m := anotherVoter(w)

@@ -23,7 +23,7 @@ type slowReading struct {
 
 var slowReads = cluster.NewNote[slowReading]()
 
-// Reads takes in a read of the disk, which a scene may make slow.
+// Reads records a read of the disk, which a scene may make slow.
 func Reads(m *cluster.Member, op memfs.Op, name string) error {
 	slow := slowReads.Of(m)
 	if during := slow.during; during != nil && op == memfs.OpReadAt && m.Part == slow.by && !cluster.OfSnapshots(name) {
@@ -104,7 +104,7 @@ func demandSlowRead(w *cluster.World) {
 // loses is a filter: the late members get no entries, and nobody hears that they stand for election.
 func (r *slowRead) loses(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 	switch m := m.(type) {
-	case raft.AppendEntries: // a member refuses entries after those that it lacks, so these may pass
+	case raft.AppendEntries: // a member rejects entries after those that it lacks, so these may pass
 		hasNew := len(m.Entries) > 0 && m.Entries[len(m.Entries)-1].Index >= r.from
 		return slices.Contains(r.late, r.w.Member(to)) && m.PrevLogIndex < r.from && hasNew
 	case raft.RequestVote:
@@ -113,7 +113,7 @@ func (r *slowRead) loses(p cluster.Packet, to raft.NodeID, m raft.Message) bool 
 	return false
 }
 
-// during plays while the read is under way: another member leads, the old leader gets its entries, and leads
+// during plays while the read is in flight: another member leads, the old leader gets its entries, and leads
 // again.
 func (r *slowRead) during() { whileReading(r.leader, host.PartSender, r.changeLeaders) }
 
@@ -139,7 +139,7 @@ func (r *slowRead) changeLeaders() {
 	w.ReachIf(record.ReadInAnother, r.leadsAgain())
 }
 
-// leadsAgain reports whether the leader leads again, and has to read entries at the same place. It is also true if
+// leadsAgain reports whether the leader leads again, and has to read entries at the same index. It is also true if
 // the leader is down.
 func (r *slowRead) leadsAgain() bool {
 	if !r.leader.Up {
@@ -179,7 +179,7 @@ func forgetWhileReading(w *cluster.World, by host.Part, begin func()) {
 	slow.during = nil
 }
 
-// forget writes on m until its log has forgotten all that it has, and the room of that may have been used again.
+// forget writes on m until its log has forgotten all that it has, and that space may have been used again.
 func forget(w *cluster.World, m *cluster.Member, by host.Part) {
 	last := m.Disk.Durable.Last()
 	if by == host.PartSender {

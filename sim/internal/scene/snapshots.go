@@ -56,7 +56,7 @@ func overtakeSaves(w *cluster.World) {
 	goOnAfterSnapshot(w, old, last, host.PartWriter)
 }
 
-// overtakeLoad has a member read entries from its log in order to execute them, and keeps it waiting until it has
+// overtakeLoad has a member read entries from its log in order to apply them, and keeps it waiting until it has
 // a snapshot that holds more.
 func overtakeLoad(w *cluster.World) {
 	leader, at := w.Leader(), anotherVoter(w)
@@ -82,7 +82,7 @@ func goOnAfterSnapshot(w *cluster.World, m *cluster.Member, last raft.Index, hel
 	hold(m, held, false)
 }
 
-// LoadsFirst takes in that a member's part is about to work. If that is the receiver, which has the last chunk of
+// LoadsFirst records that a member's part is about to work. If that is the receiver, which has the last chunk of
 // a snapshot, and the reader is held, then the entries that are being read arrive right before the snapshot that
 // replaces them.
 func LoadsFirst(m *cluster.Member, p host.Part) {
@@ -113,7 +113,7 @@ func overtakeTerm(w *cluster.World) {
 	hold(at, host.PartReceiver, false)
 }
 
-// ReceivesLate takes in that a member is given a message. For overtakeTerm it holds the last chunk of a snapshot
+// ReceivesLate records that a member is given a message. For overtakeTerm it holds the last chunk of a snapshot
 // until a message of a later term arrives.
 func ReceivesLate(m *cluster.Member, msg raft.Message) {
 	switch msg := msg.(type) {
@@ -241,7 +241,8 @@ func sendLater(w *cluster.World, leader, at, next *cluster.Member) {
 	w.Run(w.Now+time.Second, nil)
 }
 
-// handsTo waits until to has all entries, and has the leader hand over to it. It reports whether to leads then.
+// handsTo waits until to has all entries, and has the leader transfer leadership to it. It reports whether to leads
+// then.
 func handsTo(w *cluster.World, leader, to *cluster.Member) bool {
 	limit := 20 * w.Knobs.ElectionTimeout()
 	has := func() bool { return leader.Up && to.Up && to.Disk.Durable.Last() == leader.Disk.Durable.Last() }

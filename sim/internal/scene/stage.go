@@ -54,7 +54,7 @@ func hold(m *cluster.Member, p host.Part, yes bool) {
 
 // Writing.
 
-// write begins a client's write on m, and waits for nothing.
+// write starts a client's write on m, and waits for nothing.
 func write(w *cluster.World, m *cluster.Member, key int) {
 	client.ClientsOf(w).Begin(client.ClientsOf(w).Write(-1, m, key))
 }
@@ -155,7 +155,7 @@ func demandMembers(w *cluster.World, want func([]raft.Member) []raft.Member) {
 			return false
 		}
 		s := leader.Group.Status()
-		// The leader must have reported the end of the change, too. It may have much to execute before that, and
+		// The leader must have reported the end of the change, too. It may have much to apply before that, and
 		// is asked for nothing else until then: a server that waited so long to be added would hear that it was
 		// removed, and stop.
 		return s.Configuration.AtRest() && s.Configuration.Index <= s.CommitIndex &&
@@ -204,7 +204,7 @@ func installSoon(w *cluster.World, m *cluster.Member) {
 	w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { operator.Install(m) })
 }
 
-// replaceDisk removes a member, and adds it again under its id with an empty folder.
+// replaceDisk removes a member, and adds it again under its id with an empty directory.
 func replaceDisk(w *cluster.World, m *cluster.Member) {
 	demandMembers(w, func(want []raft.Member) []raft.Member { return without(m, want) })
 	if w.Failure != nil {
@@ -217,7 +217,8 @@ func replaceDisk(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// handLead has the leader hand over to a member, again and again. It reports whether that member leads in the end.
+// handLead has the leader transfer leadership to a member, again and again. It reports whether that member leads in the
+// end.
 func handLead(w *cluster.World, to *cluster.Member) bool {
 	for end := w.Now + 20*w.Knobs.ElectionTimeout(); w.Failure == nil && w.Leader() != to && w.Now < end; {
 		if l := w.Leader(); l != nil && len(operator.Requests.Of(l).Handovers) == 0 {

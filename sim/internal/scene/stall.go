@@ -12,8 +12,8 @@ import (
 )
 
 // Disks that are stuck: what is asked of them neither ends nor fails. Package raft promises that a leader with
-// such a disk hands over, that its heartbeats do not wait for the disk, and that the lead is not handed over again
-// and again.
+// such a disk transfers leadership, that its heartbeats do not wait for the disk, and that leadership is not
+// transferred again and again.
 
 // demandHandover checks that the others go on when the leader's disk gets stuck for good and all else is well.
 // Within two election timeouts another member leads and serves clients, and no election follows. A majority has
@@ -50,7 +50,7 @@ func demandHandover(w *cluster.World) {
 	}
 	w.Report.Handovers++
 	w.Run(w.Now+6*w.Knobs.ElectionTimeout(), nil)
-	// Two terms are lawful: a voter of a higher priority may be handed the lead meanwhile.
+	// Two terms are lawful: a voter of a higher priority may be given leadership meanwhile.
 	if after := operator.LatestTerm(w); w.Failure == nil && (after > before+2 || !deposed()) {
 		w.Fail("Liveness", "n%d's disk is stuck, and the others went from term %d to %d: %v",
 			old.ID, before, after, old)
@@ -74,8 +74,8 @@ func stickLeaderShortly(w *cluster.World, leader, at *cluster.Member) {
 }
 
 // stickOthers checks that a leader stays while the disks of all others are stuck for longer than an election
-// takes. The others hear the leader and answer that they do, and none of them would do better. A save that does
-// not end is under way on one of them.
+// takes. The others hear the leader and respond that they do, and none of them would do better. A save that does
+// not end is in progress on one of them.
 func stickOthers(w *cluster.World, leader *cluster.Member, voters []*cluster.Member) {
 	if w.Failure != nil {
 		return
@@ -95,7 +95,7 @@ func stickOthers(w *cluster.World, leader *cluster.Member, voters []*cluster.Mem
 	}
 }
 
-// stickForGood makes a disk answer nothing any more. Reads may go on.
+// stickForGood makes a disk permanently unresponsive. Reads may go on.
 func stickForGood(m *cluster.Member) {
 	m.StuckUntil, m.StuckButReads = fault.Never64, m.W.Chance(300)
 	m.Tell("has a disk that is stuck")

@@ -345,7 +345,7 @@ func drop[T any](items []T, without func(some []T) bool) {
 // spent on waiting. So the search compares only the steps before that, and has the runs that it tries wait for a
 // shorter time.
 
-// shrinkPatience takes the place of cluster.RecoveryMax in runs that are tried.
+// shrinkPatience replaces cluster.RecoveryMax in runs that are tried.
 const shrinkPatience = time.Minute
 
 // shortestPart is the least by which the time with faults is shortened.

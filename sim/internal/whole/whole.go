@@ -1,6 +1,6 @@
-// Package whole puts the rooms of the simulator together, and plays a run from its beginning to its end.
+// Package whole puts the packages of the simulator together, and plays a run from its beginning to its end.
 //
-// Begin to read at live. File wiring.go says which room is told what at which moment.
+// Start reading at live. File wiring.go says which package is notified of what at which moment.
 package whole
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// New returns the world of a run in which nothing has happened yet. If e is not nil, the members also have machines of
-// an embedder.
+// New returns the world of a run in which nothing has happened yet. If e is not nil, the members also have state
+// machines of an embedder.
 func New(o plan.Options, a plan.Attempt, e cluster.Embedder) *cluster.World {
 	return cluster.NewWorld(o, a, e, wiring)
 }
@@ -154,7 +154,7 @@ func checkHistory(w *cluster.World) {
 	}
 }
 
-// lookAtEmbedder compares the machines of an embedder once more, when nothing happens any more.
+// lookAtEmbedder compares the state machines of an embedder once more, when nothing happens any more.
 func lookAtEmbedder(w *cluster.World) {
 	if w.Embedder != nil && w.Failure == nil && !w.Attempt.Hurry {
 		w.Embedder.Last(check.Cluster(w))
@@ -167,5 +167,5 @@ func endEmbedder(w *cluster.World) {
 	}
 }
 
-// accompanied reports whether something runs beside the machines.
+// accompanied reports whether something runs beside the state machines.
 func accompanied(w *cluster.World) bool { return w.Embedder != nil && w.Embedder.Accompanied() }

@@ -14,8 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/scene"
 )
 
-// wiring says which room is told what at which moment of a run. cluster.Hooks explains the moments, in the same
-// order.
+// wiring says which package is notified of what at which moment of a run. cluster.Hooks explains the moments, in the
+// same order.
 //
 // The order in a row is part of every seed's run. What is new comes last in its row.
 var wiring = cluster.Hooks{
@@ -53,7 +53,7 @@ var wiring = cluster.Hooks{
 
 	// The state machine.
 	Applied:         inOrder(check.Applied),
-	Answered:        inOrder(checkAnswer, tellAnswer),
+	Answered:        inOrder(checkReply, deliverReply),
 	Executed:        inOrder(fault.GivesUp),
 	Restored:        inOrder(check.Restored),
 	Resumes:         inOrder(check.Resumed),
@@ -84,7 +84,7 @@ var wiring = cluster.Hooks{
 // inOrder is a list of functions that are called one after the other.
 func inOrder[F any](fs ...F) []F { return fs }
 
-// What follows fits functions of the rooms to their hooks.
+// What follows fits functions of the packages to their hooks.
 
 func plotStarts(m *cluster.Member) { fault.Nemeses.Of(m.W).Plot.Starts(m) }
 
@@ -127,12 +127,12 @@ func clientsHearOfUnrest(m *cluster.Member, e raft.Event) {
 	}
 }
 
-func checkAnswer(r *cluster.Register, _ *host.Entry, value uint64, answer []byte) {
+func checkReply(r *cluster.Register, _ *host.Entry, value uint64, answer []byte) {
 	check.CheckerOf(r.M.W).Replied(value, answer)
 }
 
-// tellAnswer gives the answer to the client's call, if the call was made on this member.
-func tellAnswer(_ *cluster.Register, e *host.Entry, _ uint64, answer []byte) {
+// deliverReply gives the response to the client's call, if the call was made on this member.
+func deliverReply(_ *cluster.Register, e *host.Entry, _ uint64, answer []byte) {
 	if e.Proposal != nil {
 		e.Proposal.Owner.(*client.Operation).Answer = answer
 	}
