@@ -1,7 +1,7 @@
 package raft
 
-// attempts counts how often a leader has tried to hand over for one reason, over all its leaderships. Each attempt
-// makes it wait longer before the next: what did not last must not be tried again and again.
+// attempts counts how often a leader has tried to transfer leadership for one reason, over all its leaderships. Each
+// attempt makes it wait longer before the next: what did not last must not be tried again and again.
 type attempts struct {
 	count int
 	last  uint64 // Raft.ticks of the last

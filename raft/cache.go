@@ -14,8 +14,8 @@ const (
 )
 
 // cache has the newest entries of a log, in blocks. In a single array all of them would be copied each time that
-// it is full: entries are dropped at the front, and their places cannot be used again, because saves and messages
-// under way share them.
+// it is full: entries are dropped at the front, and their slots cannot be used again, because saves and messages
+// in flight share them.
 //
 // Invariant: the entries are those from first on, without gaps, and no block is empty.
 type cache struct {
@@ -105,8 +105,8 @@ func (c *cache) truncateFrom(i Index) {
 			c.blocks = c.blocks[:n]
 			continue
 		}
-		// The cap makes the next entry begin a new block: saves and messages under way still share the removed
-		// entries' places.
+		// The cap makes the next entry start a new block: saves and messages in flight still share the removed
+		// entries' slots.
 		c.blocks[n] = es[:keep:keep]
 	}
 }
@@ -129,11 +129,11 @@ func (c *cache) evict(limit Index, bytesMax uint64) {
 	}
 }
 
-// forget drops the entries up to i. The cache then begins after i, or later.
+// forget drops the entries up to i. The cache then starts after i, or later.
 func (c *cache) forget(i Index) {
 	c.evict(i, 0)
 	c.first = max(c.first, i+1)
 }
 
-// void drops all entries, and begins with i.
+// void drops all entries, and starts with i.
 func (c *cache) void(i Index) { *c = cache{first: i} }

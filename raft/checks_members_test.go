@@ -169,7 +169,7 @@ func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
 	}
 }
 
-// mayVote checks that a new voter is known by its data folder, and has caught up by its own log.
+// mayVote checks that a new voter is known by its data directory, and has caught up by its own log.
 func (k *checks) mayVote(c *cluster, id NodeID, was ConfigurationAt, fail func(string)) {
 	s := c.server(id)
 	m, _ := was.Member(id)

@@ -413,7 +413,7 @@ func (k *checks) handedToApply(s *server, es []Entry) {
 	}
 }
 
-// applied checks what a state machine executes.
+// applied checks what a state machine applies.
 func (k *checks) applied(s *server, es []Entry) {
 	for _, e := range es {
 		if e.Index > Index(len(k.committed)) {
@@ -435,7 +435,7 @@ func (k *checks) newProposal(command string) uint64 {
 	return p.id
 }
 
-// proposed takes in the answer to a proposal.
+// proposed records the response to a proposal.
 func (k *checks) proposed(s *server, ps []Proposal, t Term, err error) {
 	for _, p := range ps {
 		known := k.byID[p.ID]

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// cluster is a whole cluster in memory: servers, what is on their disks, and the messages under way. Nothing
+// cluster is a whole cluster in memory: servers, what is on their disks, and the messages in flight. Nothing
 // happens in it by itself. A transcript or a seed decides on every step, and after every step the properties of
 // Figure 3.2 are checked.
 type cluster struct {
@@ -30,7 +30,7 @@ type cluster struct {
 // link is one direction of a connection.
 type link struct{ from, to NodeID }
 
-// packet is a message under way.
+// packet is a message in flight.
 type packet struct {
 	from NodeID
 	Envelope
@@ -47,11 +47,11 @@ type server struct {
 	clock  Nanos
 	rand   Rand
 	disk   disk
-	folder uint64 // the number of its data folder, Config.Incarnation; zero: it has none
+	folder uint64 // the number of its data directory, Config.Incarnation; zero: it has none
 	joins  bool   // it starts with the empty configuration, and waits for a leader
 	old    bool   // like 0.2.0, it does not report on its state machine
 
-	// log is the log as the core has it: the one on disk with all saves under way laid over it.
+	// log is the log as the core has it: the one on disk with all saves in flight laid over it.
 	log   []Entry
 	chain []uint64          // of log, see checks.chainOf
 	named []ConfigurationAt // the configurations in log
@@ -66,11 +66,11 @@ type server struct {
 	streams  []stream // of snapshots to others
 	waiting  []waitingRead
 	outcomes map[ReadID]string
-	met      []NodeID          // servers that have shown their data folder, which the core has not heard of yet
+	met      []NodeID          // servers that have shown their data directory, which the core has not heard of yet
 	lives    map[NodeID]uint64 // on leaders, of peers that were found to have lost their log: disk.lives since then
 }
 
-// handed is an entry that the state machine is to execute, or a snapshot that it is to continue from.
+// handed is an entry that the state machine is to apply, or a snapshot that it is to continue from.
 type handed struct {
 	Entry
 	restore bool // from the snapshot that ends with the entry
@@ -96,7 +96,7 @@ type disk struct {
 	base      ConfigurationAt // in the snapshot
 	former    Former          // kept by the host when it has removed the group
 	lives     uint64          // how often that was
-	saves     []*Save         // under way, oldest first
+	saves     []*Save         // in flight, oldest first
 }
 
 // write makes the first entriesMax entries of a save durable, and the hard state before them.
@@ -264,7 +264,7 @@ func (c *cluster) start(s *server) {
 	c.settle(s)
 }
 
-// crash ends a server. Of the saves under way, the first keep have reached the disk, and torn entries of the next
+// crash ends a server. Of the saves in flight, the first keep have reached the disk, and torn entries of the next
 // one.
 func (c *cluster) crash(s *server, keep, torn int) {
 	for i, save := range s.disk.saves {
@@ -472,7 +472,7 @@ func (c *cluster) persist(s *server, n int) {
 	s.raft.Persisted(seq)
 }
 
-// apply executes the next n entries that were handed out, and restores the snapshots among them.
+// apply applies the next n entries that were handed out, and restores the snapshots among them.
 func (c *cluster) apply(s *server, n int) {
 	var es []Entry
 	for _, h := range s.handed[:n] {
@@ -587,7 +587,7 @@ func (s *server) hear(p *packet) error {
 	return err
 }
 
-// countLease counts the followers' reads that a lease answers.
+// countLease counts the followers' reads that a lease serves.
 func (c *cluster) countLease(s *server, p *packet) {
 	m, ok := p.Message.(ReadIndex)
 	if ok && m.Lease && s.raft.role == Leader && m.Term == s.raft.currentTerm && s.raft.holdsLease() {

@@ -19,7 +19,7 @@ type Config struct {
 	Configuration Configuration
 	// Labels has a Name and Data for members that have neither. A leader records them once all members can read them.
 	Labels []Member
-	// Incarnation is the number of this server's data folder; see Member.Incarnation. Zero is none: such a server
+	// Incarnation is the number of this server's data directory; see Member.Incarnation. Zero is none: such a server
 	// cannot be added to a group as a voter.
 	Incarnation uint64
 	// Epoch is the number after which this start of the server numbers its requests to leaders. It must be larger
@@ -27,7 +27,7 @@ type Config struct {
 	// for reads and each stream of commands. The time in nanoseconds will do. A count of starts will do only if it
 	// is shifted far to the left.
 	//
-	// If numbers repeat, a late answer to an earlier start can make a read stale. If they fall, the leader takes
+	// If numbers repeat, a late response to an earlier start can make a read stale. If they fall, the leader takes
 	// this server's commands for copies and drops them until the term ends.
 	Epoch uint64
 	// Rand spreads election timeouts.
@@ -45,8 +45,8 @@ type Config struct {
 	// its host has admitted. Committed entries can then be lost.
 	UnsafeRejoin bool
 
-	// FirstLeader is the founder that is to lead first, the same on all of them. At the group's very first start it
-	// stands for election at once. Zero, the default, is nobody: the first leader comes after an election timeout.
+	// FirstLeader is the initial member that is to lead first, the same on all of them. At the group's very first start
+	// it stands for election at once. Zero, the default, is nobody: the first leader comes after an election timeout.
 	FirstLeader NodeID
 
 	// Promise is for how long a server that hears a leader votes for no other, by its own clock. Leases rest on
@@ -64,7 +64,7 @@ type Config struct {
 	// AppendBytesMax bounds the entries of one AppendEntries, except that one entry is always sent; 1 MiB by default.
 	AppendBytesMax uint64
 	// InflightBytesMax bounds the entries sent to one peer and not yet acknowledged, and the commands forwarded to
-	// a leader and not yet answered, up to one message more; 4 MiB by default.
+	// a leader and not yet acknowledged, up to one message more; 4 MiB by default.
 	InflightBytesMax uint64
 	// UncommittedBytesMax bounds what a leader accepts and has not committed; 64 MiB by default.
 	UncommittedBytesMax uint64

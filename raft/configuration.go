@@ -33,13 +33,13 @@ type Member struct {
 	ID NodeID
 	// Address is where the server is reached, host:port. It can change; the core has no use for it.
 	Address string
-	// Incarnation is the number of the server's data folder. It is zero until a leader has recorded it. A server
+	// Incarnation is the number of the server's data directory. It is zero until a leader has recorded it. A server
 	// with the same id and another incarnation has lost what it acknowledged, and must not take part.
 	Incarnation uint64
 	Suffrage    Suffrage // in the configuration; in its new half while it is joint
 	Old         Suffrage // in the old half of a joint configuration, else NonMember
-	Target      Suffrage // what the change under way makes of the server; the same as Suffrage if there is none
-	// Priority: a leader hands over to a voter of a higher priority.
+	Target      Suffrage // what the change in progress makes of the server; the same as Suffrage if there is none
+	// Priority: a leader transfers leadership to a voter of a higher priority.
 	Priority uint8
 	// Name and Data are the application's: see labels.go.
 	Name, Data string
@@ -110,7 +110,7 @@ func (c Configuration) Pending() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Target != m.Suffrage })
 }
 
-// AtRest reports whether no change is under way.
+// AtRest reports whether no change is in progress.
 func (c Configuration) AtRest() bool { return !c.Joint() && !c.Pending() }
 
 // Voters returns the ids of the voters; those of the new half, if the configuration is joint.
@@ -281,7 +281,7 @@ func (c Configuration) equal(o Configuration) bool {
 	return c.Change == o.Change && c.Forced == o.Forced && c.Apart == o.Apart && slices.Equal(c.Members, o.Members)
 }
 
-// ConfigurationAt is a configuration and its place in the log. Index is zero for the one with which a server was
+// ConfigurationAt is a configuration and its index in the log. Index is zero for the one with which a server was
 // first started.
 type ConfigurationAt struct {
 	Index Index

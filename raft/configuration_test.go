@@ -59,7 +59,7 @@ var configurations = []struct {
 		}}},
 }
 
-// TestConfigurationBytes pins the bytes that are in logs, in snapshots and under way.
+// TestConfigurationBytes pins the bytes that are in logs, in snapshots and on the wire.
 func TestConfigurationBytes(t *testing.T) {
 	for _, test := range configurations {
 		want := unhex(t, test.bytes)

@@ -17,7 +17,7 @@
 //	Clock, Slept   for leases: what the host's clock shows; that it may have been paused
 //	Propose        commands for the log, appended here or forwarded to the leader
 //	ReadIndex      a read that must reflect everything that is committed by now
-//	ReadLease      the same, but a lease may answer it
+//	ReadLease      the same, but a lease may serve it
 //	ChangeMembers  what the members are to be
 //	Introduce      which data directory a member has
 //	TransferLeadership
@@ -142,7 +142,7 @@
 //     old term and a shorter one in a new term could reject each other forever.
 //
 // A term starts with a no-op entry (§6.4), [EntryNoop]. Committing it commits the entries of earlier terms, and enables
-// reads. It also tells every server that proposals of earlier terms that are not in the log by now never will be.
+// reads. It also shows every server that proposals of earlier terms that are not in the log by now never will be.
 //
 // Saves run concurrently with everything else. Two counts are stricter than in the figure: a candidate's vote for
 // itself, and the leader's own copy of an entry, count only once they are on its disk. The others can commit an entry
@@ -316,9 +316,9 @@
 //
 // A host can remove a group with all its data, and rejoin it later. Its server has lost entries that it acknowledged,
 // but not its promises: the host has kept the hard state and the position where the log ended ([Former]). Until the new
-// log reaches that position, the server votes as if it still had the former log, and does not campaign. So no server is
-// elected without an entry that its acknowledgement helped to commit. This differs from a lost disk, where the promises
-// are lost too.
+// log reaches that position, the server votes as if it still had the previous log, and does not campaign. So no server
+// is elected without an entry that its acknowledgement helped to commit. This differs from a lost disk, where the
+// promises are lost too.
 //
 // The leader may still believe that the server has those entries. It finds out, and sends them again (lostlog.go).
 //
@@ -380,7 +380,7 @@
 //
 // # Sleep (quiescence)
 //
-// A leader whose group is idle quiesces it, or puts it to sleep: no server sends anything or needs a Tick until there
+// A leader whose group is idle quiesces it (Sleep in the API): no server sends anything or needs a Tick until there
 // is new input. This is off unless the host calls [Raft.MaySleep] after each Tick at which it has no pending calls.
 //
 //	leader     quiet for long   heartbeat, may sleep ...............  asleep, when all are
@@ -391,8 +391,8 @@
 // continued. So a follower whose leader's host is down soon campaigns, and votes for others. A leader without a quorum
 // steps down.
 //
-// A server must not be the only one that sleeps. A follower that wakes notifies the leader (Awake) repeatedly, until it
-// receives a round of heartbeats that is newer than its sleep. A leader that wakes starts such a round.
+// A server must not be the only one that is quiesced. A follower that wakes notifies the leader (Awake) repeatedly,
+// until it receives a round of heartbeats that is newer than its quiescence. A leader that wakes starts such a round.
 //
 // Quiescence changes no rule of elections, commits and reads. docs/adr/0018 argues that a group never stays quiescent
 // when it must wake.

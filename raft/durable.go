@@ -10,7 +10,7 @@ type durability struct {
 	lastHanded  Index     // the log's entries up to here have been handed out; falls when they are replaced
 
 	// Invariant: index <= lastHanded <= log.last. Both fall when the log is truncated: that an older version of an
-	// entry became durable says nothing of the entry that took its place.
+	// entry became durable says nothing of the entry that replaced it.
 	index Index     // the log's entries up to here are on disk
 	term  HardState // the term and vote on disk
 
@@ -20,7 +20,7 @@ type durability struct {
 	saves    []pendingSave // handed out and not yet Persisted, oldest first
 	withheld []withheld    // waiting for a save, oldest first
 
-	stallReported bool // people have been told that the disk is stuck: see stall.go
+	stallReported bool // the disk stall has been reported: see stall.go
 }
 
 type pendingSave struct {
@@ -66,7 +66,7 @@ func (r *Raft) save() {
 }
 
 // truncate removes entry i and all after it from the log. They no longer count as durable either, nor will they
-// when the saves under way end: these hold versions that are void.
+// when the saves in flight end: these hold versions that are void.
 func (r *Raft) truncate(i Index) {
 	must.Be2(i > r.commitIndex, "truncation at %d keeps the committed entries up to %d", i, r.commitIndex)
 	r.log.truncateFrom(i)
@@ -85,7 +85,7 @@ func (r *Raft) truncate(i Index) {
 	r.event(EventTruncated, 0, i)
 }
 
-// Persisted tells that every Save up to seq is durable.
+// Persisted reports that every Save up to seq is durable.
 func (r *Raft) Persisted(seq uint64) {
 	d := &r.disk
 	must.Be2(seq <= d.seq, "save %d was handed out, the last is %d", seq, d.seq)
@@ -123,7 +123,7 @@ func (r *Raft) release(seq uint64) {
 // termIsDurable reports whether a crash now would keep currentTerm and the vote in it.
 func (r *Raft) termIsDurable() bool { return r.disk.term == r.hardState() }
 
-// sendWhenTermDurable sends m once currentTerm and votedFor are on disk (§3.8). Suppose that a server answered in
+// sendWhenTermDurable sends m once currentTerm and votedFor are on disk (§3.8). Suppose that a server responded in
 // a term, crashed, and had forgotten the term or its vote: it could vote twice in that term.
 func (r *Raft) sendWhenTermDurable(to NodeID, m Message) {
 	d := &r.disk

@@ -9,7 +9,7 @@ type Effects struct {
 	Save     *Save      // to make durable; then call Persisted(Save.Seq)
 	Messages []Envelope // to send, whatever becomes of Save
 	Restore  *Restore   // to replace the state machine's state, before Apply; then call Applied
-	Apply    []Entry    // committed: to execute in order; then call Applied
+	Apply    []Entry    // committed: to apply in order; then call Applied
 	Load     []Load     // entries to read from the log; then call Loaded
 	Reads    []ReadReady
 	Aborted  []ReadID  // reads whose leadership ended: ask again, or give up
@@ -19,11 +19,11 @@ type Effects struct {
 	// Configuration is the one in force, if that has changed.
 	Configuration *ConfigurationAt
 	Changes       []ChangeAnswer // to ChangeMembers
-	// Stranger is a member that says that this server is no member, by a committed configuration that is not in
-	// this server's log. It is zero if there is none. Either this server was removed, and may have been added
-	// again since, or its log is empty because it has lost its disk. If no leader speaks to it, it waits in vain.
+	// Stranger reports removal: it is a member that says that this server is no member, by a committed configuration
+	// that is not in this server's log. It is zero if there is none. Either this server was removed, and may have been
+	// added again since, or its log is empty because it has lost its disk. If no leader speaks to it, it waits in vain.
 	Stranger NodeID
-	// Vouch says with which data folder a voter knows its leader, by a committed configuration that is not in this
+	// Vouch confirms the leader's incarnation as a voter knows it, by a committed configuration that is not in this
 	// server's log. Its ID is zero if there is none.
 	Vouch Vouch
 	// AskVersion names learners that do not report their command version. They are not promoted until the host has
@@ -31,14 +31,14 @@ type Effects struct {
 	AskVersion []NodeID
 }
 
-// ChangeAnswer says that a change has begun, or with Err, a *ChangeError, that it has not. The same answer may
-// come twice.
+// ChangeAnswer is the response to a change. It says that a change has started, or with Err, a *ChangeError, that it has
+// not. The same response may come twice.
 type ChangeAnswer struct {
 	ID  uint64
 	Err error
 }
 
-// Save is what must be durable before Persisted(Seq) is called. Entries may begin at or below the log's
+// Save is what must be durable before Persisted(Seq) is called. Entries may start at or below the log's
 // end: the first one then replaces the entry at its index and everything after it. A crash before that call may
 // keep the hard state without the entries, or with some of the first of them, but not entries without the hard
 // state.
@@ -47,7 +47,7 @@ type Save struct {
 	HardState HardState // always the current one, changed or not
 	Entries   []Entry
 
-	// The log begins with entry First, and the entry before it is of BaseTerm. What is before First may be
+	// The log starts with entry First, and the entry before it is of BaseTerm. What is before First may be
 	// forgotten. With Reset, everything that was in the log before this save is void.
 	First    Index
 	BaseTerm Term
@@ -74,13 +74,13 @@ type Load struct {
 	MaxBytes uint64
 }
 
-// ReadReady says that the reads of IDs may be answered once the state machine has applied Index.
+// ReadReady says that the reads of IDs may be served once the state machine has applied Index.
 type ReadReady struct {
 	IDs   []ReadID
 	Index Index
 }
 
-// RefuseReason says why a proposal was not appended.
+// RefuseReason is the reason for a rejection: why a proposal was not appended.
 type RefuseReason uint8
 
 const (
@@ -88,7 +88,8 @@ const (
 	RefusedNotLeader RefuseReason = iota + 1
 	// RefusedOverloaded means that the leader holds as many uncommitted bytes as its limit allows.
 	RefusedOverloaded
-	// RefusedTransferring means that the leader is handing over: soon there will be a new one, or it goes on.
+	// RefusedTransferring means that the leader is transferring leadership: soon there will be a new one, or it goes
+	// on.
 	RefusedTransferring
 )
 
@@ -106,7 +107,7 @@ func (r RefuseReason) String() string {
 	return fmt.Sprintf("RefuseReason(%d)", uint8(r))
 }
 
-// Refused names proposals that were given in Term and are certainly in no log. With RefusedNotLeader, Term has
+// Refused names rejected proposals that were given in Term and are certainly in no log. With RefusedNotLeader, Term has
 // lost its leader, and they can be proposed again in a later term.
 type Refused struct {
 	Term   Term

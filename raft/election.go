@@ -39,7 +39,7 @@ func (r *Raft) timeOut() {
 	case r.lateToBootstrap(r.log.last), !r.mayStand() && (r.mayVote() || r.log.last > 0):
 		r.askWhetherMember()
 	case !r.mayStand() && r.wasMember():
-		r.askWhetherMember() // a group that sleeps does not know that this server lacks its log
+		r.askWhetherMember() // a group that is quiesced does not know that this server lacks its log
 	case !r.mayStand():
 		if r.leader != 0 {
 			r.becomeFollower(0) // what waits here for the leader must not wait for ever
@@ -109,7 +109,7 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 		// adopts the term (§4.2.3, §6.4.1).
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
 		if reply := r.refusal(from, m); reply.Founded || reply.Stranger != 0 || reply.Leader.ID != 0 {
-			r.sendWhenTermDurable(from, reply) // otherwise the candidate waits in vain, or for a leader that it refuses
+			r.sendWhenTermDurable(from, reply) // otherwise the candidate waits in vain, or for a leader that it rejects
 		}
 		return
 	}
@@ -145,20 +145,20 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	r.sendWhenTermDurable(from, RequestVoteReply{Term: r.currentTerm, VoteGranted: true})
 }
 
-// onPreVote answers whether the sender of m could win our vote in m.Term. It changes nothing here: the answer is
+// onPreVote reports whether the sender of m could win our vote in m.Term. It changes nothing here: the response is
 // no promise, and must not hold back our own election.
 func (r *Raft) onPreVote(from NodeID, m RequestVote) {
 	// While the disk is stuck our vote could not leave this server, and a candidate that counts on it would raise
 	// the term in vain.
 	if m.Term > r.currentTerm && r.log.upToDate(m.LastLogTerm, m.LastLogIndex) && !r.lateToBootstrap(m.LastLogIndex) &&
 		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) && r.mayVote() && !r.stalled() {
-		// The answer has the term that was asked for. Ours may be older, and an answer of an older term is dropped
+		// The response has the term that was asked for. Ours may be older, and a response of an older term is dropped
 		// as a late one.
 		r.send(from, RequestVoteReply{Term: m.Term, VoteGranted: true, PreVote: true})
 		return
 	}
-	// The refusal has our term, so that a candidate with the better log but the older term can catch up and ask
-	// again. Otherwise a long log in an old term and a short log in a new one would refuse each other for ever.
+	// The rejection has our term, so that a candidate with the better log but the older term can catch up and ask
+	// again. Otherwise a long log in an old term and a short log in a new one would reject each other for ever.
 	r.eventIn(m.Term, EventVoteRefused, from, 0)
 	r.sendWhenTermDurable(from, r.refusal(from, m))
 }
@@ -173,7 +173,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 	r.hearOfCluster(from, m)
 	r.hearVouch(from, m.Leader)
 	wanted := r.role == Candidate && !m.PreVote || r.role == PreCandidate && m.PreVote
-	// A refused pre-vote carries the voter's own term, which does not say to which candidacy it belongs.
+	// A rejected pre-vote carries the voter's own term, which does not say to which candidacy it belongs.
 	late := m.Term != asked && (m.VoteGranted || !m.PreVote)
 	//mutant:false 2 stale-vote-counted
 	if !wanted || late {
@@ -202,7 +202,7 @@ func (r *Raft) countOwnVote() {
 		return
 	}
 	r.votesGranted[r.config.ID] = true
-	r.resetElectionTimer() // the others are asked only now: on slow disks they would otherwise have no time to answer
+	r.resetElectionTimer() // the others are asked only now: on slow disks they would otherwise have no time to respond
 	if r.electionWon() {
 		r.becomeLeader()
 	}

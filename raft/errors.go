@@ -12,11 +12,11 @@ var (
 	// ErrOverloaded is returned by Propose when a leader holds UncommittedBytesMax of uncommitted entries. Nothing
 	// was appended: try again when some have committed.
 	ErrOverloaded = errors.New("raft: too many uncommitted bytes")
-	// ErrWindowFull is returned by Propose on a follower whose leader has yet to answer for InflightBytesMax of
+	// ErrWindowFull is returned by Propose on a follower whose leader has yet to acknowledge InflightBytesMax of
 	// earlier commands. Nothing was kept: try again after the next input.
 	ErrWindowFull = errors.New("raft: earlier forwarded commands are still waiting for the leader's response")
-	// ErrTransferring is returned by Propose while the leader is handing over. Nothing was appended: try again
-	// with the next tick.
+	// ErrTransferring is returned by Propose while the leader is transferring leadership. Nothing was appended: try
+	// again with the next tick.
 	ErrTransferring = errors.New("raft: leadership is being transferred")
 )
 

@@ -16,7 +16,7 @@ const (
 	EventLeader
 	// EventVoted: the server granted Node its vote in Term.
 	EventVoted
-	// EventVoteRefused: the server refused Node its vote, or its pre-vote, for Term.
+	// EventVoteRefused: the server denied Node its vote, or its pre-vote, for Term.
 	EventVoteRefused
 	// EventQuorumLost: the leader of Term stepped down because a majority has been silent for an election timeout.
 	EventQuorumLost
@@ -24,13 +24,13 @@ const (
 	EventTruncated
 	// EventProbing: the leader no longer knows where Node's log agrees with its own; Index is where it will look.
 	EventProbing
-	// EventTransfer: the leader begins to hand over to Node.
+	// EventTransfer: the leader starts to transfer leadership to Node.
 	EventTransfer
 	// EventTransferEnded: Node did not take over in time; the leader goes on.
 	EventTransferEnded
 	// EventSnapshotNeeded: Node lacks entries that the leader no longer has.
 	EventSnapshotNeeded
-	// EventInstalled: the snapshot at Index took the place of the log.
+	// EventInstalled: the snapshot at Index replaced the log.
 	EventInstalled
 	// EventConfiguration: the configuration at Index is in force now: appended, or again after a truncation.
 	EventConfiguration
@@ -41,7 +41,7 @@ const (
 	// EventReplicating: the leader has found where Node's log agrees with its own; Index is the next entry to
 	// send.
 	EventReplicating
-	// EventAsleep: the server sleeps, with the group of leader Node. Its log ends with entry Index.
+	// EventAsleep: the server is quiesced, with the group of leader Node. Its log ends with entry Index.
 	EventAsleep
 	// EventAwake: the server is awake again. Node is the leader.
 	EventAwake

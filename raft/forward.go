@@ -6,11 +6,11 @@ import "slices"
 // connected, and none is appended twice, whatever the network does.
 //
 // What a follower forwards in a term is a stream: messages numbered 1, 2, 3, ... under the stream's own number.
-// The leader takes only the next message, and answers how far it has taken the stream. The follower keeps the
-// messages that have no answer, and sends them again.
+// The leader takes only the next message, and reports how far it has taken the stream. The follower keeps the
+// messages that have no response, and sends them again.
 //
-// If the leader cannot take the next message, it ends the stream. It refuses this message and all after it, for
-// ever, so that the refusal can be repeated until it arrives. The follower then begins another stream.
+// If the leader cannot take the next message, it ends the stream. It rejects this message and all after it, for
+// ever, so that the rejection can be repeated until it arrives. The follower then starts another stream.
 //
 // A stream belongs to one term. What the leader of another term has done with it is not known here before entries
 // of that term are applied.
@@ -22,14 +22,14 @@ type forwards struct {
 	term       Term      // the stream's; it is of use only while this is currentTerm
 	stream     uint64    // its number; zero: none is open
 	lastSeq    uint64    // of its last message
-	unanswered []forward // its messages without an answer, oldest first
+	unanswered []forward // its messages without a response, oldest first
 	bytes      uint64    // of unanswered
 
-	sent int // how many of unanswered are under way, as far as this server knows
-	// probing: some messages were lost, and the oldest goes alone until there is an answer. Otherwise a slow
+	sent int // how many of unanswered are in flight, as far as this server knows
+	// probing: some messages were lost, and the oldest goes alone until there is a response. Otherwise a slow
 	// leader would be sent all of them again and again.
 	probing bool
-	askedAt uint64 // Raft.ticks when the oldest was sent, or the last answer came
+	askedAt uint64 // Raft.ticks when the oldest was sent, or the last response came
 	wait    uint64 // ticks from askedAt until the oldest is sent again
 }
 
@@ -69,7 +69,7 @@ func (r *Raft) forward(ps []Proposal) error {
 	return nil
 }
 
-// sendForwards sends the messages that are not under way.
+// sendForwards sends the messages that are not in flight.
 func (r *Raft) sendForwards() {
 	f := &r.forwards
 	if r.role != Follower || r.leader == 0 || f.term != r.currentTerm {
@@ -81,7 +81,7 @@ func (r *Raft) sendForwards() {
 	}
 }
 
-// resendForwards sends the oldest message without an answer again.
+// resendForwards sends the oldest message without a response again.
 func (r *Raft) resendForwards() {
 	f := &r.forwards
 	if len(f.unanswered) > 0 {
@@ -94,7 +94,7 @@ func (f *forwards) restartTimer(r *Raft) {
 	f.askedAt, f.wait = r.ticks, uint64(2*r.config.HeartbeatTicks)
 }
 
-// tickForwards sends again what got no answer, less and less often: a leader that cannot be reached has no use for
+// tickForwards sends again what got no response, less and less often: a leader that cannot be reached has no use for
 // it.
 func (r *Raft) tickForwards() {
 	f := &r.forwards
@@ -107,7 +107,7 @@ func (r *Raft) tickForwards() {
 func (r *Raft) onForwardReply(m ForwardReply) {
 	f := &r.forwards
 	if f.stream == 0 || m.Stream != f.stream || m.Term != f.term || m.Seq > f.lastSeq {
-		return // it answers an earlier stream
+		return // it responds to an earlier stream
 	}
 	n := 0
 	for n < len(f.unanswered) && f.unanswered[n].Seq <= m.Seq {
@@ -126,7 +126,7 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 	r.sendForwards()
 }
 
-// refusedForwards ends the stream. Its messages without an answer are in no log.
+// refusedForwards ends the stream. Its messages without a response are in no log.
 func (r *Raft) refusedForwards(reason RefuseReason) {
 	f := &r.forwards
 	refused := Refused{Term: f.term, Reason: reason}
@@ -144,15 +144,15 @@ type inflow struct {
 	// forgotten: messages of terms up to this one are dropped. This server may have taken them before its last
 	// start, or in an earlier leadership, and does not know it any more.
 	forgotten Term
-	// streams has the latest stream of each sender and data folder. Only members get a place, so there are never
-	// more streams than data folders that members have had.
+	// streams has the latest stream of each sender and data directory. Only members get a slot, so there are never
+	// more streams than data directories that members have had.
 	streams []inStream
 }
 
 // inStream is the receiver's end of a stream.
 type inStream struct {
 	from        NodeID
-	incarnation uint64 // the sender's data folder; zero: not known yet
+	incarnation uint64 // the sender's data directory; zero: not known yet
 	term        Term
 	stream      uint64
 	takenSeq    uint64       // the messages up to this one are in the log
@@ -160,10 +160,10 @@ type inStream struct {
 	answerDue   bool
 }
 
-// beginTerm begins a leadership. No stream reaches from an earlier term into it.
+// beginTerm starts a term as leader. No stream reaches from an earlier term into it.
 func (f *inflow) beginTerm(t Term) { *f = inflow{forgotten: t - 1} }
 
-// of returns the stream of a sender with this data folder. If either folder is not known, it returns the sender's
+// of returns the stream of a sender with this data directory. If either directory is not known, it returns the sender's
 // last stream.
 func (f *inflow) of(from NodeID, incarnation uint64) (last *inStream) {
 	for i := range f.streams {
@@ -179,7 +179,7 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	r.updateTerm(m.Term)
 	//mutant:boundary forwarded-proposal-rejected-after-restart
 	if m.Term <= r.inflow.forgotten {
-		return // it may be in the log: appended again it would be executed twice, and a refusal could be a lie
+		return // it may be in the log: appended again it would be applied twice, and a rejection could be a lie
 	}
 	is, member := r.members.inForce().Member(from)
 	s := r.inflow.of(from, is.Incarnation)
@@ -191,8 +191,8 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		s = &r.inflow.streams[len(r.inflow.streams)-1]
 	}
 	if s.incarnation != 0 && is.Incarnation == 0 && (member || m.Stream != s.stream) {
-		// The sender was removed, or added again, and its present data folder is not recorded yet. When it is, the
-		// folder's stream begins with nothing taken. A message that is taken now would then be taken a second
+		// The sender was removed, or added again, and its present data directory is not recorded yet. When it is, the
+		// directory's stream starts with nothing taken. A message that is taken now would then be taken a second
 		// time, and the messages after it never.
 		return
 	}
@@ -208,7 +208,7 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	switch {
 	case s.refusal != 0:
 	//mutant:boundary forwarded-proposal-duplicated
-	case m.Seq <= s.takenSeq: // a copy: the answer may have been lost
+	case m.Seq <= s.takenSeq: // a copy: the response may have been lost
 	//mutant:false forwarded-proposals-reordered
 	case m.Seq > s.takenSeq+1:
 		return // a message before it is missing, and will be sent again
@@ -218,12 +218,12 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	s.answerDue = true
 }
 
-// learnIncarnations takes in which data folders the members have by the configuration that is in force now.
+// learnIncarnations records which data directories the members have by the configuration that is in force now.
 //
-// A member that comes back with an empty folder has forgotten how it numbered its streams, and may begin with a
+// A member that comes back with an empty directory has forgotten how it numbered its streams, and may start with a
 // smaller number. All its messages would be taken for copies until the term ends. So a stream belongs to a data
-// folder. If it came before the sender's folder was recorded, it belongs to the first that is. What is known of
-// the old folder's stream is kept, because the configuration with the new folder may yet be undone.
+// directory. If it came before the sender's directory was recorded, it belongs to the first that is. What is known of
+// the old directory's stream is kept, because the configuration with the new directory may yet be undone.
 func (f *inflow) learnIncarnations(c Configuration) {
 	for i := range f.streams {
 		if s := &f.streams[i]; s.incarnation == 0 {
@@ -252,7 +252,7 @@ func (s *inStream) take(r *Raft, commands [][]byte) {
 	}
 }
 
-// answerForwards answers how far streams are taken, once for all messages that have come.
+// answerForwards reports how far streams are taken, once for all messages that have come.
 func (r *Raft) answerForwards() {
 	for i := range r.inflow.streams {
 		if s := &r.inflow.streams[i]; s.answerDue {

@@ -55,7 +55,7 @@ func TestT15_ForwardsToADeafLeader(t *testing.T) {
 	}
 }
 
-// TestForwardsOfStrangers: servers that are no members leave nothing behind, and get no answer.
+// TestForwardsOfStrangers: servers that are no members leave nothing behind, and get no response.
 func TestForwardsOfStrangers(t *testing.T) {
 	r := follower(t, Config{})
 	for id := NodeID(4); id < 1000; id++ {
@@ -73,8 +73,8 @@ func TestForwardsOfStrangers(t *testing.T) {
 }
 
 // TestForwardsFromAnotherFolder: a member that comes back with an empty disk has forgotten how it numbered its
-// streams. What it sends under a smaller number is taken, but not what the same folder has sent before. Its first
-// stream may have come before its folder was known. What it sends before it is a member again is not taken.
+// streams. What it sends under a smaller number is taken, but not what the same directory has sent before. Its first
+// stream may have come before its directory was known. What it sends before it is a member again is not taken.
 func TestForwardsFromAnotherFolder(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		forwardsFromAnotherFolder(t, known)
@@ -144,8 +144,8 @@ func forwardsFromAnotherFolder(t *testing.T, known bool) {
 	forward(2000, "z", true)
 }
 
-// TestForwardsOfAnUndoneFolder: a member was removed and has come back with another folder, by configurations that
-// are undone. The leader must not forget what it took from the first folder. Otherwise the member would be told
+// TestForwardsOfAnUndoneFolder: a member was removed and has come back with another directory, by configurations that
+// are undone. The leader must not forget what it took from the first directory. Otherwise the member would be told
 // that it was never taken, and would forward it again.
 func TestForwardsOfAnUndoneFolder(t *testing.T) {
 	r := follower(t, Config{})
@@ -211,8 +211,8 @@ func TestForwardsOfAnUndoneFolder(t *testing.T) {
 	}
 }
 
-// TestForwardsWaitForAnswers: a follower keeps the commands that its leader has not answered for, and accepts no
-// more than the window has room for. Otherwise commands would fill its memory while the leader does not answer.
+// TestForwardsWaitForAnswers: a follower keeps the commands that its leader has not acknowledged, and accepts no
+// more than the window has space for. Otherwise commands would fill its memory while the leader does not respond.
 func TestForwardsWaitForAnswers(t *testing.T) {
 	r := follower(t, Config{InflightBytesMax: 100})
 	received(t, r, 2, AppendEntries{Term: 1, LeaderID: 2})

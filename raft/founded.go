@@ -5,8 +5,9 @@ import "slices"
 // Servers that would bootstrap a cluster a second time.
 //
 // A server that is started with the cluster's first configuration, and has an empty log, believes that the cluster
-// has not begun yet. If it has lost its disk, that is wrong. A majority of such servers would begin the cluster
-// anew, beside the one that exists. They need not have lost their disks at the same time, nor be members any more.
+// has not been bootstrapped yet. If it has lost its disk, that is wrong. A quorum of such servers would bootstrap the
+// cluster anew, beside the one that exists. They need not have lost their disks at the same time, nor be members any
+// more.
 //
 // So a server that knows of a commit says so to candidates with empty logs. From then on these neither stand for
 // election nor vote for each other, as long as their logs are empty. Nothing is lost by that: a server that lacks
@@ -15,13 +16,13 @@ import "slices"
 // isFounded reports whether this server knows that something was committed in this cluster.
 func (r *Raft) isFounded() bool { return r.founded || r.commitIndex > 0 }
 
-// lateToBootstrap reports whether a log that ends at last is empty, although the cluster has begun.
+// lateToBootstrap reports whether a log that ends at last is empty, although the cluster has been bootstrapped.
 func (r *Raft) lateToBootstrap(last Index) bool {
 	return last == 0 && r.isFounded()
 }
 
-// refusal answers a candidate that gets no vote. It says what the candidate may not know: that it waits in vain,
-// or with which data folder the leader is known.
+// refusal is the response to a candidate that gets no vote. It says what the candidate may not know: that it waits in
+// vain, or with which data directory the leader is known.
 func (r *Raft) refusal(from NodeID, m RequestVote) RequestVoteReply {
 	return RequestVoteReply{
 		Term: r.currentTerm, PreVote: m.PreVote,
@@ -51,9 +52,9 @@ func (r *Raft) strangerSince(id NodeID, lastTerm Term, last Index) Index {
 	return of[0].Index
 }
 
-// askWhetherMember asks the voters for pre-votes, but never stands for election, whatever they answer. It is for a
+// askWhetherMember asks the voters for pre-votes, but never stands for election, whatever they respond. It is for a
 // server that hears no leader, and is no voter or too late to bootstrap the cluster. The server may wait in vain,
-// or for a leader that its host refuses (vouch.go). The answers say so.
+// or for a leader that its host rejects (vouch.go). The responses say so.
 func (r *Raft) askWhetherMember() {
 	if r.leader != 0 {
 		r.becomeFollower(0) // what waits here for the leader must not wait for ever
@@ -85,13 +86,14 @@ func (r *Raft) believesRemoval(from NodeID, since Index) bool {
 	return r.members.quorum.has(func(id NodeID) bool { return r.votesRefused[id] })
 }
 
-// hearOfCluster takes in what a voter says of the cluster: that it has begun, and that this server is no member.
+// hearOfCluster records what a voter says of the cluster: that it has been bootstrapped, and that this server is no
+// member.
 func (r *Raft) hearOfCluster(from NodeID, m RequestVoteReply) {
 	if r.lacksFormer() && r.log.last == 0 {
 		m.Stranger = 0 // it may well have been removed from the members, and waits to be added again
 	}
 	if r.wasMember() && m.Stranger <= r.former.LastIndex {
-		m.Stranger = 0 // the former log had a later configuration
+		m.Stranger = 0 // the previous log had a later configuration
 	}
 	if r.believesRemoval(from, m.Stranger) {
 		r.effects.Stranger = from

@@ -3,9 +3,9 @@ package raft
 import "testing"
 
 // TestTooLateForAVote: a server that knows that the cluster has begun gives no vote to a server with an empty log.
-// To refuse the pre-vote is not enough: other servers that had not heard of it yet may have granted theirs. With
-// one vote more, servers that have lost their disks would begin the cluster anew. The refusal says why, even when
-// the voter hears a leader and answers no other candidate.
+// To reject the pre-vote is not enough: other servers that had not heard of it yet may have granted theirs. With
+// one vote more, servers that have lost their disks would bootstrap the cluster anew. The rejection says why, even when
+// the voter hears a leader and responds to no other candidate.
 func TestTooLateForAVote(t *testing.T) {
 	for _, test := range []struct{ pre, led bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
 		r := follower(t, Config{})
@@ -27,7 +27,7 @@ func TestTooLateForAVote(t *testing.T) {
 }
 
 // TestFoundedEndsACandidacy: a candidate with an empty log hears that the cluster has begun. It ends its candidacy
-// and never stands again. Votes that are still under way would make it the leader of a second cluster.
+// and never stands again. Votes that are still in flight would make it the leader of a second cluster.
 func TestFoundedEndsACandidacy(t *testing.T) {
 	for _, pre := range []bool{true, false} {
 		r := follower(t, Config{})

@@ -2,7 +2,7 @@ package raft
 
 import "testing"
 
-// TestWhoHasAnotherDataFolder: a server takes part if the configuration has its data folder. Before a folder is
+// TestWhoHasAnotherDataFolder: a server takes part if the configuration has its data directory. Before a directory is
 // recorded, only a server that began with the cluster is sure to be meant.
 func TestWhoHasAnotherDataFolder(t *testing.T) {
 	began, joins := NewConfiguration(1, 2, 3), Configuration{}

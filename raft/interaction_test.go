@@ -12,10 +12,10 @@ import (
 
 // TestTranscripts runs the stories of testdata. Commands, each with what it does:
 //
-//	cluster n=3 election=10 heartbeat=1          n founders start
-//	        [joiners=2]                          servers after them that wait for a leader; they have data folders
-//	        [folders=true]                       the founders have data folders, too
-//	        [priorities=0,0,9] [down=true]       of the founders; no server starts yet
+//	cluster n=3 election=10 heartbeat=1          n initial members start
+//	        [joiners=2]                          servers after them that wait for a leader; they have data directories
+//	        [folders=true]                       the initial members have data directories, too
+//	        [priorities=0,0,9] [down=true]       of the initial members; no server starts yet
 //	        [append-bytes=] [inflight-bytes=] [uncommitted-bytes=] [apply-bytes=] [cache-bytes=] [promise=] [lease=]
 //	        [sleep=20] [first=1]                 a quiet group falls asleep after so many ticks; 1 leads first
 //	disk 1 [terms=1x3,4,5x2] [term=5] [vote=2]   what a server that is down has on its disk; alone it shows that
@@ -29,20 +29,20 @@ import (
 //	change 1 voters=1,2,4 [learners=5] [base=] [force=true] [apart=true] [ready=true] [id=] [addresses=4@a:1]
 //	                                             1 is told what the members are to be; id is the next number
 //	members [1 2] [all=true]                     the configuration in force, and what a change waits for
-//	introduce 1 4 [folder=402]                   4 shows 1 its data folder; hosts do that by themselves
+//	introduce 1 4 [folder=402]                   4 shows 1 its data directory; hosts do that by themselves
 //	replace 1 4 [folder=402] [lost=true]         1 is asked to replace the data directory of 4
-//	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data folder
+//	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data directory
 //	forget 4 [joins=false]                       the host of 4, which is down, removes the group and joins it again
 //	machine 1 [lost=true] [version=2] [in-use=2] 1's host reports on its state machine
 //	          [of=4]                             or on the version of 4's
 //	old 4 5                                      they do not report on their state machines, like 0.2.0
-//	transfer 1 [2]                               1 hands over to 2, or to the server that it chooses
+//	transfer 1 [2]                               1 transfers leadership to 2, or to the server that it chooses
 //	rand 1 3                                     1's election timeout is the shortest and 3 ticks; 5 otherwise
 //	tick [1 2] [n=]; campaign 1; unreachable 1 2 (at 1, of 2)
 //	clock 1 n=35; slept 1                        1's clock goes on without a tick, which is 10; it stood still
 //	look 1                                       1's host looks whether it hears the others; 1 wakes if it must
 //	propose 1 x y [read=7]; read 1 7 8 [lease=true]; crash 1 [keep=] [torn=]; restart 1
-//	deliver|drop|duplicate 1->2 [Type] [n=]      of the messages under way; * is any server
+//	deliver|drop|duplicate 1->2 [Type] [n=]      of the messages in flight; * is any server
 //	delay 1->2 [Type] [n=] as=name [copy=true]   keeps messages, or copies, back until deliver name
 //	cut 1->2; cut 1--2; isolate 1; heal
 //	stabilize [1 2] [keep=true]                  delivers, saves and applies everything (between these) until all

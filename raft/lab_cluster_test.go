@@ -10,7 +10,7 @@ import (
 )
 
 // lab is a cluster that is driven through the public methods of package raft alone, as any host would. A step is a
-// millisecond. Messages and saves take time, and a server that crashes loses the saves that are under way.
+// millisecond. Messages and saves take time, and a server that crashes loses the saves that are in flight.
 // Everything follows from a seed.
 type lab struct {
 	t       *testing.T
@@ -23,10 +23,10 @@ type lab struct {
 
 	rough      bool // messages are small and overtake each other, and disks are sometimes slow
 	unreliable bool // messages are delayed, and some are lost
-	reordering bool // most answers take long
+	reordering bool // most responses take long
 	snapshots  bool // servers compact their logs
 
-	requests int // that were sent, not counting answers
+	requests int // that were sent, not counting responses
 	bytes    int // of these requests
 
 	log     []string                    // by index-1: what the first server that got there has applied
@@ -38,7 +38,7 @@ const (
 	labTick          = 10  // milliseconds
 	labElection      = 400 // what an election timeout is at most
 	labSnapshotEvery = 10  // entries
-	labStreamTimeout = 300 // until a snapshot without an answer is given up
+	labStreamTimeout = 300 // until a snapshot without a response is given up
 )
 
 type labLeadership struct {
@@ -62,7 +62,7 @@ type labServer struct {
 
 	raft    *raft.Raft // nil: it is down
 	saves   []labSave
-	applied []string // the state: what it has executed, by index-1
+	applied []string // the state: what it has applied, by index-1
 	streams []labStream
 	busy    bool // it has had input since its effects were carried out
 }
@@ -186,7 +186,7 @@ func (d *labDisk) write(s *raft.Save, n int) {
 	}
 }
 
-// crash ends a server. Of the saves under way only some beginning is kept.
+// crash ends a server. Of the saves in flight only a prefix is kept.
 func (s *labServer) crash() {
 	if s.raft == nil {
 		return
@@ -245,7 +245,7 @@ func (l *lab) step() {
 	}
 }
 
-// send posts a message. If the network is unreliable, requests and answers may be late or lost.
+// send posts a message. If the network is unreliable, requests and responses may be late or lost.
 func (l *lab) send(p labPacket) {
 	answer := false
 	switch m := p.message.(type) {
@@ -377,7 +377,7 @@ func (d *labDisk) read(load raft.Load) (es []raft.Entry) {
 	return es
 }
 
-// apply executes entries, and compares them with what other servers have executed.
+// apply applies entries, and compares them with what other servers have applied.
 func (s *labServer) apply(es []raft.Entry) {
 	l := s.lab
 	for _, e := range es {
@@ -430,7 +430,7 @@ func (s *labServer) answered(by *labServer, at raft.Index) {
 	s.endStreamsIf(func(st labStream) bool { return st.to == by && st.at == at })
 }
 
-// endStreams gives up the snapshots that no server answers for.
+// endStreams gives up the snapshots that no server acknowledges.
 func (s *labServer) endStreams() {
 	s.endStreamsIf(func(st labStream) bool { return st.until <= s.lab.now })
 }

@@ -125,7 +125,7 @@ func basicAgreement(l *lab) {
 	}
 }
 
-// bytesSent: a leader does not send again what is under way.
+// bytesSent: a leader does not send again what is in flight.
 func bytesSent(l *lab) {
 	l.agree("first", 3)
 	before, sent := l.bytes, 0
@@ -484,7 +484,7 @@ func unreliableAgree(l *lab) {
 	}
 }
 
-// labClient has one command under way at a time, and remembers the commands that it saw applied.
+// labClient has one command in flight at a time, and remembers the commands that it saw applied.
 type labClient struct {
 	name  string
 	n     int

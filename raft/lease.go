@@ -3,7 +3,7 @@ package raft
 import "github.com/balsa-raft/balsa/internal/must"
 
 // Leases: §6.4.1. A server that hears a leader promises to vote for no other server for a while. A leader with the
-// promises of a majority knows that no other server can be elected, and answers reads without asking. "Leases" in
+// promises of a majority knows that no other server can be elected, and serves reads without asking. "Leases" in
 // the package documentation says why that is safe.
 
 // Nanos is a time in nanoseconds by this server's own clock: since some fixed moment, or between two.
@@ -11,7 +11,7 @@ type Nanos uint64
 
 // lease is a server's part in leases: the promise that it makes, and on leaders what the others have promised.
 type lease struct {
-	now        Nanos // the last time that Clock told
+	now        Nanos // the last time that Clock reported
 	clockKnown bool  // Clock has been called
 
 	promised Nanos // until then this server votes for no other; outlives terms and roles
@@ -27,7 +27,7 @@ type roundBegun struct {
 	at  Nanos
 }
 
-// Clock tells what the host's clock shows, which never falls. The host reads its clock when it has all the inputs
+// Clock reports what the host's clock shows, which never falls. The host reads its clock when it has all the inputs
 // that it is about to give, and before it carries out any of their effects. It calls Clock before it gives the
 // inputs. So the inputs came before that time, and the effects go out after it. Without Config.Promise no call is
 // needed.
@@ -41,7 +41,7 @@ func (r *Raft) Clock(now Nanos) {
 	l.now = now
 }
 
-// Slept tells that the clock may have stood still for a time of unknown length, as it does while a machine is
+// Slept reports that the clock may have stood still for a time of unknown length, as it does while a host is
 // suspended. It is called after Clock.
 func (r *Raft) Slept() { r.voidLease() }
 
@@ -69,7 +69,7 @@ func (r *Raft) awaitPromise() bool {
 	return true
 }
 
-// holdsLease reports whether two things are certain: no other server was elected before the time that Clock told
+// holdsLease reports whether two things are certain: no other server was elected before the time that Clock reported
 // last, and commitIndex includes everything that was acknowledged by then. It is called on leaders.
 func (r *Raft) holdsLease() bool {
 	l := &r.lease
@@ -87,7 +87,7 @@ func (r *Raft) holdsLease() bool {
 	return r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || l.now < r.peer(id).promised })
 }
 
-// beginLeaseRound begins a round whose answers extend the lease.
+// beginLeaseRound starts a round whose responses extend the lease.
 func (r *Raft) beginLeaseRound() {
 	if r.config.Lease == 0 {
 		return
@@ -101,7 +101,7 @@ func (r *Raft) beginLeaseRound() {
 	l.rounds = append(l.rounds[:copy(l.rounds, l.rounds[old:])], roundBegun{r.reads.round, l.now})
 }
 
-// countPromise takes in that p keeps a promise since it received the round that its answer names. p received the
+// countPromise records that p keeps a promise since it received the round that its response names. p received the
 // round after it was sent, and the time of sending is all that this server's clock can tell.
 func (r *Raft) countPromise(p *peer, m AppendEntriesReply) {
 	if r.config.Lease == 0 || m.Promise < r.config.Promise {

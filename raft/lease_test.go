@@ -133,7 +133,7 @@ func TestQ8LeaseOfAJointConfiguration(t *testing.T) {
 	}
 }
 
-// TestLeaseRoundsAreFew: what a leader remembers of rounds does not grow while it gets no answers.
+// TestLeaseRoundsAreFew: what a leader remembers of rounds does not grow while it gets no responses.
 func TestLeaseRoundsAreFew(t *testing.T) {
 	r := newLeader(t, NewConfiguration(1, 2, 3))
 	for now := Nanos(1); now < 10_000; now++ {

@@ -25,7 +25,7 @@ func newLog(s LogState) log {
 }
 
 // term returns the term of entry i. It is false for an entry that the log does not have. A missing entry has no
-// term, not even zero, or two logs would seem to agree where both have nothing. Place 0 has term 0 in every log.
+// term, not even zero, or two logs would seem to agree where both have nothing. Index 0 has term 0 in every log.
 func (l *log) term(i Index) (Term, bool) {
 	switch i {
 	case 0:
@@ -107,13 +107,13 @@ func (l *log) compact(i Index) {
 	l.cache.forget(i)
 }
 
-// reset makes the log an empty one that begins after entry i of term t.
+// reset makes the log an empty one that starts after entry i of term t.
 func (l *log) reset(i Index, t Term) {
 	*l = log{first: i + 1, last: i, baseTerm: t, cache: cache{first: i + 1}}
 }
 
 // cached returns the entries from..to, as many as fit in bytesMax but at least one. It is false if they are not in
-// memory. The result may share the cache's places and must not be changed.
+// memory. The result may share the cache's slots and must not be changed.
 func (l *log) cached(from, to Index, bytesMax uint64) ([]Entry, bool) {
 	if from < l.cache.first || from > l.last {
 		return nil, false
@@ -132,7 +132,7 @@ func (l *log) matches(es []Entry) bool {
 }
 
 // conflict returns the hint of a follower that does not have the leader's entry at index: the term of its own
-// entry there, and where that term begins. If its log is shorter, it returns term 0 and the place after its log.
+// entry there, and where that term starts. If its log is shorter, it returns term 0 and the index after its log.
 func (l *log) conflict(index Index) (Term, Index) {
 	if index > l.last {
 		return 0, l.last + 1
@@ -142,7 +142,7 @@ func (l *log) conflict(index Index) (Term, Index) {
 	return t, l.runs[l.run(index)].First
 }
 
-// lastOf returns the last entry of term t. It is false if the log has none, and does not begin right after one.
+// lastOf returns the last entry of term t. It is false if the log has none, and does not start right after one.
 func (l *log) lastOf(t Term) (Index, bool) {
 	k := sort.Search(len(l.runs), func(k int) bool { return l.runs[k].Term >= t })
 	if k == len(l.runs) || l.runs[k].Term != t {

@@ -6,8 +6,8 @@ import "slices"
 // joined it again (former.go). The leader believes that such a peer has what it acknowledged. It must find out, and
 // send that again.
 //
-// The peer refuses entries after one that it has acknowledged. But a refusal from before the acknowledgement can come
-// late. So the leader begins a round, as for reads. If the peer refuses once more, and has seen that round, it has done
+// The peer rejects entries after one that it has acknowledged. But a rejection from before the acknowledgement can come
+// late. So the leader starts a round, as for reads. If the peer rejects once more, and has seen that round, it has done
 // so after the acknowledgement.
 //
 // What the leader has counted meanwhile is no mistake: the peer still votes as if it had the entries. From then on the
@@ -15,16 +15,16 @@ import "slices"
 
 // doubt is what a leader remembers when it doubts that a peer still has its log.
 type doubt struct {
-	round uint64 // that has begun because of it; zero: there was no doubt
+	round uint64 // that has started because of it; zero: there was no doubt
 	match Index  // the peer's matchIndex then
 }
 
-// hasLostLog reports whether it is certain that p has lost entries that it has acknowledged. m refuses entries after
+// hasLostLog reports whether it is certain that p has lost entries that it has acknowledged. m rejects entries after
 // one of them.
 func (r *Raft) hasLostLog(p *peer, m AppendEntriesReply) bool {
 	switch {
 	case m.PrevLogIndex == 0 || p.doubt.round > m.ReadSeq:
-		return false // it refuses a leader of an earlier term; or the round has not got there yet
+		return false // it rejects a leader of an earlier term; or the round has not got there yet
 	case p.doubt.round > 0 && m.PrevLogIndex <= p.doubt.match:
 		return true
 	}
@@ -36,7 +36,7 @@ func (r *Raft) hasLostLog(p *peer, m AppendEntriesReply) bool {
 // startOver forgets what a peer had before it lost its log.
 func (r *Raft) startOver(p *peer) {
 	r.event(EventLostLog, p.id, p.matchIndex)
-	if p.removedBy != 0 { // there is nobody any more who would have to be told
+	if p.removedBy != 0 { // there is nobody any more who would have to be notified
 		r.peers = slices.DeleteFunc(r.peers, func(o *peer) bool { return o == p })
 		return
 	}

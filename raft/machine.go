@@ -45,7 +45,7 @@ type peerMachine struct {
 	roundStarted  uint64
 }
 
-// ReportMachine tells what has changed about a state machine. The host calls it before Applied.
+// ReportMachine reports what has changed about a state machine. The host calls it before Applied.
 func (r *Raft) ReportMachine(m MachineReport) {
 	if m.ID == r.config.ID {
 		r.machine.version, r.machine.versionInUse, r.machine.lost = m.CommandVersion, m.VersionInUse, m.LacksState

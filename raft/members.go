@@ -20,9 +20,9 @@ type members struct {
 	history []ConfigurationAt // the last is in force
 	quorum  quorum            // of the one in force
 	steady  bool              // see isSteady
-	// incarnations has the data folders that the other members have shown by their connections. Leaders record
+	// incarnations has the data directories that the other members have shown by their connections. Leaders record
 	// them in the configuration: see recordIncarnations. Nothing is kept of servers that are no members, because
-	// they may come back with another folder.
+	// they may come back with another directory.
 	incarnations map[NodeID]uint64
 }
 
@@ -84,11 +84,11 @@ func (r *Raft) compactConfigurations(i Index) {
 	r.members.history = h
 }
 
-// resetConfigurations begins anew with the configuration of a snapshot.
+// resetConfigurations starts anew with the configuration of a snapshot.
 func (r *Raft) resetConfigurations(c ConfigurationAt) {
 	r.members.history = []ConfigurationAt{c.orFirst(r.config.Configuration)}
 	// The incarnations known here may be older than the snapshot: a member may have left since, and come back with
-	// an empty disk. A leader that recorded the old data folder would lock the member out.
+	// an empty disk. A leader that recorded the old data directory would lock the member out.
 	r.members.incarnations = nil
 	r.configurationChanged()
 }
@@ -111,12 +111,12 @@ func (r *Raft) configurationChanged() {
 	if r.role == Leader {
 		r.followMembers()
 		r.advanceCommitIndex() // the new majority may have had entries for long that the old one has not
-		r.confirmReads()       // and it may be this server alone, so that no answer will come
+		r.confirmReads()       // and it may be this server alone, so that no response will come
 	}
 }
 
 // followMembers makes r.peers the other members of the configuration in force. A leader goes on with a removed
-// member until that has been told, or could not be told for some time. Otherwise the member would never know
+// member until that has been notified, or could not be notified for some time. Otherwise the member would never know
 // (§4.2.3).
 func (r *Raft) followMembers() {
 	c := r.members.inForce()
@@ -144,14 +144,14 @@ func (r *Raft) dropRemovedPeers() {
 	})
 }
 
-// removedPeerTimeouts is for how many election timeouts a removed member is still told so.
+// removedPeerTimeouts is for how many election timeouts a removed member is still notified.
 const removedPeerTimeouts = 5
 
 // mayStand reports whether this server may stand for election: it is a voter, or was one until a configuration
 // that is not yet known to be committed. Perhaps no other log has that configuration, and then no other server can
 // be elected (§4.2.2, figure 4.6).
 //
-// A server that lacks a part of its former log may not: its vote for itself would be one for a log that ends before
+// A server that lacks a part of its previous log may not: its vote for itself would be one for a log that ends before
 // that (former.go).
 func (r *Raft) mayStand() bool {
 	//mutant:true 1 campaign-with-a-lost-log
@@ -163,7 +163,7 @@ func (r *Raft) mayStand() bool {
 //
 // This differs from §4.2.1. There servers vote whatever their configuration says, because a new voter may not know
 // yet that it is one. Here a server becomes a voter only when its log has the configuration in which it is a
-// learner with its present data folder. Before that, it could be a server that has lost its disk and got a part of
+// learner with its present data directory. Before that, it could be a server that has lost its disk and got a part of
 // its log again. It would vote a second time in a term, or help to elect a server without which the present
 // members have gone on.
 func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
@@ -172,7 +172,7 @@ func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
 func (r *Raft) isMember() bool {
 	if c := r.former.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
-		return ok && r.isMe(m) // as the former log says
+		return ok && r.isMe(m) // as the previous log says
 	}
 	return r.members.steady || r.takesPart(func(Member) bool { return true })
 }
@@ -186,7 +186,7 @@ func (r *Raft) takesPart(as func(Member) bool) bool {
 }
 
 // isMe reports whether m, a member with this server's id, is this server, and not one whose disk was lost. Until a
-// leader has recorded data folders, only a server that began with the cluster can be sure.
+// leader has recorded data directories, only a server that bootstrapped the cluster can be sure.
 func (r *Raft) isMe(m Member) bool {
 	if m.Incarnation == r.config.Incarnation || r.config.Incarnation == 0 {
 		return true
@@ -195,8 +195,8 @@ func (r *Raft) isMe(m Member) bool {
 	return m.Incarnation == 0 && began
 }
 
-// Introduce tells which data folder a member has, as its connection said. A leader records it in the
-// configuration. So a member that comes back with another folder is known to have lost what it acknowledged.
+// Introduce reports which data directory a member has, as its connection said. A leader records it in the
+// configuration. So a member that comes back with another directory is known to have lost what it acknowledged.
 //
 // When Effects.Configuration has come, the host calls Introduce again for the servers that are connected: what it
 // says of servers that are no members is not kept.
@@ -207,7 +207,7 @@ func (r *Raft) Introduce(id NodeID, incarnation uint64) {
 	}
 }
 
-// incarnationOf returns the data folder that a member has shown, or zero.
+// incarnationOf returns the data directory that a member has shown, or zero.
 func (r *Raft) incarnationOf(id NodeID) uint64 {
 	if id == r.config.ID {
 		return r.config.Incarnation

@@ -16,7 +16,7 @@ func TestChangeSurvivesCrashes(t *testing.T) {
 }
 
 // changeWithCrash makes one change. It returns false if the change was made before the step at which the victim
-// was to crash. Slow disks save one thing at a time, when no message is under way.
+// was to crash. Slow disks save one thing at a time, when no message is in flight.
 func changeWithCrash(t *testing.T, victim NodeID, step int, slow bool, down int) bool {
 	t.Helper()
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})

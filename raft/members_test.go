@@ -9,7 +9,7 @@ import (
 )
 
 // Membership in the cluster of the tests: servers that join and leave, and the host's part in it, which is to know
-// data folders.
+// data directories.
 
 // addJoiners adds servers that are no members yet.
 func (c *cluster) addJoiners(n int) {
@@ -19,7 +19,7 @@ func (c *cluster) addJoiners(n int) {
 	}
 }
 
-// folderOf returns the number of a server's nth data folder.
+// folderOf returns the number of a server's nth data directory.
 func folderOf(id NodeID, n uint64) uint64 { return uint64(id)*100 + n }
 
 // first returns the configuration with which a server is started.
@@ -81,7 +81,7 @@ func decoded(e Entry) ConfigurationAt {
 	return ConfigurationAt{Index: e.Index, Configuration: configuration}
 }
 
-// connect lets a server that has just started, and all others, know of each other's data folder.
+// connect lets a server that has just started, and all others, know of each other's data directory.
 func (c *cluster) connect(s *server) {
 	s.met = nil
 	for _, other := range c.servers {
@@ -92,7 +92,7 @@ func (c *cluster) connect(s *server) {
 	}
 }
 
-// introduce tells a core which data folders the servers have that its host has met. Here all servers are
+// introduce tells a core which data directories the servers have that its host has met. Here all servers are
 // connected; the network decides on cuts and losses.
 func (c *cluster) introduce(s *server) {
 	for _, id := range s.met {
@@ -102,10 +102,10 @@ func (c *cluster) introduce(s *server) {
 }
 
 // refused reports whether the two ends of a message have no connection that could carry it: one of them has
-// another data folder than when the message was sent, or than the other end knows from its configuration.
+// another data directory than when the message was sent, or than the other end knows from its configuration.
 func (c *cluster) refused(p *packet) bool {
 	if p.folders == [2]uint64{} {
-		return false // no server sent it, or the servers have no data folders
+		return false // no server sent it, or the servers have no data directories
 	}
 	from, to := c.server(p.from), c.server(p.To)
 	if p.folders != [2]uint64{from.folder, to.folder} {
@@ -114,8 +114,8 @@ func (c *cluster) refused(p *packet) bool {
 	return to.knowsAnother(from) || from.raft != nil && from.knowsAnother(to)
 }
 
-// knowsAnother reports what a host decides: whether s refuses other because of its data folder. A server that is
-// no member with its own folder has nothing to protect, and accepts the other. Perhaps it has to learn from it
+// knowsAnother reports what a host decides: whether s rejects other because of its data directory. A server that is
+// no member with its own directory has nothing to protect, and accepts the other. Perhaps it has to learn from it
 // that the other has come back.
 func (s *server) knowsAnother(other *server) bool {
 	c := s.raft.Configuration()
@@ -243,7 +243,7 @@ func (i *interpreter) tellMembers(servers []*server, all bool) {
 	}
 }
 
-// describeMembers says what a server knows of the members; with all also their folders, addresses and priorities.
+// describeMembers says what a server knows of the members; with all also their directories, addresses and priorities.
 func describeMembers(s *server, all bool) string {
 	at := s.raft.Configuration()
 	var b strings.Builder

@@ -17,7 +17,7 @@ type Change struct {
 	// Priority, Name and Data. An empty Address, Name or Data keeps the current one.
 	Members []Member
 	// Base is Configuration.Change of the configuration that the change was decided on. If another change has come
-	// between, this one is refused.
+	// between, this one is rejected.
 	Base uint64
 	// Force allows the change although no majority of the new voters is heard.
 	Force bool
@@ -25,12 +25,12 @@ type Change struct {
 	// once, when all new voters have caught up, so that one server that never starts holds up everything. With it,
 	// members that are to leave do not wait for those that are to come, so there may be fewer voters for a while.
 	Apart bool
-	// Ready refuses the change unless all servers that it makes voters are learners that have caught up. Without
+	// Ready rejects the change unless all servers that it makes voters are learners that have caught up. Without
 	// it the change waits for them.
 	Ready bool
 }
 
-// ChangeReason says why a change was not begun.
+// ChangeReason says why a change was not started.
 type ChangeReason uint8
 
 const (
@@ -38,7 +38,7 @@ const (
 	ChangeInvalid ChangeReason = iota + 1
 	// ChangeStale: the change was decided on a configuration that is not the latest.
 	ChangeStale
-	// ChangeBusy: another change, or a transfer, is under way, or the leader has just been elected. Try again.
+	// ChangeBusy: another change, or a transfer, is in progress, or the leader has just been elected. Try again.
 	ChangeBusy
 	// ChangeUnreachable: the new voters that are heard would be no majority.
 	ChangeUnreachable
@@ -48,7 +48,7 @@ const (
 	ChangeNotReady
 )
 
-// ChangeError says why a change was not begun. Nothing has changed.
+// ChangeError says why a change was not started. Nothing has changed.
 type ChangeError struct {
 	ID          uint64 // Change.ID
 	Reason      ChangeReason
@@ -61,8 +61,8 @@ func (e *ChangeError) Error() string { return "raft: membership change rejected:
 // ChangeMembers makes the configuration what c wants, or asks the leader to. It does not wait until new voters
 // have caught up as learners.
 //
-// Without an error the change has begun or was passed on, and Effects.Changes has the leader's answer. The change
-// has ended when a configuration whose Change is c.ID is AtRest and committed. Until an answer comes the change
+// Without an error the change has started or was forwarded, and Effects.Changes has the leader's response. The change
+// has ended when a configuration whose Change is c.ID is AtRest and committed. Until a response comes the change
 // can be given again, also to another leader. ChangeMembers fails with *ChangeError, or ErrNoLeader.
 func (r *Raft) ChangeMembers(c Change) error {
 	r.rouse()
@@ -93,15 +93,15 @@ func (r *Raft) onForwardChange(from NodeID, m ForwardChange) {
 	r.sendWhenTermDurable(from, reply)
 }
 
-// refusalsMax bounds the refused changes that a leader remembers.
+// refusalsMax bounds the rejected changes that a leader remembers.
 const refusalsMax = 64
 
 // beginForwarded is beginChange for a forwarded change, which may come more than once: the follower asks again, or
 // the network delivers a late copy.
 //
-// A change that was refused for good stays refused in this term, and copies of it do not outlive the term. The
+// A change that was rejected permanently stays rejected in this term, and copies of it do not outlive the term. The
 // follower was told that nothing has changed. If a learner has caught up since, or a voter is heard again, a copy
-// would otherwise begin the change after all.
+// would otherwise start the change after all.
 func (r *Raft) beginForwarded(c Change) *ChangeError {
 	for i := range r.refusals {
 		if r.refusals[i].ID == c.ID {
@@ -134,7 +134,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	case c.ID == 0:
 		return refuse(ChangeInvalid, "it has no ID")
 	case now.Change == c.ID:
-		return nil // the change has begun before
+		return nil // the change has started before
 	//mutant:false stale-change-accepted
 	case c.Base != now.Change:
 		return refuse(ChangeStale, "the membership has changed since this change was planned; read the members again")
@@ -187,7 +187,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	return nil
 }
 
-// withTargets is c with what the change wants as its target. New servers begin as learners.
+// withTargets is c with what the change wants as its target. New servers start as learners.
 func (c Configuration) withTargets(change Change) (Configuration, error) {
 	next := Configuration{Change: change.ID, Forced: change.Force, Apart: change.Apart}
 	for _, m := range c.Members {
@@ -280,7 +280,7 @@ func (r *Raft) silentVoters(c Configuration) []NodeID {
 	return silent
 }
 
-// hears reports whether p has answered this leader lately. A new leader has heard no server yet.
+// hears reports whether p has responded to this leader lately. A new leader has heard no server yet.
 func (r *Raft) hears(p *peer) bool { return p.heard && p.heardWithin(r.ticks, r.config.ElectionTicks) }
 
 // appendConfiguration appends the entry that puts c in force.
@@ -290,7 +290,7 @@ func (r *Raft) appendConfiguration(c Configuration) {
 	r.append(e)
 }
 
-// tendMembers takes the next step of a change, whichever leader began it.
+// tendMembers takes the next step of a change, whichever leader started it.
 func (r *Raft) tendMembers() {
 	r.dropRemovedPeers()
 	if r.members.steady {
@@ -395,8 +395,8 @@ func (r *Raft) behind(m Member) string {
 	return r.machineLacks(p)
 }
 
-// recordIncarnations writes the data folders that members have shown into the configuration. That changes no
-// majority. A joint configuration is left alone, because its place in the log says whether it can be taken back.
+// recordIncarnations writes the data directories that members have shown into the configuration. That changes no
+// quorum. A joint configuration is left alone, because its index in the log says whether it can be taken back.
 func (r *Raft) recordIncarnations() {
 	c := r.members.inForce()
 	if c.Joint() || !slices.ContainsFunc(c.Members, r.isUnrecorded) {
@@ -416,13 +416,13 @@ func (r *Raft) isUnrecorded(m Member) bool {
 	return shown != 0 && (m.Incarnation == 0 || r.config.UnsafeRejoin && m.Incarnation != shown)
 }
 
-// isCaughtUp reports whether p's last round was short, and the one under way is not yet longer. A server that is
-// not heard begins no new round.
+// isCaughtUp reports whether p's last round was short, and the one in progress is not yet longer. A server that is
+// not heard starts no new round.
 func (r *Raft) isCaughtUp(p *peer) bool {
 	return p.caughtUp && r.ticks-p.roundBegan < uint64(r.config.ElectionTicks)
 }
 
-// countRound measures how long a server takes to catch up with the log as it was when the round began, again and
+// countRound measures how long a server takes to catch up with the log as it was when the round started, again and
 // again (§4.2.1). If a round was faster than an election timeout, the rest will be, too.
 func (r *Raft) countRound(p *peer) {
 	if p.matchIndex < p.roundEnd {
@@ -432,7 +432,7 @@ func (r *Raft) countRound(p *peer) {
 	p.roundEnd, p.roundBegan = r.log.last, r.ticks
 }
 
-// ChangeWaits says what the change under way waits for, as far as this server knows. It is empty at rest. Only a
+// ChangeWaits says what the change in progress waits for, as far as this server knows. It is empty at rest. Only a
 // leader knows much.
 func (r *Raft) ChangeWaits() string {
 	c := r.members.inForce()

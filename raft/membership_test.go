@@ -91,7 +91,7 @@ func TestChangeWaits(t *testing.T) {
 	}
 }
 
-// TestRefusedChangeStaysRefused: a follower has passed on a change that was refused, and was told that nothing has
+// TestRefusedChangeStaysRefused: a follower has forwarded a change that was rejected, and was told that nothing has
 // changed. A copy that comes late, when the reason is gone, does not begin the change.
 func TestRefusedChangeStaysRefused(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})

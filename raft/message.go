@@ -15,19 +15,20 @@ type RequestVote struct {
 	Transfer     bool // the leader asked for the election: servers that hear the leader vote all the same (§4.2.3)
 }
 
-// RequestVoteReply answers RequestVote. A granted pre-vote carries the term that was asked for, and every other
+// RequestVoteReply responds to RequestVote. A granted pre-vote carries the term that was asked for, and every other
 // reply the voter's own term.
 type RequestVoteReply struct {
 	Term        Term
 	VoteGranted bool
 	PreVote     bool
-	// Founded tells a candidate whose log is empty that something was committed in this cluster. See founded.go.
+	// Founded means bootstrapped. It shows a candidate whose log is empty that something was committed in this cluster.
+	// See founded.go.
 	Founded bool
-	// Stranger is the index of a committed configuration by which the candidate is no member, and which its log
-	// does not have. It is zero if there is none.
+	// Stranger reports removal: it is the index of a committed configuration by which the candidate is no member, and
+	// which its log does not have. It is zero if there is none.
 	Stranger Index
-	// Leader comes with a refusal. It names the leader that the voter hears, with its data folder, if the
-	// candidate's log cannot tell which folder that is. See vouch.go.
+	// Leader comes with a rejection. It names the leader that the voter hears, with its data directory, if the
+	// candidate's log cannot tell which directory that is. See vouch.go.
 	Leader Vouch
 }
 
@@ -40,13 +41,13 @@ type AppendEntries struct {
 	Entries      []Entry // contiguous from PrevLogIndex+1
 	LeaderCommit Index
 	ReadSeq      uint64 // the leader's latest round of read confirmation; the reply echoes it
-	// Sleep comes without Entries: no heartbeat follows, and the follower may fall asleep. See sleep.go.
+	// Sleep comes without Entries: no heartbeat follows, and the follower may quiesce. See sleep.go.
 	Sleep bool
 }
 
-// AppendEntriesReply answers AppendEntries. On success MatchIndex is the last entry that is known to equal the
-// leader's and is durable here. On failure PrevLogIndex repeats the request's, so that the leader can tell an
-// old refusal, and the conflict fields say where to look next: see "Finding where logs agree" in the package
+// AppendEntriesReply responds to AppendEntries. On success MatchIndex is the last entry that is known to equal the
+// leader's and is durable here. On failure PrevLogIndex repeats the request's, so that the leader can recognize an
+// old rejection, and the conflict fields say where to look next: see "Finding where logs agree" in the package
 // documentation.
 type AppendEntriesReply struct {
 	Term          Term
@@ -59,7 +60,7 @@ type AppendEntriesReply struct {
 	// Promise is for how long its sender votes for no other server, by its own clock, from when it received round
 	// ReadSeq on (§6.4.1).
 	Promise Nanos
-	Asleep  bool // its sender has fallen asleep, as the request has let it
+	Asleep  bool // its sender has quiesced, as the request has let it
 
 	// With Success, the sender reports on its state machine. 0.1.0 and 0.2.0 do not: all three fields are zero.
 	LacksState     bool   // it has lost its state, or is restoring a snapshot
@@ -88,8 +89,8 @@ type InstallSnapshot struct {
 	Data              []byte
 }
 
-// InstallSnapshotReply tells the leader's host how much of a snapshot has arrived, so that it goes on from there. With
-// LastIncludedIndex zero it asks for a snapshot of entry Offset or a later one.
+// InstallSnapshotReply reports to the leader's host how much of a snapshot has arrived, so that it goes on from there.
+// With LastIncludedIndex zero it asks for a snapshot of entry Offset or a later one.
 type InstallSnapshotReply struct {
 	Term              Term
 	LastIncludedIndex Index
@@ -119,10 +120,10 @@ type ForwardReply struct {
 type ReadIndex struct {
 	Term  Term
 	Seq   uint64
-	Lease bool // a leader that holds a lease may answer under it (§6.4.1)
+	Lease bool // a leader that holds a lease may serve the read under it (§6.4.1)
 }
 
-// ReadIndexReply answers ReadIndex: the state machine is fresh enough once it has applied Index.
+// ReadIndexReply responds to ReadIndex: the state machine is fresh enough once it has applied Index.
 type ReadIndexReply struct {
 	Term  Term
 	Seq   uint64
@@ -135,7 +136,7 @@ type ForwardChange struct {
 	Change Change
 }
 
-// ForwardChangeReply answers ForwardChange. With Reason zero the change has begun.
+// ForwardChangeReply responds to ForwardChange. With Reason zero the change has started.
 type ForwardChangeReply struct {
 	Term        Term
 	ID          uint64 // Change.ID
@@ -144,8 +145,8 @@ type ForwardChangeReply struct {
 	Unreachable []NodeID
 }
 
-// Awake tells the leader of Term that its sender no longer sleeps, and needs heartbeats. It does not prove that its
-// sender hears the leader. See sleep.go.
+// Awake notifies the leader of Term that its sender is no longer quiesced, and needs heartbeats. It does not prove that
+// its sender hears the leader. See sleep.go.
 type Awake struct{ Term Term }
 
 // Digests carries a member's digests of the entries that it has applied, from host to host. No core sees it.
@@ -156,7 +157,7 @@ type Digests struct {
 
 func (Digests) isMessage() {}
 
-// Beat is a sign of life from host to host, while groups that both have are asleep or about to fall asleep. It is of
+// Beat is a heartbeat from host to host, while groups that both have are quiesced or about to quiesce. It is of
 // no group, and no core sees it. A host names a moment by a number that rises with each of its ticks, and that no
 // other start of it has.
 type Beat struct {

@@ -22,7 +22,7 @@ type model struct {
 	configuration Configuration
 	servers       int
 	alike         []NodeID // members that can trade places: nothing names one of them, or asks which comes first
-	folders       bool     // members show their data folders
+	folders       bool     // members show their data directories
 	changes       []Change
 	disk          diskKind
 	terms         Term // no server stands for election in a later term
@@ -30,7 +30,7 @@ type model struct {
 	max           [inputKinds]int
 	reads         int
 	depth         int         // how many steps; 0: until there is nothing new
-	prelude       []happening // steps before the exploration; after each, everything that was under way arrives
+	prelude       []happening // steps before the exploration; after each, everything that was in flight arrives
 
 	namings []naming
 	chains  map[chainKey]*chain
@@ -98,7 +98,7 @@ type move struct {
 type happening struct {
 	server NodeID
 	input  input
-	keep   bool // the delivered message stays under way, so that it can arrive twice
+	keep   bool // the delivered message stays in flight, so that it can arrive twice
 }
 
 // explorer goes through all states of a model, beginning with those that take the fewest steps.
@@ -400,7 +400,7 @@ func (x *explorer) play(s state) state {
 			}
 		}
 	}
-	s.spent, s.mail = [inputKinds + 1]uint8{}, nil // what is left under way is idle
+	s.spent, s.mail = [inputKinds + 1]uint8{}, nil // what is left in flight is idle
 	return s
 }
 

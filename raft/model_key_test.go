@@ -132,7 +132,7 @@ func (e *encoder) configuration(c Configuration) {
 	e.inOrder(func(id NodeID) {
 		m, _ := c.Member(id)
 		e.b = append(e.b, byte(m.Suffrage)|byte(m.Old)<<2|byte(m.Target)<<4, m.Priority)
-		e.id(NodeID(m.Incarnation)) // a data folder has the name of its member: see config
+		e.id(NodeID(m.Incarnation)) // a data directory has the name of its member: see config
 	})
 }
 

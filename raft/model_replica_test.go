@@ -11,7 +11,7 @@ type replica struct {
 	id   NodeID
 	raft *Raft
 	disk disk    // its saves are handed out, and a crash loses them
-	log  []Entry // the core's: what is on disk, with the saves under way laid over it
+	log  []Entry // the core's: what is on disk, with the saves in flight laid over it
 
 	memory, durable *chain // log, and what a restart would find
 }
@@ -60,11 +60,11 @@ const (
 	inputTimeout                      // its election timer runs out
 	inputPatience                     // the minimum election timeout has passed since it heard its leader
 	inputHeartbeat                    // a tick at a leader
-	inputQuorumLost                   // a leader has had no answer for an election timeout
+	inputQuorumLost                   // a leader has had no response for an election timeout
 	inputPropose                      // a client's command
 	inputRead                         // a client's read; arg is its id
-	inputTransfer                     // a leader is told to hand over to member arg
-	inputTransferEnd                  // a leader gives up handing over
+	inputTransfer                     // a leader is told to transfer leadership to member arg
+	inputTransferEnd                  // a leader gives up transferring leadership
 	inputChange                       // a leader is told to make change arg-1 of the model, with id arg
 	inputCompact                      // it takes a snapshot of all that is applied, and forgets the log before it
 	inputRemove                       // a restart, before which its host removes the group: its log is gone
@@ -279,7 +279,7 @@ func (s *step) carryOut(e Effects) (told bool) {
 	return told
 }
 
-// sendSnapshot sends the newest snapshot. The answer shows whether it has arrived.
+// sendSnapshot sends the newest snapshot. The response shows whether it has arrived.
 func (s *step) sendSnapshot(to NodeID) {
 	n := len(s.disk.snapshot)
 	last := s.disk.snapshot[n-1]
@@ -374,7 +374,7 @@ func (m *model) start(id NodeID, d *disk, epoch uint64) *Raft {
 	return r
 }
 
-// apply executes committed entries.
+// apply applies committed entries.
 func (s *step) apply(es []Entry) {
 	for i, e := range es {
 		if e.Index != s.raft.lastApplied+Index(i)+1 {

@@ -77,7 +77,7 @@ var (
 
 func voters(ids ...NodeID) []Member { return NewConfiguration(ids...).Members }
 
-// withFolders returns c with learners, and with all data folders recorded.
+// withFolders returns c with learners, and with all data directories recorded.
 func withFolders(c Configuration, learners ...NodeID) Configuration {
 	for _, id := range learners {
 		c.Members = append(c.Members, Member{ID: id, Suffrage: Learner, Target: Learner})

@@ -43,7 +43,7 @@ func (i *interpreter) network(cmd script.Command) {
 	}
 }
 
-// matching returns the messages under way that a command is about. There must be at least one: a command about
+// matching returns the messages in flight that a command is about. There must be at least one: a command about
 // nothing is a mistake.
 func (i *interpreter) matching(cmd script.Command) []*packet {
 	var found []*packet

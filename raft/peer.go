@@ -11,7 +11,7 @@ type peer struct {
 	matchIndex Index // known to be durable there and equal to ours
 
 	// While probing, the leader does not know whether the logs agree before nextIndex. It sends one small request
-	// and waits for the answer, or for the next heartbeat. Otherwise requests are pipelined: nextIndex advances as
+	// and waits for the response, or for the next heartbeat. Otherwise requests are pipelined: nextIndex advances as
 	// they are sent.
 	probing   bool
 	probeSent bool
@@ -27,15 +27,15 @@ type peer struct {
 	readSeqSent  uint64 // the last ReadSeq that it was sent
 	readSeq      uint64 // the last ReadSeq that it returned
 	promised     Nanos  // by our clock: until then the peer votes for no other leader
-	heard        bool   // the peer has answered in this leadership
-	heardAt      uint64 // Raft.ticks of its last answer
+	heard        bool   // the peer has responded in this leadership
+	heardAt      uint64 // Raft.ticks of its last response
 	entriesAt    uint64 // Raft.ticks when it was last sent entries, unless as a probe
 
 	// Leadership transfer.
-	unreachable bool // its connection has broken since its last answer
+	unreachable bool // its connection has broken since its last response
 	tried       bool // it has been a target of the latest transfer
 
-	// Catching up (§4.2.1): whether the last round was short, where the one under way ends, and when it began.
+	// Catching up (§4.2.1): whether the last round was short, where the one in progress ends, and when it started.
 	caughtUp   bool
 	roundEnd   Index
 	roundBegan uint64
@@ -44,14 +44,14 @@ type peer struct {
 
 	machine peerMachine
 
-	// Sleep, as the leader last looked at it.
+	// Quiescence, as the leader last looked at it.
 	watched bool // the peer's host watches this one
-	gone    bool // the peer is down, and the others sleep without it
-	asleep  bool // it has answered a heartbeat of sleep.round, and has been sent nothing else since
+	gone    bool // the peer is down, and the others quiesce without it
+	asleep  bool // it has acknowledged a heartbeat of sleep.round, and has been sent nothing else since
 
 	// Whether the peer has lost what it has acknowledged: see lostlog.go.
 	doubt doubt
-	since uint64 // answers to earlier rounds are from before it lost its log
+	since uint64 // responses to earlier rounds are from before it lost its log
 
 	removedBy    Index  // the configuration without the peer; zero for a member
 	removedSince uint64 // Raft.ticks
@@ -82,7 +82,7 @@ func (r *Raft) peer(id NodeID) *peer {
 
 func (p *peer) heardWithin(now uint64, ticks int) bool { return now-p.heardAt < uint64(ticks) }
 
-// isBusy reports whether the peer was sent entries, and has answered, in the last so many ticks. It needs no heartbeat
+// isBusy reports whether the peer was sent entries, and has responded, in the last so many ticks. It needs no heartbeat
 // then, and with thousands of busy groups heartbeats would be a seventh of the messages.
 func (p *peer) isBusy(now uint64, ticks int) bool {
 	return !p.probing && now-p.entriesAt <= uint64(ticks) && now-p.heardAt <= uint64(ticks)

@@ -1,8 +1,8 @@
 package raft
 
 // Preferred leaders: not in the thesis. A priority does not delay elections, which would cost time when there is
-// none to lose. Any voter may be elected, and hands over when a server of a higher priority has shown for a while
-// that it can lead.
+// none to lose. Any voter may be elected, and transfers leadership when a server of a higher priority has shown for a
+// while that it can lead.
 
 const (
 	// preferTimeouts is for how many election timeouts a leader stays in any case, and for how many the preferred
@@ -13,8 +13,8 @@ const (
 	preferDoublings = 5
 )
 
-// tickPreference hands over to a voter of a higher priority, if there is one that has kept up for a while. It is
-// called on leaders.
+// tickPreference transfers leadership to a voter of a higher priority, if there is one that has kept up for a while. It
+// is called on leaders.
 func (r *Raft) tickPreference() {
 	for _, p := range r.peers {
 		if p.probing || !r.isCaughtUp(p) {

@@ -13,7 +13,7 @@ type proposals struct {
 	released    Index  // the entries up to here no longer count
 }
 
-// beginTerm begins a leadership.
+// beginTerm starts a term as leader.
 func (s *proposals) beginTerm(first Index) {
 	s.termFirst, s.uncommitted = first, 0
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // TestQuorum compares the three questions that are asked of a quorum with each other and with a plain count, for
-// all joint configurations of up to five servers and all answers.
+// all joint configurations of up to five servers and all responses.
 func TestQuorum(t *testing.T) {
 	const n = 5
 	ids := func(set uint) (ids []NodeID) {

@@ -10,7 +10,7 @@ import (
 type Role uint8
 
 const (
-	// Follower answers leaders and candidates.
+	// Follower responds to leaders and candidates.
 	Follower Role = iota
 	// PreCandidate asks whether it could win an election (§9.6).
 	PreCandidate
@@ -39,7 +39,7 @@ type Raft struct {
 	role        Role
 	leader      NodeID // of currentTerm; zero while unknown
 
-	// Volatile state on candidates: the answers of the others, reset when a candidacy begins. On a follower,
+	// Volatile state on candidates: the responses of the others, reset when a candidacy starts. On a follower,
 	// votesRefused has the voters that have reported its removal: see believesRemoval.
 	votesGranted map[NodeID]bool
 	votesRefused map[NodeID]bool
@@ -47,7 +47,7 @@ type Raft struct {
 	// Volatile state on leaders: nextIndex[] and matchIndex[] with what else is known of each other server, in the
 	// order of the configuration. It is nil on other servers.
 	peers     []*peer
-	commitDue Index // a peer without entries to be sent is told of commits up to here
+	commitDue Index // a peer without entries to be sent is notified of commits up to here
 
 	// Beyond the figure: time, in ticks (§3.4, §6.2).
 	ticks             uint64 // since start
@@ -66,7 +66,7 @@ type Raft struct {
 	// Beyond the figure: entries handed out to the state machine and not reported back.
 	applying      Index // the last one handed out
 	applyingBytes uint64
-	applyLoading  bool // a Load for the state machine is under way
+	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
 
 	reads      reads
@@ -76,8 +76,8 @@ type Raft struct {
 	inflow     inflow
 	transfer   transfer      // on leaders
 	refusals   []ChangeError // on leaders, of changes that were forwarded, oldest first
-	preference attempts      // to hand over to a voter of a higher priority
-	stalls     attempts      // to hand over because the disk is stuck
+	preference attempts      // to transfer leadership to a voter of a higher priority
+	stalls     attempts      // to transfer leadership because the disk is stuck
 	members    members
 	former     Former
 	ledTerm    Term // the last one that this server has led since its start; zero once its log is truncated
@@ -106,8 +106,8 @@ type LogState struct {
 	Applied Index
 	// Committed is how far the log is known to be committed, if that is beyond Applied; at most Last.
 	Committed Index
-	// Former is about the log that the server had before the group was removed from its host. It is needed until
-	// this log has come as far; see Former.
+	// Former is the lost log position: the end of the log that the server had before the group was removed from its
+	// host. It is needed until this log has come as far; see Former.
 	Former Former
 }
 
@@ -231,7 +231,7 @@ func (r *Raft) leaveRole() {
 	r.sleep = sleep{quietSince: r.ticks}
 }
 
-// Tick tells that one unit of time has passed. A server that sleeps counts no ticks.
+// Tick reports that one unit of time has passed. A server that is quiesced counts no ticks.
 func (r *Raft) Tick() {
 	if r.sleep.asleep {
 		return
@@ -252,7 +252,7 @@ func (r *Raft) Tick() {
 	}
 }
 
-// Applied tells that the state machine has executed the entries up to i, of those handed out in Effects.Apply.
+// Applied reports that the state machine has applied the entries up to i, of those handed out in Effects.Apply.
 func (r *Raft) Applied(i Index) {
 	must.Be2(i > r.lastApplied, "applied %d was not applied before, up to %d", i, r.lastApplied)
 	must.Be2(i <= r.applying, "applied %d was handed out, up to %d", i, r.applying)
@@ -285,14 +285,14 @@ func (r *Raft) Loaded(l Load, es []Entry) {
 	}
 }
 
-// Unreachable tells that the connection to another server broke or could not be made. It is a hint, which may be
+// Unreachable reports that the connection to another server broke or could not be made. It is a hint, which may be
 // wrong or missing.
 func (r *Raft) Unreachable(id NodeID) {
 	r.rouse()
 	if p := r.peer(id); p != nil {
-		p.heard, p.unreachable = false, true // until its next answer
+		p.heard, p.unreachable = false, true // until its next response
 		if !p.probing {
-			r.probe(p, p.matchIndex+1) // what was under way may be lost
+			r.probe(p, p.matchIndex+1) // what was in flight may be lost
 		}
 		if id == r.transfer.to {
 			r.dropTarget()
@@ -304,7 +304,7 @@ func (r *Raft) Unreachable(id NodeID) {
 		// happens.
 		r.leaderUnreachable = true
 		r.forwards.restartTimer(r)
-		r.resendForwards() // what was under way may be lost
+		r.resendForwards() // what was in flight may be lost
 		soon := r.electionElapsed + 1 + r.config.Rand.IntN(r.config.HeartbeatTicks)
 		r.electionTimeout = min(r.electionTimeout, soon)
 	}

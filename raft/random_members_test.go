@@ -5,7 +5,7 @@ import "slices"
 // Membership in the random test: servers join, leave, and come back, with their disk or without it, while
 // everything else goes wrong.
 
-// addServers draws which servers there are beside the founders.
+// addServers draws which servers there are beside the initial members.
 func (w *world) addServers() {
 	w.addJoiners(w.rand.IntN(4))
 	for _, s := range w.servers {
@@ -94,7 +94,7 @@ func (w *world) wantMembers() {
 }
 
 // wipeOne takes the disk away from a server that is no longer a member, once all members have heard of its
-// removal. A member that has not would refuse the server when it comes back, even if it leads.
+// removal. A member that has not would reject the server when it comes back, even if it leads.
 func (w *world) wipeOne() {
 	s := w.servers[w.rand.IntN(len(w.servers))]
 	at := w.members()

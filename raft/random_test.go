@@ -85,7 +85,7 @@ type world struct {
 	weights []weight
 	total   int
 	fifo    int // of 100 deliveries, how many take the oldest message
-	speed   int // of 10 messages under way, how many arrive before the next tick
+	speed   int // of 10 messages in flight, how many arrive before the next tick
 
 	lastChange uint64
 
@@ -263,7 +263,7 @@ func (w *world) tickOne() {
 	w.tick(w.any())
 }
 
-// tickAll lets time pass. A tick is long compared with the way of a message, so most of what is under way arrives
+// tickAll lets time pass. A tick is long compared with the way of a message, so most of what is in flight arrives
 // before it. Otherwise no election would ever succeed.
 func (w *world) tickAll() {
 	for range len(w.network) * w.speed / 10 {
@@ -368,7 +368,7 @@ func (w *world) crashOne() {
 	}
 }
 
-// strikeLeader takes a leader away, by a crash or by cuts, while commands are under way, and gives the others time
+// strikeLeader takes a leader away, by a crash or by cuts, while commands are in flight, and gives the others time
 // to elect another. Then logs come to differ, two servers believe to lead, and late messages are dangerous.
 func (w *world) strikeLeader() {
 	s := w.leader()
@@ -471,7 +471,7 @@ func (w *world) compactOne() {
 	w.settle(s)
 }
 
-// transferOne tells a server to hand over, whether it leads or not.
+// transferOne tells a server to transfer leadership, whether it leads or not.
 func (w *world) transferOne() {
 	s, to := w.leader(), NodeID(w.rand.IntN(len(w.servers)+2))
 	if s == nil {
@@ -589,7 +589,7 @@ func (w *world) isCommitted(command string) bool {
 	return p != nil && p.commits > 0
 }
 
-// converged reports whether all members have applied the same whole log, no change of them is under way, and no
+// converged reports whether all members have applied the same whole log, no change of them is in progress, and no
 // read waits.
 func (w *world) converged() bool {
 	end := len(w.checks.committed)

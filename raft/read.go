@@ -1,27 +1,28 @@
 package raft
 
 // Linearizable reads without a log entry: ReadIndex, §6.4. Reads under a lease, §6.4.1, differ in one thing: a
-// leader that holds a lease answers them at once. lease.go knows whether it does.
+// leader that holds a lease serves them at once. lease.go knows whether it does.
 
 // reads is the bookkeeping of ReadIndex. On a leader, reads wait in early, next and current, in this order; on a
 // follower in waiting and asked.
 type reads struct {
 	// On leaders. All reads that wait share a round. The leader raises ReadSeq, and once a majority has returned
-	// it in this term, no other leader can have committed anything before the round began.
+	// it in this term, no other leader can have committed anything before the round started.
 	early   []read // before the first commit of the term: until then commitIndex may be too old
-	next    []read // for the round after the one under way
-	current []read // of the round under way
-	number  uint64 // of the round under way
-	index   Index  // commitIndex when that round began
-	round   uint64 // number of the last round begun in this term, by reads or for the lease
+	next    []read // for the round after the one in flight
+	current []read // of the round in flight
+	number  uint64 // of the round in flight
+	index   Index  // commitIndex when that round started
+	round   uint64 // number of the last round started in this term, by reads or for the lease
 
 	// On followers.
 	waiting []ReadID // the leader has not been asked for these yet
-	strict  bool     // one of the waiting reads must not be answered under a lease
+	strict  bool     // one of the waiting reads must not be served under a lease
 	asked   []ReadID // the leader was asked for these, under lastSeq
-	lease   bool     // a lease may answer the asked reads
+	lease   bool     // a lease may serve the asked reads
 	askedAt uint64   // Raft.ticks
-	lastSeq uint64   // of our last request; no other request ever gets it, so that a late reply answers nothing else
+	// of our last request; no other request ever gets it, so that a late reply matches no other request
+	lastSeq uint64
 }
 
 // read is one request at the leader: its own (from is zero), or a follower's.
@@ -47,11 +48,11 @@ func (r *Raft) abortReads() {
 }
 
 // ReadIndex asks for an index. A state machine that has applied it reflects every command that was committed
-// anywhere before this call. The answer is in Effects.Reads, or the id is in Effects.Aborted. With ErrNoLeader
+// anywhere before this call. The result is in Effects.Reads, or the id is in Effects.Aborted. With ErrNoLeader
 // nothing was kept.
 func (r *Raft) ReadIndex(id ReadID) error { return r.beginRead(id, false) }
 
-// ReadLease is ReadIndex, but a leader that holds a lease answers at once. That answer is fresh only as long as
+// ReadLease is ReadIndex, but a leader that holds a lease serves the read at once. The result is fresh only as long as
 // the clocks of any two servers differ in speed by no more than Config.Promise differs from Config.Lease. Without
 // a lease it is ReadIndex.
 func (r *Raft) ReadLease(id ReadID) error { return r.beginRead(id, true) }
@@ -89,7 +90,7 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 
 // isConfirmedBy reports whether a follower's request in the current term needs no round, because the follower and this
 // server are a quorum. The thesis starts a round in any case. But a round only shows that a quorum was still in this
-// term after the reads began, and so does the request: the follower sent it after they began.
+// term after the reads started, and so does the request: the follower sent it after they started.
 func (r *Raft) isConfirmedBy(from NodeID) bool {
 	//mutant:true 1 follower-read-before-first-commit
 	//mutant:true 2 follower-read-without-a-quorum
@@ -121,8 +122,8 @@ func (r *Raft) registerEarlyReads() {
 	s.early = nil
 }
 
-// startReadRound begins a round for all reads that wait, unless one is under way. A read cannot join the round
-// under way: acknowledgements of requests that were sent before the read came say nothing about it.
+// startReadRound starts a round for all reads that wait, unless one is in flight. A read cannot join the round
+// in flight: acknowledgements of requests that were sent before the read came say nothing about it.
 func (r *Raft) startReadRound() {
 	s := &r.reads
 	if len(s.next) == 0 || len(s.current) > 0 {
@@ -135,7 +136,7 @@ func (r *Raft) startReadRound() {
 	r.confirmReads() // a group of one has its majority
 }
 
-// confirmReads ends the round under way if a majority has returned its number.
+// confirmReads ends the round in flight if a majority has returned its number.
 func (r *Raft) confirmReads() {
 	s := &r.reads
 	if r.role != Leader || len(s.current) == 0 {
@@ -172,7 +173,7 @@ func (r *Raft) forwardReads() {
 	r.askForReads()
 }
 
-// tickReads repeats a request that got no answer. It stays the same request: otherwise an answer that takes longer
+// tickReads repeats a request that got no response. It stays the same request: otherwise a response that takes longer
 // than we wait would always come too late.
 func (r *Raft) tickReads() {
 	s := &r.reads
@@ -191,7 +192,7 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 	s := &r.reads
 	//mutant:false 2 stale-read-index-accepted
 	if len(s.asked) == 0 || m.Seq != s.lastSeq {
-		return // the answer is to an older request
+		return // the response is to an older request
 	}
 	if m.Term != r.currentTerm || from != r.leader {
 		// Not from the leader that was asked, or of another term. Its index may never come, and the read would

@@ -9,11 +9,11 @@ import "fmt"
 // log that contains its last entry. The result is a prefix of a leader's log, so Log Matching holds. Nothing is
 // truncated, acknowledged or committed, so the argument for Leader Completeness (§3.6.3) is unchanged.
 //
-// And the server may not know where its log ended. It knows its term, so the former log ended no later than the last
+// And the server may not know where its log ended. It knows its term, so the previous log ended no later than the last
 // entry of that term: UnknownIndex. Any entry of a later term outgrows that. Or the leader of the term names its last
 // entry, after this server has started: it had sent none beyond that one.
 
-// UnknownIndex is the LastIndex of a former log that may have had any entry up to its LastTerm.
+// UnknownIndex is the LastIndex of a previous log that may have had any entry up to its LastTerm.
 const UnknownIndex Index = 1 << 62
 
 // Repair is the response to a server that has asked its peers for the entries after its last one. Hosts send it.

@@ -17,7 +17,7 @@ func (r *Raft) replicate(p *peer) {
 	sent := false
 	if p.probing {
 		if !p.probeSent {
-			es, _ := r.log.cached(p.nextIndex, p.nextIndex, 1) // one entry or none: it may well be refused
+			es, _ := r.log.cached(p.nextIndex, p.nextIndex, 1) // one entry or none: it may well be rejected
 			r.sendAppendEntries(p, es)
 			p.probeSent, sent = true, true
 		}
@@ -98,7 +98,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	//mutant:false append-from-a-stale-leader
 	if m.Term < r.currentTerm {
 		// The reply has no PrevLogIndex. The sender of m may lead again, in our term and with another log, and
-		// must not take this for an answer to what it sends then.
+		// must not take this for a response to what it sends then.
 		r.sendWhenTermDurable(from, AppendEntriesReply{Term: r.currentTerm})
 		return nil
 	}
@@ -108,7 +108,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	r.founded = r.founded || m.LeaderCommit > 0
 	newRound := m.ReadSeq > r.ack.readSeq
 	r.ack.readSeq = max(r.ack.readSeq, m.ReadSeq)
-	r.sleep.woken = r.sleep.woken && !newRound // an earlier round may be from before the leader fell asleep
+	r.sleep.woken = r.sleep.woken && !newRound // an earlier round may be from before the leader quiesced
 
 	// 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§3.5). What is
 	//    committed is in every later leader's log (Leader Completeness), so there the logs agree even where the entry
@@ -150,18 +150,18 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	r.ack.match = max(r.ack.match, match)
 	r.ack.pending = r.ack.match > r.disk.index
 	if m.Sleep {
-		r.followToSleep(match) // before the answer, which says so
+		r.followToSleep(match) // before the response, which says so
 	}
 	switch {
 	case len(m.Entries) == 0 && r.commitIndex > before && known && !newRound && !r.ack.pending && !r.ack.silent:
 		// The request only announces a commit, and the leader already knows that we have everything. So it gets no
-		// answer, even if it is a heartbeat. The next request gets one, whatever it says: the leader must not take
+		// response, even if it is a heartbeat. The next request gets one, whatever it says: the leader must not take
 		// us for dead.
 		r.ack.silent = true
 	case !r.ack.pending || len(m.Entries) == 0 || newRound || again:
-		// A heartbeat, or a round of reads, is answered at once, whatever the disk does: the answer says that this
-		// server lives, and what is durable by now. So is a probe that comes again. A new leader sends nothing
-		// else: without the answer it would hear nobody for as long as its first entry takes on our disk, and step
+		// A heartbeat, or a round of reads, is acknowledged at once, whatever the disk does: the response says that
+		// this server lives, and what is durable by now. So is a probe that comes again. A new leader sends nothing
+		// else: without the response it would hear nobody for as long as its first entry takes on our disk, and step
 		// down.
 		r.sendAcknowledgement()
 	}
@@ -216,10 +216,10 @@ func (r *Raft) appendMissing(es []Entry) error {
 // reply.
 type acknowledgement struct {
 	match   Index // the log equals the leader's up to here
-	prev    Index // PrevLogIndex of the last request that was not refused
+	prev    Index // PrevLogIndex of the last request that was not rejected
 	readSeq uint64
 	pending bool // a request awaits its reply
-	silent  bool // the last request got no answer, because it only announced a commit
+	silent  bool // the last request got no response, because it only announced a commit
 }
 
 // acknowledge replies to requests whose entries have become durable.
@@ -271,7 +271,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
 	p.acknowledged(m.MatchIndex)
 	if p.nextIndex < r.log.first {
-		return // the answer is to a heartbeat; the peer waits for a snapshot
+		return // the response is to a heartbeat; the peer waits for a snapshot
 	}
 	p.snapshot = false
 	if p.probing && (m.PrevLogIndex == p.nextIndex-1 || m.MatchIndex == p.nextIndex-1) {

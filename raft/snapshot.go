@@ -36,7 +36,7 @@ func (r *Raft) needsSnapshot(p *peer) {
 		r.event(EventSnapshotNeeded, p.id, p.nextIndex)
 	}
 	if p.heartbeatDue || p.readSeqSent < r.reads.round {
-		// PrevLogIndex is 0, a place that every log has, so the request says nothing of entries.
+		// PrevLogIndex is 0, an index that every log has, so the request says nothing of entries.
 		r.send(p.id, AppendEntries{
 			Term: r.currentTerm, LeaderID: r.config.ID, LeaderCommit: r.commitIndex, ReadSeq: r.reads.round,
 		})
@@ -45,7 +45,7 @@ func (r *Raft) needsSnapshot(p *peer) {
 	p.heartbeatDue = false
 }
 
-// SnapshotSent tells that no more of the snapshot will be sent to a peer that was named in Effects.Send: it has
+// SnapshotSent reports that no more of the snapshot will be sent to a peer that was named in Effects.Send: it has
 // arrived, or could not be sent. If the peer does not say that it has it, one of the next heartbeats asks for a
 // snapshot again.
 func (r *Raft) SnapshotSent(to NodeID) {
@@ -92,8 +92,8 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 	return nil
 }
 
-// install makes the snapshot at index the beginning of everything. The snapshot is durable, so what it replaces
-// counts as durable at once. Saves that are under way belong to the log that is gone, and count for nothing beyond
+// install makes the snapshot at index the start of everything. The snapshot is durable, so what it replaces
+// counts as durable at once. Saves that are in flight belong to the log that is gone, and count for nothing beyond
 // the snapshot.
 func (r *Raft) install(index Index, term Term, configuration []byte) {
 	r.log.reset(index, term)
@@ -108,7 +108,7 @@ func (r *Raft) install(index Index, term Term, configuration []byte) {
 		d.saves[k].last = min(d.saves[k].last, index)
 	}
 	r.commitIndex, r.applying, r.applyingBytes = index, index, 0
-	r.effects.Apply = nil // not begun, and part of the snapshot
+	r.effects.Apply = nil // not started, and part of the snapshot
 	r.machine.restoring = index
 	r.effects.Restore = &Restore{Index: index, Term: term}
 	r.event(EventInstalled, 0, index)

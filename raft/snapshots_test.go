@@ -9,8 +9,8 @@ import (
 // can go on to compare whole logs. Where hosts send chunks, it travels in one message, and it is durable when it
 // arrives.
 
-// stream is a snapshot under way to another server, from the moment at which its host sends it until it is
-// answered or given up.
+// stream is a snapshot in flight to another server, from the moment at which its host sends it until it is
+// acknowledged or given up.
 type stream struct {
 	to    NodeID
 	begun bool
@@ -52,7 +52,7 @@ func (d *disk) recovered() []Entry {
 	return d.log
 }
 
-// savedFirst returns where the log begins, with the saves under way.
+// savedFirst returns where the log starts, with the saves in flight.
 func (s *server) savedFirst() Index {
 	if n := len(s.disk.saves); n > 0 {
 		return s.disk.saves[n-1].First

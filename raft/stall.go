@@ -16,7 +16,7 @@ func (r *Raft) saveAge() uint64 {
 // stalled reports whether the disk has been busy with one save for an election timeout or more.
 func (r *Raft) stalled() bool { return r.saveAge() >= uint64(r.config.ElectionTicks) }
 
-// tickDisk tells people when the disk gets stuck, and when it goes on.
+// tickDisk reports when the disk stalls, and when it recovers.
 func (r *Raft) tickDisk() {
 	d := &r.disk
 	stalled := r.stalled()
@@ -31,15 +31,15 @@ func (r *Raft) tickDisk() {
 
 const (
 	// stallDoublings bounds how often a leader's patience with its disk is doubled. It is doubled because of
-	// clusters where all disks are slow: there the lead is passed on for nothing, and soon no leader does so any
+	// clusters where all disks are slow: there leadership is transferred for nothing, and soon no leader does so any
 	// more.
 	stallDoublings = 3
 	// hopelessTimes is how many times as long a leader waits if it does not know that others go on without it.
 	hopelessTimes = 10
 )
 
-// tickStall makes a leader step down if its disk is stuck and others can do better. It hands over, and does not
-// need its disk for that: the others have what it cannot save.
+// tickStall makes a leader step down if its disk is stuck and others can do better. It transfers leadership, and does
+// not need its disk for that: the others have what it cannot save.
 func (r *Raft) tickStall() {
 	if r.transfer.stepsDown {
 		return // otherwise one attempt would count as two when its target does not take over

@@ -3,7 +3,7 @@ package raft
 import "testing"
 
 // TestOneStallIsOneAttempt: a leader has a stuck disk, and its successor does not catch up. That is one attempt to
-// hand over. So next time the leader waits twice as long, and not four times.
+// transfer leadership. So next time the leader waits twice as long, and not four times.
 func TestOneStallIsOneAttempt(t *testing.T) {
 	r := newLeader(t, NewConfiguration(1, 2, 3))
 	hears := func(match Index) {

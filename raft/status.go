@@ -19,7 +19,7 @@ type Status struct {
 	CommitIndex  Index
 	DurableIndex Index
 	AppliedIndex Index
-	// Configuration is the one in force, and ChangeWaits what the change under way waits for.
+	// Configuration is the one in force, and ChangeWaits what the change in progress waits for.
 	Configuration ConfigurationAt
 	ChangeWaits   string
 	Peers         []PeerStatus // on a leader, in the order of the configuration
@@ -57,12 +57,12 @@ func (r *Raft) NextEpoch() uint64 { return max(r.reads.lastSeq, r.forwards.lastS
 // Term is currentTerm.
 func (r *Raft) Term() Term { return r.currentTerm }
 
-// Refuses reports whether there are refused proposals that the caller has not been told of: they will be in the next
+// Refuses reports whether there are rejected proposals that the caller has not been told of: they will be in the next
 // Effects.
 func (r *Raft) Refuses() bool { return len(r.effects.Refused) > 0 }
 
-// UnderWay returns how many entries of its own term a leader has appended that its state machine has not executed.
-// It is zero on other servers.
+// UnderWay returns the number of entries in flight: how many entries of its own term a leader has appended that its
+// state machine has not applied. It is zero on other servers.
 func (r *Raft) UnderWay() int {
 	if r.role != Leader {
 		return 0

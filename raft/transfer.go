@@ -7,10 +7,10 @@ import (
 
 // Leadership transfer: §3.10.
 
-// transfer is a leader's attempt to hand over. While it lasts nothing is appended: otherwise the target could
+// transfer is a leader's attempt to transfer leadership. While it lasts nothing is appended: otherwise the target could
 // never catch up.
 type transfer struct {
-	to             NodeID // zero: no transfer is under way
+	to             NodeID // zero: no transfer is in progress
 	since          uint64 // Raft.ticks
 	timeoutNowSent bool
 
@@ -20,11 +20,11 @@ type transfer struct {
 	targetSince uint64 // Raft.ticks when the target was chosen
 }
 
-// targetHeartbeats is how many heartbeat intervals a responsive voter needs at most to answer. It is also how long
+// targetHeartbeats is how many heartbeat intervals a responsive voter needs at most to respond. It is also how long
 // the first target has to take over before another voter is asked.
 const targetHeartbeats = 2
 
-// TransferError says why leadership cannot be handed over. Nothing has changed.
+// TransferError says why leadership cannot be transferred. Nothing has changed.
 type TransferError struct {
 	To     NodeID
 	Reason string
@@ -34,7 +34,7 @@ func (e *TransferError) Error() string {
 	return fmt.Sprintf("raft: leadership cannot be transferred to member %x: %s", e.To, e.Reason)
 }
 
-// TransferLeadership begins to hand over to a voter; zero chooses the one that is best placed. Until the transfer
+// TransferLeadership starts a leadership transfer to a voter; zero chooses the best candidate. Until the transfer
 // ends, Propose fails with ErrTransferring. It ends within an election timeout: with another leader, or with
 // EventTransferEnded and this server as leader. If the transfer cannot be expected to succeed, TransferLeadership
 // fails with *TransferError and changes nothing.
@@ -96,7 +96,7 @@ func (r *Raft) setTarget(p *peer) {
 	r.event(EventTransfer, p.id, r.log.last)
 }
 
-// isNewVoter reports whether id will be a voter when the change that may be under way has ended.
+// isNewVoter reports whether id will be a voter when the change that may be in progress has ended.
 func (r *Raft) isNewVoter(id NodeID) bool {
 	m, _ := r.members.inForce().Member(id)
 	return m.Suffrage == Voter
@@ -141,7 +141,7 @@ func (r *Raft) leadsBetter(p, q *peer) bool {
 	return p.matchIndex > q.matchIndex
 }
 
-// stepDown hands over to the voter that is best placed, so that there is no election timeout without a leader.
+// stepDown transfers leadership to the best candidate, so that there is no election timeout without a leader.
 // This server becomes a follower as soon as it has asked that voter to stand for election, and after an election
 // timeout at the latest. If there is no such voter, it becomes a follower at once.
 func (r *Raft) stepDown() {
@@ -174,7 +174,7 @@ func (r *Raft) askTarget() {
 }
 
 // tickTransfer gives up after an election timeout: the target did not catch up or lost the election, or a message
-// was lost. Before that it replaces a slow target by a voter that has answered since and can stand at once.
+// was lost. Before that it replaces a slow target by a voter that has responded since and can stand at once.
 func (r *Raft) tickTransfer() {
 	t := r.transfer
 	if t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks) {

@@ -7,7 +7,7 @@ import (
 
 // NodeID names a member of a group. Zero names nobody.
 //
-// It has no method String: programs have made names of folders with fmt.Sprint, and must find them again.
+// It has no method String: programs have made names of directories with fmt.Sprint, and must find them again.
 type NodeID uint64
 
 // Hex returns the ID as all logs, errors and metrics have it: in hexadecimal, as etcd writes IDs.
@@ -19,7 +19,7 @@ type GroupID uint64
 // Term numbers the elections; it is Raft's logical clock (§3.3). The first term is 1.
 type Term uint64
 
-// Index numbers the entries of a log from 1. Zero is the place before the first entry.
+// Index numbers the entries of a log from 1. Zero is the index before the first entry.
 type Index uint64
 
 // EntryType says for whom an entry's data is.
@@ -38,7 +38,7 @@ const (
 // Valid reports whether t is a type that this version knows.
 func (t EntryType) Valid() bool { return t <= EntryConfiguration }
 
-// Entry is one place in the log. Once appended it is immutable, Data included: the same bytes are shared by
+// Entry is one element of the log. Once appended it is immutable, Data included: the same bytes are shared by
 // the log, the messages to peers and the state machine.
 type Entry struct {
 	Term  Term
@@ -72,7 +72,7 @@ type HardState struct {
 	VotedFor    NodeID // zero: nobody in CurrentTerm
 }
 
-// Proposal is a command on its way to the log. ID is the proposer's, echoed if the proposal is refused; the
+// Proposal is a command on its way to the log. ID is the proposer's, echoed if the proposal is rejected; the
 // core gives it no meaning. Data belongs to the core once the proposal is accepted.
 type Proposal struct {
 	ID   uint64

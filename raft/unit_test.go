@@ -230,7 +230,7 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// TestRefusalInNoTerm: a server whose disk is empty is in no term yet, but may refuse a pre-vote. No other message
+// TestRefusalInNoTerm: a server whose disk is empty is in no term yet, but may reject a pre-vote. No other message
 // comes from term zero.
 func TestRefusalInNoTerm(t *testing.T) {
 	r := follower(t, Config{})
@@ -249,7 +249,7 @@ func TestRefusalInNoTerm(t *testing.T) {
 }
 
 // TestNewServerKnowsNoStrangers: a server that joins has the first entries, but no configuration yet. So it takes
-// no other server for a stranger.
+// no other server for a removed member.
 func TestNewServerKnowsNoStrangers(t *testing.T) {
 	r, err := New(Config{ID: 1, Rand: &fixedRand{}}, LogState{First: 1})
 	if err != nil {
@@ -421,9 +421,9 @@ func TestAdditionThatIsNeverCommitted(t *testing.T) {
 	}
 }
 
-// TestBadSnapshotsAndVotes: snapshots and answers to candidates that no correct server sends are refused, and
+// TestBadSnapshotsAndVotes: snapshots and responses to candidates that no correct server sends are rejected, and
 // change nothing. A snapshot of entry 0, or of a later term than its leader's, would take the log's place. And an
-// answer that grants a vote, and says that the candidate comes too late, must not count as a vote.
+// response that grants a vote, and says that the candidate comes too late, must not count as a vote.
 func TestBadSnapshotsAndVotes(t *testing.T) {
 	members := AppendConfiguration(nil, NewConfiguration(1, 2, 3))
 	good := InstallSnapshot{Term: 2, LeaderID: 2, LastIncludedIndex: 5, LastIncludedTerm: 1, Configuration: members}

@@ -40,7 +40,7 @@ func (r *Raft) validate(from NodeID, m Message) error {
 	if t := termOf(m); t > r.currentTerm && t-r.currentTerm > termLeapMax {
 		reason = fmt.Sprintf("its term is %d, ours %d", t, r.currentTerm)
 	}
-	if _, repair := m.(Repair); from == 0 || from == r.config.ID && !repair { // a host reads its own former WAL
+	if _, repair := m.(Repair); from == 0 || from == r.config.ID && !repair { // a host reads its own previous WAL
 		reason = fmt.Sprintf("member %x cannot be the sender", from)
 	}
 	if reason != "" {
@@ -49,7 +49,7 @@ func (r *Raft) validate(from NodeID, m Message) error {
 	return nil
 }
 
-// validateReply says why m cannot be an answer to anything that this server has sent. It is empty if it can.
+// validateReply says why m cannot be a response to anything that this server has sent. It is empty if it can.
 func (r *Raft) validateReply(m AppendEntriesReply) string {
 	switch {
 	case m.Term == 0:

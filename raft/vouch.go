@@ -1,19 +1,19 @@
 package raft
 
-// Vouching for a leader's new data folder.
+// Confirming the leader's incarnation (its new data directory).
 //
-// Suppose that server B is removed and added again with an empty data folder while server A is offline. A's
-// configuration still records B's old folder, so A's host refuses B. It must: to A, B looks like a server that has
+// Suppose that server B is removed and added again with an empty data directory while server A is offline. A's
+// configuration still records B's old directory, so A's host rejects B. It must: to A, B looks like a server that has
 // lost what it had acknowledged. If B leads, A is stuck until another server leads, because only the leader would
 // send it the newer configuration.
 //
-// A hears no leader and asks the voters for pre-votes. A voter that refuses adds a Vouch: the data folder with
+// A hears no leader and asks the voters for pre-votes. A voter that rejects it adds a Vouch: the data directory with
 // which the leader is known, by a committed configuration that A's log cannot have. A's host then accepts entries
 // and snapshots from B, and nothing else. B's votes and its requests for votes do not count until A's own
-// configuration records the new folder. Otherwise a vote for one folder could be taken for a vote for the other.
+// configuration records the new directory. Otherwise a vote for one directory could be taken for a vote for the other.
 
-// Vouch says that member ID is known with data folder Incarnation. The configuration that says so is committed,
-// and is at entry Index or before it.
+// Vouch confirms the leader's incarnation: it says that member ID is known with data directory Incarnation. The
+// configuration that says so is committed, and is at entry Index or before it.
 type Vouch struct {
 	ID          NodeID
 	Incarnation uint64 // not zero
@@ -22,7 +22,7 @@ type Vouch struct {
 
 // vouch returns what a candidate should know of the leader that this server hears. The candidate's log ends with
 // entry last, of lastTerm. The result is zero if that log may have the configuration, or if this server is the
-// leader: the candidate knows its data folder.
+// leader: the candidate knows its data directory.
 func (r *Raft) vouch(lastTerm Term, last Index) Vouch {
 	c := r.members.mayBeInForce(r.commitIndex)[0]
 	leader, _ := c.Member(r.leader)
@@ -39,7 +39,7 @@ func (r *Raft) isOutdated(i Index, lastTerm Term, last Index) bool {
 	return i > last || committed > lastTerm
 }
 
-// hearVouch takes in what a voter says of the leader's data folder. The word of other servers does not count: they
+// hearVouch records what a voter says of the leader's data directory. The word of other servers does not count: they
 // may know no more of it than this one.
 func (r *Raft) hearVouch(from NodeID, v Vouch) {
 	if v.Index > max(r.commitIndex, r.effects.Vouch.Index) && r.members.inForce().IsVoter(from) {

@@ -2,7 +2,7 @@ package raft
 
 import "testing"
 
-// TestVouch: a voter says with which data folder it knows the leader that it hears. It says so only to servers
+// TestVouch: a voter says with which data directory it knows the leader that it hears. It says so only to servers
 // whose logs cannot tell them, and only by what is committed.
 func TestVouch(t *testing.T) {
 	known := ConfigurationAt{Index: 2, Configuration: NewConfiguration(1, 2, 3)}
