@@ -37,7 +37,7 @@ func (r *Reader) decompress(b []byte) (n int, err error) {
 	// An I/O error must not mark the snapshot as corrupt.
 	if err != nil && !errors.Is(err, r.err) {
 		err = r.scan.corrupt("invalid compressed content: " + err.Error())
-		r.stream.store.damaged(r.stream.entry, err)
+		r.stream.store.markCorrupt(r.stream.entry, err)
 	}
 	r.gzipErr = err
 	return n, err

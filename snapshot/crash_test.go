@@ -20,14 +20,14 @@ type life struct {
 	rnd  *rand.Rand
 
 	store     *Store
-	known     map[place]Meta // acknowledged by Commit, or found by Open, and not pruned
-	uncertain map[place]bool // whose Commit or pruning has failed: they may be there after an Open
-	receiving Meta           // what the next transfer is of
+	known     map[snapshotKey]Meta // acknowledged by Commit, or found by Open, and not pruned
+	uncertain map[snapshotKey]bool // whose Commit or pruning has failed: they may be there after an Open
+	receiving Meta                 // what the next transfer is of
 	last      raft.Index
 }
 
 func newLife(d *memfs.FS, rnd *rand.Rand) *life {
-	f := &life{disk: d, rnd: rnd, known: make(map[place]Meta), uncertain: make(map[place]bool)}
+	f := &life{disk: d, rnd: rnd, known: make(map[snapshotKey]Meta), uncertain: make(map[snapshotKey]bool)}
 	f.receiving = f.nextMeta()
 	return f
 }
@@ -46,22 +46,22 @@ func lifeContent(m Meta) []byte {
 	if m.Index%9 == 0 {
 		size = blockBytes + 40_000
 	}
-	if lifeContents[m.place()] == nil {
-		lifeContents[m.place()] = contentOf(m, size)
+	if lifeContents[m.key()] == nil {
+		lifeContents[m.key()] = contentOf(m, size)
 	}
-	return lifeContents[m.place()]
+	return lifeContents[m.key()]
 }
 
-var lifeContents = make(map[place][]byte)
+var lifeContents = make(map[snapshotKey][]byte)
 
 // files are the snapshots' as another member has them.
-type files map[place][]byte
+type files map[snapshotKey][]byte
 
 func (fs files) of(t testing.TB, m Meta) []byte {
-	if fs[m.place()] == nil {
-		fs[m.place()] = fileOf(t, m, lifeContent(m))
+	if fs[m.key()] == nil {
+		fs[m.key()] = fileOf(t, m, lifeContent(m))
 	}
-	return fs[m.place()]
+	return fs[m.key()]
 }
 
 // run does some random steps. It returns the errors of the steps that failed, and goes on after them as far as it can.
@@ -107,11 +107,11 @@ func (f *life) write() error {
 	if f.rnd.IntN(4) == 0 {
 		return errors.Join(err1, err2)
 	}
-	f.uncertain[m.place()] = true
+	f.uncertain[m.key()] = true
 	if err := w.Commit(); err != nil {
 		return err
 	}
-	f.known[m.place()] = m
+	f.known[m.key()] = m
 	return nil
 }
 
@@ -138,11 +138,11 @@ func (f *life) receive(t testing.TB, fs files) error {
 		f.receiving = f.nextMeta()
 		return nil
 	}
-	f.uncertain[m.place()] = true
+	f.uncertain[m.key()] = true
 	if err := r.Commit(); err != nil {
 		return err
 	}
-	f.known[m.place()] = m
+	f.known[m.key()] = m
 	f.receiving = f.nextMeta()
 	return nil
 }
@@ -154,7 +154,7 @@ func (f *life) prune() error {
 		return err
 	}
 	for p := range f.known {
-		if p.index < keep && p != newest.place() {
+		if p.index < keep && p != newest.key() {
 			delete(f.known, p)
 			f.uncertain[p] = true
 		}
@@ -170,7 +170,7 @@ func (f *life) verify() error {
 	return f.store.Verify(m)
 }
 
-// open opens the folder on a disk. All that was acknowledged is there and whole, nothing is half there, and what
+// open opens the directory on a disk. All that was acknowledged is there and whole, nothing is half there, and what
 // was not acknowledged is whole if it is there. What was found is known from then on.
 func (f *life) open(d *memfs.FS) error {
 	s, err := Open(d, dir, Options{ClusterID: clusterID})
@@ -181,10 +181,10 @@ func (f *life) open(d *memfs.FS) error {
 	if _, _, err := s.Latest(1); err != nil {
 		return fmt.Errorf("latest: %w", err)
 	}
-	found := make(map[place]Meta)
+	found := make(map[snapshotKey]Meta)
 	for _, m := range s.List(1) {
-		found[m.place()] = m
-		if _, known := f.known[m.place()]; !known && !f.uncertain[m.place()] {
+		found[m.key()] = m
+		if _, known := f.known[m.key()]; !known && !f.uncertain[m.key()] {
 			return fmt.Errorf("%v is there", m)
 		}
 	}
@@ -198,7 +198,7 @@ func (f *life) open(d *memfs.FS) error {
 	return nil
 }
 
-// recover opens the folder on a disk that f has left, reads all that is there, completes the transfer that was under
+// recover opens the directory on a disk that f has left, reads all that is there, completes the transfer that was under
 // way, and turns the power off.
 func (f *life) recover(t *testing.T, fs files, d *memfs.FS, what string) {
 	t.Helper()
@@ -216,7 +216,7 @@ func (f *life) recover(t *testing.T, fs files, d *memfs.FS, what string) {
 		if err = send(r, file, len(file), 50_000); err == nil {
 			err = r.Commit()
 		}
-		then.known[m.place()] = m
+		then.known[m.key()] = m
 	} else if errors.Is(err, ErrExists) {
 		err = nil
 	}
@@ -276,7 +276,7 @@ func faultAtEvery(t *testing.T, fault error, final bool, seed uint64) {
 	}
 }
 
-// D6 and N5 are the catalogue's names for what a crash finds in programs that omit a sync of a file or of a folder.
+// D6 and N5 are the catalogue's names for what a crash finds in programs that omit a sync of a file or of a directory.
 func TestD6_N5_CrashAtEveryOperation(t *testing.T) {
 	for seed := range uint64(2) {
 		faultAtEvery(t, memfs.ErrCrashed, true, seed)
@@ -326,7 +326,7 @@ func TestCrashAfterCrash(t *testing.T) {
 }
 
 // D9: on a full disk a Writer and a Receiver fail with an error that says so, leave nothing behind, and touch nothing.
-// When there is room again all goes on.
+// When there is free space again all goes on.
 func TestD9_FullDisk(t *testing.T) {
 	old := contentOf(at(1), 500)
 	content := contentOf(at(2), blockBytes+40_000)

@@ -17,7 +17,7 @@
 //
 // What is in a snapshot is the caller's; so is the Configuration, which this package stores and never reads. The
 // package decides nothing about logs: which snapshot to take, install or do without is for the caller. It starts no
-// goroutine, knows no clock, limits no rate, takes no lock on its folder, and logs nothing. A snapshot of any size
+// goroutine, knows no clock, limits no rate, takes no lock on its directory, and logs nothing. A snapshot of any size
 // costs memory for one block.
 //
 // # Files
@@ -60,30 +60,30 @@
 // index: a block that is missing, swapped, repeated, or from another snapshot is found as one with a flipped bit is. A
 // file that is cut has no trailer, and the trailer says how long the file must be, so that cut and complete are never
 // confused, not even before the blocks are read. The file has nothing of the member that wrote it: where the content is
-// the same, so are the bytes, and a transfer that one member began can be continued by another.
+// the same, so are the bytes, and a transfer that one member started can be continued by another.
 //
 // # What a crash may leave
 //
-// A file gets a snapshot's name when it is written, synced and closed, and Commit returns when the folder is
+// A file gets a snapshot's name when it is written, synced and closed, and Commit returns when the directory is
 // synced too. So a crash leaves the name with a whole file, or leaves no such name; the snapshots before it are
-// never touched. What a process has seen renamed may not be durable if it died before it synced the folder: so
-// Open syncs the folder before it says what is there. A damaged snapshot that is replaced changes hands by the
+// never touched. What a process has seen renamed may not be durable if it died before it synced the directory: so
+// Open syncs the directory before it says what is there. A corrupt snapshot is replaced by the
 // same rename.
 //
 // Open removes the .tmp files that it finds; to write them again costs less than to know how far they are. A .part
-// file stays, for its bytes came over the network. How far it is good is nowhere written; its checksums tell. But
-// they tell it of the page cache, which shows also what a failed sync has dropped and no later sync will write. So
+// file stays, for its bytes came over the network. How far it is good is nowhere written; its checksums show it. But
+// they show that of the page cache, which shows also what a failed sync has dropped and no later sync will write. So
 // a Receiver syncs at each multiple of 8 MiB before it writes anything beyond, and a process that finds a .part
-// file believes it up to the last such place below its size and drops the rest. After a failed write or sync the
+// file believes it up to the last such offset below its size and drops the rest. After a failed write or sync the
 // file is removed and nothing of it is used again.
 //
-// # Damage
+// # Corruption
 //
 // Open checks each snapshot's header, trailer and size, but not its blocks: that would read all there is. Read and
-// Verify check all. A snapshot that is found damaged stays where it is and is remembered: Latest reports it
-// together with the newest one that is not, and the caller decides between them. The log may begin after the
-// damaged snapshot, and then an older one and the log do not make a state. Usually the way out is to receive one
-// from another member; it may be the very same, which then takes the damaged one's place.
+// Verify check all. A snapshot that is found corrupt stays where it is and is remembered: Latest reports it
+// together with the newest one that is not, and the caller decides between them. The log may start after the
+// corrupt snapshot, and then an older one and the log do not make a state. Usually the way out is to receive one
+// from another member; it may be the very same, which then replaces the corrupt one.
 //
-// The newest sound snapshot of a group is never removed, nor any that is newer, damaged or not.
+// The newest valid snapshot of a group is never removed, nor any that is newer, corrupt or not.
 package snapshot

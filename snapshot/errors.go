@@ -19,8 +19,8 @@ var (
 	// ErrBusy is returned by Create and Receive while somebody else writes, receives or removes what they would. Only a
 	// snapshot that was pruned and is still being read makes one wait for long; others end with the caller's own call.
 	ErrBusy = errors.New("snapshot in use")
-	// ErrOffset is returned by Receiver.Write for data that does not begin at Offset or goes beyond the size.
-	// Nothing was written, and the receiver goes on: send what begins at its Offset.
+	// ErrOffset is returned by Receiver.Write for data that does not start at Offset or goes beyond the size.
+	// Nothing was written, and the receiver goes on: send what starts at its Offset.
 	ErrOffset = errors.New("chunk out of order")
 	// ErrIncomplete is returned by Receiver.Commit while bytes are missing. The receiver goes on: send them.
 	ErrIncomplete = errors.New("snapshot not completely received")
@@ -28,10 +28,10 @@ var (
 	ErrClosed = errors.New("already closed")
 )
 
-// CorruptError says where a snapshot, or what was received of one, is damaged. It wraps ErrCorrupt.
+// CorruptError says where a snapshot, or what was received of one, is corrupt. It wraps ErrCorrupt.
 type CorruptError struct {
 	File   string
-	Offset int64 // in bytes, of the header, block or trailer that is damaged
+	Offset int64 // in bytes, of the header, block or trailer that is corrupt
 	Reason string
 }
 

@@ -54,7 +54,7 @@ func (m Meta) version() uint32 {
 	return versionWhole
 }
 
-// headerLength reads a header's start. The bound keeps a damaged length from making a reader allocate.
+// headerLength reads a header's start. The bound keeps a corrupt length from making a reader allocate.
 func headerLength(b []byte) (int64, error) {
 	if len(b) < headerStartBytes || string(b[:8]) != fileMagic {
 		return 0, errors.New("no header")
@@ -93,8 +93,8 @@ func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 
 func headerCRC(b []byte) uint32 { return binary.LittleEndian.Uint32(b[len(b)-4:]) }
 
-// sealBlock fills in the header of the block whose content stands in b after the header's place, and returns its
-// checksum, which the next block's continues.
+// sealBlock fills in the header of the block whose content stands in b after the header's reserved space, and returns
+// its checksum, which the next block's continues.
 func sealBlock(b []byte, crcBefore uint32) (crc uint32) {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], uint32(len(b)-blockHeaderBytes))

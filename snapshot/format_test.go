@@ -37,7 +37,7 @@ func TestGolden(t *testing.T) {
 	for _, g := range goldenSnapshots {
 		mustPut(t, s, g.meta, g.content)
 		b := contentsOf(t, d, filePath(g.meta))
-		fmt.Fprintf(&text, "%s %d bytes\n", g.meta.place().name(), len(b))
+		fmt.Fprintf(&text, "%s %d bytes\n", g.meta.key().name(), len(b))
 		for at := 0; at < len(b); at += 32 {
 			if line := b[at:min(len(b), at+32)]; !bytes.Equal(line, make([]byte, len(line))) {
 				fmt.Fprintf(&text, "%06x %x\n", at, line)
@@ -56,7 +56,9 @@ func TestGolden(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	for _, p := range []place{{0, 1, 1}, {1, 2, 3}, {1<<64 - 1, 1<<64 - 1, 1<<64 - 1}, {raft.GroupID(1) << 63, 5, 6}} {
+	for _, p := range []snapshotKey{
+		{0, 1, 1}, {1, 2, 3}, {1<<64 - 1, 1<<64 - 1, 1<<64 - 1}, {raft.GroupID(1) << 63, 5, 6},
+	} {
 		for _, suffix := range []string{"", tempSuffix, partSuffix} {
 			got, gotSuffix, ok := parseName(p.name() + suffix)
 			if got != p || gotSuffix != suffix || !ok {
@@ -73,7 +75,7 @@ func resealHeader(file []byte) []byte {
 	return file
 }
 
-// A header with a right checksum that is too short for what a header has is damage, on the disk and from a peer,
+// A header with a right checksum that is too short for what a header has is corruption, on the disk and from a peer,
 // and no reason to stop.
 func TestHeaderThatIsTooShort(t *testing.T) {
 	for n := headerStartBytes + 4; n < headerFixedBytes; n++ {
@@ -88,7 +90,7 @@ func TestHeaderThatIsTooShort(t *testing.T) {
 	}
 }
 
-// A snapshot of a newer version is told apart from a damaged one, and left as it is.
+// A snapshot of a newer version is distinguished from a corrupt one, and left as it is.
 func TestNewerVersionIsNotCorrupt(t *testing.T) {
 	file := fileOf(t, at(5), []byte("x"))
 	file[8] = 4
@@ -102,7 +104,7 @@ func TestNewerVersionIsNotCorrupt(t *testing.T) {
 		if !found || m.Index != 4 || !errors.Is(err, ErrUnsupported) || errors.Is(err, ErrCorrupt) {
 			t.Fatalf("latest is %v, %v, %v", m, found, err)
 		}
-		want := at(5).place().name() + ": snapshot written by a newer version: format 4, this version reads 1 to 3"
+		want := at(5).key().name() + ": snapshot written by a newer version: format 4, this version reads 1 to 3"
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error is %v", err)
 		}

@@ -82,7 +82,7 @@ func get(s *Store, m Meta) ([]byte, error) {
 }
 
 func sameMeta(a, b Meta) bool {
-	return a.place() == b.place() && bytes.Equal(a.Configuration, b.Configuration)
+	return a.key() == b.key() && bytes.Equal(a.Configuration, b.Configuration)
 }
 
 // expect checks that a snapshot is there and has this content.
@@ -106,7 +106,7 @@ func fileOf(t testing.TB, m Meta, content []byte) []byte {
 	return contentsOf(t, d, filePath(m))
 }
 
-func filePath(m Meta) string { return path.Join(dir, m.place().name()) }
+func filePath(m Meta) string { return path.Join(dir, m.key().name()) }
 
 func contentsOf(t testing.TB, d *memfs.FS, name string) []byte {
 	t.Helper()
@@ -160,7 +160,7 @@ func send(r *Receiver, file []byte, end, chunk int) error {
 	return nil
 }
 
-// names lists the folder, without the digits that are the same everywhere.
+// names lists the directory, without the digits that are the same everywhere.
 func names(t testing.TB, d *memfs.FS) string {
 	t.Helper()
 	ns, err := d.List(dir)

@@ -12,7 +12,7 @@ import (
 
 // inspect makes the entry of a file with a snapshot's name, from its header, trailer and size. What is wrong with these
 // is in the entry; the error is for what says nothing of the file, and for a file that is another cluster's.
-func (s *Store) inspect(p place) (*entry, error) {
+func (s *Store) inspect(p snapshotKey) (*entry, error) {
 	name := s.path(p.name())
 	file, err := s.fs.Open(name)
 	if err != nil {
@@ -33,7 +33,7 @@ func (s *Store) inspect(p place) (*entry, error) {
 	case clusterID != s.clusterID.Load() && !slices.Contains(s.former, clusterID):
 		return nil, condition.New(condition.ForeignFiles, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: "+
 			"it is from another cluster's data directory", name, clusterID, s.clusterID.Load()), "")
-	case m.place() != p:
+	case m.key() != p:
 		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("the file is a renamed snapshot of %v", m)}
 	default:
 		e.meta, e.cluster = m, clusterID

@@ -19,7 +19,7 @@ type Meta struct {
 	// not changed by anybody once it is here.
 	Configuration []byte
 	// Small says that the content alone does not stand in for the log: the caller has the rest elsewhere. Releases that
-	// do not know small snapshots refuse them.
+	// do not know small snapshots reject them.
 	Small bool
 	// Compressed says that the file holds the content as a gzip stream. Only Create needs it: Read and Receive detect
 	// it. 0.1.0 and 0.2.0 reject such a file with ErrUnsupported. It excludes Small.
@@ -48,16 +48,16 @@ func (m Meta) validate() error {
 	return nil
 }
 
-// place is what a file's name says. It orders the snapshots of a group.
-type place struct {
+// snapshotKey is the group, index and term in a file's name. It orders the snapshots of a group.
+type snapshotKey struct {
 	group raft.GroupID
 	index raft.Index
 	term  raft.Term
 }
 
-func (m Meta) place() place { return place{m.Group, m.Index, m.Term} }
+func (m Meta) key() snapshotKey { return snapshotKey{m.Group, m.Index, m.Term} }
 
-func (p place) compare(q place) int {
+func (p snapshotKey) compare(q snapshotKey) int {
 	return cmp.Or(cmp.Compare(p.group, q.group), cmp.Compare(p.index, q.index), cmp.Compare(p.term, q.term))
 }
 
@@ -67,13 +67,13 @@ const (
 	partSuffix = ".part" // a Receiver's
 )
 
-func (p place) name() string {
+func (p snapshotKey) name() string {
 	return fmt.Sprintf("%s%016x-%016x-%016x", namePrefix, p.group, p.index, p.term)
 }
 
 // parseName is the inverse of name for what stands before the suffix. ok is false for all names that are not this
 // package's.
-func parseName(name string) (p place, suffix string, ok bool) {
+func parseName(name string) (p snapshotKey, suffix string, ok bool) {
 	for _, s := range []string{tempSuffix, partSuffix} {
 		if rest, found := strings.CutSuffix(name, s); found {
 			name, suffix = rest, s
@@ -82,12 +82,12 @@ func parseName(name string) (p place, suffix string, ok bool) {
 	}
 	fields := strings.Split(strings.TrimPrefix(name, namePrefix), "-")
 	if len(fields) != 3 {
-		return place{}, "", false
+		return snapshotKey{}, "", false
 	}
 	var n [3]uint64
 	for i, field := range fields {
 		n[i], _ = strconv.ParseUint(field, 16, 64) // what is wrong differs from name below
 	}
-	p = place{raft.GroupID(n[0]), raft.Index(n[1]), raft.Term(n[2])}
+	p = snapshotKey{raft.GroupID(n[0]), raft.Index(n[1]), raft.Term(n[2])}
 	return p, suffix, p.name() == name
 }

@@ -24,7 +24,7 @@ type Reader struct {
 }
 
 // Read opens a snapshot's content. The Reader must be closed; until then the file stays, also if it is pruned. Read
-// fails with ErrNotFound if there is none, and with why it cannot be used if it is known to be damaged.
+// fails with ErrNotFound if there is none, and with why it cannot be used if it is known to be corrupt.
 func (s *Store) Read(m Meta) (*Reader, error) {
 	st, err := s.Stream(m)
 	if err != nil {
@@ -32,7 +32,7 @@ func (s *Store) Read(m Meta) (*Reader, error) {
 	}
 	r := &Reader{stream: st, meta: st.entry.meta}
 	r.scan = scan{
-		file: st.file, name: s.path(r.meta.place().name()), header: appendHeader(nil, r.meta, st.entry.cluster),
+		file: st.file, name: s.path(r.meta.key().name()), header: appendHeader(nil, r.meta, st.entry.cluster),
 		size: st.Size(), have: st.Size(),
 	}
 	return r, nil
@@ -47,7 +47,7 @@ func (r *Reader) Size() int64 { return r.stream.Size() }
 // Offset is how many bytes of the file have been read and checked.
 func (r *Reader) Offset() int64 { return r.scan.offset }
 
-// Read implements io.Reader. Damage is a *CorruptError; the store remembers it.
+// Read implements io.Reader. Corruption is a *CorruptError; the store remembers it.
 func (r *Reader) Read(b []byte) (n int, err error) {
 	if r.meta.Compressed {
 		return r.decompress(b)
@@ -59,7 +59,7 @@ func (r *Reader) readBlocks(b []byte) (n int, err error) {
 	for len(r.rest) == 0 && r.err == nil && len(b) > 0 {
 		r.rest, r.err = r.scan.next()
 		if errors.Is(r.err, ErrCorrupt) {
-			r.stream.store.damaged(r.stream.entry, r.err)
+			r.stream.store.markCorrupt(r.stream.entry, r.err)
 		}
 	}
 	n = copy(b, r.rest)
@@ -79,8 +79,8 @@ func (r *Reader) Close() error {
 	return r.stream.Close()
 }
 
-// Verify reads the whole snapshot and returns nil if it is what was written. Damage is a *CorruptError; the store
-// remembers it. For a member whose snapshot others refuse, and for idle hours.
+// Verify reads the whole snapshot and returns nil if it is what was written. Corruption is a *CorruptError; the store
+// remembers it. For a member whose snapshot others reject, and for idle hours.
 func (s *Store) Verify(m Meta) error {
 	r, err := s.Read(m)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Store) Verify(m Meta) error {
 
 // Stream gives a snapshot's file as it is, header and checksums included, for a member that receives it. It may be
 // used by many goroutines at once. The bytes are not checked here, but by the member that receives them. If it
-// finds damage, Verify tells whether that is here.
+// finds corruption, Verify reports whether the local copy is corrupt.
 type Stream struct {
 	store *Store
 	entry *entry
@@ -118,8 +118,8 @@ func (s *Store) Stream(m Meta) (*Stream, error) {
 // Meta is the snapshot's, with its Configuration.
 func (st *Stream) Meta() Meta { return st.entry.meta }
 
-// Former reports whether the snapshot was written under a former id of the cluster: members that know only the
-// present one refuse its file.
+// Former reports whether the snapshot was written under a previous cluster ID: members that know only the
+// present one reject its file.
 func (st *Stream) Former() bool { return st.entry.cluster != st.store.clusterID.Load() }
 
 // Size is the file's, in bytes: what Receive needs to know.

@@ -13,7 +13,7 @@ import (
 // Receiver puts together a snapshot's file from what another member streams. Nobody sees the snapshot before Commit.
 //
 // After a failure of the disk, and when what came is no such snapshot, all that was received is removed and every call
-// returns that error; Receive then begins anew. Bytes of two different snapshots cannot mix: the first block that does
+// returns that error; Receive then starts anew. Bytes of two different snapshots cannot mix: the first block that does
 // not continue what is there ends the receiver.
 type Receiver struct {
 	store *Store
@@ -21,14 +21,14 @@ type Receiver struct {
 	part  *part
 	file  vfs.File
 	scan  scan  // follows what is written, as far as blocks are whole
-	named bool  // the folder was synced, so the file is there after a crash
+	named bool  // the directory was synced, so the file is there after a crash
 	err   error // why nothing more can be done
 }
 
-// Receive begins to receive a snapshot whose file has size bytes, or goes on where an earlier Receiver of the very
+// Receive starts to receive a snapshot whose file has size bytes, or goes on where an earlier Receiver of the very
 // same ended, in an earlier process too; what there is of any other snapshot of the group is removed. The Receiver
 // must be ended by Commit, Close or Abort. Receive fails with ErrExists if the snapshot is there and is not known
-// to be damaged, and with ErrBusy while the group has another Receiver, or the same snapshot is being made.
+// to be corrupt, and with ErrBusy while the group has another Receiver, or the same snapshot is being made.
 func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	err := m.validate()
 	m.Configuration, m.Compressed = bytes.Clone(m.Configuration), false
@@ -72,9 +72,9 @@ func (r *Receiver) interrupted() error {
 	return nil
 }
 
-// claimPart reserves the group's place for a transfer, and the snapshot's name. old is what was there before.
+// claimPart reserves the group's slot for a transfer, and the snapshot's name. old is what was there before.
 func (s *Store) claimPart(m Meta, size int64) (now, old *part, err error) {
-	p := m.place()
+	p := m.key()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groupLocked(p.group)
@@ -85,12 +85,12 @@ func (s *Store) claimPart(m Meta, size int64) (now, old *part, err error) {
 		return nil, nil, err
 	}
 	old = g.part
-	g.part = &part{place: p, open: true, size: size}
+	g.part = &part{key: p, open: true, size: size}
 	return g.part, old, nil
 }
 
-// endPart ends the use of the group's place for transfers; left is what can be resumed, or nil.
-func (s *Store) endPart(p place, left *part) {
+// endPart ends the use of the group's slot for transfers; left is what can be resumed, or nil.
+func (s *Store) endPart(p snapshotKey, left *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups[p.group]
@@ -98,15 +98,15 @@ func (s *Store) endPart(p place, left *part) {
 	g.part = left
 }
 
-func (r *Receiver) name() string { return r.part.place.name() + partSuffix }
+func (r *Receiver) name() string { return r.part.key.name() + partSuffix }
 
 // open opens the file, with what can be resumed of old.
 func (r *Receiver) open(old *part) (err error) {
-	if old != nil && old.place == r.part.place && (old.size == r.scan.size || old.size < 0) {
+	if old != nil && old.key == r.part.key && (old.size == r.scan.size || old.size < 0) {
 		return r.resume(old)
 	}
 	if old != nil {
-		if err := r.store.fs.Remove(r.store.path(old.place.name() + partSuffix)); err != nil {
+		if err := r.store.fs.Remove(r.store.path(old.key.name() + partSuffix)); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (r *Receiver) open(old *part) (err error) {
 	return err
 }
 
-// resume keeps the part's beginning as far as it is on the disk and its checksums are right.
+// resume keeps the part's start as far as it is on the disk and its checksums are right.
 func (r *Receiver) resume(old *part) (err error) {
 	if r.file, err = r.store.fs.Open(r.store.path(r.name())); err != nil {
 		return err
@@ -139,10 +139,10 @@ func (r *Receiver) resume(old *part) (err error) {
 	return r.file.Truncate(r.scan.offset)
 }
 
-// boundary returns the place below which all of a part with so many bytes was synced: Write has synced at every
+// boundary returns the offset below which all of a part with so many bytes was synced: Write has synced at every
 // multiple of syncBytes before it wrote beyond. What is above that may be in the page cache only, and count as
 // clean there because a sync failed, in a process that died of it. No later sync would bring it to the disk, and
-// no checksum would tell.
+// no checksum would detect it.
 func (r *Receiver) boundary(has int64) int64 {
 	if has == 0 {
 		return 0
@@ -156,11 +156,11 @@ func (r *Receiver) Meta() Meta { return r.meta }
 // Size is the file's when all has come, in bytes.
 func (r *Receiver) Size() int64 { return r.scan.size }
 
-// Offset is where the next bytes must begin.
+// Offset is where the next bytes must start.
 func (r *Receiver) Offset() int64 { return r.scan.have }
 
 // Write adds the file's bytes from offset on, which must be Offset. It does not keep data. It fails with ErrOffset, and
-// nothing is lost, if they begin elsewhere or go beyond Size; with a *CorruptError if they cannot be this snapshot's.
+// nothing is lost, if they start elsewhere or go beyond Size; with a *CorruptError if they cannot be this snapshot's.
 func (r *Receiver) Write(offset int64, data []byte) error {
 	if r.err != nil {
 		return r.err
@@ -203,7 +203,7 @@ func (r *Receiver) sync() error {
 
 // Commit checks the whole file as it is on the disk and makes it durable, and then visible. It fails with
 // ErrIncomplete, and nothing is lost, while bytes are missing. After any other error the snapshot is not there,
-// except that, if the folder could not be synced, the next Open may find it.
+// except that, if the directory could not be synced, the next Open may find it.
 func (r *Receiver) Commit() error {
 	if r.err != nil {
 		return r.err
@@ -216,7 +216,7 @@ func (r *Receiver) Commit() error {
 	if err := r.file.Sync(); err != nil {
 		return r.fail(err)
 	}
-	// Once more from the beginning: hours may have passed since the first bytes were checked.
+	// Once more from the start: hours may have passed since the first bytes were checked.
 	all := scan{
 		file: r.file, name: r.scan.name, header: r.scan.header, size: r.scan.size, have: r.scan.size, buf: r.scan.buf,
 	}
@@ -226,7 +226,7 @@ func (r *Receiver) Commit() error {
 	}
 	r.meta.Compressed = bytes.Equal(r.scan.header, r.scan.gzipHeader)
 	r.err = ErrClosed
-	defer r.store.endPart(r.part.place, nil)
+	defer r.store.endPart(r.part.key, nil)
 	return r.store.publish(r.file, r.name(), r.meta, r.scan.size)
 }
 
@@ -244,8 +244,8 @@ func (r *Receiver) Close() error {
 		return r.fail(err)
 	}
 	r.err = ErrClosed
-	r.store.release(r.part.place)
-	r.store.endPart(r.part.place, &part{place: r.part.place, size: r.scan.size, trusted: r.scan.have})
+	r.store.release(r.part.key)
+	r.store.endPart(r.part.key, &part{key: r.part.key, size: r.scan.size, trusted: r.scan.have})
 	return nil
 }
 
@@ -272,6 +272,6 @@ func (r *Receiver) discard(err error) {
 		r.file.Close()
 	}
 	r.store.removeFile(r.name())
-	r.store.release(r.part.place)
-	r.store.endPart(r.part.place, nil)
+	r.store.release(r.part.key)
+	r.store.endPart(r.part.key, nil)
 }

@@ -208,7 +208,7 @@ func TestHostileSizes(t *testing.T) {
 	}
 }
 
-// The file of another snapshot, of another group or of another cluster is refused with its header.
+// The file of another snapshot, of another group or of another cluster is rejected with its header.
 func TestHeaderOfAnother(t *testing.T) {
 	s := mustOpen(t, memfs.New())
 	newer := at(5)
@@ -393,7 +393,7 @@ func flipped(b []byte, i int) []byte {
 	return b
 }
 
-// A receiver whose file cannot be read back gives up with the disk's error, which is no damage.
+// A receiver whose file cannot be read back gives up with the disk's error, which is not corruption.
 func TestReceiveReadsBack(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)

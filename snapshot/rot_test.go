@@ -14,8 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// expectDamaged opens a folder whose snapshot is damaged. It must be found at once or when it is read, never be taken
-// for sound or for absent, and be left as it is, however often the folder is opened.
+// expectDamaged opens a directory whose snapshot is corrupt. It must be found at once or when it is read, never be
+// taken for valid or for absent, and be left as it is, however often the directory is opened.
 func expectDamaged(t testing.TB, d *memfs.FS, m Meta, what string) *CorruptError {
 	t.Helper()
 	before := contentsOf(t, d, filePath(m))
@@ -263,7 +263,7 @@ func TestChangeThatTheBlocksChecksumMisses(t *testing.T) {
 	}
 }
 
-// N13: the newest snapshot is damaged, an older one is there, and the log may begin after the older one. The store says
+// N13: the newest snapshot is corrupt, an older one is there, and the log may start after the older one. The store says
 // so, and goes on saying so, until the caller has got another.
 func TestN13_DamagedNewestIsReported(t *testing.T) {
 	for _, c := range []struct {
@@ -298,11 +298,11 @@ func TestN13_DamagedNewestIsReported(t *testing.T) {
 			}
 			m, found, err := s.Latest(1)
 			if !found || !sameMeta(m, at(20)) || !errors.Is(err, ErrCorrupt) ||
-				!strings.Contains(err.Error(), at(30).place().name()) {
+				!strings.Contains(err.Error(), at(30).key().name()) {
 				t.Fatalf("latest is %v, %v, %v", m, found, err)
 			}
 			expectIndexes(t, s, 10, 20)
-			// N15: damage is no reason to remove what is sound, nor the damaged file.
+			// N15: corruption is no reason to remove what is valid, nor the corrupt file.
 			ok(t, s.Prune(1, 1000))
 			expectIndexes(t, s, 20)
 			if got := names(t, d); got != "1/20 1/30" {
@@ -335,7 +335,7 @@ func is2(t *testing.T, s *Store, want Meta) {
 	}
 }
 
-// N15: when all is damaged nothing is removed; when something newer is sound, the damaged one goes like any other.
+// N15: when all is corrupt nothing is removed; when something newer is valid, the corrupt one goes like any other.
 func TestN15_DamageRemovesNothing(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)

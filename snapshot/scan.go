@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// scan reads a snapshot's file from its beginning and checks every byte of it. One goroutine at a time uses it.
+// scan reads a snapshot's file from its start and checks every byte of it. One goroutine at a time uses it.
 type scan struct {
 	file   io.ReaderAt
 	name   string // for errors
@@ -168,7 +168,7 @@ func (s *scan) run(interrupted func() error) error {
 	}
 }
 
-// readFull reads all of b. A file that ends earlier than its size says is a failure of the disk, not damage.
+// readFull reads all of b. A file that ends earlier than its size says is a failure of the disk, not corruption.
 func readFull(file io.ReaderAt, b []byte, offset int64) error {
 	n, err := file.ReadAt(b, offset)
 	switch {

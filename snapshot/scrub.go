@@ -42,7 +42,7 @@ func (s *Store) Scrub(m Meta) (io.ReadCloser, error) {
 
 // openFile opens the file of e. It records that e is corrupt if the file is missing or truncated.
 func (s *Store) openFile(e *entry) (vfs.File, error) {
-	name := s.path(e.meta.place().name())
+	name := s.path(e.meta.key().name())
 	file, err := s.fs.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = &CorruptError{File: name, Reason: "the file is missing"}
@@ -54,7 +54,7 @@ func (s *Store) openFile(e *entry) (vfs.File, error) {
 	} else {
 		return file, nil
 	}
-	s.damaged(e, err)
+	s.markCorrupt(e, err)
 	return nil, err
 }
 
@@ -64,5 +64,5 @@ func (s *Store) keepEvidence(e *entry) bool {
 	keep := s.evidence != "" && errors.Is(e.err, ErrCorrupt)
 	s.mu.Unlock()
 	return keep && s.fs.MkdirAll(path.Dir(s.evidence)) == nil &&
-		s.fs.Rename(s.path(e.meta.place().name()), s.evidence) == nil
+		s.fs.Rename(s.path(e.meta.key().name()), s.evidence) == nil
 }

@@ -16,9 +16,9 @@ import (
 
 // Options of a store. The zero value is good.
 type Options struct {
-	// ClusterID tells clusters apart: a snapshot that was written under another is refused.
+	// ClusterID identifies the cluster: a snapshot that was written under another is rejected.
 	ClusterID uint64
-	// Former are ids that the cluster had before. Snapshots that were written under one of them are good here, and of
+	// Former are the previous cluster IDs. Snapshots that were written under one of them are good here, and of
 	// no use to members that know only the present id: see Stream.Former.
 	Former []uint64
 	// Corrupt, if it is set, is called once for each snapshot that a read finds corrupt.
@@ -27,8 +27,8 @@ type Options struct {
 	Evidence string
 }
 
-// Store is a folder of snapshots. It is safe for concurrent use; the Writers, Readers and Receivers that it gives are
-// each for one goroutine at a time. There must be one Store for a folder, in one process.
+// Store is a directory of snapshots. It is safe for concurrent use; the Writers, Readers and Receivers that it gives
+// are each for one goroutine at a time. There must be one Store for a directory, in one process.
 type Store struct {
 	fs        vfs.FS
 	dir       string
@@ -42,26 +42,26 @@ type Store struct {
 
 	mu     sync.Mutex // guards what follows and the entries; held across no I/O
 	groups map[raft.GroupID]*group
-	// claimed are the places whose file a Writer or Receiver is making or whose removal is under way. Nobody else gives
-	// a file that name, or removes it, meanwhile.
-	claimed map[place]bool
+	// claimed are the snapshots whose file a Writer or Receiver is making or whose removal is in progress. Nobody else
+	// gives a file that name, or removes it, meanwhile.
+	claimed map[snapshotKey]bool
 }
 
 // syncBytesDefault is how much is written between two syncs: so much a transfer loses when its process is killed,
-// at most twice as much when the machine loses power, and so much the log's own syncs may have to wait for. What a
+// at most twice as much when the host loses power, and so much the log's own syncs may have to wait for. What a
 // Receiver holds to is said of its multiples (see boundary), so it may grow by doubling, but not shrink, or what
 // older versions received would be believed too far.
 const syncBytesDefault = 8 << 20
 
 type group struct {
-	entries []*entry // ascending by place
+	entries []*entry // ascending by group, index and term
 	part    *part    // nil: nothing is being received, and nothing can be resumed
 	stuck   []string // files that could not be removed; RemoveGroup tries again
 }
 
 // entry is a file with a snapshot's name.
 type entry struct {
-	meta    Meta   // without Configuration if damaged
+	meta    Meta   // without Configuration if corrupt
 	cluster uint64 // that it was written under
 	size    int64
 	err     error // why it cannot be used, as far as known; nil: it can
@@ -71,15 +71,15 @@ type entry struct {
 
 // part is what was received of a snapshot.
 type part struct {
-	place   place
+	key     snapshotKey
 	open    bool  // a Receiver has it, or a call that removes it
 	size    int64 // that the transfer said; -1 if that was in an earlier process
 	trusted int64 // so much is on the disk if its checksums are right; -1 likewise
 }
 
-// Open opens the folder, and makes it if there is none. It removes what Writers left unfinished, keeps what Receivers
-// did, and checks the ends of every snapshot. A damaged one does not make it fail: see Latest. It fails if the disk
-// does, and if a snapshot is another cluster's.
+// Open opens the directory, and makes it if there is none. It removes what Writers left unfinished, keeps what
+// Receivers did, and checks the ends of every snapshot. A corrupt one does not make it fail: see Latest. It fails if
+// the disk does, and if a snapshot is another cluster's.
 func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 	s := newStore(fsys, dir, o)
 	if err := fsys.MkdirAll(dir); err != nil {
@@ -94,8 +94,8 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 			return nil, err
 		}
 	}
-	// An earlier process may have renamed a file and died before it synced the folder. The caller relies on what it is
-	// told here, perhaps by compacting its log, so a loss of power must not undo that name.
+	// An earlier process may have renamed a file and died before it synced the directory. The caller relies on what it
+	// is told here, perhaps by compacting its log, so a loss of power must not undo that name.
 	if err := fsys.SyncDir(dir); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
@@ -105,7 +105,8 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 func newStore(fsys vfs.FS, dir string, o Options) *Store {
 	s := &Store{
 		fs: fsys, dir: dir, former: o.Former, syncBytes: syncBytesDefault,
-		groups: make(map[raft.GroupID]*group), claimed: make(map[place]bool), corrupt: o.Corrupt, evidence: o.Evidence,
+		groups: make(map[raft.GroupID]*group), claimed: make(map[snapshotKey]bool),
+		corrupt: o.Corrupt, evidence: o.Evidence,
 	}
 	s.SetClusterID(o.ClusterID)
 	return s
@@ -114,7 +115,7 @@ func newStore(fsys vfs.FS, dir string, o Options) *Store {
 // SetClusterID replaces Options.ClusterID. The store must be empty.
 func (s *Store) SetClusterID(id uint64) { s.clusterID.Store(id) }
 
-// found takes in a file of the folder. Names come in ascending order.
+// found registers a file of the directory. Names come in ascending order.
 func (s *Store) found(name string) error {
 	p, suffix, ok := parseName(name)
 	if !ok {
@@ -126,11 +127,11 @@ func (s *Store) found(name string) error {
 		return s.removeFile(name)
 	case partSuffix:
 		if g.part != nil { // a crash kept the removal of the older from becoming durable
-			if err := s.removeFile(g.part.place.name() + partSuffix); err != nil {
+			if err := s.removeFile(g.part.key.name() + partSuffix); err != nil {
 				return err
 			}
 		}
-		g.part = &part{place: p, size: -1, trusted: -1}
+		g.part = &part{key: p, size: -1, trusted: -1}
 		return nil
 	}
 	e, err := s.inspect(p)
@@ -149,13 +150,13 @@ func (s *Store) groupLocked(id raft.GroupID) *group {
 }
 
 // find is where the snapshot of p is, or would be.
-func (g *group) find(p place) (i int, found bool) {
-	return slices.BinarySearchFunc(g.entries, p, func(e *entry, p place) int { return e.meta.place().compare(p) })
+func (g *group) find(p snapshotKey) (i int, found bool) {
+	return slices.BinarySearchFunc(g.entries, p, func(e *entry, p snapshotKey) int { return e.meta.key().compare(p) })
 }
 
-// insert puts e into its place. A damaged entry that is there gives way, and so does a small one to a whole one.
+// insert adds e in order. A corrupt entry that is there is replaced, and so is a small one by a whole one.
 func (g *group) insert(e *entry) {
-	i, found := g.find(e.meta.place())
+	i, found := g.find(e.meta.key())
 	if found {
 		must.Be(g.entries[i].err != nil || !g.entries[i].meta.standsIn(e.meta),
 			"only a snapshot that cannot be used is replaced, not that of %v", e.meta)
@@ -175,7 +176,7 @@ func (g *group) newest() int {
 	return -1
 }
 
-// List returns a group's snapshots, the newest last, without those that are known to be damaged.
+// List returns a group's snapshots, the newest last, without those that are known to be corrupt.
 func (s *Store) List(id raft.GroupID) (ms []Meta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,9 +190,9 @@ func (s *Store) List(id raft.GroupID) (ms []Meta) {
 	return ms
 }
 
-// Latest returns a group's newest snapshot that is not known to be damaged; ok is false if there is none. The error
+// Latest returns a group's newest snapshot that is not known to be corrupt; ok is false if there is none. The error
 // says that there is a newer one that cannot be used: a *CorruptError, or ErrUnsupported. Then m may be older than the
-// log's beginning, and m and the log together lack what is between: do not go on from m without looking.
+// log's start, and m and the log together lack what is between: do not go on from m without looking.
 func (s *Store) Latest(id raft.GroupID) (m Meta, ok bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,7 +211,7 @@ func (s *Store) Latest(id raft.GroupID) (m Meta, ok bool, err error) {
 }
 
 // End returns the entry with which a group's newest snapshot ends, and its term; zeros if there is none. The snapshot
-// may be damaged: its name says this.
+// may be corrupt: its name says this.
 func (s *Store) End(id raft.GroupID) (raft.Index, raft.Term) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -237,8 +238,8 @@ func (s *Store) removeTaken(entries []*entry, old *part) error {
 		errs = append(errs, s.removePruned(e))
 	}
 	if old != nil {
-		errs = append(errs, s.removeFile(old.place.name()+partSuffix))
-		s.endPart(old.place, nil)
+		errs = append(errs, s.removeFile(old.key.name()+partSuffix))
+		s.endPart(old.key, nil)
 	}
 	return errors.Join(errs...)
 }
@@ -256,7 +257,7 @@ func (s *Store) RemoveGroup(id raft.GroupID) error {
 	var unread []*entry
 	kept := g.entries[:0:0]
 	for _, e := range g.entries {
-		if s.claimed[e.meta.place()] {
+		if s.claimed[e.meta.key()] {
 			kept = append(kept, e)
 		} else if s.takeOut(e) {
 			unread = append(unread, e)
@@ -291,7 +292,7 @@ func (s *Store) removeStuck(id raft.GroupID, names []string) (failed error) {
 // Remove removes a snapshot, whichever it is. If it is being read, its file goes when the last reader closes.
 func (s *Store) Remove(m Meta) error {
 	s.mu.Lock()
-	g, p := s.groupLocked(m.Group), m.place()
+	g, p := s.groupLocked(m.Group), m.key()
 	i, found := g.find(p)
 	if !found || s.claimed[p] {
 		s.mu.Unlock()
@@ -319,7 +320,7 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 	newest := g.newest()
 	var kept []*entry
 	for i, e := range g.entries {
-		p := e.meta.place()
+		p := e.meta.key()
 		//mutant:boundary 1 newest-snapshot-pruned
 		if i >= newest || p.index >= keep || s.claimed[p] {
 			kept = append(kept, e)
@@ -330,7 +331,7 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 		}
 	}
 	g.entries = kept
-	if pt := g.part; pt != nil && !pt.open && pt.place.index < keep {
+	if pt := g.part; pt != nil && !pt.open && pt.key.index < keep {
 		pt.open = true
 		old = pt
 	}
@@ -341,13 +342,13 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 // the caller removes the file.
 func (s *Store) takeOut(e *entry) (unread bool) {
 	e.pruned = true
-	s.claimed[e.meta.place()] = true
+	s.claimed[e.meta.key()] = true
 	return e.readers == 0
 }
 
 // removePruned removes the file of an entry that is out of its group and has no reader.
 func (s *Store) removePruned(e *entry) error {
-	p := e.meta.place()
+	p := e.meta.key()
 	defer s.release(p)
 	if s.keepEvidence(e) {
 		return nil
@@ -378,7 +379,7 @@ func (s *Store) claim(m Meta) error {
 }
 
 func (s *Store) claimLocked(m Meta) error {
-	p := m.place()
+	p := m.key()
 	if s.claimed[p] {
 		return ErrBusy
 	}
@@ -391,7 +392,7 @@ func (s *Store) claimLocked(m Meta) error {
 	return nil
 }
 
-func (s *Store) release(p place) {
+func (s *Store) release(p snapshotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.claimed, p)
@@ -405,7 +406,7 @@ func (s *Store) acquire(m Meta) (*entry, error) {
 	if g == nil {
 		return nil, ErrNotFound
 	}
-	i, found := g.find(m.place())
+	i, found := g.find(m.key())
 	if !found {
 		return nil, ErrNotFound
 	}
@@ -417,7 +418,7 @@ func (s *Store) acquire(m Meta) (*entry, error) {
 	return e, nil
 }
 
-// leave ends what acquire began, and removes the file if it was pruned meanwhile and nobody else reads it.
+// leave undoes acquire, and removes the file if it was pruned meanwhile and nobody else reads it.
 func (s *Store) leave(e *entry) error {
 	s.mu.Lock()
 	must.Be(e.readers > 0, "the snapshot of %v is left by one who has acquired it", e.meta)
@@ -430,8 +431,8 @@ func (s *Store) leave(e *entry) error {
 	return s.removePruned(e)
 }
 
-// damaged remembers that a snapshot cannot be used.
-func (s *Store) damaged(e *entry, err error) {
+// markCorrupt records that a snapshot is corrupt and cannot be used.
+func (s *Store) markCorrupt(e *entry, err error) {
 	s.mu.Lock()
 	first := e.err == nil
 	if first {
@@ -446,16 +447,16 @@ func (s *Store) damaged(e *entry, err error) {
 // publish makes a file that is written and synced the snapshot of m. After an error only Open can tell whether it is.
 // p is claimed before and free after.
 func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
-	defer s.release(m.place())
+	defer s.release(m.key())
 	err := file.Close()
 	if err == nil {
-		err = s.fs.Rename(s.path(name), s.path(m.place().name()))
+		err = s.fs.Rename(s.path(name), s.path(m.key().name()))
 	}
 	if err != nil {
 		s.removeFile(name) // the error that counts is err
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	// Without this the caller would compact its log, and a loss of power could then bring back the folder as it was.
+	// Without this the caller would compact its log, and a loss of power could then bring back the directory as it was.
 	//mutant:skip snapshot-name-not-synced
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
@@ -466,7 +467,7 @@ func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 	return nil
 }
 
-// create makes an empty file, in place of what an earlier failure may have left of that name.
+// create makes an empty file, replacing what an earlier failure may have left of that name.
 func (s *Store) create(name string) (vfs.File, error) {
 	file, err := s.fs.Create(s.path(name))
 	if err == nil || !errors.Is(err, fs.ErrExist) {

@@ -227,7 +227,7 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// A damaged snapshot that is being made anew is left to its Writer: a removal would set its name free, or take
+// A corrupt snapshot that is being made anew is left to its Writer: a removal would set its name free, or take
 // away the new file.
 func TestPruneLeavesWhatIsMadeAnew(t *testing.T) {
 	d := memfs.New()
@@ -310,7 +310,7 @@ func TestN9_PrunedWhileStreamed(t *testing.T) {
 // What is not this package's is not touched; what a Writer left is removed.
 func TestOpenKeepsStrangers(t *testing.T) {
 	d := memfs.New()
-	name := at(1).place().name()
+	name := at(1).key().name()
 	strangers := []string{
 		"README", "snap-1-2-3", ".tmp", "snap---",
 		strings.ToUpper(name), name + ".tmp.tmp", name + ".bak", name + "0", "x" + name,

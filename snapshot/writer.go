@@ -25,18 +25,18 @@ type Writer struct {
 	crcOfHeader uint32
 	crc         uint32 // of the block, or header, before
 	sum         uint32 // IEEE, of all before offset
-	buf         []byte // the block that is being filled, with its header's place; reused
+	buf         []byte // the block that is being filled, with its header's reserved space; reused
 	err         error  // why nothing more can be done
 }
 
-// Create begins a snapshot. The Writer must be ended, by Commit or by Abort. Create fails with ErrExists if the
-// snapshot is there and is not known to be damaged, and with ErrBusy if it is being made. A whole snapshot takes the
-// place of a small one.
+// Create starts a snapshot. The Writer must be ended, by Commit or by Abort. Create fails with ErrExists if the
+// snapshot is there and is not known to be corrupt, and with ErrBusy if it is being made. A whole snapshot
+// replaces a small one.
 func (s *Store) Create(m Meta) (*Writer, error) {
 	if err := m.validate(); err != nil {
 		return nil, fmt.Errorf("snapshot: create %v: %w", m, err)
 	}
-	p := m.place()
+	p := m.key()
 	if err := s.claim(m); err != nil {
 		return nil, fmt.Errorf("snapshot: create %v: %w", m, err)
 	}
@@ -122,8 +122,8 @@ func (w *Writer) sync() error {
 	return nil
 }
 
-// Commit makes the snapshot durable, and then visible. After an error it is not there, except that, if the folder could
-// not be synced, the next Open may find it.
+// Commit makes the snapshot durable, and then visible. After an error it is not there, except that, if the directory
+// could not be synced, the next Open may find it.
 func (w *Writer) Commit() error {
 	if w.err != nil {
 		return w.err
@@ -169,5 +169,5 @@ func (w *Writer) discard(err error) {
 	w.err = err
 	w.file.Close()
 	w.store.removeFile(w.name)
-	w.store.release(w.meta.place())
+	w.store.release(w.meta.key())
 }

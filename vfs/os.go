@@ -113,7 +113,7 @@ func (f osFS) MkdirAll(dir string) error {
 			return &fs.PathError{Op: "mkdir", Path: dir, Err: syscall.ENOTDIR}
 		}
 	}
-	// Also when the folder was there: a process that made it may have been killed before it got here.
+	// Also when the directory was there: a process that made it may have been killed before it got here.
 	return f.SyncDir(parent)
 }
 

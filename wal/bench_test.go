@@ -16,18 +16,18 @@ func BenchmarkAppend(b *testing.B) {
 		for _, n := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("%s/%d", disk, n), func(b *testing.B) {
 				var fsys vfs.FS = nullFS{memfs.New()}
-				folder := dir
+				walDir := dir
 				if disk == "os" {
-					fsys, folder = vfs.OS(), filepath.ToSlash(b.TempDir())
+					fsys, walDir = vfs.OS(), filepath.ToSlash(b.TempDir())
 				}
-				benchmarkAppend(b, fsys, folder, n)
+				benchmarkAppend(b, fsys, walDir, n)
 			})
 		}
 	}
 }
 
-func benchmarkAppend(b *testing.B, fsys vfs.FS, folder string, n int) {
-	l, err := Open(fsys, folder, Options{})
+func benchmarkAppend(b *testing.B, fsys vfs.FS, walDir string, n int) {
+	l, err := Open(fsys, walDir, Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -103,8 +103,8 @@ func BenchmarkEntries(b *testing.B) {
 
 // BenchmarkOpen recovers a log of 64 MiB.
 func BenchmarkOpen(b *testing.B) {
-	folder := filepath.ToSlash(b.TempDir())
-	l, err := Open(vfs.OS(), folder, Options{})
+	walDir := filepath.ToSlash(b.TempDir())
+	l, err := Open(vfs.OS(), walDir, Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func BenchmarkOpen(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Open(vfs.OS(), folder, Options{}); err != nil {
+		if _, err := Open(vfs.OS(), walDir, Options{}); err != nil {
 			b.Fatal(err)
 		}
 	}

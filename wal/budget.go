@@ -5,7 +5,7 @@ import "math/bits"
 // With Options.BytesMax the segments are sized to the budget, and Prepare moves entries out of the oldest segment
 // whenever the files exceed it. The caller keeps the live entries below three quarters of it.
 const (
-	// budgetSegments is how many segments a budget is divided into, and budgetSegmentsMin how many it has room for in
+	// budgetSegments is how many segments a budget is divided into, and budgetSegmentsMin how many it has space for in
 	// any case: with fewer, the last segment and the spares would use it up.
 	budgetSegments    = 16
 	budgetSegmentsMin = 8

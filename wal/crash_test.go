@@ -133,7 +133,7 @@ func (f *life) stopped(l *Log, err error) error {
 	return err
 }
 
-// open opens the log on a disk, which must hold what was acknowledged, with or without the batch that was under way: a
+// open opens the log on a disk, which must hold what was acknowledged, with or without the batch that was in flight: a
 // frame is whole or is not there. What it has found once must stay.
 func (f *life) open(d *memfs.FS) (*Log, error) {
 	l, err := Open(d, dir, small)

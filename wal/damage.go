@@ -10,9 +10,9 @@ func (r *recovery) corrupt(f *found, at int64, reason string) error {
 	return &CorruptError{File: r.path(f), Offset: at, Reason: reason}
 }
 
-// damaged is the error about the missing frame r.lsn, which should be at offset at of the segment in r.b. It says what
-// the frame held, as far as that can be told.
-func (r *recovery) damaged(f *found, at int64, reason string) error {
+// corruptionError reports the missing frame r.lsn, which should be at offset at of the segment in r.b. It
+// says what the frame held, as far as that can be determined.
+func (r *recovery) corruptionError(f *found, at int64, reason string) error {
 	e := &CorruptError{File: r.path(f), Offset: at, Reason: reason}
 	if at < f.size {
 		// What of the frame can still be read is good enough for a report: usually it is one bit that is wrong.

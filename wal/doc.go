@@ -1,19 +1,19 @@
 // Package wal is the write-ahead log (WAL). It stores the logs of many groups in one sequence of segment files, so that
 // all groups of a host share one fsync per batch. This package is an implementation detail: it serves package balsa.
-// Its API is kept compatible, but is not extended.
+// Its API is kept compatible.
 //
 // Append makes a batch of Saves durable and returns; Entries reads back; Open recovers what was durable, and
-// refuses a log in which something that was durable is damaged. A Save also says where its group's log begins;
-// Prepare gives back what is not needed any more. Prepare and Vouch are for a caller's idle moments. The package
-// starts no goroutine, takes no lock on its folder, decides on no snapshot (GroupBytes tells when one is worth
+// rejects a log in which something that was durable is corrupt. A Save also says where its group's log starts;
+// Prepare reclaims what is no longer needed. Prepare and Vouch are for a caller's idle moments. The package
+// starts no goroutine, takes no lock on its directory, decides on no snapshot (GroupBytes shows when one is worth
 // it), and logs nothing.
 //
 // # Files
 //
 // The log is files with names like wal-0000000000000001, the number hexadecimal and without a gap. A new file is
-// named wal-*.tmp. It has its blocks reserved, or was a segment before. It is synced, then renamed, then its folder
+// named wal-*.tmp. It has its blocks reserved, or was a segment before. It is synced, then renamed, then its directory
 // is synced, and only then it is written in place. So a file that has a segment's name has its full size, and the
-// disk has room for it.
+// disk has space for it.
 //
 // The first write to a reserved block makes its sync wait for the file system's journal, too. So one frame in many
 // brings a MiB of zeros with it, and the frames that follow only overwrite them. While frames are large
@@ -24,7 +24,7 @@
 //	block   0         1                 2                 4         5
 //	        +---------+-----------------+-----------------+---------+- - - - - - - - - -
 //	        | header  | frame 17        | frame 18        | frame 19| zeros, or frames of
-//	        |         | restates groups |                 |         | former segments
+//	        |         | restates groups |                 |         | previous segments
 //	        +---------+-----------------+-----------------+---------+- - - - - - - - - -
 //
 // Integers are little-endian. A header is synced before the segment's first frame is written:
@@ -45,7 +45,7 @@
 //
 //	 0  magic "bFrm"
 //	 4  length u32: of the payload
-//	 8  records u32: in the payload; 0 for a frame that only vouches
+//	 8  records u32: in the payload; 0 for a frame that only confirms durability
 //	12  previous crc u32: the last four bytes of the header of the frame before
 //	16  segment u64
 //	24  LSN u64
@@ -58,45 +58,45 @@
 // truncated or rewritten. A frame that does not fit into its segment goes to the next one; a larger one gets a
 // segment of its size.
 //
-// Unless it begins with frame 1, a segment's first frame restates: it has one record for each group, of all that
+// Unless it starts with frame 1, a segment's first frame restates: it has one record for each group, of all that
 // is to be known of the group except its entries, as it was before that frame. It changes nothing, and recovery
 // compares it.
 //
 // # What a crash may leave
 //
 // A frame is written when all before it are synced, so a crash can tear the last frame only: any of its sectors, or
-// none, may be there. Recovery follows the frames by LSN and previous crc up to the first place that holds no valid
-// next frame, which would be frame n, and must tell two cases apart:
+// none, may be there. Recovery follows the frames by LSN and previous crc up to the first offset that holds no valid
+// next frame, which would be frame n, and must distinguish two cases:
 //
-//   - frame n was never durable: its write was interrupted, or never began, and nobody was told that it succeeded.
+//   - frame n was never durable: its write was interrupted, or never started, and nobody was told that it succeeded.
 //     The log ends before it.
-//   - frame n was durable and is damaged, or its write was lost or went astray. To end the log before it would
+//   - frame n was durable and is corrupt, or its write was lost or went astray. To end the log before it would
 //     forget what was acknowledged: votes, and entries that may be committed (PAR, FAST '18). Open fails with a
 //     *CorruptError, and the host rebuilds the log with Salvage.
 //
 // Frame n was durable if anything says so that was written later: a valid frame n or higher anywhere after the
-// place, whose synced LSN is above n; a header in the same file whose synced LSN is above n; or a later segment
+// offset, whose synced LSN is above n; a header in the same file whose synced LSN is above n; or a later segment
 // that is in use, whose header continues a frame at or above n. Recovery looks for all three, at every block. So
-// rot, a lost write and a misdirected one are found when they hit any frame that anything was written after.
+// bit rot, a lost write and a misdirected one are found when they hit any frame that anything was written after.
 //
-// A header that is not valid is damaged if there is any valid frame of the segment or any later segment after it, or if
+// A header that is not valid is corrupt if there is any valid frame of the segment or any later segment after it, or if
 // it is the oldest segment's; otherwise its write was interrupted, and the segment was never in use.
 //
-// Recovery may begin with any segment. The first frame of the oldest one, which must be valid, says which entries
+// Recovery may start with any segment. The first frame of the oldest one, which must be valid, says which entries
 // each group has; they count as missing until they are found, there or later, or superseded or forgotten later. If
 // an entry is missing in the end, a segment was lost that was needed, and Open fails with a *CorruptError that
 // names the entries. No segment needs to say how far the log was given back: what was needed is known by what is
 // not there.
 //
-// What cannot be told apart is damage to the last frame of all, or to everything from some place to the end of the
-// log, from an interrupted write. To make this window small, the next thing written vouches for a frame: the next
-// batch, a frame of no records by Vouch when the log is idle or by Close, or the header that Open writes. Nor is
-// it seen that the last segment is missing as a whole, unless the one after it was prepared; or that the folder is
-// an old copy. Options.Summary closes most of these gaps: see summary.go.
+// What cannot be distinguished is corruption to the last frame of all, or to everything from some offset to the end of
+// the log, from an interrupted write. To make this window small, the next thing written confirms that a frame is
+// durable: the next batch, a frame of no records by Vouch when the log is idle or by Close, or the header that Open
+// writes. Nor is it seen that the last segment is missing as a whole, unless the one after it was prepared; or that the
+// directory is an old copy. Options.Summary closes most of these gaps: see summary.go.
 //
 // # After recovery
 //
-// Open never appends after the place where the log ended: what is left there of a torn frame could later pass for
+// Open never appends after the offset where the log ended: what is left there of a torn frame could later pass for
 // frames again. It starts a new segment, whose header says where the log goes on; frames of that LSN or higher in
 // earlier segments are dead from then on.
 //
@@ -109,9 +109,9 @@
 //
 // # Giving back
 //
-// Prepare gives back the oldest segment when the index tells of no record in it: all its entries were superseded,
-// or are before their group's beginning, or were voided by a snapshot, or were moved. What made them so was
-// durable before the index told of it. The rest of the segment, terms, votes and beginnings, is restated by the
+// Prepare reclaims the oldest segment when the index refers to no record in it: all its entries were superseded,
+// or are before their group's first index, or were voided by a snapshot, or were moved. What made them so was
+// durable before the index referred to it. The rest of the segment, terms, votes and first indexes, is restated by the
 // next one. A segment becomes part of the log only when its first frame is durable, and only then its predecessor
 // can go. So no entry and no group is lost with it. Segments go one after the other, each durably before the next:
 // a crash leaves no gap. A segment in which somebody reads stays until the reader is done.
@@ -120,7 +120,7 @@
 // zeros and no new blocks. It loses its name durably, then its header durably, then gets its new name. Its old
 // frames are still in it, whole, and can follow the new ones without a seam. They are never taken for new ones: a
 // frame's checksum covers the number of its segment, and a file never gets a number that it had before, because
-// numbers rise. Neither LSN nor previous crc would fit either. Nor can they hide damage, because recovery looks
+// numbers rise. Neither LSN nor previous crc would fit either. Nor can they hide corruption, because recovery looks
 // for frames of the segment's number only.
 //
 // Entries of a group that is hardly used keep the oldest segment, and so all of them. Prepare appends them anew,
@@ -133,13 +133,13 @@
 //
 // The log does not care which groups its host takes part in. Of a group for which nobody appends it keeps everything,
 // and moves it like the entries of any other that is hardly used. Only Remove ends that: a record says that the group
-// is gone. Segments that follow do not restate it, so it takes no room once the segments before are given back.
+// is gone. Segments that follow do not restate it, so it takes no space once the segments before are reclaimed.
 //
 // # Failures
 //
 // After a failed write, sync or read of a segment every call fails: the kernel may report success the next time for
-// pages that it has dropped. Only Open can tell what is on disk. A segment that could not be prepared, because the disk
-// is full, is no such failure. A batch that returned an error may be found by Open or not, but only as a whole.
+// pages that it has dropped. Only Open can determine what is on disk. A segment that could not be prepared, because the
+// disk is full, is no such failure. A batch that returned an error may be found by Open or not, but only as a whole.
 //
 // # Reading back
 //

@@ -10,12 +10,12 @@ import (
 
 var (
 	// ErrFailed is wrapped by every error of a log that has stopped: a write, a sync or a read failed once. What
-	// was not acknowledged before may or may not be on disk. Close the log; only Open can tell, from the disk,
+	// was not acknowledged before may or may not be on disk. Close the log; only Open can determine, from the disk,
 	// what is there.
 	ErrFailed = errors.New("log stopped after a failure")
-	// ErrClosed is returned by every call once Close has begun.
+	// ErrClosed is returned by every call once Close has started.
 	ErrClosed = errors.New("log closed")
-	// ErrCorrupt is wrapped by a *CorruptError: bytes that were durable are damaged. The member must not vote or
+	// ErrCorrupt is wrapped by a *CorruptError: bytes that were durable are corrupt. The member must not vote or
 	// acknowledge with this log.
 	ErrCorrupt = errors.New("log corrupt")
 	// ErrNotFound is returned by Entries for entries that the log does not hold, perhaps because they were superseded
@@ -25,16 +25,16 @@ var (
 	ErrUnsupported = errors.New("log written by a newer version")
 )
 
-// CorruptError says where the log is damaged and what was lost. It wraps ErrCorrupt.
+// CorruptError says where the log is corrupt and what was lost. It wraps ErrCorrupt.
 type CorruptError struct {
 	File   string
-	Offset int64 // in bytes, of the block, frame or record that is damaged
+	Offset int64 // in bytes, of the block, frame or record that is corrupt
 	Reason string
-	Lost   []Range // what the damaged bytes are known to have held; empty if that cannot be told
+	Lost   []Range // what the corrupt bytes are known to have held; empty if that cannot be determined
 }
 
 // Range is a run of a group's entries. First is zero if none is meant, but the group's term and vote, or where its log
-// begins.
+// starts.
 type Range struct {
 	Group       raft.GroupID
 	First, Last raft.Index

@@ -46,7 +46,7 @@ func (l *Log) evacuable() ([]piece, error) {
 	var unreadable []Range
 	if corrupt {
 		pieces = slices.DeleteFunc(pieces, func(p piece) bool {
-			_, err := p.read(l.folder)
+			_, err := p.read(l.logDir)
 			if n := len(unreadable); err != nil && n > 0 && unreadable[n-1].Group == p.group {
 				unreadable[n-1].Last = p.last
 			} else if err != nil {

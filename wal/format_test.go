@@ -133,7 +133,7 @@ func TestGolden(t *testing.T) {
 	holds(t, undump(t, string(want)), small, m)
 }
 
-// A log of a newer version is told apart from a damaged one, and left as it is.
+// A log of a newer version is distinguished from a corrupt one, and left as it is.
 func TestNewerVersionsAreNotCorrupt(t *testing.T) {
 	le := binary.LittleEndian
 	for _, c := range []struct {

@@ -35,7 +35,7 @@ func roundUp(n int64) int64 { return (n + blockBytes - 1) &^ (blockBytes - 1) }
 // bytes is what the frame takes in its segment.
 func (f frame) bytes() int64 { return roundUp(frameHeaderBytes + int64(f.payload)) }
 
-// seal writes the header of the frame whose payload stands in b after the header's place, and sets f.crc.
+// seal writes the header of the frame whose payload stands in b after the header's reserved space, and sets f.crc.
 func (f *frame) seal(b []byte, seed uint32) {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], frameMagic)
@@ -89,7 +89,7 @@ func parseFrame(b []byte, seq uint64, seed uint32) (f frame, payload []byte, ok 
 	return f, b[frameHeaderBytes:end:end], f.seq == seq && frameCRC(b[:end], seed) == f.crc
 }
 
-// logSeed is what the checksums of a log's frames begin with: a frame of another log never passes here.
+// logSeed is what the checksums of a log's frames start with: a frame of another log never passes here.
 func logSeed(id uint64) uint32 {
 	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, id), castagnoli)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // FuzzRecovery opens logs of arbitrary bytes. Whatever they are, Open must not panic, a log that it accepts must take
-// an append and open again, and one that it refuses must be refused again.
+// an append and open again, and one that it rejects must be rejected again.
 func FuzzRecovery(f *testing.F) {
 	golden, _ := writeGolden(f)
 	first := contentsOf(f, golden, segmentPath(1))

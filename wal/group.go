@@ -13,8 +13,8 @@ import (
 
 // group is the index of one group's log: where its entries are, and their terms.
 //
-// Invariant: terms and spans cover first..last without gaps, and are empty if there is no entry. terms begins at first;
-// the first span may begin before it, because its record does. Only during recovery, spans may be holes, of term 0.
+// Invariant: terms and spans cover first..last without gaps, and are empty if there is no entry. terms starts at first;
+// the first span may start before it, because its record does. Only during recovery, spans may be holes, of term 0.
 type group struct {
 	id raft.GroupID
 
@@ -209,7 +209,7 @@ func (l *Log) appendEntries(g *group, es []raft.Entry, s span) {
 	g.last = es[len(es)-1].Index
 }
 
-// moveEntries makes the index tell of es, which the group has, in s. They are what is alive of a span, or part of
+// moveEntries makes the index refer to es, which the group has, in s. They are what is alive of a span, or part of
 // a hole.
 func (l *Log) moveEntries(g *group, es []raft.Entry, s span) {
 	k := g.find(s.first)
@@ -272,13 +272,13 @@ func (g *group) fillTerms(es []raft.Entry) {
 	g.terms = terms
 }
 
-// truncate drops the entries from i on. The span that i lies in keeps its beginning.
+// truncate drops the entries from i on. The span that i lies in keeps its first entries.
 func (l *Log) truncate(g *group, i raft.Index) {
 	if i > g.last {
 		return
 	}
 	n := 0
-	if i > g.first { // else a span that begins before first would stay, and hold nothing
+	if i > g.first { // else a span that starts before first would stay, and hold nothing
 		n = sort.Search(len(g.spans), func(k int) bool { return g.spans[k].first >= i })
 	}
 	l.release(g, g.spans[n:])
@@ -335,7 +335,7 @@ func (l *Log) groupCount() (n uint32) {
 	return n
 }
 
-// restate puts a frame's payload after the place of its header that says of all groups what is durable of them,
+// restate puts a frame's payload after its header's reserved space that says of all groups what is durable of them,
 // except their entries.
 func (l *Log) restate() (b []byte, records uint32) {
 	b = make([]byte, frameHeaderBytes, blockBytes)

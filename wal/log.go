@@ -17,13 +17,13 @@ type Options struct {
 	// SegmentBytes is the size of a segment, a multiple of 4096; 16 MiB if zero.
 	SegmentBytes int64
 	// SparesMax is how many segments are kept ready at most, including the next one; 6 if zero. When the log
-	// begins later, several segments can go at once, and all of them are needed again soon. The fewer are kept,
+	// starts later, several segments can go at once, and all of them are needed again soon. The fewer are kept,
 	// the more zeros are written.
 	SparesMax int
 	// BytesMax is a budget for the log's files; none if zero. It holds, roughly, while the live entries take less than
 	// three quarters of it, and is never less than eight segments. A small budget lowers the two defaults above.
 	BytesMax int64
-	// ID tells logs apart: one that was written under another ID is refused.
+	// ID identifies the log: one that was written under another ID is rejected.
 	ID uint64
 	// Written, if it is set, is called between the write of a batch, or of moved entries, and its sync. The log is
 	// locked then.
@@ -66,7 +66,7 @@ func (o *Options) validate() error {
 type Recovered struct {
 	Group      raft.GroupID
 	HardState  raft.HardState
-	FirstIndex raft.Index // 1 unless the log's beginning was forgotten
+	FirstIndex raft.Index // 1 unless the log's prefix was compacted
 	BaseTerm   raft.Term  // of the entry before FirstIndex; 0 if there is none
 	LastIndex  raft.Index // FirstIndex-1 if there are no entries
 	Terms      []raft.TermRun
@@ -92,7 +92,7 @@ type Stats struct {
 //
 // Locks are taken in the order preparing, writing, rotation, mu.
 type Log struct {
-	folder
+	logDir
 	options  Options
 	firstSeq uint64 // of the oldest segment at Open: spans count from it
 
@@ -106,18 +106,18 @@ type Log struct {
 	leastDebt     int64      // see mayMove
 	lacks         int64      // the size of the segment that moving waits for: see hasRoom
 
-	writing   sync.Mutex // held by Append; guards what follows
-	buf       []byte     // the frame that is being made; reused
-	staged    []staged   // what the frame does to the index; reused
-	seed      uint32
-	tail      *segment // replaced under rotation too
-	offset    int64    // where the next frame goes
-	lsn       uint64   // of the next frame
-	recovered uint64   // see RecoveredPosition; constant
-	crc       uint32   // of the last frame
-	meanFrame int64    // bytes of the latest frames: a moving average
-	unvouched bool     // nothing on disk says that the last frame with records is durable
-	summary   summaryWriter
+	writing     sync.Mutex // held by Append; guards what follows
+	buf         []byte     // the frame that is being made; reused
+	staged      []staged   // what the frame does to the index; reused
+	seed        uint32
+	tail        *segment // replaced under rotation too
+	offset      int64    // where the next frame goes
+	lsn         uint64   // of the next frame
+	recovered   uint64   // see RecoveredPosition; constant
+	crc         uint32   // of the last frame
+	meanFrame   int64    // bytes of the latest frames: a moving average
+	unconfirmed bool     // nothing on disk says that the last frame with records is durable
+	summary     summaryWriter
 
 	rotation sync.Mutex // guards what follows
 	next     *segment   // prepared; nil if there is none
@@ -176,14 +176,14 @@ func (l *Log) Append(batch []Save) error {
 	return l.commit(records)
 }
 
-// commit makes the frame in buf durable, and then the index tell of it.
+// commit makes the frame in buf durable, and then adds it to the index.
 func (l *Log) commit(records uint32) error {
 	at, err := l.writeFrame(records)
 	if err != nil {
 		return l.fail(err)
 	}
 	//mutant:skip wal-idle-tail-not-sealed
-	l.unvouched = true
+	l.unconfirmed = true
 	l.publish(at)
 	l.position.Store(l.lsn - 1)
 	err = l.summarize(l.staged, false)
@@ -238,8 +238,8 @@ func (l *Log) writeFrame(records uint32) (at int64, err error) {
 	return at, nil
 }
 
-// put writes and syncs the log's next frame, whose payload stands in b after its header's place, and returns b,
-// padded.
+// put writes and syncs the log's next frame, whose payload stands in b after its header's reserved space, and returns
+// b, padded.
 func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error) {
 	b = l.seal(s, b, records)
 	if err := l.clearAhead(s, at, int64(len(b))); err != nil {
@@ -277,7 +277,8 @@ func (l *Log) clock(t *time.Time) {
 	}
 }
 
-// seal makes b, in which a payload stands after the header's place, the log's next frame: whole blocks for segment s.
+// seal makes b, in which a payload stands after the header's reserved space, the log's next frame: whole blocks for
+// segment s.
 func (l *Log) seal(s *segment, b []byte, records uint32) []byte {
 	f := frame{
 		payload: len(b) - frameHeaderBytes, records: records, prevCRC: l.crc, seq: s.seq, lsn: l.lsn,
@@ -297,7 +298,7 @@ var zeroBlock [blockBytes]byte
 // appendZeroes appends less than a block of zeros.
 func appendZeroes(b []byte, n int) []byte { return append(b, zeroBlock[:n]...) }
 
-// publish makes the index tell of the frame at offset at, which is durable now.
+// publish makes the index refer to the frame at offset at, which is durable now.
 func (l *Log) publish(at int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -309,21 +310,21 @@ func (l *Log) publish(at int64) {
 	}
 }
 
-// Vouch notes on disk that the last frame is durable, unless something there says so already. The next Append would
-// note it too; so call it when the log has been idle for some seconds. Until then recovery cannot tell damage to the
-// last frame from an interrupted write. It costs a write and a sync.
+// Vouch confirms durability: it records on disk that the last frame is durable, unless something there says so already.
+// The next Append would record it too; so call it when the log has been idle for some seconds. Until then recovery
+// cannot distinguish corruption to the last frame from an interrupted write. It costs a write and a sync.
 func (l *Log) Vouch() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.failure(); err != nil {
 		return err
 	}
-	return l.vouch()
+	return l.confirmDurable()
 }
 
-// vouch writes a frame of no records. Its syncedLSN is what matters.
-func (l *Log) vouch() error {
-	if !l.unvouched {
+// confirmDurable writes a frame of no records. Its syncedLSN is what matters.
+func (l *Log) confirmDurable() error {
+	if !l.unconfirmed {
 		return nil
 	}
 	l.buf = nil // the log is idle, and a burst should not hold its memory
@@ -334,7 +335,7 @@ func (l *Log) vouch() error {
 	if err := l.summarize(nil, true); err != nil {
 		return l.fail(err)
 	}
-	l.unvouched = false
+	l.unconfirmed = false
 	return nil
 }
 
@@ -399,7 +400,7 @@ func (l *Log) Close() error {
 	l.rotation.Unlock()
 	var err error
 	if l.failure() == nil {
-		if err = l.vouch(); err == nil {
+		if err = l.confirmDurable(); err == nil {
 			err = l.sealSummary()
 		}
 	}
@@ -444,8 +445,8 @@ func (l *Log) failure() error {
 	return l.err
 }
 
-// Open recovers the log in dir, or makes an empty one. It takes no lock: the caller sees to it that a folder has one
-// log. It fails with an error that wraps ErrCorrupt if bytes are damaged that were durable, and with one that wraps
+// Open recovers the log in dir, or makes an empty one. It takes no lock: the caller ensures that a directory has one
+// log. It fails with an error that wraps ErrCorrupt if bytes are corrupt that were durable, and with one that wraps
 // ErrUnsupported if a newer version wrote them; nothing is changed then.
 func Open(fs vfs.FS, dir string, o Options) (*Log, error) { return open(fs, dir, o, 0) }
 
@@ -468,7 +469,7 @@ func open(fs vfs.FS, dir string, o Options, position uint64) (*Log, error) {
 
 func newLog(fs vfs.FS, dir string, o Options) *Log {
 	return &Log{
-		folder:   folder{fs: fs, dir: dir, id: o.ID},
+		logDir:   logDir{fs: fs, dir: dir, id: o.ID},
 		options:  o,
 		seed:     logSeed(o.ID),
 		groups:   make(map[raft.GroupID]*group),

@@ -198,7 +198,7 @@ func TestLargeBatches(t *testing.T) {
 	}
 }
 
-// A log of few small entries takes little room, however many batches they come in.
+// A log of few small entries takes little space, however many batches they come in.
 func TestLightLogStaysSmall(t *testing.T) {
 	l := mustOpen(t, memfs.New(), Options{})
 	most := int64(0)
@@ -439,7 +439,7 @@ func TestClose(t *testing.T) {
 }
 
 // After a write that failed Close writes nothing. A frame that vouches for the one that is not there would make
-// the next start refuse a log in which everything is that was acknowledged.
+// the next start reject a log in which everything is that was acknowledged.
 func TestD3_CloseAfterAFailureVouchesForNothing(t *testing.T) {
 	for _, op := range []memfs.Op{memfs.OpWriteAt, memfs.OpSync} {
 		d := memfs.New()

@@ -10,7 +10,7 @@ import (
 // pinnedMin, are together less alive than one part in aliveParts.
 //
 // Once there are so many segments, this bounds all but the last one to aliveParts times what is alive in them, and
-// what is moved is a small part of what is freed. A log that is busy and forgets its beginning is left alone: only
+// what is moved is a small part of what is freed. A log that is busy and compacts its prefix is left alone: only
 // its oldest segment is partly dead, and soon it is wholly dead.
 const (
 	aliveParts = 5
@@ -88,12 +88,12 @@ func (l *Log) isWorthMoving() bool {
 	return false
 }
 
-// movePieces moves what is still alive of the pieces, in one frame. It reports whether there was room for that: moving
+// movePieces moves what is still alive of the pieces, in one frame. It reports whether there was space for that: moving
 // never makes a segment, because to fail in that would stop the log.
 func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
 	entries := make([][]raft.Entry, len(pieces))
 	for i, p := range pieces {
-		if entries[i], err = p.read(l.folder); l.tolerates(p.segment, err) {
+		if entries[i], err = p.read(l.logDir); l.tolerates(p.segment, err) {
 			return false, nil
 		} else if err != nil {
 			return false, l.fail(err)

@@ -13,7 +13,7 @@ import (
 )
 
 // Groups come and go: of eight, two are busy at a time, and the others' entries are wherever they were written. The log
-// takes no more room than doc.go promises, and holds what it should.
+// takes no more space than doc.go promises, and holds what it should.
 func TestColdGroupsPinNothing(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 8))
 	d := memfs.New()
@@ -168,11 +168,11 @@ func TestMovesThatComeTooLate(t *testing.T) {
 }
 
 // While entries that are to be moved are read, an Append fails. The entries must not be written then. After a
-// frame that is not there the next start would take them for damage, and refuse a log in which everything is that
+// frame that is not there the next start would take them for corruption, and reject a log in which everything is that
 // was acknowledged.
 func TestD3_NothingIsMovedAfterAFailure(t *testing.T) {
 	d, l, m := pinned(t, put(2, 1, 1, "a"))
-	m = fill(t, l, m, 1, 3) // into a segment that has room
+	m = fill(t, l, m, 1, 3) // into a segment that has free space
 	pieces := l.movable(1)
 	fault := &memfs.Fault{N: 1, Err: syscall.EIO, Match: func(op memfs.Op, _ string) bool { return op == memfs.OpSync }}
 	d.SetHook(func(op memfs.Op, name string) error {

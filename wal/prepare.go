@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// segmentGrowth is how many times larger than the segment in use the next one can be. A log begins small: most
+	// segmentGrowth is how many times larger than the segment in use the next one can be. A log starts small: most
 	// logs need no more, and where blocks cannot be reserved a caller waits for zeros.
 	segmentGrowth = 4
 	// prepareTries is how often Prepare tries for a segment while one is filled, if it fails.
@@ -36,7 +36,7 @@ type spare struct {
 // while it changes Stats.Moved or Stats.Bytes.
 //
 // If it fails with an error that wraps ErrFailed, the log has stopped. After any other error, such as a full disk,
-// the log goes on while its segment has room. Calls that follow return the same error until trying again makes
+// the log goes on while its segment has free space. Calls that follow return the same error until trying again makes
 // sense.
 func (l *Log) Prepare() error {
 	l.preparing.Lock()
@@ -55,11 +55,11 @@ func (l *Log) Prepare() error {
 }
 
 // giveBack removes the oldest segments of which nothing is alive from the log, durably one after the other, because
-// recovery takes a gap for damage. The entries that are alive are in the others, and so is what is to be known of the
-// groups: each segment restates it.
+// recovery takes a gap for corruption. The entries that are alive are in the others, and so is what is to be known of
+// the groups: each segment restates it.
 func (l *Log) giveBack() error {
 	for s := l.takeDead(); s != nil; s = l.takeDead() {
-		l.prepareErr = nil // there may be room now
+		l.prepareErr = nil // there may be free space now
 		var err error
 		if l.wantsSpare(s) {
 			err = l.recycle(s)
@@ -192,7 +192,7 @@ func (l *Log) prepareNext() error {
 	if err := l.name(s.temp, seq); errors.Is(err, fs.ErrNotExist) {
 		return s.file.Close() // the spare was deleted, and the next call makes another one
 	} else if err != nil {
-		// What the folder holds after a crash is unknown now, and a later success would say nothing of it.
+		// What the directory holds after a crash is unknown now, and a later success would say nothing of it.
 		return l.fail(errors.Join(err, s.file.Close()))
 	}
 	l.next = &segment{seq: seq, file: s.file, size: s.size, zeroed: s.zeroed}
@@ -218,7 +218,7 @@ func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 	return s, nil
 }
 
-// rotate starts the next segment, which has room for a frame of frameBytes. The segment becomes part of the log with
+// rotate starts the next segment, which has space for a frame of frameBytes. The segment becomes part of the log with
 // its first frame, which restates all groups: only then can those before it go.
 func (l *Log) rotate(frameBytes int64) error {
 	var restated []byte

@@ -53,7 +53,7 @@ func bytesOf(t testing.TB, d *memfs.FS) (bytes int64) {
 	return bytes
 }
 
-// However long a log is used, its folder has room for what is alive, the segment in use, and the spares; opening
+// However long a log is used, its directory has space for what is alive, the segment in use, and the spares; opening
 // it reads no more than that, and using it writes no zeros any more.
 func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
 	d := memfs.New()
@@ -244,7 +244,7 @@ func TestD11_OldFrameThatFitsAlmost(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		edit func(f *frame)
-		want string // if the log is refused
+		want string // if the log is rejected
 	}{
 		{"a frame of another segment", func(f *frame) { f.seq-- }, ""},
 		{"an older frame", func(f *frame) { f.lsn-- }, ""},
@@ -311,7 +311,7 @@ func TestReadersKeepTheirSegment(t *testing.T) {
 	holds(t, d, small, m)
 }
 
-// What frees room on a full disk is tried first, and then the next segment is tried for again.
+// What frees space on a full disk is tried first, and then the next segment is tried for again.
 func TestD9_GivingBackMakesRoom(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -330,7 +330,7 @@ func TestD9_GivingBackMakesRoom(t *testing.T) {
 	holds(t, d, small, m)
 }
 
-// A segment that is removed makes room, too: the next one is tried for at once, and not only when much more was
+// A segment that is removed frees space, too: the next one is tried for at once, and not only when much more was
 // appended.
 func TestD9_RemovingMakesRoom(t *testing.T) {
 	const more = 16 * blockBytes
@@ -441,7 +441,7 @@ func TestZeroesAheadWhereNothingWasWritten(t *testing.T) {
 	}
 }
 
-// When a name could not be made durable nothing is known of the folder, whatever a later call reports. So the log
+// When a name could not be made durable nothing is known of the directory, whatever a later call reports. So the log
 // stops, as after a failed write.
 func TestD3_NameThatIsNotDurableStopsTheLog(t *testing.T) {
 	for n := 1; ; n++ {
@@ -519,7 +519,7 @@ func TestHalfMadeSegmentGivesWay(t *testing.T) {
 	holds(t, d, small, m)
 }
 
-// Stats answers at any moment, also while a segment is being started. On a stuck disk that takes for ever, and is
+// Stats responds at any moment, also while a segment is being started. On a stuck disk that takes for ever, and is
 // why people ask.
 func TestStatsWhileTheDiskWorks(t *testing.T) {
 	d := memfs.New()

@@ -33,7 +33,7 @@ func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]r
 	es := make([]raft.Entry, 0, count)
 	var bytes uint64
 	for _, p := range pieces {
-		got, err := p.read(l.folder)
+		got, err := p.read(l.logDir)
 		if l.tolerates(p.segment, err) {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func unpin(pieces []piece) {
 }
 
 // read reads the record back and verifies that it is still what was written.
-func (p piece) read(d folder) ([]raft.Entry, error) {
+func (p piece) read(d logDir) ([]raft.Entry, error) {
 	b := make([]byte, p.length)
 	if _, err := p.segment.file.ReadAt(b, int64(p.offset)); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read group %d from entry %d: %w", p.group, p.first, err)

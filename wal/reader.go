@@ -12,8 +12,8 @@ import (
 // Reader reads a log to which nobody appends, and changes nothing on disk.
 type Reader struct{ log *Log }
 
-// Read reads the log in dir as Open would recover it, and fails as Open does. A folder that is not there is an empty
-// log. As for Open, the caller sees to it that nobody else uses the folder.
+// Read reads the log in dir as Open would recover it, and fails as Open does. A directory that is not there is an empty
+// log. As for Open, the caller ensures that nobody else uses the directory.
 func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 	if err := o.validate(); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func TestReadIsOpenWithoutChanges(t *testing.T) {
 	}
 }
 
-// TestReadRefusesDamage: a log that Open would refuse is not read either.
+// TestReadRefusesDamage: a log that Open would reject is not read either.
 func TestReadRefusesDamage(t *testing.T) {
 	f := startAfter(t, "open append append append")
 	disk := f.disk.KillClone()

@@ -12,7 +12,7 @@ import (
 )
 
 // recovery rebuilds a log from its files and decides, where bytes are not valid, between an interrupted write and
-// damage. The package documentation has the argument. Nothing on disk changes before it has decided.
+// corruption. The package documentation has the argument. Nothing on disk changes before it has decided.
 type recovery struct {
 	log      *Log
 	segments []*found // in use, by seq
@@ -155,7 +155,7 @@ func readFull(f vfs.File, b []byte, offset int64) error {
 	return err
 }
 
-// judgeHeaders tells which segments are in use. Behind them there may be one more, which was prepared.
+// judgeHeaders determines which segments are in use. Behind them there may be one more, which was prepared.
 func (r *recovery) judgeHeaders(files []*found) error {
 	used := 0
 	for i, f := range files {
@@ -221,7 +221,7 @@ func (r *recovery) loadFrame(f *found, at int64) ([]byte, error) {
 	return r.b[min(at, int64(len(r.b))):], err
 }
 
-// readSegments reads all frames, and tells Options.Recovering how far it is.
+// readSegments reads all frames, and reports progress to Options.Recovering.
 func (r *recovery) readSegments() error {
 	var done, total int64
 	for _, f := range r.segments {
@@ -295,7 +295,7 @@ func (r *recovery) hold(h *held) error {
 }
 
 // judgeEnd is called where the frames of segment i end: there is no frame r.lsn at offset at. It returns an error if
-// that frame was durable once, and nil if its write was interrupted or never begun.
+// that frame was durable once, and nil if its write was interrupted or never started.
 func (r *recovery) judgeEnd(i int, at int64) error {
 	f := r.segments[i]
 	if err := r.load(f, f.size); err != nil {
@@ -303,27 +303,28 @@ func (r *recovery) judgeEnd(i int, at int64) error {
 	}
 	if i < len(r.segments)-1 {
 		next := r.segments[i+1]
-		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though %s continues frame %d",
+		return r.corruptionError(f, at, fmt.Sprintf("there is no valid frame %d, though %s continues frame %d",
 			r.lsn, segmentName(next.seq), next.header.firstLSN-1))
 	}
 	if i == 0 && at == blockBytes && r.lsn > 1 {
-		return r.damaged(f, at,
+		return r.corruptionError(f, at,
 			fmt.Sprintf("there is no valid frame %d, though it is the checkpoint of segments that were removed", r.lsn))
 	}
 	if f.header.syncedLSN > r.lsn {
-		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though the segment was created with it",
+		return r.corruptionError(f, at, fmt.Sprintf(
+			"there is no valid frame %d, though the segment was created with it",
 			r.lsn))
 	}
 	//mutant:false wal-corruption-taken-for-torn-write
 	if p, later := r.nextFrame(f, at, r.lsn); p >= 0 {
-		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, "+
+		return r.corruptionError(f, at, fmt.Sprintf("there is no valid frame %d, "+
 			"though frame %d at offset %d was written after it", r.lsn, later.lsn, p))
 	}
 	return nil
 }
 
 // nextFrame finds the first valid frame from offset at on whose LSN is lsn or later. It looks at every block, because
-// a damaged frame does not say where the next one begins.
+// a corrupt frame does not say where the next one starts.
 func (r *recovery) nextFrame(f *found, at int64, lsn uint64) (int64, frame) {
 	for ; at < f.size; at += blockBytes {
 		if fr, _, ok := parseFrame(r.b[at:], f.seq, r.log.seed); ok && fr.lsn >= lsn {
@@ -346,7 +347,7 @@ func (r *recovery) judgeSpare() (reusable bool, err error) {
 	}
 	//mutant:false wal-corrupt-header-taken-for-unused
 	if p, fr := r.nextFrame(f, blockBytes, 0); p >= 0 {
-		return false, r.damaged(f, 0,
+		return false, r.corruptionError(f, 0,
 			fmt.Sprintf("invalid header, although frame %d at offset %d was written after it", fr.lsn, p))
 	}
 	return f.size >= segmentBytesMin && f.size%blockBytes == 0, nil

@@ -60,7 +60,7 @@ func (r *recovery) resume(reusable bool) error {
 	return nil
 }
 
-// firstFrames makes the frames that segment s begins with, and settles the held one.
+// firstFrames makes the frames that segment s starts with, and settles the held one.
 func (r *recovery) firstFrames(s *segment) (frames []byte, err error) {
 	l := r.log
 	if l.lsn > 1 {

@@ -122,7 +122,7 @@ func rewrite(t testing.TB, d *memfs.FS, name string, b []byte) {
 	}
 }
 
-// refused opens a damaged log, which must fail, and change nothing: it must fail again in the same way.
+// refused opens a corrupt log, which must fail, and change nothing: it must fail again in the same way.
 func refused(t testing.TB, d *memfs.FS) *CorruptError {
 	t.Helper()
 	d.SetHook(func(op memfs.Op, name string) error {
@@ -172,8 +172,8 @@ func TestD2_RotInTheMiddleIsRefused(t *testing.T) {
 // place is a block of a segment.
 type place struct{ segment, block int }
 
-// Each byte of each block, and the log in each state: damage is refused; it is cut off where nothing on disk says that
-// the bytes were durable, which is so for the last frame until the next one, Vouch, Close or Open; and it does no
+// Each byte of each block, and the log in each state: corruption is rejected; it is cut off where nothing on disk says
+// that the bytes were durable, which is so for the last frame until the next one, Vouch, Close or Open; and it does no
 // harm where the bytes say nothing.
 func TestD2_AnyByte(t *testing.T) {
 	const harmless, cut = "harmless", "cut"
@@ -490,7 +490,7 @@ func TestReadBackFindsRot(t *testing.T) {
 	}
 }
 
-// Random damage of a random log: never a panic, never a log that there never was.
+// Random corruption of a random log: never a panic, never a log that there never was.
 func TestD2_RandomDamage(t *testing.T) {
 	seeds := 40
 	if raced {
@@ -525,7 +525,7 @@ func TestD2_RandomDamage(t *testing.T) {
 				}
 				continue
 			}
-			// Where the damage reaches to the end of the log, it is cut like an interrupted write.
+			// Where the corruption reaches to the end of the log, it is cut like an interrupted write.
 			if !slices.ContainsFunc(f.history, func(m model) bool { return m.diff(l) == nil }) {
 				t.Fatalf("seed %d: the log was never so: %+v", seed, l.Groups())
 			}
@@ -534,7 +534,7 @@ func TestD2_RandomDamage(t *testing.T) {
 }
 
 // Append has started a segment, and before its own frame is durable Prepare gives back all others. What is known
-// of the groups is then in one frame, and nothing follows it. If that frame is damaged, terms and votes are lost,
+// of the groups is then in one frame, and nothing follows it. If that frame is corrupt, terms and votes are lost,
 // and the log is not taken for an empty one.
 func TestD2_OnlyTheRestatementIsLeft(t *testing.T) {
 	d := memfs.New()
@@ -555,7 +555,7 @@ func TestD2_OnlyTheRestatementIsLeft(t *testing.T) {
 	refused(t, d)
 }
 
-// Any number of the oldest segments may be missing, if nothing in them is alive; else the log is refused, and what is
+// Any number of the oldest segments may be missing, if nothing in them is alive; else the log is rejected, and what is
 // missing is named.
 func TestMissingOldestSegments(t *testing.T) {
 	seeds, refusals, losses := 40, 0, 0

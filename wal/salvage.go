@@ -26,7 +26,7 @@ type Salvaged struct {
 	// Complete: the ends of the logs are known too. Otherwise any group may have had more entries, up to its term.
 	Complete bool
 
-	folder
+	logDir
 	summary summary
 	extents map[raft.GroupID][]extent // ascending and disjoint, once Salvage has returned
 }
@@ -50,7 +50,7 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
 	s := &Salvaged{
-		Summarized: known.intact, folder: folder{fs: fsys, dir: dir, id: o.ID}, summary: known,
+		Summarized: known.intact, logDir: logDir{fs: fsys, dir: dir, id: o.ID}, summary: known,
 		extents: map[raft.GroupID][]extent{},
 	}
 	scan := scanner{Salvaged: s, seed: logSeed(o.ID), unsure: map[raft.GroupID]bool{}}
@@ -291,7 +291,7 @@ func (s *Salvaged) read(id raft.GroupID, x extent) ([]raft.Entry, error) {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
 	defer f.Close()
-	return piece{span: x.record, group: id, segment: &segment{seq: x.segment, file: f}, last: x.last}.read(s.folder)
+	return piece{span: x.record, group: id, segment: &segment{seq: x.segment, file: f}, last: x.last}.read(s.logDir)
 }
 
 // WriteSummary stores Groups and Complete in a new summary, for a later Salvage of the same segments.

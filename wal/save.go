@@ -8,21 +8,21 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Save is what one group wants to be durable, in this order: its hard state, where its log begins, its entries. All of
+// Save is what one group wants to be durable, in this order: its hard state, where its log starts, its entries. All of
 // a Save is durable, or nothing.
 type Save struct {
 	Group     raft.GroupID
 	HardState raft.HardState // always the current one, changed or not
 
-	// First, unless it is zero, says that the log begins with entry First, whose predecessor has BaseTerm (0 only
+	// First, unless it is zero, says that the log starts with entry First, whose predecessor has BaseTerm (0 only
 	// if First is 1): what is before may be forgotten. First never goes back, and is at most the index after the
 	// log's last one, unless with Reset.
 	First    raft.Index
 	BaseTerm raft.Term
-	// Reset voids all that was in the log before this Save, also entries from First on: a snapshot took its place.
+	// Reset voids all that was in the log before this Save, also entries from First on: a snapshot replaced it.
 	Reset bool
 
-	// Entries may begin at or below the log's last index: they then supersede the entry at their first index and all
+	// Entries may start at or below the log's last index: they then supersede the entry at their first index and all
 	// after it.
 	Entries []raft.Entry
 }
@@ -37,8 +37,8 @@ type staged struct {
 // recordBytesMax is about how much data is put into one record, because a record is read back as a whole.
 const recordBytesMax = 64 << 10
 
-// encode puts the batch's records after the frame header's place in buf and lists what they do in staged. Each Save is
-// checked against what those before it leave, before it is on disk for ever.
+// encode puts the batch's records after the frame header's reserved space in buf and lists what they do in staged. Each
+// Save is checked against what those before it leave, before it is on disk for ever.
 func (l *Log) encode(batch []Save) (records uint32) {
 	l.resetBuf()
 	l.staged = l.staged[:0]

@@ -19,7 +19,7 @@ type segment struct {
 	seq  uint64
 	file vfs.File
 	size int64 // bytes, a multiple of blockBytes
-	live int64 // bytes of records in it that the index tells of; guarded by Log.mu
+	live int64 // bytes of records in it that the index refers to; guarded by Log.mu
 	end  int64 // of its durable frames; guarded by Log.mu
 
 	corrupt bool // guarded by Log.mu
@@ -28,7 +28,7 @@ type segment struct {
 	// clearAhead.
 	zeroed int64
 
-	// readers is how many records are being read in the file. It rises under Log.mu, while the index tells of the
+	// readers is how many records are being read in the file. It rises under Log.mu, while the index refers to the
 	// record.
 	readers atomic.Int32
 }
@@ -44,7 +44,7 @@ const (
 	segmentBytesSmall = 1 << 20
 	// segmentBytesLight is the size of a segment while fewer bytes than that are alive in the whole log. Each batch
 	// takes a block at least. So a log of few small entries goes through many segments, and would otherwise take
-	// hundreds of times more room than its entries.
+	// hundreds of times more space than its entries.
 	segmentBytesLight = 4 << 20
 	sparesMaxLight    = 2
 	segmentBytesMin   = 2 * blockBytes
@@ -129,19 +129,19 @@ func parseHeader(b []byte) (header, error) {
 	}, nil
 }
 
-// folder makes the log's files.
-type folder struct {
+// logDir makes the log's files.
+type logDir struct {
 	fs  vfs.FS
 	dir string
 	id  uint64
 }
 
-func (d folder) path(name string) string { return path.Join(d.dir, name) }
+func (d logDir) path(name string) string { return path.Join(d.dir, name) }
 
 // createBlank makes a file that reads as zeros under a temporary name, and syncs it. Its blocks are reserved, so
-// that appending to it cannot fail for lack of room. They are zeroed up to the offset that is returned: see
+// that appending to it cannot fail for lack of free space. They are zeroed up to the offset that is returned: see
 // clearAhead.
-func (d folder) createBlank(temp string, size int64) (f vfs.File, zeroed int64, err error) {
+func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, err error) {
 	name := d.path(temp)
 	f, err = d.fs.Create(name)
 	if errors.Is(err, fs.ErrExist) { // left by a failure that could not remove it either
@@ -160,7 +160,7 @@ func (d folder) createBlank(temp string, size int64) (f vfs.File, zeroed int64, 
 		err = f.Sync()
 	}
 	if err != nil {
-		// The file was never in use, so its failure says nothing of the log: give back the room.
+		// The file was never in use, so its failure says nothing of the log: free its space.
 		return nil, 0, errors.Join(err, f.Close(), d.fs.Remove(name))
 	}
 	return f, zeroed, nil
@@ -201,9 +201,9 @@ func (l *Log) clearAhead(s *segment, at, frameBytes int64) error {
 	return err
 }
 
-// name gives a file that is complete and synced its place in the log, durably. Files have a segment's name only then,
-// so a file of that name that is too short or has no header was damaged, or has never been in use.
-func (d folder) name(temp string, seq uint64) error {
+// name adds a complete, synced file to the log, durably. Files have a segment's name only then,
+// so a file of that name that is too short or has no header was corrupt, or has never been in use.
+func (d logDir) name(temp string, seq uint64) error {
 	if err := d.fs.Rename(d.path(temp), d.path(segmentName(seq))); err != nil {
 		return err
 	}
@@ -212,8 +212,8 @@ func (d folder) name(temp string, seq uint64) error {
 }
 
 // start makes a blank segment part of the log. It syncs the header before any frame follows: a header that is not
-// valid then tells of damage if there are frames, and of an unused segment if there are none.
-func (d folder) start(s *segment, h header) error {
+// valid then indicates corruption if there are frames, and an unused segment if there are none.
+func (d logDir) start(s *segment, h header) error {
 	h.id, h.seq, h.size = d.id, s.seq, uint64(s.size)
 	var block [blockBytes]byte
 	h.seal(block[:])

@@ -43,7 +43,7 @@ func startAfter(t *testing.T, words string) *life {
 
 // A start fails, or loses power, at any operation. The log that it leaves opens and has everything, whichever
 // sectors and names survive of those that were not synced. If a segment was prepared the start takes its file,
-// perhaps for another number: under the old one it would be refused.
+// perhaps for another number: under the old one it would be rejected.
 func TestCrashAtEveryOperationOfAStart(t *testing.T) {
 	seeds := 20
 	if raced {

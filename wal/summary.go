@@ -36,7 +36,7 @@ type summaryWriter struct {
 	noted   bool // NoteMembers has written a record since the last fsync
 }
 
-// summarized is what the summary has of a group, as far as needed to tell what has changed.
+// summarized is what the summary has of a group, as far as needed to determine what has changed.
 type summarized struct {
 	position  uint64
 	hardState raft.HardState
@@ -198,7 +198,7 @@ func (l *Log) rewriteSummary() error {
 // writeSummaryFile atomically replaces a file by one of the given size that starts with b, and returns it open.
 func writeSummaryFile(fsys vfs.FS, name string, b []byte, size int64) (vfs.File, error) {
 	dir, temp := path.Dir(name), name+".new"
-	f, _, err := folder{fs: fsys, dir: dir}.createBlank(path.Base(temp), size)
+	f, _, err := logDir{fs: fsys, dir: dir}.createBlank(path.Base(temp), size)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func RemoveSummary(fsys vfs.FS, name string) error {
 }
 
 // checkSummary returns an error if the log ends before a batch that the summary knows to have been durable. The
-// segments alone cannot tell that from a torn write.
+// segments alone cannot distinguish that from a torn write.
 func (r *recovery) checkSummary() error {
 	l := r.log
 	s, err := readSummary(l.fs, l.options.Summary, l.id)

@@ -192,7 +192,7 @@ func (f *file) opened(err error) (vfs.File, error) {
 	return f, nil
 }
 
-// nameNow is the name that hooks and errors tell: a file that was renamed is known by its new one.
+// nameNow is the name that hooks and errors report: a file that was renamed is known by its new one.
 func (f *file) nameNow() string {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
@@ -230,7 +230,7 @@ func (f *file) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// WriteAt implements vfs.File. On a full disk it writes what there is room for.
+// WriteAt implements vfs.File. On a full disk it writes what there is space for.
 func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 	ran := false
 	err = f.do(OpWriteAt, func() error {
@@ -240,7 +240,7 @@ func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 		}
 		var full error
 		n = len(b)
-		if room := f.inode.now.size + f.disk.roomLocked() - off; int64(n) > room {
+		if room := f.inode.now.size + f.disk.freeBytesLocked() - off; int64(n) > room {
 			n, full = int(max(room, 0)), syscall.ENOSPC
 		}
 		f.inode.write(b[:n], off)
@@ -282,7 +282,7 @@ func (f *file) resize(size int64) error {
 	if size < 0 {
 		return fs.ErrInvalid
 	}
-	if size-f.inode.now.size > f.disk.roomLocked() {
+	if size-f.inode.now.size > f.disk.freeBytesLocked() {
 		return syscall.ENOSPC
 	}
 	f.inode.resize(size)

@@ -41,7 +41,7 @@ func (o nameOp) apply(names map[string]*inode) {
 	}
 }
 
-// in reports whether o changes one of the folders.
+// in reports whether o changes one of the directories.
 func (o nameOp) in(dirs map[string]bool) bool {
 	return o.removed != "" && dirs[path.Dir(o.removed)] || o.added != "" && dirs[path.Dir(o.added)]
 }
@@ -238,8 +238,9 @@ func (d *FS) SyncDir(dir string) error {
 	})
 }
 
-// syncNamesLocked makes the changes in dir durable. A rename between two folders becomes so with either of them, and
-// takes with it what was changed before in the other: else a crash could bring the old name back beside the new one.
+// syncNamesLocked makes the changes in dir durable. A rename between two directories becomes so with either of them,
+// and takes with it what was changed before in the other: else a crash could bring the old name back beside the new
+// one.
 func (d *FS) syncNamesLocked(dir string) {
 	dirs := map[string]bool{dir: true}
 	keep := make([]bool, len(d.pending))
@@ -302,8 +303,8 @@ func (l *lock) Close() error {
 	return nil
 }
 
-// roomLocked is how many bytes more the files may have.
-func (d *FS) roomLocked() int64 {
+// freeBytesLocked is the free space in bytes.
+func (d *FS) freeBytesLocked() int64 {
 	if d.capacity == 0 {
 		return 1 << 62
 	}

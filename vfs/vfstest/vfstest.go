@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Test runs the conformance tests. newFS returns a file system and the path of an empty folder in it; it is called
+// Test runs the conformance tests. newFS returns a file system and the path of an empty directory in it; it is called
 // once for every test.
 func Test(t *testing.T, newFS func(t *testing.T) (d vfs.FS, dir string)) {
 	tests := []struct {
