@@ -61,7 +61,7 @@ func (f frame) appendTo(b []byte) []byte {
 // frameReader reads the frames of a recording.
 type frameReader struct {
 	r   io.Reader
-	at  int64        // where raw begins
+	at  int64        // where raw starts
 	raw bytes.Buffer // the last frame; it grows with what comes, and not by what a length claims
 }
 
@@ -90,14 +90,14 @@ func (fr *frameReader) next() (frame, error) {
 	kind, n := fr.raw.Bytes()[0], binary.LittleEndian.Uint32(fr.raw.Bytes()[1:])
 	first := fr.at == int64(len(preamble))
 	if n > frameBytesMax || kind < kindImage || kind > kindEnd || first && kind != kindImage {
-		return frame{}, fr.damaged(fmt.Errorf("a frame of kind %d with %d bytes", kind, n))
+		return frame{}, fr.corruptionError(fmt.Errorf("a frame of kind %d with %d bytes", kind, n))
 	}
 	if err := fr.read(int(n) + crc32.Size); err != nil {
 		return frame{}, err
 	}
 	b, end := fr.raw.Bytes(), frameHeadBytes+n
 	if checksum(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
-		return frame{}, fr.damaged(errors.New("checksum mismatch"))
+		return frame{}, fr.corruptionError(errors.New("checksum mismatch"))
 	}
 	return frame{kind, b[frameHeadBytes:end]}, nil
 }
@@ -110,6 +110,6 @@ func (fr *frameReader) read(n int) error {
 	return err
 }
 
-func (fr *frameReader) damaged(err error) error {
+func (fr *frameReader) corruptionError(err error) error {
 	return fmt.Errorf("%w from byte %d on: %w", ErrDamaged, fr.at, err)
 }

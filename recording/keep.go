@@ -12,7 +12,7 @@ import (
 const (
 	// PartsInFile is the recommended number of parts per file. Divide the file's size by it to get Options.PartBytes.
 	PartsInFile = 8
-	// endBytes is the room that a file keeps for its last frame.
+	// endBytes is the space that a file keeps for its last frame.
 	endBytes = 512
 	// syncEvery is how often a file that grows is made durable.
 	syncEvery = time.Second
@@ -30,7 +30,7 @@ type Kept struct {
 //
 // If r fails before that, no file is left. If r fails later, as when the member crashes, the recording ends there
 // without an error.
-func Keep(path string, bytesMax int64, r io.Reader, begun func()) (Kept, error) {
+func Keep(path string, bytesMax int64, r io.Reader, started func()) (Kept, error) {
 	frames, err := newFrameReader(r)
 	if err != nil {
 		return Kept{}, err
@@ -39,30 +39,30 @@ func Keep(path string, bytesMax int64, r io.Reader, begun func()) (Kept, error) 
 	if err != nil {
 		return Kept{}, err
 	}
-	k := &keeper{path: path, room: bytesMax - endBytes}
+	k := &fileWriter{path: path, room: bytesMax - endBytes}
 	if k.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return Kept{}, err
 	}
 	if err := errors.Join(k.write([]byte(preamble)), k.add(f.kind, frames.raw.Bytes())); err != nil {
 		return Kept{}, errors.Join(err, k.file.Close(), os.Remove(path))
 	}
-	begun()
+	started()
 	if k.Ended, err = k.follow(frames); err == nil {
 		err = k.write(frame{kindEnd, []byte(k.Ended[:min(len(k.Ended), endBytes/2)])}.appendTo(nil))
 	}
 	return k.Kept, errors.Join(err, k.file.Sync(), k.file.Close())
 }
 
-type keeper struct {
+type fileWriter struct {
 	Kept
 	path   string
 	room   int64
 	file   *os.File
-	parts  []int64 // where each begins
+	parts  []int64 // where each starts
 	synced time.Time
 }
 
-func (k *keeper) follow(frames *frameReader) (ended string, err error) {
+func (k *fileWriter) follow(frames *frameReader) (ended string, err error) {
 	for {
 		f, err := frames.next()
 		if err != nil {
@@ -77,7 +77,7 @@ func (k *keeper) follow(frames *frameReader) (ended string, err error) {
 	}
 }
 
-func (k *keeper) add(kind byte, raw []byte) error {
+func (k *fileWriter) add(kind byte, raw []byte) error {
 	for k.Bytes+int64(len(raw)) > k.room {
 		if len(k.parts) < 2 {
 			return fmt.Errorf("a file of %d bytes is too small for this member's state", k.room+endBytes)
@@ -96,14 +96,14 @@ func (k *keeper) add(kind byte, raw []byte) error {
 	return k.file.Sync()
 }
 
-func (k *keeper) write(b []byte) error {
+func (k *fileWriter) write(b []byte) error {
 	n, err := k.file.Write(b)
 	k.Bytes += int64(n)
 	return err
 }
 
 // dropOld copies the newer parts to a file that then takes the name. So the name is that of a recording at any moment.
-func (k *keeper) dropOld() error {
+func (k *fileWriter) dropOld() error {
 	k.parts = k.parts[1:]
 	for len(k.parts) > 1 && k.Bytes-k.parts[1] >= k.room/2 {
 		k.parts = k.parts[1:]

@@ -37,7 +37,7 @@ type Replay struct {
 	e      encoder
 	core   *raft.Raft
 	zero   time.Time
-	step   Step     // the last one, or that under way
+	step   Step     // the last one, or that in progress
 	drawn  []uint64 // by the core, in this step
 }
 
@@ -62,7 +62,7 @@ func (p *Replay) Next() (Step, error) {
 		case kindEnd:
 			p.Ended, p.d.b = string(f.body), nil
 			if p.frames.read(1) == nil {
-				return Step{}, p.frames.damaged(errors.New("bytes follow its end"))
+				return Step{}, p.frames.corruptionError(errors.New("bytes follow its end"))
 			}
 			return Step{}, io.EOF
 		case kindImage:
@@ -81,11 +81,11 @@ func (p *Replay) Terms() []raft.TermRun { return *inside[[]raft.TermRun](p.core,
 // ElectionTicks returns the member's election timeout.
 func (p *Replay) ElectionTicks() int { return p.core.ElectionTicks() }
 
-// image begins a part. If no step is missing before it, the replay must have come to the same state by itself.
+// image starts a part. If no step is missing before it, the replay must have come to the same state by itself.
 func (p *Replay) image() (anew bool, err error) {
 	var h head
 	if p.d.get(today().head, &h); p.d.err != nil {
-		return false, p.frames.damaged(p.d.err)
+		return false, p.frames.corruptionError(p.d.err)
 	}
 	if p.layout, err = layoutOf(h); err != nil {
 		return false, err
@@ -100,7 +100,7 @@ func (p *Replay) image() (anew bool, err error) {
 		p.d.fail("duplicate section")
 	}
 	if p.d.err != nil {
-		return false, p.frames.damaged(p.d.err)
+		return false, p.frames.corruptionError(p.d.err)
 	}
 	if p.core != nil {
 		if s.Missed = h.Steps - p.step.Number; s.Missed == 0 {
@@ -123,7 +123,7 @@ func (p *Replay) take() error {
 	}
 	rest := p.d.b
 	if p.d.get(p.layout.outcome, &s.Outcome); p.d.err != nil {
-		return p.frames.damaged(p.d.err)
+		return p.frames.corruptionError(p.d.err)
 	}
 	s.Input, s.Values, p.drawn = c.Input, c.Values, nil
 	if clock, ok := c.Input.(Clock); ok {

@@ -16,7 +16,7 @@ import (
 const (
 	// queueBytesMax bounds what waits on a tape for its writer, up to one step or image more.
 	queueBytesMax = 8 << 20
-	// valueBytesMax is how much of the beginning of a command is kept.
+	// valueBytesMax is how much of the start of a command is kept.
 	valueBytesMax = 1 << 10
 	// stepsBytes is the size from which steps go into the next frame.
 	stepsBytes = 32 << 10
@@ -39,11 +39,11 @@ type Tape struct {
 	// Owned by the core's goroutine.
 	options Options
 	head    head
-	step    encoder // the step under way
+	step    encoder // the step in progress
 	call    call    // scratch
 	outcome Outcome // scratch
 	left    int     // bytes of steps until the next part
-	missing bool    // steps were missed since the last part began
+	missing bool    // steps were missed since the last part started
 
 	why  atomic.Pointer[error] // it has ended
 	wake chan struct{}
@@ -67,11 +67,11 @@ func NewTape(o Options) *Tape {
 // never started, w then holds a complete recording.
 func (t *Tape) Copy(ctx context.Context, w io.Writer) error {
 	defer context.AfterFunc(ctx, func() { t.End(context.Cause(ctx)) })()
-	for b, begun := []byte(preamble), false; ; time.Sleep(gatherTime) {
+	for b, started := []byte(preamble), false; ; time.Sleep(gatherTime) {
 		<-t.wake
 		why := t.why.Load() // before the frames are taken, so that none is left
 		frames := t.take()
-		if begun = begun || len(frames) > 0; begun && why != nil {
+		if started = started || len(frames) > 0; started && why != nil {
 			frames = append(frames, frame{kindEnd, []byte((*why).Error())})
 		}
 		for _, f := range frames {
@@ -165,7 +165,7 @@ func (t *Tape) endStep(c *Core, o Outcome) {
 	}
 }
 
-// valuesOf returns the beginnings of the commands that an input brings, of as many as fit into a frame of steps. It is
+// valuesOf returns the prefixes of the commands that an input brings, of as many as fit into a frame of steps. It is
 // the only way by which what clients have written gets into a recording.
 func valuesOf(in Input) (values []string) {
 	room := stepsBytes

@@ -12,7 +12,7 @@ type Recorder struct {
 	mu   sync.Mutex
 	hops []Hop
 	max  int
-	lost int // that there was no room for
+	lost int // that there was no space for
 }
 
 // NewRecorder returns a recorder whose times count from start. Use one per member, because members report concurrently.

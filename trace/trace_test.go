@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// story is the way of entries 5 to 6 through three members, in microseconds; n1 leads. n2 answers before n1's
+// story is the way of entries 5 to 6 through three members, in microseconds; n1 leads. n2 responds before n1's
 // disk, n3 after it.
 var story = []Hop{
 	{At: 2, Step: Taken, Node: 1}, {At: 3, Step: Stepped, Node: 1},

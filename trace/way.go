@@ -90,7 +90,7 @@ func spansOf(hops []Hop) spans {
 	hops = slices.Clone(hops)
 	slices.SortStableFunc(hops, func(a, b Hop) int { return cmp.Compare(a.At, b.At) })
 	all := spans{}
-	last := map[place]time.Duration{} // of the steps without places in the log
+	last := map[place]time.Duration{} // of the steps without log indexes
 	for _, h := range hops {
 		switch {
 		case h.Last == 0:
@@ -117,7 +117,7 @@ func (s spans) add(p place, h Hop, at time.Duration) {
 	}
 }
 
-// at tells when the entry came to the place.
+// at returns when the entry came to the place.
 func (s spans) at(step Step, node, peer raft.NodeID, i raft.Index) (at time.Duration, ok bool) {
 	all := s[place{step, node, peer}]
 	n, _ := slices.BinarySearchFunc(all, i, func(s span, i raft.Index) int { return cmp.Compare(s.last, i) })

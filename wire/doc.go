@@ -6,7 +6,7 @@
 // testdata keep it: bytes that exist do not change their meaning; a change is a new kind, a new flag or a new Version.
 //
 // Encoders append to a slice of the caller's and cannot fail: what they are given, this program made. Decoders take
-// bytes that a disk or a stranger may have made. They check a length before they allocate for it, accept nothing
+// bytes that a disk or an untrusted peer may have made. They check a length before they allocate for it, accept nothing
 // but what the encoder would have written (so equal values have equal bytes), and need at most about sixteen bytes
 // of memory for a byte of input. What they return shares the input's memory; nobody may change either afterwards.
 //

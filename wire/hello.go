@@ -14,19 +14,19 @@ import (
 // Version is that of the hello's body, of frames and of packets. Two members that talk agree on it.
 const Version = 1
 
-// Hello is the first thing that the dialler of a connection says. The acceptor replies with an Answer; after an
-// accepting one the dialler sends frames.
+// Hello is the first handshake message, sent by the dialler of a connection. The acceptor replies with an Answer; after
+// an accepting one the dialler sends frames.
 //
 // A Hello with ClusterID and From zero is no member's, and is a question: which cluster is this, and which of its
-// members is reached at Address? A server asks it that is to join and knows only addresses. It is answered with
+// members is reached at Address? A server asks it that is to join and knows only addresses. The response is
 // Told, and the connection ends. See also AboutConversations.
 type Hello struct {
 	ClusterID   uint64
 	From, To    raft.NodeID
-	Incarnation uint64 // of From's data folder
-	Boot        uint64 // drawn anew each time From's process starts; tells a restart from a lost connection
+	Incarnation uint64 // of From's data directory
+	Boot        uint64 // drawn anew each time From's process starts; distinguishes a restart from a lost connection
 	Class       Class  // of the connection that it opens
-	// Address is where others reach From, as host:port, so that a member that does not know it can answer; empty if it
+	// Address is where others reach From, as host:port, so that a member that does not know it can respond; empty if it
 	// cannot say. It has at most AddressBytesMax bytes, each a visible character of ASCII.
 	Address string
 }
@@ -41,7 +41,7 @@ func CheckAddress(address string) error {
 		return fmt.Errorf("address of %d bytes, it can have %d", len(address), AddressBytesMax)
 	}
 	for i := range len(address) {
-		// People will read it in logs, where a line's end would let a stranger write lines of his own.
+		// People will read it in logs, where a newline would let an untrusted peer forge log lines.
 		if c := address[i]; c <= ' ' || c > '~' {
 			return fmt.Errorf("address %q has a character that no address has", address)
 		}
@@ -60,13 +60,13 @@ const (
 	Classes = iota // how many there are
 )
 
-// Conversation is the class of a connection that belongs to the programs of the two members once it is accepted: no
-// frame is on it. There can be many.
+// Conversation is the class of a peer stream: a connection that belongs to the applications of the two members once it
+// is accepted: no frame is on it. There can be many.
 const Conversation Class = 2
 
 // AboutConversations is the Address of a question before a hello of the class Conversation, which members of
 // 0.1.0 take for malformed. They find nobody at this address, and the connection ends as after any
-// question. A member that knows conversations answers with its own id, and reads the hello on the same connection.
+// question. A member that supports peer streams responds with its own id, and reads the hello on the same connection.
 const AboutConversations = "+conversation"
 
 // AsMember starts the Address of a question that only one member may ask. That member's ID follows, in hexadecimal, and
@@ -95,9 +95,9 @@ const (
 	WrongCluster             // the acceptor is of another cluster
 	WrongMember              // the acceptor is not the member that the dialler wanted
 	UnknownSender            // the acceptor takes no connections from the dialler's id
-	WrongIncarnation         // the acceptor knows the dialler's id with another data folder
-	Told                     // the hello was a question, and this is no refusal but what was asked for
-	NotTaken                 // the acceptor's program takes no conversations, or no more for now
+	WrongIncarnation         // the acceptor knows the dialler's id with another data directory
+	Told                     // the hello was a query, and this is its result, not a rejection
+	NotTaken                 // the acceptor's application accepts no peer streams, or no more for now
 )
 
 var verdicts = [...]string{
@@ -118,16 +118,16 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("Verdict(%d)", uint8(v))
 }
 
-// Answer is the acceptor's reply to a Hello.
+// Answer is the handshake response: the acceptor's reply to a Hello.
 type Answer struct {
 	Verdict Verdict
-	// With Accepted: the acceptor's data folder and process, and how many bytes it takes in a frame's payload.
+	// With Accepted: the acceptor's data directory and process, and how many bytes it takes in a frame's payload.
 	Incarnation   uint64
 	Boot          uint64
 	FrameBytesMax uint32
 	// With Told: the acceptor's cluster, its member at the address of the question, zero if there is none, and the
-	// place in the log of the configuration that says so: of two that disagree the later one is right. Incarnation
-	// is that of the member's data folder, if it has shown one.
+	// log index of the configuration that says so: of two that disagree the later one is right. Incarnation
+	// is that of the member's data directory, if it has shown one.
 	ClusterID uint64
 	Member    raft.NodeID
 	At        raft.Index
@@ -135,27 +135,27 @@ type Answer struct {
 	Reason string
 }
 
-// Question reports whether h is a question, and no greeting.
+// Question reports whether h is a query rather than a handshake.
 func (h Hello) Question() bool { return h.ClusterID == 0 && h.From == 0 }
 
 // ErrVersion is wrapped by the error of a hello whose sender speaks another version.
 var ErrVersion = errors.New("another version of the protocol")
 
-// Both greetings have the same outline, in every version, so that members of different versions can tell each
-// other so: the head says how long the body is, and an Answer that refuses has the same body for ever.
+// Both handshake messages have the same outline, in every version, so that members of different versions can tell each
+// other so: the head says how long the body is, and an Answer that rejects has the same body in every version.
 //
 //	magic [4] | version u8 | verdict u8 (0 in a Hello) | body length u16 | body | crc32c u32 of all before it
 const (
 	helloMagic  = "BLSh"
 	answerMagic = "BLSa"
 
-	greetingHeadBytes = 8
-	greetingCRCBytes  = 4
-	helloFixedBytes   = 41 // of a hello's body; the address is the rest
-	acceptedBodyBytes = 20
-	toldBodyBytes     = 32
-	reasonBytesMax    = 512
-	greetingBodyMax   = 1024 // what a reader takes from a stranger, of whatever version
+	handshakeHeadBytes = 8
+	handshakeCRCBytes  = 4
+	helloFixedBytes    = 41 // of a hello's body; the address is the rest
+	acceptedBodyBytes  = 20
+	toldBodyBytes      = 32
+	reasonBytesMax     = 512
+	handshakeBodyMax   = 1024 // what a reader accepts from an unidentified connection, of whatever version
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -164,13 +164,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func AppendHello(b []byte, h Hello) []byte {
 	must.Be(CheckAddress(h.Address) == nil, "the address of a hello was checked: %q", h.Address)
 	start := len(b)
-	b = greetingHead(b, helloMagic, Accepted, helloFixedBytes+len(h.Address))
+	b = handshakeHead(b, helloMagic, Accepted, helloFixedBytes+len(h.Address))
 	for _, v := range [...]uint64{h.ClusterID, uint64(h.From), uint64(h.To), h.Incarnation, h.Boot} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
 	b = append(b, byte(h.Class))
 	b = append(b, h.Address...)
-	return greetingCRC(b, start)
+	return handshakeCRC(b, start)
 }
 
 // AppendAnswer appends the bytes of a to b.
@@ -178,37 +178,37 @@ func AppendAnswer(b []byte, a Answer) []byte {
 	start := len(b)
 	switch a.Verdict {
 	case Accepted:
-		b = greetingHead(b, answerMagic, Accepted, acceptedBodyBytes)
+		b = handshakeHead(b, answerMagic, Accepted, acceptedBodyBytes)
 		b = binary.LittleEndian.AppendUint64(b, a.Incarnation)
 		b = binary.LittleEndian.AppendUint64(b, a.Boot)
 		b = binary.LittleEndian.AppendUint32(b, a.FrameBytesMax)
 	case Told:
-		b = greetingHead(b, answerMagic, Told, toldBodyBytes)
+		b = handshakeHead(b, answerMagic, Told, toldBodyBytes)
 		for _, v := range [...]uint64{a.ClusterID, uint64(a.Member), a.Incarnation, uint64(a.At)} {
 			b = binary.LittleEndian.AppendUint64(b, v)
 		}
 	default:
 		reason := a.Reason[:min(len(a.Reason), reasonBytesMax)]
-		b = append(greetingHead(b, answerMagic, a.Verdict, len(reason)), reason...)
+		b = append(handshakeHead(b, answerMagic, a.Verdict, len(reason)), reason...)
 	}
-	return greetingCRC(b, start)
+	return handshakeCRC(b, start)
 }
 
-func greetingHead(b []byte, magic string, v Verdict, bodyBytes int) []byte {
-	must.Be(bodyBytes <= greetingBodyMax, "a greeting's body is short: %d bytes", bodyBytes)
+func handshakeHead(b []byte, magic string, v Verdict, bodyBytes int) []byte {
+	must.Be(bodyBytes <= handshakeBodyMax, "a greeting's body is short: %d bytes", bodyBytes)
 	b = append(b, magic...)
 	b = append(b, Version, byte(v))
 	return binary.LittleEndian.AppendUint16(b, uint16(bodyBytes))
 }
 
-func greetingCRC(b []byte, start int) []byte {
+func handshakeCRC(b []byte, start int) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
 // ReadHello reads a hello and nothing after it. The error wraps ErrVersion if the other side speaks another version,
 // ErrMalformed if it speaks something else altogether, and otherwise r's error. It takes little over a kilobyte.
 func ReadHello(r io.Reader) (Hello, error) {
-	g, err := readGreeting(r, helloMagic, "hello")
+	g, err := readHandshake(r, helloMagic, "hello")
 	if err != nil {
 		return Hello{}, err
 	}
@@ -240,9 +240,9 @@ func ReadHello(r io.Reader) (Hello, error) {
 	}, nil
 }
 
-// ReadAnswer reads an answer and nothing after it. A refusal is no error. Errors are ReadHello's.
+// ReadAnswer reads a handshake response and nothing after it. A rejection is not an error. Errors are ReadHello's.
 func ReadAnswer(r io.Reader) (Answer, error) {
-	g, err := readGreeting(r, answerMagic, "answer")
+	g, err := readHandshake(r, answerMagic, "answer")
 	if err != nil {
 		return Answer{}, err
 	}
@@ -275,34 +275,34 @@ func ReadAnswer(r io.Reader) (Answer, error) {
 	}, nil
 }
 
-type greeting struct {
+type handshakeMessage struct {
 	version byte
 	verdict Verdict
 	body    []byte
 }
 
-func readGreeting(r io.Reader, magic, what string) (greeting, error) {
-	b := make([]byte, greetingHeadBytes, greetingHeadBytes+helloFixedBytes+AddressBytesMax+greetingCRCBytes)
+func readHandshake(r io.Reader, magic, what string) (handshakeMessage, error) {
+	b := make([]byte, handshakeHeadBytes, handshakeHeadBytes+helloFixedBytes+AddressBytesMax+handshakeCRCBytes)
 	if _, err := io.ReadFull(r, b); err != nil {
-		return greeting{}, fmt.Errorf("%s: %w", what, err)
+		return handshakeMessage{}, fmt.Errorf("%s: %w", what, err)
 	}
 	if string(b[:len(magic)]) != magic {
-		return greeting{}, fmt.Errorf("%w: %s starts with %q", ErrMalformed, what, b[:len(magic)])
+		return handshakeMessage{}, fmt.Errorf("%w: %s starts with %q", ErrMalformed, what, b[:len(magic)])
 	}
-	g := greeting{version: b[4], verdict: Verdict(b[5])}
+	g := handshakeMessage{version: b[4], verdict: Verdict(b[5])}
 	n := int(binary.LittleEndian.Uint16(b[6:]))
-	if n > greetingBodyMax {
-		return greeting{}, fmt.Errorf("%w: %s of %d bytes", ErrMalformed, what, n)
+	if n > handshakeBodyMax {
+		return handshakeMessage{}, fmt.Errorf("%w: %s of %d bytes", ErrMalformed, what, n)
 	}
-	b = append(b, make([]byte, n+greetingCRCBytes)...)
-	if _, err := io.ReadFull(r, b[greetingHeadBytes:]); err != nil {
-		return greeting{}, fmt.Errorf("%s: %w", what, NoEOF(err))
+	b = append(b, make([]byte, n+handshakeCRCBytes)...)
+	if _, err := io.ReadFull(r, b[handshakeHeadBytes:]); err != nil {
+		return handshakeMessage{}, fmt.Errorf("%s: %w", what, NoEOF(err))
 	}
-	end := greetingHeadBytes + n
+	end := handshakeHeadBytes + n
 	if binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
-		return greeting{}, fmt.Errorf("%w: %s with a wrong checksum", ErrMalformed, what)
+		return handshakeMessage{}, fmt.Errorf("%w: %s with a wrong checksum", ErrMalformed, what)
 	}
-	g.body = b[greetingHeadBytes:end]
+	g.body = b[handshakeHeadBytes:end]
 	return g, nil
 }
 

@@ -93,13 +93,13 @@ func TestHelloGolden(t *testing.T) {
 func patched(b []byte, i int, v byte) []byte {
 	b = bytes.Clone(b)
 	b[i] = v
-	n := len(b) - greetingCRCBytes
-	return greetingCRC(b[:n], 0)
+	n := len(b) - handshakeCRCBytes
+	return handshakeCRC(b[:n], 0)
 }
 
 // helloOf makes a hello of any body.
 func helloOf(body []byte) []byte {
-	return greetingCRC(append(greetingHead(nil, helloMagic, 0, len(body)), body...), 0)
+	return handshakeCRC(append(handshakeHead(nil, helloMagic, 0, len(body)), body...), 0)
 }
 
 func TestGreetingRefuses(t *testing.T) {
@@ -112,7 +112,7 @@ func TestGreetingRefuses(t *testing.T) {
 	}{
 		{"nothing", nil, io.EOF, "hello"},
 		{"cut in the head", hello[:5], io.ErrUnexpectedEOF, "hello"},
-		{"cut after the head", hello[:greetingHeadBytes], io.ErrUnexpectedEOF, "hello"},
+		{"cut after the head", hello[:handshakeHeadBytes], io.ErrUnexpectedEOF, "hello"},
 		{"cut in the checksum", hello[:len(hello)-1], io.ErrUnexpectedEOF, "hello"},
 		{"an answer", AppendAnswer(nil, answers[0].a), ErrMalformed, `starts with "BLSa"`},
 		{"a web browser", []byte("GET / HTTP/1.1\r\n\r\n"), ErrMalformed, `starts with "GET "`},
@@ -120,7 +120,7 @@ func TestGreetingRefuses(t *testing.T) {
 		{"wrong checksum", append(bytes.Clone(hello[:len(hello)-1]), hello[len(hello)-1]^1), ErrMalformed, "checksum"},
 		{"later version", patched(hello, 4, 2), ErrVersion, "2, this member speaks 1"},
 		{"a verdict", patched(hello, 5, 1), ErrMalformed, "verdict 1"},
-		{"unknown class", patched(hello, greetingHeadBytes+helloFixedBytes-1, byte(Conversation)+1), ErrMalformed,
+		{"unknown class", patched(hello, handshakeHeadBytes+helloFixedBytes-1, byte(Conversation)+1), ErrMalformed,
 			"class 3, which this version does not know"},
 		{"short body", helloOf(make([]byte, 8)), ErrMalformed, "body of 8 bytes"},
 		{"body without its last byte", helloOf(make([]byte, helloFixedBytes-1)), ErrMalformed, "body of 40 bytes"},
@@ -156,7 +156,7 @@ func TestGreetingRefuses(t *testing.T) {
 			t.Errorf("%x: %v, want %v", c.b, err, c.want)
 		}
 	}
-	// A refusal must be readable whatever version it comes from: it is how versions tell each other apart.
+	// A rejection must be readable whatever version it comes from: it is how versions recognize each other.
 	a, err := ReadAnswer(bytes.NewReader(patched(AppendAnswer(nil, answers[1].a), 4, 9)))
 	if err != nil || a != answers[1].a {
 		t.Errorf("refusal by a later version: %+v, %v", a, err)
@@ -197,10 +197,10 @@ func FuzzGreeting(f *testing.F) {
 }
 
 func binaryCRC(b []byte) []byte {
-	if len(b) < greetingHeadBytes {
+	if len(b) < handshakeHeadBytes {
 		return b
 	}
-	n := greetingHeadBytes + int(b[6]) + int(b[7])<<8
+	n := handshakeHeadBytes + int(b[6]) + int(b[7])<<8
 	if n > len(b) {
 		return b
 	}

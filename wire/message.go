@@ -31,7 +31,7 @@ const (
 	kindRepair // only in response to a request that 0.1.0 and 0.2.0 do not send
 )
 
-// Flags of the kinds that have a flag byte. Unknown flags are refused: a receiver that ignored one would take the
+// Flags of the kinds that have a flag byte. Unknown flags are rejected: a receiver that ignored one would take the
 // message for another than was sent.
 const (
 	flagPreVote     byte = 1 << 0 // RequestVote, RequestVoteReply
@@ -42,7 +42,7 @@ const (
 	flagVouch       byte = 1 << 4 // RequestVoteReply: what is known of the leader follows the other fields
 	flagSuccess     byte = 1 << 0 // AppendEntriesReply
 	flagPromise     byte = 1 << 1 // AppendEntriesReply: a promise follows the other fields
-	flagAsleep      byte = 1 << 2 // AppendEntriesReply: only in answer to kindSleep
+	flagAsleep      byte = 1 << 2 // AppendEntriesReply: only in response to kindSleep
 	flagWants       byte = 1 << 0 // Beat
 	flagLease       byte = 1 << 0 // ReadIndex
 	flagForce       byte = 1 << 0 // ForwardChange
@@ -89,7 +89,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = append(b, bit(m.Success, flagSuccess)|bit(m.Promise > 0, flagPromise)|bit(m.Asleep, flagAsleep))
 		b = uvarints(b, uint64(m.Term), uint64(m.MatchIndex), uint64(m.PrevLogIndex))
 		if m.Success {
-			// In place of the conflict, which 0.1.0 and 0.2.0 send as zeros and do not read after a success.
+			// Instead of the conflict, which 0.1.0 and 0.2.0 send as zeros and do not read after a success.
 			b = uvarints(b, uint64(m.CommandVersion)<<1|uint64(bit(m.LacksState, 1)), uint64(m.Applied), m.ReadSeq)
 		} else {
 			b = uvarints(b, uint64(m.ConflictTerm), uint64(m.ConflictIndex), m.ReadSeq)
@@ -424,8 +424,8 @@ func (r *reader) request() raft.AppendEntries {
 	}
 }
 
-// checkEntries refuses entries that no leader's log holds. In a server that stored a log whose terms fall, the
-// search for the place where logs agree would break.
+// checkEntries rejects entries that no leader's log holds. In a server that stored a log whose terms fall, the
+// search for the index where logs agree would break.
 func (r *reader) checkEntries(m *raft.AppendEntries) {
 	if r.err != nil {
 		return

@@ -358,7 +358,7 @@ func appendEntriesMessage(t *rapid.T) raft.Message {
 	return m
 }
 
-// What repeats is counted each time, or a packet of many small things would take more room on its way than there is.
+// What repeats is counted each time, or a packet of many small things would take more space on the wire than there is.
 func TestPacketSizeMaxOfMany(t *testing.T) {
 	const many = 1000
 	ids := make([]raft.NodeID, many)

@@ -20,7 +20,7 @@ const (
 	RecordEntries RecordKind = 1
 	// RecordState sets a group's term and vote. They are one record, so that none is ever stored without the other.
 	RecordState RecordKind = 2
-	// RecordBegin says where a group's log begins from now on: what is before may be forgotten.
+	// RecordBegin says where a group's log starts from now on: what is before may be forgotten.
 	RecordBegin RecordKind = 4
 	// RecordGroup says all of a group except its entries, which are in other records. It changes nothing.
 	RecordGroup RecordKind = 6
@@ -30,7 +30,8 @@ const (
 	// RecordRemoved says that the host has deleted a group: nothing that was said of it before counts any more.
 	RecordRemoved RecordKind = 8
 
-	// 3: a snapshot stands in for the log's beginning. 5: a configuration. Reserved until this version writes them.
+	// 3: a snapshot stands in for the log's compacted prefix. 5: a configuration. Reserved until this version writes
+	// them.
 )
 
 // Record is one record of the log.
@@ -45,7 +46,7 @@ type Record struct {
 	First    raft.Index
 	BaseTerm raft.Term
 	Last     raft.Index // of RecordGroup: the log's last entry; First-1 if it is empty
-	Reset    bool       // of RecordBegin: the entries from First on are void too, because a snapshot took their place
+	Reset    bool       // of RecordBegin: the entries from First on are void too, because a snapshot replaced them
 }
 
 // AppendEntriesRecord appends the bytes of a RecordEntries to b. es must not be empty.
@@ -172,7 +173,7 @@ func decodeHardState(b []byte, r *Record) (rest []byte, err error) {
 	return b, nil
 }
 
-// decodeBase reads where a log begins.
+// decodeBase reads where a log starts.
 func decodeBase(b []byte, r *Record) (rest []byte, err error) {
 	first, b, err := uvarint(b, "first index")
 	if err != nil {
