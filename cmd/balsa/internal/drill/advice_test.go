@@ -149,7 +149,7 @@ func (d *drill) onlyOn(h *host) []*write {
 	return d.contentsOf(h.data()).among(only)
 }
 
-// compareHistories continues the history that has production's writes, as docs/operate/reverted-disk.md says.
+// compareHistories continues the history that has production's writes, as docs/operate/member-stopped.md says.
 func (d *drill) compareHistories(a advice) bool {
 	if len(a.about) != 1 {
 		return false

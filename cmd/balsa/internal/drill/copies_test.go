@@ -170,7 +170,7 @@ func (d *drill) checkCopies() {
 }
 
 // isUnprotected reports whether a write may be overwritten after a revert. A member that crashes forgets which of its
-// last entries were committed: see docs/operate/reverted-disk.md.
+// last entries were committed: see docs/reference/data-integrity.md.
 func (d *drill) isUnprotected(w *write) bool {
 	return d.reverted && d.mayFork() && slices.ContainsFunc(d.processes, func(p *process) bool {
 		after := time.Unix(0, p.killedAt.Load()).Sub(w.at)

@@ -40,7 +40,7 @@ type round struct {
 func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
 
 // mayFork reports whether the faults are among those that Balsa cannot detect at once: see "What cannot be detected" in
-// docs/operate/reverted-disk.md, and "Duplicate bootstrap" in docs/operate/membership.md. Production may then
+// docs/reference/data-integrity.md, and "Duplicate bootstrap" in docs/operate/membership.md. Production may then
 // acknowledge writes although it lacks earlier ones.
 func (d *drill) mayFork() bool {
 	disturbed := count(d.members, func(h *host) bool { return h.disturbed })
@@ -49,7 +49,11 @@ func (d *drill) mayFork() bool {
 	if !d.AutoRestore {
 		needed = needed/2 + 1
 	}
-	d.forkable = d.forkable || emptied >= needed && disturbed == len(d.members) ||
+	// An empty member asks only those in its --initial-cluster.
+	witnesses := count(d.members, func(h *host) bool {
+		return !h.disturbed && strings.Contains(d.initialCluster, h.peerURL())
+	})
+	d.forkable = d.forkable || emptied >= needed && witnesses == 0 ||
 		d.reverted && disturbed >= min(2, len(d.members))
 	return d.forkable
 }
