@@ -60,6 +60,13 @@ func TestMeter(t *testing.T) {
 	const writes = 10
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	// Otherwise the entries of the start could be stored after the baseline, and count as writes.
+	if _, err := c.nodes[leader].Propose(ctx, 1); err != nil {
+		t.Fatal(err)
+	}
+	for last := c.nodes[leader].Status().LastIndex; c.nodes[leader].Status().DurableIndex < last && ctx.Err() == nil; {
+		time.Sleep(time.Millisecond)
+	}
 	m := &meters[leader]
 	parts := []trace.Part{trace.Gathering, trace.Agreeing, trace.Storing}
 	before := map[trace.Part]int{}
