@@ -89,7 +89,9 @@ func (d *drill) wipeRunning(h *host) {
 	wasServing := d.read(h, true) != nil // one that is still starting creates a new directory
 	if d.wipe(h); wasServing && len(d.members) == 1 {
 		d.destroy(func() {
-			if d.sleep(3 * time.Second); h.server == h.wipedUnder && d.write(h) != nil {
+			// With --backup-auto-restore, the same process may have stopped the member and restored a new directory.
+			if d.sleep(3 * time.Second); h.server == h.wipedUnder && d.write(h) != nil &&
+				len(filesIn(filepath.Join(h.data(), datadir.WALDir))) == 0 {
 				d.fail(nothingLost, "%s still acknowledges writes, which go to deleted files", h)
 			}
 		})
