@@ -36,8 +36,8 @@ var (
 		"golang.org/x/crypto/bcrypt", bbolt,
 	})
 	binaryModules = slices.Concat(serverModules, []string{
-		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7",
-		"github.com/spf13", "go.yaml.in/yaml", "golang.org/x/term", "gopkg.in/ini.v1",
+		"filippo.io/age", "github.com/coreos/go-systemd/v22", "github.com/klauspost/compress/zstd",
+		"github.com/minio/minio-go/v7", "github.com/spf13", "go.yaml.in/yaml", "golang.org/x/term", "gopkg.in/ini.v1",
 	})
 	// testModules may be imported by every test.
 	testModules = []string{"filippo.io/age", "github.com/anishathalye/porcupine", "pgregory.net/rapid"}

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 )
 
 // Levels are the levels by etcd's names. The levels above error log errors, too.
@@ -64,7 +65,7 @@ func Open(a *cli.App, outputs []string) (io.Writer, error) {
 		case "stdout":
 			ws = append(ws, a.Stdout)
 		case "systemd/journal":
-			w, err := openJournal(a, journalSocket)
+			w, err := systemd.OpenJournal()
 			if err != nil {
 				return nil, cli.InputError("--log-outputs: %w", err)
 			}

@@ -89,7 +89,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	tuning, stopTuning := context.WithCancel(ctx)
 	defer stopTuning()
 	go tuneGC(tuning, storeHeapBytes)
-	notifier := systemd.New(a, c.Config.Logger)
+	notifier := systemd.New(c.Config.Logger)
 	c.Config.Progress = notifier.Progress
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
 	return (&supervisor.Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}).Run(ctx)

@@ -1,4 +1,4 @@
-// Package systemd reports a server's readiness, status and liveness to systemd.
+// Package systemd reports a server's readiness, status, liveness and log to systemd.
 package systemd
 
 import (
@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 const (
@@ -31,9 +29,8 @@ const (
 
 // Notifier reports the server's state with sd_notify(3). Without NOTIFY_SOCKET its methods do nothing.
 type Notifier struct {
-	socket string // where systemd listens; empty: it does not want to know
-	// A server that is silent for this long is dead to systemd. Zero: systemd does not watch.
-	watchdog time.Duration
+	sender   sender        // nil if systemd wants no notifications
+	watchdog time.Duration // systemd kills a server that is silent for this long; zero if it does not
 	log      *slog.Logger
 	warned   sync.Once
 	stop     context.CancelFunc // stops report
@@ -49,28 +46,24 @@ type Notifier struct {
 func None() *Notifier { return &Notifier{stop: func() {}} }
 
 // New returns a Notifier for the socket and the watchdog that the environment names.
-func New(a *cli.App, log *slog.Logger) *Notifier {
-	s := &Notifier{socket: a.Getenv("NOTIFY_SOCKET"), log: log, stop: func() {}}
-	if pid := a.Getenv("WATCHDOG_PID"); pid == "" || pid == strconv.Itoa(os.Getpid()) {
-		// The number is systemd's own, so it is well-formed. Without one there is no watchdog.
-		micros, _ := strconv.ParseUint(a.Getenv("WATCHDOG_USEC"), 10, 40)
-		s.watchdog = time.Duration(micros) * time.Microsecond
+func New(log *slog.Logger) *Notifier {
+	s := &Notifier{log: log, stop: func() {}}
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		s.sender = newSender()
 	}
+	s.watchdog, _ = daemon.SdWatchdogEnabled(false) // systemd's own values are well-formed
 	return s
 }
 
-// notify sends assignments to systemd, one on each line. It waits for one second at most: a systemd that does not
-// listen must not hold up the member.
+// notify sends variable assignments to systemd.
 func (s *Notifier) notify(assignments ...string) {
-	if s.socket == "" {
+	if s.sender == nil {
 		return
 	}
-	conn, err := net.Dial("unixgram", s.socket) // a socket named @NAME is an abstract one
-	if err == nil {
-		conn.SetWriteDeadline(time.Now().Add(time.Second))
-		_, err = conn.Write([]byte(strings.Join(assignments, "\n")))
-		conn.Close()
-	}
+	err := s.sender.send(func() error {
+		_, err := daemon.SdNotify(false, strings.Join(assignments, "\n"))
+		return err
+	})
 	if err != nil {
 		s.warned.Do(func() { s.log.Warn("failed to notify systemd", "cause", err.Error()) })
 	}
@@ -112,7 +105,7 @@ type Member interface {
 
 // Follow keeps systemd informed of a running member, until Follow or Stopping is called.
 func (s *Notifier) Follow(m Member) {
-	if s.socket == "" {
+	if s.sender == nil {
 		return
 	}
 	s.stop()

@@ -13,6 +13,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
+func newNotifier(t *testing.T, watchdogMicros string) (*Notifier, *clitest.NotifyListener) {
+	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
+	t.Setenv("NOTIFY_SOCKET", m.Socket)
+	t.Setenv("WATCHDOG_USEC", watchdogMicros)
+	t.Setenv("WATCHDOG_PID", "")
+	return New(slog.New(slog.DiscardHandler)), m
+}
+
 // hanging is a member whose Status stops returning at some time.
 type hanging struct {
 	ready chan struct{}
@@ -31,10 +39,7 @@ func (h *hanging) Status() balsa.Status {
 // TestWatchdogStopsWhenMemberHangs: systemd hears nothing more of a member that is dead, so it can start it
 // again.
 func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
-	t.Parallel()
-	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
-	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=20000"}),
-		slog.New(slog.DiscardHandler))
+	s, m := newNotifier(t, "20000")
 	dead := &hanging{ready: make(chan struct{})}
 	close(dead.ready)
 	s.Follow(dead)
@@ -52,9 +57,7 @@ func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
 // TestSystemdWaitsForAStart: as long as a start makes progress, it is given more time, and is not reported as
 // ready.
 func TestSystemdWaitsForAStart(t *testing.T) {
-	t.Parallel()
-	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
-	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket}), slog.New(slog.DiscardHandler))
+	s, m := newNotifier(t, "")
 	s.Progress(balsa.Progress{Done: 1 << 20, Total: 4 << 20})
 	want := []string{"STATUS=reading the log: 25% of 4 MiB", "EXTEND_TIMEOUT_USEC=60000000"}
 	if got := m.Next(clitest.Timeout); !slices.Equal(got, want) {
@@ -71,9 +74,7 @@ func TestSystemdWaitsForAStart(t *testing.T) {
 
 // TestWatchdogWhileReopening: after a full disk the watchdog is fed until the member is open, unless the start hangs.
 func TestWatchdogWhileReopening(t *testing.T) {
-	t.Parallel()
-	m, log := clitest.NewNotifyListener(t, clitest.SocketPath(t)), slog.New(slog.DiscardHandler)
-	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=100000"}), log)
+	s, m := newNotifier(t, "100000")
 	s.Waiting(condition.Sentinel(condition.DiskFull, "disk full"))
 	s.Reopening()
 	defer s.stop()

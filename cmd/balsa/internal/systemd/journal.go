@@ -1,0 +1,49 @@
+package systemd
+
+import (
+	"errors"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/coreos/go-systemd/v22/journal"
+)
+
+// journalWriter writes each log line as an entry of the journal.
+type journalWriter struct {
+	sender
+	write func(string, journal.Priority, map[string]string) error
+}
+
+// OpenJournal returns a writer to the journal. If stderr leads there already, as it usually does under systemd, it
+// returns stderr: otherwise each line would be there twice.
+func OpenJournal() (io.Writer, error) {
+	if isJournal, _ := journal.StderrIsJournalStream(); isJournal {
+		return os.Stderr, nil
+	}
+	if !journal.Enabled() {
+		return nil, errors.New("cannot connect to the systemd journal: choose another output, such as stderr")
+	}
+	return journalWriter{newSender(), journal.Send}, nil
+}
+
+// lineLevel finds the level in a log line of either format.
+var lineLevel = regexp.MustCompile(`^.{0,60}?\blevel"?[:=]"?(debug|warn|error|fatal|info)`)
+
+var priorities = map[string]journal.Priority{
+	"debug": journal.PriDebug, "info": journal.PriInfo, "warn": journal.PriWarning, "error": journal.PriErr,
+	"fatal": journal.PriCrit,
+}
+
+func (j journalWriter) Write(line []byte) (int, error) {
+	text, priority := strings.TrimRight(string(line), "\n"), journal.PriInfo
+	if m := lineLevel.FindStringSubmatch(text); m != nil {
+		priority = priorities[m[1]]
+	}
+	err := j.send(func() error { return j.write(text, priority, map[string]string{"SYSLOG_IDENTIFIER": "balsa"}) })
+	if err != nil {
+		return 0, err
+	}
+	return len(line), nil
+}
