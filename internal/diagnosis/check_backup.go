@@ -34,6 +34,7 @@ func checkBackup(c *cluster) (found []Finding) {
 			Problem:  sprintf("The automatic restore would fail on %s.", list(titles(outdated))),
 			Evidence: []string{"--initial-cluster lacks " + list(outdated[0].seen.Report.Backup.Unlisted)},
 			Advice:   "List all members in --initial-cluster, and restart them one at a time.",
+			Commands: []string{c.command("members")},
 		})
 	}
 	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
@@ -125,5 +126,6 @@ func (c *cluster) splitBackup(with []*member) Finding {
 			moment(leader.Backup.Newest))},
 		Advice: "Give all members the same --backup-url. A directory must be the same shared storage on all of them: " +
 			"check that it is mounted.",
+		Commands: []string{onHost("balsa backup list BACKUP-URL", titles(blind)...)},
 	}
 }

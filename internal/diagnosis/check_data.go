@@ -59,7 +59,7 @@ func (c *cluster) corruptAlarm(id ID) Finding {
 	if m := c.member(id); m != nil {
 		f.Advice = sprintf("Stop %s, and move its data directory aside. Replace it, start it with --join instead of "+
 			"--initial-cluster, and disarm the alarm.", m.title)
-		f.Commands = []string{c.command("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL"))}
+		f.Commands = []string{c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL"))}
 	}
 	f.Commands = append(f.Commands, c.command("alarm", "disarm"))
 	return f

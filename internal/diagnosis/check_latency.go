@@ -104,7 +104,7 @@ func checkSlowNetwork(c *cluster) []Finding {
 	heartbeat := (3 * rtt).Round(50 * time.Millisecond).Milliseconds()
 	f := Finding{
 		Severity: Warning, Members: titles(blamed),
-		Problem: sprintf("The network %s %s is slow: a round trip takes %s.", pick(len(blamed), "to", "between"),
+		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),
 			list(titles(blamed)), duration(rtt)),
 		Advice: sprintf("Look for congestion, packet loss or a slow proxy on that path, and for a host without idle "+
 			"CPU. If the members are just far apart, restart each with --heartbeat-interval %d --election-timeout %d.",
@@ -130,12 +130,15 @@ func checkLag(c *cluster) (found []Finding) {
 		if m.seen.Lag == 0 && r.Behind == "" || r.Leader == 0 || r.Repair != "" || m.Promoting {
 			continue // the last three have findings of their own
 		}
-		why, advice := c.whyLagging(m)
+		cause, advice := c.lagCause(m)
 		f := Finding{
-			Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s is lagging, because %s.", m.title, why),
+			Severity: Warning, Members: []string{m.title}, Problem: m.title + " is lagging.",
 			Evidence: []string{sprintf("it has yet to apply %d of %d entries", m.seen.Lag, m.seen.Lag+r.Applied)},
 			Advice:   advice + " Do not stop another member until it has caught up.",
 			Commands: []string{c.command("status")},
+		}
+		if cause != "" {
+			f.Problem = sprintf("%s is lagging, because %s.", m.title, cause)
 		}
 		if m.seen.Lag == 0 {
 			f.Evidence = nil
@@ -151,27 +154,28 @@ func checkLag(c *cluster) (found []Finding) {
 // recently is how long a start or a pause explains a lag.
 const recently = time.Minute
 
-func (c *cluster) whyLagging(m *member) (why, advice string) {
-	const wait = "It catches up by itself."
+// lagCause returns no cause if the reports show none.
+func (c *cluster) lagCause(m *member) (cause, advice string) {
+	const wait, search = "It catches up by itself.", "Check its disk, its CPU, and its bandwidth to the leader."
 	r := m.seen.Report
-	involves := func(l link) bool { return l.from == m || l.to == m }
+	toLeader := func(l link) bool { return l == link{m, c.leader} || l == link{c.leader, m} }
 	switch {
 	case r.Partial:
-		return "it applies entries too slowly, or does not receive them", "Check its disk, CPU and network."
+		return "", search
 	case c.hasSlowDisk(m):
 		return "its disk is slow", "Give it a faster disk."
-	case slices.ContainsFunc(c.slowLinks(), involves) || slices.ContainsFunc(c.brokenLinks(), involves):
-		return "its network is slow or broken", "Repair the network between it and the leader."
-	case c.leader.seen.Report.peer(m.ID).Snapshot:
-		return "it is receiving a snapshot from the leader", wait
 	case len(r.pausesSince(recently)) > 0:
 		return "its process was paused", "Check its CPU limit, and its host's load and swap."
-	case r.Behind != "" || r.Time.Sub(r.Started) < recently:
+	case slices.ContainsFunc(c.slowLinks(), toLeader) || slices.ContainsFunc(c.brokenLinks(), toLeader):
+		return "its connection to the leader is slow or broken", "Repair the network between it and the leader."
+	case c.leader.seen.Report.peer(m.ID).Snapshot:
+		return "it is receiving a snapshot from the leader", wait
+	case r.Time.Sub(r.Started) < recently:
 		return "it has just started", wait
-	case r.Durable >= r.Applied+m.seen.Lag:
+	case r.Durable >= r.Applied+max(m.seen.Lag, 1):
 		return "it applies entries more slowly than they arrive", "Give it more CPU or memory, or reduce the writes."
 	}
-	return "the leader's entries do not reach it fast enough", "Check the bandwidth between it and the leader."
+	return "", search
 }
 
 const (
@@ -259,10 +263,10 @@ func checkPauses(c *cluster) (found []Finding) {
 		if n := len(r.Pauses); n >= pausesMax && isOngoing(n, r.Pauses[0].At, r.Pauses[n-1].At, r.Time) {
 			found = append(found, Finding{
 				Severity: Warning, Members: []string{m.title},
-				Problem:  sprintf("The process of %s is paused again and again.", m.title),
+				Problem:  sprintf("The process of %s is paused repeatedly.", m.title),
 				Evidence: []string{describePauses(m)},
-				Advice: "Its host does not run it: look for a CPU limit, other processes, swapping, and snapshots or " +
-					"migrations of its virtual machine.",
+				Advice: "Its host does not schedule it: look for a CPU limit, other processes, swapping, and " +
+					"snapshots or migrations of its virtual machine.",
 				Commands: []string{onHost("vmstat 1 10", m.title)},
 			})
 		}

@@ -41,13 +41,16 @@ func checkSplit(c *cluster) []Finding {
 	}
 	f.Advice += " To make them one cluster, stop the clients, back up each, and choose the one with the right data: " +
 		"Balsa cannot merge them. Stop the other servers, move their data directories aside, and start them with " +
-		"--join and a client URL of the chosen one instead of --initial-cluster. If the chosen one has no quorum, " +
+		"--join and a client URL of the chosen one instead of --initial-cluster; with authentication, also set " +
+		"BALSA_USER and BALSA_PASSWORD. If the chosen one has no quorum, " +
 		`first run "balsa recover" on it.`
 	return []Finding{f}
 }
 
 func describeContents(r *Report) string {
 	switch {
+	case r.Partial && r.Version == "":
+		return "contents not checked, because a login needs a quorum"
 	case r.Partial:
 		return sprintf("revision %d, %s", r.Store.Revision, size(r.Store.Bytes))
 	case r.Behind != "": // its store may look empty, although its log has the only copy of the data
@@ -83,10 +86,15 @@ func checkQuorum(c *cluster) []Finding {
 		Severity: Critical, Members: titles(missing),
 		Problem: sprintf("There is no quorum: it needs %d of the %d voters, and %d %s. %s must return.", c.quorum(),
 			len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
-		Advice: "Start them with their data directories, or restore the network to them. Only if those directories " +
-			`are lost permanently, stop all members and recover from the survivors, starting with "balsa recover ` +
-			`report DATA-DIR report.json". Do not delete any data directory.`,
-		Commands: []string{onHost("systemctl restart balsa", titles(missing)...)},
+		Advice:   "Start " + startOrRecover,
+		Commands: []string{onHost("systemctl start balsa", titles(missing)...)},
+	}
+	if c.mayHaveQuorumElsewhere() {
+		seen := list(titles(c.running()))
+		f.Problem = strings.Replace(f.Problem, "no quorum", "no quorum for "+seen, 1)
+		f.Advice = sprintf("The others may be running, and have a quorum without %s. To find out, run the doctor with "+
+			"their endpoints, on one of their hosts. If they are down, start %s", seen, startOrRecover)
+		f.Commands = []string{onHost("systemctl status balsa", titles(missing)...)}
 	}
 	for _, m := range missing {
 		f.Evidence = append(f.Evidence, c.describeDown(m))
@@ -96,6 +104,22 @@ func checkQuorum(c *cluster) []Finding {
 		f.Commands = []string{onHost("df -h", titles(full)...)}
 	}
 	return []Finding{f}
+}
+
+const startOrRecover = "them with their data directories, or restore the network to them. Only if those directories " +
+	`are lost permanently, stop all members and recover from the survivors, starting with "balsa recover report ` +
+	`DATA-DIR report.json". Do not delete any data directory.`
+
+// mayHaveQuorumElsewhere reports whether the voters that are not known to be down could be a quorum on the other side
+// of a partition. Advice to restart or recover them would then cause the outage that it claims.
+func (c *cluster) mayHaveQuorumElsewhere() bool {
+	unseen := len(c.filter(func(m *member) bool {
+		return !m.Learner && !m.runs() && !m.failed.Refused && !m.isWaiting() && !m.stopped
+	}))
+	for _, o := range c.unknown { // without a quorum, members may be unable to say whose endpoints these are
+		unseen -= int(count(o.Refused || o.Condition != ""))
+	}
+	return c.newest != nil && unseen >= c.quorum()
 }
 
 // upperNumber lets a sentence start with "1 of".
@@ -133,10 +157,9 @@ func (c *cluster) noLeader() Finding {
 		f.Advice = `If a WAL's volume is not mounted, stop that member and mount it. Start all members. If there is ` +
 			`still no leader, keep all data directories, and run "balsa recover plan".`
 	}
-	if broken := c.brokenLinks(); len(broken) > 0 {
-		cut := c.partition(broken)
-		f.Problem = "There is no leader, because the members cannot reach each other."
-		f.Members, f.Evidence, f.Advice, f.Commands = cut.Members, cut.Evidence, cut.Advice, cut.Commands
+	if broken := c.brokenLinks(); !c.hasConnectedQuorum(broken) {
+		f = c.partition(broken)
+		f.Severity, f.Problem = Critical, "There is no leader, because the members cannot reach each other."
 	}
 	for _, m := range c.running() {
 		if text := m.seen.Report.DiskTrouble; text != "" {
@@ -168,12 +191,15 @@ func checkDown(c *cluster) (found []Finding) {
 			Severity: Warning, Members: []string{m.title},
 			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
 			Evidence: []string{c.describeDown(m)},
-			Advice: sprintf("Start %s again. If it is running, check that it is not paused, and that the network "+
-				"reaches it. If it exits, its log says why. If its data is lost, replace it with \"%s\", "+
-				"and start it with --join. If it is gone permanently, remove it with \"%s\".", m.title,
+			Advice: sprintf("Read the end of its log: if it has exited with an error, that says what to do. Otherwise "+
+				"start %s again. If it is running, check that it is not paused, and that the network reaches it. If "+
+				"its data is lost, replace it with \"%s\", and start it with --join. If it is gone permanently, "+
+				"remove it with \"%s\".", m.title,
 				commandLine("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
 				commandLine("members", "remove", m.argument())),
-			Commands: []string{onHost("systemctl restart balsa", m.title)},
+			Commands: []string{
+				onHost("journalctl --unit=balsa -n 20", m.title), onHost("systemctl restart balsa", m.title),
+			},
 		}
 		if !m.Learner && len(c.runningVoters()) == c.quorum() {
 			f.Problem += " One more failure would lose the quorum."
@@ -181,78 +207,6 @@ func checkDown(c *cluster) (found []Finding) {
 		found = append(found, f)
 	}
 	return found
-}
-
-// link is the connection from one running member to another.
-type link struct{ from, to *member }
-
-func (l link) peer() Peer { return l.from.seen.Report.peer(l.to.ID) }
-
-func (c *cluster) links(keep func(link) bool) (all []link) {
-	for _, from := range c.running() {
-		for _, to := range c.running() {
-			if l := (link{from, to}); from != to && keep(l) {
-				all = append(all, l)
-			}
-		}
-	}
-	return all
-}
-
-func (c *cluster) brokenLinks() []link {
-	return c.links(func(l link) bool { return l.peer().Down && !c.isExplained(l.from) && !c.isExplained(l.to) })
-}
-
-// blame returns the members that all links have in common, or else every member that has one of them.
-func (c *cluster) blame(links []link) []*member {
-	has := func(m *member) func(link) bool { return func(l link) bool { return l.from == m || l.to == m } }
-	common := c.filter(func(m *member) bool { return len(slices.DeleteFunc(slices.Clone(links), has(m))) == 0 })
-	if len(common) > 0 {
-		return common
-	}
-	return c.filter(func(m *member) bool { return slices.ContainsFunc(links, has(m)) })
-}
-
-func checkPartition(c *cluster) (found []Finding) {
-	if c.leader == nil {
-		return nil // see noLeader
-	}
-	if broken := c.brokenLinks(); len(broken) > 0 {
-		return []Finding{c.partition(broken)}
-	}
-	for _, m := range c.running() {
-		if r := m.seen.Report; r.Leader == 0 && r.Term != 0 && !c.isExplained(m) {
-			f := c.partition([]link{{m, c.leader}})
-			f.Members, f.Problem = []string{m.title}, m.title+" has no contact with the leader."
-			found = append(found, f)
-		}
-	}
-	return found
-}
-
-func (c *cluster) partition(broken []link) Finding {
-	names := titles(c.blame(broken))
-	f := Finding{
-		Severity: Warning, Members: names,
-		Problem: sprintf("The network between %s is broken, although they are running.", list(names)),
-		Advice: "Open the peer URLs in both directions: check firewalls, routes, proxies and DNS. If the connection " +
-			"works, the members' logs say why they reject it, such as a certificate that is not trusted.",
-	}
-	if len(names) == 1 {
-		f.Problem = names[0] + " is running, but is cut off from the other members."
-	}
-	for _, l := range broken {
-		url := first(l.to.PeerURLs)
-		text := strings.TrimSuffix(sprintf("%s cannot reach %s at %s", l.from.title, l.to.title, url), " at ")
-		if last := l.peer().LastContact; !last.IsZero() {
-			text += " since " + moment(last)
-		}
-		f.Evidence = append(f.Evidence, text)
-	}
-	l := broken[0]
-	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
-	f.Commands = []string{onHost("curl -m 3 "+shell.Quote(url), l.from.title)}
-	return f
 }
 
 func checkMembership(c *cluster) (found []Finding) {
@@ -308,6 +262,10 @@ func checkEndpoints(c *cluster) (found []Finding) {
 		Problem:  sprintf("%s not respond.", plural(len(unknown), "of the endpoints does", "of the endpoints do")),
 		Advice:   "No member advertises these endpoints. Correct --endpoints, here and in the clients.",
 		Commands: []string{c.command("members")},
+	}
+	if down := c.filter(func(m *member) bool { return !m.runs() }); len(down) > 0 {
+		f.Advice = sprintf("They may belong to %s. Start the members that are down. If an endpoint still does not "+
+			"respond, correct --endpoints, here and in the clients.", list(titles(down)))
 	}
 	if c.newest == nil {
 		f.Severity, f.Problem = Critical, "No endpoint responds."

@@ -87,6 +87,7 @@ var Checks = []Check{
 	{"space", "the-disk-or-the-quota-is-filling-up", checkSpace},
 	{"member-down", "a-member-is-unreachable", checkDown},
 	{"partition", "members-cannot-reach-each-other", checkPartition},
+	{"process-pauses", "process-pauses", checkPauses},
 	{"slow-disk", "slow-disk", checkSlowDisk},
 	{"slow-network", "slow-network", checkSlowNetwork},
 	{"lagging-member", "a-member-is-lagging", checkLag},
@@ -96,7 +97,6 @@ var Checks = []Check{
 	{"no-compaction", "the-history-is-never-compacted", checkCompaction},
 	{"heavy-client", "one-client-takes-most-of-the-load", checkClients},
 	{"frequent-elections", "frequent-leader-elections", checkElections},
-	{"process-pauses", "process-pauses", checkPauses},
 	{"membership-change", "a-membership-change-is-pending", checkMembership},
 	{"mixed-versions", "mixed-versions", checkVersions},
 	{"mixed-settings", "mixed-settings", checkSettings},
@@ -146,6 +146,8 @@ func (c *cluster) summary(d Diagnosis) string {
 		return "No member responds."
 	case len(c.histories) > 1:
 		return sprintf("These endpoints are not one cluster, but %d.", len(c.histories))
+	case c.mayHaveQuorumElsewhere():
+		return sprintf("There is no leader for %s, so writes there fail.", list(titles(c.running())))
 	case c.leader == nil:
 		return "There is no leader, so writes fail."
 	case !d.Healthy && d.Findings[0].Severity == Critical:

@@ -29,6 +29,7 @@ type member struct {
 	unnamedID string
 	seen      Observation // its Report is nil if the member is down
 	failed    Observation // the query of its client endpoint, if that has failed
+	stopped   bool        // it has responded that it has stopped
 }
 
 func newCluster(s Survey, flags string) *cluster {
@@ -57,7 +58,7 @@ func newCluster(s Survey, flags string) *cluster {
 // addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
 func (c *cluster) addEndpoints() {
 	for _, o := range c.unknown {
-		failed := Observation{Error: o.Error, Condition: o.Condition}
+		failed := Observation{Error: o.Error, Condition: o.Condition, Refused: o.Refused}
 		c.members = append(c.members, &member{title: o.Endpoint, failed: failed})
 	}
 }
@@ -117,7 +118,7 @@ func (c *cluster) addMembers(all []Observation) {
 func (m *member) add(o Observation) {
 	m.Name, m.Unstarted = cmp.Or(o.Report.Name, m.Name), false
 	if o.Report.Stopped != "" {
-		m.seen.Error = "it has stopped: " + trim(o.Report.Stopped)
+		m.stopped, m.seen.Error = true, "it has stopped: "+trim(o.Report.Stopped)
 		return
 	}
 	was := m.seen

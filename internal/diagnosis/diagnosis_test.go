@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The tests in cmd/balsa/e2e cause each condition. These cover thresholds, and states that take hours to reach.
@@ -143,6 +145,57 @@ func TestFindings(t *testing.T) {
 	}
 }
 
+// TestCauses: a cause is named only if the reports establish it, also to a client that cannot log in.
+func TestCauses(t *testing.T) {
+	leaderless := func(all []*Report) []*Report {
+		for _, r := range all {
+			r.Leader = 0
+		}
+		return all
+	}
+	for name, test := range map[string]struct {
+		reports func([]*Report) []*Report
+		refused bool // by the members without a report
+		want    string
+	}{
+		"an isolated member": {func(r []*Report) []*Report { return leaderless(r[2:]) }, false, "no quorum for n3"},
+		"a lost quorum":      {func(r []*Report) []*Report { return leaderless(r[2:]) }, true, "There is no quorum:"},
+		"an election beside a broken link": {func(r []*Report) []*Report {
+			r[0].Peers[0].Down = true
+			return leaderless(r)
+		}, false, "although a quorum of the voters is running"},
+		"a joint configuration": {func(r []*Report) []*Report {
+			r[0].Pending, r[1].Pending = "n3 is not heard", "n3 is not heard"
+			return leaderless(r[:2])
+		}, true, "needs a quorum of the old voters too"},
+		"lost logs": {func(r []*Report) []*Report {
+			r[0].Repair, r[1].Repair = "bad record", "bad record"
+			return leaderless(r)
+		}, false, "have lost a part of their log"},
+		"a diverged member": {func(r []*Report) []*Report {
+			r[0].Peers[1] = Peer{ID: 3, Down: true, Condition: condition.Diverged}
+			return r[:2]
+		}, true, "n3 has stopped, because its state has diverged"},
+		"a rejected handshake": {func(r []*Report) []*Report {
+			r[0].Peers[1] = Peer{ID: 3, Down: true, Rejected: true}
+			return r
+		}, false, "the handshake is rejected"},
+	} {
+		reports := test.reports(healthy())
+		for _, s := range []Survey{surveyOf(reports), surveyOf(reports).QuorumOnly()} {
+			for id := ID(1); id <= 3; id++ {
+				if !slices.ContainsFunc(reports, func(r *Report) bool { return r.ID == id }) {
+					failed := Observation{ID: id, Endpoint: id.String(), Error: "failed", Refused: test.refused}
+					s.Observations = append(s.Observations, failed)
+				}
+			}
+			if f := Diagnose(s, Options{}).Findings; len(f) == 0 || !strings.Contains(f[0].Problem, test.want) {
+				t.Errorf("%s: %+v", name, f)
+			}
+		}
+	}
+}
+
 func TestTrends(t *testing.T) {
 	for name, test := range map[string]struct {
 		at    func(second int64) int64
@@ -169,6 +222,7 @@ func TestRedaction(t *testing.T) {
 	reports := healthy()
 	reports[0].Clients = []Client{{Name: "alice at 10.0.0.9"}}
 	reports[0].Members[1].PeerURLs = []string{"http://10.0.0.2"}
+	reports[0].Peers[0].Error, reports[0].Pending = "dial 10.0.0.2", "10.0.0.2 is not heard"
 	s := surveyOf(reports)
 	s.Observations[2] = Observation{ID: 3, Error: "dial 10.0.0.3"}
 	has := func(s Survey, text string) bool {

@@ -24,6 +24,9 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
 	ofMembers("no complete report was available, as when nobody can log in without a quorum",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
+	if c.mayHaveQuorumElsewhere() {
+		all = append(all, Omission{"whether the other members have a quorum", "they were not reached from here"})
+	}
 	if c.leader == nil {
 		all = append(all, Omission{"membership changes", "there is no leader"})
 	}

@@ -107,6 +107,9 @@ type Peer struct {
 	Snapshot    bool      `json:"snapshot,omitzero"` // the leader is sending it one
 	// Condition is why there is no connection, if that is known.
 	Condition condition.Kind `json:"condition,omitzero"`
+	// Error is that of the last attempt to connect. Rejected means that it failed in the handshake, not in the network.
+	Error    string `json:"error,omitzero"`
+	Rejected bool   `json:"rejected,omitzero"`
 }
 
 // Latency summarizes the operations of the last Span. That is zero for a test of an idle disk.

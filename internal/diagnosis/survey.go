@@ -36,6 +36,8 @@ type Observation struct {
 	Error    string  `json:"error,omitzero"`
 	// Condition is the kind of the error, if it has one.
 	Condition condition.Kind `json:"condition,omitzero"`
+	// Refused means that nothing listens at Endpoint. Any other error leaves open whether the member is running.
+	Refused bool `json:"refused,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
@@ -117,21 +119,36 @@ func (s Survey) WithoutClients() Survey {
 	})
 }
 
-// QuorumOnly returns the survey for an anonymous client: the members' names, and who reaches whom. It has no addresses.
+// QuorumOnly returns the survey for an anonymous client: the members' names, who reaches whom, and the kinds of their
+// problems. It has no addresses, and no error texts, which may contain them.
 func (s Survey) QuorumOnly() Survey {
 	return s.edit(func(o *Observation) {
 		r := o.Report
 		if *o = (Observation{ID: o.ID, Error: "no response"}); r == nil {
 			return
 		}
-		o.Error, o.Report = "", &Report{ID: r.ID, Cluster: r.Cluster, Partial: true, Leader: r.Leader, Term: r.Term}
+		o.Error, o.Report = "", &Report{
+			ID: r.ID, Cluster: r.Cluster, Partial: true, Leader: r.Leader, Term: r.Term, Condition: r.Condition,
+			Pending: redact(r.Pending), Repair: redact(r.Repair), Stopped: redact(r.Stopped),
+		}
 		for _, m := range r.Members {
-			o.Report.Members = append(o.Report.Members, Member{ID: m.ID, Name: m.Name, Learner: m.Learner})
+			// Without the incarnations, two clusters with the same ID would pass for one that is partitioned.
+			o.Report.Members = append(o.Report.Members,
+				Member{ID: m.ID, Name: m.Name, Learner: m.Learner, Incarnation: m.Incarnation})
 		}
 		for _, p := range r.Peers {
-			o.Report.Peers = append(o.Report.Peers, Peer{ID: p.ID, Down: p.Down, LastContact: p.LastContact})
+			o.Report.Peers = append(o.Report.Peers, Peer{
+				ID: p.ID, Down: p.Down, LastContact: p.LastContact, Condition: p.Condition, Rejected: p.Rejected,
+			})
 		}
 	})
+}
+
+func redact(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "see the member's log for details"
 }
 
 // sharesHistory reports whether a knows one of the data directories that b knows, or none at all. The cluster ID does

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"runtime"
 	"slices"
 
@@ -91,10 +92,15 @@ func (s *Member) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
 func (s *state) peers() (all []diagnosis.Peer) {
 	for _, c := range s.connections {
 		getsSnapshot := func(p balsa.PeerStatus) bool { return p.ID == c.ID && p.Snapshot }
-		all = append(all, diagnosis.Peer{
-			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact, Condition: diagnosis.KindOf(c.Err),
+		p := diagnosis.Peer{
+			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact,
 			Snapshot: slices.ContainsFunc(s.node.Peers, getsSnapshot),
-		})
+		}
+		if c.Err != nil {
+			p.Condition, p.Error = diagnosis.KindOf(c.Err), c.Err.Error()
+			p.Rejected = errors.Is(c.Err, balsa.ErrRejected)
+		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,7 @@ type memberStatus struct {
 	member    *pb.Member        // its entry in the member list; nil if there is none
 	unstarted bool              // it was added, and has never connected
 	connected bool              // a connection was established
+	refused   bool              // nothing listens at its endpoint
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // entries that were committed some time ago, and that it has not applied yet
@@ -220,6 +222,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 			err = cmp.Or(standbyReason(ctx, c, m.Endpoint), err)
 		}
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
+		m.refused = errors.Is(err, syscall.ECONNREFUSED)
 	}
 }
 

@@ -25,7 +25,7 @@ func answeringMember(id, leader uint64, errors ...string) *memberStatus {
 func silentMember(id uint64, why string) *memberStatus {
 	name := fmt.Sprintf("n%d", id)
 	return &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: why,
-		member: &pb.Member{ID: id, Name: name}}
+		member: &pb.Member{ID: id, Name: name}, refused: why == "connection refused"}
 }
 
 // atLevel sets the level that m understands, and the level that is in use.
@@ -153,8 +153,7 @@ The cluster needs attention now.
 `},
 		{"one lags", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), lagging}, `
 The cluster is available and n1 is the leader, but it needs attention.
-- n3 is lagging, because it applies entries too slowly, or does not receive
-  them.
+- n3 is lagging.
 Run "balsa doctor" for the evidence, and for what to do.
 
 `},

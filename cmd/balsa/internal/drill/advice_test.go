@@ -33,7 +33,7 @@ var remedies = []remedy{
 	{`volume is not mounted|Mount the disk|mount this member's own`,
 		func(d *drill, a advice) bool { return d.mount(a.about...) }},
 	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
-		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|advertises these`,
+		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let`,
 		func(d *drill, _ advice) bool { return d.startStopped() }},
 	{`check firewalls|the network reaches it|restore the network|reach each other|this host reaches them`,
 		func(d *drill, _ advice) bool { return d.heal() }},
