@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -114,4 +116,28 @@ func TestRollbackStalledMigration(t *testing.T) {
 	s.flags[survivors[1]] = flags
 	s.rollBack(t, nil, survivors...)
 	s.awaitKeys(t, survivors[1], 3, revision)
+}
+
+// TestDoctorDuringMigration: the last etcd member is not taken for a partition or a rolling upgrade.
+func TestDoctorDuringMigration(t *testing.T) {
+	t.Parallel()
+	s := newSwapping(t, "3.7", 3, false)
+	s.fill(t, 2)
+	var endpoints []string
+	for _, m := range s.members {
+		endpoints = append(endpoints, m.endpoint)
+	}
+	awaitDoctor := func(want string) {
+		s.until(t, want, func() bool {
+			out, _ := exec.Command(balsaServer()[0], "doctor", "--endpoints", strings.Join(endpoints, ","),
+				"--ignore", "slow-disk,slow-network,process-pauses,frequent-elections").Output()
+			return strings.Contains(string(out), want)
+		})
+	}
+	for _, m := range s.members[1:] {
+		s.restart(t, m, false, balsaServer()...)
+	}
+	awaitDoctor("1. CRITICAL [migration] The migration is incomplete")
+	s.restart(t, s.members[0], false, balsaServer()...)
+	awaitDoctor("The cluster is healthy")
 }

@@ -36,11 +36,12 @@ func try(t *testing.T, stdin string, args ...string) outcome {
 func tryWith(t *testing.T, environ []string, stdin string, args ...string) outcome {
 	t.Helper()
 	var out, err bytes.Buffer
-	a := clitest.NewApp(append(slices.Clone(environ), slow...))
+	s := securityOf(t)
+	a := clitest.NewApp(slices.Concat(environ, slow, s.commandEnv(strings.Join(args, " "))))
 	a.Stdin, a.Stdout, a.Stderr = strings.NewReader(stdin), &out, &err
 	ctx, cancel := context.WithTimeout(context.Background(), 2*clitest.Timeout)
 	defer cancel()
-	code := root.Run(ctx, a, args)
+	code := root.Run(ctx, a, s.urls(args...))
 	return outcome{out.String(), err.String(), code}
 }
 

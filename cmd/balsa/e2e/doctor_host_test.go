@@ -98,12 +98,15 @@ func startLinked(t *testing.T, dir string) (c *processCluster, links []*peerProx
 
 func TestDoctorNetwork(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorNetwork)
+}
+
+func testDoctorNetwork(t *testing.T) {
 	c, links := startLinked(t, t.TempDir())
 	doctor := c.patient(t)
 	doctor.run("move-leader m0")
 	links[2].delay.Store(int64(60 * time.Millisecond))
-	doctor.first("slow-network", "The network to m2 is slow", "m2")
+	doctor.first("slow-network", "Round trips to m2 are slow", "m2")
 	links[2].delay.Store(0)
 	doctor.well()
 
@@ -113,6 +116,12 @@ func TestDoctorNetwork(t *testing.T) {
 	links[0].cut(true)
 	links[1].cut(true)
 	doctor.first("no-quorum", "cannot reach each other")
+	if securityOf(t) != nil { // without a login, m2 does not tell the doctor where the others are
+		f := newPatient(t, c.processes[2]).first("no-quorum", "There is no quorum for m2")
+		if !strings.Contains(f.Advice, "may be running") || strings.Contains(f.Commands[0], "start") {
+			t.Errorf("the advice would endanger a healthy majority: %+v", f)
+		}
+	}
 	for _, l := range links {
 		l.cut(false)
 	}
@@ -142,7 +151,10 @@ func slowDown(t *testing.T, p *process, delay time.Duration) (stop func()) {
 
 func TestDoctorSlowDisk(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorSlowDisk)
+}
+
+func testDoctorSlowDisk(t *testing.T) {
 	c := startCluster(t)
 	doctor, m := c.patient(t), c.processes[2]
 	doctor.run("move-leader m0")
@@ -163,7 +175,10 @@ func TestDoctorSlowDisk(t *testing.T) {
 
 func TestDoctorElections(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorElections)
+}
+
+func testDoctorElections(t *testing.T) {
 	c := startCluster(t)
 	doctor := c.patient(t)
 	for range 3 {
@@ -172,11 +187,20 @@ func TestDoctorElections(t *testing.T) {
 	if f := doctor.first("frequent-elections", "The leader has changed"); f.Severity != diagnosis.Warning {
 		t.Errorf("%+v", f)
 	}
+	time.Sleep(recovery)
+	doctor.await("only a notice", func(d diagnosis.Diagnosis) bool { return d.Healthy })
 }
+
+// recovery is the first half of the minute for which elections and pauses count as ongoing. await allows no more than
+// a minute.
+const recovery = 30 * time.Second
 
 func TestDoctorPauses(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorPauses)
+}
+
+func testDoctorPauses(t *testing.T) {
 	p := newTestCluster(t, 1).bootstrap()
 	stop := repeat(t, 1, func(context.Context) {
 		p.Signal(syscall.SIGSTOP)
@@ -184,8 +208,11 @@ func TestDoctorPauses(t *testing.T) {
 		p.Signal(syscall.SIGCONT)
 		time.Sleep(1500 * time.Millisecond)
 	})
-	defer stop()
-	newPatient(t, p).first("process-pauses", "paused", p.name)
+	doctor := newPatient(t, p)
+	doctor.first("process-pauses", "paused", p.name)
+	stop()
+	time.Sleep(recovery)
+	doctor.well()
 }
 
 // clockOffset is the variable that shifts the clock of the test binary while it stands in for the program.
@@ -197,11 +224,12 @@ func init() {
 	}
 }
 
-func TestDoctorClockSkew(t *testing.T) {
+func TestDoctorClockSkew(t *testing.T) { plainAndSecure(t, testDoctorClockSkew) }
+
+func testDoctorClockSkew(t *testing.T) {
 	if realBinary {
 		t.Skip("only the test binary can shift its clock")
 	}
-	t.Parallel()
 	c := startCluster(t)
 	m := c.processes[1]
 	m.env = []string{clockOffset + "=-1h"}
@@ -209,32 +237,48 @@ func TestDoctorClockSkew(t *testing.T) {
 	for _, asked := range c.processes[:2] { // the member itself is outvoted, too
 		newPatient(t, asked).first("clock-skew", "The clock of m1 is 60 minutes behind", "m1")
 	}
+	m.env = nil
+	m.restart(t)
+	c.patient(t).well()
 }
 
 func TestDoctorCertificate(t *testing.T) {
 	t.Parallel()
-	pki := clitest.NewPKI(t)
+	s := secure(t)
 	issue := func(valid time.Duration) {
-		pair, err := pki.CA.Issue(certs.Request{CommonName: "m0", Hosts: []string{"127.0.0.1"}, Valid: valid})
+		pair, err := s.CA.Issue(certs.Request{CommonName: "m0", Hosts: []string{"127.0.0.1"}, Valid: valid})
 		noError(t, err)
-		pki.Write("m0.crt", pair.Cert)
-		pki.Write("m0.key", pair.Key)
+		s.Write("member.crt", pair.Cert)
+		s.Write("member.key", pair.Key)
 	}
-	n := newTestCluster(t, 1)
-	p := n.make("--cert-file", pki.Path("m0.crt"), "--key-file", pki.Path("m0.key"))
-	p.args[slices.Index(p.args, "http://"+p.client)] = "https://" + p.client
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
-	issue(time.Hour)
-	n.start(p)
+	p := newTestCluster(t, 1).bootstrap()
 	doctor := newPatient(t, p)
-	doctor.flags = append(doctor.flags, "--cacert", pki.Path("ca.crt"))
 	doctor.well()
 	issue(70 * time.Second) // less than a fifth of its validity, which starts five minutes earlier
 	doctor.first("certificate", "A certificate of m0 will expire in", "m0")
 	issue(-time.Minute)
-	p.restart(t)
+	p.Kill()
+	p.start(t)
 	doctor.first("certificate", "has expired", "https://"+p.client)
 	issue(time.Hour)
+	doctor.well()
+}
+
+// TestDoctorUntrustedPeer: the network is not blamed for a peer certificate of another CA.
+func TestDoctorUntrustedPeer(t *testing.T) {
+	t.Parallel()
+	s, other := secure(t), clitest.NewPKI(t, "m2")
+	c := startCluster(t)
+	doctor, m := c.patient(t), c.processes[2]
+	m.Kill()
+	m.args = append(m.args, "--peer-cert-file", other.Path("m2.crt"), "--peer-key-file", other.Path("m2.key"))
+	m.start(t)
+	f := doctor.first("partition", "the handshake is rejected", "m2")
+	if !strings.Contains(f.Evidence[0], "certificate") || strings.Contains(f.Advice, "firewall") {
+		t.Errorf("%+v", f)
+	}
+	other.CA = s.CA
+	other.Issue("m2")
 	doctor.well()
 }
 
@@ -250,11 +294,12 @@ func TestDoctorOpenPorts(t *testing.T) {
 	n.start(p)
 	doctor := newPatient(t, p)
 	f := doctor.first("insecure", "authentication is off", "m0")
-	runPrinted(t, strings.Replace(f.Commands[0], "root", "root:pw", 1))
+	runPrinted(t, strings.Replace(f.Commands[0], "root", "root:"+rootPassword, 1))
 	runPrinted(t, f.Commands[1])
-	doctor.flags = append(doctor.flags, "--user", "root:pw")
+	doctor.flags = append(doctor.flags, "--user", "root:"+rootPassword)
 	doctor.first("insecure", "peer port", "m0")
 	doctor.has("insecure", "not encrypted")
-	doctor.unrelated = append(doctor.unrelated, "insecure")
-	doctor.well()
+	secure(t)
+	p.restart(t)
+	newPatient(t, p).well()
 }

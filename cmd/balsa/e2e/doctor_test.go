@@ -22,7 +22,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // patient runs "balsa doctor" against servers.
@@ -38,7 +37,7 @@ func newPatient(t *testing.T, all ...*process) *patient {
 	for _, p := range all {
 		endpoints = append(endpoints, p.client)
 	}
-	return &patient{t, []string{"--endpoints", strings.Join(endpoints, ",")},
+	return &patient{t, append([]string{"--endpoints", strings.Join(endpoints, ",")}, securityOf(t).loginFlags()...),
 		[]string{"slow-disk", "slow-network", "process-pauses", "frequent-elections"}}
 }
 
@@ -50,7 +49,8 @@ func (p *patient) await(what string, done func(diagnosis.Diagnosis) bool) (d dia
 			p.t.Logf("%+v", got)
 		}
 	}()
-	args := append([]string{"doctor", "-w", "json"}, p.flags...)
+	// A login at a member without a quorum waits for the whole timeout.
+	args := append([]string{"doctor", "-w", "json", "--command-timeout", "5s"}, p.flags...)
 	if len(p.unrelated) > 0 {
 		args = append(args, "--ignore", strings.Join(p.unrelated, ","))
 	}
@@ -95,7 +95,7 @@ func (p *patient) has(check, text string) {
 
 // run retries a command until it succeeds.
 func (p *patient) run(command string) {
-	runPrinted(p.t, "balsa "+command+" "+strings.Join(p.flags, " "))
+	runPrinted(p.t, "balsa "+securityOf(p.t).urls(command)[0]+" "+strings.Join(p.flags, " "))
 }
 
 func (p *patient) well() {
@@ -106,8 +106,9 @@ func (p *patient) well() {
 func (c *processCluster) patient(t *testing.T) *patient { return newPatient(t, c.processes...) }
 
 // TestDoctorMembers: the command, the status and the console's call agree while members stop and return.
-func TestDoctorMembers(t *testing.T) {
-	t.Parallel()
+func TestDoctorMembers(t *testing.T) { plainAndSecure(t, testDoctorMembers) }
+
+func testDoctorMembers(t *testing.T) {
 	c := startCluster(t, "--cluster-name", "production")
 	doctor, m := c.patient(t), c.processes
 	doctor.well()
@@ -117,17 +118,27 @@ func TestDoctorMembers(t *testing.T) {
 	if !strings.Contains(f.Evidence[0], m[2].client) || !strings.Contains(f.Evidence[0], "last contact at") {
 		t.Errorf("no address, or no time: %q", f.Evidence)
 	}
-	await(t, "the console's diagnosis", func() bool {
-		response, err := http.Post("http://"+m[0].client+"/v3/balsa/diagnosis", "application/json", nil)
+	s := securityOf(t)
+	browser := http.Client{Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
+	post := func(path, token, body string, result any) {
+		request, err := http.NewRequest("POST", s.urls("http://" + m[0].client)[0]+path, strings.NewReader(body))
+		noError(t, err)
+		request.Header.Set("Authorization", token)
+		response, err := browser.Do(request)
 		noError(t, err)
 		defer response.Body.Close()
+		noError(t, json.NewDecoder(response.Body).Decode(result))
+	}
+	await(t, "the console's diagnosis", func() bool {
+		var login struct{ Token string } // empty while authentication is off
+		post("/v3/auth/authenticate", "", `{"name": "root", "password": "`+rootPassword+`"}`, &login)
 		var d diagnosis.Diagnosis
-		noError(t, json.NewDecoder(response.Body).Decode(&d))
+		post("/v3/balsa/diagnosis", login.Token, "", &d)
 		return d.Cluster.Name == "production" && len(d.Findings) > 0 && d.Findings[0].Problem == f.Problem &&
 			!d.Members[2].DownSince.IsZero()
 	})
 	m[1].Kill()
-	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+	doctor.first("no-quorum", "There is no quorum: it needs 2 of the 3 voters, and 1 responds", "m1", "m2")
 	m[0].Kill()
 	doctor.first("endpoint", "No endpoint responds")
 	if got := try(t, "", append([]string{"doctor"}, doctor.flags...)...); got.code != cli.ExitConnect {
@@ -165,8 +176,9 @@ func TestDoctorUnderLoad(t *testing.T) {
 }
 
 // TestDoctorSplit: servers were restored without --name and --initial-cluster.
-func TestDoctorSplit(t *testing.T) {
-	t.Parallel()
+func TestDoctorSplit(t *testing.T) { plainAndSecure(t, testDoctorSplit) }
+
+func testDoctorSplit(t *testing.T) {
 	n := newTestCluster(t, 3)
 	original, file := n.bootstrap(), filepath.Join(n.dir, "backup.db")
 	original.at(t, "snapshot", "save", file)
@@ -187,7 +199,7 @@ func TestDoctorSplit(t *testing.T) {
 	m := n.c.processes
 	newPatient(t, m...).first("split-cluster", "3 different clusters")
 	split := newPatient(t, m[1], m[2])
-	split.first("split-cluster", "2 different clusters", "m1", "m2")
+	f := split.first("split-cluster", "2 different clusters", "m1", "m2")
 	for _, format := range []string{"text", "table", "json"} {
 		got := try(t, "", append([]string{"status", "-w", format}, split.flags...)...)
 		if got.code != cli.ExitFailure || !strings.Contains(got.out, m[1].client) ||
@@ -197,13 +209,34 @@ func TestDoctorSplit(t *testing.T) {
 	}
 	alias := &process{client: strings.Replace(m[1].client, "127.0.0.1", "localhost", 1)}
 	newPatient(t, m[1], alias).well()
+
+	for _, command := range f.Commands { // they save a backup of each cluster
+		runPrinted(t, "cd "+t.TempDir()+" && "+command)
+	}
+	m[2].rejoin(t, m[1])
+	split.well()
+}
+
+// rejoin moves the data directory aside, and starts the server with --join instead of --initial-cluster.
+func (p *process) rejoin(t *testing.T, at *process) {
+	p.Kill()
+	dir := p.args[slices.Index(p.args, "--data-dir")+1]
+	noError(t, os.Rename(dir, dir+".aside"))
+	p.args = append(p.args[:slices.Index(p.args, "--initial-cluster")], "--join", "http://"+at.client)
+	if securityOf(t) != nil {
+		p.env = []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
+	}
+	p.start(t)
 }
 
 // TestDoctorEmptyMajority: two members have lost their disks and formed a second cluster, which the survivor cannot
 // reach.
 func TestDoctorEmptyMajority(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorEmptyMajority)
+}
+
+func testDoctorEmptyMajority(t *testing.T) {
 	dir := t.TempDir()
 	c, links := startLinked(t, dir)
 	m := c.processes
@@ -224,7 +257,11 @@ func TestDoctorEmptyMajority(t *testing.T) {
 	}
 	m[0].start(t)
 	f := c.patient(t).first("split-cluster", "2 separate histories")
-	if strings.HasSuffix(f.Evidence[0], "0 keys") || !strings.HasSuffix(f.Evidence[1], "0 keys") {
+	empty := "0 keys"
+	if securityOf(t) != nil {
+		empty = "a login needs a quorum"
+	}
+	if strings.HasSuffix(f.Evidence[0], "0 keys") || !strings.HasSuffix(f.Evidence[1], empty) {
 		t.Errorf("%q", f.Evidence)
 	}
 }
@@ -232,7 +269,10 @@ func TestDoctorEmptyMajority(t *testing.T) {
 // TestDoctorSpace: the forecast, the missing compaction and the alarm, each cured by the command in its finding.
 func TestDoctorSpace(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorSpace)
+}
+
+func testDoctorSpace(t *testing.T) {
 	n := newTestCluster(t, 1)
 	p := n.make("--quota-backend-bytes", "20000000")
 	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
@@ -280,9 +320,11 @@ func repeat(t *testing.T, loops int, do func(context.Context)) (stop func()) {
 // TestDoctorCorruptAlarm follows the advice for a member with the CORRUPT alarm.
 func TestDoctorCorruptAlarm(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	c := startClusterIn(t, dir, binary(t))
+	plainAndSecure(t, testDoctorCorruptAlarm)
+}
+
+func testDoctorCorruptAlarm(t *testing.T) {
+	c := startCluster(t)
 	doctor, m := c.patient(t), c.processes[2]
 	id := doctor.await("the members", func(d diagnosis.Diagnosis) bool { return d.Healthy }).Members[2].ID
 	await(t, "the alarm", func() bool {
@@ -293,17 +335,18 @@ func TestDoctorCorruptAlarm(t *testing.T) {
 	})
 	f := doctor.first("corruption", "CORRUPT alarm", "m2")
 	m.Kill()
-	noError(t, os.RemoveAll(filepath.Join(dir, m.name)))
 	runPrinted(t, f.Commands[0])
-	m.args = append(m.args[:slices.Index(m.args, "--initial-cluster")], "--join", "http://"+c.processes[0].client)
-	m.start(t)
+	m.rejoin(t, c.processes[0])
 	runPrinted(t, f.Commands[1])
 	doctor.well()
 }
 
 func TestDoctorBackup(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorBackup)
+}
+
+func testDoctorBackup(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "archive")
 	c := startCluster(t, "--backup-url", "file://"+archive)
 	doctor, m := c.patient(t), c.processes[2]
@@ -323,12 +366,17 @@ func TestDoctorBackup(t *testing.T) {
 	m.args = m.args[:len(m.args)-2]
 	m.restart(t)
 	doctor.first("backup", "m2 has no --backup-url", "m2")
+	m.restart(t, "--backup-url", "file://"+archive)
+	doctor.well()
 }
 
 // TestDoctorHeavyClient has a heavy and a light client at different addresses.
 func TestDoctorHeavyClient(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	plainAndSecure(t, testDoctorHeavyClient)
+}
+
+func testDoctorHeavyClient(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
 		t.Skipf("no second loopback address: %v", err)
@@ -337,7 +385,8 @@ func TestDoctorHeavyClient(t *testing.T) {
 	n := newTestCluster(t, 1)
 	p := n.bootstrap()
 	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	heavy, err := grpc.NewClient("passthrough:///"+p.client, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	heavy, err := grpc.NewClient("passthrough:///"+p.client,
+		grpc.WithTransportCredentials(securityOf(t).credentials()),
 		grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
 			return from.DialContext(ctx, "tcp", to)
 		}))
@@ -350,7 +399,7 @@ func TestDoctorHeavyClient(t *testing.T) {
 	repeat(t, 1, func(ctx context.Context) { get(ctx, n.c.conn(0), 100*time.Millisecond) })
 	stop := repeat(t, 32, func(ctx context.Context) { get(ctx, heavy, 5*time.Millisecond) })
 	doctor := newPatient(t, p)
-	doctor.first("heavy-client", "The client 127.0.0.2 sends 9")
+	doctor.first("heavy-client", "127.0.0.2 sends 9")
 	p.restart(t, "--max-client-request-rate", "100")
 	if f := doctor.first("heavy-client", "127.0.0.2 exceeds its limits"); f.Severity != diagnosis.Notice {
 		t.Errorf("%+v", f)
@@ -395,7 +444,6 @@ func TestDoctorWithAuth(t *testing.T) {
 	}
 
 	m[1].Kill()
-	doctor.flags = append(doctor.flags, "--command-timeout", "2s")
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
 }
 

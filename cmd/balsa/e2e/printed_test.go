@@ -164,7 +164,7 @@ func runPrinted(t *testing.T, line string) {
 	defer func() { t.Logf("%s\n%s", line, out) }()
 	await(t, line, func() bool {
 		cmd := exec.Command("sh", "-c", line)
-		cmd.Env = shellEnv(t)
+		cmd.Env = shellEnv(t, securityOf(t).commandEnv(line)...)
 		var err error
 		out, err = cmd.CombinedOutput()
 		return err == nil

@@ -26,7 +26,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // resumeMax is the longest failover that a cluster may need. A stalled host can exceed it, but not resumeTries times in
@@ -48,7 +47,7 @@ type process struct {
 
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	cmd := exec.Command(p.binary, p.args...)
+	cmd := exec.Command(p.binary, securityOf(t).serverArgs(p.args)...)
 	cmd.Env = p.env
 	p.Process = proctest.Start(t, cmd)
 	p.log = p.Log
@@ -57,6 +56,7 @@ func (p *process) start(t *testing.T) {
 func (p *process) awaitReady(t *testing.T) {
 	t.Helper()
 	p.AwaitLog(t, `"msg":"`+proctest.Ready+`"`)
+	securityOf(t).enableAuth(p)
 }
 
 // realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
@@ -124,7 +124,7 @@ func (c *processCluster) reconnect(t *testing.T, p *process) {
 
 func dialProcess(t *testing.T, p *process) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+p.client, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := grpc.NewClient("passthrough:///"+p.client, grpc.WithTransportCredentials(securityOf(t).credentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: clitest.Timeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 100 * time.Millisecond,
 		}}))

@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+)
+
+// These tests give members the wrong data directories and the wrong versions.
+
+func TestDoctorLostDirectories(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorLostDirectories)
+}
+
+func testDoctorLostDirectories(t *testing.T) {
+	m := mounts{T: t, dir: t.TempDir()}
+	c := startClusterIn(t, m.dir, binary(t), "--auto-replace")
+	m.all = c.processes
+	doctor := c.patient(t)
+	doctor.well()
+
+	m.restartToggled("", m.all[1:]...)
+	f := doctor.first("data-directory", "waits for a quorum to replace it")
+	if !strings.Contains(f.Advice, "If its volume is not mounted") {
+		t.Errorf("%+v", f)
+	}
+	m.restartToggled("", m.all[1:]...)
+	doctor.well()
+
+	m.restartToggled("wal", m.all...)
+	doctor.first("data-directory", "has no WAL")
+	for _, p := range m.all {
+		m.toggle(p, "wal")
+	}
+	doctor.well()
+}
+
+// TestDoctorSupersededDirectory: a member runs on the directory that it had before it was replaced.
+func TestDoctorSupersededDirectory(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorSupersededDirectory)
+}
+
+func testDoctorSupersededDirectory(t *testing.T) {
+	m := mounts{T: t, dir: t.TempDir()}
+	c := startClusterIn(t, m.dir, binary(t), "--auto-replace")
+	doctor, p := c.patient(t), c.processes[2]
+	doctor.well()
+	m.restartToggled("", p)
+	p.awaitReady(t)
+	doctor.well()
+
+	p.args = append(p.args, "--auto-replace=false")
+	m.restartToggled("", p)
+	if f := doctor.first("member-down", "m2 is unreachable", "m2"); !strings.HasPrefix(f.Advice, "Read the end") {
+		t.Errorf("%+v", f)
+	}
+	p.AwaitLog(t, "start this server with --auto-replace")
+	p.restart(t, "--auto-replace")
+	doctor.well()
+}
+
+// TestDoctorOlderRelease: a member of 0.2.0 sends no report, so only its version and its errors are known.
+func TestDoctorOlderRelease(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorOlderRelease)
+}
+
+func testDoctorOlderRelease(t *testing.T) {
+	c := startClusterOf(t, released.Named(t, "0.2.0").Build(t, "./cmd/balsa"))
+	doctor, last := c.patient(t), c.processes[2]
+	if s := securityOf(t); s != nil {
+		// The environment is not changed to https, as flags are.
+		unsafe := "ETCD_LISTEN_PEER_URLS=" + last.peer + "," + s.urls(last.peer)[0]
+		args := last.args
+		last.env, last.args = []string{unsafe}, withoutFlag(args, "--listen-peer-urls")
+		last.restart(t)
+		doctor.first("member-error", "unsafe", "m2")
+		last.env, last.args = nil, args
+		last.restart(t)
+	}
+	doctor.well()
+	for _, p := range c.processes {
+		if p == last {
+			doctor.first("mixed-versions", "different versions", "m2")
+		}
+		p.binary = binary(t)
+		p.restart(t)
+	}
+	doctor.well()
+}
+
+func withoutFlag(args []string, name string) []string {
+	i := slices.Index(args, name)
+	return slices.Concat(args[:i], args[i+2:])
+}

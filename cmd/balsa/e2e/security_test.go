@@ -1,0 +1,137 @@
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+// security turns on mutual TLS and authentication for all servers and commands of one test. Nil changes nothing.
+type security struct{ *clitest.PKI }
+
+const rootPassword = "s3cr3t"
+
+var securedTests sync.Map // from *testing.T to *security
+
+// plainAndSecure runs a test twice, in parallel with other tests.
+func plainAndSecure(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		test(t)
+	})
+	t.Run("secure", func(t *testing.T) {
+		t.Parallel()
+		secure(t)
+		test(t)
+	})
+}
+
+// secure applies to what the test starts from now on. The certificate "laptop" names no user, so it needs a password.
+func secure(t *testing.T) *security {
+	s := &security{clitest.NewPKI(t, "member", "root", "laptop")}
+	securedTests.Store(t, s)
+	return s
+}
+
+func securityOf(t *testing.T) *security {
+	found, _ := securedTests.Load(t)
+	s, _ := found.(*security)
+	return s
+}
+
+// urls changes the scheme of all URLs.
+func (s *security) urls(args ...string) []string {
+	args = slices.Clone(args)
+	for i := range args {
+		if s != nil {
+			args[i] = strings.ReplaceAll(args[i], "http://", "https://")
+		}
+	}
+	return args
+}
+
+// serverArgs puts the TLS flags first, so that a test can override them.
+func (s *security) serverArgs(args []string) []string {
+	if s == nil {
+		return args
+	}
+	var flags []string
+	for _, side := range []string{"--", "--peer-"} {
+		flags = append(flags, side+"cert-file", s.Path("member.crt"), side+"key-file", s.Path("member.key"),
+			side+"trusted-ca-file", s.Path("ca.crt"), side+"client-cert-auth")
+	}
+	return slices.Insert(s.urls(args...), 1, flags...)
+}
+
+// commandEnv authenticates a command as root: by password if it has --user, or else by certificate.
+func (s *security) commandEnv(command string) []string {
+	switch {
+	case s == nil:
+		return nil
+	case strings.Contains(command, "--user"):
+		return []string{"ETCDCTL_PASSWORD=" + rootPassword}
+	case strings.Contains(command, "--cacert"):
+		return nil
+	}
+	return []string{"ETCDCTL_CACERT=" + s.Path("ca.crt"), "ETCDCTL_CERT=" + s.Path("root.crt"),
+		"ETCDCTL_KEY=" + s.Path("root.key")}
+}
+
+// loginFlags are those of an operator who logs in with a password.
+func (s *security) loginFlags() []string {
+	if s == nil {
+		return nil
+	}
+	return []string{"--cacert", s.Path("ca.crt"), "--cert", s.Path("laptop.crt"), "--key", s.Path("laptop.key"),
+		"--user", "root"}
+}
+
+// clientTLS authenticates as root.
+func (s *security) clientTLS() *tls.Config {
+	if s == nil {
+		return nil
+	}
+	files, err := certs.Load(certs.Config{CA: s.Path("ca.crt"), Cert: s.Path("root.crt"), Key: s.Path("root.key")})
+	noError(s.T, err)
+	return files.Dial("127.0.0.1")
+}
+
+func (s *security) credentials() credentials.TransportCredentials {
+	if s == nil {
+		return insecure.NewCredentials()
+	}
+	return credentials.NewTLS(s.clientTLS())
+}
+
+// enableAuth does nothing if the cluster of p has authentication on.
+func (s *security) enableAuth(p *process) {
+	if s == nil {
+		return
+	}
+	conn := dialProcess(s.T, p)
+	defer conn.Close()
+	auth := pb.NewAuthClient(conn)
+	await(s.T, "authentication to be on", func() bool {
+		ctx, cancel := context.WithTimeout(s.T.Context(), 5*time.Second)
+		defer cancel()
+		if status, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{}); err != nil || status.Enabled {
+			return err == nil
+		}
+		// The next status shows whether these have succeeded.
+		auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "root", Password: rootPassword})
+		auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
+		auth.AuthEnable(ctx, &pb.AuthEnableRequest{})
+		return false
+	})
+}
