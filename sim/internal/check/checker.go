@@ -7,23 +7,23 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// Checker knows what has happened in the whole cluster, and checks the properties that bind several members, or
-// several incarnations of one. What it knows comes from outside of the members' memories: messages on the wire,
-// batches that are durable, commands that are applied, and what members report of themselves.
+// Checker has a global view of the cluster, and checks the properties that span several members or several incarnations
+// of one. It observes members from the outside: messages on the wire, durable batches, applied commands, and the status
+// that they report.
 //
 // To check another property:
 //
-//   - Find the moment at which it can be seen to be broken. The hooks of package cluster are these moments; most
-//     have a method of Checker already.
-//   - Put a method into the file of its subject: votes.go, log.go, commits.go, configurations.go, snapshots.go,
-//     machines.go, sessions.go, reads.go, quota.go, folders.go. It remembers what it needs in Checker, or in a
-//     note (cluster.NewNote).
-//   - If the property is broken, call c.W.Fail("Name", format, args...), which ends the run. Pass members, indexes
-//     and terms as raft.NodeID, raft.Index and raft.Term. By these types the simulator picks the failure's trail:
-//     the few events that bear on it.
-//   - Add a row for "Name" to sim/record/properties.go, with a sentence and its source. A test demands it.
+//   - Find the point at which a violation becomes visible. The hooks of package cluster are these points; most already
+//     have a Checker method.
+//   - Add a method to the file for its subject: votes.go, log.go, commits.go, configurations.go, snapshots.go,
+//     machines.go, sessions.go, reads.go, quota.go, folders.go. Keep its state in Checker, or in a note
+//     (cluster.NewNote).
+//   - On a violation, call c.W.Fail("Name", format, args...), which ends the run. Pass members, indexes and terms as
+//     raft.NodeID, raft.Index and raft.Term. The simulator uses these types to select the failure's trail: the few
+//     events that are relevant to it.
+//   - Add a row for "Name" to sim/record/properties.go, with a sentence and its source. A test requires it.
 //
-// Then break the code that keeps the property, and see a seed fail.
+// Then break the code that maintains the property, and confirm that a seed fails.
 type Checker struct {
 	W *cluster.World
 
@@ -31,38 +31,38 @@ type Checker struct {
 	Leaders    map[raft.Term]leadership
 	candidates map[raft.Term]raft.NodeID // the last candidate of each term
 	votes      map[ballot]raft.NodeID
-	campaigns  map[ballot]place         // the last entry of each candidate
-	handed     map[ballot]bool          // elections that a leader has asked for
-	asked      map[askedBy]uint64       // the data directory with which a candidate last asked for a vote
-	folders    map[raft.NodeID][]uint64 // incarnations of the data directories with which a member has voted
+	campaigns  map[ballot]entryID       // the last entry of each candidate
+	transfers  map[ballot]bool          // elections started by a leadership transfer
+	requesters map[voteRequest]uint64   // the data directory from which each candidate last requested each vote
+	dirs       map[raft.NodeID][]uint64 // incarnations of the data directories with which a member has voted
 
 	// Logs: log.go and commits.go.
-	entries   map[place]linked                       // every entry that was ever seen
-	firstOf   map[raft.Term]place                    // the first entry of each term, and the term before it
-	Logs      map[raft.Term]map[raft.Index]raft.Term // of each term's leader: when it was elected, and what it has sent
+	entries   map[entryID]entryInfo                  // every entry ever seen
+	firstOf   map[raft.Term]entryID                  // each term's first index, and the term of the preceding entry
+	Logs      map[raft.Term]map[raft.Index]raft.Term // each term's leader's log: as of its election, plus what it sent
 	Committed []Committed                            // from index 1 on
-	Jumps     []time.Duration                        // when clocks have jumped farther than leases bear, of late
+	Jumps     []time.Duration                        // times of recent clock jumps too large for leases to tolerate
 
 	// Commands and sessions: machines.go and sessions.go.
-	written   map[uint64]raft.Index // where the command that writes a value was applied
-	refused   map[uint64]bool       // values whose clients were told that they will never be written
-	sessionOf map[uint64]raft.Index // of values that are written in sessions
-	gone      map[raft.Index]bool   // sessions of which clients were told that they have expired
-	answers   map[uint64][]byte     // to the commands of sessions, by value
-	tables    map[raft.Index][]byte // of sessions, in the snapshots at an index
-	puts      []cluster.Put         // in the order of the log, if there are embedders' machines
+	written   map[uint64]raft.Index // the index at which each value's write was applied
+	rejected  map[uint64]bool       // values whose writes were reported as rejected
+	sessionOf map[uint64]raft.Index // the session, if any, in which each value is written
+	expired   map[raft.Index]bool   // sessions that were reported to clients as expired
+	responses map[uint64][]byte     // responses to session commands, by value
+	tables    map[raft.Index][]byte // the session table in the snapshots at each index
+	puts      []cluster.Put         // in log order; only with an embedder's state machines
 	reference reference
 
-	// Snapshots on their way: snapshots.go.
-	streams map[streamed]uint64 // how many bytes were sent
-	sizes   map[streamed]uint64 // see sized
-	spared  map[streamed]bool   // the leader keeps what comes after the snapshot: see checkSpared
-	// by member, its directory, and the leader's term: the last snapshot that it has all of
-	filled map[ballot]raft.Index
+	// Snapshots in flight: snapshots.go.
+	streams  map[streamKey]uint64 // bytes sent
+	sizes    map[streamKey]uint64 // see sizeKey
+	retained map[streamKey]bool   // the leader retains the log after the snapshot: see checkLogRetained
+	// the last snapshot received in full, by member, data directory and leader's term
+	installed map[ballot]raft.Index
 
-	// Members: configurations.go.
+	// Membership: configurations.go.
 	Configurations configurations
-	inForce        map[raft.NodeID]inForce
+	checked        map[raft.NodeID]checkedConfiguration
 }
 
 // checks holds each run's Checker.
@@ -71,48 +71,48 @@ var checks = cluster.NewNote[Checker]()
 // CheckerOf returns the Checker of a run.
 func CheckerOf(w interface{ Notebook() *cluster.Notes }) *Checker { return checks.Of(w) }
 
-// BeginChecks gives a run its Checker.
+// BeginChecks creates a run's Checker.
 func BeginChecks(w *cluster.World) {
 	*checks.Of(w) = Checker{
 		W:          w,
 		Leaders:    make(map[raft.Term]leadership),
 		candidates: make(map[raft.Term]raft.NodeID),
 		votes:      make(map[ballot]raft.NodeID),
-		campaigns:  make(map[ballot]place),
-		handed:     make(map[ballot]bool),
-		asked:      make(map[askedBy]uint64),
-		folders:    make(map[raft.NodeID][]uint64),
-		entries:    make(map[place]linked),
-		firstOf:    make(map[raft.Term]place),
+		campaigns:  make(map[ballot]entryID),
+		transfers:  make(map[ballot]bool),
+		requesters: make(map[voteRequest]uint64),
+		dirs:       make(map[raft.NodeID][]uint64),
+		entries:    make(map[entryID]entryInfo),
+		firstOf:    make(map[raft.Term]entryID),
 		Logs:       make(map[raft.Term]map[raft.Index]raft.Term),
 		written:    make(map[uint64]raft.Index),
-		refused:    make(map[uint64]bool),
-		streams:    make(map[streamed]uint64),
+		rejected:   make(map[uint64]bool),
+		streams:    make(map[streamKey]uint64),
 
 		sessionOf: make(map[uint64]raft.Index),
-		gone:      make(map[raft.Index]bool),
-		answers:   make(map[uint64][]byte),
+		expired:   make(map[raft.Index]bool),
+		responses: make(map[uint64][]byte),
 		tables:    make(map[raft.Index][]byte),
-		sizes:     make(map[streamed]uint64),
-		spared:    make(map[streamed]bool),
-		filled:    make(map[ballot]raft.Index),
+		sizes:     make(map[streamKey]uint64),
+		retained:  make(map[streamKey]bool),
+		installed: make(map[ballot]raft.Index),
 
 		Configurations: newConfigurations(w.Knobs.Raft.Configuration),
-		reference:      reference{entries: make(map[place]logEntry), not: make(map[raft.Index]verdict)},
-		inForce:        make(map[raft.NodeID]inForce),
+		reference:      reference{entries: make(map[entryID]logEntry), skipped: make(map[raft.Index]skipReason)},
+		checked:        make(map[raft.NodeID]checkedConfiguration),
 	}
 }
 
-// Event records an event that a core reports.
+// Event records an event that a Raft core reports.
 func Event(m *cluster.Member, e raft.Event) {
 	c := CheckerOf(m.W)
 	c.W.Report.Events[e.Kind]++
-	c.follow(m, e)
+	c.coverEvent(m, e)
 	switch e.Kind {
 	case raft.EventConfiguration:
-		c.Configurations.own[m.ID] = place{e.Index, e.Term}
+		c.Configurations.own[m.ID] = entryID{e.Index, e.Term}
 		if c.Leaders[e.Term].Member == m.ID {
-			c.Configurations.led[m.ID] = place{e.Index, e.Term}
+			c.Configurations.led[m.ID] = entryID{e.Index, e.Term}
 		}
 	case raft.EventLeader:
 		c.elected(m, e.Term)
@@ -123,78 +123,79 @@ func Event(m *cluster.Member, e raft.Event) {
 func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	c := CheckerOf(m.W)
 	if m.DiskFailed && m.Host.Err() != nil {
-		c.W.Fail("Fail Stop", "n%d sends %T although its disk has failed", m.ID, msg)
+		c.W.Fail("Fail Stop", "n%d sends %T after its disk has failed", m.ID, msg)
 	}
 	switch msg := msg.(type) {
 	case raft.RequestVote:
 		if !msg.PreVote {
-			c.campaigns[ballot{member: m.ID, term: msg.Term}] = place{msg.LastLogIndex, msg.LastLogTerm}
-			c.vote(m, msg.Term, m.ID, "asks for votes in term")
-			c.keepsPromise(m, msg.Term, m.ID, msg.Transfer)
+			c.campaigns[ballot{member: m.ID, term: msg.Term}] = entryID{msg.LastLogIndex, msg.LastLogTerm}
+			c.vote(m, msg.Term, m.ID, "requests votes in term")
+			c.checkPromise(m, msg.Term, m.ID, msg.Transfer)
 		}
 	case raft.RequestVoteReply:
 		switch {
 		case msg.VoteGranted && !msg.PreVote:
 			c.vote(m, msg.Term, to, "grants a vote in term")
-			c.checkKnown(m, to, msg.Term)
-			c.keepsPromise(m, msg.Term, to, false)
+			c.checkCandidateDir(m, to, msg.Term)
+			c.checkPromise(m, msg.Term, to, false)
 		case !msg.VoteGranted:
-			c.checkTerm(m, msg.Term, "a refused vote")
-			c.checkVouch(m, msg.Leader)
+			c.checkTerm(m, msg.Term, "a vote rejection")
+			c.checkLeaderIncarnation(m, msg.Leader)
 		}
 	case raft.AppendEntries:
 		c.checkVote(m, msg.Term, m.ID, "leads term")
-		c.appended(m, &msg)
+		c.checkAppend(m, &msg)
 	case raft.AppendEntriesReply:
 		c.checkTerm(m, msg.Term, "a reply to AppendEntries")
 		m.Disk.Told = max(m.Disk.Told, time.Duration(msg.Promise))
 		if msg.Success {
-			c.acknowledged(m, &msg)
+			c.checkAcknowledged(m, &msg)
 		}
 	case raft.InstallSnapshot:
-		c.chunk(m, to, &msg)
+		c.checkChunk(m, to, &msg)
 	case raft.InstallSnapshotReply:
-		c.received(m, to, &msg)
+		c.checkChunkReply(m, to, &msg)
 	case raft.ForwardProposals:
 		c.W.Report.Forwards++
 	case raft.ForwardReply:
 		c.W.Report.ForwardRefusals++
-		c.checkTerm(m, msg.Term, "a refusal")
+		c.checkTerm(m, msg.Term, "a rejection of forwarded proposals")
 	case raft.ReadIndexReply:
-		c.checkTerm(m, msg.Term, "a read index")
+		c.checkTerm(m, msg.Term, "a ReadIndex response")
 	}
 }
 
 // Observe records the status of a member after a step.
 func Observe(m *cluster.Member, s raft.Status) {
 	c := CheckerOf(m.W)
-	c.machineAt(m, s.AppliedIndex)
+	c.checkAppliedIndex(m, s.AppliedIndex)
 	c.Says(m, s)
 }
 
-// Says records which entries a member says to be committed, and by which configuration it goes.
+// Says checks the commit index and the configuration that a member reports.
 func (c *Checker) Says(m *cluster.Member, s raft.Status) {
 	if s.CommitIndex < m.Commit {
-		c.W.Fail("Commit Monotone", "n%d's commitIndex falls from %d to %d", m.ID, m.Commit, s.CommitIndex)
+		c.W.Fail("Commit Monotone", "n%d's commit index decreases from %d to %d", m.ID, m.Commit, s.CommitIndex)
 	}
 	m.Commit = s.CommitIndex
-	c.checkInForce(m, s)
+	c.checkConfiguration(m, s)
 	if s.CommitIndex <= c.CommittedTo() {
 		return
 	}
-	// It is the first to say so, and therefore led at least until this step: others learn it from their leader.
+	// It is the first to report this commit index, so it was leader until this step: followers learn it from a leader.
 	term, ok := c.lastLed(m)
 	if !ok {
-		c.W.Fail("Committed Is Durable", "n%d says in term %d that entry %d is committed, and no leader has said so",
+		c.W.Fail("Committed Is Durable",
+			"n%d reports in term %d that entry %d is committed, but no leader has committed it",
 			m.ID, s.Term, s.CommitIndex)
 		return
 	}
-	// What it had in force as leader is still there, even if it has stepped down in this step.
-	still := m.Group != nil && c.Configurations.own[m.ID] == (place{m.Group.Configuration().Index, term})
+	// Its configuration as leader may still be in effect, even if it stepped down in this step.
+	still := m.Group != nil && c.Configurations.own[m.ID] == (entryID{m.Group.Configuration().Index, term})
 	if s.Role == raft.Leader || still {
-		c.notSent(m, term)
+		c.recordUnsentConfiguration(m, term)
 	} else {
-		c.notSeen(m, term)
+		c.inferConfiguration(m, term)
 	}
-	c.commits(m, term, s.CommitIndex)
+	c.recordCommit(m, term, s.CommitIndex)
 }

@@ -7,49 +7,50 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// The checker reads from the logs which configuration is in force. It does not ask the members.
+// The checker derives the configuration in effect from the logs, not from what the members report.
 
-// configurations is what the checker knows of them. Changes are known by the ids that their operators gave them.
+// configurations tracks configurations and membership changes. A change is identified by the ID that its operator gave
+// it.
 type configurations struct {
 	first   raft.Configuration
-	at      map[place]raft.Configuration
-	indexes []raft.Index          // where some log has a configuration; ascending
-	led     map[raft.NodeID]place // the last configuration that a member has put in force in a term that it led
-	own     map[raft.NodeID]place // the last one that came into force at a member, with the term that the member was in
+	at      map[entryID]raft.Configuration
+	indexes []raft.Index            // indexes at which some log has a configuration; ascending
+	led     map[raft.NodeID]entryID // the last configuration that each member adopted in a term that it led
+	own     map[raft.NodeID]entryID // the last one that each member adopted, with its current term at the time
 
-	begun   map[uint64]bool          // changes of which a configuration is committed
-	done    map[uint64][]raft.Member // changes that have ended, and what the members are since
-	Refused map[uint64]bool          // changes of which an operator was told that they have not started
-	Bases   map[uint64]uint64        // the change before, as the operator knew it when it decided on this one
+	started map[uint64]bool          // changes with at least one committed configuration
+	done    map[uint64][]raft.Member // completed changes, and the resulting members
+	Refused map[uint64]bool          // changes that were reported to an operator as rejected
+	Bases   map[uint64]uint64        // the preceding change, as the operator knew it when requesting this one
 
-	lastChange    uint64 // the last that is committed
+	lastChange    uint64 // the last committed change
 	lastCommitted raft.Configuration
 	lastBy        raft.NodeID // the leader that committed it
 }
 
 func newConfigurations(first raft.Configuration) configurations {
 	return configurations{
-		first: first, lastCommitted: first, at: make(map[place]raft.Configuration),
-		led: make(map[raft.NodeID]place), own: make(map[raft.NodeID]place),
-		begun: make(map[uint64]bool), done: make(map[uint64][]raft.Member),
+		first: first, lastCommitted: first, at: make(map[entryID]raft.Configuration),
+		led: make(map[raft.NodeID]entryID), own: make(map[raft.NodeID]entryID),
+		started: make(map[uint64]bool), done: make(map[uint64][]raft.Member),
 		Refused: make(map[uint64]bool), Bases: make(map[uint64]uint64),
 	}
 }
 
-// seeConfiguration records an entry that may be a configuration.
-func (c *Checker) seeConfiguration(m *cluster.Member, e *raft.Entry) {
+// observeConfiguration records an entry if it is a configuration.
+func (c *Checker) observeConfiguration(m *cluster.Member, e *raft.Entry) {
 	if e.Type != raft.EntryConfiguration {
 		return
 	}
 	cfg, err := raft.DecodeConfiguration(e.Data)
 	if err != nil {
-		c.W.Fail("Assertion", "n%d has entry %d, which is no configuration: %v", m.ID, e.Index, err)
+		c.W.Fail("Assertion", "n%d's entry %d is not a valid configuration: %v", m.ID, e.Index, err)
 		return
 	}
-	c.noteConfiguration(m, place{e.Index, e.Term}, cfg)
+	c.noteConfiguration(m, entryID{e.Index, e.Term}, cfg)
 }
 
-func (c *Checker) noteConfiguration(m *cluster.Member, at place, cfg raft.Configuration) {
+func (c *Checker) noteConfiguration(m *cluster.Member, at entryID, cfg raft.Configuration) {
 	if was, ok := c.Configurations.at[at]; ok && was.String() != cfg.String() {
 		c.W.Fail("Log Matching", "n%d has the configuration %v at %d (t%d), others have %v",
 			m.ID, cfg, at.index, at.term, was)
@@ -60,27 +61,27 @@ func (c *Checker) noteConfiguration(m *cluster.Member, at place, cfg raft.Config
 	}
 }
 
-// notSent records the configuration that a leader has in force. It counts already, even if the leader has neither
-// sent nor saved it yet. Noted here, it is compared with what the leader sends later.
-func (c *Checker) notSent(m *cluster.Member, term raft.Term) {
+// recordUnsentConfiguration records a leader's current configuration, which takes effect even before the leader has
+// sent or saved it. It is compared with what the leader sends later.
+func (c *Checker) recordUnsentConfiguration(m *cluster.Member, term raft.Term) {
 	if m.Group == nil {
-		return // the member is one that a test has made by hand
+		return // a stub member that a test has constructed
 	}
 	cfg, log := m.Group.Configuration(), c.Logs[term]
 	if _, ok := log[cfg.Index]; !ok {
 		log[cfg.Index] = term
 	}
-	at := place{cfg.Index, log[cfg.Index]}
-	// The log may have the index and term already: a probe names them as those of the entry before it.
+	at := entryID{cfg.Index, log[cfg.Index]}
+	// The log may already have the index and term: a probe carries them as PrevLogIndex and PrevLogTerm.
 	if _, ok := c.Configurations.at[at]; !ok && cfg.Index > 0 {
 		c.noteConfiguration(m, at, cfg.Configuration)
 	}
 }
 
-// notSeen records a configuration that nobody could see. Within one step, a leader can take a joint configuration
-// back, go by what is left, and lose that to the next leader. What was left is the old half of the joint
-// configuration.
-func (c *Checker) notSeen(m *cluster.Member, term raft.Term) {
+// inferConfiguration records a configuration that was never observable. Within one step, a leader can roll back a joint
+// configuration, act on the result, and have it overwritten by the next leader. That result consists of the joint
+// configuration's old voters.
+func (c *Checker) inferConfiguration(m *cluster.Member, term raft.Term) {
 	was := c.Configurations.led[m.ID]
 	log := c.Logs[term]
 	if _, known := log[was.index]; known || was.term != term || was.index == 0 {
@@ -94,33 +95,32 @@ func (c *Checker) notSeen(m *cluster.Member, term raft.Term) {
 	c.noteConfiguration(m, was, raft.NewConfiguration(oldVoters(before)...))
 }
 
-// configurationIn returns the configuration that is in force at the end of a log that goes up to last, and its
-// index.
+// configurationIn returns the latest configuration in a log that ends at last, and its index.
 func (c *Checker) configurationIn(log func(raft.Index) raft.Term, last raft.Index) (raft.Index, raft.Configuration) {
 	for k := len(c.Configurations.indexes) - 1; k >= 0; k-- {
 		i := c.Configurations.indexes[k]
 		if i > last {
 			continue
 		}
-		if cfg, ok := c.Configurations.at[place{i, log(i)}]; ok {
+		if cfg, ok := c.Configurations.at[entryID{i, log(i)}]; ok {
 			return i, cfg
 		}
 	}
 	return 0, c.Configurations.first
 }
 
-// CommittedConfiguration returns the last configuration that is committed up to i, and its index.
+// CommittedConfiguration returns the last committed configuration at or before i, and its index.
 func (c *Checker) CommittedConfiguration(i raft.Index) (raft.Index, raft.Configuration) {
 	return c.configurationIn(func(i raft.Index) raft.Term { return c.CommittedEntry(i).Term }, min(i, c.CommittedTo()))
 }
 
-// IsMemberAt reports whether a server is a member by the last configuration that is committed up to i.
+// IsMemberAt reports whether a server is in the last committed configuration at or before i.
 func (c *Checker) IsMemberAt(i raft.Index, id raft.NodeID) bool {
 	_, cfg := c.CommittedConfiguration(i)
 	return c.IsMember(cfg, id)
 }
 
-// LastWithout returns the last committed configuration of which a server is no member, or the first configuration.
+// LastWithout returns the last committed configuration that excludes a server, or else the initial configuration.
 func (c *Checker) LastWithout(id raft.NodeID) (raft.Index, raft.Configuration) {
 	for i := c.CommittedTo(); i > 0; {
 		at, cfg := c.CommittedConfiguration(i)
@@ -132,10 +132,10 @@ func (c *Checker) LastWithout(id raft.NodeID) (raft.Index, raft.Configuration) {
 	return 0, c.Configurations.first
 }
 
-// ConfigurationOnDisk returns the configuration that would be in force on a member after a crash now, and its index.
+// ConfigurationOnDisk returns the configuration that a member would recover after a crash now, and its index.
 func (c *Checker) ConfigurationOnDisk(m *cluster.Member) (raft.Index, raft.Configuration) {
 	last := max(m.Disk.Durable.Last(), c.SnapshotOf(m).Index)
-	return c.configurationIn(func(i raft.Index) raft.Term { return c.held(m, i).Term }, last)
+	return c.configurationIn(func(i raft.Index) raft.Term { return c.stored(m, i).Term }, last)
 }
 
 // ConfigurationsSettled reports whether no member has a configuration after the one at an index, committed or not.
@@ -144,7 +144,7 @@ func (c *Checker) ConfigurationsSettled(at raft.Index) bool {
 		if i, _ := c.ConfigurationOnDisk(m); i > at {
 			return false
 		}
-		if !m.Up || m.Group == nil { // a member that starts has no other than on its disk
+		if !m.Up || m.Group == nil { // a starting member has only the configuration on its disk
 			continue
 		}
 		// A configuration that came with a snapshot has the snapshot's index, which is committed.
@@ -155,15 +155,15 @@ func (c *Checker) ConfigurationsSettled(at raft.Index) bool {
 	return true
 }
 
-// MayBeInForce returns the configurations by which a leader may go on from here. They are the last one that is
-// committed, those that come after it in a log that has the last committed entry, and what each of these is to
-// become. The configurations in other logs are outdated: no leader can be elected with such a log.
+// MayBeInForce returns the configurations that a current or future leader may use: the last committed one, later ones
+// in any log that has the last committed entry, and the target of each. Configurations in other logs are stale, because
+// no leader can be elected with such a log.
 func (c *Checker) MayBeInForce() (of []raft.Configuration) {
 	to := c.CommittedTo()
 	at, cfg := c.CommittedConfiguration(to)
 	of = appendWithTarget(of, cfg)
 	for _, m := range c.W.Members {
-		if c.held(m, to).Term != c.CommittedEntry(to).Term {
+		if c.stored(m, to).Term != c.CommittedEntry(to).Term {
 			continue
 		}
 		if i, cfg := c.ConfigurationOnDisk(m); i > at {
@@ -178,7 +178,7 @@ func (c *Checker) MayBeInForce() (of []raft.Configuration) {
 	return of
 }
 
-// appendWithTarget appends a configuration. If it is pending, it also appends the one that it is to become.
+// appendWithTarget appends a configuration and, if its change is pending, the target configuration.
 func appendWithTarget(of []raft.Configuration, cfg raft.Configuration) []raft.Configuration {
 	of = append(of, cfg)
 	if cfg.AtRest() {
@@ -195,42 +195,41 @@ func appendWithTarget(of []raft.Configuration, cfg raft.Configuration) []raft.Co
 	return append(of, raft.NewConfiguration(voters...))
 }
 
-// committedChange records that a configuration is committed, and each is in its turn. Its change must have been
-// decided on the members that the change before it has made. Otherwise it could undo a change that its operator
-// did not know of.
+// committedChange records a committed configuration; calls come in log order. Its change must be based on the result of
+// the preceding change. Otherwise it could undo a change that its operator did not know about.
 func (c *Checker) committedChange(cfg raft.Configuration) {
 	if was := c.Configurations.lastChange; cfg.Change != was {
 		if base := c.Configurations.Bases[cfg.Change]; base != was {
-			c.W.Fail("Members", "change %x to %v was decided on what change %x had made, and follows change %x",
+			c.W.Fail("Members", "change %x to %v is based on change %x, but follows change %x",
 				cfg.Change, cfg, base, was)
 		}
 		c.Configurations.lastChange = cfg.Change
 	}
-	c.Configurations.begun[cfg.Change] = true
+	c.Configurations.started[cfg.Change] = true
 	c.checkRejected(cfg.Change)
 	if cfg.AtRest() && cfg.Change != 0 {
 		c.Configurations.done[cfg.Change] = cfg.Members
 	}
 }
 
-// RefusedChange records that an operator was told that its change has not started.
+// RefusedChange records that a membership change was reported to its operator as rejected.
 func (c *Checker) RefusedChange(id uint64) {
 	c.Configurations.Refused[id] = true
 	c.checkRejected(id)
 }
 
 func (c *Checker) checkRejected(change uint64) {
-	if c.Configurations.Refused[change] && c.Configurations.begun[change] {
-		c.W.Fail("Members", "change %x was said not to have begun, and it is committed", change)
+	if c.Configurations.Refused[change] && c.Configurations.started[change] {
+		c.W.Fail("Members", "change %x was reported as rejected, but is committed", change)
 	}
 }
 
-// Changed records that an operator was told that its change is done. Then a configuration with the members that
-// it wanted was committed.
+// Changed checks a membership change that was reported as complete: a configuration with the requested members must be
+// committed.
 func (c *Checker) Changed(m *cluster.Member, id uint64, want []raft.Member) {
 	got, ok := c.Configurations.done[id]
 	if !ok {
-		c.W.Fail("Members", "n%d says that the change to %s is done, and it is not committed",
+		c.W.Fail("Members", "n%d reports the change to %s as complete, but it is not committed",
 			m.ID, DescribeMembers(want))
 		return
 	}
@@ -241,40 +240,41 @@ func (c *Checker) Changed(m *cluster.Member, id uint64, want []raft.Member) {
 			(w.Data == "" || got[i].Data == w.Data)
 	}
 	if !same {
-		c.W.Fail("Members", "n%d says that the change to %s is done, and the members are %s",
+		c.W.Fail("Members", "n%d reports the change to %s as complete, but the members are %s",
 			m.ID, DescribeMembers(want), DescribeMembers(got))
 	}
 }
 
-// checkSteps checks each configuration that a leader appends. Before the leader has committed something of its own
-// term, it may not know of a change that an earlier leader has started, so it must not go on with the members. To
-// record data directories is no such step.
-func (c *Checker) checkSteps(m *cluster.Member, msg *raft.AppendEntries) {
+// checkTransitions checks each configuration that a leader appends. Until it has committed an entry of its own term, a
+// leader may not know of a change that an earlier leader started, so it must not change the membership. Recording data
+// directory incarnations does not count as a change.
+func (c *Checker) checkTransitions(m *cluster.Member, msg *raft.AppendEntries) {
 	log := c.Logs[msg.Term]
 	for i := range msg.Entries {
 		e := &msg.Entries[i]
-		cfg, ok := c.Configurations.at[place{e.Index, e.Term}]
+		cfg, ok := c.Configurations.at[entryID{e.Index, e.Term}]
 		if !ok || e.Term != msg.Term {
 			continue
 		}
 		at, before := c.configurationIn(func(i raft.Index) raft.Term { return log[i] }, e.Index-1)
-		if why := unlawful(before, at <= msg.LeaderCommit, cfg, m.ID); why != "" {
-			c.W.Fail("Members", "n%d leads term %d and goes on from %v to %v at %d: %s",
-				m.ID, msg.Term, before, cfg, e.Index, why)
+		if reason := transitionError(before, at <= msg.LeaderCommit, cfg, m.ID); reason != "" {
+			c.W.Fail("Members", "n%d leads term %d and changes the membership from %v to %v at %d: %s",
+				m.ID, msg.Term, before, cfg, e.Index, reason)
 		}
 		if c.CommittedEntry(msg.LeaderCommit).Term == msg.Term {
 			continue
 		}
 		if before.Change != cfg.Change || before.String() != cfg.String() {
-			c.W.Fail("Members", "n%d leads term %d, has committed nothing of it, and goes on from %v to %v at %d",
+			c.W.Fail("Members",
+				"n%d has committed no entry of its term %d, but changes the membership from %v to %v at %d",
 				m.ID, msg.Term, before, cfg, e.Index)
 		}
 	}
 }
 
-// unlawful returns why configuration cfg must not follow before in a leader's log, or nothing if it may. known
-// says whether the leader knew that before was committed. A wrong step is a failure even if no harm came of it.
-func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, leader raft.NodeID) string {
+// transitionError returns why configuration cfg must not follow before in a leader's log, or "" if it may. known says
+// whether the leader knew that before was committed. An invalid transition fails the run even if it did no harm.
+func transitionError(before raft.Configuration, known bool, cfg raft.Configuration, leader raft.NodeID) string {
 	if len(before.Members) == 0 {
 		return ""
 	}
@@ -284,20 +284,20 @@ func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, lea
 	}
 	switch {
 	case before.Joint() && cfg.Joint():
-		return "a joint configuration ends before there is another one"
+		return "a joint configuration must not follow another one"
 	case before.Joint() && slices.Equal(cfg.Voters(), oldVoters(before)):
 	case before.Joint() && (!known || !slices.Equal(cfg.Voters(), before.Voters())):
-		return "a joint configuration is left for its new half, and when it is committed"
+		return "leaving a joint configuration requires that it is committed, and must result in its new voters"
 	case known && replacesOne(before, cfg):
 	case !before.Joint() && !slices.Equal(old, before.Voters()):
-		return "other voters come by a joint configuration alone"
+		return "changing the voters requires joint consensus"
 	}
 	for _, m := range cfg.Members {
 		if was, _ := before.Member(m.ID); was.Name != "" && m.Name != was.Name || was.Data != "" && m.Data == "" {
-			return "a member keeps its name and data"
+			return "a member must keep its name and data"
 		}
 		if m.Suffrage == raft.Voter && !before.IsVoter(m.ID) && m.Incarnation == 0 && m.ID != leader {
-			return "nobody becomes a voter whose data folder is not known"
+			return "a member must not become a voter before its data directory is known"
 		}
 	}
 	return ""
@@ -331,28 +331,28 @@ func oldVoters(cfg raft.Configuration) (ids []raft.NodeID) {
 	return ids
 }
 
-// inForce is by which configuration a process goes, and which is the last that it knows to be committed.
-type inForce struct {
-	incarnation   int
-	is, committed raft.Index
+// checkedConfiguration has the indexes of a process's current configuration and of the last that it knows is committed.
+type checkedConfiguration struct {
+	incarnation        int
+	current, committed raft.Index
 }
 
-// checkInForce checks that a member goes by the last configuration in its log, and so at least by the last one
-// that it knows to be committed.
-func (c *Checker) checkInForce(m *cluster.Member, s raft.Status) {
-	is := s.Configuration
-	if is.Index > s.CommitIndex || len(is.Members) == 0 || s.CommitIndex > c.CommittedTo() {
+// checkConfiguration checks that a member uses the last configuration in its log, and so none older than the last one
+// that it knows is committed.
+func (c *Checker) checkConfiguration(m *cluster.Member, s raft.Status) {
+	current := s.Configuration
+	if current.Index > s.CommitIndex || len(current.Members) == 0 || s.CommitIndex > c.CommittedTo() {
 		return
 	}
 	at, want := c.CommittedConfiguration(s.CommitIndex)
-	now := inForce{m.Incarnation, is.Index, at}
-	if c.inForce[m.ID] == now {
-		return // that was looked at
+	now := checkedConfiguration{m.Incarnation, current.Index, at}
+	if c.checked[m.ID] == now {
+		return // already checked
 	}
-	if c.inForce[m.ID] = now; want.String() != is.String() {
+	if c.checked[m.ID] = now; want.String() != current.String() {
 		c.W.Fail("Members",
-			"n%d knows that entries up to %d are committed, and goes by %v of entry %d; the last of them "+
+			"n%d has commit index %d and uses the membership %v of entry %d; the last committed one "+
 				"is %v of entry %d",
-			m.ID, s.CommitIndex, is.Configuration, is.Index, want, at)
+			m.ID, s.CommitIndex, current.Configuration, current.Index, want, at)
 	}
 }

@@ -48,9 +48,9 @@ func TestUnlawful(t *testing.T) {
 		{"joint after joint", joint(three, other), joint(three, other), true, false},
 		{"promoted", learner, voter, true, true},
 		{"a first member's demotion taken back", demoted, three, false, true},
-		{"promoted without a folder", learner, unknown, true, false},
+		{"promoted without a known data directory", learner, unknown, true, false},
 	} {
-		if why := unlawful(test.before, test.known, test.cfg, 1); (why == "") != test.may {
+		if why := transitionError(test.before, test.known, test.cfg, 1); (why == "") != test.may {
 			t.Errorf("%s: %q", test.name, why)
 		}
 	}

@@ -13,37 +13,37 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// How the situations are recognised that record.Coverage counts. Nothing here fails a run.
+// This file detects the situations that record.Coverage counts. Nothing here fails a run.
 
-// progress is what a process is in the middle of.
+// progress tracks what a process has in progress.
 type progress struct {
-	LedFrom   raft.Index // the first entry of the term that it has led last; zero: it does not lead
-	Repairs   raft.Index // it has truncated its log here, and has not committed as much since
-	Restores  raft.Index // its state machine is to go on from a snapshot at this index
-	Receives  bool       // it has a part of a snapshot
-	LastChunk bool       // the last chunk of a snapshot has come in
-	HoldsLast bool       // a scene makes that chunk wait
-	loadedFor uint64     // the shard's step that receives entries which were read to be applied
-	HandsOver bool       // it is transferring leadership
-	inForce   raft.Index // of its configuration
+	LedFrom     raft.Index // the first index of its term as leader; zero if it is not the leader
+	Repairs     raft.Index // its log was last truncated here; the repair lasts until this is committed
+	Restores    raft.Index // its state machine is to be restored from a snapshot at this index
+	Receives    bool       // it has a partial snapshot
+	LastChunk   bool       // the last chunk of a snapshot has arrived
+	HoldsLast   bool       // a scene delays that chunk
+	loadedFor   uint64     // the shard step that receives entries that were loaded to be applied
+	HandsOver   bool       // it is transferring leadership
+	configIndex raft.Index // the index of its configuration
 
-	local raft.Index // what the last local read of this incarnation has reflected
+	local raft.Index // the index that this incarnation's last local read reflected
 }
 
 var Progresses = cluster.NewProcessNote[progress]()
 
-// memberPast is what is known of a member over all its incarnations.
-type memberPast struct {
-	Shown raft.Index // the most that any response has reflected
-	// SendsLate is where the log ended when a scene made the member's sender slow. Whatever the sender was to send
-	// then it still sends.
+// memberHistory is a member's state across all its incarnations.
+type memberHistory struct {
+	Shown raft.Index // the highest index that any response has reflected
+	// SendsLate is the last index at the time when a scene slowed the member's sender. The sender still sends whatever
+	// was queued then.
 	SendsLate raft.Index
 }
 
-var Pasts = cluster.NewNote[memberPast]()
+var Pasts = cluster.NewNote[memberHistory]()
 
-// follow records an event that a core reports.
-func (c *Checker) follow(m *cluster.Member, e raft.Event) {
+// coverEvent records an event that a Raft core reports.
+func (c *Checker) coverEvent(m *cluster.Member, e raft.Event) {
 	w := c.W
 	switch e.Kind {
 	case raft.EventCandidate:
@@ -64,11 +64,11 @@ func (c *Checker) follow(m *cluster.Member, e raft.Event) {
 	case raft.EventTruncated:
 		Progresses.Of(m).Repairs = e.Index
 	case raft.EventInstalled:
-		coverOvertaken(m, e.Index)
+		coverInstall(m, e.Index)
 		Progresses.Of(m).Restores, Progresses.Of(m).Receives, Progresses.Of(m).LastChunk = e.Index, false, false
 	case raft.EventConfiguration:
-		w.ReachIf(record.ConfigurationBack, e.Index < Progresses.Of(m).inForce)
-		Progresses.Of(m).inForce = e.Index
+		w.ReachIf(record.ConfigurationBack, e.Index < Progresses.Of(m).configIndex)
+		Progresses.Of(m).configIndex = e.Index
 	case raft.EventTransfer:
 		Progresses.Of(m).HandsOver = true
 		if m.Group != nil {
@@ -83,14 +83,14 @@ func (c *Checker) follow(m *cluster.Member, e raft.Event) {
 	}
 }
 
-// CoverStep records that a part is about to work.
+// CoverStep records that a component is about to be stepped.
 func CoverStep(m *cluster.Member, p host.Part) {
 	if p == host.PartReader {
 		Progresses.Of(m).loadedFor = m.StepsShard + 1
 	}
 }
 
-// CoverArrival records a message that a member is about to be given. It loses none.
+// CoverArrival records a message that is about to be delivered. It never drops the message.
 func CoverArrival(m *cluster.Member, sent cluster.Packet, msg raft.Message) bool {
 	c := CheckerOf(m.W)
 	c.W.ReachIf(record.StaleMessage, sent.At < m.Started)
@@ -100,29 +100,29 @@ func CoverArrival(m *cluster.Member, sent cluster.Packet, msg raft.Message) bool
 		Progresses.Of(m).LastChunk = end >= size
 		c.W.ReachIf(record.InstallStale, in.Term < s.Term)
 		c.W.ReachIf(record.InstallFirstWord, in.Term > s.Term && Progresses.Of(m).LastChunk)
-		c.W.ReachIf(record.InstallBeforeTail, Progresses.Of(m).LastChunk && c.hasOthersBehind(m, &in))
+		c.W.ReachIf(record.InstallBeforeTail, Progresses.Of(m).LastChunk && c.hasConflictAfter(m, &in))
 		c.W.ReachIf(record.InstallOld, in.Term == s.Term && in.LastIncludedIndex <= s.CommitIndex)
 	}
 	return false
 }
 
-// hasOthersBehind reports whether a member has the last entry of a snapshot, and after it other entries than the
-// leader that has sent the snapshot.
-func (c *Checker) hasOthersBehind(m *cluster.Member, in *raft.InstallSnapshot) bool {
+// hasConflictAfter reports whether a member has a snapshot's last entry, followed by entries that conflict with the log
+// of the leader that sent the snapshot.
+func (c *Checker) hasConflictAfter(m *cluster.Member, in *raft.InstallSnapshot) bool {
 	log := &m.Disk.Durable
 	i, hasLast := log.Last(), log.At(in.LastIncludedIndex).Term == in.LastIncludedTerm
 	return i > in.LastIncludedIndex && hasLast && c.Logs[in.Term][i] != log.At(i).Term
 }
 
-// coverOvertaken records that a snapshot up to i replaces the log.
-func coverOvertaken(m *cluster.Member, i raft.Index) {
-	s := m.Group.Status() // as it was before
+// coverInstall records that a snapshot up to i replaces the log.
+func coverInstall(m *cluster.Member, i raft.Index) {
+	s := m.Group.Status() // the status before the installation
 	saves := s.DurableIndex < s.LastIndex && !m.Host.Idle(host.PartWriter)
 	m.W.ReachIf(record.InstallOverSaves, s.LastIndex > i && saves)
 	m.W.ReachIf(record.InstallOverLoad, Progresses.Of(m).loadedFor == m.StepsShard)
 }
 
-// coverSave records what a save does to the log that is there.
+// coverSave records how a save changes the existing log.
 func (c *Checker) coverSave(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 	w, d := c.W, &m.Disk
 	if s.Reset {
@@ -144,28 +144,27 @@ func (c *Checker) coverSave(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 		w.ReachIf(record.TruncatesSegments, rolls)
 		w.ReachIf(record.TruncatesBoth, terms && rolls)
 		for i := first; i <= g.Last(); i++ {
-			if !c.onMajority(i, g.At(i).Term) {
+			if !c.onQuorum(i, g.At(i).Term) {
 				break
 			}
 			w.ReachIf(record.FigureD, i > c.CommittedTo())
 		}
 	}
-	if d.Writes > 1 { // the save has started a segment: its header was written first, and what the log restates there
+	if d.Writes > 1 { // the save started a segment, so the header and the restated state were written first
 		d.Rolls, d.Writes = append(d.Rolls, first), 0
 	}
 }
 
-// onMajority reports whether a majority, by the last committed configuration, has the entry of that term at i on
-// disk.
-func (c *Checker) onMajority(i raft.Index, term raft.Term) bool {
+// onQuorum reports whether the entry with that term at i is durable on a quorum of the last committed configuration.
+func (c *Checker) onQuorum(i raft.Index, term raft.Term) bool {
 	_, cfg := c.CommittedConfiguration(c.CommittedTo())
 	return cluster.Enough(cfg, func(id raft.NodeID) bool { return c.W.Member(id).Disk.Durable.At(i).Term == term })
 }
 
-// coverAcknowledged records that a leader is told of an entry of an earlier term. It must not count that.
+// coverAcknowledged records the acknowledgment of an entry from an earlier term, which the leader must not count.
 func (c *Checker) coverAcknowledged(term raft.Term, i raft.Index) {
 	if i > c.CommittedTo() && c.Logs[term][i] < term {
-		c.W.ReachIf(record.FigureC, c.onMajority(i, c.Logs[term][i]))
+		c.W.ReachIf(record.FigureC, c.onQuorum(i, c.Logs[term][i]))
 	}
 }
 
@@ -183,7 +182,7 @@ func (c *Checker) coverConfiguration(cfg raft.Configuration, by raft.NodeID) {
 	c.Configurations.lastCommitted, c.Configurations.lastBy = cfg, by
 }
 
-// CoverDeath records that a process is about to end.
+// CoverDeath records that a process is about to die.
 func CoverDeath(m *cluster.Member, d cluster.Death) {
 	w := m.W
 	for i := range m.Disk.Saving {
@@ -202,7 +201,7 @@ func CoverDeath(m *cluster.Member, d cluster.Death) {
 	w.ReachIf(record.AllDown, up == 0 && len(w.Members) > 1)
 }
 
-// CoverTorn compares what a power cut has left of the log with what was written.
+// CoverTorn detects torn writes, by comparing the log after a power loss with what was written.
 func CoverTorn(m *cluster.Member, before *memfs.FS, d cluster.Death) {
 	if len(m.Disk.Saving) == 0 || d.Keep == 0 || d.Keep == 1 {
 		return

@@ -16,35 +16,34 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// What a member's directories hold when it has nothing to do. The files must be those that the member knows of, and
-// not many more than its live data needs. Otherwise a file that every part has forgotten stays until an operator
-// looks for what fills the disk.
+// This file checks the directories of idle members. They must hold only files that the member tracks, and not much more
+// than its live data needs. Otherwise a leaked file would stay until an operator investigates a full disk.
 
-// tidy is what these checks must know of a process.
-type tidy struct {
-	wrote     raft.Index // the last snapshot that it has written itself: those before it must go
-	received  bool       // it was sent a part of a snapshot, and may hold it
-	erred     bool       // an operation on its snapshots has failed, so that something may be left
-	spareLost bool       // a spare segment was corrupted: the log counts it as it was, until it uses it
+// dirState is the per-process state of these checks.
+type dirState struct {
+	wrote     raft.Index // the last snapshot that it took itself; older ones must be removed
+	received  bool       // it was sent a snapshot chunk, so it may have a partial snapshot
+	failed    bool       // a snapshot operation failed, so files may be left over
+	spareLost bool       // a spare segment was corrupted; the log counts its old size until it is used
 	unremoved int        // how many snapshots could not be removed
 
-	appends uint64 // how often the log was written to, when it was last let settle
-	looked  bool   // the end of the log was looked at since then
+	appends     uint64 // the log's append count at the last idle step
+	tailChecked bool   // the log's tail was checked since then
 }
 
-var tidies = cluster.NewProcessNote[tidy]()
+var dirStates = cluster.NewProcessNote[dirState]()
 
-// CheckNamed records that a snapshot gets its name.
+// CheckNamed checks a snapshot file that is being renamed to its final name.
 func CheckNamed(m *cluster.Member, op memfs.Op, name string) error {
-	if op == memfs.OpRename && cluster.OfSnapshots(name) && !isOfFurtherGroup(path.Base(name)) {
+	if op == memfs.OpRename && cluster.OfSnapshots(name) && !isOfExtraGroup(path.Base(name)) {
 		checkSynced(m, name)
-		tidies.Of(m).named(name, m.Part)
+		dirStates.Of(m).recordRename(name, m.Part)
 	}
 	return nil
 }
 
-// named records that a part of the member renames a file among its snapshots.
-func (t *tidy) named(name string, by host.Part) {
+// recordRename records that one of the member's components renames a snapshot file.
+func (t *dirState) recordRename(name string, by host.Part) {
 	if i, temp, ok := parseSnapshot(path.Base(name)); ok && temp == ".tmp" && by == host.PartSnapshotter {
 		t.wrote = i
 	}
@@ -52,45 +51,45 @@ func (t *tidy) named(name string, by host.Part) {
 
 // CountUnremoved records that an operation on a snapshot has failed.
 func CountUnremoved(m *cluster.Member, op memfs.Op, _ string) {
-	tidies.Of(m).erred = true
-	tidies.Of(m).unremoved += cluster.Bit(op == memfs.OpRemove)
+	dirStates.Of(m).failed = true
+	dirStates.Of(m).unremoved += cluster.Bit(op == memfs.OpRemove)
 }
 
-// isOfFurtherGroup reports whether a snapshot's file belongs to another group than the first.
-func isOfFurtherGroup(name string) bool {
+// isOfExtraGroup reports whether a snapshot file belongs to a group other than the first.
+func isOfExtraGroup(name string) bool {
 	var g raft.GroupID
 	_, err := fmt.Sscanf(name, "snap-%16x-", &g)
 	return err == nil && g != cluster.Group
 }
 
-// parseSnapshot reads the name of a file that is a snapshot of the first group.
+// parseSnapshot parses the name of a snapshot file of the first group.
 func parseSnapshot(name string) (i raft.Index, suffix string, ok bool) {
 	var g, t uint64
-	if _, err := fmt.Sscanf(name, "snap-%16x-%16x-%16x", &g, &i, &t); err != nil || isOfFurtherGroup(name) {
+	if _, err := fmt.Sscanf(name, "snap-%16x-%16x-%16x", &g, &i, &t); err != nil || isOfExtraGroup(name) {
 		return 0, "", false
 	}
 	return i, path.Ext(name), true
 }
 
-// CheckFolders looks at the directories of all members that are well and have nothing to do.
+// CheckFolders checks the data directories of all healthy, idle members.
 func CheckFolders(w *cluster.World) {
 	for _, m := range Cluster(w) {
-		if w.Failure == nil && isWell(m) && isIdle(m) {
+		if w.Failure == nil && isHealthy(m) && isIdle(m) {
 			checkLogDir(m)
 			checkSnapshotDir(m)
 		}
 	}
 }
 
-// isWell reports whether a member runs, and nothing has gone wrong with its disk in this incarnation.
-func isWell(m *cluster.Member) bool {
-	if !m.Up || m.Disk.Rotten || m.DiskFailed || tidies.Of(m).erred || m.Disk.WasFull == m.Incarnation {
+// isHealthy reports whether a member is running and has had no disk fault in this incarnation.
+func isHealthy(m *cluster.Member) bool {
+	if !m.Up || m.Disk.Rotten || m.DiskFailed || dirStates.Of(m).failed || m.Disk.WasFull == m.Incarnation {
 		return false
 	}
 	return m.Host.Err() == nil && m.Group.Err() == nil
 }
 
-// isIdle reports whether no part of a member has anything to do, but perhaps to let the log settle.
+// isIdle reports whether all of a member's components are idle, ignoring host.PartRest.
 func isIdle(m *cluster.Member) bool {
 	for p := host.PartShard; p < host.PartCount; p++ {
 		if !m.Host.Idle(p) && p != host.PartRest {
@@ -100,10 +99,10 @@ func isIdle(m *cluster.Member) bool {
 	return !m.Host.Sending()
 }
 
-// checkLogDir checks that the log's files are those that the log counts, that what it takes for live data is
-// that, and that the rest is within the bound that package wal gives.
+// checkLogDir checks that the log's files and live bytes match its statistics, and that its total size is within the
+// bound that package wal documents.
 func checkLogDir(m *cluster.Member) {
-	w, fs, is := m.W, m.Disk.FS.KillClone(), m.Host.LogStats()
+	w, fs, stats := m.W, m.Disk.FS.KillClone(), m.Host.LogStats()
 	names, err := fs.List(cluster.LogDir)
 	if err != nil {
 		w.Fail("Assertion", "n%d's log: %v", m.ID, err)
@@ -114,79 +113,79 @@ func checkLogDir(m *cluster.Member) {
 		size := int64(len(cluster.Contents(fs, path.Join(cluster.LogDir, name))))
 		bytes, largest = bytes+size, max(largest, size)
 	}
-	if (len(names) != is.Segments || bytes != is.Bytes) && !tidies.Of(m).spareLost {
-		w.Fail("Room", "n%d's log has %d files of %d bytes, and knows of %d of %d: %v",
-			m.ID, len(names), bytes, is.Segments, is.Bytes, names)
+	if (len(names) != stats.Segments || bytes != stats.Bytes) && !dirStates.Of(m).spareLost {
+		w.Fail("Room", "n%d's log has %d files with %d bytes, but reports %d files with %d bytes: %v",
+			m.ID, len(names), bytes, stats.Segments, stats.Bytes, names)
 		return
 	}
 	fs.SetCapacity(0)
 	l, err := wal.Open(fs, cluster.LogDir, m.LogOptions())
 	if err != nil {
-		w.Fail("Recovery", "n%d's log, of which nothing is being written, cannot be read: %v", m.ID, err)
+		w.Fail("Recovery", "n%d's idle log cannot be read: %v", m.ID, err)
 		return
 	}
 	defer l.Close()
-	if has := l.Stats().Live; has != is.Live {
-		w.Fail("Room", "n%d takes %d bytes of its log for alive, and %d are", m.ID, is.Live, has)
+	if has := l.Stats().Live; has != stats.Live {
+		w.Fail("Room", "n%d's log reports %d live bytes, but has %d", m.ID, stats.Live, has)
 	}
 	if w.Knobs.SegmentBytes < 8*cluster.BlockBytes {
-		// There is no such bound. A segment holds a frame or two, and what the log moves out of old segments
-		// never makes a new one, so little is moved.
+		// The bound does not apply. A segment holds only a frame or two, and the data that the log moves out of old
+		// segments never starts a new one, so little is moved.
 		return
 	}
 	entries := int64(m.Disk.Durable.Last() + 1 - m.Disk.Durable.First) // each may be in a frame of its own
 	const parts, segments = 6, 4
-	most := parts*(entries*cluster.BlockBytes+is.Live) + int64(segments+w.Knobs.SpareSegments)*largest
-	if bytes > most {
-		w.Fail("Room", "n%d's log has %d bytes on disk for %d entries of %d bytes: at most %d are expected",
-			m.ID, bytes, entries, is.Live, most)
+	limit := parts*(entries*cluster.BlockBytes+stats.Live) + int64(segments+w.Knobs.SpareSegments)*largest
+	if bytes > limit {
+		w.Fail("Room", "n%d's log takes %d bytes on disk for %d entries of %d bytes; the limit is %d",
+			m.ID, bytes, entries, stats.Live, limit)
 	}
 }
 
-// checkSnapshotDir checks that snapshots before the last one that the member has written are gone, and that
-// nothing is left of a snapshot that was never finished.
+// checkSnapshotDir checks that snapshots older than the last one that the member took are removed, and that no
+// unfinished snapshot is left.
 func checkSnapshotDir(m *cluster.Member) {
-	w, t := m.W, tidies.Of(m)
+	w, t := m.W, dirStates.Of(m)
 	names, err := m.Disk.FS.KillClone().List(cluster.SnapshotsDir)
 	if err != nil {
 		w.Fail("Assertion", "n%d's snapshots: %v", m.ID, err)
 		return
 	}
 	parts, older := 0, 0
-	mayStay := cluster.Bit(cluster.KeepAlone(w)) // the small one before the last
+	mayStay := cluster.Bit(cluster.KeepAlone(w)) // the previous small snapshot
 	for _, name := range names {
 		i, suffix, ok := parseSnapshot(name)
 		switch {
 		case !ok:
 		case suffix == ".tmp":
-			w.Fail("Room", "n%d writes no snapshot, and has %s", m.ID, name)
+			w.Fail("Room", "n%d is not writing a snapshot, but has the temporary file %s", m.ID, name)
 		case suffix == ".part":
 			parts++
 			if i < t.wrote && !t.received {
-				w.Fail("Room", "n%d has written a snapshot at %d, and still has a part of an older one: %v",
+				w.Fail("Room", "n%d has written a snapshot at %d, but still has an older partial one: %v",
 					m.ID, t.wrote, names)
 			}
 		case i < t.wrote && older < mayStay:
 			older++
 		case i < t.wrote:
-			w.Fail("Room", "n%d has written a snapshot at %d, and still has an older one: %v", m.ID, t.wrote, names)
+			w.Fail("Room", "n%d has written a snapshot at %d, but still has an older one: %v", m.ID, t.wrote, names)
 		}
 	}
 	if parts > 1 {
 		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".part") })
-		w.Fail("Room", "n%d has parts of %d snapshots, and can go on with one: %v", m.ID, parts, names)
+		w.Fail("Room", "n%d has %d partial snapshots, but can resume only one: %v", m.ID, parts, names)
 	}
 }
 
-// snapshotsMax is how many snapshots a member has at most where nothing is wrong: the newest, and one whose
-// removal an error of the disk has prevented. There are more only if its incarnation had more such errors.
+// snapshotsMax is the number of snapshots that a healthy member may keep: the newest, and one whose removal failed with
+// a disk error. More are allowed only if its incarnation had more such errors.
 const snapshotsMax = 2
 
-// Hoards says which snapshots a member keeps if it keeps more than it should, or nothing. Each is as large as the
-// state, so they fill the disk.
+// Hoards lists a member's snapshots if it keeps too many, and otherwise returns "". Each is as large as the state, so
+// they would fill the disk.
 func Hoards(m *cluster.Member) string {
 	if m.Host.Sending() || !m.Host.Idle(host.PartSnapshotter) {
-		return "" // a snapshot that is being sent stays until that has ended, and a slow disk may yet remove one
+		return "" // a snapshot is kept while it is being sent, and a slow disk may still be removing one
 	}
 	names, err := m.Disk.FS.List(cluster.SnapshotsDir)
 	if err != nil {
@@ -198,39 +197,39 @@ func Hoards(m *cluster.Member) string {
 			n++
 		}
 	}
-	if n <= max(snapshotsMax, 1+tidies.Of(m).unremoved)+cluster.Bit(cluster.KeepAlone(m.W)) {
+	if n <= max(snapshotsMax, 1+dirStates.Of(m).unremoved)+cluster.Bit(cluster.KeepAlone(m.W)) {
 		return ""
 	}
 	return fmt.Sprintf("n%d has %d snapshots: %v", m.ID, n, names)
 }
 
-// Rests records that a member's log was let settle. If nothing was written since the last time, the end of the
-// log is looked at, once.
+// Rests is called after each step of host.PartRest. If nothing was appended since the previous one, it checks the log's
+// tail, once.
 func Rests(m *cluster.Member) {
 	checkHealed(m)
-	if appends := m.Host.LogStats().Appends; appends != tidies.Of(m).appends {
-		tidies.Of(m).appends, tidies.Of(m).looked = appends, false
-	} else if !tidies.Of(m).looked {
-		tidies.Of(m).looked = true
+	if appends := m.Host.LogStats().Appends; appends != dirStates.Of(m).appends {
+		dirStates.Of(m).appends, dirStates.Of(m).tailChecked = appends, false
+	} else if !dirStates.Of(m).tailChecked {
+		dirStates.Of(m).tailChecked = true
 		checkTailCorruption(m, "has been idle")
 	}
 }
 
-// CheckStarted looks at the ends of some of the logs that a start has read.
+// CheckStarted checks the tail of the recovered log, at some starts.
 func CheckStarted(m *cluster.Member) {
-	const part = 3
-	if m.Incarnation%part == 0 && m.Host.LogStats().Appends == 0 {
-		checkTailCorruption(m, "was just read by a start")
+	const every = 3
+	if m.Incarnation%every == 0 && m.Host.LogStats().Appends == 0 {
+		checkTailCorruption(m, "was just recovered")
 	}
 }
 
 // checkTailCorruption checks that corruption at the end of a log is noticed. It corrupts the last frame, and then the
 // header of the frame's segment, each on a copy.
 //
-// The last write to a log cannot be distinguished from an interrupted one until something on disk says that it was
-// durable. The log writes that once it has been idle for a while, and each start does before it goes on. From then on
-// corruption is noticed wherever it is.
-func checkTailCorruption(m *cluster.Member, log string) {
+// The last write to a log cannot be distinguished from an interrupted one until a later record shows that it was
+// durable. The log writes that record after it has been idle for a while, and at each start. From then on, corruption
+// is detected anywhere in the log.
+func checkTailCorruption(m *cluster.Member, state string) {
 	if m.Disk.Rotten || m.DiskFailed || m.Host.Err() != nil || m.W.Failure != nil {
 		return
 	}
@@ -238,16 +237,16 @@ func checkTailCorruption(m *cluster.Member, log string) {
 	fs.SetCapacity(0)
 	const headersCRC, framesCRC = 60, 44
 	if name, at := LastFrame(fs); name != "" {
-		checkNoticed(m, fs.KillClone(), log, name, at+framesCRC)
-		checkNoticed(m, fs, log, name, headersCRC)
+		checkDetected(m, fs.KillClone(), state, name, at+framesCRC)
+		checkDetected(m, fs, state, name, headersCRC)
 	}
 }
 
-// checkNoticed corrupts a byte of a log's file. The log must then be rejected.
-func checkNoticed(m *cluster.Member, fs *memfs.FS, log, name string, at int64) {
+// checkDetected corrupts one byte of a log file, and checks that the log is rejected.
+func checkDetected(m *cluster.Member, fs *memfs.FS, state, name string, at int64) {
 	w := m.W
 	if err := fs.Flip(name, at, 1); err != nil {
-		w.Fail("Assertion", "%s cannot be damaged: %v", name, err)
+		w.Fail("Assertion", "failed to corrupt %s: %v", name, err)
 		return
 	}
 	l, err := wal.Open(fs, cluster.LogDir, m.LogOptions())
@@ -255,14 +254,14 @@ func checkNoticed(m *cluster.Member, fs *memfs.FS, log, name string, at int64) {
 		l.Close()
 	}
 	if !errors.Is(err, wal.ErrCorrupt) {
-		w.Fail("Rot", "n%d's log %s, and that %s is damaged at %d, where its end is, is not noticed: %v",
-			m.ID, log, name, at, err)
+		w.Fail("Rot", "n%d's log %s, but corruption of its tail in %s at offset %d is not detected: %v",
+			m.ID, state, name, at, err)
 	}
 }
 
-// LastFrame finds the last frame of a log that has records. docs/internals/formats.md describes the bytes. The frame is
-// in the last segment that has such a frame, because each segment begins with one. The segment before may have a
-// frame with a later number: what a crash has left of an interrupted write.
+// LastFrame finds a log's last frame that has records; docs/internals/formats.md describes the format. It is in the
+// last segment that has such a frame, because each segment starts with one. The previous segment may have a frame with
+// a higher number, left by a write that a crash interrupted.
 func LastFrame(fs *memfs.FS) (name string, at int64) {
 	names, _ := fs.List(cluster.LogDir)
 	slices.Sort(names)

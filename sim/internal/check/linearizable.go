@@ -10,14 +10,14 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// CheckLinearizable checks what the clients saw, and nothing else: could one register for each key have given
-// these responses, each at a moment between the call and its return?
+// CheckLinearizable checks the client history alone: could one register per key have given these responses, each at
+// some instant between call and return?
 //
-// Values are unique, so each read names its write, and there is a fast algorithm (Gibbons and Korach, Testing Shared
-// Memories, 1997). Take each write together with its reads. If one of these operations returns before another is
-// called, the register must hold the value from that return to that call. Two values cannot be held at once. If
-// instead all operations of a value overlap, the register must hold the value at one moment of the stretch that
-// they share, and at that moment no other value may have to be held.
+// Values are unique, so each read identifies its write, which allows a fast algorithm (Gibbons and Korach, Testing
+// Shared Memories, 1997). Group each write with its reads. If one of these operations returns before another is called,
+// the register must hold the value from that return to that call, and it cannot hold two values at once. If instead all
+// operations on a value overlap, the register must hold the value at some instant of their common interval at which no
+// other value has to be held.
 func CheckLinearizable(history []record.Operation) error {
 	keys := make(map[int]map[uint64]*zone)
 	for i := range history {
@@ -26,7 +26,7 @@ func CheckLinearizable(history []record.Operation) error {
 			continue
 		}
 		if keys[op.Key] == nil {
-			// The value that was there before the first write.
+			// The initial value.
 			keys[op.Key] = map[uint64]*zone{0: {key: op.Key, written: true}}
 		}
 		z := keys[op.Key][op.Value]
@@ -34,7 +34,7 @@ func CheckLinearizable(history []record.Operation) error {
 			z = &zone{key: op.Key, value: op.Value, firstReturn: math.MaxUint64}
 			keys[op.Key][op.Value] = z
 		}
-		z.take(op)
+		z.add(op)
 	}
 	for key := range math.MaxUint8 + 1 {
 		if err := checkKey(keys[key]); err != nil {
@@ -44,7 +44,7 @@ func CheckLinearizable(history []record.Operation) error {
 	return nil
 }
 
-// historyError says which values a register cannot have held.
+// historyError reports the values that make a history non-linearizable.
 type historyError struct {
 	text  string
 	zones []*zone
@@ -67,39 +67,39 @@ func brokenHistory(z, because *zone, format string, args ...any) error {
 	return e
 }
 
-// zone is the stretch of time that the operations of one value determine. The times are steps of the run.
+// zone is the interval that the operations on one value span. Times are step numbers.
 type zone struct {
 	key     int
 	value   uint64
 	written bool
 	read    bool
 
-	firstReturn   uint64 // of all operations
-	lastCall      uint64
-	writeCall     uint64
-	firstReadBack uint64 // the first return of a read; zero: none
+	firstReturn     uint64 // the earliest return of any operation
+	lastCall        uint64
+	writeCall       uint64
+	firstReadReturn uint64 // the earliest return of a read; zero if there is none
 }
 
-// take adds an operation.
-func (z *zone) take(op *record.Operation) {
+// add adds an operation.
+func (z *zone) add(op *record.Operation) {
 	z.firstReturn = min(z.firstReturn, op.Return)
 	z.lastCall = max(z.lastCall, op.Call)
 	if op.Write {
 		z.written, z.writeCall = true, op.Call
 		return
 	}
-	if !z.read || op.Return < z.firstReadBack {
-		z.firstReadBack = op.Return
+	if !z.read || op.Return < z.firstReadReturn {
+		z.firstReadReturn = op.Return
 	}
 	z.read = true
 }
 
-// held reports whether the register must hold the value all the time from firstReturn to lastCall. Otherwise one
-// moment from lastCall to firstReturn is enough.
+// held reports whether the register must hold the value throughout firstReturn to lastCall. Otherwise one instant
+// between lastCall and firstReturn is enough.
 func (z *zone) held() bool { return z.firstReturn < z.lastCall }
 
 func (z *zone) String() string {
-	return fmt.Sprintf("register %d, value %d (returned first at step %d, asked for last at step %d)",
+	return fmt.Sprintf("register %d, value %d (first return at step %d, last call at step %d)",
 		z.key, z.value, z.firstReturn, z.lastCall)
 }
 
@@ -110,12 +110,12 @@ func checkKey(values map[uint64]*zone) error {
 		z := values[value]
 		switch {
 		case !z.written:
-			return brokenHistory(z, nil, "%v was read and never written", z)
-		case z.read && z.firstReadBack < z.writeCall:
+			return brokenHistory(z, nil, "%v was read but never written", z)
+		case z.read && z.firstReadReturn < z.writeCall:
 			return brokenHistory(z, nil, "%v was read before it was written, at step %d", z, z.writeCall)
 		case z.held():
 			held = append(held, z)
-		case z.firstReturn != record.Never: // otherwise it may come after everything else
+		case z.firstReturn != record.Never: // otherwise it can be ordered last
 			brief = append(brief, z)
 		}
 	}
@@ -126,7 +126,7 @@ func checkKey(values map[uint64]*zone) error {
 		}
 	}
 	for _, z := range brief {
-		// Only the last stretch that begins before z's can cover it, because these stretches do not overlap.
+		// Only the last interval that starts before z's can cover it, because these intervals do not overlap.
 		n, _ := slices.BinarySearchFunc(held, z.lastCall, func(h *zone, at uint64) int {
 			return cmp.Compare(h.firstReturn, at)
 		})

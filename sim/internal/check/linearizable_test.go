@@ -23,8 +23,8 @@ var registerModel = porcupine.Model{
 	Equal: func(a, b any) bool { return a == b },
 }
 
-// witness asks porcupine, which searches for an order of the operations.
-func witness(history []record.Operation) porcupine.CheckResult {
+// checkWithPorcupine runs porcupine, which searches for a linearization of the operations.
+func checkWithPorcupine(history []record.Operation) porcupine.CheckResult {
 	var ops []porcupine.Operation
 	for _, op := range history {
 		if op.Outcome != record.OutcomeRefused {
@@ -35,14 +35,15 @@ func witness(history []record.Operation) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(registerModel, ops, 10*time.Second)
 }
 
-// TestLinearizable compares the check with porcupine's on small random histories, of which about half are wrong.
+// TestLinearizable compares the checker with porcupine on small random histories, about half of which are not
+// linearizable.
 func TestLinearizable(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var wrong, right int
 	for range 20_000 {
 		h := randomHistory(r)
 		err := CheckLinearizable(h)
-		want := witness(h)
+		want := checkWithPorcupine(h)
 		if (err == nil) != (want == porcupine.Ok) {
 			t.Fatalf("porcupine says %v, the check says %v, of %+v", want, err, h)
 		}
@@ -57,7 +58,7 @@ func TestLinearizable(t *testing.T) {
 	}
 }
 
-// randomHistory is a few overlapping operations on one register.
+// randomHistory returns a few overlapping operations on one register.
 func randomHistory(r *rand.Rand) []record.Operation {
 	n := 2 + r.IntN(6)
 	times := r.Perm(2 * n)

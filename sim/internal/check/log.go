@@ -10,20 +10,20 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// place is an entry's index and term. By the Log Matching property they name one entry in all logs.
-type place struct {
+// entryID is an entry's index and term. By the Log Matching property, they identify one entry across all logs.
+type entryID struct {
 	index raft.Index
 	term  raft.Term
 }
 
-// linked is what an entry holds, and the term of the entry before it.
-type linked struct {
+// entryInfo is an entry's checksum, and the term of the preceding entry.
+type entryInfo struct {
 	sum      uint64
 	previous raft.Term
 }
 
-// appended records what a leader says of its log.
-func (c *Checker) appended(m *cluster.Member, msg *raft.AppendEntries) {
+// checkAppend records and checks what a leader's AppendEntries reveals about its log.
+func (c *Checker) checkAppend(m *cluster.Member, msg *raft.AppendEntries) {
 	if was := c.Leaders[msg.Term]; was.Member != m.ID || was.incarnation != m.Incarnation {
 		c.W.Fail("Election Safety", "n%d sends AppendEntries in term %d, which it was not elected to lead",
 			m.ID, msg.Term)
@@ -32,7 +32,8 @@ func (c *Checker) appended(m *cluster.Member, msg *raft.AppendEntries) {
 	log := c.Logs[msg.Term]
 	note := func(i raft.Index, t raft.Term) {
 		if was, ok := log[i]; ok && was != t {
-			c.W.Fail("Leader Append-Only", "n%d leads term %d, had entry %d of term %d and has one of term %d",
+			c.W.Fail("Leader Append-Only",
+				"n%d leads term %d and overwrites its entry %d of term %d with one of term %d",
 				m.ID, msg.Term, i, was, t)
 		}
 		log[i] = t
@@ -42,67 +43,67 @@ func (c *Checker) appended(m *cluster.Member, msg *raft.AppendEntries) {
 	for i := range msg.Entries {
 		e := &msg.Entries[i]
 		note(e.Index, e.Term)
-		c.see(m, e, previous)
+		c.observeEntry(m, e, previous)
 		previous = e.Term
 	}
-	c.notSent(m, msg.Term)
-	c.commits(m, msg.Term, msg.LeaderCommit)
-	c.checkSteps(m, msg)
+	c.recordUnsentConfiguration(m, msg.Term)
+	c.recordCommit(m, msg.Term, msg.LeaderCommit)
+	c.checkTransitions(m, msg)
 }
 
-// see records an entry, in whichever log or message it is. If two logs have an entry with the same index and
-// term, the logs must be identical up to it.
-func (c *Checker) see(m *cluster.Member, e *raft.Entry, previous raft.Term) {
-	at, is := place{e.Index, e.Term}, linked{cluster.SumOf(e).Sum, previous}
+// observeEntry records an entry from any log or message. If two logs have an entry with the same index and term, they
+// must be identical up to it.
+func (c *Checker) observeEntry(m *cluster.Member, e *raft.Entry, previous raft.Term) {
+	at, is := entryID{e.Index, e.Term}, entryInfo{cluster.SumOf(e).Sum, previous}
 	switch was, ok := c.entries[at]; {
 	case !ok:
-		c.reference.saw(e)
+		c.reference.observe(e)
 		c.traceEntry(e)
 	case was != is:
-		c.mismatch(m, at, is, was)
+		c.failMismatch(m, at, is, was)
 	}
 	c.entries[at] = is
 	if previous != e.Term {
-		c.firstOf[e.Term] = place{e.Index, previous}
+		c.firstOf[e.Term] = entryID{e.Index, previous}
 	}
-	c.seeConfiguration(m, e)
+	c.observeConfiguration(m, e)
 }
 
-// Terms returns the terms of the entries in a member's log. Entries of a term follow one another, and begin at the
-// same place in each log that has them.
+// Terms returns the terms of the entries in a member's log. A term's entries are contiguous, and start at the same
+// index in every log that has them.
 func Terms(m *cluster.Member, s raft.Status) (terms []record.TraceTerm) {
 	c := CheckerOf(m.W)
 	for last, term := s.LastIndex, s.LastTerm; last >= s.FirstIndex && term > 0; {
-		begin, ok := c.firstOf[term]
+		first, ok := c.firstOf[term]
 		if !ok { // a leader has appended it in this step, and has neither sent nor saved it
-			begin = place{min(last, m.Disk.Durable.Last()+1), m.Disk.Durable.At(m.Disk.Durable.Last()).Term}
+			first = entryID{min(last, m.Disk.Durable.Last()+1), m.Disk.Durable.At(m.Disk.Durable.Last()).Term}
 		}
-		terms = append(terms, record.TraceTerm{From: max(begin.index, s.FirstIndex), Term: term})
-		last, term = begin.index-1, begin.term
+		terms = append(terms, record.TraceTerm{From: max(first.index, s.FirstIndex), Term: term})
+		last, term = first.index-1, first.term
 	}
 	slices.Reverse(terms)
 	return terms
 }
 
-// mismatch says how an entry differs from the one of the same index and term that was seen first: in the entry
-// before it, or in itself.
-func (c *Checker) mismatch(m *cluster.Member, at place, is, was linked) {
+// failMismatch reports how an entry differs from the first one seen with the same index and term: in its predecessor,
+// or in its content.
+func (c *Checker) failMismatch(m *cluster.Member, at entryID, is, was entryInfo) {
 	if is.previous != was.previous {
 		c.W.Fail("Log Matching",
-			"n%d took entry %d of term %d behind an entry %d of term %d; n%d, who made it, has one of term %d there",
+			"n%d accepted entry %d of term %d after entry %d of term %d; its author n%d has one of term %d there",
 			m.ID, at.index, at.term, at.index-1, is.previous, c.Leaders[at.term].Member, was.previous)
 		return
 	}
-	c.W.Fail("Log Matching", "n%d has another entry %d of term %d (hash %x) than n%d, who made it (hash %x)",
+	c.W.Fail("Log Matching", "n%d's entry %d of term %d (hash %x) differs from that of its author n%d (hash %x)",
 		m.ID, at.index, at.term, is.sum, c.Leaders[at.term].Member, was.sum)
 }
 
-// acknowledged records that a follower says to have what its leader has, up to an index. It must be durable.
-func (c *Checker) acknowledged(m *cluster.Member, msg *raft.AppendEntriesReply) {
+// checkAcknowledged checks that the entry at the match index that a follower reports is durable.
+func (c *Checker) checkAcknowledged(m *cluster.Member, msg *raft.AppendEntriesReply) {
 	want, ok := c.Logs[msg.Term][msg.MatchIndex]
-	// Two logs may count. The follower may have a snapshot on disk that it has not taken over yet, and meanwhile
-	// acknowledge entries after it to a leader that has been replaced.
-	if has := m.Disk.Durable.At(msg.MatchIndex); !ok || has.Term != want && c.held(m, msg.MatchIndex).Term != want {
+	// Either of two logs may count. The follower may have a snapshot on disk that it has not installed yet, and
+	// meanwhile acknowledge later entries to a deposed leader.
+	if has := m.Disk.Durable.At(msg.MatchIndex); !ok || has.Term != want && c.stored(m, msg.MatchIndex).Term != want {
 		c.W.Fail("Durable First",
 			"n%d acknowledges entry %d to the leader of term %d, which has one of term %d there; n%d's disk has %s",
 			m.ID, msg.MatchIndex, msg.Term, want, m.ID, m.Disk.Durable.Describe(msg.MatchIndex))
@@ -110,13 +111,13 @@ func (c *Checker) acknowledged(m *cluster.Member, msg *raft.AppendEntriesReply) 
 	c.coverAcknowledged(msg.Term, msg.MatchIndex)
 }
 
-// SavedAll records that the batch is durable that was given to the log last.
+// SavedAll records that the last batch submitted to the log is durable.
 func SavedAll(m *cluster.Member, batch []wal.Save) {
 	c := CheckerOf(m.W)
 	overTail := slices.ContainsFunc(batch, func(s wal.Save) bool { return s.Reset && m.Disk.Durable.Last() >= s.First })
 	c.Saved(m, batch)
 	m.Disk.Saving = nil
-	if overTail { // now, before other entries replace those that must be gone
+	if overTail { // audit now, before new entries overwrite those that must be gone
 		c.Audit(m)
 	}
 }
@@ -127,7 +128,7 @@ func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 	for i := range batch {
 		c.coverSave(m, g, &batch[i])
 		if batch[i].Reset || batch[i].First > g.First {
-			c.begins(m, g, &batch[i])
+			c.checkFirstIndex(m, g, &batch[i])
 		}
 		for k := range batch[i].Entries {
 			e := &batch[i].Entries[k]
@@ -135,7 +136,7 @@ func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 			if k > 0 {
 				previous = batch[i].Entries[k-1].Term
 			}
-			c.see(m, e, previous)
+			c.observeEntry(m, e, previous)
 		}
 		Add(g, c, batch[i:i+1])
 		if !c.LacksFormer(m) { // a leader may truncate the log again
@@ -144,12 +145,12 @@ func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 	}
 }
 
-// Add does to the image of a log what a batch does to the log.
+// Add applies a batch to the image of a log.
 func Add(g *cluster.Image, c *Checker, batch []wal.Save) {
 	for i := range batch {
 		s := &batch[i]
 		if first := max(s.First, 1); first != g.First || s.Reset {
-			begin(g, c, first, s.BaseTerm, s.Reset)
+			setFirstIndex(g, c, first, s.BaseTerm, s.Reset)
 		}
 		g.HardState = batch[i].HardState
 		if es := batch[i].Entries; len(es) > 0 {
@@ -161,15 +162,15 @@ func Add(g *cluster.Image, c *Checker, batch []wal.Save) {
 	}
 }
 
-// Recovered records how a member starts. It must have what was durable, and perhaps the batch that was being
-// written when it died, as a whole.
+// Recovered checks a member's state after a restart. It must have everything that was durable, and either all or none
+// of the batch that was being written when it died.
 func Recovered(m *cluster.Member) {
 	c := CheckerOf(m.W)
-	c.rejoins(m)
+	c.recordRejoin(m)
 	d := &m.Disk
 	has, err := imageOf(m)
 	if err != nil {
-		c.W.Fail("Recovery", "what n%d has on disk after it has started cannot be read: %v", m.ID, err)
+		c.W.Fail("Recovery", "n%d's disk cannot be read after it has started: %v", m.ID, err)
 		return
 	}
 	if d.Rotten {
@@ -178,31 +179,31 @@ func Recovered(m *cluster.Member) {
 	d.Kept.Stale = true
 	newest := c.SnapshotOf(m)
 	without, with := d.Durable.Clone(), d.Durable.Clone()
-	resume(&without, c, newest)
+	recoverImage(&without, c, newest)
 	Add(&with, c, d.Saving)
-	resume(&with, c, newest)
+	recoverImage(&with, c, newest)
 	switch {
 	case has.Equal(&without):
 	case len(d.Saving) > 0 && has.Equal(&with):
 		c.Saved(m, d.Saving)
 	default:
-		c.W.Fail("Recovery", "n%d starts with %v on disk; durable was %v, under way %s",
+		c.W.Fail("Recovery", "n%d starts with %v on disk; durable: %v; in flight: %s",
 			m.ID, &has, &d.Durable, record.DescribeSaves(d.Saving))
 		return
 	}
 	d.Saving = nil
-	resume(&d.Durable, c, newest)
+	recoverImage(&d.Durable, c, newest)
 	s := m.Group.Status()
-	c.started(m, s, newest)
+	c.checkStartState(m, s, newest)
 	h := raft.HardState{CurrentTerm: s.Term, VotedFor: s.VotedFor}
 	sameEnd := s.LastIndex == has.Last() && s.LastTerm == has.At(has.Last()).Term
 	if h != has.HardState || s.FirstIndex != has.First || !sameEnd {
-		c.W.Fail("Recovery", "n%d starts as %v, and its disk has %v", m.ID, s.Status, &has)
+		c.W.Fail("Recovery", "n%d starts as %v, but its disk has %v", m.ID, s.Status, &has)
 	}
 }
 
-// imageOf returns the log that a crash would leave now. If the log has nothing of the group, what the member has
-// promised is where its host has put it when it removed the group.
+// imageOf returns the log that a crash would leave now. If the log has nothing for the group, the hard state is the one
+// that the host saved when it removed the group.
 func imageOf(m *cluster.Member) (cluster.Image, error) {
 	has, err := cluster.ReadImage(m.Disk.FS.CrashClone(memfs.CrashConfig{}), m.LogOptions())
 	if has.HardState == (raft.HardState{}) {
@@ -220,7 +221,7 @@ func (c *Checker) Audit(m *cluster.Member) {
 	case err != nil:
 		c.W.Fail("Committed Is Durable", "a crash would leave n%d with a log that cannot be read: %v", m.ID, err)
 	case !has.Equal(&m.Disk.Durable):
-		c.W.Fail("Committed Is Durable", "a crash would leave n%d with %v; durable is %v", m.ID, &has, &m.Disk.Durable)
+		c.W.Fail("Committed Is Durable", "a crash would leave n%d with %v, want %v", m.ID, &has, &m.Disk.Durable)
 	default:
 		m.Disk.Kept.Stale = true
 		if s := c.SnapshotOf(m); s.Index+1 < has.First {

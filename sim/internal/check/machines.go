@@ -20,63 +20,64 @@ func Applied(r *cluster.Register, previous raft.Index, e *host.Entry, value uint
 	c.W.Mix(uint64(m.ID), uint64(e.Index), r.State)
 	c.W.Report.Applied++
 	if e.Index <= previous {
-		c.W.Fail("Applied Once", "n%d executes entry %d after entry %d", m.ID, e.Index, previous)
+		c.W.Fail("Applied Once", "n%d applies entry %d after entry %d", m.ID, e.Index, previous)
 		return
 	}
 	if e.Index > c.CommittedTo() {
-		c.W.Fail("State Machine Safety", "n%d executes entry %d, and entries up to %d are committed",
+		c.W.Fail("State Machine Safety", "n%d applies entry %d, but the commit index is %d",
 			m.ID, e.Index, c.CommittedTo())
 		return
 	}
 	known := &c.Committed[e.Index-1]
-	switch onDisk := c.held(m, e.Index).Term; {
+	switch onDisk := c.stored(m, e.Index).Term; {
 	case onDisk != e.Term:
-		c.W.Fail("Durable First", "n%d executes entry %d of term %d, and its disk has one of term %d",
+		c.W.Fail("Durable First", "n%d applies entry %d of term %d, but its disk has one of term %d",
 			m.ID, e.Index, e.Term, onDisk)
 	case known.term != e.Term:
-		c.W.Fail("State Machine Safety", "n%d executes entry %d of term %d, committed is one of term %d",
+		c.W.Fail("State Machine Safety", "n%d applies entry %d of term %d, but the committed one has term %d",
 			m.ID, e.Index, e.Term, known.term)
-	case known.executed && known.state != r.State:
-		c.W.Fail("State Machine Safety", "n%d is in another state after entry %d than others were", m.ID, e.Index)
-	case !known.executed:
-		known.executed, known.state = true, r.State
-		c.executes(m, e.Index)
-		c.executed(e.Index, value)
+	case known.applied && known.state != r.State:
+		c.W.Fail("State Machine Safety", "n%d's state after entry %d differs from that of other members", m.ID, e.Index)
+	case !known.applied:
+		known.applied, known.state = true, r.State
+		c.checkFirstApply(m, e.Index)
+		c.recordWrite(e.Index, value)
 	}
 }
 
-// executed records that a value's command was applied for the first time, by any state machine.
-func (c *Checker) executed(i raft.Index, value uint64) {
+// recordWrite records that a value's command was applied for the first time, by any state machine.
+func (c *Checker) recordWrite(i raft.Index, value uint64) {
 	if was, ok := c.written[value]; ok {
 		c.W.Fail("Exactly Once", "the write of %d takes effect at entry %d and again at entry %d",
 			record.WriteOf(value), was, i)
 	}
-	if c.refused[value] {
-		c.W.Fail("Outcome", "the write of %d was refused, and takes effect at entry %d", record.WriteOf(value), i)
+	if c.rejected[value] {
+		c.W.Fail("Outcome", "the write of %d was rejected, but takes effect at entry %d", record.WriteOf(value), i)
 	}
 	c.written[value] = i
 }
 
-// Wrote records what a client is told of its write.
+// Wrote checks the outcome that a client receives for its write.
 func (c *Checker) Wrote(op *record.Call) {
 	at, ok := c.written[op.Value]
 	switch op.Outcome {
 	case record.OutcomeApplied:
 		if !ok || at != op.Index {
-			c.W.Fail("Outcome", "%v is said to be at entry %d; it is at %d", op, op.Index, at)
+			c.W.Fail("Outcome", "%v is reported at entry %d, but is at %d", op, op.Index, at)
 		}
 	case record.OutcomeRefused:
-		c.refused[op.Value] = true
+		c.rejected[op.Value] = true
 		if ok {
-			c.W.Fail("Outcome", "%v is refused, and has taken effect at entry %d", op, at)
+			c.W.Fail("Outcome", "%v is rejected, but took effect at entry %d", op, at)
 		}
 	}
 }
 
-// machineAt checks that a state machine has applied what its member reports as applied.
-func (c *Checker) machineAt(m *cluster.Member, i raft.Index) {
+// checkAppliedIndex checks that a state machine has applied what its member reports as applied.
+func (c *Checker) checkAppliedIndex(m *cluster.Member, i raft.Index) {
 	if at, _ := c.stateAt(min(i, c.CommittedTo())); m.Machine.Applied < at && !m.Group.Status().LacksState {
-		c.W.Fail("State Machine Safety", "n%d says to have applied entry %d, and its machine is at command %d of %d",
+		c.W.Fail("State Machine Safety",
+			"n%d reports applied index %d, but its state machine is at command %d, want %d",
 			m.ID, i, m.Machine.Applied, at)
 	}
 }
@@ -84,32 +85,32 @@ func (c *Checker) machineAt(m *cluster.Member, i raft.Index) {
 // stateAt returns what every state machine has at index i: its last command, and the hash of all commands.
 func (c *Checker) stateAt(i raft.Index) (raft.Index, uint64) {
 	for ; i > 0; i-- {
-		if known := &c.Committed[i-1]; known.executed {
+		if known := &c.Committed[i-1]; known.applied {
 			return i, known.state
 		}
 	}
 	return 0, 0
 }
 
-// checkState checks that a state machine, or a snapshot, at index i has the state that all others have there, whether
-// entries or a snapshot brought it.
+// checkState checks that a state machine or snapshot at index i has the same state as all others at that index, whether
+// it got there by applying entries or from a snapshot.
 func (c *Checker) checkState(m *cluster.Member, whose string, i, applied raft.Index, state uint64) {
 	if at, want := c.stateAt(i); at != applied || want != state {
 		c.W.Fail("Snapshot State",
-			"%s n%d at %d has the state after command %d (%x), which is not the one after command %d (%x)",
+			"%s n%d at %d has the state after command %d (%x), want that after command %d (%x)",
 			whose, m.ID, i, applied, state, at, want)
 	}
 }
 
-// started checks where a member and its state machine are when it starts.
-func (c *Checker) started(m *cluster.Member, s host.Status, newest snapshot.Meta) {
+// checkStartState checks the indexes of a starting member, and the state of its state machine.
+func (c *Checker) checkStartState(m *cluster.Member, s host.Status, newest snapshot.Meta) {
 	if newest.Small && (s.LacksState || s.AppliedIndex < newest.Index) {
-		c.lacksState(m, newest)
-		newest.Index = s.AppliedIndex // an earlier one, which the log goes back to
+		c.checkLostState(m, newest)
+		newest.Index = s.AppliedIndex // an earlier snapshot, which the log still reaches back to
 	}
-	goesOn := m.Machine.IsDurable() && s.CommitIndex > newest.Index // from the state that it has kept
-	if s.AppliedIndex != newest.Index || s.CommitIndex != newest.Index && !goesOn {
-		c.W.Fail("Recovery", "n%d starts as %v, and its newest snapshot is at %d", m.ID, s.Status, newest.Index)
+	resumes := m.Machine.IsDurable() && s.CommitIndex > newest.Index // from its own durable state
+	if s.AppliedIndex != newest.Index || s.CommitIndex != newest.Index && !resumes {
+		c.W.Fail("Recovery", "n%d starts as %v, but its newest snapshot is at %d", m.ID, s.Status, newest.Index)
 		return
 	}
 	if s.FirstIndex > 1 {
@@ -123,19 +124,19 @@ func (c *Checker) started(m *cluster.Member, s host.Status, newest snapshot.Meta
 	if m.Machine.IsDurable() {
 		at = max(at, m.Machine.Applied)
 	}
-	c.checkState(m, "the machine of", at, m.Machine.Applied, m.Machine.State)
+	c.checkState(m, "the state machine of", at, m.Machine.Applied, m.Machine.State)
 }
 
-// lacksState records that a state machine has less than its member's small snapshot says. Only corruption can bring
-// that about: the state machine was synced before that snapshot was there.
-func (c *Checker) lacksState(m *cluster.Member, newest snapshot.Meta) {
+// checkLostState checks a state machine that is behind its member's small snapshot. Only corruption can cause that,
+// because the state machine was synced before the snapshot was written.
+func (c *Checker) checkLostState(m *cluster.Member, newest snapshot.Meta) {
 	if !newest.Small || !cluster.HadRot(m) {
-		c.W.Fail("Machine Durable", "n%d's machine is at command %d, and its disk is sound: "+
+		c.W.Fail("Machine Durable", "n%d's state machine is at command %d although its disk is intact: "+
 			"its newest snapshot, at %d, has no copy of what is missing", m.ID, m.Machine.Applied, newest.Index)
 	}
 }
 
-// Restored records that a state machine goes on from a snapshot.
+// Restored checks a state machine that was restored from a snapshot.
 func Restored(r *cluster.Register) {
 	c := CheckerOf(r.M.W)
 	c.W.Mix(uint64(r.M.ID), uint64(r.Applied), r.State)
@@ -143,28 +144,28 @@ func Restored(r *cluster.Register) {
 	Progresses.Of(r.M).Restores = 0
 	c.W.Record(record.TraceLine{Kind: record.TraceRest, Node: r.M.ID, Index: r.Applied})
 	r.M.Tell("continues from a snapshot, after command %d", r.Applied)
-	c.checkState(r.M, "the restored machine of", r.Applied, r.Applied, r.State)
+	c.checkState(r.M, "the restored state machine of", r.Applied, r.Applied, r.State)
 }
 
-// Resumed records up to which command a register's own journal is intact at a start.
+// Resumed checks the last intact command in a register's journal at startup.
 func Resumed(j *cluster.Journal) {
 	c := CheckerOf(j.M.W)
 	m := j.M
 	newest := c.SnapshotOf(m)
 	at, _ := c.stateAt(newest.Index)
 	c.W.ReachIf(record.KeptBehind, j.Last < at)
-	lookAtJournal(m, j.Last, at)
+	coverJournal(m, j.Last, at)
 	c.W.ReachIf(record.KeptBeyond, j.Last > at)
 	m.Tell("has kept the state of command %d", j.Last)
 	if j.Last > c.CommittedTo() || j.Last > 0 && c.Committed[j.Last-1].term != j.Term {
-		c.W.Fail("Recovery", "n%d has kept the state of entry %d of term %d, which is not committed",
+		c.W.Fail("Recovery", "n%d recovered the state after entry %d of term %d, which is not committed",
 			m.ID, j.Last, j.Term)
 	}
 }
 
-// lookAtJournal notes whether a start has found the corruption in a register's journal. last is the last command that
-// is sound, snapshot the one of the newest snapshot.
-func lookAtJournal(m *cluster.Member, last, snapshot raft.Index) {
+// coverJournal records whether a start detected the corruption in a register's journal. last is the last intact
+// command, and snapshot is the last command in the newest snapshot.
+func coverJournal(m *cluster.Member, last, snapshot raft.Index) {
 	if !m.Disk.RottenJournal {
 		return
 	}
@@ -176,39 +177,39 @@ func lookAtJournal(m *cluster.Member, last, snapshot raft.Index) {
 	}
 }
 
-// checkSynced checks a snapshot that a member has taken, when it gets its name. What the register has kept by
-// itself must be durable up to the same command: otherwise a state machine that has its state would have to be restored
-// after the next loss of power. The snapshot of a received checkpoint needs that checkpoint to be durable instead.
+// checkSynced checks a snapshot when it is renamed to its final name. The register's own state must be durable up to
+// the same command: otherwise a durable state machine would need a restore after the next power loss. For a received
+// checkpoint, the checkpoint must be durable instead.
 func checkSynced(m *cluster.Member, name string) {
 	if m.Machine == nil || !m.Machine.Keeps() || !strings.HasSuffix(name, ".tmp") {
 		return
 	}
-	if m.Host == nil && m.Disk.Rotten { // a start restores it from its copy
+	if m.Host == nil && m.Disk.Rotten { // startup restores the file from its mirror copy
 		return
 	}
 	i, _, ok := parseSnapshot(path.Base(name))
 	if !ok {
-		m.W.Fail("Snapshot Durable", "n%d names a snapshot %q", m.ID, name)
+		m.W.Fail("Snapshot Durable", "n%d gives a snapshot the invalid name %q", m.ID, name)
 		return
 	}
 	if m.Part == host.PartReceiver {
 		dir := checkpoint.Dir{FS: m.Disk.FS.CrashClone(memfs.CrashConfig{}), Path: cluster.SnapshotsDir}
 		entry := checkpoint.Entry{Group: cluster.Group, Index: i, Term: CheckerOf(m.W).CommittedEntry(i).Term}
 		if files, err := dir.Open(entry); files == nil && !m.Disk.Rotten {
-			m.W.Fail("Machine Durable", "n%d names the snapshot at %d, and its checkpoint is not durable (%v)",
+			m.W.Fail("Machine Durable", "n%d finalizes the snapshot at %d, but its checkpoint is not durable (%v)",
 				m.ID, i, err)
 		}
 		return
 	}
 	if at, _ := CheckerOf(m.W).stateAt(i); m.Machine.Journal.Synced < at {
 		m.W.Fail("Machine Durable",
-			"n%d has written its snapshot at %d, and its machine's own state was made durable after command %d of %d",
+			"n%d has written a snapshot at %d, but its state machine is durable only up to command %d, want %d",
 			m.ID, i, m.Machine.Journal.Synced, at)
 	}
 }
 
-// Note records the register's part of a command that an embedder's state machine applies. The first state machine to
-// apply it counts.
+// Note records the register's part of a command that an embedder's state machine applies. Only the first application is
+// recorded.
 func Note(w *cluster.World, p cluster.Put) {
 	c := CheckerOf(w)
 	if n := len(c.puts); n == 0 || c.puts[n-1].Index < p.Index {
@@ -228,7 +229,7 @@ func Rebuild(r *cluster.Register, i raft.Index) {
 	}
 }
 
-// WrittenAt returns the entry by which a value was written; zero: by none.
+// WrittenAt returns the index of the entry that wrote a value, or zero if there is none.
 func (c *Checker) WrittenAt(value uint64) raft.Index { return c.written[value] }
 
 // StateAt returns what every state machine has after entry i: its last command, and the hash of all commands.

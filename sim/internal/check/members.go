@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// Cluster returns the members by the configuration that the leader has in force. Without a leader it returns all
-// servers that their operator wants to run.
+// Cluster returns the members in the leader's current configuration. Without a leader, it returns all servers that the
+// operator wants running.
 func Cluster(w *cluster.World) (of []*cluster.Member) {
 	leader := w.Leader()
 	for _, m := range w.Members {
@@ -24,7 +24,7 @@ func Cluster(w *cluster.World) (of []*cluster.Member) {
 	return of
 }
 
-// Voters returns the voters by the configuration that the leader has in force, or nothing without a leader.
+// Voters returns the voters in the leader's current configuration, or nil without a leader.
 func Voters(w *cluster.World) (of []*cluster.Member) {
 	if leader := w.Leader(); leader != nil {
 		for _, id := range leader.Group.Status().Configuration.Voters() {
@@ -34,13 +34,13 @@ func Voters(w *cluster.World) (of []*cluster.Member) {
 	return of
 }
 
-// IsMember reports whether a configuration has a server, in whatever role.
+// IsMember reports whether a configuration includes a server, in any role.
 func (c *Checker) IsMember(cfg raft.Configuration, id raft.NodeID) bool {
 	_, ok := cfg.Member(id)
 	return ok
 }
 
-// VotersOf returns those members that are to be voters.
+// VotersOf returns the IDs of the voters in want.
 func VotersOf(want []raft.Member) (voters []raft.NodeID) {
 	for _, m := range want {
 		if m.Suffrage == raft.Voter {
@@ -61,13 +61,13 @@ func DescribeMembers(ms []raft.Member) string {
 	return strings.TrimSpace(b.String())
 }
 
-// MayBe reports whether a configuration's record of a server fits the data directory that the server has. It does if
-// none is recorded yet.
+// MayBe reports whether the incarnation that a configuration records for a server is unset or matches its data
+// directory.
 func MayBe(m *cluster.Member, known raft.Member) bool {
 	return known.Incarnation == 0 || known.Incarnation == m.Identity.Incarnation
 }
 
-// KnowsFolder reports whether the configuration in o's log records which data directory m has.
+// KnowsFolder reports whether the configuration in o's log records a data directory incarnation for m.
 func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
 	cfg := c.lastConfigurationOf(&o.Disk.Durable)
 	is, _ := cfg.Member(m.ID)

@@ -6,37 +6,36 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// quota has the commands that a leader has taken in its term and does not know to be committed, as far as it has
-// started to save them.
+// quota tracks the uncommitted commands that a leader has accepted in its term and has started to save.
 //
-// A leader that cannot commit must not take more commands than its quota. Otherwise its memory and its disk fill
-// up for as long as it is cut off.
+// A leader that cannot commit must not exceed its quota. Otherwise its memory and disk would keep filling for as long
+// as it is partitioned.
 type quota struct {
-	term  raft.Term
-	taken []takenEntry
-	bytes uint64 // of taken
+	term     raft.Term
+	accepted []acceptedEntry
+	bytes    uint64 // total size of accepted
 }
 
 var quotas = cluster.NewNote[quota]()
 
-type takenEntry struct {
+type acceptedEntry struct {
 	index raft.Index
 	bytes uint64
 }
 
-// CheckQuota records what a member is going to save. Together with what is uncommitted, a leader takes only
-// commands that fit into its quota. With nothing uncommitted it may take a larger one. Entries that it appends on
-// its own behalf do not count.
+// CheckQuota checks a batch that a member is about to save. A leader may accept only commands that fit in its quota
+// together with the uncommitted ones. With nothing uncommitted, it may accept a larger one. Its own internal entries do
+// not count.
 func CheckQuota(m *cluster.Member, batch []wal.Save) {
 	limit, q := m.W.Knobs.Raft.UncommittedBytesMax, quotas.Of(m)
 	if limit == 0 {
 		return // the default, which is more than a run writes
 	}
 	for i := range batch {
-		before := uint64(0) // what came with earlier saves: the commands of this one were taken after it
+		before := uint64(0) // bytes from earlier saves, which were accepted before this save's commands
 		for k := range batch[i].Entries {
 			e := &batch[i].Entries[k]
-			// An entry that a later leader sends back to the one that made it was taken long ago.
+			// Skip an entry that a later leader sends back to its author, which accepted it long ago.
 			l := CheckerOf(m.W).Leaders[e.Term]
 			if l.Member != m.ID || l.incarnation != m.Incarnation || batch[i].HardState.CurrentTerm > e.Term {
 				continue
@@ -48,25 +47,25 @@ func CheckQuota(m *cluster.Member, batch []wal.Save) {
 			if e.Type != raft.EntryCommand || e.Index <= m.Commit {
 				continue
 			}
-			q.taken = append(q.taken, takenEntry{e.Index, e.Size()})
+			q.accepted = append(q.accepted, acceptedEntry{e.Index, e.Size()})
 			if q.bytes += e.Size(); before > 0 && q.bytes > limit {
-				m.W.Fail("Quota", "n%d leads term %d, knows entries up to %d to be committed, and has taken %d bytes "+
-					"behind them, up to entry %d; it may take %d", m.ID, e.Term, m.Commit, q.bytes, e.Index, limit)
+				m.W.Fail("Quota", "n%d leads term %d with commit index %d, and has accepted %d uncommitted bytes "+
+					"up to entry %d; the limit is %d", m.ID, e.Term, m.Commit, q.bytes, e.Index, limit)
 				return
 			}
 		}
 	}
 }
 
-// commit forgets what is committed, and what belongs to another term.
+// commit drops committed entries, and those of another term.
 func (q *quota) commit(term raft.Term, to raft.Index) {
 	if q.term != term {
-		*q = quota{term: term, taken: q.taken[:0]}
+		*q = quota{term: term, accepted: q.accepted[:0]}
 	}
 	n := 0
-	for n < len(q.taken) && q.taken[n].index <= to {
-		q.bytes -= q.taken[n].bytes
+	for n < len(q.accepted) && q.accepted[n].index <= to {
+		q.bytes -= q.accepted[n].bytes
 		n++
 	}
-	q.taken = q.taken[:copy(q.taken, q.taken[n:])]
+	q.accepted = q.accepted[:copy(q.accepted, q.accepted[n:])]
 }

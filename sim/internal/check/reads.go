@@ -10,15 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Ask is what a client wants of a read.
+// Ask is a read request's consistency level and its parameters.
 type Ask struct {
 	Level    plan.Level
-	Index    raft.Index    // of plan.AtLeast
-	Age      time.Duration // of plan.AtMostOld
+	Index    raft.Index    // for plan.AtLeast
+	Age      time.Duration // for plan.AtMostOld
 	Hopeless bool          // it may never be served
 }
 
-// Of returns the level as the host knows it.
+// Of converts the consistency level to a host.Level.
 func (a Ask) Of() host.Level {
 	switch a.Level {
 	case plan.Lease:
@@ -35,7 +35,7 @@ func (a Ask) Of() host.Level {
 	return host.Linearizable
 }
 
-// Floor returns the entry that a read which starts now at a member must reflect.
+// Floor returns the lowest index that a read starting now on a member must reflect.
 func (c *Checker) Floor(m *cluster.Member, a Ask) raft.Index {
 	switch a.Level {
 	case plan.AtLeast:
@@ -47,52 +47,52 @@ func (c *Checker) Floor(m *cluster.Member, a Ask) raft.Index {
 	case plan.Lease:
 		return c.LeaseFloor()
 	case plan.AtMostOld:
-		const granularity = 2 // nanoseconds, of clocks
+		const granularity = 2 // clock resolution, in nanoseconds
 		since := m.LastShown(m.Clock() - a.Age - granularity)
-		const before = 1 // nanosecond: what is committed at the very moment of waking may come after the read started
-		return c.committedBy(min(m.W.Now, max(since, m.WokeAt(m.W.Now)-before)))
+		const before = 1 // nanosecond: a commit at the instant of resuming may come after the read started
+		return c.commitIndexAt(min(m.W.Now, max(since, m.WokeAt(m.W.Now)-before)))
 	}
 	return c.CommittedTo()
 }
 
-// LeaseFloor returns the entry that a lease read which starts now must reflect. After a clock has jumped farther
-// than leases bear, such reads may be as old as the jump, for as long as a promise lasts.
+// LeaseFloor returns the lowest index that a lease read starting now must reflect. After a clock jump too large for
+// leases to tolerate, such reads may be as stale as the time of the jump, until the lease promises expire.
 func (c *Checker) LeaseFloor() raft.Index {
 	lasts, _ := c.W.Knobs.PromiseLasts()
 	for len(c.Jumps) > 0 && c.Jumps[0]+lasts < c.W.Now {
 		c.Jumps = c.Jumps[1:]
 	}
 	if len(c.Jumps) > 0 {
-		return c.committedBy(c.Jumps[0])
+		return c.commitIndexAt(c.Jumps[0])
 	}
 	return c.CommittedTo()
 }
 
-// Shown records that a client's response from a member has reflected entry i. A Monotonic read at that member, in
-// whichever later incarnation, must not reflect less.
+// Shown records that a member's response to a client reflected entry i. A Monotonic read on that member must not
+// reflect less, even after a restart.
 func (c *Checker) Shown(m *cluster.Member, i raft.Index) {
 	Pasts.Of(m).Shown = max(Pasts.Of(m).Shown, i)
 }
 
 // Fresh checks that a read reflects what its consistency level promises, that the member's state machine has applied
-// it, and that a member's local reads never go back.
+// that entry, and that a member's local reads are monotonic.
 func (c *Checker) Fresh(m *cluster.Member, op *record.Call, a Ask, i raft.Index) {
 	if i < op.Floor {
-		c.W.Fail("Read Freshness", "%v (%v) reflects entry %d, and must reflect %d", op, a.Of(), i, op.Floor)
+		c.W.Fail("Read Freshness", "%v (%v) reflects entry %d, want at least %d", op, a.Of(), i, op.Floor)
 	}
 	if op.Level == plan.Local {
 		if i < Progresses.Of(m).local {
-			c.W.Fail("Read Freshness", "%v (local) reflects entry %d, and one before it has reflected %d",
+			c.W.Fail("Read Freshness", "%v (local) reflects entry %d, but an earlier read reflected %d",
 				op, i, Progresses.Of(m).local)
 		}
 		Progresses.Of(m).local = i
 	}
 	if i > c.CommittedTo() {
-		c.W.Fail("Read Freshness", "%v is said to reflect entry %d, and %d is committed", op, i, c.CommittedTo())
+		c.W.Fail("Read Freshness", "%v claims to reflect entry %d, but the commit index is %d", op, i, c.CommittedTo())
 		return
 	}
 	if at, _ := c.stateAt(i); m.Machine.Applied < at {
-		c.W.Fail("Read Freshness", "%v is said to reflect entry %d, and the machine is after command %d of %d",
+		c.W.Fail("Read Freshness", "%v claims to reflect entry %d, but the state machine is at command %d, want %d",
 			op, i, m.Machine.Applied, at)
 	}
 }

@@ -7,33 +7,33 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// Hosts that remove the group, and join it again. The log is gone then, and the member must go on to vote as if it
-// were not. So what it had counts for what is committed, and Leader Completeness shows whether it keeps that promise.
+// A host may remove the group and rejoin it. The log is then gone, but the member must keep voting as if it still had
+// it. So the deleted log counts toward commitment, and Leader Completeness shows whether the member keeps that promise.
 
 // Removes records that a member's host is about to remove the group.
 func Removes(m *cluster.Member) {
 	c, d := CheckerOf(m.W), &m.Disk
 	if d.Removing {
-		return // a process has died in the middle of it, or before it had joined the group again
+		return // an earlier process died during the removal, or before it rejoined the group
 	}
 	has, err := imageOf(m)
 	with := d.Durable.Clone()
 	Add(&with, c, d.Saving)
 	switch {
 	case err != nil:
-		c.W.Fail("Recovery", "what n%d has on disk before it removes the group cannot be read: %v", m.ID, err)
+		c.W.Fail("Recovery", "n%d's disk cannot be read before it removes the group: %v", m.ID, err)
 		return
 	case has.Equal(&d.Durable):
 	case len(d.Saving) > 0 && has.Equal(&with):
 		c.Saved(m, d.Saving)
 	default:
-		c.W.Fail("Recovery", "n%d is to remove the group, and has %v on disk; durable was %v, under way %s",
+		c.W.Fail("Recovery", "n%d is about to remove the group with %v on disk; durable: %v; in flight: %s",
 			m.ID, &has, &d.Durable, record.DescribeSaves(d.Saving))
 		return
 	}
 	d.Saving, d.Kept.Stale = nil, true
 	newest := c.SnapshotOf(m)
-	resume(&d.Durable, c, newest)
+	recoverImage(&d.Durable, c, newest)
 	d.Former = append(d.Former, cluster.Folder{Snapshot: newest, Log: d.Durable.Clone()})
 	d.Removing, d.Promised = true, d.Durable.HardState
 }
@@ -42,35 +42,35 @@ func Removes(m *cluster.Member) {
 func Removed(m *cluster.Member) {
 	c, d := CheckerOf(m.W), &m.Disk
 	d.Durable = cluster.Image{HardState: d.Promised, First: 1}
-	c.forgetFilled(m)
+	c.forgetInstalled(m)
 }
 
-// forgetFilled allows a leader to send a member another snapshot.
-func (c *Checker) forgetFilled(m *cluster.Member) {
-	for b := range c.filled {
+// forgetInstalled allows a leader to send a member another snapshot.
+func (c *Checker) forgetInstalled(m *cluster.Member) {
+	for b := range c.installed {
 		if b.member == m.ID {
-			delete(c.filled, b)
+			delete(c.installed, b)
 		}
 	}
 }
 
-// rejoins records that the host has joined the group again, if it had removed it. From now on nothing of what was
-// removed may come back.
-func (c *Checker) rejoins(m *cluster.Member) {
+// recordRejoin records that the host has rejoined the group, if it had removed it. From now on, no removed data may
+// reappear.
+func (c *Checker) recordRejoin(m *cluster.Member) {
 	if d := &m.Disk; d.Removing {
 		d.Removing, d.Kept.Stale, d.Kept.Newest = false, true, snapshot.Meta{}
 		c.W.ReachIf(record.LacksFormerLog, c.LacksFormer(m))
 	}
 }
 
-// LacksFormer reports whether a member has less than it had before a removal of the group, or before corruption.
+// LacksFormer reports whether a member's log is behind one that it lost to a group removal or to corruption.
 func (c *Checker) LacksFormer(m *cluster.Member) bool {
-	_, lacks := c.lacksFormer(m)
+	_, lacks := c.lostLog(m)
 	return lacks
 }
 
-// lacksFormer returns the first directory of which that is true.
-func (c *Checker) lacksFormer(m *cluster.Member) (f cluster.Folder, lacks bool) {
+// lostLog returns the first lost log that the member's current log is behind.
+func (c *Checker) lostLog(m *cluster.Member) (f cluster.Folder, behind bool) {
 	if len(m.Disk.Former) == m.Disk.Outgrown {
 		return f, false
 	}
@@ -83,7 +83,7 @@ func (c *Checker) lacksFormer(m *cluster.Member) (f cluster.Folder, lacks bool) 
 	return f, false
 }
 
-// endOf returns the last entry in a directory.
+// endOf returns the term and index of the last entry in a data directory.
 func (c *Checker) endOf(f cluster.Folder) (raft.Term, raft.Index) {
 	last := max(f.Log.Last(), f.Snapshot.Index)
 	if entryIn(f, c, last).Term == 0 { // the snapshot replaces the log

@@ -18,34 +18,36 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// A member with corrupt files may start with less of its log than it had, but with no other term or vote. It
-// must report the repair, vote as if it had lost nothing, and heal.
+// A member with corrupt files may start with a shorter log than it had, but with the same term and vote. It must report
+// the repair, vote as if it had lost nothing, and heal.
 
-// unscrubbed is what the scrubber of a process needs before it has seen all that was corrupted while it ran.
-type unscrubbed struct {
+// scrubWait is the steps and the time that a process's scrubber needs to find all corruption injected while it ran.
+type scrubWait struct {
 	steps int
 	until time.Duration
 }
 
-var unscrubbeds = cluster.NewProcessNote[unscrubbed]()
+var scrubWaits = cluster.NewProcessNote[scrubWait]()
 
 // Corrupts is called before a file of a member is corrupted.
 func Corrupts(m *cluster.Member, name string) {
-	CheckerOf(m.W).SnapshotOf(m) // while it can be read
+	CheckerOf(m.W).SnapshotOf(m) // cache it while it is still readable
 	d := &m.Disk
 	d.Rotten, d.MayReport, d.RottenLog = true, true, d.RottenLog || path.Dir(name) == cluster.LogDir
 	if path.Dir(name) == cluster.LogDir && path.Ext(name) == ".tmp" {
-		tidies.Of(m).spareLost = true
+		dirStates.Of(m).spareLost = true
 	}
-	*unscrubbeds.Of(m) = unscrubbed{steps: 5, until: m.W.Now + 10*time.Second}
+	*scrubWaits.Of(m) = scrubWait{steps: 5, until: m.W.Now + 10*time.Second}
 }
 
 // before reports whether a log that ends at p is less up to date than one that ends at o.
-func (p place) before(o place) bool { return p.term < o.term || p.term == o.term && p.index < o.index }
+func (p entryID) before(o entryID) bool {
+	return p.term < o.term || p.term == o.term && p.index < o.index
+}
 
-func lastOf(g *cluster.Image) place { return place{g.Last(), g.At(g.Last()).Term} }
+func lastOf(g *cluster.Image) entryID { return entryID{g.Last(), g.At(g.Last()).Term} }
 
-// recoveredCorrupt checks the log with which a corrupt member has started, and makes it the durable one.
+// recoveredCorrupt checks the log that a corrupt member has recovered, and records it as the durable one.
 func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 	d, s := &m.Disk, m.Group.Status()
 	if has.Last() == 0 { // only the tombstone may have these
@@ -59,17 +61,17 @@ func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 		return has.HardState == g.HardState || raised
 	}
 	switch {
-	case votesAs(&d.Durable) && isPartOf(has, &d.Durable):
-	case votesAs(&with) && isPartOf(has, &with):
+	case votesAs(&d.Durable) && isSubsetOf(has, &d.Durable):
+	case votesAs(&with) && isSubsetOf(has, &with):
 		c.Saved(m, d.Saving)
 	case votesAs(&d.Durable) && c.isLeadersLog(has) && s.Repair != nil:
-	// The truncation is lost with the WAL's tail, and a power loss has kept it out of the summary.
+	// The truncation was lost with the WAL's tail, and a power loss kept it out of the summary.
 	default:
-		c.W.Fail("Rot", "n%d starts with %v after corruption; durable was %v", m.ID, has, &d.Durable)
+		c.W.Fail("Rot", "n%d starts with %v after corruption; durable: %v", m.ID, has, &d.Durable)
 	}
 	had := with
 	if lastOf(&d.Durable).before(lastOf(&had)) {
-		had = d.Durable // it has promised only what it has with and without the interrupted write
+		had = d.Durable // it has promised only what it would have with or without the interrupted write
 	}
 	d.Durable, d.Saving, d.Promised = has.Clone(), nil, has.HardState
 	for i := range has.First - 1 {
@@ -81,13 +83,13 @@ func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 		d.Former = append(d.Former, cluster.Folder{Log: had})
 	}
 	if c.LacksFormer(m) && s.Repair == nil {
-		c.W.Fail("Rot", "n%d starts with %v, has lost entries, and reports no repair", m.ID, has)
+		c.W.Fail("Rot", "n%d starts with %v and has lost entries, but reports no repair", m.ID, has)
 	}
-	c.forgetFilled(m)
+	c.forgetInstalled(m)
 }
 
-// isPartOf reports whether a log has only entries of another.
-func isPartOf(g, of *cluster.Image) bool {
+// isSubsetOf reports whether every entry in g is also in of.
+func isSubsetOf(g, of *cluster.Image) bool {
 	for i := g.First; i <= g.Last(); i++ {
 		if g.At(i) != of.At(i) {
 			return false
@@ -99,7 +101,7 @@ func isPartOf(g, of *cluster.Image) bool {
 // isLeadersLog reports whether a log is a prefix of some leader's.
 func (c *Checker) isLeadersLog(g *cluster.Image) bool {
 	for i := g.First; i <= g.Last(); i++ {
-		if c.entries[place{i, g.At(i).Term}] != (linked{g.At(i).Sum, g.At(i - 1).Term}) {
+		if c.entries[entryID{i, g.At(i).Term}] != (entryInfo{g.At(i).Sum, g.At(i - 1).Term}) {
 			return false
 		}
 	}
@@ -110,7 +112,7 @@ func (c *Checker) isLeadersLog(g *cluster.Image) bool {
 func (c *Checker) checkLostLog(m *cluster.Member, term raft.Term, candidate raft.NodeID) {
 	is := c.campaigns[ballot{member: candidate, term: term}]
 	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
-		if t, i := c.endOf(f); is.before(place{i, t}) {
+		if t, i := c.endOf(f); is.before(entryID{i, t}) {
 			c.W.Fail("Leader Completeness", "n%d had entry %d of term %d, and votes in term %d for n%d, whose log "+
 				"ends with entry %d of term %d", m.ID, i, t, term, candidate, is.index, is.term)
 		}
@@ -120,7 +122,7 @@ func (c *Checker) checkLostLog(m *cluster.Member, term raft.Term, candidate raft
 // checkHealed is called after each step of the scrubber. A member that has healed is checked like any other again.
 func checkHealed(m *cluster.Member) {
 	if d := &m.Disk; d.Rotten {
-		if unscrubbeds.Of(m).steps--; Unhealed(m) == nil {
+		if scrubWaits.Of(m).steps--; Unhealed(m) == nil {
 			m.Tell("has healed")
 			d.Rotten, d.RottenLog, d.Kept.Stale = false, false, true
 			CheckerOf(m.W).Audit(m)
@@ -136,22 +138,23 @@ func Unhealed(m *cluster.Member) error {
 	if err := cmp.Or(m.Host.Err(), m.Group.Err(), m.Group.Status().Repair); err != nil {
 		return err
 	}
-	if u := unscrubbeds.Of(m); u.steps > 0 || m.W.Now < u.until {
-		return errors.New("its scrubber has not read all files")
+	if u := scrubWaits.Of(m); u.steps > 0 || m.W.Now < u.until {
+		return errors.New("its scrubber has not read all files yet")
 	}
 	if CheckerOf(m.W).LacksFormer(m) {
-		return errors.New("it lacks entries, and reports no repair")
+		return errors.New("it is missing entries, but reports no repair")
 	}
 	return verifyFiles(m, m.Disk.FS.CrashClone(memfs.CrashConfig{}))
 }
 
-// CanHeal reports whether a running member has a leader, or lacks no entry, or has a peer with the next one it lacks.
+// CanHeal reports whether a running member has a leader, is missing no entries, or has a peer with the next missing
+// one.
 func CanHeal(m *cluster.Member) bool {
 	c, s := CheckerOf(m.W), m.Group.Status()
 	if s.Leader != 0 || s.Repair == nil {
 		return true
 	}
-	f, lacks := c.lacksFormer(m)
+	f, lacks := c.lostLog(m)
 	if !lacks || s.LastIndex >= f.Log.Last() || f.Log.At(s.LastIndex).Term != s.LastTerm {
 		return false
 	}
@@ -190,7 +193,7 @@ func verifyFiles(m *cluster.Member, fs *memfs.FS) error {
 	return err
 }
 
-// HasTwin reports whether a metadata file equals its other copy.
+// HasTwin reports whether a metadata file equals its mirror copy.
 func HasTwin(fs *memfs.FS, name string) bool {
 	b := cluster.Contents(fs, name)
 	return b != nil && bytes.Equal(b, cluster.Contents(fs, cluster.Twin(name)))
@@ -214,7 +217,7 @@ func OpenSnapshots(fs *memfs.FS) (*snapshot.Store, error) {
 	return snapshot.Open(fs, cluster.SnapshotsDir, snapshot.Options{ClusterID: cluster.ClusterID})
 }
 
-// ReadSnapshot returns a snapshot's content up to its end, or up to what cannot be read.
+// ReadSnapshot returns a snapshot's content, up to the first read error.
 func ReadSnapshot(store *snapshot.Store, meta snapshot.Meta) ([]byte, error) {
 	r, err := store.Read(meta)
 	if err != nil {

@@ -12,54 +12,54 @@ import (
 // Opened records that a client starts a command in a session.
 func (c *Checker) Opened(value uint64, session raft.Index) { c.sessionOf[value] = session }
 
-// Expired records that a client was told that its session has expired. From now on none of the session's commands
-// takes effect, on any member.
-func (c *Checker) Expired(session raft.Index) { c.gone[session] = true }
+// Expired records that a session was reported to its client as expired. From now on, none of its commands may take
+// effect on any member.
+func (c *Checker) Expired(session raft.Index) { c.expired[session] = true }
 
-// Replied records what a state machine has replied to a session's command.
-func (c *Checker) Replied(value uint64, answer []byte) {
-	was, ok := c.answers[value]
-	c.answers[value] = answer
+// Replied records a state machine's response to a session command.
+func (c *Checker) Replied(value uint64, response []byte) {
+	was, ok := c.responses[value]
+	c.responses[value] = response
 	switch {
-	case ok && !bytes.Equal(was, answer):
-		c.W.Fail("State Machine Safety", "the write of %d is answered with %x, and elsewhere with %x",
-			record.WriteOf(value), answer, was)
-	case !ok && c.gone[c.sessionOf[value]]:
-		c.W.Fail("Session", "the write of %d takes effect, and its session %d had expired",
+	case ok && !bytes.Equal(was, response):
+		c.W.Fail("State Machine Safety", "the write of %d has response %x, but %x on another member",
+			record.WriteOf(value), response, was)
+	case !ok && c.expired[c.sessionOf[value]]:
+		c.W.Fail("Session", "the write of %d takes effect after its session %d expired",
 			record.WriteOf(value), c.sessionOf[value])
 	}
 }
 
-// Answered records which response a client is given.
-func (c *Checker) Answered(op *record.Call, tries int, answer []byte, kept bool) {
-	want, ok := c.answers[op.Value]
+// Answered checks the response that a client receives.
+func (c *Checker) Answered(op *record.Call, tries int, response []byte, kept bool) {
+	want, ok := c.responses[op.Value]
 	at := c.written[op.Value]
-	if !ok || at != op.Index || !bytes.Equal(answer, want) || kept != (want != nil) {
-		c.W.Fail("Session", "%v, try %d, is answered with %x at %d; it was executed at %d and answered with %x",
-			op, tries, answer, op.Index, at, want)
+	if !ok || at != op.Index || !bytes.Equal(response, want) || kept != (want != nil) {
+		c.W.Fail("Session", "%v, attempt %d, got response %x at %d; it was applied at %d with response %x",
+			op, tries, response, op.Index, at, want)
 	}
 }
 
-// TooMuch records that a client was told that its response is lost. That happens only for lack of space.
+// TooMuch checks a response that was reported as lost, which is allowed only if repliesMayDiffer.
 func (c *Checker) TooMuch(value uint64) {
 	if !c.repliesMayDiffer() {
-		c.W.Fail("Session", "the answer to the write of %d was lost, and there is room", record.WriteOf(value))
+		c.W.Fail("Session", "the response to the write of %d was lost although there was space for it",
+			record.WriteOf(value))
 	}
 }
 
-// Refuse records that a client was told that its value will never be written.
+// Refuse records that the write of a value was reported to its client as rejected.
 func (c *Checker) Refuse(value uint64) {
-	c.refused[value] = true
+	c.rejected[value] = true
 	if at, ok := c.written[value]; ok {
-		c.W.Fail("Outcome", "the write of %d is refused, and has taken effect at entry %d", record.WriteOf(value), at)
+		c.W.Fail("Outcome", "the write of %d is rejected, but took effect at entry %d", record.WriteOf(value), at)
 	}
 }
 
-// SessionsAt compares the tables of sessions in all snapshots at an index. They differ at most in responses that
-// were lost.
+// SessionsAt compares the session tables in all snapshots at an index. They may differ only in lost responses.
 func (c *Checker) SessionsAt(m *cluster.Member, i raft.Index, table []byte) {
 	if !c.MatchesSnapshots(i, table) {
-		c.W.Fail("Snapshot State", "the snapshot of n%d at %d has the sessions %x, and elsewhere it has %x",
+		c.W.Fail("Snapshot State", "n%d's snapshot at %d has session table %x, but another has %x",
 			m.ID, i, table, c.tables[i])
 	}
 	c.tables[i] = table
@@ -76,8 +76,8 @@ func (c *Checker) SameSessions(a, b []byte) bool {
 	return bytes.Equal(a, b) || c.repliesMayDiffer() && host.SameSessions(a, b)
 }
 
-// losesReplies reports whether the responses to sessions' commands are lost when a member restarts. They are if the
-// state machine keeps its state, because then it does not apply those commands again.
+// losesReplies reports whether a restart loses the responses to session commands. It does with a durable state machine,
+// which does not apply those commands again.
 func (c *Checker) losesReplies() bool {
 	if c.W.Knobs.Keeps {
 		return true
@@ -90,8 +90,8 @@ func (c *Checker) losesReplies() bool {
 	return false
 }
 
-// repliesMayDiffer reports whether members may have lost different responses. Lack of space is another cause: what is
-// lost then depends on how many commands were applied together.
+// repliesMayDiffer reports whether members may have lost different responses, to restarts or to the size limit. What
+// the limit evicts depends on how commands were batched.
 func (c *Checker) repliesMayDiffer() bool {
 	return c.W.Knobs.Sessions.AnswerBytesMax > 0 || c.losesReplies()
 }

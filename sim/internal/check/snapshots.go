@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Two things are checked of snapshots. Whatever a member's log has dropped must be in its newest durable snapshot.
+// Snapshots have two invariants. A member's newest durable snapshot must cover every entry that its log has compacted.
 // And every snapshot, whichever member wrote it, must have the state that all members have at its index.
 
 // SnapshotOf returns the newest snapshot that a crash would leave on a member's disk, after checking it.
@@ -28,7 +28,7 @@ func (c *Checker) SnapshotOf(m *cluster.Member) snapshot.Meta {
 			newest = k.Newest
 		}
 		if newest.Index < k.Newest.Index && !m.Disk.Removing {
-			c.W.Fail("Snapshot Durable", "n%d's newest durable snapshot was at %d, and is now at %d",
+			c.W.Fail("Snapshot Durable", "n%d's newest durable snapshot went back from %d to %d",
 				m.ID, k.Newest.Index, newest.Index)
 		}
 		if newest.Index > k.Newest.Index {
@@ -51,7 +51,7 @@ func (c *Checker) readSnapshot(m *cluster.Member, fs *memfs.FS) snapshot.Meta {
 		return meta
 	}
 	if err != nil {
-		c.W.Fail("Snapshot Durable", "a crash would leave n%d with a damaged snapshot: %v", m.ID, err)
+		c.W.Fail("Snapshot Durable", "a crash would leave n%d with a corrupt snapshot: %v", m.ID, err)
 	}
 	if !ok || err != nil {
 		return snapshot.Meta{}
@@ -60,13 +60,13 @@ func (c *Checker) readSnapshot(m *cluster.Member, fs *memfs.FS) snapshot.Meta {
 	return meta
 }
 
-// emptyConfigurationBytes is the size of the configuration of a server that joins and has been told nothing yet.
+// emptyConfigurationBytes is the encoded size of the empty configuration that a joining server starts with.
 var emptyConfigurationBytes = len(raft.AppendConfiguration(nil, raft.Configuration{}))
 
 // checkSnapshot checks that a snapshot is the state after the committed entry of its index and term.
 func (c *Checker) checkSnapshot(m *cluster.Member, store *snapshot.Store, meta snapshot.Meta) {
 	if meta.Index > c.CommittedTo() || c.Committed[meta.Index-1].term != meta.Term {
-		c.W.Fail("Snapshot State", "n%d has a snapshot at %d (t%d), and that is not committed",
+		c.W.Fail("Snapshot State", "n%d has a snapshot at %d (t%d), which is not committed",
 			m.ID, meta.Index, meta.Term)
 		return
 	}
@@ -85,7 +85,7 @@ func (c *Checker) checkSnapshot(m *cluster.Member, store *snapshot.Store, meta s
 	c.SessionsAt(m, meta.Index, table)
 	b, err := io.ReadAll(r)
 	if err == nil && meta.Small && len(b) == 16 {
-		c.checkPlace(m, meta, b)
+		c.checkSmallSnapshot(m, meta, b)
 		return
 	}
 	if err != nil || len(b) < 16 {
@@ -105,7 +105,7 @@ func (c *Checker) CheckBackup(m *cluster.Member, backup []byte) {
 		return
 	}
 	if c.CommittedEntry(r.Index).Term != r.Term {
-		c.W.Fail("Backup", "n%d's backup is of entry %d, term %d, and that is not committed", m.ID, r.Index, r.Term)
+		c.W.Fail("Backup", "n%d's backup is at entry %d of term %d, which is not committed", m.ID, r.Index, r.Term)
 	}
 	table, err := host.ReadSessionTable(r)
 	b := make([]byte, 16)
@@ -121,12 +121,12 @@ func (c *Checker) CheckBackup(m *cluster.Member, backup []byte) {
 	c.checkState(m, "the backup of", r.Index, applied, state)
 }
 
-// checkPlace checks that a small snapshot has the position of the last command before it.
-func (c *Checker) checkPlace(m *cluster.Member, meta snapshot.Meta, b []byte) {
+// checkSmallSnapshot checks that a small snapshot has the index and term of the last command that it covers.
+func (c *Checker) checkSmallSnapshot(m *cluster.Member, meta snapshot.Meta, b []byte) {
 	i, t := raft.Index(binary.LittleEndian.Uint64(b)), raft.Term(binary.LittleEndian.Uint64(b[8:]))
 	if at, _ := c.stateAt(meta.Index); i != at || i > 0 && c.Committed[i-1].term != t {
-		c.W.Fail("Snapshot State", "n%d's small snapshot at %d says that its machine had the state of entry %d, "+
-			"term %d, and the last command is at %d", m.ID, meta.Index, i, t, at)
+		c.W.Fail("Snapshot State", "n%d's small snapshot at %d records that its state machine was at entry %d, "+
+			"term %d, but the last command is at %d", m.ID, meta.Index, i, t, at)
 	}
 }
 
@@ -138,35 +138,35 @@ func (c *Checker) checkSnapshotMembers(m *cluster.Member, meta snapshot.Meta) {
 	_, cfg := c.CommittedConfiguration(meta.Index)
 	if want := raft.AppendConfiguration(nil, cfg); !bytes.Equal(meta.Configuration, want) {
 		has, err := raft.DecodeConfiguration(meta.Configuration)
-		c.W.Fail("Snapshot State", "n%d's snapshot at %d has the configuration %s, and %s is committed there (%v)",
+		c.W.Fail("Snapshot State", "n%d's snapshot at %d has configuration %s, but %s is committed there (%v)",
 			m.ID, meta.Index, record.DescribeConfiguration(has), record.DescribeConfiguration(cfg), err)
 	}
 }
 
-// begins records that a member's log is to begin after entry First-1 of a save.
-func (c *Checker) begins(m *cluster.Member, g *cluster.Image, s *wal.Save) {
+// checkFirstIndex checks and records a save that sets the first index of a member's log.
+func (c *Checker) checkFirstIndex(m *cluster.Member, g *cluster.Image, s *wal.Save) {
 	first := max(s.First, 1)
 	switch newest := c.SnapshotOf(m); {
 	case first < g.First:
-		c.W.Fail("Compaction", "n%d's log begins with entry %d, and is to begin with %d", m.ID, g.First, first)
-	// with corruption, that snapshot may be corrupt by now
+		c.W.Fail("Compaction", "n%d's first index goes back from %d to %d", m.ID, g.First, first)
+	// After corruption, the snapshot that allowed this compaction may be unreadable.
 	case first > g.First && first-1 > newest.Index && !m.Disk.Rotten:
-		c.W.Fail("Compaction", "n%d's log is to begin with entry %d, and its newest durable snapshot is at %d",
+		c.W.Fail("Compaction", "n%d compacts its log to first index %d, but its newest durable snapshot is at %d",
 			m.ID, first, newest.Index)
 	case first > g.First && c.CommittedEntry(first-1).Term != s.BaseTerm:
-		c.W.Fail("Compaction", "n%d's log is to begin behind entry %d of term %d, where one of term %d is committed",
+		c.W.Fail("Compaction", "n%d compacts its log up to entry %d of term %d, but the committed one has term %d",
 			m.ID, first-1, s.BaseTerm, c.CommittedEntry(first-1).Term)
 	default:
 		if first > g.First {
 			c.W.Report.Compactions++
 		}
-		begin(g, c, first, s.BaseTerm, s.Reset)
+		setFirstIndex(g, c, first, s.BaseTerm, s.Reset)
 	}
 }
 
-// begin lets an image begin with entry first. With reset it forgets all later entries, too. Earlier entries were
+// setFirstIndex sets an image's first index. With reset, it also discards all later entries. Earlier entries were
 // committed, and stay in the image.
-func begin(g *cluster.Image, c *Checker, first raft.Index, base raft.Term, reset bool) {
+func setFirstIndex(g *cluster.Image, c *Checker, first raft.Index, base raft.Term, reset bool) {
 	if reset {
 		g.Entries = g.Entries[:0:0]
 		for i := raft.Index(1); i < first; i++ {
@@ -176,41 +176,41 @@ func begin(g *cluster.Image, c *Checker, first raft.Index, base raft.Term, reset
 	g.First, g.Base = first, base
 }
 
-// resume does to an image what a member does to its log when it starts: if the log does not have the last entry of
-// the newest snapshot, the snapshot replaces the log.
-func resume(g *cluster.Image, c *Checker, s snapshot.Meta) {
+// recoverImage does to an image what startup does to the log: if the log does not contain the newest snapshot's last
+// entry, the snapshot replaces the log.
+func recoverImage(g *cluster.Image, c *Checker, s snapshot.Meta) {
 	if s.Index == 0 || g.At(s.Index).Term == s.Term && s.Index >= g.First-1 {
 		return
 	}
 	if g.HardState.CurrentTerm < s.Term {
 		g.HardState = raft.HardState{CurrentTerm: s.Term}
 	}
-	begin(g, c, s.Index+1, s.Term, true)
+	setFirstIndex(g, c, s.Index+1, s.Term, true)
 	c.W.Report.ResetsAtStart++
 	c.W.Reach(record.StartsBetween)
 }
 
-// streamed is a leader's sending of one snapshot to one member.
-type streamed struct {
+// streamKey identifies the transfer of one snapshot to one member in one term.
+type streamKey struct {
 	term raft.Term
 	to   raft.NodeID
-	at   place
+	at   entryID
 }
 
-// sized returns the key of a snapshot's size. All snapshots at an index have the same size, unless members may
-// have other bytes there. Then only those that one leader sends can be compared.
-func (c *Checker) sized(t raft.Term, at place) streamed {
+// sizeKey returns the key for a snapshot's size. All snapshots at an index have the same size, unless their bytes may
+// differ between members. Then only those that one leader sends are comparable.
+func (c *Checker) sizeKey(t raft.Term, at entryID) streamKey {
 	if c.W.Embedder == nil && !c.repliesMayDiffer() {
 		t = 0
 	}
-	return streamed{term: t, at: at}
+	return streamKey{term: t, at: at}
 }
 
-// chunk records a part of a snapshot at the moment that it leaves its sender.
-func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshot) {
+// checkChunk checks a snapshot chunk as it is sent.
+func (c *Checker) checkChunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshot) {
 	c.W.Report.Chunks++
 	was := c.Leaders[msg.Term]
-	toLeader := msg.LeaderID == to && was.Member == to // which has lost its state, and has asked for it
+	toLeader := msg.LeaderID == to && was.Member == to // the leader lost its state and requested a snapshot
 	if !toLeader {
 		c.checkVote(m, msg.Term, m.ID, "leads term")
 	}
@@ -222,41 +222,41 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 	if msg.LastIncludedIndex == checkpoint.ProbeIndex {
 		return
 	}
-	at := place{msg.LastIncludedIndex, msg.LastIncludedTerm}
+	at := entryID{msg.LastIncludedIndex, msg.LastIncludedTerm}
 	s := c.SnapshotOf(m)
-	// These members may send an outgoing snapshot, which a crash takes away. If it replaces a rejected compressed
-	// one, its size differs too.
+	// These members may send a temporary outgoing snapshot, which does not survive a crash. If it replaces a compressed
+	// one that was rejected, its size differs too.
 	compresses := c.W.Knobs.Compaction.Compress
-	offered := m.Machine.IsSoleKeeper() || compresses
-	if s.Index < at.index && !offered || c.CommittedEntry(at.index).Term != at.term {
-		c.W.Fail("Snapshot Durable", "n%d sends a snapshot at %d (t%d), and its newest durable one is at %d",
+	temporary := m.Machine.IsSoleKeeper() || compresses
+	if s.Index < at.index && !temporary || c.CommittedEntry(at.index).Term != at.term {
+		c.W.Fail("Snapshot Durable", "n%d sends a snapshot at %d (t%d), but its newest durable one is at %d",
 			m.ID, at.index, at.term, s.Index)
 	}
-	key := streamed{msg.Term, to, at}
+	key := streamKey{msg.Term, to, at}
 	size, end := extent(msg)
 	if c.sizes[key] = size; size == msg.Size { // the bytes of a checkpoint differ between members
-		sized := c.sized(msg.Term, at)
-		if other, ok := c.sizes[sized]; ok && other != size && !compresses {
-			c.W.Fail("Snapshot State", "the snapshot at %d has %d bytes on n%d, and %d elsewhere",
+		sizeKey := c.sizeKey(msg.Term, at)
+		if other, ok := c.sizes[sizeKey]; ok && other != size && !compresses {
+			c.W.Fail("Snapshot State", "the snapshot at %d has %d bytes on n%d, but %d on another member",
 				at.index, size, m.ID, other)
 		}
-		c.sizes[sized] = size
+		c.sizes[sizeKey] = size
 	}
 	if _, ok := c.streams[key]; !ok {
 		c.W.Report.Streams++
-		c.checkSpared(m, c.W.Member(to), msg.Term)
+		c.checkLogRetained(m, c.W.Member(to), msg.Term)
 		alone := c.W.Knobs.Keeps && c.W.Knobs.Alone.Yes && c.W.Now >= c.W.Knobs.Alone.From
-		c.spared[key] = alone && !toLeader && at.index+1 >= m.Disk.Durable.First
+		c.retained[key] = alone && !toLeader && at.index+1 >= m.Disk.Durable.First
 		lags := at.index+1 < m.Disk.Durable.First && at.index > Pasts.Of(m).SendsLate
 		if lags && c.W.Knobs.Compaction.BytesPerSecond == 0 {
-			c.W.Fail("Compaction", "n%d begins to send the snapshot at %d, and its log begins with entry %d",
+			c.W.Fail("Compaction", "n%d starts to send the snapshot at %d, but its first index is %d",
 				m.ID, at.index, m.Disk.Durable.First)
 		}
 	}
 	c.streams[key] = max(c.streams[key], end)
 }
 
-// extent returns the size of the snapshot or checkpoint that a chunk belongs to, and where in it the chunk ends.
+// extent returns the size of the snapshot or checkpoint that a chunk belongs to, and the chunk's end offset.
 func extent(msg *raft.InstallSnapshot) (size, end uint64) {
 	if size, end = msg.Size&^checkpoint.SizeFlag, msg.Offset+uint64(len(msg.Data)); size != msg.Size {
 		end -= checkpoint.IDBytes
@@ -264,33 +264,33 @@ func extent(msg *raft.InstallSnapshot) (size, end uint64) {
 	return size, end
 }
 
-// checkSpared checks that a member that a leader has sent a snapshot finds what comes after it in the leader's log, and
-// is sent no other one. If the state machine wanted no copy of its state when the first chunk was sent, the log is kept
-// for such a member, up to a limit.
-func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
+// checkLogRetained checks that a leader retains the log after a snapshot that it sent, so that the receiver needs no
+// second snapshot. This applies, up to a size limit, if the state machine was using small snapshots when the first
+// chunk was sent.
+func (c *Checker) checkLogRetained(m, to *cluster.Member, t raft.Term) {
 	k := &c.W.Knobs
-	i, ok := c.filled[ballot{to.ID, to.Identity.Incarnation, t}]
+	i, ok := c.installed[ballot{to.ID, to.Identity.Incarnation, t}]
 	if m.Disk.MayReport { // a repair compacts unreadable entries
 		return
 	}
-	if !ok || cluster.HadRot(to) || k.Compaction.SharedTimes > 0 { // the bound of a shared WAL comes first
+	if !ok || cluster.HadRot(to) || k.Compaction.SharedTimes > 0 { // a shared WAL's size limit takes precedence
 		return
 	}
 	entryBytesMax := int64(k.ValueBytes + 200)
 	if since := int64(m.Disk.Durable.Last()-i) * entryBytesMax; since < max(k.Compaction.LogBytes, k.Alone.StateBytes) {
-		c.W.Fail("Compaction", "n%d has sent n%d the snapshot at %d, and has forgotten what comes after it, "+
-			"%d bytes of log at most", m.ID, to.ID, i, since)
+		c.W.Fail("Compaction", "n%d sent n%d the snapshot at %d, but has compacted the entries after it, "+
+			"at most %d bytes of log", m.ID, to.ID, i, since)
 	}
 }
 
-// received records how much of a snapshot a member says to have.
-func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshotReply) {
+// checkChunkReply checks how much of a snapshot a member reports to have received.
+func (c *Checker) checkChunkReply(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshotReply) {
 	if msg.LastIncludedIndex > raft.UnknownIndex { // a probe for checkpoints, or a request for lost entries
 		return
 	}
-	tidies.Of(m).received = true
-	last := place{msg.LastIncludedIndex, c.CommittedEntry(msg.LastIncludedIndex).Term}
-	size := cmp.Or(c.sizes[streamed{msg.Term, m.ID, last}], c.sizes[c.sized(msg.Term, last)])
+	dirStates.Of(m).received = true
+	last := entryID{msg.LastIncludedIndex, c.CommittedEntry(msg.LastIncludedIndex).Term}
+	size := cmp.Or(c.sizes[streamKey{msg.Term, m.ID, last}], c.sizes[c.sizeKey(msg.Term, last)])
 	Progresses.Of(m).Receives = msg.Offset < size
 	for key, sent := range c.streams {
 		if key.term != msg.Term || key.to != m.ID || key.at.index != msg.LastIncludedIndex {
@@ -302,11 +302,11 @@ func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallS
 			c.streams[key] = msg.Offset
 		}
 		if s := c.SnapshotOf(m); msg.Offset >= c.sizes[key] && s.Index < key.at.index {
-			c.W.Fail("Durable First", "n%d says to have the whole snapshot at %d, and its newest durable one is at %d",
+			c.W.Fail("Durable First", "n%d acknowledges the whole snapshot at %d, but its newest durable one is at %d",
 				m.ID, key.at.index, s.Index)
 		}
-		if c.spared[key] && msg.Offset >= c.sizes[key] {
-			c.filled[ballot{m.ID, m.Identity.Incarnation, key.term}] = key.at.index
+		if c.retained[key] && msg.Offset >= c.sizes[key] {
+			c.installed[ballot{m.ID, m.Identity.Incarnation, key.term}] = key.at.index
 		}
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// TestSubject: the arguments of a failure's text say what the failure is about.
+// TestSubject checks that a failure's subject is derived from the arguments of its message.
 func TestSubject(t *testing.T) {
 	op := &record.Call{Operation: record.Operation{Member: 3, Key: 2, Write: true, Value: 17}}
 	for _, test := range []struct {

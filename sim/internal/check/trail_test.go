@@ -13,22 +13,22 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// past is a run that a test makes up. Each thing that happens takes a millisecond.
-type past struct {
+// fakeRun is a run that a test scripts. Each event takes a millisecond.
+type fakeRun struct {
 	w  *record.Recorder
 	id uint64
 }
 
-func newPast() *past {
+func newFakeRun() *fakeRun {
 	r := record.NewRecorder(loop.NewLoop(1), plan.Options{})
 	r.Lines = &record.TraceWriter{Past: &record.Diary{Sends: make(map[uint64]int)}}
 	r.CutLinks = func() []record.TraceLink { return nil }
-	return &past{w: r}
+	return &fakeRun{w: r}
 }
 
-func (p *past) next() { p.w.Now += time.Millisecond }
+func (p *fakeRun) next() { p.w.Now += time.Millisecond }
 
-func (p *past) event(id raft.NodeID, kind raft.EventKind, term raft.Term, peer raft.NodeID, i raft.Index) {
+func (p *fakeRun) event(id raft.NodeID, kind raft.EventKind, term raft.Term, peer raft.NodeID, i raft.Index) {
 	p.next()
 	p.w.RecordAll(record.Happening{
 		Event:     raft.Event{Kind: kind, Term: term, Node: peer, Index: i},
@@ -36,8 +36,8 @@ func (p *past) event(id raft.NodeID, kind raft.EventKind, term raft.Term, peer r
 	})
 }
 
-// saves makes the hard state and entries of one term durable on a member.
-func (p *past) saves(id raft.NodeID, h raft.HardState, term raft.Term, from, to raft.Index) {
+// save makes the hard state and entries of one term durable on a member.
+func (p *fakeRun) save(id raft.NodeID, h raft.HardState, term raft.Term, from, to raft.Index) {
 	p.next()
 	batch := []wal.Save{{HardState: h, First: 1, Entries: entriesOf(term, from, to)}}
 	line := record.TraceLine{Kind: record.TraceSaved, Node: id, Text: record.DescribeSaves(batch)}
@@ -51,8 +51,8 @@ func entriesOf(term raft.Term, from, to raft.Index) (es []raft.Entry) {
 	return es
 }
 
-// carries sends a message that arrives, or is lost.
-func (p *past) carries(from, to raft.NodeID, m raft.Message, how string) {
+// send records a message that is sent, and then arrives or is lost.
+func (p *fakeRun) send(from, to raft.NodeID, m raft.Message, how string) {
 	p.next()
 	p.id++
 	p.w.RecordMessage(record.TraceSend, from, to, p.id, m)
@@ -60,7 +60,7 @@ func (p *past) carries(from, to raft.NodeID, m raft.Message, how string) {
 	p.w.RecordMessage(how, from, to, p.id, m)
 }
 
-func (p *past) fails(property, format string, args ...any) string {
+func (p *fakeRun) fail(property, format string, args ...any) string {
 	p.next()
 	p.w.Fail(property, format, args...)
 	var b strings.Builder
@@ -70,24 +70,24 @@ func (p *past) fails(property, format string, args ...any) string {
 	return b.String()
 }
 
-// TestTrailOfEntry: an entry's trail has the members that wrote the entry and the one before it, the members that were
-// sent it, and what was odd about that.
+// TestTrailOfEntry checks that an entry's trail shows who wrote the entry and its predecessor, who received it, and any
+// anomalies.
 func TestTrailOfEntry(t *testing.T) {
-	p := newPast()
+	p := newFakeRun()
 	p.event(1, raft.EventLeader, 1, 0, 0)
-	p.saves(1, raft.HardState{CurrentTerm: 1, VotedFor: 1}, 1, 1, 3)
+	p.save(1, raft.HardState{CurrentTerm: 1, VotedFor: 1}, 1, 1, 3)
 	p.event(1, raft.EventQuorumLost, 1, 0, 0)
 	p.event(3, raft.EventLeader, 2, 0, 0)
-	p.saves(3, raft.HardState{CurrentTerm: 2, VotedFor: 3}, 2, 1, 3)
-	p.saves(2, raft.HardState{CurrentTerm: 2}, 2, 1, 1)
+	p.save(3, raft.HardState{CurrentTerm: 2, VotedFor: 3}, 2, 1, 3)
+	p.save(2, raft.HardState{CurrentTerm: 2}, 2, 1, 1)
 	p.event(1, raft.EventLeader, 3, 0, 0)
-	p.saves(1, raft.HardState{CurrentTerm: 3, VotedFor: 1}, 3, 4, 4)
+	p.save(1, raft.HardState{CurrentTerm: 3, VotedFor: 1}, 3, 4, 4)
 	m := raft.AppendEntries{Term: 3, LeaderID: 1, PrevLogIndex: 3, PrevLogTerm: 1, Entries: entriesOf(3, 4, 4)}
-	p.carries(1, 2, m, record.TraceLost)
-	p.carries(1, 3, raft.AppendEntries{Term: 3, PrevLogIndex: 1, PrevLogTerm: 1}, record.TraceArrive)
-	p.carries(1, 3, m, record.TraceArrive)
-	p.saves(3, raft.HardState{CurrentTerm: 3}, 3, 4, 4)
-	got := p.fails("Log Matching", "n%d took entry %d of term %d behind ...",
+	p.send(1, 2, m, record.TraceLost)
+	p.send(1, 3, raft.AppendEntries{Term: 3, PrevLogIndex: 1, PrevLogTerm: 1}, record.TraceArrive)
+	p.send(1, 3, m, record.TraceArrive)
+	p.save(3, raft.HardState{CurrentTerm: 3}, 3, 4, 4)
+	got := p.fail("Log Matching", "n%d took entry %d of term %d behind ...",
 		raft.NodeID(3), raft.Index(4), raft.Term(3))
 	want := `n1 leader of term 1
 n1 has made durable t1 vote n1, log from 1 [1:t1..3:t1]
@@ -109,30 +109,30 @@ Log Matching does not hold
 	}
 }
 
-// TestTrailOfRefusal: a message that must be rejected is in the trail, however much else there is.
+// TestTrailOfRefusal checks that a message that must be rejected is in the trail, however long the trail is.
 func TestTrailOfRefusal(t *testing.T) {
-	p := newPast()
-	p.saves(3, raft.HardState{CurrentTerm: 1}, 1, 1, 2)
-	p.carries(1, 3, raft.AppendEntries{Term: 20, PrevLogIndex: 2, PrevLogTerm: 1}, record.TraceArrive)
-	p.carries(1, 3, raft.AppendEntries{Term: 20, PrevLogIndex: 2, PrevLogTerm: 2}, record.TraceArrive)
+	p := newFakeRun()
+	p.save(3, raft.HardState{CurrentTerm: 1}, 1, 1, 2)
+	p.send(1, 3, raft.AppendEntries{Term: 20, PrevLogIndex: 2, PrevLogTerm: 1}, record.TraceArrive)
+	p.send(1, 3, raft.AppendEntries{Term: 20, PrevLogIndex: 2, PrevLogTerm: 2}, record.TraceArrive)
 	for term := raft.Term(1); term < record.TrailLeast+2; term++ {
 		p.event(1, raft.EventLeader, term, 0, 0)
 	}
-	got := p.fails("Log Matching", "n%d ... entry %d of term %d", raft.NodeID(3), raft.Index(2), raft.Term(2))
+	got := p.fail("Log Matching", "n%d ... entry %d of term %d", raft.NodeID(3), raft.Index(2), raft.Term(2))
 	if !strings.Contains(got, "(n3's disk has 2:t1 there)") || strings.Contains(got, "after 2:t1") {
 		t.Errorf("the trail is\n%s", got)
 	}
 }
 
-// TestTrailOfTruncation: the trail says what is gone from a disk, and which message took it away.
+// TestTrailOfTruncation checks that the trail shows which entries were truncated, and by which message.
 func TestTrailOfTruncation(t *testing.T) {
-	p := newPast()
+	p := newFakeRun()
 	p.event(1, raft.EventLeader, 1, 0, 0)
-	p.saves(2, raft.HardState{CurrentTerm: 1}, 1, 1, 3)
-	p.carries(1, 2, raft.AppendEntries{Term: 1, Entries: entriesOf(1, 1, 1)}, record.TraceArrive)
+	p.save(2, raft.HardState{CurrentTerm: 1}, 1, 1, 3)
+	p.send(1, 2, raft.AppendEntries{Term: 1, Entries: entriesOf(1, 1, 1)}, record.TraceArrive)
 	p.event(2, raft.EventTruncated, 1, 0, 1)
-	p.saves(2, raft.HardState{CurrentTerm: 1}, 1, 1, 1)
-	got := p.fails("Committed Is Durable", "n%d says that entry %d of term %d ...",
+	p.save(2, raft.HardState{CurrentTerm: 1}, 1, 1, 1)
+	got := p.fail("Committed Is Durable", "n%d says that entry %d of term %d ...",
 		raft.NodeID(1), raft.Index(3), raft.Term(1))
 	for _, want := range []string{
 		"n2 <- n1 AppendEntries t1 after 0:t0 [1:t1]", "n2 entries from 1 on superseded",
@@ -144,20 +144,20 @@ func TestTrailOfTruncation(t *testing.T) {
 	}
 }
 
-// TestTrailOfElection: an election's trail has the candidates, the votes, and whose log was longer.
+// TestTrailOfElection checks that an election's trail shows the candidates, the votes, and whose log was longer.
 func TestTrailOfElection(t *testing.T) {
-	p := newPast()
+	p := newFakeRun()
 	p.event(1, raft.EventLeader, 1, 0, 0)
-	p.saves(2, raft.HardState{CurrentTerm: 1, VotedFor: 1}, 1, 1, 5)
+	p.save(2, raft.HardState{CurrentTerm: 1, VotedFor: 1}, 1, 1, 5)
 	p.event(3, raft.EventCandidate, 2, 0, 0)
 	ask := raft.RequestVote{Term: 2, CandidateID: 3, LastLogIndex: 2, LastLogTerm: 1, PreVote: true}
-	p.carries(3, 2, ask, record.TraceArrive)
+	p.send(3, 2, ask, record.TraceArrive)
 	ask.PreVote = false
-	p.carries(3, 2, ask, record.TraceArrive)
+	p.send(3, 2, ask, record.TraceArrive)
 	p.event(2, raft.EventVoted, 2, 3, 0)
-	p.saves(2, raft.HardState{CurrentTerm: 2, VotedFor: 3}, 0, 0, 0)
+	p.save(2, raft.HardState{CurrentTerm: 2, VotedFor: 3}, 0, 0, 0)
 	p.event(3, raft.EventLeader, 2, 0, 0)
-	got := p.fails("Leader Completeness", "n%d leads term %d without entry %d of term %d",
+	got := p.fail("Leader Completeness", "n%d leads term %d without entry %d of term %d",
 		raft.NodeID(3), raft.Term(2), raft.Index(5), raft.Term(1))
 	want := `n1 leader of term 1
 n2 has made durable t1 vote n1, log from 1 [1:t1..5:t1]
@@ -173,9 +173,9 @@ Leader Completeness does not hold
 	}
 }
 
-// TestTrailOfHistory: a register's trail has the calls that contradict each other, and not those of other registers.
+// TestTrailOfHistory checks that a register's trail has the conflicting calls, and none on other registers.
 func TestTrailOfHistory(t *testing.T) {
-	p := newPast()
+	p := newFakeRun()
 	p.w.Lines.Last, p.w.Lines.IDs = make(map[raft.NodeID]string), make(map[*record.Call]uint64)
 	call := func(m raft.NodeID, key int, write bool, value uint64) {
 		op := &record.Call{Operation: record.Operation{Client: 1, Member: m, Key: key, Write: write, Value: value}}
@@ -196,7 +196,7 @@ func TestTrailOfHistory(t *testing.T) {
 		{Key: 1, Write: true, Value: 7, Call: 3, Return: 4, Outcome: record.OutcomeApplied},
 		{Key: 1, Value: 5, Call: 5, Return: 6, Outcome: record.OutcomeApplied},
 	})
-	got := p.fails("Linearizable", "%v", err)
+	got := p.fail("Linearizable", "%v", err)
 	for _, want := range []string{
 		"n1 leader of term 1", "client 1 asks n1 to put 1=5", "client 1 asks n1 to put 1=7",
 		"n1 ends client 1's put 1=7: applied at 7", "n2 leader of term 2", "n1 ends client 1's read of 1: 5, as of 5",

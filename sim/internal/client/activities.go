@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Doing is the set of what is going on at a member that runs, with a bit for each record.Activity. When a fault
-// strikes the member, Coverage counts the fault together with each of them.
+// Doing returns a running member's current activities, with one bit per record.Activity. When a fault hits the member,
+// Coverage counts the fault with each of them.
 func Doing(m *cluster.Member) (set uint32) {
 	if !m.Up || m.Group == nil {
 		return 0
@@ -46,5 +46,5 @@ func Doing(m *cluster.Member) (set uint32) {
 	return set
 }
 
-// isProbed reports whether a leader looks for the index from which a follower's log differs.
+// isProbed reports whether the leader is probing for the index at which a follower's log diverges.
 func isProbed(p raft.PeerStatus) bool { return p.Probing && p.Active }

@@ -14,19 +14,19 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Clients put and read registers on any member of a run.
+// Clients write and read registers on any member of a run.
 type Clients struct {
 	W       *cluster.World
 	Stopped bool // no client starts anything new
 	Calm    bool // no client gives up
 
-	QuietUntil time.Duration // no client writes anything new before; see KeepQuiet
+	QuietUntil time.Duration // clients start no new writes until then; see KeepQuiet
 
 	lastID         uint64             // the value of the last write: each is unique in the run
 	History        []record.Operation // all writes, and the reads that must be linearizable with them
 	SessionClients []*sessionClient
-	commands       []*Command  // all commands of sessions
-	acts           map[int]int // how often each client had its turn, by its number
+	commands       []*Command  // all session commands
+	turns          map[int]int // the number of turns that each client has had
 }
 
 var allClients = cluster.NewNote[Clients]()
@@ -34,10 +34,10 @@ var allClients = cluster.NewNote[Clients]()
 // ClientsOf returns a run's clients.
 func ClientsOf(w interface{ Notebook() *cluster.Notes }) *Clients { return allClients.Of(w) }
 
-// BeginClients gives a run its clients.
-func BeginClients(w *cluster.World) { *allClients.Of(w) = Clients{W: w, acts: make(map[int]int)} }
+// BeginClients creates a run's clients.
+func BeginClients(w *cluster.World) { *allClients.Of(w) = Clients{W: w, turns: make(map[int]int)} }
 
-// Start lets the clients start.
+// Start starts the clients.
 func (c *Clients) Start() {
 	for i := range c.W.Knobs.Clients {
 		c.think(i)
@@ -45,23 +45,24 @@ func (c *Clients) Start() {
 	c.startSessionClients()
 }
 
-// think lets a client wait before its next operation.
+// think schedules a client's next operation after a think time.
 func (c *Clients) think(client int) {
 	if !c.Stopped {
 		c.turn(client, func(d plan.Decision) { c.act(client, d) })
 	}
 }
 
-// turn lets a client do something after a while. Each turn draws from a source of its own.
+// turn schedules do after a random think time. Each turn has its own random source.
 func (c *Clients) turn(client int, do func(plan.Decision)) {
-	c.acts[client]++
-	d := plan.Decision{Source: client, Number: c.acts[client]}
+	c.turns[client]++
+	d := plan.Decision{Source: client, Number: c.turns[client]}
 	c.W.With(c.W.Stream(plan.OfClient, uint64(client), uint64(d.Number)), func() {
 		c.W.After(loop.Between(c.W.Rand, 0, c.W.Knobs.Think), func() { do(d) })
 	})
 }
 
-// act is a client's turn: it reads, or writes a burst. It thinks again when its last operation has ended.
+// act runs a client's turn: one read, or a burst of writes. The next turn is scheduled when the last operation
+// completes.
 func (c *Clients) act(client int, d plan.Decision) {
 	w := c.W
 	m := c.Choose()
@@ -80,10 +81,10 @@ func (c *Clients) act(client int, d plan.Decision) {
 	c.next(c.Write(client, m, key))
 }
 
-// next starts an operation, and lets its client go on when it has ended.
+// next starts an operation, and schedules its client's next turn when it completes.
 func (c *Clients) next(op *Operation) {
 	op.Done = func(op *Operation) {
-		if op.Outcome == record.OutcomeRefused { // at once it would be refused again
+		if op.Outcome == record.OutcomeRefused { // back off: an immediate retry would be rejected again
 			c.W.After(200*time.Millisecond, func() { c.think(op.Client) })
 		} else {
 			c.think(op.Client)
@@ -92,7 +93,7 @@ func (c *Clients) next(op *Operation) {
 	c.Begin(op)
 }
 
-// Choose picks the member to ask. Members that say to lead are the most interesting: one of them may be wrong.
+// Choose picks the member to call. It favors members that claim to be leader, because one of them may be deposed.
 func (c *Clients) Choose() *cluster.Member {
 	w := c.W
 	first := w.Rand.IntN(len(w.Members))
@@ -107,8 +108,8 @@ func (c *Clients) Choose() *cluster.Member {
 	return w.Members[first]
 }
 
-// KeepQuiet keeps clients from writing anything new until then, while faults happen. Then no new entry shows a
-// server that its log is too short, or that its term is over.
+// KeepQuiet suspends new writes until the given time, during the fault phase. Then no new entry reveals to a server
+// that its log is too short or its term is stale.
 func (c *Clients) KeepQuiet(until time.Duration) { c.QuietUntil = max(c.QuietUntil, until) }
 
 func (c *Clients) quiet() bool { return c.W.Chaos && c.W.Now < c.QuietUntil }
@@ -116,53 +117,53 @@ func (c *Clients) quiet() bool { return c.W.Chaos && c.W.Now < c.QuietUntil }
 // Operation is a client's call that is in flight.
 type Operation struct {
 	record.Call
-	M        *cluster.Member // that was asked
+	M        *cluster.Member // the member that was called
 	Proposal *host.Proposal
-	Patient  bool                // the client waits for as long as it takes
-	Done     func(op *Operation) // called when the operation has ended; may be nil
+	Patient  bool                // the client never times out
+	Done     func(op *Operation) // called on completion; may be nil
 
-	// Of a read.
-	Ask        check.Ask
-	read       *host.Read
-	began      raft.Index       // what was committed when it started
-	condition  record.Condition // of its member when it started
-	shardSteps uint64           // that its member's shard had done when it started
+	// For a read.
+	Ask         check.Ask
+	read        *host.Read
+	startCommit raft.Index       // the commit index when it started
+	condition   record.Condition // its member's condition when it started
+	shardSteps  uint64           // its member's shard step count when it started
 
-	// Of a session's command.
-	Command *Command // that this is a try of
-	Answer  []byte   // that the state machine gave to this try
+	// For a session command.
+	Command *Command // the command of which this is an attempt
+	Answer  []byte   // the state machine's response to this attempt
 }
 
-// called is what clients have asked of a member's process, and what has not ended.
-type called struct{ Waits []*Operation }
+// pendingCalls holds the operations in flight on a member's process.
+type pendingCalls struct{ Waits []*Operation }
 
 // Calls are the operations that each member's process has to serve.
-var Calls = cluster.NewProcessNote[called]()
+var Calls = cluster.NewProcessNote[pendingCalls]()
 
 func (c *Clients) operation(client int, m *cluster.Member, key int) *Operation {
 	of := record.Operation{Client: client, Member: m.ID, Key: key, Call: c.W.Steps, Return: record.Never}
 	return &Operation{Call: record.Call{Operation: of}, M: m}
 }
 
-// Write proposes a new value for a register at m. The client -1 is nobody in particular.
+// Write proposes a new value for a register on m. Client -1 is anonymous.
 func (c *Clients) Write(client int, m *cluster.Member, key int) *Operation {
-	return c.WriteWith(client, m, key, c.ending)
+	return c.WriteWith(client, m, key, c.drawSuffix)
 }
 
-// WriteWith is Write of a command that ends with certain bytes.
-func (c *Clients) WriteWith(client int, m *cluster.Member, key int, ending func() []byte) *Operation {
-	return c.WriteInOrder(nil, client, m, key, ending)
+// WriteWith is like Write, but ends the command with the bytes that suffix returns.
+func (c *Clients) WriteWith(client int, m *cluster.Member, key int, suffix func() []byte) *Operation {
+	return c.WriteInOrder(nil, client, m, key, suffix)
 }
 
-// WriteInOrder is WriteWith of a command that is the next of an order, unless that is nil.
+// WriteInOrder is like WriteWith, but proposes the command as the next in o, unless o is nil.
 func (c *Clients) WriteInOrder(
-	o *host.Order, client int, m *cluster.Member, key int, ending func() []byte,
+	o *host.Order, client int, m *cluster.Member, key int, suffix func() []byte,
 ) *Operation {
 	c.W.Report.Writes++
 	op := c.operation(client, m, key)
 	c.lastID++
 	op.Write, op.Value = true, c.lastID
-	data := append(make([]byte, host.HeaderBytes+cluster.CommandBytes), ending()...)
+	data := append(make([]byte, host.HeaderBytes+cluster.CommandBytes), suffix()...)
 	binary.LittleEndian.PutUint64(data[host.HeaderBytes:], op.Value)
 	data[host.HeaderBytes+8] = byte(key)
 	op.Proposal = &host.Proposal{Data: data}
@@ -183,8 +184,8 @@ func propose(g *host.Group, o *host.Order, p *host.Proposal) error {
 	return g.ProposeInOrder(o, p, func() bool { return false })
 }
 
-// ending draws the bytes with which a command ends: padding, or a command of the embedder's state machine.
-func (c *Clients) ending() (b []byte) {
+// drawSuffix draws the end of a command: padding, or a command for the embedder's state machine.
+func (c *Clients) drawSuffix() (b []byte) {
 	if c.W.Embedder == nil {
 		return make([]byte, c.W.Rand.IntN(c.W.Knobs.ValueBytes+1))
 	}
@@ -192,7 +193,7 @@ func (c *Clients) ending() (b []byte) {
 	return b
 }
 
-// Begin lets an operation wait for its outcome, and gives it a time limit.
+// Begin registers an operation as pending, and sets its timeout.
 func (c *Clients) Begin(op *Operation) {
 	c.W.RecordCall(&op.Call, false)
 	if op.Ended {
@@ -211,20 +212,20 @@ func (c *Clients) Begin(op *Operation) {
 		limit = 50 * time.Second
 	}
 	c.W.After(limit, func() {
-		// In a mended cluster everything ends by itself. While only a majority is mended, a follower may hear a
-		// leader that does not hear it.
+		// In a healed cluster every call completes without a timeout. While only a quorum is healed, a follower may
+		// hear a leader that cannot hear it.
 		if !op.Ended && (op.Ask.Hopeless || !c.Calm && (op.Write || !c.Stopped)) {
 			c.abandon(op)
 		}
 	})
 }
 
-// Poll ends those of a member's operations that have an outcome.
+// Poll completes those of a member's operations that have an outcome.
 func (c *Clients) Poll(m *cluster.Member) {
 	for i := 0; i < len(Calls.Of(m).Waits); i++ {
 		calls := Calls.Of(m)
 		op := calls.Waits[i]
-		if !op.Ended && !c.look(op) {
+		if !op.Ended && !c.collect(op) {
 			continue
 		}
 		calls.Waits = append(calls.Waits[:i], calls.Waits[i+1:]...)
@@ -236,8 +237,8 @@ func (c *Clients) Poll(m *cluster.Member) {
 	}
 }
 
-// look takes an operation's outcome, and reports whether there is one.
-func (c *Clients) look(op *Operation) bool {
+// collect records an operation's outcome, and reports whether it has one.
+func (c *Clients) collect(op *Operation) bool {
 	if op.Write {
 		if !cluster.IsClosed(op.Proposal.Done()) {
 			return false
@@ -254,7 +255,7 @@ func (c *Clients) look(op *Operation) bool {
 	return true
 }
 
-// abandon ends an operation whose client waits no longer.
+// abandon cancels an operation whose client has given up.
 func (c *Clients) abandon(op *Operation) {
 	if op.Write {
 		i, err := op.M.Group.Abandon(op.Proposal)
@@ -266,7 +267,7 @@ func (c *Clients) abandon(op *Operation) {
 	c.Poll(op.M)
 }
 
-// Leave ends, with the run, what still waits at servers that are no longer members: nobody may ever tell them so.
+// Leave ends the calls still pending at the end of the run, on removed servers that may never learn of their removal.
 func (c *Clients) Leave() {
 	for _, m := range c.W.Members {
 		for _, op := range Calls.Of(m).Waits {
@@ -279,17 +280,17 @@ func (c *Clients) Leave() {
 
 var errRunEnds = errors.New("the run ends")
 
-// Died ends all that was asked of a process that has died.
+// Died ends all calls pending on a process that has died.
 func Died(m *cluster.Member) {
 	c := ClientsOf(m.W)
 	waits := Calls.Of(m).Waits
-	*Calls.Of(m) = called{}
+	*Calls.Of(m) = pendingCalls{}
 	for _, op := range waits {
 		c.lost(op)
 	}
 }
 
-// lost ends an operation whose member has died. It may have an outcome that nobody has looked at yet.
+// lost ends an operation whose member has died. It may have an outcome that was not collected yet.
 func (c *Clients) lost(op *Operation) {
 	op.Ended = true
 	c.finished(op)
@@ -304,7 +305,7 @@ func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 	case errors.Is(err, host.ErrNotCommitted):
 		op.Outcome = record.OutcomeRefused
 	case !errors.Is(err, host.ErrUnknownOutcome):
-		c.W.Fail("Outcome", "n%d ends a proposal with an error that has no outcome: %v", op.M.ID, err)
+		c.W.Fail("Outcome", "n%d fails a proposal with an error that states no outcome: %v", op.M.ID, err)
 	}
 	if op.Outcome != record.OutcomeUnknown {
 		op.Return = c.W.Steps
@@ -331,12 +332,12 @@ func (c *Clients) checkFence(op *Operation) {
 	}
 }
 
-// finished enters an operation in the history and lets its client go on.
+// finished adds an operation to the history, and calls its Done.
 func (c *Clients) finished(op *Operation) {
 	w := c.W
 	w.Mix(op.Value, uint64(op.Index), uint64(op.Outcome))
 	w.RecordCall(&op.Call, true)
-	if op.Control || op.Command != nil { // the history has a session's command once, and not each of its tries
+	if op.Control || op.Command != nil { // the history has a session command once, not once per attempt
 		if op.Done != nil {
 			op.Done(op)
 		}

@@ -1,15 +1,14 @@
-// Package client has clients write and read registers on any member, and keeps the history of what they were
-// answered.
+// Package client simulates clients that write and read registers on any member, and records their history.
 //
 // There are three kinds of callers:
 //
-//   - Clients make one call after the other, as the seed decides (Clients.Start). Some have sessions: they try a
-//     command again until it has an outcome (session.go).
-//   - Extra calls are made by nobody in particular. They go to the member, and come at the moment, at which an
-//     response can be wrong (extra.go; package fault adds its own).
-//   - Probe writes until a mended cluster serves the write.
+//   - Clients make one call after another, as the seed determines (Clients.Start). Some have sessions, and retry a
+//     command until it has an outcome (session.go).
+//   - Extra calls are anonymous. They target the members and the moments at which a wrong response is likely (extra.go;
+//     package fault adds its own).
+//   - Probe writes until a healed cluster applies the write.
 //
-// ClientsOf returns the clients of a run. A call is an Operation: Read or Write makes it, Begin gives it a time
-// limit, and Poll looks for its outcome. Whatever has an outcome is checked at once, by package check, and what
-// must be linearizable goes into Clients.History, which is checked when the run ends.
+// ClientsOf returns a run's clients. A call is an Operation: Read or Write creates it, Begin sets its timeout, and Poll
+// collects its outcome. Package check checks each outcome immediately. Operations that must be linearizable go into
+// Clients.History, which is checked when the run ends.
 package client

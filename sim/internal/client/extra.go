@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Extra lets f make calls that no client makes by itself, unless the run's options leave such calls out. What f
-// draws changes nothing else in the run.
+// Extra runs f, which makes calls outside the regular workload, unless the run's options omit such calls. f has its own
+// random source, so its draws do not affect the rest of the run.
 func (c *Clients) Extra(f func()) {
 	c.W.Apart(func() {
 		if !plan.LeavesOutCalls(&c.W.Options) {
@@ -20,12 +20,12 @@ func (c *Clients) Extra(f func()) {
 	})
 }
 
-// Ask reads some register at m.
+// Ask reads a random register on m.
 func (c *Clients) Ask(m *cluster.Member, a check.Ask) {
 	c.Begin(c.Read(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys), a))
 }
 
-// AskLater is Ask after a delay, if the process that runs at m now still runs then.
+// AskLater calls Ask after a delay, if m's current process is still running then.
 func (c *Clients) AskLater(m *cluster.Member, delay time.Duration, a check.Ask) {
 	incarnation := m.Incarnation
 	c.W.After(delay, func() {
@@ -35,18 +35,18 @@ func (c *Clients) AskLater(m *cluster.Member, delay time.Duration, a check.Ask) 
 	})
 }
 
-// Unrest records that a leader was elected or gave up. Soon after, some calls go to members that have not heard
-// of it: there a response can be wrong, and by chance alone few calls would go there.
+// Unrest is called when a leader is elected or steps down. It soon sends some calls to members that do not know yet:
+// their responses may be wrong, and few calls would reach them by chance.
 func (c *Clients) Unrest() {
 	c.Extra(func() {
 		for range 6 {
-			c.W.After(loop.Between(c.W.Rand, 0, c.W.Knobs.ElectionTimeout()/2), c.callOutdated)
+			c.W.After(loop.Between(c.W.Rand, 0, c.W.Knobs.ElectionTimeout()/2), c.callStaleFollower)
 		}
 	})
 }
 
-// callOutdated makes a call to a member that follows a leader of before, if there is such a member.
-func (c *Clients) callOutdated() {
+// callStaleFollower calls a member that still follows a deposed leader, if there is one.
+func (c *Clients) callStaleFollower() {
 	w := c.W
 	var term raft.Term
 	for _, m := range w.Members {
@@ -77,17 +77,17 @@ func (c *Clients) call(m *cluster.Member) {
 	}
 }
 
-// Elected records that a leader was elected. Other members may still believe that they lead, and are asked.
+// Elected is called when a leader is elected. It sends reads to other members that still believe they are leader.
 func (c *Clients) Elected(leader *cluster.Member) {
 	for _, m := range c.W.Members {
 		if m != leader && m.Up && m.Group.Status().Role == raft.Leader && m.Group.Err() == nil {
-			c.Extra(func() { c.doubt(m) })
+			c.Extra(func() { c.readStaleLeader(m) })
 		}
 	}
 }
 
-// doubt asks a member for as long as it believes that it leads, while others are written to.
-func (c *Clients) doubt(m *cluster.Member) {
+// readStaleLeader reads from a member while it believes it is leader, and writes to other members meanwhile.
+func (c *Clients) readStaleLeader(m *cluster.Member) {
 	incarnation := m.Incarnation
 	for range 8 {
 		c.W.After(loop.Between(c.W.Rand, 0, c.W.Knobs.ElectionTimeout()/4), func() {
@@ -101,7 +101,7 @@ func (c *Clients) doubt(m *cluster.Member) {
 	}
 }
 
-// Rush makes some calls to other members than the victim, so that something is in flight when the victim dies.
+// Rush makes some calls to members other than the victim, so that something is in flight when the victim dies.
 func (c *Clients) Rush(victim *cluster.Member) {
 	c.Extra(func() {
 		for range 6 {
@@ -114,8 +114,8 @@ func (c *Clients) Rush(victim *cluster.Member) {
 	})
 }
 
-// PileUp makes many writes wait on a member that was cut off. If it leads, its log gets a long end that is never
-// committed, and soon the others may have a snapshot that replaces that end.
+// PileUp queues many writes on a partitioned member. If it is leader, its log grows a long tail that is never
+// committed, and the others may soon have a snapshot that replaces that tail.
 func (c *Clients) PileUp(m *cluster.Member) {
 	c.Extra(func() {
 		for range 5 + c.W.Rand.IntN(40) {
@@ -127,13 +127,11 @@ func (c *Clients) PileUp(m *cluster.Member) {
 	})
 }
 
-// AskAfterStart makes reads on a member that has just started, in the runs that have monotonic reads: one run of
-// three.
+// AskAfterStart reads from a member that has just started, in the one run in three that has monotonic reads.
 //
-// That is when a monotonic read can be wrong. The member has on its disk what it has shown before, and cannot know
-// that this is committed. Reads come while it recovers and hears of the others, and also to make known what it has
-// shown, for its next death. They draw from a source of their own, so runs without monotonic reads are not changed
-// by this.
+// That is when a monotonic read can be wrong: the member has on disk what it returned before, but cannot know that this
+// is committed. The reads arrive while it recovers and reconnects. They also raise the index that it must reflect after
+// its next restart. They have their own random source, so runs without monotonic reads are unaffected.
 func AskAfterStart(m *cluster.Member) {
 	c := ClientsOf(m.W)
 	w := c.W
@@ -152,7 +150,7 @@ func AskAfterStart(m *cluster.Member) {
 	})
 }
 
-// drawAfterStart is what a member is asked for after its start. Half of it needs no majority, and must not make
+// drawAfterStart draws a read for a member that has just started. Half of these reads need no quorum, and must not make
 // the member believe that it has caught up.
 func drawAfterStart(w *cluster.World, m *cluster.Member) check.Ask {
 	old := check.Ask{Level: plan.AtLeast, Index: 1 + raft.Index(w.Rand.Uint64N(uint64(check.Pasts.Of(m).Shown)+1))}

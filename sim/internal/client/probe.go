@@ -10,16 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// probeWaitMax is how long a patient caller waits at most before it writes again.
+// probeWaitMax caps the backoff between the writes of a probe that has no timeout.
 const probeWaitMax = time.Minute
 
-// Probe writes at m again and again until a write is applied there, and then calls served; or until enough says
-// that the write is no longer needed. A patient caller's write has no time limit: nothing is lost in a mended
-// cluster, so a write that does not end is a fault.
+// Probe writes on m repeatedly until a write is applied there, and then calls served. It stops early if enough returns
+// true. With noTimeout the writes never time out: a healed cluster loses nothing, so a write that hangs is a bug.
 //
-// A patient caller whose write was overtaken by a snapshot waits longer each time. Where logs are short and
-// snapshots slow, the writes of many such callers are what makes members lag next.
-func Probe(w *cluster.World, m *cluster.Member, patient bool, enough func() bool, served func()) {
+// With noTimeout it also backs off each time a snapshot overtakes its write. With short logs and slow snapshots, the
+// writes of many probes would otherwise make members lag again.
+func Probe(w *cluster.World, m *cluster.Member, noTimeout bool, enough func() bool, served func()) {
 	c, wait := ClientsOf(w), 100*time.Millisecond
 	var try func()
 	try = func() {
@@ -29,13 +28,13 @@ func Probe(w *cluster.World, m *cluster.Member, patient bool, enough func() bool
 			w.After(wait, try)
 		default:
 			op := c.Write(-1, m, 0)
-			op.Patient = patient
+			op.Patient = noTimeout
 			op.Done = func(op *Operation) {
 				if op.Outcome == record.OutcomeApplied {
 					served()
 					return
 				}
-				if patient && op.Outcome == record.OutcomeUnknown {
+				if noTimeout && op.Outcome == record.OutcomeUnknown {
 					wait = min(2*wait, probeWaitMax)
 				}
 				w.After(wait, try)
@@ -46,17 +45,17 @@ func Probe(w *cluster.World, m *cluster.Member, patient bool, enough func() bool
 	try()
 }
 
-// Converged says what still differs between the members of a repaired cluster, or is still in progress; "" if nothing
-// does.
+// Converged describes what still differs between the members of a healed cluster, or is still in progress. It returns
+// "" if they have converged.
 func Converged(w *cluster.World) string {
 	leader := w.Leader()
 	if leader == nil {
-		return "nobody leads"
+		return "there is no leader"
 	}
 	is := leader.Group.Status()
 	for _, p := range is.Peers {
 		if p.Probing || p.MatchIndex != is.LastIndex {
-			return fmt.Sprintf("the leader does not know what n%d has: %v", p.ID, leader)
+			return fmt.Sprintf("the leader does not know that n%d has caught up: %v", p.ID, leader)
 		}
 	}
 	committed := check.CheckerOf(w).CommittedTo()
@@ -67,13 +66,13 @@ func Converged(w *cluster.World) string {
 		s, requests, calls := m.Group.Status(), operator.Requests.Of(m), Calls.Of(m)
 		switch {
 		case s.Term != is.Term || s.Leader != leader.ID:
-			return "there is no agreement on the leader: " + m.String() + "; " + leader.String()
+			return "members disagree on the leader: " + m.String() + "; " + leader.String()
 		case s.AppliedIndex != committed || s.LastIndex != is.LastIndex || s.CommitIndex != s.LastIndex:
 			return "a member lags: " + m.String() + "; " + leader.String()
 		case len(requests.Handovers) > 0:
-			return m.String() + " has a transfer that does not end"
+			return m.String() + " has a pending leadership transfer"
 		case len(requests.Wishes) > 0:
-			return m.String() + " has a change of the members that does not end"
+			return m.String() + " has a pending membership change"
 		case len(calls.Waits) > 0:
 			return calls.Waits[0].String() + " has no outcome"
 		}
@@ -81,7 +80,7 @@ func Converged(w *cluster.World) string {
 	for _, p := range ClientsOf(w).SessionClients {
 		if len(p.Open) > 0 {
 			cmd := p.Open[0]
-			return fmt.Sprintf("command %d of session %d has no outcome after %d tries",
+			return fmt.Sprintf("command %d of session %d has no outcome after %d attempts",
 				cmd.serial, cmd.Session, cmd.tries)
 		}
 	}

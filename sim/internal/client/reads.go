@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// DrawAsk is what a client may want of a read: a consistency level, and how old the response may be.
+// DrawAsk draws a read's consistency level and its staleness bound.
 func (c *Clients) DrawAsk() check.Ask {
 	w := c.W
 	n, l := 0, plan.Linearizable
@@ -32,19 +32,19 @@ func (c *Clients) DrawAsk() check.Ask {
 			last+raft.Index(w.Rand.IntN(100)))
 		a.Hopeless = a.Index > last
 	}
-	if n := w.Knobs.Leases.Monotonic; n > 0 && w.Chance(n) { // instead of the other one
+	if n := w.Knobs.Leases.Monotonic; n > 0 && w.Chance(n) { // replaces the level drawn above
 		return check.Ask{Level: plan.Monotonic}
 	}
 	return a
 }
 
-// Read asks a member for a register. The client -1 is nobody in particular.
+// Read reads a register on a member. Client -1 is anonymous.
 func (c *Clients) Read(client int, m *cluster.Member, key int, a check.Ask) *Operation {
 	w, checker := c.W, check.CheckerOf(c.W)
 	w.Report.Reads++
 	op := c.operation(client, m, key)
 	op.Ask, op.Level, op.condition, op.shardSteps = a, a.Level, conditionOf(w, m), m.StepsShard
-	op.Floor, op.began = checker.Floor(m, a), checker.CommittedTo()
+	op.Floor, op.startCommit = checker.Floor(m, a), checker.CommittedTo()
 	w.ReachIf(record.OlderThanShown, a.Level == plan.Monotonic && m.Group.Executed() < op.Floor)
 	w.Report.ReadsBy[a.Level][op.condition].Asked++
 	w.ReachIf(record.LeaseOfDeposed, a.Level == plan.Lease && op.condition == record.Deposed)
@@ -71,8 +71,7 @@ func (c *Clients) endRead(op *Operation, i raft.Index, err error) {
 	op.Value = m.Machine.Values[op.Key]
 	w.TellCall(&op.Call, true)
 	w.Report.ReadsBy[op.Level][op.condition].Answered++
-	// Within one step of the shard no message can have come back: the member has responded without asking the
-	// others.
+	// No message can make a round trip within one shard step, so the member responded without contacting the others.
 	if m.StepsShard <= op.shardSteps+1 && len(m.Group.Status().Configuration.Voters()) > 1 {
 		switch op.Level {
 		case plan.Lease:
@@ -88,9 +87,11 @@ func (c *Clients) endRead(op *Operation, i raft.Index, err error) {
 
 // stale reports whether a lease read misses something that it would reflect if no clock had jumped. Such a read is
 // not ordered with the linearizable reads and the writes.
-func (op *Operation) stale() bool { return op.Level == plan.Lease && !op.Write && op.Index < op.began }
+func (op *Operation) stale() bool {
+	return op.Level == plan.Lease && !op.Write && op.Index < op.startCommit
+}
 
-// conditionOf is the state in which a member is asked. Reads are counted by it.
+// conditionOf classifies the state of a member that receives a read, for the read counters.
 func conditionOf(w *cluster.World, m *cluster.Member) record.Condition {
 	s := m.Group.Status()
 	own, _ := s.Configuration.Member(m.ID)
@@ -115,7 +116,7 @@ func conditionOf(w *cluster.World, m *cluster.Member) record.Condition {
 	return record.Follows
 }
 
-// isIsolated reports whether there is no majority with which a member has links in both directions.
+// isIsolated reports whether a member has no quorum to which it is connected in both directions.
 func isIsolated(n *cluster.Network, m *cluster.Member, cfg raft.Configuration) bool {
 	reaches := func(id raft.NodeID) bool {
 		return id == m.ID || !n.Link(m.ID, id).Cut && !n.Link(id, m.ID).Cut

@@ -17,23 +17,22 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// sessionClient is a client with a session. A command that has no outcome is tried again, on any member, and must
-// take effect once. A command that has an outcome is sometimes tried again, too, and must be given the same
-// response.
+// sessionClient is a client with a session. It retries a command without an outcome on any member, and the command must
+// take effect once. It sometimes retries a completed command too, and must get the same response.
 type sessionClient struct {
-	c         *Clients
-	number    int // among all clients
-	limits    host.SessionLimits
-	id        raft.Index // of its session; zero: it has none
-	next      uint64     // serial number in the session
-	Open      []*Command // whose responses it wants, by ascending serial number
-	registers bool       // it has asked for a session, and has no response
+	c           *Clients
+	number      int // among all clients
+	limits      host.SessionLimits
+	id          raft.Index // the session ID; zero if it has no session
+	next        uint64     // the next serial number
+	Open        []*Command // commands whose responses it still wants, by ascending serial number
+	registering bool       // a session registration is in flight
 }
 
 // sessionClientsFrom is the number of the first client with a session.
 const sessionClientsFrom = 1000
 
-// openMax is how many commands such a client has in flight at most.
+// openMax limits the commands that a session client has in flight.
 const openMax = 4
 
 func (c *Clients) startSessionClients() {
@@ -44,21 +43,21 @@ func (c *Clients) startSessionClients() {
 	}
 }
 
-// think lets the client wait before it starts something.
+// think schedules the client's next turn after a think time.
 func (p *sessionClient) think() { p.c.turn(p.number, p.act) }
 
-// act is the client's turn: it asks for a session, or starts a command in the session that it has.
+// act runs the client's turn: it registers a session, or starts a command in its session.
 func (p *sessionClient) act(d plan.Decision) {
 	c, w := p.c, p.c.W
 	m := c.chooseAvailable()
 	switch {
 	case c.Stopped:
 		return
-	case m == nil || w.LeavesOut(d) || len(p.Open) >= openMax || p.registers:
+	case m == nil || w.LeavesOut(d) || len(p.Open) >= openMax || p.registering:
 	case p.id == 0:
 		p.register(m)
 	default:
-		cmd := &Command{by: p, rand: w.Rand, Session: p.id, serial: p.next, ending: c.ending()}
+		cmd := &Command{client: p, rand: w.Rand, Session: p.id, serial: p.next, suffix: c.drawSuffix()}
 		p.next++
 		c.lastID++
 		cmd.Operation = record.Operation{
@@ -73,7 +72,7 @@ func (p *sessionClient) act(d plan.Decision) {
 	p.think()
 }
 
-// chooseAvailable picks a member that can be asked, or returns nil.
+// chooseAvailable picks a member that can be called, or returns nil.
 func (c *Clients) chooseAvailable() *cluster.Member {
 	if m := c.Choose(); m.Up && !c.isOutside(m) && !c.quiet() {
 		return m
@@ -81,12 +80,12 @@ func (c *Clients) chooseAvailable() *cluster.Member {
 	return nil
 }
 
-// isOutside reports whether the cluster goes on without m. The server m may not know that.
+// isOutside reports whether m is no longer part of the cluster, which m may not know.
 func (c *Clients) isOutside(m *cluster.Member) bool {
 	return m.Standing != cluster.IsMember || c.Calm && !slices.Contains(check.Cluster(c.W), m)
 }
 
-// abandonOutside gives up a call once its member is no longer a member of the cluster. It looks every ten seconds.
+// abandonOutside abandons a call once its member has left the cluster. It checks every ten seconds.
 func (c *Clients) abandonOutside(op *Operation) {
 	c.W.After(10*time.Second, func() {
 		switch {
@@ -99,15 +98,15 @@ func (c *Clients) abandonOutside(op *Operation) {
 	})
 }
 
-// register asks for a session.
+// register registers a session.
 func (p *sessionClient) register(m *cluster.Member) {
-	p.registers = true
+	p.registering = true
 	op := p.c.operation(p.number, m, 0)
 	op.Write, op.Control = true, true
 	op.Proposal = &host.Proposal{}
 	op.Proposal.RegisterSession(p.limits)
 	op.Done = func(op *Operation) {
-		p.registers = false
+		p.registering = false
 		if op.Outcome == record.OutcomeApplied {
 			p.id, p.next = op.Index, 1
 			p.c.W.Report.Sessions++
@@ -128,7 +127,7 @@ func (p *sessionClient) endSession(m *cluster.Member) {
 	p.c.propose(op)
 }
 
-// propose hands op's proposal to its member, and starts op.
+// propose submits op's proposal to its member, and starts op.
 func (c *Clients) propose(op *Operation) {
 	if err := op.M.Group.Propose(op.Proposal); err != nil {
 		c.EndWrite(op, 0, err)
@@ -146,32 +145,32 @@ func (p *sessionClient) lowestWanted(session raft.Index) uint64 {
 	return p.next
 }
 
-// Command is a command of a session, over all its tries.
+// Command is a session command, across all its attempts.
 type Command struct {
 	record.Operation
-	by        *sessionClient
-	rand      *rand.Rand // decides what becomes of the tries
+	client    *sessionClient
+	rand      *rand.Rand // the random source for its attempts
 	Session   raft.Index
 	serial    uint64
-	lowest    uint64 // serial number that was wanted at its last try
-	ending    []byte
+	lowest    uint64 // the lowest wanted serial number at its last attempt
+	suffix    []byte
 	tries     int
-	uncertain bool // a try had no outcome
-	answered  bool // the client has the response; further tries only show whether it stays the same
+	uncertain bool // an attempt had an unknown outcome
+	completed bool // the client has the response; further attempts only check that it stays the same
 }
 
 // try proposes the command at a member.
 func (cmd *Command) try(m *cluster.Member) {
-	c := cmd.by.c
+	c := cmd.client.c
 	cmd.tries++
 	c.W.Report.Tries++
 	op := c.operation(cmd.Client, m, cmd.Key)
 	op.Write, op.Value, op.Command = true, cmd.Value, cmd
 	op.Session, op.Serial = cmd.Session, cmd.serial
 	op.Proposal = &host.Proposal{Data: cmd.data(), Owner: op}
-	cmd.lowest = cmd.by.lowestWanted(cmd.Session)
+	cmd.lowest = cmd.client.lowestWanted(cmd.Session)
 	op.Proposal.InSession(host.SessionCommand{Session: cmd.Session, Serial: cmd.serial, Wanted: cmd.lowest})
-	op.Done = func(op *Operation) { c.W.With(cmd.rand, func() { cmd.tried(op) }) }
+	op.Done = func(op *Operation) { c.W.With(cmd.rand, func() { cmd.finishAttempt(op) }) }
 	c.abandonOutside(op)
 	c.W.TellCall(&op.Call, false)
 	c.propose(op)
@@ -179,15 +178,15 @@ func (cmd *Command) try(m *cluster.Member) {
 
 // data is the command's bytes, with space for a header.
 func (cmd *Command) data() []byte {
-	data := append(make([]byte, host.SessionHeaderBytes+cluster.CommandBytes), cmd.ending...)
+	data := append(make([]byte, host.SessionHeaderBytes+cluster.CommandBytes), cmd.suffix...)
 	binary.LittleEndian.PutUint64(data[host.SessionHeaderBytes:], cmd.Value)
 	data[host.SessionHeaderBytes+8] = byte(cmd.Key)
 	return data
 }
 
-// tryAgain tries the command again soon, on some member.
+// tryAgain retries the command soon, on a random member.
 func (cmd *Command) tryAgain() {
-	c, r := cmd.by.c, cmd.by.c.W.Rand
+	c, r := cmd.client.c, cmd.client.c.W.Rand
 	within := loop.Pick(r, 50*time.Millisecond, 500*time.Millisecond, 5*time.Second)
 	c.W.After(loop.Between(r, 0, within), func() {
 		if m := c.chooseAvailable(); m != nil {
@@ -198,9 +197,9 @@ func (cmd *Command) tryAgain() {
 	})
 }
 
-// tried records how a try has ended.
-func (cmd *Command) tried(op *Operation) {
-	c, w := cmd.by.c, cmd.by.c.W
+// finishAttempt handles the outcome of an attempt.
+func (cmd *Command) finishAttempt(op *Operation) {
+	c, w := cmd.client.c, cmd.client.c.W
 	expired := errors.Is(op.Err, host.ErrSessionExpired)
 	switch {
 	case op.Outcome == record.OutcomeApplied:
@@ -223,28 +222,28 @@ func (cmd *Command) tried(op *Operation) {
 		w.Report.SessionsExpired++
 		w.ReachIf(record.RetryExpired, cmd.tries > 1)
 		cmd.uncertain = cmd.uncertain || op.Outcome == record.OutcomeUnknown
-		if cmd.by.id == cmd.Session {
-			cmd.by.id = 0
+		if cmd.client.id == cmd.Session {
+			cmd.client.id = 0
 		}
 	}
 	cmd.close(op)
 }
 
-// applied records that the command was applied, and checks the response to this try.
+// applied records that the command was applied, and checks the response to this attempt.
 func (cmd *Command) applied(op *Operation) {
-	w := cmd.by.c.W
-	if !cmd.answered {
-		cmd.answered = true
+	w := cmd.client.c.W
+	if !cmd.completed {
+		cmd.completed = true
 		cmd.Outcome, cmd.Index, cmd.Member, cmd.Return = record.OutcomeApplied, op.Index, op.Member, w.Steps
 	}
-	answer, kept, again := op.Proposal.Answer()
+	response, kept, again := op.Proposal.Answer()
 	switch {
 	case errors.Is(op.Err, host.ErrAnswerLost):
 		w.Report.AnswersLost++
 		check.CheckerOf(w).TooMuch(cmd.Value)
 		return
 	case !again:
-		answer, kept = op.Answer, op.Answer != nil
+		response, kept = op.Answer, op.Answer != nil
 	default:
 		w.Report.AnsweredAgain++
 		w.ReachIf(record.RetryElsewhere, cmd.Member != op.Member)
@@ -253,29 +252,29 @@ func (cmd *Command) applied(op *Operation) {
 			w.Reach(record.RetryFromSnapshot)
 		}
 	}
-	check.CheckerOf(w).Answered(&op.Call, cmd.tries, answer, kept)
+	check.CheckerOf(w).Answered(&op.Call, cmd.tries, response, kept)
 }
 
 // close records that the client no longer wants the command's response.
 func (cmd *Command) close(op *Operation) {
-	p, w := cmd.by, cmd.by.c.W
+	p, w := cmd.client, cmd.client.c.W
 	p.Open = slices.DeleteFunc(p.Open, func(o *Command) bool { return o == cmd })
-	if !cmd.answered && !cmd.uncertain {
+	if !cmd.completed && !cmd.uncertain {
 		cmd.Outcome, cmd.Return = record.OutcomeRefused, w.Steps
 		check.CheckerOf(w).Refuse(cmd.Value)
 	}
 	p.c.History = append(p.c.History, cmd.Operation)
-	p.c.Extra(cmd.copyLate)
+	p.c.Extra(cmd.proposeLateDuplicate)
 	if p.id == cmd.Session && len(p.Open) == 0 && !p.c.Stopped && w.Chance(30) && op.M.Up {
 		p.endSession(op.M)
 	}
 }
 
-// copyLate sometimes proposes a command once more although the client has its response, like a copy that was in
-// flight for long. The copy must not be applied.
-func (cmd *Command) copyLate() {
-	c, w := cmd.by.c, cmd.by.c.W
-	if !cmd.answered || !w.Chaos || !w.Chance(200) {
+// proposeLateDuplicate sometimes proposes a completed command again, like a long-delayed duplicate. The duplicate must
+// not be applied.
+func (cmd *Command) proposeLateDuplicate() {
+	c, w := cmd.client.c, cmd.client.c.W
+	if !cmd.completed || !w.Chaos || !w.Chance(200) {
 		return
 	}
 	within := loop.Pick(w.Rand, 200*time.Millisecond, 2*time.Second, 10*time.Second)
@@ -289,8 +288,8 @@ func (cmd *Command) copyLate() {
 		op.Proposal.InSession(host.SessionCommand{Session: cmd.Session, Serial: cmd.serial, Wanted: cmd.lowest})
 		op.Done = func(op *Operation) {
 			if op.Err != nil && strings.Contains(op.Err.Error(), "too far back") {
-				w.Fail("Session", "%v is number %d of session %d, has its answer,"+
-					" and a late copy of it is refused as one too far ahead: %v", op, cmd.serial, cmd.Session, op.Err)
+				w.Fail("Session", "%v is number %d of session %d and has completed,"+
+					"changing the voters requires joint consensus", op, cmd.serial, cmd.Session, op.Err)
 			}
 		}
 		w.Reach(record.LateCopy)

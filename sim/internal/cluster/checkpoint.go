@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// Checkpoints makes three of four registers with a journal send and restore checkpoints. So most clusters are mixed.
+// Checkpoints enables checkpoints for three in four registers that have a journal, so most clusters are mixed.
 func (r soleRegister) Checkpoints() checkpoint.Store {
 	if !r.Keeps() || r.Embedded != nil || loop.Mix(r.M.W.Options.Seed, uint64(r.M.ID))%4 == 0 {
 		return nil
@@ -52,7 +52,7 @@ func (registerFiles) VerifyFile(f checkpoint.File, content io.ReaderAt) error {
 	return err
 }
 
-// readPart returns the part of a snapshot that a file has.
+// readPart verifies a file's checksum, and returns its part of the snapshot.
 func readPart(f checkpoint.File, content io.ReaderAt) ([]byte, error) {
 	b, err := io.ReadAll(io.NewSectionReader(content, 0, f.Size))
 	if err != nil {
@@ -65,7 +65,7 @@ func readPart(f checkpoint.File, content io.ReaderAt) ([]byte, error) {
 	return b[:n], nil
 }
 
-// snapshotIn returns from, unless that is a checkpoint: then it returns the snapshot in its files.
+// snapshotIn returns the snapshot in a checkpoint's files, or from itself if it is not a checkpoint.
 func snapshotIn(from io.Reader) (io.Reader, error) {
 	files, ok := from.(*checkpoint.Received)
 	if !ok {

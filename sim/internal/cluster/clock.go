@@ -9,15 +9,15 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// A member's clock goes at a speed of its own, which changes, but stays within what members are told of each
-// other's clocks (raft.Config.Lease). It goes on while the process is paused. It stands still while the machine is
-// suspended, and the process is notified when it resumes. It may also jump (package fault).
+// Each member's clock runs at its own rate, which varies but stays within the drift that members are configured to
+// assume (raft.Config.Lease). It keeps running while the process is paused. It stops while the host is suspended, and
+// the process is notified when it resumes. It may also jump (package fault).
 
-// ClockSegment is a stretch of time in which a clock goes at one speed.
+// ClockSegment is an interval in which a clock runs at a constant rate.
 type ClockSegment struct {
 	At    time.Duration // when it starts
-	Shown time.Duration // what the clock shows then
-	Rate  int64         // how fast it goes, in thousandths
+	Shown time.Duration // the clock's reading at that time
+	Rate  int64         // in thousandths of real time
 }
 
 func (m *Member) startClock() {
@@ -26,8 +26,7 @@ func (m *Member) startClock() {
 	m.Clocks = append(m.Clocks, ClockSegment{At: m.W.Now, Rate: m.Rate})
 }
 
-// DrawRate draws a clock's speed. It is often the fastest or the slowest that there is, because a bound is tested
-// at its ends.
+// DrawRate draws a clock rate. It favors the fastest and the slowest, to test the drift bound at its extremes.
 func (w *World) DrawRate() int64 {
 	drift := w.Knobs.Drift
 	return loop.Pick(w.Rand, 1000-drift, 1000+drift, 1000-drift+w.Rand.Int64N(2*drift+1))
@@ -42,7 +41,7 @@ func (m *Member) Clock() time.Duration {
 	return last.Shown + (m.W.Now-last.At)*time.Duration(last.Rate)/1000
 }
 
-// LastShown returns the last moment at which the clock showed t or less.
+// LastShown returns the last simulated time at which the clock read t or less.
 func (m *Member) LastShown(t time.Duration) time.Duration {
 	for i := len(m.Clocks) - 1; i >= 0; i-- {
 		if c := m.Clocks[i]; c.Shown <= t {
@@ -56,7 +55,7 @@ func (m *Member) LastShown(t time.Duration) time.Duration {
 	return m.Started
 }
 
-// SetRate changes the clock's speed from now on, unless it is held.
+// SetRate changes the clock's rate from now on, unless RateHeld pins it.
 func (m *Member) SetRate(rate int64) {
 	if m.W.Now < m.RateHeld {
 		return
@@ -66,13 +65,13 @@ func (m *Member) SetRate(rate int64) {
 	m.Rate = rate
 }
 
-// Suspend lets the clock stand still until a moment.
+// Suspend stops the clock until the given time.
 func (m *Member) Suspend(until time.Duration) {
 	m.Clocks = append(m.Clocks, ClockSegment{At: until, Shown: m.Clock(), Rate: m.Rate})
 	m.Asleep = true
 }
 
-// Resume ends a pause, or a suspension, before its time.
+// Resume ends a pause or a suspension early.
 func (m *Member) Resume() {
 	m.PausedUntil = min(m.PausedUntil, m.W.Now)
 	if n := len(m.Clocks); m.Up && n > 0 {
@@ -80,20 +79,18 @@ func (m *Member) Resume() {
 	}
 }
 
-// WokeAt returns when the clock went on after it had last stood still, before t. It returns zero if it never stood
-// still.
+// WokeAt returns when the clock last resumed from a suspension, up to time t, or zero if it never did.
 func (m *Member) WokeAt(t time.Duration) time.Duration {
 	for i := len(m.Clocks) - 1; i > 0; i-- {
 		c, before := m.Clocks[i], m.Clocks[i-1]
-		if stood := before.Shown+(c.At-before.At)*time.Duration(before.Rate)/1000 > c.Shown; stood && c.At <= t {
+		if stopped := before.Shown+(c.At-before.At)*time.Duration(before.Rate)/1000 > c.Shown; stopped && c.At <= t {
 			return c.At
 		}
 	}
 	return 0
 }
 
-// wakeUp notifies the process that its clock has stood still. If the clock still does, the process is notified again
-// later.
+// wakeUp notifies the process that its clock was suspended. If it still is, the process is notified again later.
 func (m *Member) wakeUp() {
 	if m.Asleep {
 		leads := m.Group != nil && m.Group.Status().Role == raft.Leader
@@ -105,11 +102,11 @@ func (m *Member) wakeUp() {
 	}
 }
 
-// wallClock returns what the computer's clock shows at a start, in nanoseconds. Members number what they send from
-// it. It has moved on since the last start; in one run of four it may also have been set back by hours.
+// wallClock returns the wall-clock time at a start, in nanoseconds. Members derive their sequence numbers from it. It
+// has advanced since the last start, but in one run in four it may also have been set back by hours.
 func (m *Member) wallClock() uint64 {
-	const begin = uint64(1000 * time.Hour)
-	t := begin + uint64(m.W.Now) + uint64(m.Incarnation)
+	const base = uint64(1000 * time.Hour)
+	t := base + uint64(m.W.Now) + uint64(m.Incarnation)
 	if m.W.Knobs.SetBack {
 		m.W.With(m.W.Stream(plan.OfWallClock, uint64(m.ID), uint64(m.Incarnation)), func() {
 			if m.W.Chance(500) {

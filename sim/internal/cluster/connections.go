@@ -5,43 +5,42 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// When a connection is made, each side asks its host whether the right data directory is at the other end
-// (Host.Admit). After that it asks only when its host says so (host.Transport's Recheck). So a connection that
-// nobody asks about again stays, whatever has become known since.
+// When a connection is established, each side asks its host whether the peer has the right data directory (Host.Admit).
+// It asks again only when the host calls host.Transport's Recheck. Without that call a connection stays open, whatever
+// the host has learned since.
 
-// connection is the one over which a member sends to another: from one process and its data directory to another.
+// connection is a one-way connection from one process and its data directory to another.
 type connection struct {
-	from, to             int // incarnations of the processes; zero: there is no connection
-	folderFrom, folderTo uint64
+	from, to       int // process incarnations; zero if there is no connection
+	fromDir, toDir uint64
 }
 
-// Joins reports whether the connection is between the processes that the two members run now.
+// Joins reports whether the connection is between the current processes of the two members.
 func (c *connection) Joins(from, to *Member) bool {
 	return c.to != 0 && from.Up && to.Up && c.from == from.Incarnation && c.to == to.Incarnation
 }
 
-// admits reports whether a packet that was sent from a data directory is let in: over the connection that there is,
-// or over one that is made for it.
-func (n *Network) admits(from, to *Member, folder uint64) bool {
+// admits reports whether a packet sent from the given data directory is admitted, over the existing connection or a new
+// one.
+func (n *Network) admits(from, to *Member, dir uint64) bool {
 	c := &n.Link(from.ID, to.ID).Connection
-	if c.Joins(from, to) && c.folderFrom == folder {
+	if c.Joins(from, to) && c.fromDir == dir {
 		return true
 	}
-	if !n.asks(from, to, folder) {
+	if !n.handshake(from, to, dir) {
 		return false
 	}
-	if from.Up && from.Identity.Incarnation == folder {
+	if from.Up && from.Identity.Incarnation == dir {
 		if !from.verifies(to) || !to.verifies(from) {
 			return false
 		}
-		*c = connection{from.Incarnation, to.Incarnation, folder, to.Identity.Incarnation}
+		*c = connection{from.Incarnation, to.Incarnation, dir, to.Identity.Incarnation}
 	}
 	return true
 }
 
-// asks does what both sides do when a connection is made. It reports whether each admits the other one's data
-// directory.
-func (n *Network) asks(from, to *Member, incarnation uint64) bool {
+// handshake simulates both sides of a new connection. It reports whether each admits the other's data directory.
+func (n *Network) handshake(from, to *Member, incarnation uint64) bool {
 	if err := to.Host.Admit(from.ID, incarnation); err != nil {
 		n.W.ReachIf(record.OldRefused, from.Shelf != nil)
 		if from.Up && from.Identity.Incarnation == incarnation {
@@ -58,16 +57,16 @@ func (n *Network) asks(from, to *Member, incarnation uint64) bool {
 	return !from.Up || from.Host.Admit(to.ID, to.Identity.Incarnation) == nil
 }
 
-// recheck ends the connections of a member whose other end its host rejects now.
+// recheck closes a member's connections to peers that its host now rejects.
 func (n *Network) recheck(m *Member) {
 	for _, o := range n.W.Members {
 		if o == m {
 			continue
 		}
-		if c := &n.Link(o.ID, m.ID).Connection; c.Joins(o, m) && m.Host.Admit(o.ID, c.folderFrom) != nil {
+		if c := &n.Link(o.ID, m.ID).Connection; c.Joins(o, m) && m.Host.Admit(o.ID, c.fromDir) != nil {
 			*c = connection{}
 		}
-		if c := &n.Link(m.ID, o.ID).Connection; c.Joins(m, o) && m.Host.Admit(o.ID, c.folderTo) != nil {
+		if c := &n.Link(m.ID, o.ID).Connection; c.Joins(m, o) && m.Host.Admit(o.ID, c.toDir) != nil {
 			*c = connection{}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Members compare digests in every run. These messages have their own random source, and arrive with the receiver's
-// ticks. So they add no step to a run, and stay out of traces and of the filters of scenes.
+// ticks. So they add no step to a run, and bypass traces and the message filters of scenes.
 
 // digestTraffic is the state of that exchange in a run.
 type digestTraffic struct {
@@ -41,7 +41,7 @@ func (r *Register) digest() host.Digest {
 	return d
 }
 
-// sendDigests loses, delays, reorders and duplicates messages while there are faults.
+// sendDigests sends a digest packet. During the fault phase it drops, delays, reorders and duplicates them.
 func (m *Member) sendDigests(to raft.NodeID, p wire.Packet) {
 	w, t, receiver := m.W, digestsOf.Of(m.W), m.W.Member(to)
 	if !receiver.Up || w.Network.Link(m.ID, to).Cut {
@@ -68,7 +68,7 @@ func (m *Member) receiveDigests() {
 		}
 		if p, err := wire.DecodePacket(sent.bytes); err != nil {
 			w.Fail("Assertion", "a packet from n%d to n%d cannot be decoded: %v", sent.from.ID, m.ID, err)
-		} else if !w.Network.areParted(sent.from, m) {
+		} else if !w.Network.arePartitioned(sent.from, m) {
 			m.Host.Receive(sent.from.ID, []wire.Packet{p})
 		}
 		return true

@@ -21,59 +21,59 @@ const (
 	MirrorDir    = "data/mirror"
 	EvidenceDir  = "data/corrupt"
 
-	Group      = raft.GroupID(1) // the first group; only the workload "groups" has further ones
-	BlockBytes = 4096            // each frame of the log takes a multiple of it
+	Group      = raft.GroupID(1) // the first group; only the workload "groups" has others
+	BlockBytes = 4096            // the size of each log frame is a multiple of this
 )
 
-// Disk is what of a member outlives its process.
+// Disk is the part of a member's state that outlives its process.
 type Disk struct {
 	FS       *memfs.FS
-	Embedded any        // the disk of an embedder's state machine that keeps its state, or nil
+	Embedded any        // the disk of an embedder's durable state machine, or nil
 	Keeps    raft.Index // the last command that is durable in the register's own journal
 
-	Slow      time.Duration // what an operation takes at most, while SlowUntil lies ahead
+	Slow      time.Duration // the maximum latency of an operation, until SlowUntil
 	SlowUntil time.Duration
-	Takes     time.Duration // what each operation takes; zero: it is quick
+	Takes     time.Duration // a fixed latency for each operation; zero if the disk is fast
 
-	Told  time.Duration // the longest promise that the member has given a leader
-	Bound time.Duration // the longest one that earlier incarnations had given
+	Told  time.Duration // the longest lease promise that the member has given a leader
+	Bound time.Duration // the longest one that earlier incarnations gave
 
 	Rotten        bool // a file was corrupted, and the member has not healed yet (check/repair.go)
 	RottenLog     bool // one of those files is a WAL segment
 	MayReport     bool // a file was corrupted or a read has failed, at any time
 	RottenJournal bool // bytes of the register's own journal are corrupt
-	JournalHadRot bool // they were, or a sync of it failed, and the register was not restored since
+	JournalHadRot bool // they were, or a journal sync failed, and the register has not been restored since
 	Refuses       bool // the corruption is beyond repair
 
-	IsFull  bool // its space is limited
-	NoNames bool // there is no space for the name of another file
-	Full    int  // how often its space was limited
-	WasFull int  // the last incarnation that was given space
+	IsFull  bool // its capacity is limited
+	NoNames bool // there is no space for another directory entry
+	Full    int  // how many times its capacity was limited
+	WasFull int  // the last incarnation during which space was freed again
 
-	// What stays when the host removes the group, or repairs its log. Package check compares.
-	Removing bool           // it has started to, and has not joined the group again; what is on disk may be gone or not
-	Promised raft.HardState // the member's, when the group was last removed
-	Former   []Folder       // what there was before each removal or repair
+	// State that survives a group removal or a log repair. Package check verifies it.
+	Removing bool           // the removal has started and the group is not rejoined yet; its files may or may not exist
+	Promised raft.HardState // the member's hard state when the group was last removed
+	Former   []Folder       // the contents before each removal or repair
 	Outgrown int            // how many of those the log has caught up with
 
-	// What its log must hold. Package check compares.
+	// What the log must contain. Package check verifies it.
 	Durable Image
-	Kept    kept
-	Saving  []wal.Save   // given to the log and not known to be durable: a crash may or may not leave it there
-	Writes  int          // to the log, since a save started
+	Kept    snapshotCache
+	Saving  []wal.Save   // submitted to the log but not known to be durable: it may or may not survive a crash
+	Writes  int          // log writes since the last save started
 	Tail    string       // the segment that was written to last
 	Rolls   []raft.Index // the first entry of each segment, if the save that started the segment had any
 }
 
 func NewDisk() Disk { return Disk{FS: memfs.New(), Durable: Image{First: 1}} }
 
-// Folder is what a data directory holds.
+// Folder is the content of a data directory.
 type Folder struct {
 	Snapshot snapshot.Meta
 	Log      Image
 }
 
-// OldFolder is a data directory that a server had before, or one that it has and does not use for now.
+// OldFolder is a data directory that a server used before, or that is temporarily set aside.
 type OldFolder struct {
 	Disk     Disk
 	Identity host.Identity
@@ -81,10 +81,10 @@ type OldFolder struct {
 	Has      Folder
 }
 
-// kept is what package check knows of the snapshots on a disk.
-type kept struct {
-	Stale  bool          // the directory has changed since it was looked at
-	Newest snapshot.Meta // the newest that a crash would leave; zero: none
+// snapshotCache is package check's cached view of the snapshots on a disk.
+type snapshotCache struct {
+	Stale  bool          // the directory has changed since it was last read
+	Newest snapshot.Meta // the newest that would survive a crash; zero if there is none
 }
 
 // OfSnapshots reports whether a file or directory belongs to the snapshots.
@@ -108,7 +108,7 @@ func Contents(fs *memfs.FS, name string) []byte {
 	return b
 }
 
-// Files returns the paths of all files under a directory that are not empty.
+// Files returns the paths of all non-empty files under a directory.
 func Files(fs *memfs.FS, dir string) (files []string) {
 	names, _ := fs.List(dir)
 	for _, name := range names {
@@ -137,11 +137,11 @@ func Twin(name string) string {
 	return ""
 }
 
-// Tamper gives f the member's disk, without the hooks and faults of its process.
+// Tamper calls f with the member's disk, bypassing the hooks and faults of its process.
 func (m *Member) Tamper(f func(fs *memfs.FS) error) {
 	m.Disk.FS.SetHook(nil)
 	if err := f(m.Disk.FS); err != nil {
-		m.W.Fail("Assertion", "n%d's disk cannot be corrupted: %v", m.ID, err)
+		m.W.Fail("Assertion", "failed to corrupt n%d's disk: %v", m.ID, err)
 	}
 	if m.Disk.Kept.Stale = true; m.Up {
 		m.Disk.FS.SetHook(m.hook)

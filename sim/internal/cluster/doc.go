@@ -1,14 +1,14 @@
 // Package cluster runs the members of a simulated cluster.
 //
-// Each member is package host's own code, on a disk in memory, a clock that is a little wrong, and links to the
-// others. The package replaces what surrounds a host: it opens it, steps its parts one after the other,
-// carries its packets, and ends its process at any moment, also in the middle of a write. A run is one World;
-// everything in it happens in one goroutine, decided by the seed.
+// Each member runs the real code of package host, on an in-memory disk, a drifting clock and simulated links. This
+// package replaces a host's environment: it opens the host, steps its components one at a time, delivers its packets,
+// and kills its process at any moment, even in the middle of a write. A run is one World; it runs in one goroutine, and
+// the seed determines it.
 //
-// The package itself neither checks properties nor decides what goes wrong. The packages after it do, by two means:
+// The package neither checks properties nor injects faults. The packages that import it do, through:
 //
-//   - Hooks (hooks.go) are functions that it calls at the moments of a member's life and of a message's way.
-//   - Notes (notes.go) are what another package remembers of a member or of a run.
+//   - Hooks (hooks.go): callbacks at each stage in the life of a process or a message.
+//   - Notes (notes.go): state that another package attaches to a member or a run.
 //
-// To read it, start with World, then Member.start and Member.Step, then Network.send.
+// Start reading at World, then Member.start and Member.Step, then Network.send.
 package cluster

@@ -13,54 +13,52 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// An embedder's state machine lives in the register of a member's process. Each command of the register ends with a
-// command of the state machine, where it has padding otherwise, and each snapshot of the register ends with a snapshot
-// of the state machine. So whatever is checked with registers is checked with an embedder's state machines too.
+// An embedder's state machine is wrapped in the register of a member's process. Each register command ends with a
+// command for that state machine, in place of the padding, and each register snapshot ends with its snapshot. So every
+// check on registers also covers an embedder's state machines.
 
-// Embedder makes an embedder's state machines, and knows what their replies must be. Package sim implements it for
-// Test.
+// Embedder creates an embedder's state machines, and checks their responses. Package sim implements it for Test.
 type Embedder interface {
 	// Around calls run, which is the whole run.
 	Around(run func() (*record.Report, error)) (*record.Report, error)
-	// Begin is called when the members exist, and none has started.
+	// Begin is called after the members are created, before any starts.
 	Begin(w *World)
 	// DrawCommand returns the bytes of a random command.
 	DrawCommand(r *rand.Rand) []byte
-	// Open returns the state machine of a process that starts.
+	// Open returns the state machine for a starting process.
 	Open(m *Member) Embedded
 	// Started is called when that process has recovered.
 	Started(m *Member)
-	// Accompanied reports whether something runs beside the state machines. If so, Calm is called when everything is
-	// mended, and then Settle, which waits until it has ended.
+	// Accompanied reports whether application code runs beside the state machines. If so, Calm is called when all
+	// faults are healed, and then Settle, which waits for that code to finish.
 	Accompanied() bool
 	Calm()
 	Settle()
-	// Last is called when nothing is to happen any more and all members are in the same state.
+	// Last is called when all activity has ended and all members have converged.
 	Last(members []*Member)
 	// End is called after Last, and also after a failure.
 	End()
 	embedderDisks
 }
 
-// embedderDisks is what operator and faults do with the disks of an embedder's state machines. A call does nothing if
-// the state machine keeps nothing, or if the embedder's test cannot do that to a disk.
+// embedderDisks is how the operator and the faults act on the disks of an embedder's state machines. A call does
+// nothing if the state machine is not durable, or if the embedder's test does not support that action.
 type embedderDisks interface {
-	// Limit leaves space for so many bytes more; negative: for as many as the state machine wants. It reports whether
-	// it could.
+	// Limit limits the free space to bytes; a negative value lifts the limit. It reports whether that is supported.
 	Limit(m *Member, bytes int64) bool
 	// DiskFaults returns which of FaultFull and FaultRot the disks can have.
 	DiskFaults() plan.Faults
-	// Rot corrupts something, and says what.
+	// Rot corrupts the disk, and describes the corruption.
 	Rot(m *Member) (what string)
-	// IsDamaged reports whether the state machine has noticed that its disk is corrupt.
+	// IsDamaged reports whether the state machine has detected corruption on its disk.
 	IsDamaged(m *Member) bool
 	// SoleKeepers reports whether the state machines may have the only copy of their state on a member.
 	SoleKeepers() bool
 	// HadRot reports whether the state machine's disk is corrupt, or was since the state machine last had all of its
 	// state.
 	HadRot(m *Member) bool
-	// Replace takes a corrupt disk away. A state machine that has not noticed the corruption is started on it once more
-	// first.
+	// Replace replaces a corrupt disk. If the state machine has not detected the corruption, it is first restarted on
+	// that disk once more.
 	Replace(m *Member)
 }
 
@@ -69,23 +67,23 @@ type Embedded interface {
 	Apply(batch []host.Entry) error // each entry has the state machine's part of the command
 	Snapshot() (func(io.Writer) error, error)
 	Restore(r io.Reader, i raft.Index) error // i is the last command that is in the snapshot
-	// Durable returns nil if the state machine keeps nothing by itself.
+	// Durable returns nil if the state machine does not persist its own state.
 	Durable() EmbeddedDurable
 	// Die is called when the process dies.
 	Die()
 }
 
-// EmbeddedDurable is a state machine that keeps its state by itself: see host.Durable.
+// EmbeddedDurable is a state machine that persists its own state: see host.Durable.
 type EmbeddedDurable interface {
 	Applied() (raft.Index, raft.Term, error)
 	Sync() error
-	// IsSoleKeeper reports whether the state machine has the method that follows: see host.SoleKeeper.
+	// IsSoleKeeper reports whether the state machine implements KeepsAlone: see host.SoleKeeper.
 	IsSoleKeeper() bool
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 
-// receive opens the embedder's state machine for a process that starts.
-func (r *Register) receive() {
+// openEmbedded opens the embedder's state machine for a starting process.
+func (r *Register) openEmbedded() {
 	if gs := r.M.W.Embedder; gs != nil {
 		r.Embedded = gs.Open(r.M)
 	}
@@ -107,7 +105,7 @@ func (r *Register) applyEmbedded(batch []host.Entry) error {
 	return r.Embedded.Apply(own)
 }
 
-// withEmbedded returns a function that writes a snapshot: b, which is the register's, and after it the state machine's.
+// withEmbedded returns a function that writes the register's snapshot b, followed by the embedded state machine's.
 func (r *Register) withEmbedded(b []byte) (func(io.Writer) error, error) {
 	write := func(io.Writer) error { return nil }
 	if r.Embedded != nil {
@@ -136,7 +134,7 @@ func (r *Register) ownSnapshot(from io.Reader) ([]byte, error) {
 	}
 	n := int(binary.LittleEndian.Uint32(head[stateBytes:]))
 	if n < stateBytes || n > 1<<20 {
-		return nil, fmt.Errorf("%d bytes of registers", n)
+		return nil, fmt.Errorf("invalid size of the register's snapshot: %d bytes", n)
 	}
 	b := append(head[:stateBytes:stateBytes], make([]byte, n-stateBytes)...)
 	_, err := io.ReadFull(from, b[stateBytes:])
@@ -151,8 +149,8 @@ func (r *Register) restoreEmbedded(from io.Reader) error {
 	return r.Embedded.Restore(from, r.Applied)
 }
 
-// brokenWriter fails every write: the state machine's snapshot must still be ended when the register's could not be
-// written.
+// brokenWriter fails every write. The state machine's snapshot function must still be called if writing the register's
+// part failed.
 type brokenWriter struct{ err error }
 
 func (w brokenWriter) Write([]byte) (int, error) { return 0, w.err }

@@ -16,11 +16,11 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// What a member's host is given, and what it reports: its configuration, its observer, its transport and its logger.
+// This file provides the configuration, observer, transport and logger of a member's host.
 
 const ClusterID = 0xba15a
 
-// config returns how this incarnation of a member runs.
+// config returns the host configuration for this incarnation.
 func (m *Member) config() host.Config {
 	k := &m.W.Knobs
 	promise, lease := k.Promises(m.W.Rand)
@@ -49,7 +49,7 @@ func (m *Member) LogOptions() wal.Options {
 // Event implements host.Observer.
 func (m *Member) Event(id raft.GroupID, e raft.Event) {
 	m.W.Mix(uint64(m.ID), uint64(e.Kind), uint64(e.Term), uint64(e.Node), uint64(e.Index))
-	if isFurther(id) {
+	if isExtraGroup(id) {
 		for _, f := range m.W.Hooks.GroupEvents {
 			f(m, id, e)
 		}
@@ -65,13 +65,13 @@ func (m *Member) Event(id raft.GroupID, e raft.Event) {
 	}
 }
 
-// isFurther reports whether an ID is that of a further group. Messages between hosts have the ID zero.
-func isFurther(id raft.GroupID) bool { return id > Group }
+// isExtraGroup reports whether id is a group other than the first. Messages between hosts have ID zero.
+func isExtraGroup(id raft.GroupID) bool { return id > Group }
 
-// splitSaves gives the saves of further groups to their hooks, and returns a new slice with those of the first group.
+// splitSaves passes the saves of additional groups to their hooks, and returns the first group's in a new slice.
 func (m *Member) splitSaves(batch []wal.Save, durable bool) (first []wal.Save) {
 	for i := range batch {
-		if !isFurther(batch[i].Group) {
+		if !isExtraGroup(batch[i].Group) {
 			first = append(first, batch[i])
 			continue
 		}
@@ -104,7 +104,7 @@ func (m *Member) Saved(batch []wal.Save) {
 		line := record.TraceLine{Kind: record.TraceSaved, Node: m.ID, Text: record.DescribeSaves(batch)}
 		m.W.RecordAll(record.Happening{TraceLine: line, Saves: record.SavedOf(batch)})
 	}
-	for _, f := range m.W.Hooks.Saved { // last: if one fails the run because of this batch, the story has the batch
+	for _, f := range m.W.Hooks.Saved { // last, so that the story includes a batch that fails the run
 		f(m, batch)
 	}
 }
@@ -112,13 +112,13 @@ func (m *Member) Saved(batch []wal.Save) {
 // sender is a member's transport. It implements host.Transport.
 type sender struct{ m *Member }
 
-// SetPeer has nothing to do, because packets find every member by its id.
+// SetPeer does nothing, because packets are routed by member ID.
 func (sender) SetPeer(raft.NodeID, string) {}
 
-// Recheck ends the connections that the host does not admit any more.
+// Recheck closes the connections that the host no longer admits.
 func (s sender) Recheck() { s.m.W.Network.recheck(s.m) }
 
-// Send gives a packet to the network. A Strike may end the process here.
+// Send passes a packet to the network. A Strike may kill the process here.
 func (s sender) Send(to raft.NodeID, p wire.Packet) {
 	m := s.m
 	if _, ok := p.Message.(raft.Digests); ok {
@@ -126,12 +126,12 @@ func (s sender) Send(to raft.NodeID, p wire.Packet) {
 		return
 	}
 	if m.Strike != nil && m.Strike.Death != nil {
-		m.struck()
+		m.countStrike()
 	}
 	m.W.Network.send(m, to, p)
 }
 
-// logger is the handler of a member's log. The run fails if a correct member ignores a message of another one.
+// logger is a member's slog.Handler. It fails the run if a member ignores another's message as invalid.
 type logger struct{ m *Member }
 
 // Logger returns a logger that writes to the story.
@@ -150,7 +150,7 @@ func (l logger) Handle(_ context.Context, r slog.Record) error {
 	})
 	l.m.Tell("logs: %s", &text)
 	if strings.HasPrefix(r.Message, "found corruption") && !l.m.Disk.MayReport {
-		l.m.W.Fail("Rot", "n%d's disk is intact: %s", l.m.ID, &text)
+		l.m.W.Fail("Rot", "n%d reports corruption on an intact disk: %s", l.m.ID, &text)
 	}
 	l.m.checkDivergenceLog(r.Message)
 	if strings.HasPrefix(r.Message, "ignored an invalid message") {
@@ -165,7 +165,7 @@ func (l logger) WithAttrs([]slog.Attr) slog.Handler { return l }
 // WithGroup implements slog.Handler.
 func (l logger) WithGroup(string) slog.Handler { return l }
 
-// IsClosed reports whether a channel is closed, such as Done of one of the host's calls.
+// IsClosed reports whether a channel is closed, such as the Done channel of a host call.
 func IsClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -9,15 +9,15 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Image is what a log holds: the hard state, and a sum for each entry.
+// Image is a model of a log's content: the hard state, and a checksum for each entry.
 type Image struct {
 	HardState raft.HardState
-	First     raft.Index // the log begins here: earlier entries are gone from it, and were committed
-	Base      raft.Term  // of entry First-1
+	First     raft.Index // the first index; earlier entries were committed and compacted
+	Base      raft.Term  // the term of entry First-1
 	Entries   []EntrySum // from index 1 on
 }
 
-// EntrySum stands for an entry.
+// EntrySum is an entry's term and checksum.
 type EntrySum struct {
 	Term raft.Term
 	Sum  uint64 // of type and data
@@ -27,7 +27,7 @@ func SumOf(e *raft.Entry) EntrySum {
 	return EntrySum{Term: e.Term, Sum: loop.MixBytes(uint64(e.Type), e.Data)}
 }
 
-// ReadImage reads the log on a disk. It changes the disk, as every recovery does, so give it a copy.
+// ReadImage reads the log on a disk. Like every recovery it modifies the disk, so pass a copy.
 func ReadImage(fs *memfs.FS, o wal.Options) (Image, error) {
 	fs.SetCapacity(0) // recovery must not fail for lack of space
 	l, err := wal.Open(fs, LogDir, o)
@@ -69,7 +69,7 @@ func (g *Image) At(i raft.Index) EntrySum {
 // Describe says what the log has at entry i.
 func (g *Image) Describe(i raft.Index) string {
 	if i > g.Last() {
-		return fmt.Sprintf("entries up to %d alone", g.Last())
+		return fmt.Sprintf("only entries up to %d", g.Last())
 	}
 	return fmt.Sprintf("one of term %d", g.At(i).Term)
 }

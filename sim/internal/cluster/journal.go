@@ -18,32 +18,32 @@ const (
 	JournalFile = journalDir + "/journal"
 )
 
-// Journal is the file in which a register keeps its state on its member's disk, as host.Durable demands. Registers
-// do so in one run of four. A crash may tear its end.
+// Journal is the file in which a register persists its state, to implement host.Durable. Registers have one in one run
+// in four. A crash may tear its tail.
 //
 // Each batch of commands appends a record. A restored snapshot starts another file. A record is
 //
 //	length u32 | crc32c u32 | index, term u64 | hash of all commands u64 | for each register: value u64, key u8
 //
-// where index and term are those of the last command. The crc is of what follows it, and goes on from the record
-// before.
+// where index and term are those of the last command. The CRC covers the rest of the record, and is chained from the
+// previous record.
 type Journal struct {
 	M    *Member
 	fs   vfs.FS
-	file vfs.File // nil: there is none yet
+	file vfs.File // nil until the file exists
 	end  int64
 	crc  uint32
 
 	opened   bool
 	restored bool       // since the process started
-	Synced   raft.Index // the last command that a crash would keep
-	Last     raft.Index // the last command that the journal has
+	Synced   raft.Index // the last command that would survive a crash
+	Last     raft.Index // the last command in the journal
 	Term     raft.Term  // of Last
 }
 
 const (
-	journalHead  = 8  // length and crc
-	journalPlace = 24 // index, term and hash
+	journalHeaderBytes = 8  // length and crc
+	journalStateBytes  = 24 // index, term and hash
 )
 
 var journalTable = crc32.MakeTable(crc32.Castagnoli)
@@ -51,7 +51,7 @@ var journalTable = crc32.MakeTable(crc32.Castagnoli)
 // Keeps reports whether the register has a journal.
 func (r *Register) Keeps() bool { return r.Journal != nil }
 
-// start opens the journal, and returns the command from which the register goes on. The hooks check that nothing
+// start opens the journal, and returns the index and term of the last recovered command. The hooks check that nothing
 // that was synced is missing.
 func (j *Journal) start(r *Register) (raft.Index, raft.Term, error) {
 	if err := j.open(r); err != nil {
@@ -63,7 +63,7 @@ func (j *Journal) start(r *Register) (raft.Index, raft.Term, error) {
 	return j.Last, j.Term, nil
 }
 
-// open reads the journal, and brings the register to where its sound part ends.
+// open replays the journal's intact records into the register, and truncates the rest.
 func (j *Journal) open(r *Register) error {
 	j.opened = true
 	err := j.fs.MkdirAll(journalDir)
@@ -86,7 +86,7 @@ func (j *Journal) open(r *Register) error {
 			return err
 		}
 	}
-	for j.take(r, b) {
+	for j.replayRecord(r, b) {
 	}
 	j.M.W.ReachIf(record.KeptTorn, j.end < size && !j.M.Disk.RottenJournal)
 	if j.end < size {
@@ -95,32 +95,32 @@ func (j *Journal) open(r *Register) error {
 	return nil
 }
 
-// take reads the next record of the file into the register. It reports whether there is a sound one.
-func (j *Journal) take(r *Register, file []byte) bool {
+// replayRecord applies the file's next record to the register. It reports whether there was an intact one.
+func (j *Journal) replayRecord(r *Register, file []byte) bool {
 	b := file[j.end:]
-	if len(b) < journalHead {
+	if len(b) < journalHeaderBytes {
 		return false
 	}
 	n := int(binary.LittleEndian.Uint32(b))
-	if n < journalPlace || n > len(b)-journalHead {
+	if n < journalStateBytes || n > len(b)-journalHeaderBytes {
 		return false
 	}
-	crc := crc32.Update(j.crc, journalTable, b[journalHead:journalHead+n])
+	crc := crc32.Update(j.crc, journalTable, b[journalHeaderBytes:journalHeaderBytes+n])
 	if crc != binary.LittleEndian.Uint32(b[4:]) {
 		return false
 	}
-	b = b[journalHead : journalHead+n]
+	b = b[journalHeaderBytes : journalHeaderBytes+n]
 	j.Last, j.Term = raft.Index(binary.LittleEndian.Uint64(b)), raft.Term(binary.LittleEndian.Uint64(b[8:]))
 	r.Applied, r.State = j.Last, binary.LittleEndian.Uint64(b[16:])
-	for b = b[journalPlace:]; len(b) >= CommandBytes; b = b[CommandBytes:] {
+	for b = b[journalStateBytes:]; len(b) >= CommandBytes; b = b[CommandBytes:] {
 		r.Values[int(b[8])] = binary.LittleEndian.Uint64(b)
 	}
-	j.end, j.crc = j.end+int64(journalHead+n), crc
+	j.end, j.crc = j.end+int64(journalHeaderBytes+n), crc
 	return true
 }
 
-// executed appends the keys that a batch changed to the journal.
-func (j *Journal) executed(r *Register, t raft.Term, keys []int) (err error) {
+// recordBatch appends the keys that a batch changed to the journal.
+func (j *Journal) recordBatch(r *Register, t raft.Term, keys []int) (err error) {
 	if j.file == nil {
 		if j.file, err = j.fs.Create(JournalFile); err != nil {
 			return err
@@ -132,15 +132,15 @@ func (j *Journal) executed(r *Register, t raft.Term, keys []int) (err error) {
 
 // append adds a record with the register's position and the values of keys.
 func (j *Journal) append(r *Register, t raft.Term, keys []int) error {
-	b := make([]byte, journalHead, journalHead+journalPlace+len(keys)*CommandBytes)
+	b := make([]byte, journalHeaderBytes, journalHeaderBytes+journalStateBytes+len(keys)*CommandBytes)
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.Applied))
 	b = binary.LittleEndian.AppendUint64(b, uint64(t))
 	b = binary.LittleEndian.AppendUint64(b, r.State)
 	for _, key := range keys {
 		b = append(binary.LittleEndian.AppendUint64(b, r.Values[key]), byte(key))
 	}
-	crc := crc32.Update(j.crc, journalTable, b[journalHead:])
-	binary.LittleEndian.PutUint32(b, uint32(len(b)-journalHead))
+	crc := crc32.Update(j.crc, journalTable, b[journalHeaderBytes:])
+	binary.LittleEndian.PutUint32(b, uint32(len(b)-journalHeaderBytes))
 	binary.LittleEndian.PutUint32(b[4:], crc)
 	if _, err := j.file.WriteAt(b, j.end); err != nil {
 		return err
@@ -149,9 +149,9 @@ func (j *Journal) append(r *Register, t raft.Term, keys []int) error {
 	return nil
 }
 
-// begin replaces the journal with a restored state. A crash may leave the old journal, the new one, perhaps with
-// less in it, or none. With none the register starts at zero.
-func (j *Journal) begin(r *Register, t raft.Term) error {
+// reset replaces the journal with a restored state. A crash may leave the old journal, the new one (possibly
+// truncated), or none. With none, the register starts empty.
+func (j *Journal) reset(r *Register, t raft.Term) error {
 	const temp = JournalFile + ".new"
 	if err := j.fs.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -173,7 +173,7 @@ func (j *Journal) sync() error {
 		return nil
 	}
 	if err := errors.Join(j.file.Sync(), j.fs.SyncDir(journalDir)); err != nil {
-		// The next process reads from the page cache what the disk may not have, and no later sync will write it.
+		// The next process may read data from the page cache that is not on disk, and no later sync will write it.
 		j.M.Disk.JournalHadRot = true
 		return err
 	}

@@ -14,75 +14,75 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Member is one member of the cluster over all its incarnations: each start of its process is a new one.
+// Member is a cluster member across all its incarnations. Each start of its process is a new incarnation.
 type Member struct {
 	Notes
 	W    *World
 	ID   raft.NodeID
-	rand *rand.Rand // of this incarnation
+	rand *rand.Rand // this incarnation's random source
 	Disk Disk
 
-	// What its operator has done to it (package operator).
+	// Set by package operator.
 	Standing standing
-	Address  string   // where it is reached, in runs in which that matters
+	Address  string   // its address, in runs that use addresses
 	Joins    bool     // it starts without a configuration, and receives one from the leader
 	Wiped    bool     // its data directory was lost
 	Had      Folder   // what the lost directory held
-	Emptied  []uint64 // incarnations of the data directories that were thrown away for it to join again
-	Recycled bool     // it was removed, and comes back with another directory
+	Emptied  []uint64 // incarnations of the data directories that were discarded so that it could rejoin
+	Recycled bool     // it was removed, and returns with a new directory
 	Removes  bool     // its next start removes the group, and joins it again
 
 	AutoReplace bool // host.Config.AutoReplace
 
-	Old   *OldFolder // the directory that it had before it was emptied; nil: none
-	Shelf *OldFolder // the directory that it should have, while it runs in the old one; nil: it runs in the right one
+	Old   *OldFolder // its directory before it was wiped, or nil
+	Shelf *OldFolder // its current directory, set aside while it runs on the old one; otherwise nil
 
-	Incarnation int           // rises with each start
+	Incarnation int           // incremented at each start
 	Identity    host.Identity // of the data directory, once it has been opened
 
-	// The process that runs, if there is one.
+	// The running process, if any.
 	Up      bool
 	Host    *host.Host  // nil while it starts
 	Group   *host.Group // nil while it starts
 	Machine *Register
 	Started time.Duration
-	Promise time.Duration // how long it promises leaders to vote for nobody else
+	Promise time.Duration // how long it promises a leader not to vote for anyone else
 
 	Timeline archive.Recorder // nil unless the group is archived
 
 	// Its clock: see clock.go.
-	Rate     int64          // how fast it goes, in thousandths
-	Clocks   []ClockSegment // what it has shown in this incarnation
-	RateHeld time.Duration  // the speed does not change before
-	Asleep   bool           // it has stood still, and the process was not notified yet
+	Rate     int64          // in thousandths of real time
+	Clocks   []ClockSegment // the clock's history in this incarnation
+	RateHeld time.Duration  // the rate is fixed until then
+	Asleep   bool           // the clock was suspended, and the process has not been notified yet
 
-	// Its parts: see steps.go.
-	due        [host.PartCount]bool // the part's next step is scheduled
-	Part       host.Part            // the part that is being stepped
-	Nested     bool                 // the shard is being stepped while another part waits for the disk
-	Held       [host.PartCount]bool // a scene keeps the part from its work
-	StepsShard uint64               // of this incarnation
-	Ticks      uint64               // of this incarnation
+	// Its components: see steps.go.
+	due        [host.PartCount]bool // the component's next step is scheduled
+	Part       host.Part            // the component that is being stepped
+	Nested     bool                 // the shard is being stepped while another component waits for the disk
+	Held       [host.PartCount]bool // a scene is blocking the component
+	StepsShard uint64               // shard steps in this incarnation
+	Ticks      uint64               // ticks in this incarnation
 	Commit     raft.Index           // the last commitIndex that it has reported
-	stopped    bool                 // it has stopped by itself, and will be restarted
+	stopped    bool                 // it has stopped itself, and will be restarted
 
-	// What is wrong with it. A time lies ahead as long as the fault lasts.
+	// Active faults. A time field is in the future while its fault lasts.
 	PausedUntil   time.Duration
-	StuckUntil    time.Duration // nothing comes back from the disk
-	StuckButReads bool          // but reads do
+	StuckUntil    time.Duration // disk operations hang
+	StuckButReads bool          // but reads still complete
 	SlowMachine   time.Duration // its state machine is slow
-	Strike        *Strike       // waits for an operation; nil: nothing does
-	Fails         bool          // the operation on the disk that has started fails
-	DiskFailed    bool          // an operation of this incarnation was made to fail
+	Strike        *Strike       // a fault armed for a later operation, or nil
+	Fails         bool          // the current disk operation must fail
+	DiskFailed    bool          // a disk error was injected in this incarnation
 }
 
-// standing is what a server is to the cluster's operator.
+// standing is a server's status from the operator's point of view.
 type standing uint8
 
 const (
-	IsSpare   standing = iota // it was not started yet, or was removed and may come back with the directory that it has
-	IsMember                  // it runs, or will run again
-	IsRefused                 // it stays down: its directory is corrupt, or was lost and the others have told it so
+	IsSpare   standing = iota // not started yet, or removed and able to return with its existing directory
+	IsMember                  // running, or will be restarted
+	IsRefused                 // stays down: its directory is corrupt, or was lost and its peers have rejected it
 )
 
 func newMember(w *World, id raft.NodeID) *Member {
@@ -106,7 +106,7 @@ func (m *Member) String() string {
 	return s
 }
 
-// Subject returns what a failure is about if its text names the member.
+// Subject returns the subject of a failure whose message has the member as an argument.
 func (m *Member) Subject() (s record.Subject) {
 	if m != nil {
 		s.Members = []raft.NodeID{m.ID}
@@ -125,16 +125,16 @@ func (m *Member) Tell(format string, args ...any) {
 func (m *Member) start() {
 	m.Incarnation++
 	m.rand = m.W.Stream(plan.OfMember, uint64(m.ID), uint64(m.Incarnation))
-	m.W.With(m.rand, m.begin)
+	m.W.With(m.rand, m.boot)
 }
 
-func (m *Member) begin() {
+func (m *Member) boot() {
 	m.Up, m.DiskFailed, m.stopped, m.Commit, m.PausedUntil = true, false, false, 0, 0
 	m.Started = m.W.Now
 	m.Disk.Bound = m.Disk.Told
 	m.startClock()
 	m.Ticks, m.Promise, m.StuckUntil, m.StuckButReads = 0, 0, 0, false
-	m.endProcess()
+	m.resetProcessNotes()
 	m.StepsShard = 0
 	m.due, m.Held, m.Nested = [host.PartCount]bool{}, [host.PartCount]bool{}, false
 	m.Disk.FS.SetHook(m.hook)
@@ -145,7 +145,7 @@ func (m *Member) begin() {
 		f(m)
 	}
 	if m.Guard(m.open); m.Group == nil && m.W.Failure != nil {
-		m.Up = false // what still looks at the members sees none that is half started
+		m.Up = false // so that later code never sees a half-started member
 	}
 	if m.W.Chaos && m.W.Chance(500) && m.W.Knobs.Faults.Has(plan.FaultDuplicate) {
 		m.W.Apart(func() { m.W.Network.Echo(m.ID) })
@@ -156,7 +156,7 @@ func (m *Member) begin() {
 func (m *Member) open() {
 	h, err := host.Open(m.config())
 	if err != nil {
-		m.refused(err)
+		m.startFailed(err)
 		return
 	}
 	m.checkIdentity(h.Identity())
@@ -178,7 +178,7 @@ func (m *Member) open() {
 	}
 	g, err := h.Join(Group, config, m.Machine.forHost())
 	if err != nil {
-		m.refused(err)
+		m.startFailed(err)
 		return
 	}
 	m.Host, m.Group = h, g
@@ -201,7 +201,7 @@ func (m *Member) removeGroup(h *host.Host) bool {
 		f(m)
 	}
 	if err := h.Remove(Group); err != nil {
-		m.refused(err)
+		m.startFailed(err)
 		return false
 	}
 	m.Removes = false
@@ -212,9 +212,9 @@ func (m *Member) removeGroup(h *host.Host) bool {
 	return true
 }
 
-// refused records that the data directory could not be opened. Only a fault of the disk may bring that about.
-func (m *Member) refused(err error) {
-	if m.isDealtWith(err) {
+// startFailed handles a failure to open the data directory. Only a disk fault may cause one.
+func (m *Member) startFailed(err error) {
+	if m.isHandled(err) {
 		return
 	}
 	if !m.isExcused(err) && !m.DiskFailed {
@@ -225,8 +225,8 @@ func (m *Member) refused(err error) {
 	m.Die(Death{})
 }
 
-// isDealtWith asks the hooks whether one of them takes care of a process that has stopped, or cannot start.
-func (m *Member) isDealtWith(err error) bool {
+// isHandled reports whether a hook handles a process that has stopped or failed to start.
+func (m *Member) isHandled(err error) bool {
 	for _, f := range m.W.Hooks.Stops {
 		if f(m, err) {
 			return true
@@ -235,7 +235,7 @@ func (m *Member) isDealtWith(err error) bool {
 	return false
 }
 
-// isExcused reports whether the process may stop, or may not start, because of what is wrong with its disk.
+// isExcused reports whether a disk fault justifies the process stopping or failing to start.
 func (m *Member) isExcused(err error) (yes bool) {
 	for _, f := range m.W.Hooks.Excuses {
 		yes = f(m, err) || yes
@@ -248,14 +248,14 @@ func (m *Member) checkIdentity(id host.Identity) {
 		m.Identity = id
 	}
 	if m.Identity != id {
-		m.W.Fail("Recovery", "n%d has another identity after a restart: %v, it was %v", m.ID, id, m.Identity)
+		m.W.Fail("Recovery", "n%d's identity changed after a restart: got %v, want %v", m.ID, id, m.Identity)
 	}
 }
 
 // Death says how a process ends.
 type Death struct {
-	Power bool    // the machine loses power; otherwise the process alone ends
-	Keep  float64 // the probability that an unsynced write survives a loss of power
+	Power bool    // the host loses power; otherwise only the process is killed
+	Keep  float64 // the probability that an unsynced write survives a power loss
 }
 
 // Name returns the kind of death in traces.
@@ -278,7 +278,7 @@ func (d Death) String() string {
 	return "loses power and some of what is unsynced"
 }
 
-// Die ends the process now. While faults happen it is restarted after a while. If the member's own code is on the
+// Die kills the process now. During the fault phase it is restarted after a delay. If the member's own code is on the
 // stack, the caller must then panic(Died{}).
 func (m *Member) Die(d Death) {
 	w := m.W
@@ -292,7 +292,7 @@ func (m *Member) Die(d Death) {
 		w.Strikes(plan.FaultPower, m)
 		w.Report.PowerCuts++
 		before := m.Disk.FS
-		m.Disk.FS = before.CrashClone(m.crash(d))
+		m.Disk.FS = before.CrashClone(m.crashConfig(d))
 		for _, f := range w.Hooks.PowerCut {
 			f(m, before, d)
 		}
@@ -312,15 +312,15 @@ func (m *Member) Die(d Death) {
 		died := m.Incarnation
 		pause := loop.Between(w.Rand, 0, loop.Pick(w.Rand, 50*time.Millisecond, 500*time.Millisecond, 30*time.Second))
 		w.After(pause, func() {
-			if m.Incarnation == died { // a later death may have to last, in a mended cluster
+			if m.Incarnation == died { // do not undo a later death, which may have to last in a healed cluster
 				m.Restart()
 			}
 		})
-		w.Network.broke(m)
+		w.Network.reportDisconnect(m)
 	}
 }
 
-// Died is the value of the panic that leaves the code of a process that has ended in the middle of something.
+// Died is the panic value that unwinds the stack of a process that dies within a step.
 type Died struct{}
 
 // Guard runs the member's code. If the process dies in the middle, Guard returns. Any other panic is a broken

@@ -15,23 +15,23 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Network carries packets between members, as bytes: nothing that one member holds is ever seen by another.
+// Network delivers packets between members as bytes, so members never share memory.
 type Network struct {
 	W      *World
 	links  [][]Link     // from, to
-	Sent   [][]Packet   // to; the last packets of all senders
-	Parted [][2]*Member // pairs of members that never hear of each other
+	Sent   [][]Packet   // by receiver: the latest packets from all senders
+	Parted [][2]*Member // pairs of members that are permanently partitioned
 
-	SeveredAt time.Duration // where a link is cut, what was sent until then is lost
-	Cuts      int           // how often links were cut. A fault that is to mend links later does not, if this has risen
+	SeveredAt time.Duration // on a cut link, everything sent until then is lost
+	Cuts      int           // counts link cuts; a fault skips its scheduled heal if this has changed
 
-	QuickUntil time.Duration // until then nothing is lost or late by chance
+	QuickUntil time.Duration // until then, no message is dropped or delayed at random
 }
 
-// Packet is a message that was sent, as bytes.
+// Packet is an encoded message that was sent.
 type Packet struct {
 	From        raft.NodeID
-	id          uint64        // of the message, in the trace
+	id          uint64        // the message's number in the trace
 	Incarnation uint64        // of its sender's data directory
 	At          time.Duration // when it was sent
 	Bytes       []byte
@@ -42,7 +42,7 @@ type Packet struct {
 // Message returns the number that the packet's message has in the trace.
 func (p Packet) Message() uint64 { return p.id }
 
-// PacketOf returns a packet with the message that was sent last.
+// PacketOf wraps b in a packet that has the number of the most recently sent message.
 func (n *Network) PacketOf(from *Member, b []byte) Packet {
 	return Packet{
 		From: from.ID, id: uint64(n.W.Report.Messages), Incarnation: from.Identity.Incarnation, At: n.W.Now, Bytes: b,
@@ -56,10 +56,10 @@ type Link struct {
 	Connection connection
 	rand       *rand.Rand
 	sent       [plan.MessageKinds]int // messages of each kind
-	last       time.Duration          // when the last message arrives, but for those that were made late
-	free       time.Duration          // in a run that keeps the order of messages: the next one arrives no earlier
+	last       time.Duration          // the latest arrival time so far, ignoring deliberately delayed messages
+	earliest   time.Duration          // in a run without reordering, the next message arrives no earlier
 
-	SlowBy, SlowUntil time.Duration // what is sent until SlowUntil arrives so much later
+	SlowBy, SlowUntil time.Duration // messages sent before SlowUntil are delayed by SlowBy
 }
 
 func newNetwork(w *World) *Network {
@@ -75,7 +75,7 @@ func newNetwork(w *World) *Network {
 
 func (n *Network) Link(from, to raft.NodeID) *Link { return &n.links[from-1][to-1] }
 
-// send takes a packet from a member.
+// send sends a member's packet.
 func (n *Network) send(from *Member, to raft.NodeID, p wire.Packet) {
 	w, hooks := n.W, n.hooksOf(p.Group)
 	for _, f := range w.Hooks.GroupSends {
@@ -89,7 +89,7 @@ func (n *Network) send(from *Member, to raft.NodeID, p wire.Packet) {
 	}
 	b := wire.AppendPacket(nil, p)
 	if limit := wire.PacketSizeMax(p); len(b) > limit {
-		w.Fail("Assertion", "a packet of %d bytes is over its bound of %d", len(b), limit)
+		w.Fail("Assertion", "packet is %d bytes long; the limit is %d", len(b), limit)
 	}
 	w.Mix(uint64(from.ID), uint64(to))
 	w.Trace = loop.MixBytes(w.Trace, b)
@@ -99,13 +99,13 @@ func (n *Network) send(from *Member, to raft.NodeID, p wire.Packet) {
 	l, kind := n.Link(from.ID, to), plan.KindOf(p.Message)
 	l.sent[kind]++
 	w.With(w.Stream(plan.OfLink, uint64(from.ID)<<16|uint64(to), uint64(l.sent[kind])<<8|uint64(kind+1)), func() {
-		n.leave(from, to, p, b)
+		n.transmit(from, to, p, b)
 	})
 }
 
 // hooksOf returns the hooks that see the messages of a group.
 func (n *Network) hooksOf(id raft.GroupID) *Hooks {
-	if isFurther(id) {
+	if isExtraGroup(id) {
 		return &noHooks
 	}
 	return &n.W.Hooks
@@ -113,22 +113,22 @@ func (n *Network) hooksOf(id raft.GroupID) *Hooks {
 
 var noHooks Hooks
 
-// record adds a message to the trace, which is about the first group.
+// record adds a message to the trace, which covers only the first group.
 func (n *Network) record(kind string, from, to raft.NodeID, id uint64, p wire.Packet) {
-	if !isFurther(p.Group) {
+	if !isExtraGroup(p.Group) {
 		n.W.RecordMessage(kind, from, to, id, p.Message)
 	}
 }
 
-// tell adds a message to the story. how says what became of it, unless it has arrived.
+// tell adds a message to the story. how says what happened to it, and is empty if it arrived.
 func (n *Network) tell(how string, from, to raft.NodeID, p wire.Packet) {
-	if n.W.Story != nil && isFurther(p.Group) {
+	if n.W.Story != nil && isExtraGroup(p.Group) {
 		how = strings.TrimSpace(fmt.Sprintf("%s in group %d", how, p.Group))
 	}
 	n.W.TellMessage(how, from, to, p.Message)
 }
 
-// remember keeps a packet for Echo, and shows it to the hooks.
+// remember keeps a packet for Echo, and passes it to the hooks.
 func (n *Network) remember(from *Member, to raft.NodeID, b []byte, what wire.Packet) {
 	sent := &n.Sent[to-1]
 	if len(*sent) == 2*echoMax {
@@ -145,14 +145,14 @@ func (n *Network) remember(from *Member, to raft.NodeID, b []byte, what wire.Pac
 // echoMax is how many of the last packets to a member Echo can deliver again. Up to twice as many are kept.
 const echoMax = 40
 
-// drawMessageFault draws what goes wrong with a message by chance.
+// drawMessageFault draws the random faults for a message.
 func (n *Network) drawMessageFault(from, to raft.NodeID, kind int) (lost, late, twice, lateCopy bool) {
 	w, l := n.W, n.Link(from, to)
 	messageFault, faults := w.Knobs.Kinds[kind], w.Knobs.Faults
 	if !w.Chaos || w.Now < n.QuickUntil {
 		faults = 0
 	}
-	// All four are drawn even if the run does not have such a fault, so that what follows draws the same numbers.
+	// All four are drawn even if the run does not have those faults, so that later draws stay the same.
 	lost, late = w.Chance(messageFault.Lost), w.Chance(messageFault.Late)
 	twice, lateCopy = w.Chance(messageFault.Duplicated), w.Chance(w.Knobs.LateCopies)
 	lost, late = lost && faults.Has(plan.FaultLoss), late && faults.Has(plan.FaultDelay)
@@ -163,8 +163,8 @@ func (n *Network) drawMessageFault(from, to raft.NodeID, kind int) (lost, late, 
 	return lost, late, twice, lateCopy
 }
 
-// leave puts a message on its way, or loses it.
-func (n *Network) leave(from *Member, to raft.NodeID, what wire.Packet, b []byte) {
+// transmit applies faults and hooks to a message, and schedules its delivery unless it is dropped.
+func (n *Network) transmit(from *Member, to raft.NodeID, what wire.Packet, b []byte) {
 	w, l, m, hooks := n.W, n.Link(from.ID, to), what.Message, n.hooksOf(what.Group)
 	lost, late, twice, lateCopy := n.drawMessageFault(from.ID, to, plan.KindOf(m))
 	p := n.PacketOf(from, b)
@@ -183,26 +183,26 @@ func (n *Network) leave(from *Member, to raft.NodeID, what wire.Packet, b []byte
 	if late {
 		w.Strikes(plan.FaultDelay, from)
 	}
-	is := GoesOn
+	fate := GoesOn
 	for _, f := range hooks.Leaves {
-		if is = max(is, f(from, to, p, m)); is == IsGone {
+		if fate = max(fate, f(from, to, p, m)); fate == IsGone {
 			return
 		}
 	}
-	if is == GoesOn {
-		n.carry(p, to, late)
+	if fate == GoesOn {
+		n.scheduleDelivery(p, to, late)
 	}
 	if twice {
 		w.Strikes(plan.FaultDuplicate, from)
 		w.Report.Duplicated++
-		n.carry(p, to, lateCopy)
+		n.scheduleDelivery(p, to, lateCopy)
 	}
 	for _, f := range hooks.Left {
 		f(from, to, m)
 	}
 }
 
-// isLost asks the hooks whether one of them loses a message that has not been lost by chance.
+// isLost reports whether a hook drops a message that was not dropped at random.
 func (n *Network) isLost(p Packet, to raft.NodeID, m raft.Message) bool {
 	for _, f := range n.hooksOf(p.group).Loses {
 		if f(n.W, p, to, m) {
@@ -212,15 +212,15 @@ func (n *Network) isLost(p Packet, to raft.NodeID, m raft.Message) bool {
 	return false
 }
 
-// LatencyCalm is the latency of the network at most, once everything is mended. It is far below an election timeout.
+// LatencyCalm is the maximum network latency once all faults are healed. It is far below an election timeout.
 const LatencyCalm = 20 * time.Millisecond
 
-// LatencyAttack is the latency of the network at most until QuickUntil: while a fault attacks a leader's lease,
-// its messages must come in time.
+// LatencyAttack is the maximum network latency until QuickUntil: a fault that attacks a leader's lease needs its
+// messages to arrive on time.
 const LatencyAttack = 10 * time.Millisecond
 
-// carry makes a message arrive after a while.
-func (n *Network) carry(p Packet, to raft.NodeID, late bool) {
+// scheduleDelivery makes a message arrive after a random latency.
+func (n *Network) scheduleDelivery(p Packet, to raft.NodeID, late bool) {
 	w, l := n.W, n.Link(p.From, to)
 	latency := w.Knobs.Latency
 	if !w.Chaos {
@@ -237,28 +237,28 @@ func (n *Network) carry(p Packet, to raft.NodeID, late bool) {
 	case late:
 		delay += loop.Between(w.Rand, 0, w.Knobs.LateMax)
 	case !w.Chaos || !w.Knobs.Faults.Has(plan.FaultReorder):
-		l.free = max(l.free, w.Now+delay)
-		delay = l.free - w.Now
+		l.earliest = max(l.earliest, w.Now+delay)
+		delay = l.earliest - w.Now
 	default:
 		if w.Now+delay < l.last {
 			w.Strikes(plan.FaultReorder, w.Member(p.From))
 		}
 		l.last = max(l.last, w.Now+delay)
 	}
-	if !isFurther(p.group) {
+	if !isExtraGroup(p.group) {
 		w.RecordWay(p.From, to, p.id, w.Now+delay)
 	}
 	w.After(delay, func() { n.Arrive(p, to) })
 }
 
-// Arrive gives a packet to its member, unless it is lost on its last step.
+// Arrive delivers a packet to its receiver, unless it is dropped on arrival.
 func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 	w, m, from := n.W, n.W.Member(to), sent.From
 	sender := w.Member(from)
 	if slices.Contains(sender.Emptied, sent.Incarnation) && sender.Identity.Incarnation != sent.Incarnation {
-		return // its connection has ended long since
+		return // its connection was closed long ago
 	}
-	if !m.Up || n.areParted(sender, m) || n.isSevered(sent, to) || !n.admits(sender, m, sent.Incarnation) {
+	if !m.Up || n.arePartitioned(sender, m) || n.isSevered(sent, to) || !n.admits(sender, m, sent.Incarnation) {
 		w.Report.Lost++
 		n.record(record.TraceLost, from, to, sent.id, wire.Packet{Group: sent.group})
 		return
@@ -291,22 +291,22 @@ func (n *Network) isSevered(sent Packet, to raft.NodeID) bool {
 	return l.Cut && (sent.At <= n.SeveredAt || l.rand.IntN(1000) < 700)
 }
 
-// Echo delivers some of the last packets to a member once more. Its next incarnation may receive them.
+// Echo redelivers some of the latest packets to a member. Its next incarnation may receive them.
 func (n *Network) Echo(to raft.NodeID) {
 	sent := n.Sent[to-1]
 	sent = sent[max(0, len(sent)-loop.Pick(n.W.Rand, 4, 10, echoMax)):]
-	part := loop.Pick(n.W.Rand, 100, 300, 900)
+	perMille := loop.Pick(n.W.Rand, 100, 300, 900)
 	longest := loop.Pick(n.W.Rand, n.W.Knobs.Latency, n.W.Knobs.ElectionTimeout()/4)
 	for _, p := range sent {
-		if n.W.Chance(part) {
+		if n.W.Chance(perMille) {
 			n.W.Report.Duplicated++
 			n.W.After(loop.Between(n.W.Rand, 0, longest), func() { n.Arrive(p, to) })
 		}
 	}
 }
 
-// broke lets some of the others know that a member's connections have ended.
-func (n *Network) broke(of *Member) {
+// reportDisconnect notifies some of the other members that a member's connections have closed.
+func (n *Network) reportDisconnect(of *Member) {
 	for _, m := range n.W.Members {
 		if m != of && m.Up && n.W.Chance(500) {
 			n.W.After(loop.Between(n.W.Rand, 0, 200*time.Millisecond), func() { n.Rumour(m, of.ID) })
@@ -314,7 +314,7 @@ func (n *Network) broke(of *Member) {
 	}
 }
 
-// Rumour notifies a member that another one cannot be reached, which may be wrong.
+// Rumour reports to a member that a peer is unreachable, which may be false.
 func (n *Network) Rumour(m *Member, of raft.NodeID) {
 	if m.Up {
 		n.W.Strikes(plan.FaultRumour, m)
@@ -324,8 +324,8 @@ func (n *Network) Rumour(m *Member, of raft.NodeID) {
 	}
 }
 
-// areParted reports whether two members are never to hear of each other.
-func (n *Network) areParted(a, b *Member) bool {
+// arePartitioned reports whether two members are permanently partitioned from each other.
+func (n *Network) arePartitioned(a, b *Member) bool {
 	return slices.Contains(n.Parted, [2]*Member{a, b}) || slices.Contains(n.Parted, [2]*Member{b, a})
 }
 
@@ -334,7 +334,7 @@ func (n *Network) HearEachOther(a, b *Member) bool {
 	return a == b || !n.Link(a.ID, b.ID).Cut && !n.Link(b.ID, a.ID).Cut
 }
 
-// Mend makes all links whole.
+// Mend heals all links.
 func (n *Network) Mend() {
 	for _, row := range n.links {
 		for i := range row {
@@ -343,7 +343,7 @@ func (n *Network) Mend() {
 	}
 }
 
-// CutBeyond cuts about half of the links, each direction by itself. Links between two members of core stay whole.
+// CutBeyond cuts about half of the links, each direction independently. Links within core stay up.
 func (n *Network) CutBeyond(core map[raft.NodeID]bool) {
 	for _, m := range n.W.Members {
 		for _, o := range n.W.Members {
@@ -352,7 +352,7 @@ func (n *Network) CutBeyond(core map[raft.NodeID]bool) {
 	}
 }
 
-// CutBetween cuts the links between the members in a and the others, and makes all other links whole.
+// CutBetween partitions the members in a from the others, and heals all other links.
 func (n *Network) CutBetween(a map[raft.NodeID]bool) {
 	for _, m := range n.W.Members {
 		for _, o := range n.W.Members {
@@ -361,7 +361,7 @@ func (n *Network) CutBetween(a map[raft.NodeID]bool) {
 	}
 }
 
-// LeaveAlone cuts the links between a member and the others, and makes all other links whole.
+// LeaveAlone isolates a member, and heals all other links.
 func (n *Network) LeaveAlone(m *Member) { n.CutBetween(map[raft.NodeID]bool{m.ID: true}) }
 
 // cutLinks returns the links that are cut, for the trace.

@@ -1,59 +1,58 @@
 package cluster
 
-// Notes is where other packages remember something of a member or of a run, without a field in Member or
-// World for each idea. Member and World embed it. A package declares a struct of its own and a variable for it, and
-// asks that variable:
+// Notes lets other packages attach state to a member or a run, without adding fields to Member or World. Both embed it.
+// A package declares its own struct and a variable for it, and accesses the state through that variable:
 //
 //	var stalls = cluster.NewProcessNote[stall]()
 //
 //	stalls.Of(m).since = m.W.Now
 //
-// A note is a zero struct until somebody writes to it.
-type Notes struct{ kept []any }
+// A note starts as a zero struct.
+type Notes struct{ values []any }
 
 // Notebook returns the notes on a member or on a run.
 func (n *Notes) Notebook() *Notes { return n }
 
-// note says where each member's, or each run's, struct T is.
+// note is the key for a struct T on each member or run.
 type note[T any] struct {
-	at int // in Notes.kept, and in noteKinds
+	index int // into Notes.values and noteKinds
 }
 
-// noteKinds has an element for each note that was declared. It is true if the note ends with its member's process.
+// noteKinds has an element for each declared note, which is true if the note lasts only as long as a process.
 var noteKinds []bool
 
-// NewNote declares a note that lasts as long as the member or the run that it is on. It is called for variables of
-// packages alone: all notes must be declared before a run starts.
+// NewNote declares a note that lasts as long as its member or run. Call it only to initialize a package variable: all
+// notes must be declared before a run starts.
 func NewNote[T any]() note[T] { return addNote[T](false) }
 
 // NewProcessNote declares a note on a member that lasts as long as one process: the next one starts with a zero T.
 func NewProcessNote[T any]() note[T] { return addNote[T](true) }
 
-func addNote[T any](ofProcess bool) note[T] {
-	noteKinds = append(noteKinds, ofProcess)
-	return note[T]{at: len(noteKinds) - 1}
+func addNote[T any](perProcess bool) note[T] {
+	noteKinds = append(noteKinds, perProcess)
+	return note[T]{index: len(noteKinds) - 1}
 }
 
-// Of returns the note on a member or on a run. Whatever is written to it is kept.
+// Of returns a pointer to the note on a member or a run, and creates it on first use.
 func (n note[T]) Of(on interface{ Notebook() *Notes }) *T {
 	b := on.Notebook()
-	if b.kept == nil {
-		b.kept = make([]any, len(noteKinds))
+	if b.values == nil {
+		b.values = make([]any, len(noteKinds))
 	}
-	if t, ok := b.kept[n.at].(*T); ok {
+	if t, ok := b.values[n.index].(*T); ok {
 		return t
 	}
 	t := new(T)
-	b.kept[n.at] = t
+	b.values[n.index] = t
 	return t
 }
 
-// endProcess forgets the notes on the process that has ended. It is called when the next one starts, so that the
-// notes can still be read after a death.
-func (n *Notes) endProcess() {
-	for i := range n.kept {
+// resetProcessNotes drops the notes of the previous process. It is called when the next one starts, so that the notes
+// can still be read after a death.
+func (n *Notes) resetProcessNotes() {
+	for i := range n.values {
 		if noteKinds[i] {
-			n.kept[i] = nil
+			n.values[i] = nil
 		}
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Strike is a fault that waits for a later operation of its member, so that it comes in the middle of something.
+// Strike is a fault that triggers at a later operation of its member, so that it hits in the middle of a step.
 type Strike struct {
-	In    int    // so many operations from now: changes of the disk, and messages too if Death is set
-	Death *Death // nil: the operation fails, and the process lives
+	In    int    // operations until it triggers: disk changes, and also messages if Death is set
+	Death *Death // if nil, the operation fails and the process survives
 }
 
-// hook is notified of every operation on the disk before it happens. An error that it returns is the operation's.
+// hook is called before every disk operation. If it returns an error, the operation fails with it.
 func (m *Member) hook(op memfs.Op, name string) error {
-	if !changes(op) {
+	if !isMutation(op) {
 		return m.callDiskHooks(m.W.Hooks.Reads, op, name)
 	}
 	m.W.Mix(uint64(op))
@@ -26,13 +26,13 @@ func (m *Member) hook(op memfs.Op, name string) error {
 		m.Disk.Writes++
 	}
 	if OfSnapshots(name) {
-		// Only at the end: a hook that looks at the snapshots meanwhile sees them as they are before the operation.
+		// Deferred, because a hook that reads the snapshots meanwhile caches their state before the operation.
 		defer func() { m.Disk.Kept.Stale = true }()
 	}
 	if err := m.callDiskHooks(m.W.Hooks.Changes, op, name); err != nil {
 		return err
 	}
-	if m.Fails || m.struck() {
+	if m.Fails || m.countStrike() {
 		m.Fails = false
 		m.W.Strikes(plan.FaultDiskError, m)
 		m.Tell("the disk fails to %v %s", op, name)
@@ -54,9 +54,9 @@ func (m *Member) hook(op memfs.Op, name string) error {
 	return nil
 }
 
-// changes reports whether an operation changes a disk. The others need no crashes of their own: a crash before a
-// read leaves the same disk as a crash before the next change.
-func changes(op memfs.Op) bool {
+// isMutation reports whether an operation changes a disk. The others need no crash points: a crash before a read leaves
+// the same disk as a crash before the next change.
+func isMutation(op memfs.Op) bool {
 	return op != memfs.OpReadAt && op != memfs.OpOpen && op != memfs.OpList && op != memfs.OpLock
 }
 
@@ -70,9 +70,9 @@ func (m *Member) callDiskHooks(hooks []func(*Member, memfs.Op, string) error, op
 	return nil
 }
 
-// struck counts an operation towards the member's Strike. It reports whether the operation fails. If the process
-// dies here, struck does not return.
-func (m *Member) struck() bool {
+// countStrike counts an operation toward the member's Strike, and reports whether the operation fails. If the process
+// dies here, it does not return.
+func (m *Member) countStrike() bool {
 	s := m.Strike
 	if s == nil {
 		return false
@@ -90,8 +90,8 @@ func (m *Member) struck() bool {
 	return true
 }
 
-// crash returns what a loss of power does to the disk.
-func (m *Member) crash(d Death) memfs.CrashConfig {
+// crashConfig returns the effect of a power loss on the disk.
+func (m *Member) crashConfig(d Death) memfs.CrashConfig {
 	c := memfs.CrashConfig{Probability: d.Keep, Rand: m.W.Rand}
 	if m.W.Chaos && m.W.Knobs.Faults.Has(plan.FaultTear) && d.Keep > 0 {
 		m.W.Strikes(plan.FaultTear, m)

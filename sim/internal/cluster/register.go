@@ -14,34 +14,34 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Register is the state machine of each member: registers by number. It tells the hooks whatever it executes.
+// Register is each member's state machine: a set of numbered registers. It reports all that it applies to the hooks.
 type Register struct {
 	M       *Member
 	Values  map[int]uint64
 	Applied raft.Index // the last command
 	State   uint64     // hash of all commands so far, with their indexes
 
-	RestoredTo raft.Index // the last command that came with a snapshot
-	Embedded   Embedded   // an embedder's state machine, which gets a part of each command; nil: there is none
-	Journal    *Journal   // of the register's own state; nil: it keeps nothing
+	RestoredTo raft.Index // the last command that was restored from a snapshot
+	Embedded   Embedded   // an embedder's state machine, which gets a part of each command, or nil
+	Journal    *Journal   // persists the register's state; nil if it is not durable
 
-	Misapplies bool // it reports another change for the next command than the other members do
+	Misapplies bool // it reports a wrong digest for the next command
 }
 
 // CommandBytes is the size of a command without its padding: value u64, key u8.
 const CommandBytes = 9
 
-// Put is a command of the registers.
+// Put is a register command.
 type Put struct {
 	Index raft.Index
 	Key   int
 	Value uint64
 }
 
-// NewRegister returns the state machine of a process that starts, without any state yet.
+// NewRegister returns an empty state machine for a starting process.
 func NewRegister(m *Member) *Register {
 	r := &Register{M: m, Values: make(map[int]uint64)}
-	r.receive()
+	r.openEmbedded()
 	if m.W.Knobs.Keeps {
 		r.Journal = &Journal{M: m, fs: m.Disk.FS}
 	}
@@ -59,12 +59,12 @@ func (r *Register) Apply(batch []host.Entry) error {
 	for i := range batch {
 		e := &batch[i]
 		if len(e.Command) < CommandBytes {
-			return fmt.Errorf("entry %d has a command of %d bytes", e.Index, len(e.Command))
+			return fmt.Errorf("entry %d has a command of only %d bytes", e.Index, len(e.Command))
 		}
 		value, key := binary.LittleEndian.Uint64(e.Command), int(e.Command[8])
 		previous := r.Applied
 		if e.Answer != nil {
-			r.answer(e, value, r.Values[key])
+			r.respond(e, value, r.Values[key])
 		}
 		r.Values[key] = value
 		r.Applied = e.Index
@@ -79,23 +79,23 @@ func (r *Register) Apply(batch []host.Entry) error {
 		f(r, batch)
 	}
 	if r.Keeps() {
-		return r.Journal.executed(r, batch[len(batch)-1].Term, keys)
+		return r.Journal.recordBatch(r, batch[len(batch)-1].Term, keys)
 	}
 	return r.applyEmbedded(batch)
 }
 
-// answer replies to a session's command.
-func (r *Register) answer(e *host.Entry, value, previous uint64) {
-	answer := replyTo(value, previous)
-	if answer != nil {
-		e.Answer.Keep(answer)
+// respond sets the response to a session command.
+func (r *Register) respond(e *host.Entry, value, previous uint64) {
+	response := replyTo(value, previous)
+	if response != nil {
+		e.Answer.Keep(response)
 	}
 	for _, f := range r.M.W.Hooks.Answered {
-		f(r, e, value, answer)
+		f(r, e, value, response)
 	}
 }
 
-// replyTo returns the reply to a session's command: the same on every member, and nil for some commands.
+// replyTo returns the response to a session command: the same on every member, and nil for some commands.
 func replyTo(value, previous uint64) []byte {
 	if value%5 == 0 {
 		return nil
@@ -104,11 +104,11 @@ func replyTo(value, previous uint64) []byte {
 	return append(binary.LittleEndian.AppendUint64(b, previous), make([]byte, value%50)...)
 }
 
-// paddingKey is the key of what only makes a snapshot larger.
+// paddingKey is the key of the records that only pad a snapshot.
 const paddingKey = 255
 
-// stateBytes is the size of the head of a register's snapshot: the last command u64, the hash of all commands u64.
-// If there is an embedder's state machine, the number of bytes that are the register's own follows, u32.
+// stateBytes is the size of a register snapshot's header: the last command u64, the hash of all commands u64. With an
+// embedder's state machine, the size of the register's own part follows, u32.
 const stateBytes = 16
 
 // Snapshot implements host.Machine.
@@ -145,12 +145,13 @@ func (r *Register) Restore(from io.Reader) error {
 		return err
 	}
 	if len(b) < 16 || (len(b)-16)%CommandBytes != 0 {
-		return fmt.Errorf("a snapshot of %d bytes", len(b))
+		return fmt.Errorf("invalid snapshot size: %d bytes", len(b))
 	}
 	before := r.Applied
 	r.Applied, r.State = raft.Index(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint64(b[8:])
 	if r.Applied < before {
-		r.M.W.Fail("State Machine Safety", "n%d's machine was at command %d, and is given a snapshot of command %d",
+		r.M.W.Fail("State Machine Safety",
+			"n%d's state machine is at command %d, but is restored to the earlier command %d",
 			r.M.ID, before, r.Applied)
 	}
 	r.RestoredTo = r.Applied
@@ -164,7 +165,7 @@ func (r *Register) Restore(from io.Reader) error {
 		f(r)
 	}
 	if r.Keeps() {
-		return r.Journal.begin(r, r.M.W.Hooks.CommittedTerm(r.M.W, r.Applied))
+		return r.Journal.reset(r, r.M.W.Hooks.CommittedTerm(r.M.W, r.Applied))
 	}
 	return r.restoreEmbedded(from)
 }
@@ -180,12 +181,12 @@ func (r *Register) forHost() host.Machine {
 	return r
 }
 
-// IsDurable reports whether the state machine keeps its state by itself, as a host.Durable does.
+// IsDurable reports whether the state machine persists its own state, as a host.Durable does.
 func (r *Register) IsDurable() bool {
 	return r.Keeps() || r.Embedded != nil && r.Embedded.Durable() != nil
 }
 
-// IsSoleKeeper reports whether the state machine may be content with small snapshots, as a host.SoleKeeper is.
+// IsSoleKeeper reports whether the state machine may use small snapshots, as a host.SoleKeeper does.
 func (r *Register) IsSoleKeeper() bool {
 	if r.Keeps() {
 		return r.M.W.Knobs.Alone.Yes
@@ -218,8 +219,8 @@ func HadRot(m *Member) bool {
 	return m.Disk.JournalHadRot || m.W.Embedder != nil && m.W.Embedder.HadRot(m)
 }
 
-// durableRegister is a register that keeps its state by itself, or one whose embedder's state machine does. In the
-// second case the register keeps nothing: package check, which knows all commands, rebuilds it.
+// durableRegister is a register that persists its own state, or whose embedder's state machine does. In the second case
+// the register persists nothing: package check, which knows all commands, rebuilds it.
 type durableRegister struct{ *Register }
 
 var _ host.Durable = durableRegister{}

@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 
-// Stamps travel as in transport/stamp.go: with each packet, and back in each handshake. So every run checks that no
-// fault makes a member take its own data directory for a reverted one.
+// Stamps are exchanged as in transport/stamp.go: sent with each packet, and echoed in each handshake. So every run
+// checks that no fault makes a member mistake its own data directory for a reverted one.
 
 func (m *Member) latestStamp() stamp.Stamp {
 	if m.Host == nil {
@@ -12,7 +12,7 @@ func (m *Member) latestStamp() stamp.Stamp {
 	return stamp.TrackerOf(m.Host).Latest()
 }
 
-// verifies reports whether m's data directory has the batch that peer has recorded of it.
+// verifies reports whether m's data directory contains the last batch that peer has recorded for it.
 func (m *Member) verifies(peer *Member) (ok bool) {
 	recorded := stamp.TrackerOf(peer.Host).Recorded(m.ID, m.Identity.Incarnation)
 	stamp.TrackerOf(m.Host).Compare(peer.ID, stamp.TrackerOf(peer.Host).Fingerprints())

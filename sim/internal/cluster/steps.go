@@ -11,7 +11,7 @@ import (
 
 func (m *Member) Paused() bool { return m.W.Now < m.PausedUntil }
 
-// scheduleTick steps the shard whenever the member's clock has gone on by a tick.
+// scheduleTick steps the shard at each tick of the member's clock.
 func (m *Member) scheduleTick() {
 	incarnation := m.Incarnation
 	m.W.After(plan.Tick*1000/time.Duration(m.Rate)+1, func() {
@@ -28,11 +28,11 @@ func (m *Member) scheduleTick() {
 	})
 }
 
-// scheduleRest lets the log settle and the scrubber read now and then (host.PartRest).
+// scheduleRest periodically steps host.PartRest: the log's idle work and the scrubber.
 func (m *Member) scheduleRest() {
 	incarnation, pause := m.Incarnation, 20*time.Second
 	if m.Disk.Rotten {
-		pause = 4 * time.Second // or few repairs would end while faults last
+		pause = 4 * time.Second // otherwise few repairs would finish during the fault phase
 	}
 	m.W.After(loop.Between(m.rand, 0, pause), func() {
 		if m.Up && m.Incarnation == incarnation {
@@ -46,7 +46,7 @@ func (m *Member) scheduleRest() {
 	})
 }
 
-// Wake schedules a step of each part that has something to do.
+// Wake schedules a step for each component that has work.
 func (m *Member) Wake() {
 	for p := host.PartShard; m.Up && p < host.PartCount; p++ {
 		switch {
@@ -61,7 +61,7 @@ func (m *Member) Wake() {
 	}
 }
 
-// schedule steps a part after the delay, or later if it cannot work by then.
+// schedule steps a component after the delay, or later if it is paused or blocked then.
 func (m *Member) schedule(p host.Part, delay time.Duration) {
 	incarnation := m.Incarnation
 	m.W.After(delay, func() {
@@ -80,15 +80,15 @@ func (m *Member) schedule(p host.Part, delay time.Duration) {
 	})
 }
 
-// stallPoll is how long a part that cannot work waits until it looks again.
+// stallPoll is the interval at which a blocked component is polled.
 const stallPoll = 200 * time.Millisecond
 
-// stuck reports whether a part cannot work, because a scene holds it or because it waits for a stuck disk.
+// stuck reports whether a component is blocked, by a scene or by a stalled disk.
 func (m *Member) stuck(p host.Part) bool {
 	return m.Held[p] || m.W.Now < m.StuckUntil && (writesDisk(p) || readsDisk(p) && !m.StuckButReads)
 }
 
-// writesDisk reports whether a part, while it works, waits for the disk to write or sync.
+// writesDisk reports whether a component's step waits for disk writes or syncs.
 func writesDisk(p host.Part) bool {
 	switch p {
 	case host.PartWriter, host.PartPreparer, host.PartRest, host.PartSnapshotter, host.PartReceiver:
@@ -99,11 +99,11 @@ func writesDisk(p host.Part) bool {
 
 func readsDisk(p host.Part) bool { return p == host.PartReader || p == host.PartSender }
 
-// delay draws how long a part takes to come to its work, or to do it.
+// delay draws the latency of a component's next step.
 func (m *Member) delay(p host.Part) time.Duration {
 	r := m.rand
 	if p == host.PartSnapshotter && m.W.Embedder != nil {
-		// Long enough for an embedder's state machine to apply commands between Snapshot and the writing.
+		// Long enough for an embedder's state machine to apply commands between the Snapshot call and the write.
 		return loop.Between(r, 0, loop.Pick(r, 10*time.Millisecond, 2*time.Second))
 	}
 	switch p {
@@ -123,7 +123,7 @@ func (m *Member) delay(p host.Part) time.Duration {
 	return loop.Between(r, 10*time.Microsecond, 2*time.Millisecond)
 }
 
-// Step lets a part do its work, and looks at what has come of it.
+// Step steps one component, and calls the hooks that check the result.
 func (m *Member) Step(p host.Part) {
 	was := m.W.Rand
 	m.W.Rand = m.rand
@@ -172,13 +172,14 @@ func (m *Member) observe() {
 	}
 }
 
-// checkStopped looks whether the member has stopped by itself. It may, if its disk has failed; then it is restarted.
+// checkStopped handles a member that has stopped itself. That is allowed after a disk failure, and it is then
+// restarted.
 func (m *Member) checkStopped() {
 	err := errors.Join(m.Host.Err(), m.Group.Err())
 	if err == nil || m.stopped {
 		return
 	}
-	if m.isDealtWith(err) {
+	if m.isHandled(err) {
 		return
 	}
 	m.stopped = true
@@ -195,8 +196,8 @@ func (m *Member) checkStopped() {
 	})
 }
 
-// interleave now and then lets the shard work while another part waits for the disk, as it does on its own
-// goroutine outside of the simulator.
+// interleave occasionally steps the shard while another component waits for the disk. In production the shard has its
+// own goroutine.
 func (m *Member) interleave() {
 	if m.Host == nil || m.Nested || m.Part == host.PartShard || !m.W.Chance(100) {
 		return
@@ -210,13 +211,13 @@ func (m *Member) interleave() {
 	}
 }
 
-// StepUntilIdle steps a host that is no member of the run, until it has no work left.
+// StepUntilIdle steps a host that is not a member of the run, until it has no work left.
 func StepUntilIdle(h *host.Host, now time.Duration) {
 	h.Step(host.PartShard, now)
 	for again := true; again; {
 		again = false
 		for p := host.PartShard; p < host.PartCount; p++ {
-			if !h.Idle(p) { // the rest is always idle
+			if !h.Idle(p) { // PartRest is always idle
 				h.Step(p, now)
 				again = true
 			}

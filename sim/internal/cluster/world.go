@@ -9,20 +9,20 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// World is one run of a cluster: everything in it happens in one goroutine, in the order of the embedded
-// Recorder's loop.
+// World is one run of a cluster. Everything in it happens in one goroutine, ordered by the embedded Recorder's event
+// loop.
 type World struct {
 	Notes
 	Hooks Hooks
 	*record.Recorder
 	Knobs    plan.Knobs
 	Attempt  plan.Attempt
-	Embedder Embedder // brings the state machines of an embedder's test; nil: the members have registers alone
+	Embedder Embedder // provides the state machines of an embedder's test; nil if there are only registers
 
-	Chaos    bool          // faults happen
-	MendedAt time.Duration // when everything was mended
+	Chaos    bool          // the fault phase is in progress
+	MendedAt time.Duration // when all faults were healed
 
-	Members []*Member // by id: see Member
+	Members []*Member // ordered by ID: see Member
 	Network *Network
 }
 
@@ -60,7 +60,7 @@ func NewWorld(o plan.Options, a plan.Attempt, gs Embedder, h Hooks) *World {
 	return w
 }
 
-// Member returns the member with an id. IDs start at 1.
+// Member returns the member with the given ID. IDs start at 1.
 func (w *World) Member(id raft.NodeID) *Member { return w.Members[id-1] }
 
 // Leader returns the member that leads the latest term, or nil.
@@ -77,8 +77,8 @@ func (w *World) Leader() (leader *Member) {
 	return leader
 }
 
-// LeavesOut reports whether the run leaves out decision d: a smaller run of the same failure does (package
-// shrink). Otherwise it counts d as one of the run's decisions.
+// LeavesOut reports whether the run omits decision d, as runs shrunk by package shrink do. Otherwise it counts d as one
+// of the run's decisions.
 func (w *World) LeavesOut(d plan.Decision) bool {
 	if plan.IsLeftOut(&w.Options, d) {
 		return true
@@ -94,7 +94,7 @@ func (w *World) LeavesOut(d plan.Decision) bool {
 	return false
 }
 
-// Strikes records that a fault strikes the victim, or all members if victim is nil.
+// Strikes records that a fault hits the victim, or all members if victim is nil.
 func (w *World) Strikes(f plan.Faults, victim *Member) {
 	if !w.Chaos {
 		return
@@ -110,7 +110,7 @@ func (w *World) Strikes(f plan.Faults, victim *Member) {
 	w.Struck(f, all)
 }
 
-// EndFaults ends the time in which anything may go wrong.
+// EndFaults ends the fault phase.
 func (w *World) EndFaults() {
 	if w.Chaos {
 		w.Extent.Busy, w.Extent.Lasted = w.Steps, w.Now
@@ -118,12 +118,12 @@ func (w *World) EndFaults() {
 	w.Chaos = false
 }
 
-// RecoveryMax is how long a mended cluster may take for whatever is demanded of it, in virtual time. That is far
-// more than it needs: what has not happened by then never will.
+// RecoveryMax is the timeout of each liveness check on a healed cluster, in virtual time. It is far more than the
+// cluster needs: what has not happened by then never will.
 const RecoveryMax = 10 * time.Minute
 
-// Patience returns RecoveryMax, or less in the runs that Shrink tries. What is stuck is stuck after a minute too,
-// and a minute is over ten times as fast.
+// Patience returns the liveness timeout: RecoveryMax, or less in the runs that Shrink tries. A stuck cluster is also
+// stuck after a minute, which takes a tenth of the time to simulate.
 func (w *World) Patience() time.Duration {
 	if w.Attempt.Patience > 0 {
 		return w.Attempt.Patience

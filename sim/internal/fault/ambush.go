@@ -18,43 +18,43 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// An ambush waits for something that is rare, or soon over, and strikes there: by chance alone a fault would
-// hardly ever come at that moment. Functions named Ambush... are hooks, and see each such moment.
+// An ambush is a targeted fault. It waits for a rare or brief state, which a randomly timed fault would hardly ever
+// hit. The functions named Ambush... are hooks that watch for such states.
 
-// nextAmbush numbers an ambush, so that people and Shrink can leave it out. A chance has a number whether or not
-// the ambush strikes, so what is left out does not change the numbers of the others.
+// nextAmbush numbers an ambush, so that users and Shrink can omit it. Each opportunity gets a number whether or not the
+// ambush triggers, so omitting one does not renumber the others.
 func nextAmbush(w *cluster.World) plan.Decision {
 	run := Nemeses.Of(w)
 	run.ambushes++
 	return plan.Decision{Source: plan.SourceAmbush, Number: run.ambushes}
 }
 
-// ambush lets any fault strike a member soon, in so many of 1000 cases.
-func ambush(m *cluster.Member, part int, within time.Duration) {
+// ambush injects a random fault into a member within the given time, with probability perMille/1000.
+func ambush(m *cluster.Member, perMille int, within time.Duration) {
 	w := m.W
 	if !w.Chaos {
 		return
 	}
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfAmbush, uint64(d.Number), 0), func() {
-		if !w.Chance(part) {
+		if !w.Chance(perMille) {
 			return
 		}
 		w.After(loop.Between(w.Rand, 0, within), func() {
 			if w.Chaos {
-				strike(w, d, m)
+				injectRandom(w, d, m)
 			}
 		})
 	})
 }
 
-// AmbushAt is an ambush at what a member's core says of itself.
+// AmbushAt may inject a fault after an event that a member's core reports.
 func AmbushAt(m *cluster.Member, e raft.Event) {
 	w := m.W
 	switch e.Kind {
 	case raft.EventTransfer:
-		if h := handovers.Of(w); w.Now < max(h.lateUntil, h.promptUntil) {
-			return // what strikes this transfer is decided already: see handover.go
+		if h := transferFaults.Of(w); w.Now < max(h.lateUntil, h.promptUntil) {
+			return // this transfer's fault is already chosen: see handover.go
 		}
 		ambush(m, 900, w.Knobs.ElectionTimeout()/4)
 	case raft.EventInstalled:
@@ -70,9 +70,9 @@ func AmbushAt(m *cluster.Member, e raft.Event) {
 	}
 }
 
-// AmbushReceived is an ambush at the moment when a member has received a part of a snapshot.
+// AmbushReceived may inject a fault right after a member has received a snapshot chunk.
 func AmbushReceived(m *cluster.Member, p host.Part) {
-	if p != host.PartReceiver || dieBetween(m) {
+	if p != host.PartReceiver || dieBeforeInstall(m) {
 		return
 	}
 	if m.Disk.Kept.Newest.Index > m.Commit {
@@ -80,8 +80,8 @@ func AmbushReceived(m *cluster.Member, p host.Part) {
 	}
 }
 
-// dieBetween sometimes ends the process while its disk has a snapshot of which its log does not know yet.
-func dieBetween(m *cluster.Member) bool {
+// dieBeforeInstall sometimes kills the process while its disk has a snapshot that its log does not reflect yet.
+func dieBeforeInstall(m *cluster.Member) bool {
 	w := m.W
 	if !w.Chaos || !w.Knobs.Faults.Has(plan.FaultKill|plan.FaultPower) {
 		return false
@@ -93,28 +93,27 @@ func dieBetween(m *cluster.Member) bool {
 	return true
 }
 
-// dieAt ends a member's process at one of its next operations on the disk, by the ambush d.
+// dieAt arms ambush d to kill a member's process at one of its next disk operations.
 func dieAt(m *cluster.Member, d plan.Decision, in int, death cluster.Death, what string) {
 	tellAmbush(m, d, death.Name(), what)
 	arm(m, cluster.Strike{In: in, Death: &death})
 }
 
-// tellAmbush writes into the run's story what happens to a member by an ambush, and into its trace which fault
-// that is.
+// tellAmbush records an ambush: its effect in the run's story, and its fault in the trace.
 func tellAmbush(m *cluster.Member, d plan.Decision, fault, what string) {
 	m.W.Tell("fault %v: n%d %s", d, m.ID, what)
 	m.W.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: fault, Text: d.String()})
 }
 
-// isPower says whether a process dies by a loss of power: as it was drawn, if the run has that fault and kills;
-// otherwise by the fault that it has.
+// isPower reports whether a death is a power loss. It returns drawn if the run has both power losses and kills, and
+// otherwise picks the fault that the run has.
 func isPower(w *cluster.World, drawn bool) bool {
 	return drawn && w.Knobs.Faults.Has(plan.FaultPower) || !w.Knobs.Faults.Has(plan.FaultKill)
 }
 
-// AmbushStart perhaps ends a process while it starts.
+// AmbushStart may kill a process while it starts.
 func AmbushStart(m *cluster.Member) {
-	const operations = 20 // of a start that change the disk, more or less
+	const operations = 20 // roughly the number of disk changes in a start
 	w := m.W
 	if !w.Chaos || w.Now == 0 || w.Now < Nemeses.Of(w).undisturbedUntil {
 		return
@@ -134,7 +133,7 @@ func AmbushStart(m *cluster.Member) {
 	})
 }
 
-// AmbushSave perhaps ends a process in the middle of a save that truncates the log, resets it, or is large.
+// AmbushSave may kill a process in the middle of a save that truncates the log, resets it, or is large.
 func AmbushSave(m *cluster.Member, batch []wal.Save) {
 	w, bytes := m.W, 0
 	rare := slices.ContainsFunc(batch, func(s wal.Save) bool {
@@ -143,27 +142,26 @@ func AmbushSave(m *cluster.Member, batch []wal.Save) {
 		}
 		return s.Reset || len(s.Entries) > 0 && s.Entries[0].Index <= m.Disk.Durable.Last()
 	})
-	const large = 1500 // some sectors
+	const large = 1500 // several sectors
 	if !rare && bytes < large || !w.Chaos || m.Strike != nil {
 		return
 	}
-	part := 200
+	perMille := 200
 	if !rare {
-		part = 4
+		perMille = 4
 	}
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfAmbush, uint64(d.Number), 0), func() {
 		in, power, keep := 1+w.Rand.IntN(4), w.Chance(700), w.Rand.Float64()
-		if w.Chance(part) && w.Knobs.Faults.Has(plan.FaultPower|plan.FaultKill) && !w.LeavesOut(d) {
+		if w.Chance(perMille) && w.Knobs.Faults.Has(plan.FaultPower|plan.FaultKill) && !w.LeavesOut(d) {
 			dieAt(m, d, in, cluster.Death{Power: isPower(w, power), Keep: keep}, "ends in the middle of a save")
 		}
 	})
 }
 
-// AmbushLog sees each operation that changes a member's disk, and perhaps ends the process where the files of the
-// log change: when a segment starts, and its header is written and not synced; when old segments lose their names
-// or get others, and the directory is not synced; and in a start, which makes a file of its own. Each is a few
-// operations among thousands.
+// AmbushLog sees each operation that changes a member's disk, and may kill the process while the log's files change:
+// when a new segment's header is written but not synced; when old segments are removed or renamed but the directory is
+// not synced; and at startup, which creates a file of its own. Each window is a few operations among thousands.
 func AmbushLog(m *cluster.Member, op memfs.Op, name string) error {
 	if op == memfs.OpWriteAt && m.Part == host.PartWriter && isSegment(name) {
 		ambushHeader(m, name)
@@ -173,7 +171,7 @@ func AmbushLog(m *cluster.Member, op memfs.Op, name string) error {
 	return nil
 }
 
-// ambushHeader perhaps cuts the power between the write of a segment's header and the sync of it.
+// ambushHeader may cut the power between the write of a segment's header and its sync.
 func ambushHeader(m *cluster.Member, name string) {
 	if name == m.Disk.Tail {
 		return
@@ -184,16 +182,15 @@ func ambushHeader(m *cluster.Member, name string) {
 	})
 }
 
-// ambushFrame perhaps cuts the power while a member writes to its log. This happens more often when a segment
-// starts, and when nothing was ever written. n counts the writes of a save: at the second a segment starts, and
-// its header is there.
+// ambushFrame may cut the power while a member writes to its log, more likely in a new segment or a new log. n counts
+// the writes of the current save: a second write means that the save has started a segment and written its header.
 func ambushFrame(m *cluster.Member, n int) {
-	w, part := m.W, 2
+	w, perMille := m.W, 2
 	switch {
 	case n > 1:
-		part = 40
+		perMille = 40
 	case m.Disk.Durable.HardState.CurrentTerm < 2:
-		part = 30
+		perMille = 30
 	}
 	faults := diskFaults.Of(m)
 	faults.operations++
@@ -201,7 +198,7 @@ func ambushFrame(m *cluster.Member, n int) {
 		return
 	}
 	w.With(w.Stream(plan.OfFrames, uint64(m.ID), faults.operations), func() {
-		if !w.Chance(part) {
+		if !w.Chance(perMille) {
 			return
 		}
 		d := nextAmbush(w) // only here: there are too many writes to number each
@@ -212,42 +209,41 @@ func ambushFrame(m *cluster.Member, n int) {
 	})
 }
 
-// ambushNames perhaps cuts the power soon after the name of a segment has changed, in a start or while the log
-// goes on.
+// ambushNames may cut the power soon after a segment is renamed or removed, at startup or later.
 func ambushNames(m *cluster.Member, op memfs.Op, name string) {
 	namesSegments := m.Host == nil || m.Part == host.PartPreparer
 	if !namesSegments || op != memfs.OpRemove && op != memfs.OpRename || path.Dir(name) != cluster.LogDir {
 		return
 	}
-	part := 20
+	perMille := 20
 	if m.Host == nil {
-		part = 40 // there are few starts
+		perMille = 40 // starts are rare
 	}
-	ambushDisk(m, part, plan.FaultPower, "ends when names of its log's files are not durable", func() {
+	ambushDisk(m, perMille, plan.FaultPower, "ends when names of its log's files are not durable", func() {
 		in := 2 + m.W.Rand.IntN(5)
 		m.Strike = &cluster.Strike{In: in, Death: &cluster.Death{Power: true, Keep: m.W.Rand.Float64()}}
 	})
 }
 
-// AmbushSnapshots sees each operation that changes a member's disk, and perhaps strikes when a snapshot gets its
-// name, or when a part of one is synced.
+// AmbushSnapshots sees each operation that changes a member's disk, and may inject a fault when a snapshot is renamed
+// or a partial one is synced.
 func AmbushSnapshots(m *cluster.Member, op memfs.Op, name string) error {
 	if op == memfs.OpRename && cluster.OfSnapshots(name) {
-		// The next process finds the snapshot under its name, and the name is not durable.
+		// The next process finds the snapshot under its final name, although the rename is not durable.
 		ambushDisk(m, 60, plan.FaultKill, "has named a snapshot and ends", func() {
 			m.Strike = &cluster.Strike{In: 2, Death: &cluster.Death{}}
 		})
 	}
 	if op == memfs.OpSync && strings.HasSuffix(name, ".part") {
-		ambushPart(m)
-		rotPart(m, name)
+		ambushPartialSnapshot(m)
+		corruptPartialSnapshot(m, name)
 	}
 	return nil
 }
 
-// ambushPart perhaps fails a sync of what was received of a snapshot, and ends the process before it can remove
-// that. What the next process reads there is in memory only, and no later sync will write it.
-func ambushPart(m *cluster.Member) {
+// ambushPartialSnapshot may fail the sync of a partial snapshot, and kill the process before it can remove the file.
+// The next process then reads data that is only in the page cache, and that no later sync will write.
+func ambushPartialSnapshot(m *cluster.Member) {
 	if m.W.Knobs.Drawn.Has(plan.FaultDiskError) {
 		needs := plan.FaultKill | plan.FaultDiskError
 		ambushDisk(m, 60, needs, "cannot sync what it has received, and ends", func() {
@@ -256,22 +252,21 @@ func ambushPart(m *cluster.Member) {
 	}
 }
 
-// ambushDisk perhaps lets an operation on the disk end badly, in so many of 1000 cases, if the run has all faults
-// that this needs.
-func ambushDisk(m *cluster.Member, part int, needs plan.Faults, what string, strikes func()) {
+// ambushDisk calls inject at a disk operation with probability perMille/1000, if the run has all the faults in needs.
+func ambushDisk(m *cluster.Member, perMille int, needs plan.Faults, what string, inject func()) {
 	w, faults := m.W, diskFaults.Of(m)
 	faults.operations++
 	if !w.Chaos || m.Strike != nil || w.Knobs.Drawn&needs != needs {
 		return
 	}
 	w.With(w.Stream(plan.OfFrames, uint64(m.ID), faults.operations), func() {
-		if !w.Chance(part) {
+		if !w.Chance(perMille) {
 			return
 		}
 		d := nextAmbush(w) // only here: there are too many operations to number each
 		if w.Knobs.Faults&needs == needs && !w.LeavesOut(d) {
 			tellAmbush(m, d, plan.FaultKill.String(), what)
-			strikes()
+			inject()
 			disarm(m)
 		}
 	})

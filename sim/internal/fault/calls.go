@@ -13,15 +13,15 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// A fault does harm only if a client gets a wrong response. The functions of this file make the calls that could be,
-// at the moment at which they could be.
+// A fault exposes a bug only if a client gets a wrong response. This file makes the calls that could get one, at the
+// moments when they could.
 
-// askBoth has clients ask a leader that may have lost its office, and write to the others, for some time.
-func askBoth(w *cluster.World, m *cluster.Member, long time.Duration) {
+// probeStaleLeader reads from a leader that may be deposed, and writes to the other members, for a while.
+func probeStaleLeader(w *cluster.World, m *cluster.Member, duration time.Duration) {
 	c := client.ClientsOf(w)
 	c.Extra(func() {
 		for range 20 {
-			w.After(loop.Between(w.Rand, 0, long), func() {
+			w.After(loop.Between(w.Rand, 0, duration), func() {
 				if a := c.DrawAsk(); m.Up && !c.Stopped {
 					if w.Chance(500) {
 						a = check.Ask{Level: plan.Lease}
@@ -29,7 +29,7 @@ func askBoth(w *cluster.World, m *cluster.Member, long time.Duration) {
 					c.Ask(m, a)
 				}
 			})
-			w.After(loop.Between(w.Rand, 0, long), func() {
+			w.After(loop.Between(w.Rand, 0, duration), func() {
 				if o := c.Choose(); o != m && o.Up && !c.Stopped {
 					c.Begin(c.Write(-1, o, w.Rand.IntN(w.Knobs.Keys)))
 				}
@@ -38,8 +38,8 @@ func askBoth(w *cluster.World, m *cluster.Member, long time.Duration) {
 	})
 }
 
-// freshen asks a member for linearizable reads: they make sure how fresh its state is.
-func freshen(c *client.Clients, m *cluster.Member) {
+// confirmFreshness sends linearizable reads to a member, which prove to it that its state is current.
+func confirmFreshness(c *client.Clients, m *cluster.Member) {
 	w := c.W
 	c.Extra(func() {
 		for range 3 {
@@ -52,10 +52,10 @@ func freshen(c *client.Clients, m *cluster.Member) {
 	})
 }
 
-// askAtWaking asks a member whose host is suspended, just when it resumes, for reads that may be some time old. The
-// member's clock does not tell it how long it was suspended, so it must not take what it knew before for new. How old
-// the responses may be is measured by a clock that has gone on.
-func askAtWaking(c *client.Clients, m *cluster.Member) {
+// readOnResume sends bounded-staleness reads to a suspended member just as it resumes. Its clock does not show how long
+// it was suspended, so it must not assume that its state is still fresh. Staleness is measured by a clock that kept
+// running.
+func readOnResume(c *client.Clients, m *cluster.Member) {
 	w, incarnation, at := c.W, m.Incarnation, m.PausedUntil
 	c.Extra(func() {
 		for range 4 {
@@ -70,19 +70,19 @@ func askAtWaking(c *client.Clients, m *cluster.Member) {
 	})
 }
 
-// GivesUp lets callers leave while their commands are being applied. The simulator steps a member's parts one
-// after the other, so elsewhere a caller leaves before its command is looked at, or after it is done.
+// GivesUp makes callers abandon their commands while these are being applied. The simulator steps a member's components
+// one at a time, so otherwise a caller would only ever leave before or after the whole batch.
 //
-// Most callers leave if a later term has started. Then an entry of that term may be in the same batch, and what the
-// entry says of commands that were not applied is not about the commands in this batch.
+// Callers mostly leave when a later term has started. An entry of that term may then be in the same batch, and what it
+// implies about unapplied commands does not hold for the commands in this batch.
 func GivesUp(r *cluster.Register, batch []host.Entry) {
 	m := r.M
 	if m.Group == nil || !m.W.Chaos {
-		return // it is starting, or nobody is to be in a hurry
+		return // the member is starting, or the fault phase is over
 	}
 	term := m.Group.Status().Term
 	for i := range batch {
-		op := waitsFor(m, batch[i].Proposal)
+		op := operationOf(m, batch[i].Proposal)
 		if op == nil || op.Ended || op.Patient || op.Control || op.Command != nil {
 			continue
 		}
@@ -90,7 +90,7 @@ func GivesUp(r *cluster.Register, batch []host.Entry) {
 		if term > batch[i].Term {
 			chance = 400
 		}
-		if loop.Mix(m.W.Options.Seed, op.Value)%1000 >= chance { // not drawn, so that nothing else draws otherwise
+		if loop.Mix(m.W.Options.Seed, op.Value)%1000 >= chance { // hashed, not drawn, so other draws are unaffected
 			continue
 		}
 		m.W.Tell("%v is being executed, and its caller gives up", op)
@@ -100,8 +100,8 @@ func GivesUp(r *cluster.Register, batch []host.Entry) {
 	}
 }
 
-// waitsFor returns the call that waits for a proposal, or nil.
-func waitsFor(m *cluster.Member, p *host.Proposal) *client.Operation {
+// operationOf returns the call that waits for a proposal, or nil.
+func operationOf(m *cluster.Member, p *host.Proposal) *client.Operation {
 	if p == nil {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// harmClock changes the speed of a member's clock, within what the others are told of it.
-func harmClock(w *cluster.World, m *cluster.Member) {
+// injectClockDrift changes a member's clock rate, within the configured drift bound.
+func injectClockDrift(w *cluster.World, m *cluster.Member) {
 	if m.Up && !m.Asleep {
 		w.Strikes(plan.FaultClock, m)
 		m.SetRate(w.DrawRate())
@@ -20,22 +20,21 @@ func harmClock(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// Clocks that jump. They jump forward: the clock that a host is given never falls. Balsa says two things of
-// clocks. Those of two members differ in speed by no more than the leases are told (balsa.Config.ClockDrift). If
-// they differ by more, reads at the level Lease, and nothing else, may miss what was applied before.
+// Clock jumps are always forward: the clock that a host is given is monotonic. Balsa assumes that the clock rates of
+// two members differ by no more than balsa.Config.ClockDrift. If they differ by more, lease reads may be stale, but
+// nothing else may break.
 //
-// A jump is within that bound if a clock could have come as far by going as fast as it may, for as long as a
-// promise lasts. So the clock goes as slow as it may for as long before the jump, and for as long after it. Then
-// all reads are as fresh as ever.
+// A jump is within that bound if a clock at the maximum rate could have gained as much over one promise duration. So
+// the clock runs at the minimum rate for that long both before and after the jump. All reads must then stay fresh.
 //
-// Any other jump lets the promises that its member has given end too early. A lease that rests on them lasts as
-// long as promises do, at most. So a lease read that starts within that time must reflect only what was committed
-// before the jump (see Checker.LeaseFloor), and everything else is demanded as ever. A leader's own jump ends no
-// promise: it gives none while it leads, and those that it gave before were to leaders that hold no lease any
-// more. It makes the leader's leases shorter, and how old a response may be is measured by the member's own clock.
+// Any other jump makes its member's promises expire early. A lease that relies on them lasts at most one promise
+// duration. So a lease read that starts within that time need only reflect what was committed before the jump (see
+// Checker.LeaseFloor); all other checks still apply. A jump of the leader's own clock ends no promise: it gives none
+// while it leads, and its earlier ones were to leaders whose leases have expired. The jump only shortens its leases,
+// and staleness is measured by the member's own clock.
 
-// harmJump makes a clock jump: within the bound, or beyond it. Or the clocks of all but the leader jump beyond it.
-func harmJump(w *cluster.World, m *cluster.Member) {
+// injectClockJump jumps one clock within or beyond the drift bound, or all clocks except the leader's beyond it.
+func injectClockJump(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultJump, m)
 	switch w.Rand.IntN(4) {
 	case 0:
@@ -44,56 +43,54 @@ func harmJump(w *cluster.World, m *cluster.Member) {
 		timeout := w.Knobs.ElectionTimeout()
 		jump(m, loop.Between(w.Rand, time.Millisecond, loop.Pick(w.Rand, timeout, 2*timeout, 10*time.Minute)))
 	default:
-		jumpAround(w, m)
+		jumpFollowers(w, m)
 	}
 }
 
-// jumpWithin makes the clock jump in a while, as far as leases bear.
+// jumpWithin schedules the largest clock jump that leases tolerate.
 func jumpWithin(m *cluster.Member) {
-	if span := goSlowly(m, 0); span > 0 {
+	if span := slowClock(m, 0); span > 0 {
 		later(m, span, func() {
 			if !m.Asleep {
-				jumpAsFarAsMay(m)
+				jumpToBound(m)
 			}
 		})
 	}
 }
 
-// goSlowly makes the clock go as slow as it may, and returns the time after which it may jump once. The clock
-// keeps this speed for long enough that it may jump then, or up to more later. If its speed cannot be changed,
-// goSlowly returns zero.
-func goSlowly(m *cluster.Member, more time.Duration) (span time.Duration) {
+// slowClock sets the clock to the minimum rate, and returns the delay after which it may jump once. The rate is pinned
+// for long enough that the jump may come up to slack later. It returns zero if the rate cannot be changed.
+func slowClock(m *cluster.Member, slack time.Duration) (span time.Duration) {
 	w := m.W
 	span, _ = w.Knobs.PromiseLasts()
 	if !m.Up || m.Asleep || span == 0 || w.Now < m.RateHeld {
 		return 0
 	}
 	m.SetRate(1000 - w.Knobs.Drift)
-	m.RateHeld = w.Now + 2*span + more + 1
+	m.RateHeld = w.Now + 2*span + slack + 1
 	leaseAttacks.Of(m).mayJump = w.Now + span
 	m.Tell("has a clock that goes at %d of 1000, and may jump", m.Rate)
 	return span
 }
 
-// goSlowlyBut makes all clocks but one go as slow as they may, and returns the time after which they may jump.
-func goSlowlyBut(w *cluster.World, but *cluster.Member) (span time.Duration) {
+// slowClocksExcept calls slowClock for all members but one, and returns the delay after which their clocks may jump.
+func slowClocksExcept(w *cluster.World, except *cluster.Member) (span time.Duration) {
 	for _, o := range w.Members {
-		if o != but {
-			span = max(span, goSlowly(o, 8*w.Knobs.Heartbeat()))
+		if o != except {
+			span = max(span, slowClock(o, 8*w.Knobs.Heartbeat()))
 		}
 	}
 	return span
 }
 
-// jumpAsFarAsMay makes the clock jump as far as leases bear, if it has gone slowly for long enough, and will go on
-// so for as long.
+// jumpToBound makes the largest clock jump that leases tolerate, if the clock has run slowly for long enough and will
+// do so for as long again.
 //
-// A promise that was given just before the jump must not end sooner than by a clock that goes as fast as it may.
-// Let clocks differ from the true time by a part d, and let P be the promise's time. A fast clock shows P after
-// P/(1+d). After a jump by J the slow clock still has to show P-J, and needs (P-J)/(1-d) for that. This is enough
-// if J is at most P*2d/(1+d). The code takes for P what a slow clock shows in the shortest time in which the
-// shortest promise can end, which is less.
-func jumpAsFarAsMay(m *cluster.Member) {
+// A promise given just before the jump must not expire sooner than on a clock at the maximum rate. Let d be the drift
+// bound, and P the promise duration. A fast clock reaches P after P/(1+d). After a jump by J, the slow clock has P-J to
+// go, which takes (P-J)/(1-d). That is long enough if J is at most P*2d/(1+d). The code uses a smaller P: how far a
+// slow clock advances in the shortest time in which the shortest promise can expire.
+func jumpToBound(m *cluster.Member) {
 	w, attack := m.W, leaseAttacks.Of(m)
 	longest, shortest := w.Knobs.PromiseLasts()
 	if attack.mayJump == 0 || w.Now < attack.mayJump || w.Now+longest > m.RateHeld || m.Asleep {
@@ -106,7 +103,7 @@ func jumpAsFarAsMay(m *cluster.Member) {
 	JumpBy(m, promise*2*drift/(1000+drift))
 }
 
-// jump makes the clock jump farther than leases bear.
+// jump makes the clock jump further than leases tolerate.
 func jump(m *cluster.Member, by time.Duration) {
 	if !m.Up || m.Asleep {
 		return
@@ -116,7 +113,7 @@ func jump(m *cluster.Member, by time.Duration) {
 	}
 	JumpBy(m, by)
 	if m.W.Chance(300) {
-		m.Host.Slept() // a host whose other clock has not jumped believes that it was suspended
+		m.Host.Slept() // a host whose other clock did not jump concludes that it was suspended
 	}
 	m.Wake()
 }
@@ -127,10 +124,10 @@ func JumpBy(m *cluster.Member, by time.Duration) {
 	m.Clocks = append(m.Clocks, cluster.ClockSegment{At: m.W.Now, Shown: m.Clock() + by, Rate: m.Rate})
 }
 
-// jumpAround cuts the leader off, and makes the clocks of the others jump, so that they can elect another leader
-// while the first one holds a lease. Some of the others have just started: without the jump they would wait until
-// the promises that they gave before their start have ended.
-func jumpAround(w *cluster.World, m *cluster.Member) {
+// jumpFollowers isolates the leader and jumps the other members' clocks, so that they can elect a new leader while the
+// old one holds a lease. Some of them have just restarted: without the jump, they would wait for their earlier promises
+// to expire.
+func jumpFollowers(w *cluster.World, m *cluster.Member) {
 	if leader := w.Leader(); leader != nil {
 		m = leader
 	}
@@ -151,5 +148,5 @@ func jumpAround(w *cluster.World, m *cluster.Member) {
 			}
 		})
 	}
-	askBoth(w, m, long)
+	probeStaleLeader(w, m, long)
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// The ways to corrupt a file, and the errors that corruption excuses.
+// This file has the ways to corrupt a file, and the errors that corruption justifies.
 
 func isSegment(name string) bool { return path.Dir(name) == cluster.LogDir }
 
-// corrupt changes a file of a member, and records that.
+// corrupt modifies one of a member's files, and records the corruption.
 func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) error) {
 	w := m.W
 	check.Corrupts(m, name)
@@ -37,7 +37,7 @@ func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) erro
 		w.Reach(record.RotInLog)
 	case cluster.OfSnapshots(name):
 		w.Reach(record.RotInSnapshot)
-		readCorrupt(check.CheckerOf(w), m, name, before, m.Disk.FS.KillClone())
+		checkCorruptRead(check.CheckerOf(w), m, name, before, m.Disk.FS.KillClone())
 	case cluster.Twin(name) != "" || name == cluster.SummaryFile:
 		w.Reach(record.RotInFile)
 	default:
@@ -47,8 +47,8 @@ func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) erro
 
 // flip corrupts n bytes of a file. If that is a segment, the member must be running.
 //
-// The last frame looks like a torn write if a power loss also takes its record in the summary. No WAL can tell the two
-// apart, so the kernel has written that record back by then.
+// A corrupt last frame looks like a torn write if a power loss also drops its record in the summary. No WAL can tell
+// the two apart, so flip syncs the summary, as the kernel's writeback would have by then.
 func flip(m *cluster.Member, name string, at int64, n int) {
 	corrupt(m, name, fmt.Sprintf("%d bytes at %d", n, at), func(fs *memfs.FS) error {
 		tail, last := check.LastFrame(fs)
@@ -82,7 +82,7 @@ func remove(m *cluster.Member, names ...string) {
 	}
 }
 
-// CorruptEntry flips a bit of an entry in the WAL of a running member. It reports whether it has found the entry.
+// CorruptEntry flips a bit of an entry in a running member's WAL. It reports whether it found the entry.
 func CorruptEntry(m *cluster.Member, i raft.Index) bool {
 	name, at, n := findEntry(m, i)
 	if n > 0 {
@@ -113,46 +113,46 @@ func LoseTail(m *cluster.Member) {
 func LoseSnapshots(m *cluster.Member) {
 	for _, name := range cluster.Files(m.Disk.FS.KillClone(), cluster.SnapshotsDir) {
 		if strings.HasPrefix(path.Base(name), "snap-") && path.Ext(name) == "" {
-			rotFile(m, name)
+			corruptFile(m, name)
 		}
 	}
 }
 
-// isOfCheckpoint reports whether a file is a complete one of a received checkpoint.
+// isOfCheckpoint reports whether a file is a fully received file of a checkpoint.
 func isOfCheckpoint(name string) bool {
 	return strings.HasPrefix(path.Base(name), "ckpt-") && !strings.HasSuffix(name, ".part")
 }
 
-// readCorrupt checks that the reader of a corrupt snapshot is given a prefix of what it was, and then an error.
-// No other byte may come, because a state machine may act on what it reads before it reads the end.
-func readCorrupt(c *check.Checker, m *cluster.Member, name string, before, now *memfs.FS) {
-	sound, err := check.OpenSnapshots(before)
+// checkCorruptRead checks that reading a corrupt snapshot yields a prefix of the original, and then an error. No wrong
+// byte may be returned, because a state machine may act on what it reads before it reaches the end.
+func checkCorruptRead(c *check.Checker, m *cluster.Member, name string, before, now *memfs.FS) {
+	intact, err := check.OpenSnapshots(before)
 	if err != nil {
 		return
 	}
-	damaged, err := check.OpenSnapshots(now)
+	corrupted, err := check.OpenSnapshots(now)
 	if err != nil {
-		return // this says that something is corrupt
+		return // the corruption was detected
 	}
-	for _, meta := range sound.List(cluster.Group) {
-		want, err := check.ReadSnapshot(sound, meta)
+	for _, meta := range intact.List(cluster.Group) {
+		want, err := check.ReadSnapshot(intact, meta)
 		if err != nil {
 			continue
 		}
-		got, err := check.ReadSnapshot(damaged, meta)
+		got, err := check.ReadSnapshot(corrupted, meta)
 		file := fmt.Sprintf("snap-%016x-%016x-%016x", meta.Group, meta.Index, meta.Term)
 		switch {
 		case !bytes.HasPrefix(want, got):
-			c.W.Fail("Rot", "n%d's snapshot %s is damaged,"+
-				" and who reads it is given other bytes than were written, after %d", m.ID, name, len(got))
+			c.W.Fail("Rot", "n%d's snapshot %s is corrupt,"+
+				" and reading it returns wrong bytes among the first %d", m.ID, name, len(got))
 		case path.Base(name) == file && err == nil:
-			c.W.Fail("Rot", "n%d's snapshot %s is damaged, and can be read as if it were not", m.ID, name)
+			c.W.Fail("Rot", "n%d's snapshot %s is corrupt, but can be read without an error", m.ID, name)
 		}
 	}
 }
 
-// StartsDamaged reports whether a member rightly cannot repair its files: it has no peer, or has lost both its WAL and
-// the summary. Then its operator leaves it down.
+// StartsDamaged reports whether a start failed on corruption that cannot be repaired: the member has no peer, or has
+// lost both its WAL and the summary. Its operator then leaves it down.
 func StartsDamaged(m *cluster.Member, err error) bool {
 	if m.Host != nil || !m.Disk.Rotten || !errors.Is(err, host.ErrCorrupt) {
 		return false

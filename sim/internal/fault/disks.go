@@ -14,47 +14,46 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// diskFault is what is to go wrong on a member's disk.
+// diskFault is the state of fault injection on a member's disk.
 type diskFault struct {
-	readsUntilError int    // zero: no read fails
-	operations      uint64 // at which something could have been ambushed, ever: see ambushDisk
+	readsUntilError int    // zero if no read is to fail
+	operations      uint64 // disk operations so far that could have been ambushed: see ambushDisk
 }
 
 var diskFaults = cluster.NewNote[diskFault]()
 
-// MendDisk lets no more reads fail.
+// MendDisk cancels a pending read error.
 func MendDisk(m *cluster.Member) { diskFaults.Of(m).readsUntilError = 0 }
 
-// harmSlowDisk makes a member's disk slow for a while.
-func harmSlowDisk(w *cluster.World, m *cluster.Member) {
+// injectSlowDisk makes a member's disk slow for a while.
+func injectSlowDisk(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSlowDisk, m)
 	m.Disk.Slow = loop.Pick(w.Rand, 200*time.Millisecond, 2*time.Second, 20*time.Second)
 	m.Disk.SlowUntil = w.Now + loop.Between(w.Rand, 0, 40*time.Second)
 	m.Tell("has a disk that takes up to %v until %v", m.Disk.Slow, m.Disk.SlowUntil)
 }
 
-// harmDisk fails one of the next operations that change a member's disk. If it is of the log, the member must stop
-// for good. If it is of a snapshot that is written or received, it may cost that snapshot, and nothing else.
-func harmDisk(w *cluster.World, m *cluster.Member) {
+// injectDiskError fails one of the next operations that change a member's disk. An error in the log must stop the
+// member. An error in a snapshot being written or received may lose that snapshot, but nothing else.
+func injectDiskError(w *cluster.World, m *cluster.Member) {
 	if m.Up {
 		arm(m, cluster.Strike{In: 1 + w.Rand.IntN(10)})
 	}
 }
 
-// harmRead fails one of the next reads of a member's disk; perhaps a read of its next start. What cannot be read
-// must not be taken for absent: the member stops, or its start fails. A snapshot's stream ends, and another
-// one starts.
-func harmRead(w *cluster.World, m *cluster.Member) {
+// injectReadError fails one of the next reads of a member's disk, possibly during its next start. Unreadable data must
+// not be treated as absent: the member stops, or fails to start. A snapshot stream is aborted and restarted.
+func injectReadError(w *cluster.World, m *cluster.Member) {
 	diskFaults.Of(m).readsUntilError = 1 + w.Rand.IntN(loop.Pick(w.Rand, 1, 4, 20))
 	if m.Up && w.Chance(300) {
 		kill(w, m, cluster.Death{})
 	}
 }
 
-// FailReads sees every operation on a disk that changes nothing, and fails the one that harmRead has chosen.
+// FailReads sees every read-only disk operation, and fails the one that injectReadError has chosen.
 func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	if op == memfs.OpReadAt && !cluster.OfSnapshots(name) {
-		rotRead(m)
+		corruptNextRead(m)
 	}
 	faults := diskFaults.Of(m)
 	if faults.readsUntilError == 0 || op == memfs.OpLock {
@@ -75,7 +74,7 @@ func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	case m.Part == host.PartRest: // the scrubber must not stop the member
 		return syscall.EIO
 	case cluster.OfSnapshots(name) && m.Part != host.PartApplier:
-		w.Reach(record.ReadOfSnapshot) // the stream ends, and the member goes on
+		w.Reach(record.ReadOfSnapshot) // the stream is aborted, and the member keeps running
 		return syscall.EIO
 	default:
 		w.Reach(record.ReadStops)
@@ -84,29 +83,28 @@ func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	return syscall.EIO
 }
 
-// harmFull leaves a disk with little space, or with none. A log that gets no segment stops its member, and a start
-// fails; both for lack of space, and for nothing else. A snapshot that finds no space is given up, and the log
-// is kept. With space all goes on.
-func harmFull(w *cluster.World, m *cluster.Member) {
-	room := w.Rand.Int64N(1 + loop.Pick[int64](w.Rand, 0, 600, 10_000, 100_000))
-	beginFull(m)
-	m.Disk.FS.SetCapacity(max(1, m.Disk.FS.Used()+room))
-	m.Tell("has a disk with room for %d bytes", room)
-	fillNames(m)
+// injectFullDisk leaves a disk with little or no free space. A member that cannot allocate a log segment stops or fails
+// to start, with ENOSPC and no other error. A snapshot that runs out of space is abandoned, and the log is kept.
+// Everything must recover once space is freed.
+func injectFullDisk(w *cluster.World, m *cluster.Member) {
+	free := w.Rand.Int64N(1 + loop.Pick[int64](w.Rand, 0, 600, 10_000, 100_000))
+	markFull(m)
+	m.Disk.FS.SetCapacity(max(1, m.Disk.FS.Used()+free))
+	m.Tell("has a disk with room for %d bytes", free)
+	exhaustInodes(m)
 	fillEmbedded(m)
 	freeSpaceLater(m)
 }
 
-// beginFull records that a disk has little space from now on.
-func beginFull(m *cluster.Member) {
+// markFull records that a disk is now short of space.
+func markFull(m *cluster.Member) {
 	m.W.Report.Full++
 	m.W.Strikes(plan.FaultFull, m)
 	m.Disk.Full++
 	m.Disk.IsFull = true
 }
 
-// freeSpaceLater frees space on a full disk after a while; or never, and then the disk has space when everything is
-// mended.
+// freeSpaceLater usually frees space on a full disk after a while. Otherwise it stays full until all faults are healed.
 func freeSpaceLater(m *cluster.Member) {
 	w := m.W
 	if w.Chance(300) {
@@ -134,18 +132,18 @@ func ExcusedByRoom(m *cluster.Member, err error) bool {
 	return true
 }
 
-// LacksRoom reports whether an error says that the disk is full, and whether that is true. It is also true if the
-// disk was full while this process ran: the process's shard hears of the error later.
+// LacksRoom reports whether err is ENOSPC and the disk is indeed full. It also counts if the disk was full earlier in
+// this process, because the shard learns of the error with a delay.
 func LacksRoom(m *cluster.Member, err error) bool {
 	return (m.Disk.IsFull || m.Disk.WasFull == m.Incarnation) && errors.Is(err, syscall.ENOSPC)
 }
 
-// fillNames sometimes leaves a full disk without space for names, for some seconds.
+// exhaustInodes sometimes leaves a full disk without space for directory entries, for a few seconds.
 //
-// A disk may have space for bytes and none for names: no inode is left, or a directory needs another block. Then no
-// file or directory can be made or renamed, and what was changed in a directory cannot be synced. This does not last,
-// because a member that cannot start meets nothing else.
-func fillNames(m *cluster.Member) {
+// A disk may have space for data but not for names: it is out of inodes, or a directory needs another block. Then
+// nothing can be created or renamed, and directory changes cannot be synced. The fault is brief, because a member that
+// cannot start exercises nothing else.
+func exhaustInodes(m *cluster.Member) {
 	w, full := m.W, m.Disk.Full
 	w.With(w.Stream(plan.OfNames, uint64(m.ID), uint64(full)), func() {
 		if m.Disk.NoNames = w.Chance(300); !m.Disk.NoNames {
@@ -160,19 +158,18 @@ func fillNames(m *cluster.Member) {
 	})
 }
 
-// FailNames sees every operation that changes a disk, and fails those that need space for names where there is
-// none.
+// FailNames sees every operation that changes a disk, and fails directory operations while Disk.NoNames is set.
 func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 	if !m.Disk.NoNames || !m.W.Chaos {
 		return nil
 	}
-	at, ok := needNames[op]
+	at, ok := directoryOps[op]
 	if !ok {
 		return nil
 	}
 	if op == memfs.OpMkdirAll {
 		if _, err := m.Disk.FS.KillClone().List(name); err == nil {
-			return nil // the directory is there
+			return nil // the directory already exists
 		}
 	}
 	m.Tell("the disk has no room to %v %s", op, name)
@@ -181,8 +178,8 @@ func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 	return syscall.ENOSPC
 }
 
-// needNames has the operations that need space for names, and what is reached when they fail.
-var needNames = map[memfs.Op]record.State{
+// directoryOps maps the operations that need space in a directory to the coverage state that their failure reaches.
+var directoryOps = map[memfs.Op]record.State{
 	memfs.OpCreate:   record.FullCreate,
 	memfs.OpRename:   record.FullRename,
 	memfs.OpSyncDir:  record.FullSyncDir,

@@ -1,36 +1,36 @@
-// Package fault lets things go wrong while a run lasts.
+// Package fault injects faults into a run.
 //
-// A fault has a harm: the function by which it strikes a member. The table harms has all of them, and is the place
-// to begin reading. Who calls them, and when?
+// Each fault has an injector: the function that applies it to a member. Start reading at the table injectors in
+// harms.go, which lists them all. They are called by:
 //
-//   - The nemesis, now and then (nemesis.go): it draws a fault and a victim.
-//   - Ambushes (ambush.go): they wait for something that is rare or soon over, such as a log that is truncated,
-//     and strike there.
-//   - The options of a run, which can add a fault at any moment (AddFaults).
+//   - The nemesis (nemesis.go), which periodically draws a fault and a victim.
+//   - Ambushes (ambush.go), which wait for a rare or brief state, such as a log truncation, and inject a fault there.
+//   - The run's options, which can add a fault at any time (AddFaults).
 //
-// Some things go wrong only in an order that chance alone does not find. They have files of their own: attacks on
-// leases (leases.go), messages that are late by just so much (late.go, handover.go), and the plot (plot.go).
+// Some bugs need a sequence of faults that random injection does not find. These sequences have their own files:
+// attacks on leases (leases.go), precisely delayed messages (late.go, handover.go), and the plot, in which a wiped
+// member is partitioned with lagging ones (plot.go).
 //
-// # What a fault must keep to
+// # Rules for faults
 //
-// World.Chaos says that things may go wrong. It ends with World.EndFaults, and nothing may strike after that: what
-// is done later has to look (the function later does). What a fault has left on a member or a link is undone then
-// by operator.Mend and Network.Mend; if these do not know of it, by a hook in Hooks.Mended.
+// World.Chaos is true during the fault phase. World.EndFaults ends it, and no fault may be injected after that, so
+// delayed actions must check it, as the function later does. operator.Mend and Network.Mend then undo a fault's effects
+// on members and links. Effects that they do not know need a hook in Hooks.Mended.
 //
-// All that is random is drawn from World.Rand, and each turn of the nemesis and each ambush has a source of its
-// own. So people and Shrink can leave a single one out (World.LeavesOut says which), and the rest of the run stays
-// as it is. A harm tells World.Strikes that it strikes, which counts for coverage.
+// All randomness comes from World.Rand, and each nemesis turn and each ambush has its own source. So users and Shrink
+// can omit a single fault (see World.LeavesOut) without changing the rest of the run. An injector calls World.Strikes,
+// which counts the fault for coverage.
 //
 // # To add a fault
 //
 //  1. In sim/plan/faults.go, at the end of each list: a constant before FaultNone, a row with its name and meaning
 //     in KindsOfFaults, with the source ofItself, and the constant in FaultsOfMembers.
-//  2. In this package: a function harm..., in the file of its subject, and its row in harms.
-//  3. In sim/api.go: the constant's other name.
+//  2. In this package: a function inject..., in the file for its subject, and its row in injectors.
+//  3. In sim/api.go: an alias for the constant.
 //
-// This is all of a fault that loses the next three messages to a member:
+// This is a complete fault that drops the next three messages to a member:
 //
-//	func harmDeaf(w *cluster.World, m *cluster.Member) {
+//	func injectDeaf(w *cluster.World, m *cluster.Member) {
 //		w.Strikes(plan.FaultDeaf, m)
 //		left := 3
 //		w.Hooks.Loses = append(w.Hooks.Loses,
@@ -43,12 +43,11 @@
 //			})
 //	}
 //
-// What it must see, it sees by a hook that it adds to the run when it strikes (cluster.Hooks has the list of
-// moments). What it must remember is in a variable of that hook. A fault that looks for its moment by itself, as
-// ambushes do, has its hook in whole/wiring.go, last in its list; and what it remembers of a member or of a run is a
-// note (cluster.NewNote).
+// To observe the run, an injector adds a hook when it is called (cluster.Hooks lists them), and keeps its state in that
+// closure. A fault that picks its own moment, as ambushes do, has its hook in whole/wiring.go, last in its list, and
+// keeps its state in a note on a member or the run (cluster.NewNote).
 //
-// TestSteps says which of these steps was forgotten. The seeds that draw the new fault have other traces then, and
-// no others: TestSeeds says how to store them. The values of FaultNone and AllFaults change, and the length of
-// Coverage.Pairs: .ci/api asks for their lines in .ci/api-exceptions.
+// TestSteps reports which of these steps is missing. The traces of the seeds that draw the new fault change, and no
+// others: TestSeeds explains how to update them. The values of FaultNone and AllFaults change, and so does the length
+// of Coverage.Pairs: .ci/api requires lines for them in .ci/api-exceptions.
 package fault

@@ -8,29 +8,26 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// embeddedFault is what is to go wrong on the disks of an embedder's state machines, in a run.
+// embeddedFault is a run's pending faults for the disks of an embedder's state machines.
 type embeddedFault struct {
-	callsUntilFull map[string]int // by the name of the call; zero: none of these finds its disk full
-	rotsAtStart    int            // disks that are to be corrupted before a state machine reads them
+	callsUntilFull map[string]int // by method name: calls until the disk fills up; zero if never
+	rotsAtStart    int            // disks to corrupt before a state machine starts on them
 	rots           uint64
 }
 
 var embeddedFaults = cluster.NewNote[embeddedFault]()
 
-// BeginEmbedder has the disks of some embedded state machines fill up or become corrupt, beside those that the nemesis
-// chooses.
+// BeginEmbedder schedules full disks and corruption for embedded state machines, in addition to the nemesis's faults.
 //
-// An embedder's state machine may keep its state on a disk of its own. That disk fills up when its member's disk does,
-// and it becomes corrupt. With FaultFull the state machine must return an error that wraps the disk's (syscall.ENOSPC)
-// from whatever was called. With FaultRot, if it says FindsRot, it must return an error when it reads what it has not
-// written, or go on from an earlier index up to which all is intact. A machine that has noticed nothing by the end
-// is started once more on what it has, apart from the cluster, and must reply to all later commands as the others
-// did.
+// An embedder's state machine may keep its state on its own disk. That disk fills up when its member's disk does, and
+// can be corrupted. With FaultFull, whichever method was called must return an error that wraps the disk's
+// syscall.ENOSPC. With FaultRot, a state machine that sets FindsRot must return an error when it reads corrupt data, or
+// resume from an earlier index up to which its state is intact. One that has detected nothing by the end is restarted
+// on its disk, outside the cluster, and must respond to all later commands as the others did.
 //
-// The member's operator frees space, and empties the disk if the state machine says that it is corrupt. What was there
-// comes back from the member's own snapshot and log. No other member is needed for that, so any state machine may be
-// struck, whatever state the other members are in. If the state machine is a balsa.SoleKeeper, there may be no copy on
-// its member. Then it may only be struck if the others have theirs.
+// The operator frees space, and wipes the disk if the state machine reports corruption. The state is rebuilt from the
+// member's own snapshot and log. That needs no other member, so any state machine may be hit, whatever state the others
+// are in. A balsa.SoleKeeper may have no other copy on its member, so it is hit only if the other members have theirs.
 func BeginEmbedder(w *cluster.World) {
 	can := plan.Faults(0)
 	if w.Embedder != nil {
@@ -49,7 +46,7 @@ func BeginEmbedder(w *cluster.World) {
 	}
 }
 
-// fillEmbedded leaves the disk of a member's state machine with little space, or with none.
+// fillEmbedded leaves the disk of a member's state machine with little or no free space.
 func fillEmbedded(m *cluster.Member) {
 	w := m.W
 	if w.Embedder == nil {
@@ -57,22 +54,22 @@ func fillEmbedded(m *cluster.Member) {
 	}
 	w.With(w.Stream(plan.OfEmbeddedRoom, uint64(m.ID), uint64(w.Report.Full)), func() {
 		limitEmbedded(m, w.Rand.Int64N(1+loop.Pick[int64](w.Rand, 0, 0, 50, 300, 3000)))
-		if w.Chance(300) { // then the member's own disk is another one, and has space
+		if w.Chance(300) { // the member's own data is on a separate disk, which has space
 			m.Disk.NoNames = false
 			m.Disk.FS.SetCapacity(0)
 		}
 	})
 }
 
-// limitEmbedded leaves the disk of a member's state machine with so much space. If there is none, there is a little
-// after a while: a state machine that can do nothing meets nothing else.
-func limitEmbedded(m *cluster.Member, room int64) {
+// limitEmbedded limits the free space on the disk of a member's state machine. If it is zero, a little is freed after a
+// while: a state machine that can do nothing exercises nothing else.
+func limitEmbedded(m *cluster.Member, free int64) {
 	w, full := m.W, m.Disk.Full
-	if !w.Embedder.Limit(m, room) {
+	if !w.Embedder.Limit(m, free) {
 		return
 	}
-	m.Tell("has room for %d bytes on its machine's disk", room)
-	if room > 0 {
+	m.Tell("has room for %d bytes on its machine's disk", free)
+	if free > 0 {
 		return
 	}
 	w.After(loop.Between(w.Rand, 0, loop.Pick(w.Rand, 5*time.Second, 30*time.Second)), func() {
@@ -82,8 +79,8 @@ func limitEmbedded(m *cluster.Member, room int64) {
 	})
 }
 
-// CallsEmbedded perhaps fills the disk of a state machine that is about to be called. A state machine seldom writes at
-// a moment that chance alone chooses.
+// CallsEmbedded may fill the disk of a state machine that is about to be called. A randomly timed fault seldom
+// coincides with a write.
 func CallsEmbedded(w *cluster.World, m *cluster.Member, what string) {
 	calls := embeddedFaults.Of(w).callsUntilFull
 	if !w.Chaos || calls[what] == 0 || m.Disk.IsFull {
@@ -91,23 +88,23 @@ func CallsEmbedded(w *cluster.World, m *cluster.Member, what string) {
 	}
 	if calls[what]--; calls[what] == 0 {
 		w.With(w.Stream(plan.OfEmbeddedCall, uint64(m.ID), uint64(w.Report.Full)), func() {
-			beginFull(m)
+			markFull(m)
 			limitEmbedded(m, w.Rand.Int64N(1+loop.Pick[int64](w.Rand, 0, 100)))
 			freeSpaceLater(m)
 		})
 	}
 }
 
-// StartsEmbedded perhaps corrupts the disk on which a state machine is about to start.
+// StartsEmbedded may corrupt the disk on which a state machine is about to start.
 func StartsEmbedded(w *cluster.World, m *cluster.Member) {
-	if faults := embeddedFaults.Of(w); faults.rotsAtStart > 0 && rotEmbedded(w, m) {
+	if faults := embeddedFaults.Of(w); faults.rotsAtStart > 0 && corruptEmbedded(w, m) {
 		faults.rotsAtStart--
 	}
 }
 
-// rotEmbedded corrupts the disk of a member's state machine, and perhaps has a member that runs start again. It reports
-// whether there was something on the disk.
-func rotEmbedded(w *cluster.World, m *cluster.Member) (yes bool) {
+// corruptEmbedded corrupts the disk of a member's state machine, and may restart the member. It reports whether there
+// was anything to corrupt.
+func corruptEmbedded(w *cluster.World, m *cluster.Member) (corrupted bool) {
 	if w.Embedder == nil || !w.Chaos || m.Shelf != nil || cluster.KeepAlone(w) && !MayLose(w, m) {
 		return false
 	}
@@ -115,7 +112,7 @@ func rotEmbedded(w *cluster.World, m *cluster.Member) (yes bool) {
 	faults.rots++
 	w.With(w.Stream(plan.OfEmbeddedRot, uint64(m.ID), faults.rots), func() {
 		what := w.Embedder.Rot(m)
-		if yes = what != ""; !yes {
+		if corrupted = what != ""; !corrupted {
 			return
 		}
 		w.Report.Rots++
@@ -125,11 +122,10 @@ func rotEmbedded(w *cluster.World, m *cluster.Member) (yes bool) {
 			kill(w, m, cluster.Death{Power: w.Chance(500), Keep: 1})
 		}
 	})
-	return yes
+	return corrupted
 }
 
-// EmbeddedSaysDamaged reports whether a member's state machine has said that its disk is corrupt, and whether that is
-// true.
+// EmbeddedSaysDamaged reports whether a member's state machine has correctly reported corruption on its disk.
 func EmbeddedSaysDamaged(m *cluster.Member, _ error) bool {
 	return m.W.Embedder != nil && m.W.Embedder.IsDamaged(m)
 }

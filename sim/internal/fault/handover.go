@@ -12,28 +12,28 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Faults around a leadership transfer. A leader transfers leadership by asking its target to stand for election
-// (raft.TimeoutNow). The worst moment for the target to hear of it is just after the leader has given up, and goes on:
-// the target has followed it again meanwhile. By chance alone the request is rarely late by so much and no more.
+// Faults around a leadership transfer, in which the leader tells its target to campaign (raft.TimeoutNow). The worst
+// time for that message to arrive is just after the leader has aborted the transfer and the target has followed it
+// again. A random delay is rarely that precise.
 
-// handover is what is to become of requests to stand for election, in a run.
-type handover struct {
-	lateUntil   time.Duration // the next request that is sent before is kept back
-	lateExactly bool          // and arrives just when its sender has given up
-	promptUntil time.Duration // a request that is sent before is left alone
+// transferFault is a run's pending faults for TimeoutNow messages.
+type transferFault struct {
+	lateUntil   time.Duration // the next TimeoutNow sent before then is withheld
+	lateExactly bool          // and arrives just when its sender aborts the transfer
+	promptUntil time.Duration // a TimeoutNow sent before then is left alone
 
-	gaveUp func(*cluster.Member) // delivers what is kept back when a leader has given up; may be nil
+	onAbort func(*cluster.Member) // delivers the withheld message when a leader aborts; may be nil
 }
 
-var handovers = cluster.NewNote[handover]()
+var transferFaults = cluster.NewNote[transferFault]()
 
-// handOverLate asks a leader to transfer leadership, and lets the target hear of it late: some time after the leader
-// has given up, or exactly then.
-func handOverLate(w *cluster.World, m *cluster.Member, exactly bool) {
+// transferLate starts a leadership transfer, and delays its TimeoutNow until the leader aborts the transfer: exactly
+// then, or some time after.
+func transferLate(w *cluster.World, m *cluster.Member, exactly bool) {
 	cfg := m.Group.Status().Configuration
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if o := w.Members[i]; o != m && o.Up && !o.Paused() && cfg.IsVoter(o.ID) {
-			h := handovers.Of(w)
+			h := transferFaults.Of(w)
 			h.lateUntil, h.lateExactly = w.Now+w.Knobs.ElectionTimeout(), exactly
 			operator.Transfer(m, o.ID)
 			return
@@ -41,44 +41,44 @@ func handOverLate(w *cluster.World, m *cluster.Member, exactly bool) {
 	}
 }
 
-// KeepsRequest perhaps keeps back a request to stand for election.
-func KeepsRequest(m *cluster.Member, to raft.NodeID, p cluster.Packet, msg raft.Message) (is cluster.Fate) {
+// KeepsRequest may withhold a TimeoutNow.
+func KeepsRequest(m *cluster.Member, to raft.NodeID, p cluster.Packet, msg raft.Message) (fate cluster.Fate) {
 	w := m.W
-	if _, ok := msg.(raft.TimeoutNow); ok && w.Now >= handovers.Of(w).promptUntil {
+	if _, ok := msg.(raft.TimeoutNow); ok && w.Now >= transferFaults.Of(w).promptUntil {
 		w.Apart(func() {
-			if keepsRequest(w, m, to, p.Bytes) {
-				is = cluster.IsGone
+			if withholdTimeoutNow(w, m, to, p.Bytes) {
+				fate = cluster.IsGone
 			}
 		})
 	}
-	return is
+	return fate
 }
 
-func keepsRequest(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) bool {
-	h := handovers.Of(w)
+func withholdTimeoutNow(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) bool {
+	h := transferFaults.Of(w)
 	if !w.Chaos || !w.Knobs.Faults.Has(plan.FaultUsurp) || !w.Chance(400) && w.Now >= h.lateUntil {
 		return false
 	}
 	h.lateUntil = 0
 	if h.lateExactly {
 		h.lateExactly = false
-		deliverWhenGivenUp(w, from, to, b)
+		deliverOnAbort(w, from, to, b)
 	} else {
 		deliverLate(w, from, to, b)
 	}
 	return true
 }
 
-// patience is for how long a leader tries to transfer leadership before it gives up, by the clock that it has now.
-func patience(m *cluster.Member) time.Duration {
+// transferTimeout returns how long a leader waits before it aborts a leadership transfer, at its current clock rate.
+func transferTimeout(m *cluster.Member) time.Duration {
 	return time.Duration(m.W.Knobs.Raft.ElectionTicks) * plan.Tick * 1000 / time.Duration(m.Rate)
 }
 
-// deliverLate delivers a request to stand for election some time after its sender has given up. The sender hears
-// nothing of the election, and is asked for reads.
+// deliverLate delivers a TimeoutNow some time after its sender has aborted the transfer. The sender hears nothing of
+// the election, and receives reads.
 func deliverLate(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) {
 	n, c := w.Network, client.ClientsOf(w)
-	delay := patience(from) + loop.Between(w.Rand, 0, patience(from)/2)
+	delay := transferTimeout(from) + loop.Between(w.Rand, 0, transferTimeout(from)/2)
 	if w.Chance(500) { // otherwise new entries would show that the target's log is too short
 		c.KeepQuiet(w.Now + delay)
 	}
@@ -90,19 +90,19 @@ func deliverLate(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byt
 		}
 		n.Arrive(p, to)
 		if m := w.Member(p.From); m.Up && m.Group.Status().Role == raft.Leader {
-			deafen(n, m)
-			long := w.Knobs.ElectionTimeout()
-			mendAfter(w, loop.Between(w.Rand, 0, long))
-			askBoth(w, m, long/4)
+			cutInbound(n, m)
+			timeout := w.Knobs.ElectionTimeout()
+			mendAfter(w, loop.Between(w.Rand, 0, timeout))
+			probeStaleLeader(w, m, timeout/4)
 		}
 	})
 }
 
-// deliverWhenGivenUp delivers a request to stand for election just after its sender has given up.
-func deliverWhenGivenUp(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) {
+// deliverOnAbort delivers a TimeoutNow just after its sender has aborted the transfer.
+func deliverOnAbort(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) {
 	n, p, incarnation := w.Network, w.Network.PacketOf(from, b), from.Incarnation
 	w.Tell("n%d is asked to stand for election, and hears of it when n%d has given up", to, from.ID)
-	handovers.Of(w).gaveUp = func(m *cluster.Member) {
+	transferFaults.Of(w).onAbort = func(m *cluster.Member) {
 		if m != from || !m.Up || m.Incarnation != incarnation {
 			return
 		}
@@ -111,28 +111,27 @@ func deliverWhenGivenUp(w *cluster.World, from *cluster.Member, to raft.NodeID, 
 		w.After(loop.Between(w.Rand, 0, cluster.LatencyAttack), func() {
 			if w.Chaos {
 				n.Arrive(p, to)
-				deafen(n, m)
-				n.QuickUntil = w.Now + attackLasts(w)
-				mendAfter(w, attackLasts(w))
+				cutInbound(n, m)
+				n.QuickUntil = w.Now + attackDuration(w)
+				mendAfter(w, attackDuration(w))
 			}
 		})
 	}
 }
 
-// leaderGaveUp records that a leader has abandoned a leadership transfer.
-func leaderGaveUp(m *cluster.Member) {
-	h := handovers.Of(m.W)
-	if deliver := h.gaveUp; deliver != nil && m.W.Chaos {
-		h.gaveUp = nil
+// transferEnded delivers the withheld TimeoutNow, if any, when a leader aborts a leadership transfer.
+func transferEnded(m *cluster.Member) {
+	h := transferFaults.Of(m.W)
+	if deliver := h.onAbort; deliver != nil && m.W.Chaos {
+		h.onAbort = nil
 		m.W.Apart(func() { deliver(m) })
 	}
 }
 
-// HandsOver records that a leader asks another member to stand for election. Sometimes the leader hears nothing
-// more.
+// HandsOver sometimes cuts all links to a leader that has just sent a TimeoutNow.
 func HandsOver(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
 	w := m.W
-	if _, ok := msg.(raft.TimeoutNow); !ok || w.Now < handovers.Of(w).promptUntil {
+	if _, ok := msg.(raft.TimeoutNow); !ok || w.Now < transferFaults.Of(w).promptUntil {
 		return
 	}
 	w.Apart(func() {
@@ -142,9 +141,9 @@ func HandsOver(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
 		w.Report.Usurpations++
 		w.Strikes(plan.FaultUsurp, m)
 		w.Tell("n%d is to hear nothing of who follows it", m.ID)
-		deafen(w.Network, m)
-		long := w.Knobs.ElectionTimeout()
-		mendAfter(w, loop.Between(w.Rand, 0, long))
-		askBoth(w, m, long/4)
+		cutInbound(w.Network, m)
+		timeout := w.Knobs.ElectionTimeout()
+		mendAfter(w, loop.Between(w.Rand, 0, timeout))
+		probeStaleLeader(w, m, timeout/4)
 	})
 }

@@ -5,42 +5,42 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// harms has, for each fault that strikes a member, what it does to that member.
-var harms = map[plan.Faults]func(w *cluster.World, m *cluster.Member){
+// injectors maps each fault that targets a member to the function that injects it.
+var injectors = map[plan.Faults]func(w *cluster.World, m *cluster.Member){
 	// Processes: process.go.
-	plan.FaultPower:       harmPower,
-	plan.FaultKill:        harmKill,
-	plan.FaultBlackout:    harmBlackout,
-	plan.FaultPause:       harmPause,
-	plan.FaultSlowMachine: harmMachine,
+	plan.FaultPower:       injectPowerLoss,
+	plan.FaultKill:        injectKill,
+	plan.FaultBlackout:    injectBlackout,
+	plan.FaultPause:       injectPause,
+	plan.FaultSlowMachine: injectSlowMachine,
 
 	// Clocks: clocks.go.
-	plan.FaultClock: harmClock,
-	plan.FaultJump:  harmJump,
+	plan.FaultClock: injectClockDrift,
+	plan.FaultJump:  injectClockJump,
 
 	// Links: links.go and shapes.go.
-	plan.FaultPartition: harmPartition,
-	plan.FaultCut:       harmCut,
-	plan.FaultRumour:    harmRumour,
+	plan.FaultPartition: injectPartition,
+	plan.FaultCut:       injectCut,
+	plan.FaultRumour:    injectUnreachable,
 	plan.FaultDuplicate: func(w *cluster.World, m *cluster.Member) { w.Network.Echo(m.ID) },
-	plan.FaultFlap:      harmFlap,
-	plan.FaultSwizzle:   harmSwizzle,
-	plan.FaultSlowLink:  harmSlowLink,
-	plan.FaultBridge:    harmBridge,
-	plan.FaultRing:      harmRing,
+	plan.FaultFlap:      injectFlap,
+	plan.FaultSwizzle:   injectSwizzle,
+	plan.FaultSlowLink:  injectSlowLink,
+	plan.FaultBridge:    injectBridge,
+	plan.FaultRing:      injectRing,
 
 	// Disks: disks.go, stall.go and rot.go.
-	plan.FaultSlowDisk:  harmSlowDisk,
-	plan.FaultDiskError: harmDisk,
-	plan.FaultReadError: harmRead,
-	plan.FaultFull:      harmFull,
-	plan.FaultStall:     harmStall,
-	plan.FaultRot:       harmRot,
+	plan.FaultSlowDisk:  injectSlowDisk,
+	plan.FaultDiskError: injectDiskError,
+	plan.FaultReadError: injectReadError,
+	plan.FaultFull:      injectFullDisk,
+	plan.FaultStall:     injectStall,
+	plan.FaultRot:       injectCorruption,
 
-	// What the cluster's operator does, and who leads: operator.go and usurp.go.
-	plan.FaultMembers:  harmMembers,
-	plan.FaultWipe:     harmWipe,
-	plan.FaultRecycle:  harmRecycle,
-	plan.FaultTransfer: harmTransfer,
-	plan.FaultUsurp:    harmUsurp,
+	// Operator actions and leadership: operator.go and usurp.go.
+	plan.FaultMembers:  injectMembershipChange,
+	plan.FaultWipe:     injectWipe,
+	plan.FaultRecycle:  injectRecycle,
+	plan.FaultTransfer: injectTransfer,
+	plan.FaultUsurp:    injectStaleLeader,
 }

@@ -10,26 +10,26 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestSteps: each fault has all that doc.go lists for a new one.
+// TestSteps checks that each fault has everything that doc.go lists for a new one.
 func TestSteps(t *testing.T) {
 	if plan.Faults(1)<<plan.FaultKinds != plan.FaultNone {
 		t.Fatal("sim/plan/faults.go: each constant needs a row in KindsOfFaults, in the same order")
 	}
-	// These have no harm: the network loses, delays and reorders messages, and a loss of power tears sectors.
-	const noHarm = plan.FaultLoss | plan.FaultDelay | plan.FaultReorder | plan.FaultTear
+	// These have no injector: the network drops, delays and reorders messages, and a power loss tears sectors.
+	const noInjector = plan.FaultLoss | plan.FaultDelay | plan.FaultReorder | plan.FaultTear
 	for f := plan.FaultPower; f < plan.FaultNone; f <<= 1 {
-		if noHarm.Has(f) {
+		if noInjector.Has(f) {
 			continue
 		}
-		if harms[f] == nil {
-			t.Errorf("harms.go: %v has no row in harms", f)
+		if injectors[f] == nil {
+			t.Errorf("harms.go: %v has no row in injectors", f)
 		}
 		if !slices.Contains(plan.FaultsOfMembers, f) {
-			t.Errorf("sim/plan/faults.go: %v is not in FaultsOfMembers, so it never strikes", f)
+			t.Errorf("sim/plan/faults.go: %v is not in FaultsOfMembers, so it is never injected", f)
 		}
 	}
-	if len(harms) != len(plan.FaultsOfMembers) {
-		t.Errorf("%d faults strike members, and %d can be chosen", len(harms), len(plan.FaultsOfMembers))
+	if len(injectors) != len(plan.FaultsOfMembers) {
+		t.Errorf("%d faults have an injector, but FaultsOfMembers lists %d", len(injectors), len(plan.FaultsOfMembers))
 	}
 
 	faults, err := os.ReadFile("../../plan/faults.go")
@@ -46,7 +46,7 @@ func TestSteps(t *testing.T) {
 	}
 	for _, c := range constants {
 		if name := string(c[1]); !strings.Contains(string(api), "\t"+name+" = plan."+name+"\n") {
-			t.Errorf("sim/api.go: %s has no other name there", name)
+			t.Errorf("sim/api.go: %s has no alias there", name)
 		}
 	}
 }

@@ -11,12 +11,11 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// AttackJointLease sometimes attacks a leader for its lease when its configuration has become joint.
+// AttackJointLease sometimes attacks the lease of a leader that has just entered a joint configuration.
 //
-// A leader that has just started to replace voters may hear a majority of the new voters, and those may be less than
-// a majority of the old ones. The other old voters have not heard of the change, and elect another leader as soon
-// as their promises have ended. So the leader is left alone with as few members as are a majority of the new
-// voters.
+// A leader that has just started to replace voters may reach a majority of the new voters that is a minority of the old
+// ones. The other old voters do not know of the change, and elect a new leader as soon as their promises expire. So the
+// leader is partitioned with a minimal majority of the new voters.
 func AttackJointLease(m *cluster.Member, s raft.Status) {
 	w, attack := m.W, leaseAttacks.Of(m)
 	if !s.Configuration.Joint() || s.Role != raft.Leader || attack.jointAt == s.Configuration.Index {
@@ -40,12 +39,12 @@ func AttackJointLease(m *cluster.Member, s raft.Status) {
 		beginAttack(w, d, m)
 		w.Tell("n%d is besieged for its lease in a joint configuration", m.ID)
 		w.Reach(record.JointLeaseAttacked)
-		Nemeses.Of(w).undisturbedUntil = w.Now + attackLasts(w)
+		Nemeses.Of(w).undisturbedUntil = w.Now + attackDuration(w)
 		setClocks(w, m, true)
 		w.Network.CutBetween(side)
-		w.Network.SeveredAt = w.Now // the change is on its way to members that are not to hear of it
-		w.Network.QuickUntil = w.Now + attackLasts(w)
-		mendAfter(w, attackLasts(w))
+		w.Network.SeveredAt = w.Now // drops the change that is in flight to the other side
+		w.Network.QuickUntil = w.Now + attackDuration(w)
+		mendAfter(w, attackDuration(w))
 		for _, o := range w.Members {
 			if !side[o.ID] {
 				w.After(loop.Between(w.Rand, 0, 2*cluster.LatencyAttack), func() { w.Network.Rumour(o, m.ID) })
@@ -54,8 +53,8 @@ func AttackJointLease(m *cluster.Member, s raft.Status) {
 	})
 }
 
-// newMajority returns m with as few others as are a majority of the new voters; nil if the rest are no majority of
-// the old voters.
+// newMajority returns a minimal majority of the new voters, together with m. It returns nil unless the rest are a
+// majority of the old voters.
 func newMajority(w *cluster.World, m *cluster.Member, cfg raft.Configuration) map[raft.NodeID]bool {
 	side := map[raft.NodeID]bool{m.ID: true}
 	newVoters := raft.Configuration{Members: make([]raft.Member, len(cfg.Members))}
@@ -64,7 +63,7 @@ func newMajority(w *cluster.World, m *cluster.Member, cfg raft.Configuration) ma
 		newVoters.Members[i] = o
 	}
 	onSide := func(id raft.NodeID) bool { return side[id] && w.Member(id).Up && !w.Member(id).Paused() }
-	for _, wasVoter := range []bool{false, true} { // voters that were none before come first
+	for _, wasVoter := range []bool{false, true} { // prefer voters that are new
 		for _, o := range cfg.Members {
 			if o.Suffrage == raft.Voter && (o.Old == raft.Voter) == wasVoter && !cluster.Enough(newVoters, onSide) {
 				side[o.ID] = true
@@ -84,8 +83,8 @@ func newMajority(w *cluster.World, m *cluster.Member, cfg raft.Configuration) ma
 	return side
 }
 
-// replaceVoter has a spare server replace a voter, in one step, so that the configuration becomes joint.
-// It reports whether the leader m is asked for that.
+// replaceVoter replaces a voter with a spare server in one change, so that the configuration becomes joint. It reports
+// whether it requested that from the leader m.
 func replaceVoter(w *cluster.World, m *cluster.Member) bool {
 	s := m.Group.Status()
 	if !w.Knobs.Faults.Has(plan.FaultMembers) || len(operator.Lost(w)) > 0 {
@@ -106,7 +105,7 @@ func replaceVoter(w *cluster.World, m *cluster.Member) bool {
 		want = slices.DeleteFunc(want, func(o raft.Member) bool { return o.ID == leaves })
 		operator.Install(spare)
 		leaseAttacks.Of(m).replaces = true
-		w.Network.QuickUntil = w.Now + attackLasts(w)
+		w.Network.QuickUntil = w.Now + attackDuration(w)
 		operator.WishFor(m, append(want, raft.Member{ID: spare.ID, Suffrage: raft.Voter}), false, 0)
 		return true
 	}

@@ -12,35 +12,35 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Attacks on leases. If a rule of leases is broken, that shows only while a leader of before counts on its lease,
-// and others lead and have committed something. This lasts for a part of a promise's time, with clocks that are as
-// bad as they may be, so chance alone seldom finds it. While an attack goes on, the network is quick and loses
-// nothing by itself, and the deposed leader is asked for reads at the very moment at which the others commit.
+// Attacks on leases. A lease bug shows only while a deposed leader relies on its lease after a new leader has committed
+// an entry. That window is a fraction of the promise duration, and needs worst-case clock drift, so random faults
+// seldom hit it. During an attack the network is fast and drops nothing at random, and the deposed leader receives
+// reads at the very moment when the others commit.
 //
-// This file has the attacks that only cut links and change the speed of clocks. Two kinds have files of their own:
-// attacks with clocks that jump (leasejump.go), and attacks in a joint configuration (leasejoint.go).
+// This file has the attacks that only cut links and change clock rates. Attacks with clock jumps are in leasejump.go,
+// and those in a joint configuration in leasejoint.go.
 
-// leaseAttack is a process's part in these attacks.
+// leaseAttack is a process's state in these attacks.
 type leaseAttack struct {
-	mayJump    time.Duration   // from then on its clock may jump once, as far as leases bear; zero: it may not
-	askedIn    raft.Term       // the last term of the others in which it was asked for reads under its lease
-	follower   *cluster.Member // that is cut off with it; may be nil
-	oversleeps bool            // its machine is to wake up when others have committed something
-	unheardBy  *cluster.Member // that hears of its election only when others have committed something; may be nil
-	jointAt    raft.Index      // of its last joint configuration
-	replaces   bool            // it is to be attacked in the next joint configuration
+	mayJump        time.Duration   // from then on its clock may jump once, within the drift bound; zero if not
+	probedTerm     raft.Term       // the last new leader's term in which it was sent lease reads
+	follower       *cluster.Member // the follower partitioned with it; may be nil
+	resumeOnCommit bool            // its suspended host resumes when a new leader has committed an entry
+	unaware        *cluster.Member // learns of its election only after a newer leader commits; may be nil
+	jointAt        raft.Index      // the index of its last joint configuration
+	replaces       bool            // it will be attacked in its next joint configuration
 }
 
 var leaseAttacks = cluster.NewProcessNote[leaseAttack]()
 
-// LeaseAttacks has leaders attacked for their leases now and then.
+// LeaseAttacks periodically attacks the leader's lease.
 func LeaseAttacks(w *cluster.World) {
 	if w.Knobs.Leases.Promise == 0 || !w.Knobs.Drawn.Has(plan.FaultUsurp) {
 		return
 	}
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfLeaseAttacks, uint64(d.Number), 0), func() {
-		w.After(loop.Between(w.Rand, 0, 3*attackLasts(w)/2), func() {
+		w.After(loop.Between(w.Rand, 0, 3*attackDuration(w)/2), func() {
 			if w.Chaos {
 				if w.Knobs.Faults.Has(plan.FaultUsurp) && !w.LeavesOut(d) {
 					attackLease(w, d)
@@ -51,8 +51,8 @@ func LeaseAttacks(w *cluster.World) {
 	})
 }
 
-// attackLasts is long enough for promises to end, and for an election.
-func attackLasts(w *cluster.World) time.Duration {
+// attackDuration is long enough for promises to expire, and for an election.
+func attackDuration(w *cluster.World) time.Duration {
 	longest, _ := w.Knobs.PromiseLasts()
 	return longest + w.Knobs.ElectionTimeout()
 }
@@ -67,7 +67,7 @@ func attackLease(w *cluster.World, d plan.Decision) {
 		return
 	}
 	if w.Chance(700) {
-		Nemeses.Of(w).undisturbedUntil = w.Now + 2*attackLasts(w)
+		Nemeses.Of(w).undisturbedUntil = w.Now + 2*attackDuration(w)
 	}
 	w.Reach(record.LeaseAttacked)
 	beginAttack(w, d, m)
@@ -77,7 +77,7 @@ func attackLease(w *cluster.World, d plan.Decision) {
 		return
 	}
 	how := w.Rand.IntN(5)
-	if somePromiseLess(w, m) && w.Chance(500) {
+	if hasShorterPromise(w, m) && w.Chance(500) {
 		how = 2
 	}
 	if w.Knobs.Drawn.Has(plan.FaultJump) && w.Chance(500) {
@@ -85,14 +85,14 @@ func attackLease(w *cluster.World, d plan.Decision) {
 	}
 	switch how {
 	case 0:
-		oversleep(w, m)
+		suspendLeader(w, m)
 	case 1:
-		attackHandover(w, m)
+		attackTransfer(w, m)
 	case 2:
-		outlastSome(w, m)
+		expireSomePromises(w, m)
 	case 5:
-		if !w.Chance(600) || !attackUnheard(w, m) {
-			outjump(w, m)
+		if !w.Chance(600) || !attackMissedElection(w, m) {
+			attackWithJump(w, m)
 		}
 	default:
 		isolate(w, m)
@@ -100,13 +100,13 @@ func attackLease(w *cluster.World, d plan.Decision) {
 }
 
 func beginAttack(w *cluster.World, d plan.Decision, m *cluster.Member) {
-	tellStrike(w, d, plan.FaultUsurp, m)
+	tellFault(w, d, plan.FaultUsurp, m)
 	w.Report.Usurpations++
 	w.Strikes(plan.FaultUsurp, m)
 }
 
-// somePromiseLess reports whether some voters promise less than the leader m counts on.
-func somePromiseLess(w *cluster.World, m *cluster.Member) (less bool) {
+// hasShorterPromise reports whether some voter's promise duration is shorter than the leader m assumes.
+func hasShorterPromise(w *cluster.World, m *cluster.Member) (less bool) {
 	cfg := m.Group.Status().Configuration
 	for _, o := range w.Members {
 		less = less || o.Up && cfg.IsVoter(o.ID) && o.Promise < m.Promise
@@ -114,8 +114,8 @@ func somePromiseLess(w *cluster.World, m *cluster.Member) (less bool) {
 	return less
 }
 
-// setClocks makes a leader's clock as slow as it may be, and the others' as fast. Or, unless they are to be fast,
-// the others are slow, too, and jump as far as they may once the leader is cut off.
+// setClocks sets a leader's clock to the minimum rate, and the others to the maximum. Unless fast is set, it sometimes
+// slows the others too and returns true: they are then to jump to the drift bound once the leader is isolated.
 func setClocks(w *cluster.World, m *cluster.Member, fast bool) (jump bool) {
 	jump = w.Chance(300) && !fast
 	if !jump {
@@ -130,7 +130,7 @@ func setClocks(w *cluster.World, m *cluster.Member, fast bool) (jump bool) {
 	return true
 }
 
-// whileLeading does f after a delay, if m still leads then.
+// whileLeading calls f after a delay, if m is still leader then.
 func whileLeading(m *cluster.Member, delay time.Duration, f func()) {
 	later(m, delay, func() {
 		if m.Group.Status().Role == raft.Leader {
@@ -139,16 +139,15 @@ func whileLeading(m *cluster.Member, delay time.Duration, f func()) {
 	})
 }
 
-// cutOff keeps a leader and the others apart, and tells the others that its process has ended: they vote as soon
-// as they may.
+// cutOff isolates a leader, and reports it to the others as unreachable, so that they vote as soon as they may.
 func cutOff(w *cluster.World, m *cluster.Member) {
 	w.Network.LeaveAlone(m)
-	notifyEnded(w, m)
-	w.Network.QuickUntil = w.Now + attackLasts(w)
-	mendAfter(w, attackLasts(w))
+	reportUnreachable(w, m)
+	w.Network.QuickUntil = w.Now + attackDuration(w)
+	mendAfter(w, attackDuration(w))
 }
 
-func notifyEnded(w *cluster.World, m *cluster.Member) {
+func reportUnreachable(w *cluster.World, m *cluster.Member) {
 	for _, o := range w.Members {
 		if o != m {
 			w.After(loop.Between(w.Rand, 0, 20*time.Millisecond), func() { w.Network.Rumour(o, m.ID) })
@@ -156,34 +155,34 @@ func notifyEnded(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// isolate cuts a leader off after its clock and those of the others have gone wrong for a while. What it was told
-// before may come late. Sometimes the others start again first, and have forgotten all that is not on their disks.
+// isolate partitions a leader after the clocks have drifted for a while. Earlier responses to it may arrive late.
+// Sometimes the others restart first, and so lose their volatile state.
 func isolate(w *cluster.World, m *cluster.Member) {
 	jumps, late := setClocks(w, m, false), time.Duration(0)
-	lead := loop.Between(w.Rand, 0, 3*w.Knobs.Heartbeat())
+	delay := loop.Between(w.Rand, 0, 3*w.Knobs.Heartbeat())
 	if jumps {
-		lead += goSlowlyBut(w, m)
+		delay += slowClocksExcept(w, m)
 	}
-	if w.Chance(400) { // responses of an earlier round come when the next round has started
+	if w.Chance(400) { // one round's responses arrive after the next round has started
 		round := w.Knobs.Heartbeat() * 1000 / time.Duration(1000-w.Knobs.Drift) // by the leader's clock, which is slow
 		late = loop.Pick(w.Rand, loop.Between(w.Rand, 0, 3*w.Knobs.Heartbeat()), round,
 			round+loop.Between(w.Rand, 0, round))
 		for _, o := range w.Members {
-			Slow(w.Network.Link(o.ID, m.ID), late, w.Now+lead+attackLasts(w))
+			Slow(w.Network.Link(o.ID, m.ID), late, w.Now+delay+attackDuration(w))
 		}
-		lead += late
+		delay += late
 	}
 	restarts := loop.Pick(w.Rand, 0, 0, 700)
-	w.Network.QuickUntil = w.Now + lead
-	whileLeading(m, lead, func() {
-		mute(w.Network, m)
+	w.Network.QuickUntil = w.Now + delay
+	whileLeading(m, delay, func() {
+		cutOutbound(w.Network, m)
 		whileLeading(m, late, func() { cutOff(w, m) })
-		notifyEnded(w, m)
+		reportUnreachable(w, m)
 		for _, o := range w.Members {
 			switch {
 			case o == m || !o.Up:
 			case jumps:
-				jumpAsFarAsMay(o)
+				jumpToBound(o)
 			case w.Chance(restarts):
 				o.Die(cluster.Death{})
 				w.After(loop.Between(w.Rand, 0, 50*time.Millisecond), o.Restart)
@@ -192,20 +191,20 @@ func isolate(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// oversleep suspends a leader's machine until the others have committed something without it. In half of the cases
-// what was in flight to the leader reaches it first.
-func oversleep(w *cluster.World, m *cluster.Member) {
+// suspendLeader suspends a leader's host until the others have committed an entry without it. Half of the time,
+// messages in flight to the leader reach it first.
+func suspendLeader(w *cluster.World, m *cluster.Member) {
 	setClocks(w, m, false)
 	delay := loop.Between(w.Rand, 0, 2*w.Knobs.Heartbeat())
 	w.Network.QuickUntil = w.Now + delay
 	whileLeading(m, delay, func() {
-		pause(w, m, 2*attackLasts(w), 1000)
-		leaseAttacks.Of(m).oversleeps = true
+		pause(w, m, 2*attackDuration(w), 1000)
+		leaseAttacks.Of(m).resumeOnCommit = true
 		if w.Chance(500) {
 			cutOff(w, m)
 			return
 		}
-		mute(w.Network, m)
+		cutOutbound(w.Network, m)
 		w.After(20*time.Millisecond, func() {
 			if w.Chaos {
 				cutOff(w, m)
@@ -214,24 +213,24 @@ func oversleep(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// attackHandover asks a leader to transfer leadership while nothing is written. The other member hears of it when the
-// leader has given up.
-func attackHandover(w *cluster.World, m *cluster.Member) {
+// attackTransfer starts a leadership transfer while there are no writes. The target receives the TimeoutNow only when
+// the leader has aborted the transfer.
+func attackTransfer(w *cluster.World, m *cluster.Member) {
 	setClocks(w, m, false)
-	calm, wait := 10*cluster.LatencyAttack, patience(m)
+	calm, wait := 10*cluster.LatencyAttack, transferTimeout(m)
 	client.ClientsOf(w).KeepQuiet(w.Now + calm + wait + wait/4)
 	w.Network.QuickUntil = w.Now + calm + wait
-	whileLeading(m, calm, func() { handOverLate(w, m, true) })
+	whileLeading(m, calm, func() { transferLate(w, m, true) })
 }
 
-// outlastSome keeps some voters from hearing a leader until their promises have ended: voters that have promised
-// as much as the leader counts on. Then nobody hears the leader any more, and the rest may vote as soon as they
-// may. Voters that have promised less are among the rest.
-func outlastSome(w *cluster.World, m *cluster.Member) {
-	jumps := setClocks(w, m, somePromiseLess(w, m))
+// expireSomePromises partitions some voters from a leader until their promises have expired, preferring voters with the
+// full promise duration. Then it isolates the leader, and the rest vote as soon as they may. Voters with shorter
+// promises are among the rest.
+func expireSomePromises(w *cluster.World, m *cluster.Member) {
+	jumps := setClocks(w, m, hasShorterPromise(w, m))
 	cfg := m.Group.Status().Configuration
 	away := (len(cfg.Voters()) - 1) / 2
-	var others []*cluster.Member // those that have promised less come last
+	var others []*cluster.Member // those with shorter promises come last
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		o := w.Members[i]
 		if o == m || !o.Up || !cfg.IsVoter(o.ID) {
@@ -248,14 +247,14 @@ func outlastSome(w *cluster.World, m *cluster.Member) {
 	}
 	over := w.Knobs.Leases.Promise*1000/time.Duration(1000-w.Knobs.Drift) + loop.Between(w.Rand, 0, w.Knobs.Heartbeat())
 	if jumps {
-		over = max(over, goSlowlyBut(w, m))
+		over = max(over, slowClocksExcept(w, m))
 	}
 	w.Network.QuickUntil = w.Now + over
-	if w.Chance(700) { // then the voters that were kept away lack little when they are to commit something
+	if w.Chance(700) { // so that the partitioned voters have little to catch up before they can commit
 		client.ClientsOf(w).KeepQuiet(w.Now + over)
 	}
-	mendAfter(w, over+attackLasts(w))
-	w.ReachIf(record.PromisesLess, somePromiseLess(w, m))
+	mendAfter(w, over+attackDuration(w))
+	w.ReachIf(record.PromisesLess, hasShorterPromise(w, m))
 	cuts := w.Network.Cuts
 	whileLeading(m, over, func() {
 		if w.Network.Cuts == cuts {
@@ -264,32 +263,32 @@ func outlastSome(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// CommittedWithout records that a leader has committed something in a term. A member that led before, and does
-// not know of that term, responds wrongly if it is asked now. So it is.
+// CommittedWithout is called when a leader has committed an entry in a term. It sends reads to any former leader that
+// does not know of that term, because a response from it now would be stale.
 func CommittedWithout(by *cluster.Member, term raft.Term) {
 	w := by.W
 	for _, m := range w.Members {
 		attack := leaseAttacks.Of(m)
-		if m == by || !m.Up || check.Progresses.Of(m).LedFrom == 0 || attack.askedIn >= term {
+		if m == by || !m.Up || check.Progresses.Of(m).LedFrom == 0 || attack.probedTerm >= term {
 			continue
 		}
 		if !w.Chaos || m.Group == nil || m.Group.Status().Term >= term {
 			continue
 		}
-		attack.askedIn = term
-		askDeposed(m)
+		attack.probedTerm = term
+		readFromDeposed(m)
 	}
 }
 
-// askDeposed asks a leader of before for reads under its lease, now and until its lease has ended. If its machine
-// is to wake up when others have committed something, it wakes up now.
-func askDeposed(m *cluster.Member) {
+// readFromDeposed sends a deposed leader lease reads, now and shortly after. If its host was suspended until a new
+// leader commits, it resumes now.
+func readFromDeposed(m *cluster.Member) {
 	w, c, attack := m.W, client.ClientsOf(m.W), leaseAttacks.Of(m)
 	run := Nemeses.Of(w)
 	run.undisturbedUntil = min(run.undisturbedUntil, w.Now+cluster.LatencyAttack)
 	w.Apart(func() {
-		if attack.oversleeps && m.Asleep {
-			attack.oversleeps = false
+		if attack.resumeOnCommit && m.Asleep {
+			attack.resumeOnCommit = false
 			w.Reach(record.Oversleeps)
 			m.Tell("is to wake up: others have committed")
 			m.Resume()
@@ -297,11 +296,11 @@ func askDeposed(m *cluster.Member) {
 	})
 	c.Extra(func() {
 		w.ReachIf(record.LeaseOutlived, w.Knobs.Leases.Promise > 0)
-		if attack.unheardBy != nil {
-			askUnheard(c, m)
+		if attack.unaware != nil {
+			readFromUnaware(c, m)
 		}
 		if len(check.CheckerOf(w).Jumps) > 0 {
-			askAfterJump(c, m)
+			readAfterJump(c, m)
 		}
 		incarnation := m.Incarnation
 		for i := range 4 {

@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// harmPartition cuts the members into two sets: m and the others, or any two.
-func harmPartition(w *cluster.World, m *cluster.Member) {
+// injectPartition splits the members into two sets: m and the others, or two random ones.
+func injectPartition(w *cluster.World, m *cluster.Member) {
 	side := map[raft.NodeID]bool{m.ID: true}
 	w.Strikes(plan.FaultPartition, nil)
 	if w.Chance(500) {
@@ -26,8 +26,8 @@ func harmPartition(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// harmCut cuts some of a member's links, each direction by itself.
-func harmCut(w *cluster.World, m *cluster.Member) {
+// injectCut cuts some of a member's links, each direction independently.
+func injectCut(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultCut, m)
 	for _, o := range w.Members {
 		if o != m && w.Chance(500) {
@@ -38,13 +38,13 @@ func harmCut(w *cluster.World, m *cluster.Member) {
 	mendLater(w)
 }
 
-// mendLater makes all links whole after a while.
+// mendLater heals all links after a random delay.
 func mendLater(w *cluster.World) {
 	timeout := w.Knobs.ElectionTimeout()
 	mendAfter(w, loop.Between(w.Rand, 0, loop.Pick(w.Rand, timeout/2, 2*timeout, 40*time.Second)))
 }
 
-// mendAfter makes all links whole after a delay, unless links are cut once more until then.
+// mendAfter heals all links after a delay, unless links are cut again in the meantime.
 func mendAfter(w *cluster.World, delay time.Duration) {
 	w.Tell("%v", w.Network)
 	whileCut(w.Network)(delay, func() {
@@ -53,8 +53,8 @@ func mendAfter(w *cluster.World, delay time.Duration) {
 	})
 }
 
-// whileCut records that links were cut. It returns a function that does something after a delay, unless links are
-// cut once more until then, by another fault.
+// whileCut records that links were cut. It returns a function that calls f after a delay, unless another fault cuts
+// links in the meantime.
 func whileCut(n *cluster.Network) (do func(delay time.Duration, f func())) {
 	w := n.W
 	w.Report.Partitions++
@@ -69,28 +69,27 @@ func whileCut(n *cluster.Network) (do func(delay time.Duration, f func())) {
 	}
 }
 
-// mute cuts all links from a member.
-func mute(n *cluster.Network, m *cluster.Member) {
+// cutOutbound cuts all links from a member.
+func cutOutbound(n *cluster.Network, m *cluster.Member) {
 	for _, o := range n.W.Members {
 		n.Link(m.ID, o.ID).Cut = o != m
 	}
 }
 
-// deafen cuts all links to a member.
-func deafen(n *cluster.Network, m *cluster.Member) {
+// cutInbound cuts all links to a member.
+func cutInbound(n *cluster.Network, m *cluster.Member) {
 	for _, o := range n.W.Members {
 		n.Link(o.ID, m.ID).Cut = o != m
 	}
 }
 
-// cutBoth cuts both directions between two members, or makes them whole.
+// cutBoth cuts or heals both directions between two members.
 func cutBoth(n *cluster.Network, a, b raft.NodeID, cut bool) {
 	n.Link(a, b).Cut, n.Link(b, a).Cut = cut, cut
 }
 
-// harmSwizzle cuts the links of some members one after the other, and mends them one after the other, in another
-// order.
-func harmSwizzle(w *cluster.World, m *cluster.Member) {
+// injectSwizzle cuts the links of some members one by one, and heals them one by one in a different order.
+func injectSwizzle(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSwizzle, nil)
 	some := map[raft.NodeID]bool{m.ID: true}
 	for _, o := range w.Members {
@@ -116,9 +115,9 @@ func harmSwizzle(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// harmFlap cuts and mends links of a member many times within an election timeout: all its links, or one; in one
-// direction, or in both. The two ends may see their connection break.
-func harmFlap(w *cluster.World, m *cluster.Member) {
+// injectFlap cuts and heals a member's links many times per election timeout: all its links or one, in one direction or
+// both. Either end may see its connection break.
+func injectFlap(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultFlap, m)
 	all, out, in := w.Chance(500), true, true
 	if w.Chance(400) {
@@ -151,17 +150,17 @@ func harmFlap(w *cluster.World, m *cluster.Member) {
 	turn(true)
 }
 
-// flap cuts or mends one direction. When it cuts, the sender may see its connection break.
+// flap cuts or heals one direction. When it cuts, the sender may see its connection break.
 func flap(n *cluster.Network, from, to *cluster.Member, cut bool) {
 	n.Link(from.ID, to.ID).Cut = cut
 	if cut && n.W.Chance(300) {
-		n.Rumour(from, to.ID) // a rumour that is true, for once
+		n.Rumour(from, to.ID) // this report is true
 	}
 }
 
-// harmSlowLink makes links of a member take up to an election timeout for a while: all its links, or one; in one
-// direction, or in both.
-func harmSlowLink(w *cluster.World, m *cluster.Member) {
+// injectSlowLink temporarily adds up to an election timeout of latency to a member's links: all its links or one, in
+// one direction or both.
+func injectSlowLink(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSlowLink, m)
 	out, in := true, true
 	if w.Chance(500) {
@@ -184,11 +183,11 @@ func harmSlowLink(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// Slow makes a link deliver later by so much what is sent until then.
+// Slow adds the latency by to messages that are sent on a link before until.
 func Slow(l *cluster.Link, by, until time.Duration) { l.SlowBy, l.SlowUntil = by, until }
 
-// harmRumour tells a member that another one cannot be reached.
-func harmRumour(w *cluster.World, m *cluster.Member) {
+// injectUnreachable reports to a member that a random peer is unreachable.
+func injectUnreachable(w *cluster.World, m *cluster.Member) {
 	if o := w.Members[w.Rand.IntN(len(w.Members))]; o != m {
 		w.Network.Rumour(m, o.ID)
 	}

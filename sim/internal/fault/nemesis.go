@@ -10,22 +10,20 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// nemesis is how far the faults of a run have come.
+// nemesis is the state of a run's fault injection.
 type nemesis struct {
-	turns    int   // that the nemesis had
-	ambushes int   // that were numbered; see nextAmbush
-	Plot     *plot // nil: none is in progress
+	turns    int   // nemesis turns so far
+	ambushes int   // ambushes numbered so far; see nextAmbush
+	Plot     *plot // nil if none is in progress
 
-	// undisturbedUntil is when an attack that takes several steps is over. The nemesis draws nothing that strikes
-	// before.
+	// undisturbedUntil is the end of a multi-step attack. The nemesis injects no faults before then.
 	undisturbedUntil time.Duration
 }
 
 // Nemeses has the nemesis of each run.
 var Nemeses = cluster.NewNote[nemesis]()
 
-// Nemesis makes something go wrong now and then, until everything is mended. Each turn draws from a source of its
-// own.
+// Nemesis injects random faults at random intervals, until the fault phase ends. Each turn has its own random source.
 func Nemesis(w *cluster.World) {
 	run := Nemeses.Of(w)
 	run.turns++
@@ -38,42 +36,42 @@ func Nemesis(w *cluster.World) {
 			if m := w.Members[w.Rand.IntN(len(w.Members))]; w.Chance(200) && m.Up {
 				check.CheckerOf(w).Audit(m)
 			}
-			strike(w, plan.Decision{Source: plan.SourceNemesis, Number: turn}, nil)
+			injectRandom(w, plan.Decision{Source: plan.SourceNemesis, Number: turn}, nil)
 			Nemesis(w)
 		})
 	})
 }
 
-// strike draws one of the run's faults, and lets it strike m; or a victim, if m is nil. It does nothing if d is
-// left out.
-func strike(w *cluster.World, d plan.Decision, m *cluster.Member) {
-	var of []plan.Faults
+// injectRandom draws one of the run's faults, and injects it into m, or into a random victim if m is nil. It does
+// nothing if decision d is omitted.
+func injectRandom(w *cluster.World, d plan.Decision, m *cluster.Member) {
+	var faults []plan.Faults
 	for _, f := range plan.FaultsOfMembers {
 		if w.Knobs.Drawn.Has(f) {
-			of = append(of, f)
+			faults = append(faults, f)
 		}
 	}
-	if len(of) == 0 {
+	if len(faults) == 0 {
 		return
 	}
-	f := of[w.Rand.IntN(len(of))]
+	f := faults[w.Rand.IntN(len(faults))]
 	if m == nil {
 		m = victim(w)
 	}
 	if !w.Knobs.Faults.Has(f) || w.LeavesOut(d) || w.Now < Nemeses.Of(w).undisturbedUntil {
 		return
 	}
-	tellStrike(w, d, f, m)
-	harms[f](w, m)
+	tellFault(w, d, f, m)
+	injectors[f](w, m)
 }
 
-// tellStrike writes into the run's story and trace that a fault strikes a member, by the decision d.
-func tellStrike(w *cluster.World, d plan.Decision, f plan.Faults, m *cluster.Member) {
+// tellFault records in the run's story and trace that decision d injects a fault into a member.
+func tellFault(w *cluster.World, d plan.Decision, f plan.Faults, m *cluster.Member) {
 	w.Tell("fault %v, %v, on n%d", d, f, m.ID)
 	w.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: f.String(), Text: d.String()})
 }
 
-// victim is the leader, as often as the seed says, or any member.
+// victim picks the leader with the probability that the seed sets, and otherwise a random member.
 func victim(w *cluster.World) *cluster.Member {
 	if w.Rand.IntN(100) < w.Knobs.OnLeader {
 		if m := w.Leader(); m != nil {
@@ -83,39 +81,39 @@ func victim(w *cluster.World) *cluster.Member {
 	return w.Members[w.Rand.IntN(len(w.Members))]
 }
 
-// sometime lets a fault strike once, at a moment that is drawn from the whole run.
-func sometime(w *cluster.World, f plan.Faults, strikes func()) {
+// sometime calls inject once, at a random time in the fault phase.
+func sometime(w *cluster.World, f plan.Faults, inject func()) {
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfAmbush, uint64(d.Number), 0), func() {
 		if at := loop.Between(w.Rand, 0, w.Knobs.Duration); w.Knobs.Faults.Has(f) && !w.LeavesOut(d) {
-			w.After(at, strikes)
+			w.After(at, inject)
 		}
 	})
 }
 
-// AddFaults lets the faults strike that the run's options add to what the seed decides. What each draws depends on
-// itself alone, so any of them can be left out, and the others stay as they are.
+// AddFaults schedules the faults that the run's options add to those of the seed. Each has its own random source, so
+// omitting one does not change the others.
 func AddFaults(w *cluster.World, all []plan.Added) {
 	for _, a := range all {
 		w.With(w.Stream(plan.OfAdded, uint64(a.At), uint64(a.Fault)<<8|uint64(a.Member)), func() {
 			w.After(a.At, func() {
 				if w.Chaos {
-					strikeAdded(w, a)
+					injectAdded(w, a)
 				}
 			})
 		})
 	}
 }
 
-func strikeAdded(w *cluster.World, a plan.Added) {
+func injectAdded(w *cluster.World, a plan.Added) {
 	m := w.Members[(int(a.Member)-1)%len(w.Members)]
 	w.Report.Faults++
 	w.Tell("fault %v, added, on n%d", a, m.ID)
 	w.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: a.Fault.String(), Text: a.String()})
-	harms[a.Fault](w, m)
+	injectors[a.Fault](w, m)
 }
 
-// later does f after a delay, if things may still go wrong then, and if the process that runs at m now still runs.
+// later calls f after a delay, if the fault phase continues and m's current process is still running.
 func later(m *cluster.Member, delay time.Duration, f func()) {
 	w, incarnation := m.W, m.Incarnation
 	w.After(delay, func() {

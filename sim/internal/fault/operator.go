@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// harmMembers asks a member for other members, and sometimes soon for others again.
-func harmMembers(w *cluster.World, m *cluster.Member) {
+// injectMembershipChange requests a membership change on a member, and sometimes a second one soon after.
+func injectMembershipChange(w *cluster.World, m *cluster.Member) {
 	if !m.Up || len(m.Group.Status().Configuration.Members) == 0 {
 		return
 	}
@@ -27,16 +27,16 @@ func harmMembers(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// harmWipe takes the data directory from a voter, if it may lose it.
-func harmWipe(w *cluster.World, m *cluster.Member) {
+// injectWipe wipes a member's data directory, if the cluster can tolerate that.
+func injectWipe(w *cluster.World, m *cluster.Member) {
 	if MayLose(w, m) {
 		operator.Lose(m)
 	}
 }
 
-// harmRecycle removes a member and adds it again with an empty directory; or, if that was done before, starts its old
-// directory in place of the new one.
-func harmRecycle(w *cluster.World, m *cluster.Member) {
+// injectRecycle removes a member and adds it again with an empty directory. If that was done before, it may instead
+// start the member on its old directory.
+func injectRecycle(w *cluster.World, m *cluster.Member) {
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if o := w.Members[i]; operator.CanStartOld(o) && w.Chance(700) {
 			operator.StartOld(o)
@@ -60,19 +60,19 @@ func harmRecycle(w *cluster.World, m *cluster.Member) {
 	}
 	w.Strikes(plan.FaultRecycle, w.Member(back.ID))
 	operator.Wish(leader, want, false)
-	const looks = 30 // until the operator gives up
-	addAgain(w, back, looks)
+	const attempts = 30 // until the operator gives up
+	addAgain(w, back, attempts)
 }
 
 // addAgain adds a member with an empty directory once it is removed. Some time later its old directory may be started.
-func addAgain(w *cluster.World, back raft.Member, looks int) {
+func addAgain(w *cluster.World, back raft.Member, attempts int) {
 	timeout := w.Knobs.ElectionTimeout()
 	w.After(loop.Between(w.Rand, 0, timeout/2), func() {
 		m, leader := w.Member(back.ID), w.Leader()
 		switch {
-		case !w.Chaos || looks == 0:
+		case !w.Chaos || attempts == 0:
 		case leader == nil || leader == m || !operator.Replaced(m) || operator.Changing(w):
-			addAgain(w, back, looks-1)
+			addAgain(w, back, attempts-1)
 		default:
 			operator.Recycle(m)
 			operator.Wish(leader, append(operator.Wants(leader), back), false)
@@ -86,11 +86,11 @@ func addAgain(w *cluster.World, back raft.Member, looks int) {
 	})
 }
 
-// harmTransfer transfers leadership, or asks for what cannot be: a member that does not lead is asked, or leadership
-// is to go to a server that there is not.
-func harmTransfer(w *cluster.World, m *cluster.Member) {
+// injectTransfer transfers leadership, or makes an invalid request: on a member that is not the leader, or for a target
+// that does not exist.
+func injectTransfer(w *cluster.World, m *cluster.Member) {
 	if w.Knobs.Leases.Promise == 0 && w.Chance(600) {
-		hurry(w, w.Members[w.Rand.IntN(len(w.Members))])
+		forceCampaign(w, w.Members[w.Rand.IntN(len(w.Members))])
 		return
 	}
 	if leader := w.Leader(); leader != nil && w.Chance(800) {
@@ -106,10 +106,10 @@ func harmTransfer(w *cluster.World, m *cluster.Member) {
 	operator.Transfer(m, to)
 }
 
-// hurry has a follower stand for election at once, as if its leader had asked it to. Then there is no pre-vote,
-// and servers that hear a leader vote, too. So it is seen that safety does not rest on these two rules. Leases do
-// rest on them, so this is done only in runs without leases.
-func hurry(w *cluster.World, m *cluster.Member) {
+// forceCampaign makes a follower campaign immediately, with a forged TimeoutNow. That skips pre-vote, and servers vote
+// even if they hear a leader, which shows that safety depends on neither rule. Leases do depend on them, so this is
+// done only in runs without leases.
+func forceCampaign(w *cluster.World, m *cluster.Member) {
 	if !m.Up {
 		return
 	}

@@ -12,47 +12,47 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// plot lets several things go wrong in an order that chance alone does not find.
+// plot is a scripted sequence of faults that random injection does not find.
 //
-// Some of the first members, the ignorant, are kept from hearing of almost all entries. Another member loses its
-// directory, and is left alone with them. If it counted as the member that it was, they would together be a majority
-// of the initial members, and would bootstrap the cluster again, or go on from where the ignorant are.
+// Some of the initial members, the lagging ones, receive almost no entries. Another member loses its data directory,
+// and is partitioned with them. If it still counted as the same member, together they would be a quorum of the initial
+// members, and would bootstrap the cluster again, or continue from the lagging members' log.
 //
-// There are two plots. In one the member loses its directory (lose). In the other it is removed, and added again with
-// an empty directory (remove).
+// There are two variants. In one, the member's directory is wiped (lose). In the other, the member is removed, and
+// added again with an empty directory (remove).
 type plot struct {
-	w        *cluster.World
-	ignorant []*cluster.Member
-	upTo     raft.Index      // the last entry that the ignorant have
-	lost     *cluster.Member // that loses its directory
-	heard    map[*cluster.Member]hearing
-	until    time.Duration // the plot is given up then
+	w       *cluster.World
+	lagging []*cluster.Member
+	upTo    raft.Index      // the last entry that the lagging members receive
+	lost    *cluster.Member // the member that loses its directory
+	heard   map[*cluster.Member]leaderContact
+	until   time.Duration // the plot is abandoned at this time
 }
 
-// hearing is how often a process was told of a leader that has committed something.
-type hearing struct {
+// leaderContact counts the AppendEntries with a nonzero commit index that a process has received.
+type leaderContact struct {
 	incarnation, times int
 	first              time.Duration
 }
 
-// DrawPlot perhaps starts a plot.
+// DrawPlot may start a plot.
 func DrawPlot(w *cluster.World) {
 	d := nextAmbush(w)
 	w.With(w.Stream(plan.OfAmbush, uint64(d.Number), 0), func() {
-		begins, removes := w.Chance(300), w.Chance(500)
-		if !begins || w.Knobs.Members < 3 || !w.Knobs.Faults.Has(plan.FaultWipe) {
+		starts, removes := w.Chance(300), w.Chance(500)
+		if !starts || w.Knobs.Members < 3 || !w.Knobs.Faults.Has(plan.FaultWipe) {
 			return
 		}
 		if removes && w.Knobs.Spares == 0 || w.LeavesOut(d) {
 			return
 		}
 		until := w.Knobs.Duration - 2*w.Knobs.ElectionTimeout()
-		p := &plot{w: w, heard: make(map[*cluster.Member]hearing), until: until}
+		p := &plot{w: w, heard: make(map[*cluster.Member]leaderContact), until: until}
 		for _, i := range w.Rand.Perm(w.Knobs.Members)[:w.Knobs.Members/2] {
-			p.ignorant = append(p.ignorant, w.Members[i])
+			p.lagging = append(p.lagging, w.Members[i])
 		}
 		Nemeses.Of(w).Plot = p
-		w.Tell("fault %v: entries do not reach %v", d, p.ignorant)
+		w.Tell("fault %v: entries do not reach %v", d, p.lagging)
 		if removes {
 			p.upTo = 1
 			p.later(p.remove)
@@ -62,13 +62,13 @@ func DrawPlot(w *cluster.World) {
 	})
 }
 
-// later goes on with the plot soon.
+// later schedules the plot's next stage.
 func (p *plot) later(next func()) {
 	knowsMore := func(m *cluster.Member) bool { return m.Disk.Durable.Last() > p.upTo }
 	p.w.After(plan.Tick, func() {
 		switch {
 		case !p.w.Chaos || Nemeses.Of(p.w).Plot != p:
-		case p.w.Now >= p.until || slices.ContainsFunc(p.ignorant, knowsMore):
+		case p.w.Now >= p.until || slices.ContainsFunc(p.lagging, knowsMore):
 			p.End()
 		default:
 			next()
@@ -76,23 +76,24 @@ func (p *plot) later(next func()) {
 	})
 }
 
-// End lets all entries through again.
+// End stops dropping entries.
 //
-// The member that has lost its directory stays apart from the ignorant, which do not know it, at least until
-// everything is mended. Otherwise they might take it in as the member that it was; this is known.
+// The member that lost its directory stays partitioned from the lagging members, which never recorded its incarnation,
+// at least until all faults are healed. Otherwise they might accept it as the original member, which is a known
+// limitation.
 func (p *plot) End() {
 	Nemeses.Of(p.w).Plot = nil
 	if p.lost != nil && p.upTo == 0 {
-		for _, m := range p.ignorant {
+		for _, m := range p.lagging {
 			p.w.Network.Parted = append(p.w.Network.Parted, [2]*cluster.Member{m, p.lost})
 		}
 	}
 	p.w.Tell("entries reach everybody again")
 }
 
-// Loses reports whether a message is lost, because it would tell one of the ignorant of an entry.
+// Loses reports whether a message is dropped because it would deliver an entry to a lagging member.
 func (p *plot) Loses(to raft.NodeID, m raft.Message) bool {
-	if p == nil || !p.w.Chaos || !slices.Contains(p.ignorant, p.w.Member(to)) {
+	if p == nil || !p.w.Chaos || !slices.Contains(p.lagging, p.w.Member(to)) {
 		return false
 	}
 	switch m := m.(type) {
@@ -111,42 +112,42 @@ func (p *plot) Hears(m *cluster.Member, msg raft.Message) {
 	}
 	h := p.heard[m]
 	if h.incarnation != m.Incarnation {
-		h = hearing{incarnation: m.Incarnation, first: p.w.Now}
+		h = leaderContact{incarnation: m.Incarnation, first: p.w.Now}
 	}
 	h.times++
 	p.heard[m] = h
 }
 
-// Starts records that a member starts. If it is one of the ignorant, it no longer knows that the cluster has
-// started, and the plot ends.
+// Starts records that a member starts. A lagging member then forgets that the cluster was bootstrapped, so the plot
+// ends.
 func (p *plot) Starts(m *cluster.Member) {
-	if p != nil && p.upTo == 0 && p.lost != nil && p.lost != m && slices.Contains(p.ignorant, m) {
+	if p != nil && p.upTo == 0 && p.lost != nil && p.lost != m && slices.Contains(p.lagging, m) {
 		p.End()
 	}
 }
 
-// leader is the cluster's leader, if it knows more than the ignorant; or nil.
+// leader returns the cluster's leader if it is ahead of the lagging members, or nil.
 func (p *plot) leader() *cluster.Member {
 	leader := p.w.Leader()
-	if leader == nil || leader.Paused() || slices.Contains(p.ignorant, leader) || leader.Commit <= p.upTo+1 {
+	if leader == nil || leader.Paused() || slices.Contains(p.lagging, leader) || leader.Commit <= p.upTo+1 {
 		return nil
 	}
 	return leader
 }
 
-// other is one of the first members that knows more than the ignorant, and does not lead; or nil.
+// other returns an initial member that is neither lagging nor the leader, or nil.
 func (p *plot) other(leader *cluster.Member) *cluster.Member {
 	for _, i := range p.w.Rand.Perm(p.w.Knobs.Members) {
 		m := p.w.Members[i]
-		if m != leader && m.Standing == cluster.IsMember && !m.Wiped && !slices.Contains(p.ignorant, m) {
+		if m != leader && m.Standing == cluster.IsMember && !m.Wiped && !slices.Contains(p.lagging, m) {
 			return m
 		}
 	}
 	return nil
 }
 
-// lose takes the directory from a member that is of the majority which bootstrapped the cluster. The ignorant must have
-// heard of the leader by then, and often enough.
+// lose wipes the directory of a member in the quorum that bootstrapped the cluster. It first waits until the lagging
+// members have heard from the leader often enough.
 func (p *plot) lose() {
 	leader := p.leader()
 	var m *cluster.Member
@@ -158,17 +159,17 @@ func (p *plot) lose() {
 		return !o.Up || o.Paused() || h.incarnation != o.Incarnation || h.times <= 3 ||
 			p.w.Now-h.first <= 2*time.Second || o.Group.Status().Leader != leader.ID
 	}
-	if m == nil || slices.ContainsFunc(p.ignorant, isUnsure) || !mayBeLost(p.w, m, p.ignorant) {
+	if m == nil || slices.ContainsFunc(p.lagging, isUnsure) || !mayBeLost(p.w, m, p.lagging) {
 		p.later(p.lose)
 		return
 	}
 	p.lost = m
-	p.leaveAlone()
+	p.partition()
 	operator.Lose(m)
 	m.Restart()
 }
 
-// remove has a member replaced by the spare servers. Once it is removed, it comes back.
+// remove replaces a member with the spare servers. Once it is removed, it rejoins.
 func (p *plot) remove() {
 	leader := p.leader()
 	if leader == nil || len(operator.Requests.Of(leader).Wishes) > 0 || len(operator.Lost(p.w)) > 0 {
@@ -185,7 +186,7 @@ func (p *plot) remove() {
 		return
 	}
 	if operator.Replaced(m) {
-		p.comeBack(leader)
+		p.rejoin(leader)
 		return
 	}
 	want := operator.LeftOut(m, operator.Wants(leader))
@@ -199,8 +200,8 @@ func (p *plot) remove() {
 	p.later(p.remove)
 }
 
-// comeBack has the member that was removed join again with an empty directory, alone with the ignorant.
-func (p *plot) comeBack(leader *cluster.Member) {
+// rejoin adds the removed member again with an empty directory, partitioned with the lagging members.
+func (p *plot) rejoin(leader *cluster.Member) {
 	w, m := p.w, p.lost
 	if m.Up {
 		m.Die(cluster.Death{})
@@ -208,20 +209,20 @@ func (p *plot) comeBack(leader *cluster.Member) {
 	operator.Empty(m)
 	others := operator.LeftOut(m, operator.Wants(leader))
 	operator.Wish(leader, append(others, raft.Member{ID: m.ID, Suffrage: raft.Voter}), false)
-	for _, o := range p.ignorant {
-		if w.Chance(700) { // leases rest on promises that this breaks, but o's log is too short to win
-			w.After(loop.Between(w.Rand, 0, 5*w.Knobs.Latency), func() { hurry(w, o) })
+	for _, o := range p.lagging {
+		if w.Chance(700) { // this breaks lease promises, but o's log is too short to win
+			w.After(loop.Between(w.Rand, 0, 5*w.Knobs.Latency), func() { forceCampaign(w, o) })
 		}
 	}
-	p.leaveAlone()
+	p.partition()
 	operator.Install(m)
 }
 
-// leaveAlone leaves the ignorant alone with the member that has lost its directory. Some time later the plot ends.
-func (p *plot) leaveAlone() {
+// partition isolates the lagging members together with the one that lost its directory, and schedules the plot's end.
+func (p *plot) partition() {
 	w := p.w
 	side := map[raft.NodeID]bool{p.lost.ID: true}
-	for _, o := range p.ignorant {
+	for _, o := range p.lagging {
 		side[o.ID] = true
 	}
 	w.Network.Mend()
@@ -236,9 +237,9 @@ func (p *plot) leaveAlone() {
 	})
 }
 
-// Reunite lets an ignorant member and the member that had lost its directory hear of each other again, once there is
-// no danger: the ignorant one has on its disk, committed, that the other is no member with the directory that it has.
-// It is no longer deceived. And perhaps it is the only one left that the other can ask, and that can tell it so.
+// Reunite reconnects a lagging member and the member that lost its directory once that is safe: the lagging one has a
+// committed configuration on disk that excludes the other's current directory, so it cannot mistake it for the
+// original. It may also be the only peer left that can reject the other.
 func Reunite(n *cluster.Network) {
 	n.Parted = slices.DeleteFunc(n.Parted, func(pair [2]*cluster.Member) bool {
 		m, lost := pair[0], pair[1]

@@ -9,18 +9,17 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// harmPower takes the power from a member. What it has acknowledged must be there afterwards; what was being
-// written must be there as a whole, or not at all. With FaultTear sectors are torn, too: among the bytes that the
-// write has changed, and beneath is what was there before, which is zeros, or frames of a segment that is used
-// again.
-func harmPower(w *cluster.World, m *cluster.Member) {
+// injectPowerLoss cuts a member's power. Everything that it acknowledged must survive, and a write in flight must
+// survive entirely or not at all. With FaultTear, sectors are torn too: some of the changed bytes keep their old
+// content, which is zeros or the frames of a recycled segment.
+func injectPowerLoss(w *cluster.World, m *cluster.Member) {
 	keep := loop.Pick(w.Rand, 0, 0, 0.5, w.Rand.Float64(), 1)
 	kill(w, m, cluster.Death{Power: true, Keep: keep})
 }
 
-func harmKill(w *cluster.World, m *cluster.Member) { kill(w, m, cluster.Death{}) }
+func injectKill(w *cluster.World, m *cluster.Member) { kill(w, m, cluster.Death{}) }
 
-// kill ends a process soon: between two steps, or in the middle of one.
+// kill kills a process soon: between two steps, or in the middle of one.
 func kill(w *cluster.World, m *cluster.Member, d cluster.Death) {
 	if !m.Up {
 		return
@@ -33,13 +32,13 @@ func kill(w *cluster.World, m *cluster.Member, d cluster.Death) {
 	arm(m, cluster.Strike{In: 1 + w.Rand.IntN(loop.Pick(w.Rand, 3, 20, 60)), Death: &d})
 }
 
-// arm lets one of the next operations of a member's disk fail, or end the process.
+// arm makes one of a member's next disk operations fail, or kill the process.
 func arm(m *cluster.Member, s cluster.Strike) {
 	m.Strike = &s
 	disarm(m)
 }
 
-// disarm takes a member's strike back after ten seconds, if the member has not come to the operation until then.
+// disarm cancels a member's Strike after ten seconds, if it has not triggered by then.
 func disarm(m *cluster.Member) {
 	s := m.Strike
 	m.W.After(10*time.Second, func() {
@@ -49,8 +48,8 @@ func disarm(m *cluster.Member) {
 	})
 }
 
-// harmBlackout takes the power from all members at once. What must hold is what holds after harmPower.
-func harmBlackout(w *cluster.World, _ *cluster.Member) {
+// injectBlackout cuts the power of all members at once. The guarantees are those of injectPowerLoss.
+func injectBlackout(w *cluster.World, _ *cluster.Member) {
 	keep := loop.Pick(w.Rand, 0, 0, 0.5, 1)
 	w.Strikes(plan.FaultBlackout, nil)
 	for _, m := range w.Members {
@@ -60,9 +59,9 @@ func harmBlackout(w *cluster.World, _ *cluster.Member) {
 	}
 }
 
-// harmPause stops a process, or its machine, for a while. In half of the cases the member is asked for reads
-// before, so that it knows, when it is suspended, that its state is fresh.
-func harmPause(w *cluster.World, m *cluster.Member) {
+// injectPause pauses a process, or suspends its host, for a while. Half of the time the member first receives reads, so
+// that it is suspended while it knows that its state is fresh.
+func injectPause(w *cluster.World, m *cluster.Member) {
 	if !m.Up {
 		return
 	}
@@ -71,33 +70,33 @@ func harmPause(w *cluster.World, m *cluster.Member) {
 	timeout := w.Knobs.ElectionTimeout()
 	delay := loop.Between(w.Rand, 0, loop.Pick(w.Rand, 500*time.Millisecond, timeout, 3*timeout))
 	if w.Chance(500) {
-		freshen(client.ClientsOf(w), m)
+		confirmFreshness(client.ClientsOf(w), m)
 		later(m, loop.Between(w.Rand, 0, 4*w.Knobs.Latency), func() { pause(w, m, delay, 800) })
 	} else {
 		pause(w, m, delay, 400)
 	}
 	if w.Knobs.Faults.Has(plan.FaultPartition) && w.Chance(500) {
-		// The member hears nothing of what it has missed when it goes on.
+		// When the member resumes, it does not learn what it has missed.
 		w.Network.LeaveAlone(m)
 		mendAfter(w, delay+loop.Between(w.Rand, 0, timeout))
 	}
 }
 
-// pause stops a process; or, in so many of 1000 cases, its machine, and the clock with it.
+// pause pauses a process. With probability suspends/1000 it suspends the host instead, which also stops the clock.
 func pause(w *cluster.World, m *cluster.Member, delay time.Duration, suspends int) {
-	m.Resume() // or the clock could stand still while the process goes on
+	m.Resume() // otherwise the clock could stay stopped while the process runs
 	m.PausedUntil = w.Now + delay
 	if w.Chance(suspends) {
 		w.Report.Suspensions++
 		m.Suspend(m.PausedUntil)
 		client.ClientsOf(w).Rush(m)
-		askAtWaking(client.ClientsOf(w), m)
+		readOnResume(client.ClientsOf(w), m)
 	}
 	m.Tell("is paused until %v, suspended: %v", m.PausedUntil, m.Asleep)
 }
 
-// harmMachine makes a member's state machine slow for a while.
-func harmMachine(w *cluster.World, m *cluster.Member) {
+// injectSlowMachine makes a member's state machine slow for a while.
+func injectSlowMachine(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSlowMachine, m)
 	m.SlowMachine = w.Now + loop.Between(w.Rand, 0, 40*time.Second)
 	m.Tell("has a slow machine until %v", m.SlowMachine)

@@ -18,54 +18,53 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Rot flips bits in a member's files, truncates them or deletes them, also during a repair. The member must
-// heal, through its scrubber or at its next start: see check/repair.go.
+// FaultRot flips bits in a member's files, truncates them or deletes them, even during a repair. The member must heal,
+// through its scrubber or at its next start: see check/repair.go.
 //
-// In most runs one member at a time is corrupt, of at least three voters. In one run of eight (Knobs.Ruin) there is no
-// such bound, so the last copy of an entry may be lost: see ruin.go.
+// In most runs only one member at a time is corrupt, out of at least three voters. One run in eight (Knobs.Ruin) has no
+// such limit, so the last copy of an entry may be lost: see ruin.go.
 
-// rotting is how far the rot of a run has come.
-type rotting struct {
-	journals uint64 // that were to rot
-	readsDue int    // of the next reads of a log, those in which one may find rot
-	reads    uint64 // of a log that might have found rot
+// corruptionState is the state of a run's corruption injection.
+type corruptionState struct {
+	journals uint64 // attempts to corrupt a journal
+	readsDue int    // upcoming log reads, one of which may be corrupted
+	reads    uint64 // attempts to corrupt a log read
 }
 
-var rottings = cluster.NewNote[rotting]()
+var corruptionStates = cluster.NewNote[corruptionState]()
 
-// harmRot corrupts some bytes of a member's files; or, if m may not lose them, of the next member that may.
-func harmRot(w *cluster.World, m *cluster.Member) {
-	rotJournal(w, m)
-	rotEmbedded(w, m)
-	rotSoon(w, m, 30)
+// injectCorruption corrupts a member's files or, if the cluster cannot tolerate that, those of another member.
+func injectCorruption(w *cluster.World, m *cluster.Member) {
+	corruptJournal(w, m)
+	corruptEmbedded(w, m)
+	corruptSoon(w, m, 30)
 }
 
-// BeginRot has some member suffer disk corruption, beside those that the nemesis chooses: there are not many moments at
-// which one may.
+// BeginRot schedules disk corruption in addition to the nemesis's faults, because few moments allow it.
 func BeginRot(w *cluster.World) {
 	if !w.Knobs.Drawn.Has(plan.FaultRot) {
 		return
 	}
 	for range 2 {
-		sometime(w, plan.FaultRot, func() { rotSoon(w, victim(w), 60) })
+		sometime(w, plan.FaultRot, func() { corruptSoon(w, victim(w), 60) })
 	}
-	sometime(w, plan.FaultRot, func() { rottings.Of(w).readsDue = 60 })
+	sometime(w, plan.FaultRot, func() { corruptionStates.Of(w).readsDue = 60 })
 	sometime(w, plan.FaultRot, func() { losePromises(victim(w)) })
 }
 
-// rotSoon corrupts a member's files; or tries again each second with another victim, if this one may not lose them.
-func rotSoon(w *cluster.World, m *cluster.Member, tries int) {
+// corruptSoon corrupts a member's files. If that is not allowed now, it retries each second with a new victim.
+func corruptSoon(w *cluster.World, m *cluster.Member, tries int) {
 	switch {
 	case !w.Chaos || tries == 0:
-	case mayRot(m):
-		rot(w, m)
+	case mayCorrupt(m):
+		corruptMember(w, m)
 	default:
-		w.After(time.Second, func() { rotSoon(w, victim(w), tries-1) })
+		w.After(time.Second, func() { corruptSoon(w, victim(w), tries-1) })
 	}
 }
 
-// mayRot reports whether a member's files may be corrupted now.
-func mayRot(m *cluster.Member) bool {
+// mayCorrupt reports whether a member's files may be corrupted now.
+func mayCorrupt(m *cluster.Member) bool {
 	w := m.W
 	if m.DiskFailed || m.Shelf != nil || m.Wiped || m.Standing != cluster.IsMember || m.Identity == (host.Identity{}) {
 		return false
@@ -73,25 +72,25 @@ func mayRot(m *cluster.Member) bool {
 	return (w.Knobs.Ruin || m.Disk.Rotten || MayLose(w, m)) && w.Hooks.GroupsTolerate(m)
 }
 
-// RotOnce corrupts some files of a member after faults have ended, if the others can do without them.
+// RotOnce corrupts some of a member's files after the fault phase, if the cluster can tolerate that.
 func RotOnce(m *cluster.Member) {
-	for n := 1 + m.W.Rand.IntN(3); n > 0 && mayRot(m); n-- {
-		rotFiles(m.W, m)
+	for n := 1 + m.W.Rand.IntN(3); n > 0 && mayCorrupt(m); n-- {
+		corruptFiles(m.W, m)
 	}
 }
 
-// rot corrupts a member's files, and may end its process and corrupt it again.
-func rot(w *cluster.World, m *cluster.Member) {
-	if rotFiles(w, m); m.Up && w.Chance(500) {
+// corruptMember corrupts a member's files, and may kill its process and corrupt it again.
+func corruptMember(w *cluster.World, m *cluster.Member) {
+	if corruptFiles(w, m); m.Up && w.Chance(500) {
 		kill(w, m, cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
 	}
 	if w.Chance(500) {
-		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { rotSoon(w, m, 1) })
+		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { corruptSoon(w, m, 1) })
 	}
 }
 
-// rotFiles corrupts one of a member's files, or deletes all in a directory.
-func rotFiles(w *cluster.World, m *cluster.Member) {
+// corruptFiles corrupts one of a member's files, or deletes all files in a directory.
+func corruptFiles(w *cluster.World, m *cluster.Member) {
 	dir := loop.Pick(w.Rand, cluster.LogDir, cluster.SnapshotsDir, cluster.DataDir)
 	if m.Disk.Rotten && w.Chance(300) {
 		dir = loop.Pick(w.Rand, cluster.EvidenceDir, cluster.MirrorDir, cluster.DataDir+"/removed")
@@ -102,11 +101,11 @@ func rotFiles(w *cluster.World, m *cluster.Member) {
 	case dir != cluster.DataDir && w.Chance(100):
 		remove(m, names...)
 	default:
-		rotFile(m, loop.Pick(w.Rand, names...))
+		corruptFile(m, loop.Pick(w.Rand, names...))
 	}
 }
 
-// corruptible returns the files under a directory, except the last record of something that no peer can restore.
+// corruptible returns the files under a directory, except the last copy of anything that no peer can restore.
 func corruptible(m *cluster.Member, dir string) []string {
 	now, durable := m.Disk.FS.KillClone(), m.Disk.FS.CrashClone(memfs.CrashConfig{})
 	summarized := check.HasSummary(m)
@@ -121,12 +120,12 @@ func corruptible(m *cluster.Member, dir string) []string {
 		case isOfCheckpoint(name):
 			return !MayLose(m.W, m)
 		}
-		return strings.HasPrefix(path.Base(name), "summary") && !m.Up // that of a WAL that is being rebuilt
+		return strings.HasPrefix(path.Base(name), "summary") && !m.Up // the summary of a WAL that is being rebuilt
 	})
 }
 
-// rotFile deletes a file, or truncates it or flips bits, mostly where it is not zero.
-func rotFile(m *cluster.Member, name string) {
+// corruptFile deletes a file, truncates it, or flips bits in it, mostly at a nonzero byte.
+func corruptFile(m *cluster.Member, name string) {
 	w, b := m.W, cluster.Contents(m.Disk.FS.KillClone(), name)
 	at := w.Rand.IntN(len(b))
 	if w.Chance(900) {
@@ -147,7 +146,7 @@ func rotFile(m *cluster.Member, name string) {
 // losePromises sometimes corrupts both the WAL and its summary. The member must then ask to be replaced.
 func losePromises(m *cluster.Member) {
 	w := m.W
-	if !w.Chaos || !m.Up || w.Knobs.Groups > 0 || !mayRot(m) || !MayLose(w, m) {
+	if !w.Chaos || !m.Up || w.Knobs.Groups > 0 || !mayCorrupt(m) || !MayLose(w, m) {
 		return
 	}
 	if !check.HasSummary(m) || w.Chance(700) {
@@ -159,7 +158,7 @@ func losePromises(m *cluster.Member) {
 	flip(m, cluster.SummaryFile, 0, 1)
 }
 
-// flipBytes corrupts n bytes. Many bytes are turned into zeros in half of the cases.
+// flipBytes corrupts n bytes. A longer range is zeroed half of the time.
 func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) {
 	b, zero := cluster.Contents(fs.KillClone(), name), n > 4 && w.Chance(500)
 	zero = zero && b[at] != 0
@@ -172,24 +171,23 @@ func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) {
 			mask = b[i]
 		}
 		if err := fs.Flip(name, i, mask); err != nil {
-			w.Fail("Assertion", "%s cannot be damaged: %v", name, err)
+			w.Fail("Assertion", "failed to corrupt %s: %v", name, err)
 		}
 	}
 }
 
-// rotJournal perhaps corrupts the journal of a state machine that keeps its state itself, and has its member start
-// again.
+// corruptJournal may corrupt the journal of a durable state machine, and restart its member.
 //
-// The state machine finds by its checksums where what is sound ends, and goes on from there, as after a torn write.
-// That may be before what it had synced, and nothing else may be wrong. The host had counted on what was synced when it
-// forgot its log, and must bring the state machine forward all the same: from the log, or from the member's own
-// snapshot. No other member is needed for that, so any member may be struck, whatever state the others are in. If the
-// state machine wants no copy of its state on its member, the others are needed, and must have theirs.
-func rotJournal(w *cluster.World, m *cluster.Member) {
+// The state machine finds the end of the intact records by their checksums, and resumes from there, as after a torn
+// write. That may be before what it had synced, but nothing else may be wrong. The host relied on the synced state when
+// it compacted its log, and must still catch the state machine up, from the log or from the member's own snapshot. That
+// needs no other member, so any member may be hit, whatever state the others are in. A state machine that uses small
+// snapshots does need the others, so they must have their state.
+func corruptJournal(w *cluster.World, m *cluster.Member) {
 	if !w.Knobs.Keeps || w.Knobs.Alone.Yes && !MayLose(w, m) {
 		return
 	}
-	run := rottings.Of(w)
+	run := corruptionStates.Of(w)
 	run.journals++
 	w.With(w.Stream(plan.OfJournals, uint64(m.ID), run.journals), func() {
 		b := cluster.Contents(m.Disk.FS.KillClone(), cluster.JournalFile)
@@ -208,16 +206,15 @@ func rotJournal(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// rotRead perhaps corrupts an entry that a running member is about to read back from its log, to apply it or to
-// send it to a member that lags. Corruption anywhere else is seldom read before the next start, which reads
-// everything.
-func rotRead(m *cluster.Member) {
-	w, run := m.W, rottings.Of(m.W)
+// corruptNextRead may corrupt an entry that a running member is about to read back from its log, to apply it or to send
+// it to a lagging follower. Corruption elsewhere is seldom read before the next start, which reads everything.
+func corruptNextRead(m *cluster.Member) {
+	w, run := m.W, corruptionStates.Of(m.W)
 	if run.readsDue == 0 || !w.Chaos || m.Nested || m.Part != host.PartReader && m.Part != host.PartSender {
 		return
 	}
 	run.readsDue--
-	if m.Host == nil || !mayRot(m) || !check.HasSummary(m) {
+	if m.Host == nil || !mayCorrupt(m) || !check.HasSummary(m) {
 		return
 	}
 	run.reads++
@@ -230,8 +227,7 @@ func rotRead(m *cluster.Member) {
 	})
 }
 
-// readsNext is which entries are being read, as far as can be told: those that are to be applied, or that a
-// member lacks.
+// readsNext estimates which entries are being read: those to be applied, or those that a follower is missing.
 func readsNext(m *cluster.Member) (from, to raft.Index) {
 	s := m.Group.Status()
 	if m.Part == host.PartReader {
@@ -249,8 +245,8 @@ func readsNext(m *cluster.Member) (from, to raft.Index) {
 	return lagging[m.W.Rand.IntN(len(lagging))].NextIndex, s.LastIndex
 }
 
-// findEntry finds the bytes of an entry in a member's log; n is zero if it does not. If the entry was written more
-// than once, the last time counts.
+// findEntry locates an entry's bytes in a member's log; n is zero if it is not found. If the entry was written more
+// than once, it returns the last copy.
 func findEntry(m *cluster.Member, i raft.Index) (name string, at int64, n int) {
 	fs := m.Disk.FS.KillClone()
 	fs.SetCapacity(0)
@@ -260,7 +256,7 @@ func findEntry(m *cluster.Member, i raft.Index) (name string, at int64, n int) {
 	}
 	defer l.Close()
 	es, err := l.Entries(cluster.Group, i, i, 1)
-	if err != nil || len(es[0].Data) < host.HeaderBytes { // so few bytes can be found elsewhere, too
+	if err != nil || len(es[0].Data) < host.HeaderBytes { // so few bytes could also match elsewhere
 		return "", 0, 0
 	}
 	names, _ := fs.List(cluster.LogDir)
@@ -273,9 +269,9 @@ func findEntry(m *cluster.Member, i raft.Index) (name string, at int64, n int) {
 	return name, at, n
 }
 
-// rotPart perhaps corrupts what a member has received of a snapshot, when that is synced. The member reads it once
-// more when it has all, throws away what is corrupt, and is sent it again. So any member may be struck.
-func rotPart(m *cluster.Member, name string) {
+// corruptPartialSnapshot may corrupt a partially received snapshot when it is synced. The member verifies the complete
+// snapshot, discards it if it is corrupt, and receives it again. So any member may be hit.
+func corruptPartialSnapshot(m *cluster.Member, name string) {
 	if !m.W.Knobs.Drawn.Has(plan.FaultRot) {
 		return
 	}

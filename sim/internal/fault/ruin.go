@@ -12,23 +12,22 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// MayLose reports whether a member may lose its directory without harm to what was acknowledged. At most one voter is
-// without its directory at a time, and the others must know which directory it had.
+// MayLose reports whether a member may lose its data directory without endangering acknowledged writes. Only one voter
+// at a time may be without its directory, and the others must have recorded its incarnation.
 //
-// Two dangers are known, and nothing can be done about them. If a server was never heard of since the first
-// election, its empty directory can pass for the right one. And a majority of the first members, if they know
-// nothing, bootstrap the cluster again.
+// There are two known limitations that cannot be fixed. If a server has not been heard from since the first election,
+// an empty directory can pass for its original one. And a quorum of the initial members with no state bootstraps the
+// cluster again.
 func MayLose(w *cluster.World, m *cluster.Member) bool {
 	return !operator.WouldBeginAnew(w, m) && mayBeLost(w, m, nil)
 }
 
-// mayBeLost is MayLose, but the cluster may bootstrap again. Servers that are forgiven need not know which directory m
-// had.
-func mayBeLost(w *cluster.World, m *cluster.Member, forgiven []*cluster.Member) bool {
+// mayBeLost is like MayLose, but allows a second bootstrap. The exempt servers need not have recorded m's incarnation.
+func mayBeLost(w *cluster.World, m *cluster.Member, exempt []*cluster.Member) bool {
 	c := check.CheckerOf(w)
 	at, cfg := c.CommittedConfiguration(c.CommittedTo())
 	known, ok := cfg.Member(m.ID)
-	if len(operator.Impaired(w)) > 0 || !ok || m.Standing != cluster.IsMember || lacksState(w, m) {
+	if len(operator.Impaired(w)) > 0 || !ok || m.Standing != cluster.IsMember || otherLostState(w, m) {
 		return false
 	}
 	if len(cfg.Voters()) < 3 || !cfg.AtRest() || !c.ConfigurationsSettled(at) {
@@ -41,26 +40,26 @@ func mayBeLost(w *cluster.World, m *cluster.Member, forgiven []*cluster.Member) 
 		}
 		_, has := c.ConfigurationOnDisk(o)
 		of, _ := has.Member(m.ID)
-		if o != m && of.Incarnation != known.Incarnation && !slices.Contains(forgiven, o) {
+		if o != m && of.Incarnation != known.Incarnation && !slices.Contains(exempt, o) {
 			return false
 		}
 	}
 	return known.Incarnation != 0 && known.Incarnation == m.Identity.Incarnation
 }
 
-// lacksState reports whether the state machine of another member than m may have lost the only copy of its state.
-func lacksState(w *cluster.World, m *cluster.Member) bool {
+// otherLostState reports whether the state machine of a member other than m may have lost its only copy of the state.
+func otherLostState(w *cluster.World, m *cluster.Member) bool {
 	return cluster.KeepAlone(w) && slices.ContainsFunc(w.Members, func(o *cluster.Member) bool {
 		return o != m && cluster.HadRot(o)
 	})
 }
 
-// IsAtRisk reports whether the intact members are no quorum: either rot has no bound in this run, or the members have
-// become fewer since.
-func IsAtRisk(w *cluster.World) bool { return !soundSuffice(w) }
+// IsAtRisk reports whether the intact members are not a quorum: either corruption is unlimited in this run, or the
+// cluster has shrunk since.
+func IsAtRisk(w *cluster.World) bool { return !hasIntactQuorum(w) }
 
-// IsRuined waits until a quorum has healed after the faults, and reports whether it does not. That is excused only
-// if no member can get the next entry that it lacks.
+// IsRuined waits for a quorum to heal after the fault phase, and reports whether it fails to. That is allowed only if
+// no member can obtain its next missing entry.
 func IsRuined(w *cluster.World) bool {
 	repairs := func(m *cluster.Member) bool { return m.Disk.Rotten && m.Standing == cluster.IsMember }
 	for end := w.Now + w.Patience()/2; w.Now < end && w.Failure == nil && IsAtRisk(w); {
@@ -74,41 +73,41 @@ func IsRuined(w *cluster.World) bool {
 	}
 	for _, m := range check.Cluster(w) {
 		if repairs(m) && m.Up && check.CanHeal(m) {
-			w.Fail("Liveness", "all faults have ended, and n%d does not heal: %v; %v", m.ID, check.Unhealed(m), m)
+			w.Fail("Liveness", "all faults have ended, but n%d does not heal: %v; %v", m.ID, check.Unhealed(m), m)
 		}
 	}
 	return true
 }
 
-// soundSuffice reports whether the servers whose directories are neither lost nor corrupt are a majority by each
-// configuration that may be in force: the last that is committed, later ones in a log that has it, what these are
-// to become, and what an operator has asked for.
+// hasIntactQuorum reports whether the servers whose directories are neither lost nor corrupt are a quorum of every
+// configuration that may be in effect: the last committed one, later ones in a log that has it, their targets, and
+// those that an operator has requested.
 //
-// They may not suffice although corruption has a bound. One voter of three may be corrupt. If a change was in progress,
-// it may leave two voters, one of them that one, and what it has lost may have no other copy.
-func soundSuffice(w *cluster.World) bool {
+// This can be false even if corruption is limited. One voter of three may be corrupt. A change in progress may then
+// leave two voters, including that one, and what it has lost may have no other copy.
+func hasIntactQuorum(w *cluster.World) bool {
 	lost := operator.Impaired(w)
 	if len(lost) == 0 {
 		return true
 	}
-	sound := func(id raft.NodeID) bool { return !slices.Contains(lost, id) }
+	intact := func(id raft.NodeID) bool { return !slices.Contains(lost, id) }
 	for _, m := range w.Members {
-		for _, ch := range operator.Requests.Of(m).Wishes { // a member that was paused has not taken it up yet
+		for _, ch := range operator.Requests.Of(m).Wishes { // a paused member has not processed the request yet
 			voters := check.VotersOf(ch.Want)
-			if len(voters) > 0 && !cluster.Enough(raft.NewConfiguration(voters...), sound) {
+			if len(voters) > 0 && !cluster.Enough(raft.NewConfiguration(voters...), intact) {
 				return false
 			}
 		}
 	}
 	return !slices.ContainsFunc(check.CheckerOf(w).MayBeInForce(), func(cfg raft.Configuration) bool {
-		return !cluster.Enough(cfg, sound)
+		return !cluster.Enough(cfg, intact)
 	})
 }
 
-// EndRuined ends a run in which too much is corrupt. All members that can be started are, and are asked for reads:
-// no response may be wrong. Nothing is demanded to go on.
+// EndRuined ends a run with too much corruption to recover. It starts all members that can start, and reads from them.
+// No response may be wrong, but liveness is not required.
 func EndRuined(w *cluster.World) {
-	const reads = 3 // of each member
+	const reads = 3 // per member
 	c := client.ClientsOf(w)
 	w.EndFaults()
 	c.Stopped = true
@@ -127,7 +126,7 @@ func EndRuined(w *cluster.World) {
 		}
 	}
 	w.Run(w.Now+10*w.Knobs.ElectionTimeout(), nil)
-	for _, p := range c.SessionClients { // commands that are still tried may have taken effect
+	for _, p := range c.SessionClients { // commands that are still being retried may have taken effect
 		for _, cmd := range p.Open {
 			c.History = append(c.History, cmd.Operation)
 		}

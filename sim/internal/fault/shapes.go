@@ -9,16 +9,16 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Shape says which links of a network are whole. A member always hears itself.
+// Shape is a network topology: it says which links are up. A member can always reach itself.
 //
-// In the shapes of this file two members that do not hear each other may both hear a third: the members do not
-// fall into sets. Algorithms that are right when members do fall into sets have failed in these.
+// The shapes in this file are partial partitions: two members that cannot reach each other may both reach a third.
+// Algorithms that are correct under complete partitions have failed under these.
 type Shape struct {
 	Name  string
 	Whole func(from, to raft.NodeID) bool
 }
 
-// Bridge is two halves that do not hear each other, and the hub, which hears both and is heard by both.
+// Bridge returns two halves that cannot reach each other, and a hub that is connected to both.
 func Bridge(w *cluster.World, hub *cluster.Member) Shape {
 	half, n := make(map[raft.NodeID]int), 0
 	for _, o := range shuffled(w) {
@@ -32,42 +32,42 @@ func Bridge(w *cluster.World, hub *cluster.Member) Shape {
 	}}
 }
 
-// Star is members that hear the hub, and nobody else.
+// Star returns a shape in which members are connected only to the hub.
 func Star(w *cluster.World, hub *cluster.Member) Shape {
 	return Shape{fmt.Sprintf("a star around n%d", hub.ID), func(a, b raft.NodeID) bool {
 		return a == hub.ID || b == hub.ID
 	}}
 }
 
-// Ring is members in a circle that hear only those beside them: one to either side; or so many that each member
-// hears a majority, and each another one. The ring may be open somewhere. It may be whole in one direction only:
-// then each member hears only those before it.
+// Ring returns a shape in which members are connected only to their neighbors in a circle: one on each side, or so many
+// that each member reaches a different majority. The ring may have a gap. It may also be one-way, so that each member
+// hears only its predecessors.
 func Ring(w *cluster.World) Shape {
-	place := make(map[raft.NodeID]int)
+	position := make(map[raft.NodeID]int)
 	for n, o := range shuffled(w) {
 		if o.Standing == cluster.IsMember { // servers that were never started are not in it
-			place[o.ID] = n
+			position[o.ID] = n
 		}
 	}
-	n := len(place)
+	n := len(position)
 	reach := loop.Pick(w.Rand, 1, 1, (n/2+1)/2)
 	open, oneWay := n <= 3 || w.Chance(300), w.Chance(200)
 	name := fmt.Sprintf("a ring, %d to either side, open: %v, one way: %v", reach, open, oneWay)
 	return Shape{name, func(from, to raft.NodeID) bool {
-		a, inA := place[from]
-		b, inB := place[to]
+		a, inA := position[from]
+		b, inB := position[to]
 		if !inA || !inB {
 			return false
 		}
-		far := b - a
+		distance := b - a
 		if !open {
-			far = (far+n+n/2)%n - n/2
+			distance = (distance+n+n/2)%n - n/2
 		}
-		return far >= -reach && far <= reach && !(oneWay && far < 0)
+		return distance >= -reach && distance <= reach && !(oneWay && distance < 0)
 	}}
 }
 
-// shuffled is all servers in any order, but members come first.
+// shuffled returns all servers in random order, members first.
 func shuffled(w *cluster.World) []*cluster.Member {
 	of := make([]*cluster.Member, 0, len(w.Members))
 	for _, standing := range []bool{true, false} {
@@ -80,7 +80,7 @@ func shuffled(w *cluster.World) []*cluster.Member {
 	return of
 }
 
-// Take gives a network a shape: it cuts the links that are not whole in the shape, and mends all others.
+// Take applies a shape to a network: it cuts the links that are down in the shape, and heals all others.
 func Take(n *cluster.Network, s Shape) {
 	for _, m := range n.W.Members {
 		for _, o := range n.W.Members {
@@ -89,27 +89,27 @@ func Take(n *cluster.Network, s Shape) {
 	}
 }
 
-func takeForAWhile(w *cluster.World, s Shape) {
+func applyTemporarily(w *cluster.World, s Shape) {
 	w.Tell("the network is %s", s.Name)
 	Take(w.Network, s)
 	mendLater(w)
 }
 
-// harmBridge cuts the members into two halves, and leaves m as the only bridge. Soon m may hear that the leader
-// cannot be reached, so that it helps to elect another leader, of whom the first one does not hear.
-func harmBridge(w *cluster.World, m *cluster.Member) {
+// injectBridge splits the members into two halves, with m as the only bridge. m may soon be told that the leader is
+// unreachable, so that it helps elect a new leader that the old one does not hear of.
+func injectBridge(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultBridge, nil)
-	takeForAWhile(w, Bridge(w, m))
+	applyTemporarily(w, Bridge(w, m))
 	w.After(loop.Between(w.Rand, 0, 2*w.Knobs.ElectionTimeout()), func() {
 		if leader := w.Leader(); w.Chaos && leader != nil && leader != m && w.Chance(500) {
 			w.Network.Rumour(m, leader.ID)
-			askBoth(w, leader, w.Knobs.ElectionTimeout()/4)
+			probeStaleLeader(w, leader, w.Knobs.ElectionTimeout()/4)
 		}
 	})
 }
 
-// harmRing lets members hear only those beside them in a ring.
-func harmRing(w *cluster.World, _ *cluster.Member) {
+// injectRing connects members only to their neighbors in a ring.
+func injectRing(w *cluster.World, _ *cluster.Member) {
 	w.Strikes(plan.FaultRing, nil)
-	takeForAWhile(w, Ring(w))
+	applyTemporarily(w, Ring(w))
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// harmUsurp makes it hard for a leader to learn that it leads no longer, while clients ask it and write to the
-// others. By chance alone it hears of the next leader before a client can ask.
+// injectStaleLeader keeps a leader from learning that it was deposed, while clients read from it and write to the
+// others. With random faults alone, it would hear of its successor before a client could read.
 //
-// The leader's clock goes as slow as it may, and the clocks of the others as fast. Then the leader hears of the
-// others no more, or late.
-func harmUsurp(w *cluster.World, m *cluster.Member) {
+// The leader's clock runs at the minimum rate, and the others at the maximum. Then messages to the leader are dropped
+// or delayed.
+func injectStaleLeader(w *cluster.World, m *cluster.Member) {
 	if leader := w.Leader(); leader != nil {
 		m = leader
 	}
@@ -26,26 +26,26 @@ func harmUsurp(w *cluster.World, m *cluster.Member) {
 	w.Tell("n%d is made to hold on to its office", m.ID)
 	slowAmongFast(w, m)
 	timeout := w.Knobs.ElectionTimeout()
-	long := 2 * timeout
+	duration := 2 * timeout
 	how := w.Rand.IntN(7)
 	if w.Knobs.Leases.Odd > 0 && w.Chance(500) {
-		how = loop.Pick(w.Rand, 0, 4, 4) // members that have promised less may vote at once
+		how = loop.Pick(w.Rand, 0, 4, 4) // members with shorter promises may vote immediately
 	}
 	switch how {
-	case 0: // it is cut off, and some or all of the others hear that its process has ended
+	case 0: // it is isolated, and may be reported to the others as unreachable
 		w.Network.LeaveAlone(m)
-		part := loop.Pick(w.Rand, 0, 1000, 1000)
+		perMille := loop.Pick(w.Rand, 0, 1000, 1000)
 		for _, o := range w.Members {
-			if o != m && w.Chance(part) {
+			if o != m && w.Chance(perMille) {
 				w.After(loop.Between(w.Rand, 0, timeout/8), func() { w.Network.Rumour(o, m.ID) })
 			}
 		}
-	case 1: // its machine stands still, and goes on when others lead
+	case 1: // its host is suspended, and resumes when another member leads
 		w.Network.LeaveAlone(m)
 		delay := loop.Between(w.Rand, 0, loop.Pick[time.Duration](w.Rand, 1, 2)*timeout)
 		pause(w, m, delay, 700)
-		long += delay
-	case 2: // the members that have promised it something die, and have forgotten all that is not on their disks
+		duration += delay
+	case 2: // the members that gave it promises restart, and lose their volatile state
 		w.Network.LeaveAlone(m)
 		for _, o := range w.Members {
 			if o != m && o.Up {
@@ -53,25 +53,25 @@ func harmUsurp(w *cluster.World, m *cluster.Member) {
 				w.After(loop.Between(w.Rand, 0, 200*time.Millisecond), o.Restart)
 			}
 		}
-	case 3: // responses come so late that the next leader is there before them
+	case 3: // responses arrive so late that a new leader is elected first
 		late := loop.Between(w.Rand, 0, timeout)
 		for _, o := range w.Members {
-			Slow(w.Network.Link(o.ID, m.ID), late, w.Now+long)
+			Slow(w.Network.Link(o.ID, m.ID), late, w.Now+duration)
 		}
-		later(m, loop.Between(w.Rand, 0, late), func() { mute(w.Network, m) })
+		later(m, loop.Between(w.Rand, 0, late), func() { cutOutbound(w.Network, m) })
 	case 4:
-		outlastOne(w, m)
+		expireOnePromise(w, m)
 		return
-	default: // another member is asked to take over, and hears of that too late
+	default: // it transfers leadership, and the TimeoutNow arrives too late
 		w.Network.Mend()
-		handOverLate(w, m, false)
+		transferLate(w, m, false)
 		return
 	}
-	mendAfter(w, long)
-	askBoth(w, m, long)
+	mendAfter(w, duration)
+	probeStaleLeader(w, m, duration)
 }
 
-// slowAmongFast makes a member's clock go as slow as it may, and the clocks of the others as fast.
+// slowAmongFast sets a member's clock to the minimum rate, and all other clocks to the maximum.
 func slowAmongFast(w *cluster.World, m *cluster.Member) {
 	for _, o := range w.Members {
 		switch {
@@ -84,10 +84,9 @@ func slowAmongFast(w *cluster.World, m *cluster.Member) {
 	}
 }
 
-// outlastOne keeps one of the others from hearing a leader until its promise, to vote for nobody else, has ended.
-// Then nobody hears the leader any more, and all are told that its process has ended. They vote, unless promises
-// hold them back.
-func outlastOne(w *cluster.World, m *cluster.Member) {
+// expireOnePromise partitions one member from a leader until its promise not to vote has expired. Then it isolates the
+// leader, and reports it to the others as unreachable. They vote unless their promises forbid it.
+func expireOnePromise(w *cluster.World, m *cluster.Member) {
 	var o *cluster.Member
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if o = w.Members[i]; o != m && o.Up {
@@ -96,9 +95,9 @@ func outlastOne(w *cluster.World, m *cluster.Member) {
 	}
 	w.Network.Mend()
 	cutBoth(w.Network, m.ID, o.ID, true)
-	long := w.Knobs.ElectionTimeout()
-	over := w.Knobs.Leases.Promise*1000/time.Duration(1000-w.Knobs.Drift) + loop.Between(w.Rand, 0, long)
-	mendAfter(w, over+long)
+	timeout := w.Knobs.ElectionTimeout()
+	over := w.Knobs.Leases.Promise*1000/time.Duration(1000-w.Knobs.Drift) + loop.Between(w.Rand, 0, timeout)
+	mendAfter(w, over+timeout)
 	cuts := w.Network.Cuts
 	later(m, over, func() {
 		if w.Network.Cuts != cuts || m.Group.Status().Role != raft.Leader {
@@ -111,6 +110,6 @@ func outlastOne(w *cluster.World, m *cluster.Member) {
 				w.Network.Rumour(other, m.ID)
 			}
 		}
-		askBoth(w, m, long/2)
+		probeStaleLeader(w, m, timeout/2)
 	})
 }

@@ -1,14 +1,13 @@
-// Package hand is what people do to a run between two of its steps: they cut a link, kill a member, lose a message,
-// ask for a write.
+// Package hand performs manual actions on a run between two of its steps: cut a link, kill a member, drop a message,
+// send a write.
 //
-// Start reading at the table deeds. A deed has a name and an object, as in kill.n2 or cut.n1/n2, so that a list of
-// them is a few words that people can send each other. A run with the same seed, and the same deeds after the same
-// steps, is the same run.
+// Start reading at the table actions. An action has a name and a target, as in kill.n2 or cut.n1/n2, so that a list of
+// them is short enough to share. The same seed with the same actions after the same steps gives the same run.
 //
-// People break things to see them hold. So nothing here may make a property fail that holds: a deed that no cluster
-// could survive is rejected, with a reason. TestDeeds does deeds at random.
+// Users inject faults to watch the properties hold, so no action may cause a false violation: one that no cluster could
+// survive is rejected, with a reason. TestDeeds performs random actions.
 //
-// # To add a deed
+// # To add an action
 //
-// Give it a row in deeds, and a function. What it draws comes from the deed's own source.
+// Add a function, and a row in actions. Each action has its own random source.
 package hand

@@ -13,15 +13,15 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// deed is something that can be done.
-type deed struct {
+// action is a manual action.
+type action struct {
 	name    string
 	meaning string
-	do      any // what it is about: func(*cluster.Member), func(a, b *cluster.Member), func(*cluster.World, uint64)
+	do      any // by target: func(*cluster.Member), func(a, b *cluster.Member), func(*cluster.World, uint64)
 }
 
-// deeds are all that can be done. Their functions return errors.
-var deeds = []deed{
+// actions lists all manual actions. Their functions return an error.
+var actions = []action{
 	{"kill", "its process is killed; the disk keeps everything that was written", kill},
 	{"power", "it loses power, and everything that was not fsynced", cutPower},
 	{"start", "it restarts", start},
@@ -43,47 +43,47 @@ var deeds = []deed{
 	{"remove", "it is removed from the cluster", remove},
 }
 
-// Names returns the deeds' names and meanings.
+// Names returns the names and meanings of all actions.
 func Names() (all []plan.Name) {
-	for _, d := range deeds {
+	for _, d := range actions {
 		all = append(all, plan.Name{Name: d.name, Meaning: d.meaning})
 	}
 	return all
 }
 
-// Do does what a text says, as kill.n2, cut.n1/n2 or lose.17. If that cannot be, the error says why, and nothing has
-// happened.
+// Do performs the action in text, such as kill.n2, cut.n1/n2 or lose.17. If it is rejected, the error says why, and
+// nothing has changed.
 func Do(w *cluster.World, text string) (err error) {
-	name, object, _ := strings.Cut(text, ".")
-	i := slices.IndexFunc(deeds, func(d deed) bool { return d.name == name })
+	name, target, _ := strings.Cut(text, ".")
+	i := slices.IndexFunc(actions, func(d action) bool { return d.name == name })
 	if i < 0 {
 		return fmt.Errorf("unknown action %q", text)
 	}
-	h := hands.Of(w)
-	w.With(w.Stream(plan.OfHands, h.done, 0), func() { err = perform(w, deeds[i].do, object) })
+	h := manualStates.Of(w)
+	w.With(w.Stream(plan.OfHands, h.done, 0), func() { err = perform(w, actions[i].do, target) })
 	if err == nil {
-		h.done++ // what was rejected leaves no trace: a run without it is the same run
+		h.done++ // a rejected action is not counted, so that it does not change the run
 	}
 	return err
 }
 
-// perform finds what a deed is about, and calls its function.
-func perform(w *cluster.World, do any, object string) error {
+// perform parses an action's target, and calls its function.
+func perform(w *cluster.World, do any, target string) error {
 	switch do := do.(type) {
 	case func(*cluster.World, uint64) error:
-		n, err := strconv.ParseUint(object, 10, 64)
+		n, err := strconv.ParseUint(target, 10, 64)
 		if err != nil {
-			return fmt.Errorf("%q is not a message number", object)
+			return fmt.Errorf("%q is not a message number", target)
 		}
 		return do(w, n)
 	case func(*cluster.Member) error:
-		m, err := memberOf(w, object)
+		m, err := memberOf(w, target)
 		if err != nil {
 			return err
 		}
 		return do(m)
 	}
-	one, other, _ := strings.Cut(object, "/")
+	one, other, _ := strings.Cut(target, "/")
 	a, err := memberOf(w, one)
 	if err != nil {
 		return err
@@ -106,19 +106,19 @@ func memberOf(w *cluster.World, name string) (*cluster.Member, error) {
 	return w.Member(raft.NodeID(n)), nil
 }
 
-// handed is what people have done to a run.
-type handed struct {
-	done uint64          // deeds so far
-	lost map[uint64]bool // messages that are not to arrive
+// manualState records the manual actions on a run.
+type manualState struct {
+	done uint64          // actions so far
+	lost map[uint64]bool // messages to drop
 }
 
-var hands = cluster.NewNote[handed]()
+var manualStates = cluster.NewNote[manualState]()
 
-// latency is what each message takes longer in a calm run. With it a message is on its way for long enough to be
-// seen, and a heartbeat is acknowledged before the next.
+// latency is added to each message in a fault-free run. It keeps a message in flight long enough to be seen, but still
+// lets a heartbeat be acknowledged before the next.
 const latency = 70 * time.Millisecond
 
-// Begin prepares a calm run: nothing goes wrong from the start, and messages take their time.
+// Begin prepares a fault-free run with slow links.
 func Begin(w *cluster.World) {
 	w.EndFaults()
 	for _, a := range w.Members {
@@ -128,13 +128,13 @@ func Begin(w *cluster.World) {
 	}
 }
 
-// Loses reports whether somebody has lost a message on its way.
+// Loses reports whether a manual action has dropped a message in flight.
 func Loses(m *cluster.Member, p cluster.Packet, _ raft.Message) (lost bool) {
-	return hands.Of(m.W).lost[p.Message()]
+	return manualStates.Of(m.W).lost[p.Message()]
 }
 
 func lose(w *cluster.World, message uint64) error {
-	h := hands.Of(w)
+	h := manualStates.Of(w)
 	if message == 0 || message > uint64(w.Report.Messages) {
 		return fmt.Errorf("there is no message %d", message)
 	}

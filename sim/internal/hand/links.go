@@ -34,8 +34,8 @@ func join(m *cluster.Member) error {
 	return nil
 }
 
-// setCut cuts or mends the links between a member and others, in both directions. It reports whether that changes
-// any. What is on its way over a link that is cut is lost.
+// setCut cuts or heals the links between a member and others, in both directions, and reports whether any changed.
+// Messages in flight on a cut link are lost.
 func setCut(yes bool, m *cluster.Member, others ...*cluster.Member) (changes bool) {
 	n := m.W.Network
 	for _, o := range others {
@@ -47,7 +47,7 @@ func setCut(yes bool, m *cluster.Member, others ...*cluster.Member) (changes boo
 		to.Cut, from.Cut = yes, yes
 	}
 	if changes {
-		n.Cuts++ // a fault that has cut links earlier does not mend these
+		n.Cuts++ // keeps an earlier fault's scheduled heal from undoing this
 		n.SeveredAt = m.W.Now
 		m.W.Tell("%v", n)
 		m.W.RecordLinks()

@@ -15,9 +15,9 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// What can be done to a process and its disk.
+// Actions on a process and its disk.
 
-func isDown(m *cluster.Member) error { return fmt.Errorf("n%d is down", m.ID) }
+func errDown(m *cluster.Member) error { return fmt.Errorf("n%d is down", m.ID) }
 
 func kill(m *cluster.Member) error { return die(m, cluster.Death{}) }
 
@@ -25,7 +25,7 @@ func cutPower(m *cluster.Member) error { return die(m, cluster.Death{Power: true
 
 func die(m *cluster.Member, d cluster.Death) error {
 	if !m.Up {
-		return isDown(m)
+		return errDown(m)
 	}
 	m.Die(d)
 	return nil
@@ -44,15 +44,15 @@ func start(m *cluster.Member) error {
 	return nil
 }
 
-// paused is true while somebody keeps a process from going on.
+// paused records whether a process is paused manually.
 type paused struct{ yes bool }
 
 var pauses = cluster.NewProcessNote[paused]()
 
-// pause makes the process wait again and again for a moment, so that it goes on at once when it may.
+// pause extends the process's pause in short increments, so that it can resume promptly.
 func pause(m *cluster.Member) error {
 	if !m.Up {
-		return isDown(m)
+		return errDown(m)
 	}
 	if pauses.Of(m).yes {
 		return fmt.Errorf("n%d is paused", m.ID)
@@ -63,15 +63,15 @@ func pause(m *cluster.Member) error {
 	var wait func()
 	wait = func() {
 		if m.Up && m.Incarnation == incarnation && pauses.Of(m).yes {
-			m.PausedUntil = max(m.PausedUntil, m.W.Now+2*moment)
-			m.W.After(moment, wait)
+			m.PausedUntil = max(m.PausedUntil, m.W.Now+2*pauseInterval)
+			m.W.After(pauseInterval, wait)
 		}
 	}
 	wait()
 	return nil
 }
 
-const moment = 10 * time.Millisecond
+const pauseInterval = 10 * time.Millisecond
 
 func resume(m *cluster.Member) error {
 	if !m.Up || !pauses.Of(m).yes {
@@ -83,12 +83,12 @@ func resume(m *cluster.Member) error {
 	return nil
 }
 
-// Mended ends what is wrong with a member by hand, when everything is mended.
+// Mended ends a member's manual pause when all faults are healed.
 func Mended(m *cluster.Member) { pauses.Of(m).yes = false }
 
 func stall(m *cluster.Member) error {
 	if !m.Up {
-		return isDown(m)
+		return errDown(m)
 	}
 	m.StuckUntil, m.StuckButReads = fault.Never64, false
 	m.Tell("has a disk that is stuck")
@@ -104,10 +104,10 @@ func unstall(m *cluster.Member) error {
 	return nil
 }
 
-// What can be asked of a member.
+// Client requests.
 
 func write(m *cluster.Member) error {
-	return ask(m, func(c *client.Clients) *client.Operation { return c.Write(somebody, m, 0) })
+	return request(m, func(c *client.Clients) *client.Operation { return c.Write(anonymous, m, 0) })
 }
 
 func read(m *cluster.Member) error { return readAs(m, plan.Linearizable) }
@@ -115,18 +115,18 @@ func read(m *cluster.Member) error { return readAs(m, plan.Linearizable) }
 func peek(m *cluster.Member) error { return readAs(m, plan.Local) }
 
 func readAs(m *cluster.Member, level plan.Level) error {
-	return ask(m, func(c *client.Clients) *client.Operation {
-		return c.Read(somebody, m, 0, check.Ask{Level: level})
+	return request(m, func(c *client.Clients) *client.Operation {
+		return c.Read(anonymous, m, 0, check.Ask{Level: level})
 	})
 }
 
-// somebody is the client of calls that no client of the run makes.
-const somebody = -1
+// anonymous is the client number of calls that are not made by one of the run's clients.
+const anonymous = -1
 
-// ask starts a call that waits for as long as it takes.
-func ask(m *cluster.Member, call func(*client.Clients) *client.Operation) error {
+// request starts a call without a timeout.
+func request(m *cluster.Member, call func(*client.Clients) *client.Operation) error {
 	if !m.Up {
-		return isDown(m)
+		return errDown(m)
 	}
 	c := client.ClientsOf(m.W)
 	op := call(c)
@@ -135,7 +135,7 @@ func ask(m *cluster.Member, call func(*client.Clients) *client.Operation) error 
 	return nil
 }
 
-// What can be done to the members.
+// Leadership and membership actions.
 
 var errNoLeader = errors.New("there is no leader")
 
@@ -164,7 +164,7 @@ func wipe(m *cluster.Member) error {
 }
 
 func add(m *cluster.Member) error {
-	leader, want, err := wanted(m.W)
+	leader, want, err := currentMembers(m.W)
 	switch {
 	case err != nil:
 		return err
@@ -181,7 +181,7 @@ func add(m *cluster.Member) error {
 }
 
 func remove(m *cluster.Member) error {
-	leader, want, err := wanted(m.W)
+	leader, want, err := currentMembers(m.W)
 	if err != nil {
 		return err
 	}
@@ -196,8 +196,8 @@ func remove(m *cluster.Member) error {
 	return nil
 }
 
-// wanted returns the leader, and the members that it takes there to be. There is an error while the members change.
-func wanted(w *cluster.World) (*cluster.Member, []raft.Member, error) {
+// currentMembers returns the leader and its list of members. It fails during a membership change.
+func currentMembers(w *cluster.World) (*cluster.Member, []raft.Member, error) {
 	leader := w.Leader()
 	if leader == nil {
 		return nil, nil, errNoLeader

@@ -1,10 +1,9 @@
-// Package loop is the virtual time of a run.
+// Package loop is a run's event loop, in virtual time.
 //
-// Whatever happens in a run is an event of its Loop: a function that is called at a moment of virtual time, all of
-// them in one goroutine. The Loop also has the run's sources of randomness, which derive from the seed, and a hash
-// of all that has happened (Loop.Trace). So a seed always gives the same run, and two runs with the same trace are
-// the same run.
+// Everything in a run is an event of its Loop: a function called at a point in virtual time, always in the same
+// goroutine. The Loop also holds the run's random sources, which derive from the seed, and a hash of all events
+// (Loop.Trace). So a seed always gives the same run, and two runs with the same trace are the same run.
 //
-// This has a price. One more number drawn from a source that others use too, or one more event, makes every seed
-// another run. Whatever is new therefore draws from a source of its own: see Loop.Stream and Loop.Apart.
+// As a consequence, one more draw from a shared source, or one more event, changes every seed's run. New code must
+// therefore draw from its own source: see Loop.Stream and Loop.Apart.
 package loop

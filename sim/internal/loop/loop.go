@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Loop is the queue of what happens next in a run, its clock, its randomness and its hash.
+// Loop is a run's event queue, clock, random source and trace hash.
 type Loop struct {
 	Seed  uint64
 	Now   time.Duration // virtual
@@ -14,10 +14,10 @@ type Loop struct {
 	Steps uint64 // events so far
 	Trace uint64 // hash of everything that has happened
 
-	Halted bool          // nothing happens any more
-	Until  time.Duration // no event after this time happens; zero: there is no end
+	Halted bool          // no further events run
+	Until  time.Duration // no event after this time runs; zero means no limit
 	Over   func()        // called in place of the first event after Until
-	Pause  func()        // called after each event, and may return much later; nil: nobody looks between two
+	Pause  func()        // called after each event, and may block for long; may be nil
 }
 
 // NewLoop returns the loop of a seed's run, at time zero.
@@ -25,12 +25,12 @@ func NewLoop(seed uint64) *Loop {
 	return &Loop{Seed: seed, Rand: rand.New(rand.NewPCG(seed, 0)), Trace: seed}
 }
 
-// After schedules f: it is called after the delay.
+// After schedules f to run after the delay.
 func (l *Loop) After(delay time.Duration, f func()) {
 	l.queue.push(event{at: l.Now + delay, order: l.queue.pushed, rand: l.Rand, f: f})
 }
 
-// Run lets events happen until the time is end, done returns true, or the loop is halted. done may be nil.
+// Run runs events until time end, until done returns true, or until the loop is halted. done may be nil.
 func (l *Loop) Run(end time.Duration, done func() bool) {
 	was := l.Rand
 	defer func() { l.Rand = was }()
@@ -55,18 +55,18 @@ func (l *Loop) Run(end time.Duration, done func() bool) {
 	l.Now = max(l.Now, end)
 }
 
-// Chance returns true in n of 1000 cases.
+// Chance returns true with probability n/1000.
 func (l *Loop) Chance(n int) bool { return l.Rand.IntN(1000) < n }
 
-// Stream returns the source of a purpose and two numbers: the same one in every run of the seed, whatever else was
-// drawn. So a decision that is left out changes nothing but its own consequences.
+// Stream returns the random source for a purpose and two numbers. It is the same in every run of the seed, whatever
+// else was drawn, so omitting a decision changes only its own consequences.
 func (l *Loop) Stream(purpose, a, b uint64) *rand.Rand {
-	// Each number is mixed in turn: in a plain sum, small numbers could take each other's places.
+	// Mix each number in turn: in a plain sum, different combinations of small numbers would collide.
 	return rand.New(rand.NewPCG(l.Seed, Mix(Mix(Mix(0, purpose), a), b)))
 }
 
-// With makes r the current source while f runs, also if f ends in a panic: a process that dies in f unwinds the
-// stack.
+// With makes r the current source while f runs. It restores the previous one even if f panics, as it does when a
+// process dies in f.
 func (l *Loop) With(r *rand.Rand, f func()) {
 	was := l.Rand
 	l.Rand = r
@@ -74,7 +74,7 @@ func (l *Loop) With(r *rand.Rand, f func()) {
 	f()
 }
 
-// Apart gives f a source of its own. However much f draws, what follows draws the same numbers.
+// Apart runs f with its own random source. However much f draws, later draws are unaffected.
 func (l *Loop) Apart(f func()) {
 	l.With(rand.New(rand.NewPCG(l.Rand.Uint64(), l.Rand.Uint64())), f)
 }

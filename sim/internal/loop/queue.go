@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// event is a call that is to happen.
+// event is a scheduled call.
 type event struct {
 	at    time.Duration
-	order uint64     // of two events at the same time, the one that was pushed first happens first
+	order uint64     // breaks ties: events with the same time run in the order they were pushed
 	rand  *rand.Rand // the source that was current when it was scheduled
 	f     func()
 }
 
 func (e event) before(f event) bool { return e.at < f.at || e.at == f.at && e.order < f.order }
 
-// queue is a heap of events, the next one on top.
+// queue is a min-heap of events.
 type queue struct {
 	events []event
 	pushed uint64

@@ -1,6 +1,6 @@
-// Package whole puts the packages of the simulator together, and plays a run from its beginning to its end.
+// Package whole wires the simulator's packages together, and plays a run from start to end.
 //
-// Start reading at live. File wiring.go says which package is notified of what at which moment.
+// Start reading at run. wiring.go registers each package's hooks.
 package whole
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// New returns the world of a run in which nothing has happened yet. If e is not nil, the members also have state
-// machines of an embedder.
+// New returns the world of a run that has not started. If e is not nil, the members also run an embedder's state
+// machines.
 func New(o plan.Options, a plan.Attempt, e cluster.Embedder) *cluster.World {
 	return cluster.NewWorld(o, a, e, wiring)
 }
@@ -26,7 +26,7 @@ func New(o plan.Options, a plan.Attempt, e cluster.Embedder) *cluster.World {
 func Play(w *cluster.World) (*record.Report, record.Extent, error) {
 	defer w.TellStory(howToReplay(w))
 	defer archives.End(w)
-	liveUntilFailure(w)
+	runUntilFailure(w)
 	endEmbedder(w)
 	r, e := &w.Report, &w.Extent
 	r.Seed, r.Members, r.Steps, r.Time, r.Trace = w.Seed, len(w.Members), w.Steps, w.Now, w.Trace
@@ -39,7 +39,7 @@ func Play(w *cluster.World) (*record.Report, record.Extent, error) {
 	return r, *e, nil
 }
 
-// howToReplay returns the command that repeats the run, up to its seed, and what its flags begin with.
+// howToReplay returns the command that replays the run, without the seed, and the prefix of its flags.
 func howToReplay(w *cluster.World) (command, dashes string) {
 	if w.Embedder != nil {
 		return "-sim.seed=", "-sim."
@@ -47,19 +47,19 @@ func howToReplay(w *cluster.World) (command, dashes string) {
 	return "balsa sim replay ", "--"
 }
 
-// liveUntilFailure is live, and hides panics after a failure. The code goes on for a moment when a property does
-// not hold, and may then ask a member that has not started.
-func liveUntilFailure(w *cluster.World) {
+// runUntilFailure calls run, and suppresses panics after a failure. Code keeps running briefly after a violation, and
+// may then access a member that has not started.
+func runUntilFailure(w *cluster.World) {
 	defer func() {
 		if r := recover(); r != nil && w.Failure == nil {
 			panic(r)
 		}
 	}()
-	live(w)
+	run(w)
 }
 
-// live is a whole run: a time in which anything may go wrong, and then a time in which nothing does.
-func live(w *cluster.World) {
+// run plays a whole run: the fault phase, and then the liveness checks on the healed cluster.
+func run(w *cluster.World) {
 	w.Tell("seed %d: %v", w.Options.Seed, &w.Knobs)
 	for _, m := range w.Members {
 		m.Restart()
@@ -83,11 +83,11 @@ func live(w *cluster.World) {
 	if w.Attempt.Hurry {
 		return
 	}
-	alone := w.Knobs.Groups == 0 // the scenes, and the recovery from a lost quorum, know the first group alone
-	if w.Failure == nil && alone {
+	singleGroup := w.Knobs.Groups == 0 // the scenes and quorum-loss recovery support only the first group
+	if w.Failure == nil && singleGroup {
 		operator.LoseMajority(w)
 	}
-	if w.Failure == nil && alone {
+	if w.Failure == nil && singleGroup {
 		client.BeginWithBackup(w)
 	}
 	if w.Failure == nil && fault.IsAtRisk(w) {
@@ -98,9 +98,9 @@ func live(w *cluster.World) {
 		}
 	} else if w.Failure == nil {
 		switch {
-		case !alone:
-		case accompanied(w): // companions keep the cluster busy, so members that lag might never catch up
-		case w.Knobs.RemovalEvery > 0: // those that are cut off may have what others need to elect a leader
+		case !singleGroup:
+		case accompanied(w): // application code keeps the cluster busy, so lagging members might never catch up
+		case w.Knobs.RemovalEvery > 0: // partitioned members may have entries that the others need to elect a leader
 		case w.Chance(400):
 			scene.DemandService(w)
 		case w.Chance(500):
@@ -129,7 +129,7 @@ func live(w *cluster.World) {
 		checkHistory(w)
 		return
 	}
-	if alone {
+	if singleGroup {
 		scene.PlayAll(w)
 	} else if groups.Exercise(w, fault.RotOnce); w.Failure == nil {
 		scene.DemandProgress(w)
@@ -137,11 +137,11 @@ func live(w *cluster.World) {
 	if w.Failure == nil {
 		scene.DemandPeace(w)
 	}
-	if w.Failure == nil && alone {
+	if w.Failure == nil && singleGroup {
 		check.CheckFolders(w)
 	}
-	lookAtEmbedder(w)
-	if w.Failure == nil && alone {
+	checkEmbedder(w)
+	if w.Failure == nil && singleGroup {
 		scene.PlayLast(w)
 	}
 	checkHistory(w)
@@ -154,8 +154,8 @@ func checkHistory(w *cluster.World) {
 	}
 }
 
-// lookAtEmbedder compares the state machines of an embedder once more, when nothing happens any more.
-func lookAtEmbedder(w *cluster.World) {
+// checkEmbedder compares an embedder's state machines a final time, when all activity has ended.
+func checkEmbedder(w *cluster.World) {
 	if w.Embedder != nil && w.Failure == nil && !w.Attempt.Hurry {
 		w.Embedder.Last(check.Cluster(w))
 	}
@@ -167,5 +167,5 @@ func endEmbedder(w *cluster.World) {
 	}
 }
 
-// accompanied reports whether something runs beside the state machines.
+// accompanied reports whether application code runs beside the state machines.
 func accompanied(w *cluster.World) bool { return w.Embedder != nil && w.Embedder.Accompanied() }

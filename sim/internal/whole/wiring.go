@@ -14,15 +14,14 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/scene"
 )
 
-// wiring says which package is notified of what at which moment of a run. cluster.Hooks explains the moments, in the
-// same order.
+// wiring registers each package's hooks. cluster.Hooks documents them, in the same order.
 //
-// The order in a row is part of every seed's run. What is new comes last in its row.
+// The order within a list affects every seed's run. Append new functions at the end.
 var wiring = cluster.Hooks{
 	Created: inOrder(check.BeginChecks, operator.BeginMoves, client.BeginClients, archives.Created),
 	Doing:   client.Doing,
 
-	// The life of a process.
+	// Process lifecycle.
 	Starts:   inOrder(plotStarts, operator.Move, fault.AmbushStart, operator.StrikeRemoval, archives.Starts),
 	Removes:  inOrder(check.Removes),
 	Removed:  inOrder(check.Removed),
@@ -38,13 +37,13 @@ var wiring = cluster.Hooks{
 	// The steps of a process.
 	Steps:    inOrder(check.CoverStep, scene.LoadsFirst),
 	Observes: inOrder(check.Observe, fault.AttackJointLease, operator.CheckOld, followStall),
-	Stepped:  inOrder(logRests, deliverRefusals, fault.AmbushReceived),
+	Stepped:  inOrder(checkIdleLog, deliverRejections, fault.AmbushReceived),
 	Polls: inOrder(operator.FollowTransfers, operator.FollowWishes, pollClients, operator.FollowTakings,
 		groups.Poll),
 
 	// What the host does.
-	Events: inOrder(check.Event, fault.AmbushAt, fault.CountStall, clientsHearOfLeader, fault.HearAgain,
-		clientsHearOfUnrest),
+	Events: inOrder(check.Event, fault.AmbushAt, fault.CountStall, notifyElected, fault.HearAgain,
+		notifyLeaderChange),
 	Saving:         inOrder(check.CheckQuota, fault.AmbushSave, archives.Saving),
 	Saved:          inOrder(check.SavedAll),
 	Reads:          inOrder(scene.Reads, fault.FailReads),
@@ -62,7 +61,7 @@ var wiring = cluster.Hooks{
 	CommittedTerm:   committedTerm,
 	Terms:           check.Terms,
 
-	// A message.
+	// Messages.
 	Sends:  inOrder(fault.Beat, check.Sent),
 	Sent:   inOrder(fault.RememberForLater),
 	Loses:  inOrder(plotLoses, scene.IsFiltered),
@@ -74,17 +73,17 @@ var wiring = cluster.Hooks{
 
 	Commits: inOrder(fault.CommittedWithout),
 
-	// Further groups.
+	// Additional groups.
 	GroupsTolerate: groups.Tolerate,
 	GroupEvents:    inOrder(groups.Event),
 	GroupSaves:     inOrder(groups.Saving),
 	GroupSends:     inOrder(groups.Sent),
 }
 
-// inOrder is a list of functions that are called one after the other.
+// inOrder returns a list of hook functions, which are called in that order.
 func inOrder[F any](fs ...F) []F { return fs }
 
-// What follows fits functions of the packages to their hooks.
+// The functions below adapt package functions to the signatures of their hooks.
 
 func plotStarts(m *cluster.Member) { fault.Nemeses.Of(m.W).Plot.Starts(m) }
 
@@ -94,20 +93,20 @@ func companionStarts(m *cluster.Member) {
 	}
 }
 
-// followStall leaves out members that have stopped: their status does not change any more.
+// followStall skips members that have stopped, because their status no longer changes.
 func followStall(m *cluster.Member, s raft.Status) {
 	if m.Group.Err() == nil {
 		fault.FollowStall(m, s)
 	}
 }
 
-func logRests(m *cluster.Member, p host.Part) {
+func checkIdleLog(m *cluster.Member, p host.Part) {
 	if p == host.PartRest {
 		check.Rests(m)
 	}
 }
 
-func deliverRefusals(m *cluster.Member, p host.Part) {
+func deliverRejections(m *cluster.Member, p host.Part) {
 	if p == host.PartApplier {
 		fault.DeliverRefusals(m, true)
 	}
@@ -115,26 +114,26 @@ func deliverRefusals(m *cluster.Member, p host.Part) {
 
 func pollClients(m *cluster.Member) { client.ClientsOf(m.W).Poll(m) }
 
-func clientsHearOfLeader(m *cluster.Member, e raft.Event) {
+func notifyElected(m *cluster.Member, e raft.Event) {
 	if e.Kind == raft.EventLeader {
 		client.ClientsOf(m.W).Elected(m)
 	}
 }
 
-func clientsHearOfUnrest(m *cluster.Member, e raft.Event) {
+func notifyLeaderChange(m *cluster.Member, e raft.Event) {
 	if e.Kind == raft.EventLeader || e.Kind == raft.EventQuorumLost {
 		client.ClientsOf(m.W).Unrest()
 	}
 }
 
-func checkReply(r *cluster.Register, _ *host.Entry, value uint64, answer []byte) {
-	check.CheckerOf(r.M.W).Replied(value, answer)
+func checkReply(r *cluster.Register, _ *host.Entry, value uint64, response []byte) {
+	check.CheckerOf(r.M.W).Replied(value, response)
 }
 
-// deliverReply gives the response to the client's call, if the call was made on this member.
-func deliverReply(_ *cluster.Register, e *host.Entry, _ uint64, answer []byte) {
+// deliverReply passes the response to the client's call, if the call was made on this member.
+func deliverReply(_ *cluster.Register, e *host.Entry, _ uint64, response []byte) {
 	if e.Proposal != nil {
-		e.Proposal.Owner.(*client.Operation).Answer = answer
+		e.Proposal.Owner.(*client.Operation).Answer = response
 	}
 }
 
@@ -146,7 +145,7 @@ func plotLoses(w *cluster.World, _ cluster.Packet, to raft.NodeID, m raft.Messag
 	return fault.Nemeses.Of(w).Plot.Loses(to, m)
 }
 
-// plotLosesCopy loses a copy of a message that was lost when it was sent.
+// plotLosesCopy drops a duplicate of a message that the plot dropped when it was sent.
 func plotLosesCopy(m *cluster.Member, _ cluster.Packet, msg raft.Message) bool {
 	return fault.Nemeses.Of(m.W).Plot.Loses(m.ID, msg)
 }
