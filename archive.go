@@ -78,7 +78,7 @@ type ArchiveStatus struct {
 	Checking bool
 }
 
-// open returns the objects of a group of a Host or, for zero, those of a cluster that Open has started.
+// open returns the archive of a Host's group. Group zero selects the archive of a cluster started with Open.
 func (a *Archive) open(group GroupID) (*archive.Archive, error) {
 	switch {
 	case a == nil || a.Store == nil:
@@ -93,7 +93,7 @@ func (a *Archive) open(group GroupID) (*archive.Archive, error) {
 	return o, nil
 }
 
-// validate accepts nil.
+// validate checks the settings. A nil Archive is valid.
 func (a *Archive) validate() (err error) {
 	if a != nil {
 		_, err = a.open(0)
@@ -101,7 +101,8 @@ func (a *Archive) validate() (err error) {
 	return err
 }
 
-// revision returns a function for the revision of the server's state machine, or nil for any other.
+// revision returns a function that reads the current revision of the server's state machine. It returns nil for any
+// other state machine.
 func (m *machine[C, R]) revision() func() int64 {
 	store, ok := m.user.(interface {
 		Revision() (current, compacted int64)
@@ -115,7 +116,8 @@ func (m *machine[C, R]) revision() func() int64 {
 	}
 }
 
-// prepareArchive comes before the group is joined, so that no entry is applied or compacted unnoticed. a may be nil.
+// prepareArchive must run before the group is joined, or entries could be applied or compacted without being archived.
+// a may be nil.
 func (m *machine[C, R]) prepareArchive(a *Archive) {
 	if a != nil {
 		bytesMax := cmp.Or(a.LogBytesMax, 256<<20)
@@ -123,7 +125,7 @@ func (m *machine[C, R]) prepareArchive(a *Archive) {
 	}
 }
 
-// Timeline reports to the host whether the group is archived.
+// Timeline returns the recorder of applied entries for the host, or nil if the group is not archived.
 func (m *machine[C, R]) Timeline() archive.Recorder {
 	if m.timeline == nil {
 		return nil
@@ -141,7 +143,7 @@ func (m *machine[C, R]) SnapshotForArchive() (write func(io.Writer) error, concu
 // fullBackupsMax bounds the concurrent full backups of a Host's groups. Others wait.
 const fullBackupsMax = 4
 
-// startArchive starts the uploader of a joined group. a is valid, or nil.
+// startArchive starts the uploader of a joined group. a must be nil or already validated.
 func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	if a == nil {
 		return
@@ -163,7 +165,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	r := archive.Start(n.ctx, u, n.fullBackups)
 	n.uploader.Store(r)
 	n.uploaders.Store(n.number, r)
-	r.Wake() // an election may have ended before the line above
+	r.Wake() // an election may have finished before the uploader was registered
 }
 
 // ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other
@@ -189,7 +191,7 @@ func awaitDone(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// stopArchive must come before the group is left: a full backup reads the state machine.
+// stopArchive must run before the member leaves the group, because a full backup reads the state machine.
 func (p *process) stopArchive(r *replica) {
 	if u := r.uploader.Load(); u != nil {
 		u.Stop()

@@ -58,22 +58,22 @@ var ErrBadBackup = host.ErrBadBackup
 // After an error the output is incomplete, and Restore rejects it. If ctx ends, the state machine's writer fails, and
 // Backup returns as soon as the current write to w does.
 func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level Level) (Backup, error) {
-	began := time.Now()
-	least, err := n.Read(ctx, level)
+	started := time.Now()
+	minIndex, err := n.Read(ctx, level)
 	if err != nil {
 		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
-	t, err := n.group.Copy(least)
+	t, err := n.group.Copy(minIndex)
 	if err != nil {
 		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
 	defer t.Close()
-	if err := await(ctx, t); err != nil {
+	if err := awaitSnapshot(ctx, t); err != nil {
 		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
-	b, err := t.Backup(fmt.Sprintf("%T", n.machine.user), began)
+	b, err := t.Backup(fmt.Sprintf("%T", n.machine.user), started)
 	if err == nil {
-		err = b.Write(w, &untilDone{Reader: t, ctx: ctx, stopped: n.Err})
+		err = b.Write(w, &cancelableReader{Reader: t, ctx: ctx, stopErr: n.Err})
 	}
 	if err != nil {
 		return Backup{}, errorf("balsa: the backup is incomplete: %w", err)
@@ -89,32 +89,32 @@ func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level Level) (Back
 func (n *Node[C, R]) Compact(ctx context.Context) (Index, error) {
 	t := n.group.Compact()
 	defer t.Close()
-	if err := await(ctx, t); err != nil {
+	if err := awaitSnapshot(ctx, t); err != nil {
 		return 0, errorf("balsa: log compaction failed: %w", err)
 	}
 	return t.Index(), nil
 }
 
-// await waits until a snapshot is there.
-func await(ctx context.Context, t *host.Taking) error {
+// awaitSnapshot waits until the snapshot is complete, or ctx is done.
+func awaitSnapshot(ctx context.Context, t *host.Taking) error {
 	if err := awaitDone(ctx, t.Done()); err != nil {
 		return err
 	}
 	return t.Err()
 }
 
-// untilDone reads until ctx ends, or until the node has stopped.
-type untilDone struct {
+// cancelableReader fails once ctx is done or the node has stopped.
+type cancelableReader struct {
 	io.Reader
 	ctx     context.Context
-	stopped func() error
+	stopErr func() error
 }
 
-func (u *untilDone) Read(b []byte) (int, error) {
+func (u *cancelableReader) Read(b []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := u.stopped(); err != nil {
+	if err := u.stopErr(); err != nil {
 		return 0, err
 	}
 	return u.Reader.Read(b)
@@ -152,11 +152,11 @@ func ReadBackup(r io.Reader) (Backup, error) {
 //
 // It reads only Dir, FS, ID, ClusterID and Members of config.
 func Restore(config Config, r io.Reader) (Backup, error) {
-	begins, err := config.beginning(State{Write: func(io.Writer) error { return nil }})
+	bootstrap, err := config.bootstrapParams(State{Write: func(io.Writer) error { return nil }})
 	if err != nil {
 		return Backup{}, err
 	}
-	b, _, err := host.Restore(config.withDefaults().FS, config.Dir, begins, r)
+	b, _, err := host.Restore(config.withDefaults().FS, config.Dir, bootstrap, r)
 	if err != nil {
 		return Backup{}, err
 	}
@@ -186,9 +186,9 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if err := h.deleteEmpty(id); err != nil {
 		return Backup{}, err
 	}
-	// The mark is random, because no other host bootstraps this group. So it is hardly ever mistaken for another group
-	// to which somebody has given the same ID.
-	number := raft.GroupID(1+newRand().Uint64()%groupMarks)<<groupIDBits | id
+	// The tag in the high bits can be random, because no other host bootstraps this group. That makes a collision with
+	// another group that was given the same ID very unlikely.
+	number := raft.GroupID(1+newRand().Uint64()%groupTags)<<groupIDBits | id
 	b, err := h.hosts.host.RestoreGroup(number, r)
 	if err != nil {
 		return Backup{}, err

@@ -10,17 +10,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestChangeAtAMemberThatLags: a caller has seen a change end at one member, and asks for another one at a member
-// that has not heard of the first. If the caller does not say what its change is based on, it means the members as
-// they are. So the change waits until this member knows them. It is not rejected as a change that would undo the
-// first.
+// TestChangeAtAMemberThatLags: a caller sees a change complete on one member, and requests another on a member that has
+// not received the first. Without Change.Base the request refers to the current membership, so it waits until that
+// member has caught up. It is not rejected as stale.
 func TestChangeAtAMemberThatLags(t *testing.T) {
-	m := newMail(t)
+	m := newTestCluster(t)
 	leader, lags, _ := m.leader()
 	first := leader.Status().Members
 	four := append(slices.Clone(first), Member{ID: 4, Address: "n4:1", Learner: true})
 	asks := make(chan struct{}, 1)
-	m.lose(func(l letter) bool {
+	m.dropIf(func(l envelope) bool {
 		if l.from == lags.config.ID {
 			switch l.message.(type) {
 			case raft.ReadIndex, raft.ForwardChange:
@@ -33,12 +32,12 @@ func TestChangeAtAMemberThatLags(t *testing.T) {
 		t.Fatal(err)
 	}
 	if known := lags.Status().Members; len(known) != 3 {
-		t.Fatalf("the member that was told nothing knows %+v", known)
+		t.Fatalf("the member that received no messages has %+v", known)
 	}
 	changed := make(chan error, 1)
 	go func() { changed <- lags.ChangeMembers(m.context(), Change{Members: first}) }()
 	<-asks
-	m.lose(nil)
+	m.dropIf(nil)
 	if err := <-changed; err != nil {
 		t.Error(err)
 	}
@@ -47,14 +46,14 @@ func TestChangeAtAMemberThatLags(t *testing.T) {
 	}
 }
 
-// TestChangeEndsWithItsContext: a change waits for a server that never starts. The call returns when its context
-// ends, and does not say that the change is made. With Change.Begin it returns as soon as the change has started.
+// TestChangeEndsWithItsContext: a change waits for a server that never starts. The call returns an error when its
+// context is done. With Change.Begin it returns as soon as the change has started.
 func TestChangeEndsWithItsContext(t *testing.T) {
-	m := newMail(t)
+	m := newTestCluster(t)
 	leader, _, _ := m.leader()
 	members := append(leader.Status().Members, Member{ID: 4, Address: "n4:1"})
 	if err := leader.ChangeMembers(m.context(), Change{Members: members, Begin: true}); err != nil {
-		t.Fatalf("to begin: %v", err)
+		t.Fatalf("ChangeMembers with Begin: %v", err)
 	}
 	members = append(members, Member{ID: 5, Address: "n5:1"})
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -66,7 +65,7 @@ func TestChangeEndsWithItsContext(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a change that cannot be made yet: %v", err)
 		}
-	case <-time.After(soon):
+	case <-time.After(waitTimeout):
 		t.Fatal("the context has ended, and the call has not")
 	}
 }

@@ -74,20 +74,20 @@ func (m *machine[C, R]) checkTypes(c Config) error {
 	return m.checkLoss(c.Logger, c.Join == 0 && !c.anyCluster() && errors.Is(err, fs.ErrNotExist))
 }
 
-// checkLoss is checkTypes for a member that is new if strict says so.
+// checkLoss implements checkTypes. strict is set for a new member, which fails instead of logging a warning.
 func (m *machine[C, R]) checkLoss(l *slog.Logger, strict bool) error {
 	m.strict, m.logger = strict, l
 	// A result that JSON cannot encode at all is not lost silently: see ErrAnswerLost.
-	m.resultsLose = codec.TypeLoss[R](m.results, true)
-	return m.lose(l, "commands", codec.TypeLoss[C](m.codec, false))
+	m.resultLoss = codec.TypeLoss[R](m.results, true)
+	return m.reportLoss(l, "commands", codec.TypeLoss[C](m.codec, false))
 }
 
-// checkResults is checkTypes for results, which only sessions store.
+// checkResults is checkTypes for results, which are encoded only for sessions.
 func (m *machine[C, R]) checkResults(l *slog.Logger) error {
-	return m.lose(l, "results of sessions", m.resultsLose)
+	return m.reportLoss(l, "results of sessions", m.resultLoss)
 }
 
-func (m *machine[C, R]) lose(l *slog.Logger, what, lost string) error {
+func (m *machine[C, R]) reportLoss(l *slog.Logger, what, lost string) error {
 	switch {
 	case lost == "":
 		return nil

@@ -17,8 +17,8 @@ type unexported struct {
 	amount int
 }
 
-// TestOpenRefusesLoss: a new member rejects a type that loses data, with the field's name. One that has data goes
-// on, and warns.
+// TestOpenRefusesLoss: a new member rejects a type that loses data, and names the field. A member with existing data
+// only logs a warning.
 func TestOpenRefusesLoss(t *testing.T) {
 	var log bytes.Buffer
 	config := Config{Dir: "data", FS: memfs.New(), Logger: slog.New(slog.NewTextHandler(&log, nil))}

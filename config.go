@@ -159,7 +159,7 @@ type Config struct {
 	// SnapshotEntries, if set, also triggers a snapshot once that many entries were applied after the last one, however
 	// large the state is. The count survives a restart. Each group of a Host has its own.
 	SnapshotEntries uint64
-	// SnapshotInterval, if set, also triggers a snapshot that long after the first command that the last one lacks,
+	// SnapshotInterval, if set, also triggers a snapshot that long after the first command since the last snapshot,
 	// even if the group is idle by then. Without new commands none is taken. A restart resets the timer.
 	SnapshotInterval time.Duration
 	// CompressSnapshots compresses the snapshots that this member takes with gzip, on disk and in transfer. Members
@@ -200,7 +200,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	// The caller's slice stays the caller's.
+	// Clone, so that the caller's slice is not aliased.
 	c.Members = slices.Clone(c.Members)
 	if c.HeartbeatInterval == 0 {
 		c.HeartbeatInterval = 100 * time.Millisecond
@@ -229,7 +229,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate returns an error about the first field that cannot work.
+// validate returns an error for the first invalid field.
 func (c Config) validate() error {
 	switch {
 	case c.Dir == "":
@@ -245,7 +245,7 @@ func (c Config) validate() error {
 		return errors.New("balsa: Config.Members and Config.Listen are empty: set Members to bootstrap a cluster, or " +
 			"Listen to be added to one")
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
-		return fmt.Errorf("balsa: Config.Members does not have this member, id %x", c.ID)
+		return fmt.Errorf("balsa: Config.Members does not include this member, ID %x", c.ID)
 	case c.HeartbeatInterval < time.Millisecond:
 		return fmt.Errorf("balsa: Config.HeartbeatInterval %v is less than 1ms", c.HeartbeatInterval)
 	case c.ElectionTimeout/3 < c.HeartbeatInterval: // the product could overflow
@@ -286,35 +286,36 @@ func (c Config) validate() error {
 	return cmp.Or(c.validateLabelBytes(), c.Archive.validate())
 }
 
-// commandBytesLimit is the most that a frame between members can carry.
+// commandBytesLimit is the largest command that fits in a transport frame.
 const commandBytesLimit = 48 << 20
 
-// pendingBytesLimit is half of what the log can write at once: when a leader is found, it may be given in one step
-// all that has waited for it.
+// pendingBytesLimit is half of the largest WAL write: a newly elected leader may receive all waiting proposals in one
+// step.
 const pendingBytesLimit = 512 << 20
 
-// electionTimeoutLimit keeps the number of ticks within an int of any size.
+// electionTimeoutLimit keeps the tick count from overflowing a 32-bit int.
 const electionTimeoutLimit = time.Hour
 
-// clockDriftMin is twice the rate at which the operating system may slow down or speed up a clock to set it right.
+// clockDriftMin is twice the maximum rate at which the operating system slews a clock.
 const clockDriftMin = 0.001
 
-// ticksPerHeartbeat says how finely time is cut. Election timeouts differ by whole ticks.
+// ticksPerHeartbeat is the resolution of the Raft clock. Randomized election timeouts differ by whole ticks.
 const ticksPerHeartbeat = 10
 
-// fewTicks is ticksPerHeartbeat for many groups: each tick costs something for each group that is awake.
-const fewTicks = 4
+// hostTicksPerHeartbeat replaces ticksPerHeartbeat on a Host, where each tick costs CPU time for every group that is
+// not quiesced.
+const hostTicksPerHeartbeat = 4
 
 func (c Config) tick() time.Duration {
 	n := time.Duration(ticksPerHeartbeat)
 	if c.manyGroups {
-		n = fewTicks
+		n = hostTicksPerHeartbeat
 	}
 	return max(c.HeartbeatInterval/n, time.Millisecond)
 }
 
-// voters returns the IDs of the members, in ascending order.
-func (c Config) voters() []NodeID {
+// memberIDs returns the IDs of Members, including learners, in ascending order.
+func (c Config) memberIDs() []NodeID {
 	var ids []NodeID
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
@@ -323,18 +324,18 @@ func (c Config) voters() []NodeID {
 	return ids
 }
 
-// configuration returns the configuration with which the cluster first starts.
+// configuration returns the cluster's initial Raft configuration.
 func (c Config) configuration() raft.Configuration {
-	first := raft.NewConfiguration(c.voters()...)
-	for i := range first.Members {
-		m := &first.Members[i]
-		of := c.Members[slices.IndexFunc(c.Members, func(o Member) bool { return o.ID == m.ID })]
-		m.Address, m.Priority = c.addressOf(of), of.Priority
-		if of.Learner {
+	initial := raft.NewConfiguration(c.memberIDs()...)
+	for i := range initial.Members {
+		m := &initial.Members[i]
+		given := c.Members[slices.IndexFunc(c.Members, func(o Member) bool { return o.ID == m.ID })]
+		m.Address, m.Priority = c.addressOf(given), given.Priority
+		if given.Learner {
 			m.Suffrage, m.Target = raft.Learner, raft.Learner
 		}
 	}
-	return first
+	return initial
 }
 
 // Cluster returns the cluster's ID, as in Status.Cluster. If FolderOwner returns the same ID for a data directory, that
@@ -350,7 +351,7 @@ func (c Config) Cluster() uint64 {
 		return c.Join
 	}
 	b := binary.LittleEndian.AppendUint64(nil, c.ClusterID)
-	for _, id := range c.voters() {
+	for _, id := range c.memberIDs() {
 		b = binary.LittleEndian.AppendUint64(b, uint64(id))
 	}
 	sum := sha256.Sum256(b)
@@ -378,14 +379,14 @@ func (c Config) host() host.Config {
 	if c.manyGroups {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
 		h.KeepFounders = true
-		h.Compaction.SharedTimes = sharedLogTimes
+		h.Compaction.SharedTimes = sharedLogFactor
 		h.Logger = slog.New(groupLog{c.Logger.Handler()})
 	}
 	return h
 }
 
-// sharedLogTimes is how many times SnapshotLogBytes the WAL of a Host takes on disk.
-const sharedLogTimes = 16
+// sharedLogFactor is the size of a Host's WAL on disk, as a multiple of SnapshotLogBytes.
+const sharedLogFactor = 16
 
 func (c Config) raft() raft.Config {
 	return raft.Config{
@@ -404,7 +405,7 @@ func (c Config) transport(h *host.Host) transport.Config {
 	t := transport.Config{
 		ID: c.ID, ClusterID: id.ClusterID, Former: h.Former(), Incarnation: id.Incarnation, Logger: c.Logger,
 		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS.transport(), Places: c.places(), Seek: c.Seek,
+		Network: c.Network, TLS: c.TLS.transport(), Places: c.peerAddresses(), Seek: c.Seek,
 	}
 	if c.Tracer != nil {
 		t.Track = h.Track

@@ -70,7 +70,7 @@ func ReadFolder(config Config) (Folder, error) {
 	return config.folder(data)
 }
 
-// noDataDir explains an error that means that dir has no identity file.
+// noDataDir wraps fs.ErrNotExist, which means that dir has no identity file, with an explanation.
 func noDataDir(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errorf("balsa: %s is not the data directory of a member: %w", dir, err)
@@ -78,7 +78,7 @@ func noDataDir(dir string, err error) error {
 	return err
 }
 
-// folder converts the host's description of a data directory. The defaults of c must not be set yet.
+// folder converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
 func (c Config) folder(data host.Folder) (Folder, error) {
 	f := Folder{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	if c.FS == nil {
@@ -92,7 +92,8 @@ func (c Config) folder(data host.Folder) (Folder, error) {
 	}
 	kinds, err := kindsOf(c.withDefaults().FS, c.Dir, stored)
 	own := raft.GroupID(soleGroup)
-	// Of two kinds, the host's counts if it has a group: nobody must take such a directory for an empty one.
+	// If the directory has both kinds, treat it as a Host's if it has a group, or it could be mistaken for an empty
+	// one.
 	isGroup := func(id raft.GroupID) bool { return id != soleGroup && id != hostsGroup }
 	if slices.Equal(kinds, []string{hostKind}) || slices.ContainsFunc(stored, isGroup) {
 		own, f.Groups = hostsGroup, map[GroupID]Folder{}
@@ -108,7 +109,7 @@ func (c Config) folder(data host.Folder) (Folder, error) {
 	return f, err
 }
 
-// describe sets the fields that are about the log and the snapshot of one group.
+// describe sets the log and snapshot fields from one group.
 func (f *Folder) describe(g host.GroupData) {
 	f.Members = membersOf(g.Configuration.Configuration)
 	f.LastTerm, f.LastIndex = g.LastTerm(), g.Log.Last
@@ -116,14 +117,14 @@ func (f *Folder) describe(g host.GroupData) {
 	f.StateElsewhere = g.Snapshot.Small
 }
 
-// addGroups fills Groups of a host's directory. The members get the addresses, names and data of their hosts.
+// addGroups fills in Groups for a Host's directory. Each member gets the address, name and data of its host.
 func (f *Folder) addGroups(groups []host.GroupData) {
 	hosts := map[NodeID]Member{}
 	for _, m := range f.Members {
 		hosts[m.ID] = m
 	}
 	for _, g := range groups {
-		// 0.2.0 leaves the vote of a mistaken Join beside the group that has the ID now.
+		// After a mistaken Join, 0.2.0 leaves that group's vote next to the group that now has the ID.
 		if g.ID == hostsGroup || g.ID == soleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
 			continue
 		}
@@ -137,7 +138,7 @@ func (f *Folder) addGroups(groups []host.GroupData) {
 	}
 }
 
-// lastWritten returns when the newest file of the log was written.
+// lastWritten returns the latest modification time of the WAL segments.
 func lastWritten(dir string) (newest time.Time) {
 	files, _ := fs.Glob(os.DirFS(dir), datadir.Segments) // dir is not a pattern
 	for _, name := range files {
@@ -281,7 +282,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 	}
 	files := cancelfs.New(ctx, fsys)
 	done, err = host.ForceNewCluster(files, dir, newRand().Uint64()|1, func(data host.Folder) error {
-		if err := files.Detach(); err != nil { // once the directory changes, the call runs to its end
+		if err := files.Detach(); err != nil { // once the directory is modified, the call must not be canceled
 			return err
 		}
 		f, err := config.folder(data)
@@ -294,7 +295,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		for _, line := range f.lines() {
 			log.Warn(line)
 		}
-		return f.checkLost(ctx, config)
+		return f.checkQuorumLost(ctx, config)
 	})
 	if err == nil {
 		id, err = host.ReadIdentity(fsys, dir)
@@ -306,35 +307,35 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		log.Warn("forced a new cluster with this member as its only member",
 			"cluster-id", fmt.Sprintf("%x", id.ClusterID))
 	default:
-		log.Warn("ignored the request to force a new cluster, because the last start made it too; remove the option: " +
+		log.Warn("ignored the request to force a new cluster, because the last start had it too; remove the option: " +
 			"it works again after one start without it")
 	}
 	return done, nil
 }
 
-// checkLost returns an error if a quorum of the voters is running with its data. These voters can elect a leader, so
-// forcing a new cluster would cause a split brain.
-func (f Folder) checkLost(ctx context.Context, config Config) error {
+// checkQuorumLost returns an error if a quorum of the voters is running with its data. These voters can elect a leader,
+// so forcing a new cluster would cause a split brain.
+func (f Folder) checkQuorumLost(ctx context.Context, config Config) error {
 	var others []Member
 	for _, m := range f.Members {
 		if m.ID != f.Member && (!m.Learner || f.Groups != nil) { // a learner among the hosts may vote in a group
 			others = append(others, m)
 		}
 	}
-	answers := make(chan NodeID, len(others))
+	responses := make(chan NodeID, len(others))
 	for _, m := range others {
 		go func() {
-			place, err := config.FindPlace(ctx, m.Address, m.Address)
-			if err != nil || place.Cluster != f.Cluster || place.Version == 0 { // zero: its log is empty
-				answers <- 0
+			info, err := config.FindPlace(ctx, m.Address, m.Address)
+			if err != nil || info.Cluster != f.Cluster || info.Version == 0 { // zero: its log is empty
+				responses <- 0
 				return
 			}
-			answers <- m.ID
+			responses <- m.ID
 		}()
 	}
 	running := map[NodeID]bool{}
 	for range others {
-		running[<-answers] = true
+		running[<-responses] = true
 	}
 	err := f.checkQuorum(running, "")
 	for _, id := range slices.Sorted(maps.Keys(f.Groups)) {
@@ -346,34 +347,35 @@ func (f Folder) checkLost(ctx context.Context, config Config) error {
 }
 
 // checkQuorum returns an error if this member and others that are running are a majority of the voters.
-func (f Folder) checkQuorum(running map[NodeID]bool, of string) error {
-	var heard []string
-	voters, there := 0, 0
+func (f Folder) checkQuorum(running map[NodeID]bool, groupSuffix string) error {
+	var reachable []string
+	voters, selfVotes := 0, 0
 	for _, m := range f.Members {
 		switch {
 		case m.Learner:
 			continue
 		case m.ID == f.Member:
-			there++
+			selfVotes++
 		case running[m.ID]:
-			heard = append(heard, fmt.Sprintf("%x (%s)", uint64(m.ID), m.Address))
+			reachable = append(reachable, fmt.Sprintf("%x (%s)", uint64(m.ID), m.Address))
 		}
 		voters++
 	}
-	if len(heard) == 0 || there+len(heard) <= voters/2 { // a cluster of one loses nothing by it
+	if len(reachable) == 0 || selfVotes+len(reachable) <= voters/2 { // forcing a single-member cluster loses nothing
 		return nil
 	}
-	slices.Sort(heard)
+	slices.Sort(reachable)
 	return fmt.Errorf("balsa: cannot force a new cluster in %s: members %s respond, and with this one they are a "+
 		"quorum%s: start this member normally, or stop them first",
-		f.Dir, strings.Join(heard, ", "), of)
+		f.Dir, strings.Join(reachable, ", "), groupSuffix)
 }
 
 // A data directory belongs either to Open or to OpenHost. Its groups show which. Until it has any, a marker file does.
 const singleKind, hostKind = datadir.SingleName, datadir.HostName
 
-// kindsOf returns the kinds of a data directory that has the stored groups. There is none if nothing says it yet. There
-// are two if 0.2.0 has let both Open and OpenHost write to it: then both go on with their own data.
+// kindsOf returns the kinds of a data directory that holds the stored groups. It returns none if the directory has
+// neither groups nor a marker. It returns both if 0.2.0 let Open and OpenHost write to it: each then continues with its
+// own data.
 func kindsOf(fsys vfs.FS, dir string, stored []raft.GroupID) (kinds []string, err error) {
 	if slices.Contains(stored, soleGroup) {
 		kinds = append(kinds, singleKind)

@@ -128,8 +128,8 @@ func (n *Node[C, R]) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return n.feed.events(ctx, n.source)
 }
 
-// said is an error as Status has it.
-func said(err error) string {
+// errorText returns the message of err for a Status field, or "" if err is nil.
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

@@ -14,9 +14,9 @@ import (
 
 // feed fans out the events of a host's groups to subscribers. It never blocks on them.
 type feed struct {
-	mu      sync.Mutex
-	sources map[raft.GroupID]*source // those that have not stopped
-	ofAll   []*subscriber            // to the events of every source
+	mu             sync.Mutex
+	sources        map[raft.GroupID]*source // the groups that are running
+	allSubscribers []*subscriber            // subscribers to every source
 }
 
 // source is a group whose events are published. Its fields after the first block are guarded by feed.mu.
@@ -26,26 +26,26 @@ type source struct {
 	status      func() Status
 	leaderships sync.Map // the keys are *leadership
 
-	subscribers []*subscriber // to the events of this source alone
-	stopped     *Event        // the last event
+	subscribers []*subscriber // subscribers to this source only
+	stopped     *Event        // the final event, once the source has stopped
 }
 
 func newFeed() *feed { return &feed{sources: map[raft.GroupID]*source{}} }
 
-// join adds a source. Its earlier history is reflected in its status.
-func (f *feed) join(s *source) {
+// addSource registers a source. Its earlier events are not replayed: its status reflects them.
+func (f *feed) addSource(s *source) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.stopped == nil {
 		f.sources[s.group] = s
 	}
-	for _, to := range f.ofAll {
-		to.begin(s)
+	for _, sub := range f.allSubscribers {
+		sub.queueInitial(s)
 	}
 }
 
-// notice publishes a notice of the host.
-func (f *feed) notice(group raft.GroupID, n host.Notice) {
+// publishNotice publishes a host notice as an event.
+func (f *feed) publishNotice(group raft.GroupID, n host.Notice) {
 	f.send(group, Event{Kind: EventKind(n.Kind), Term: n.Term, Leader: n.Leader, Index: n.Index, Err: n.Err})
 }
 
@@ -56,7 +56,7 @@ func (f *feed) groups() []raft.GroupID {
 	return slices.Collect(maps.Keys(f.sources))
 }
 
-// send publishes an event of a group, unless that has stopped.
+// send publishes a group's event. It does nothing if the group has stopped.
 func (f *feed) send(group raft.GroupID, e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -65,25 +65,25 @@ func (f *feed) send(group raft.GroupID, e Event) {
 	}
 }
 
-// stop publishes the last event of a source.
-func (f *feed) stop(s *source, why error) {
+// stop publishes a source's final event, EventStopped.
+func (f *feed) stop(s *source, cause error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.sources[s.group] == s {
 		delete(f.sources, s.group)
 	}
-	s.stopped = f.publish(s, Event{Kind: EventStopped, Err: why})
+	s.stopped = f.publish(s, Event{Kind: EventStopped, Err: cause})
 }
 
 // publish sends an event to the subscribers, and returns it as sent. It is called with mu held.
 func (f *feed) publish(s *source, e Event) *Event {
 	e.At, e.Group = time.Now(), idOf(s.group)
-	s.endLeaderships(e)
-	for _, to := range s.subscribers {
-		to.put(s, e)
+	s.cancelLeaderships(e)
+	for _, sub := range s.subscribers {
+		sub.put(s, e)
 	}
-	for _, to := range f.ofAll {
-		to.put(s, e)
+	for _, sub := range f.allSubscribers {
+		sub.put(s, e)
 	}
 	return &e
 }
@@ -91,18 +91,18 @@ func (f *feed) publish(s *source, e Event) *Event {
 // events returns the events of one source, or of all if s is nil: see Node.Events.
 func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 	return func(yield func(Event, Status) bool) {
-		to := f.subscribe(s)
-		defer f.unsubscribe(s, to)
+		sub := f.subscribe(s)
+		defer f.unsubscribe(s, sub)
 		for ctx.Err() == nil {
-			next, ok := to.take()
+			next, ok := sub.take()
 			if !ok {
 				select {
-				case <-to.wake:
+				case <-sub.wake:
 				case <-ctx.Done():
 				}
 				continue
 			}
-			// The status is read after the event was taken: what changes from then on has an event that is yet to come.
+			// Read the status after dequeuing the event, so that every later change is still followed by an event.
 			e, status := next.Event, next.source.status()
 			if e.Kind == EventNow || e.Kind == EventStopped {
 				e.Term, e.Leader = status.Term, status.Leader
@@ -114,50 +114,50 @@ func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 	}
 }
 
-// subscribers returns where the subscribers to s are, or those to all sources if s is nil. It is called with mu held.
+// subscribers returns the subscriber list of s, or the list for all sources if s is nil. It is called with mu held.
 func (f *feed) subscribers(s *source) *[]*subscriber {
 	if s == nil {
-		return &f.ofAll
+		return &f.allSubscribers
 	}
 	return &s.subscribers
 }
 
 func (f *feed) subscribe(s *source) *subscriber {
-	to := &subscriber{wake: make(chan struct{}, 1), instead: map[*source]*overflow{}}
+	sub := &subscriber{wake: make(chan struct{}, 1), overflows: map[*source]*overflow{}}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s != nil {
-		to.begin(s)
+		sub.queueInitial(s)
 	} else {
 		for _, s := range f.sources {
-			to.begin(s)
+			sub.queueInitial(s)
 		}
 	}
 	all := f.subscribers(s)
-	*all = append(*all, to)
-	return to
+	*all = append(*all, sub)
+	return sub
 }
 
-func (f *feed) unsubscribe(s *source, to *subscriber) {
+func (f *feed) unsubscribe(s *source, sub *subscriber) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := f.subscribers(s)
-	*all = slices.DeleteFunc(*all, func(o *subscriber) bool { return o == to })
+	*all = slices.DeleteFunc(*all, func(o *subscriber) bool { return o == sub })
 }
 
 // eventsMax bounds a subscriber's queue. In addition there is at most one overflow for each source.
 const eventsMax = 256
 
-// subscriber is a loop over events. If its queue overflows, the queued events are dropped, and each of their sources
+// subscriber is the queue of one Events loop. If it overflows, the queued events are dropped, and each of their sources
 // gets an EventNow, whose status reflects them. So a loop always catches up.
 type subscriber struct {
-	wake chan struct{} // has an element if something has come since the last look
+	wake chan struct{} // capacity 1: signals that an event was queued
 
-	mu      sync.Mutex
-	queue   []sourcedEvent
-	instead map[*source]*overflow // Invariant: its keys are those in order, and none has events in queue
-	order   []*source             // in which they get their EventNow, before all that is in queue
-	last    *sourcedEvent         // comes before all
+	mu        sync.Mutex
+	queue     []sourcedEvent
+	overflows map[*source]*overflow // invariant: its keys are those in order, and none has events in queue
+	order     []*source             // sources that are due an EventNow; served before queue
+	final     *sourcedEvent         // a pending EventStopped; served first
 }
 
 // sourcedEvent is an event with its source.
@@ -166,22 +166,22 @@ type sourcedEvent struct {
 	source *source
 }
 
-// overflow is the dropped events that one EventNow replaces.
+// overflow summarizes the dropped events that one EventNow replaces.
 type overflow struct {
 	events int
-	last   *Event // if the source has stopped: it comes after the EventNow
+	final  *Event // the EventStopped, if any; delivered after the EventNow
 }
 
-// begin queues the first EventNow of a source.
-func (s *subscriber) begin(of *source) {
+// queueInitial queues a source's initial EventNow.
+func (s *subscriber) queueInitial(src *source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.drop(of, of.stopped, 0)
-	s.poke()
+	s.drop(src, src.stopped, 0)
+	s.signal()
 }
 
-// put adds an event.
-func (s *subscriber) put(of *source, e Event) {
+// put queues an event. If the queue is full, it first drops all queued events.
+func (s *subscriber) put(src *source, e Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.queue) == eventsMax {
@@ -190,30 +190,30 @@ func (s *subscriber) put(of *source, e Event) {
 		}
 		s.queue = nil
 	}
-	if s.instead[of] != nil {
-		s.drop(of, &e, 1)
+	if s.overflows[src] != nil {
+		s.drop(src, &e, 1)
 	} else {
-		s.queue = append(s.queue, sourcedEvent{e, of})
+		s.queue = append(s.queue, sourcedEvent{e, src})
 	}
-	s.poke()
+	s.signal()
 }
 
-// drop counts dropped events of a source. e, unless it is nil, is the last of them.
-func (s *subscriber) drop(of *source, e *Event, events int) {
-	out := s.instead[of]
+// drop records that events from src were dropped. e, if not nil, is the last of them.
+func (s *subscriber) drop(src *source, e *Event, events int) {
+	out := s.overflows[src]
 	if out == nil {
 		out = &overflow{}
-		s.instead[of] = out
-		s.order = append(s.order, of)
+		s.overflows[src] = out
+		s.order = append(s.order, src)
 	}
 	if e != nil && e.Kind == EventStopped {
-		out.last = e
+		out.final = e
 		return
 	}
 	out.events += events
 }
 
-func (s *subscriber) poke() {
+func (s *subscriber) signal() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -225,17 +225,17 @@ func (s *subscriber) take() (next sourcedEvent, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.last != nil:
-		next, s.last = *s.last, nil
+	case s.final != nil:
+		next, s.final = *s.final, nil
 	case len(s.order) > 0:
-		of := s.order[0]
-		out := s.instead[of]
-		delete(s.instead, of)
+		src := s.order[0]
+		out := s.overflows[src]
+		delete(s.overflows, src)
 		s.order = s.order[1:]
-		next = sourcedEvent{Event{Kind: EventNow, At: time.Now(), Group: idOf(of.group), Missed: out.events}, of}
-		if out.last != nil {
-			next.At = out.last.At
-			s.last = &sourcedEvent{*out.last, of}
+		next = sourcedEvent{Event{Kind: EventNow, At: time.Now(), Group: idOf(src.group), Missed: out.events}, src}
+		if out.final != nil {
+			next.At = out.final.At
+			s.final = &sourcedEvent{*out.final, src}
 		}
 	case len(s.queue) > 0:
 		next, s.queue = s.queue[0], s.queue[1:]

@@ -10,9 +10,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestSlowLoop: a loop over the events of ten thousand groups stands still while each of them has some. It keeps few of
-// them. When it resumes it gets each group's current state, once, and how many events are left out; then comes what is
-// new. A group that has stopped meanwhile says so.
+// TestSlowLoop: an Events loop over ten thousand groups stalls while each group publishes events, and few are buffered.
+// When it resumes, it gets one EventNow per group with the number of dropped events, and then new events. A group that
+// stopped meanwhile reports EventStopped.
 func TestSlowLoop(t *testing.T) {
 	const groups, rounds = 10_000, 3
 	f, terms := newFeed(), make([]Term, groups+1)
@@ -20,11 +20,11 @@ func TestSlowLoop(t *testing.T) {
 	for g := range raft.GroupID(groups) {
 		s := &source{group: g + 1, status: func() Status { return Status{Term: terms[g+1]} }}
 		sources = append(sources, s)
-		f.join(s)
+		f.addSource(s)
 	}
 	elect := func(g raft.GroupID) {
 		terms[g]++
-		f.notice(g, host.Notice{Kind: host.NoticeLeader, Term: terms[g], Leader: 1})
+		f.publishNotice(g, host.Notice{Kind: host.NoticeLeader, Term: terms[g], Leader: 1})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -36,7 +36,7 @@ func TestSlowLoop(t *testing.T) {
 		}
 		last[e.Group] = e.At
 		if met++; met < groups {
-			continue // how each group is at the start
+			continue // the group's initial EventNow
 		}
 		if met == groups {
 			for range rounds {
@@ -46,7 +46,7 @@ func TestSlowLoop(t *testing.T) {
 			}
 			f.stop(sources[6], ErrClosed)
 			elect(1)
-			if kept := len(f.ofAll[0].queue); kept > eventsMax {
+			if kept := len(f.allSubscribers[0].queue); kept > eventsMax {
 				t.Fatalf("%d events are kept for a loop that stands still", kept)
 			}
 			continue
@@ -71,7 +71,7 @@ func TestSlowLoop(t *testing.T) {
 	if got := met - groups; got < groups || got > groups+eventsMax+1 {
 		t.Errorf("%d events instead of %d", got, events)
 	}
-	if len(f.ofAll) > 0 {
+	if len(f.allSubscribers) > 0 {
 		t.Error("the feed still knows a loop that has ended")
 	}
 }

@@ -49,12 +49,12 @@ func ExampleNode_Dial() {
 	client := http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return nodes[0].Dial(ctx, 2) },
 	}}
-	answer, err := client.Get("http://member/warmth")
+	resp, err := client.Get("http://member/warmth")
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -51,22 +51,22 @@ func (c GroupConfig) Cluster() uint64 {
 		return c.Join
 	}
 	var b []byte
-	for _, id := range (Config{Members: c.Members}).voters() {
+	for _, id := range (Config{Members: c.Members}).memberIDs() {
 		b = binary.LittleEndian.AppendUint64(b, uint64(id))
 	}
 	sum := sha256.Sum256(b)
-	mark := 1 + binary.LittleEndian.Uint64(sum[:])%groupMarks
-	return mark<<groupIDBits | uint64(c.ID)
+	tag := 1 + binary.LittleEndian.Uint64(sum[:])%groupTags
+	return tag<<groupIDBits | uint64(c.ID)
 }
 
-// groupMarks is how many marks keep groups apart that have the same ID. The highest mark is that of the group of all
-// hosts, and zero is that of a group that Open has made.
-const groupMarks = 1<<(64-groupIDBits) - 2
+// groupTags is the number of tags. A tag is the high bits of a group number, and distinguishes groups that have the
+// same ID. The highest tag is reserved for the group of all hosts, and zero for a group started with Open.
+const groupTags = 1<<(64-groupIDBits) - 2
 
-// idOf returns the ID of the group that has a number.
+// idOf returns the group ID in a group number, without the tag.
 func idOf(number raft.GroupID) GroupID { return number & GroupIDMax }
 
-// validate returns an error about the first field that cannot work. The addresses must have been taken out of c.
+// validate returns an error for the first invalid field. Addresses must have been removed from c.Members.
 func (c GroupConfig) validate() error {
 	switch {
 	case c.ID == 0 || c.ID > GroupIDMax:
@@ -118,7 +118,7 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	if err != nil {
 		return nil, err
 	}
-	if err := m.checkLoss(h.hosts.config.Logger, config.Join == 0 && !h.has(number)); err != nil {
+	if err := m.checkLoss(h.hosts.config.Logger, config.Join == 0 && !h.isStored(number)); err != nil {
 		return nil, err
 	}
 	if mistaken != 0 {
@@ -127,37 +127,37 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 		}
 	}
 	n := newNode(ctx, h.hosts.process, number, m)
-	n.in = h
+	n.owner = h
 	config.Archive = cmp.Or(config.Archive, n.config.Archive)
 	m.prepareArchive(config.Archive)
-	forGroup := n.config.raft()
-	forGroup.Configuration = config.configuration()
-	forGroup.FirstLeader = preferred(forGroup.Configuration)
-	if n.group, err = n.host.Join(number, forGroup, n.machine.forHost()); err != nil {
-		if !h.has(number) {
-			n.versionsKnown.Delete(number)
+	raftConfig := n.config.raft()
+	raftConfig.Configuration = config.configuration()
+	raftConfig.FirstLeader = preferredLeader(raftConfig.Configuration)
+	if n.group, err = n.host.Join(number, raftConfig, n.machine.forHost()); err != nil {
+		if !h.isStored(number) {
+			n.supportedVersions.Delete(number)
 		}
 		return nil, err
 	}
 	m.group.Store(n.group)
 	n.startArchive(config.Archive, config.ID)
-	if err := h.enter(&n.replica); err != nil {
+	if err := h.register(&n.replica); err != nil {
 		n.stopArchive(&n.replica)
 		n.group.Leave()
 		return nil, err
 	}
-	n.group.OnStop(n.end)
+	n.group.OnStop(n.markStopped)
 	n.startEvents()
 	return n, nil
 }
 
 // configuration returns the group's initial members. It is empty for a member that joins.
 func (c GroupConfig) configuration() raft.Configuration {
-	return Config{Members: preferring(c.ID, c.Members)}.configuration()
+	return Config{Members: withDefaultPriorities(c.ID, c.Members)}.configuration()
 }
 
-// preferred returns the voter with the highest priority, or zero if there is none.
-func preferred(c raft.Configuration) (id NodeID) {
+// preferredLeader returns the voter with the highest priority, or zero if there is none.
+func preferredLeader(c raft.Configuration) (id NodeID) {
 	highest := -1
 	for _, m := range c.Members {
 		if m.Suffrage == raft.Voter && int(m.Priority) > highest {
@@ -167,7 +167,7 @@ func preferred(c raft.Configuration) (id NodeID) {
 	return id
 }
 
-// withoutAddresses returns the members of a group as it knows them: addresses, names and data are the hosts'.
+// withoutAddresses returns the members as a group stores them: addresses, names and data belong to the hosts.
 func withoutAddresses(members []Member) []Member {
 	members = slices.Clone(members)
 	for i := range members {
@@ -176,8 +176,8 @@ func withoutAddresses(members []Member) []Member {
 	return members
 }
 
-// preferring returns the members with priorities, if none of them has any.
-func preferring(id GroupID, members []Member) []Member {
+// withDefaultPriorities assigns priorities with SpreadLeaders, unless a member already has one.
+func withDefaultPriorities(id GroupID, members []Member) []Member {
 	if slices.ContainsFunc(members, func(m Member) bool { return m.Priority != 0 }) {
 		return members
 	}
@@ -195,7 +195,7 @@ func preferring(id GroupID, members []Member) []Member {
 // counts as a voter, and one that is Leaving does not.
 func SpreadLeaders(id GroupID, members []Member) []Member {
 	members = slices.Clone(members)
-	drawn := func(m Member) uint64 {
+	rank := func(m Member) uint64 {
 		b := binary.LittleEndian.AppendUint64(nil, uint64(id))
 		sum := sha256.Sum256(binary.LittleEndian.AppendUint64(b, uint64(m.ID)))
 		return binary.LittleEndian.Uint64(sum[:])
@@ -204,7 +204,7 @@ func SpreadLeaders(id GroupID, members []Member) []Member {
 	for i := range members {
 		members[i].Priority = 0
 		for _, other := range members {
-			if votes(members[i]) && votes(other) && drawn(other) < drawn(members[i]) {
+			if votes(members[i]) && votes(other) && rank(other) < rank(members[i]) {
 				members[i].Priority++
 			}
 		}
@@ -212,27 +212,27 @@ func SpreadLeaders(id GroupID, members []Member) []Member {
 	return members
 }
 
-// cluster is Status.Cluster.
+// cluster returns Status.Cluster.
 func (n *Node[C, R]) cluster() uint64 {
-	if n.in != nil {
+	if n.owner != nil {
 		return uint64(n.number)
 	}
 	return n.host.Identity().ClusterID
 }
 
-// located adds to the members of a group the addresses, names and data of their hosts.
-func (n *Node[C, R]) located(members []Member) []Member {
-	if n.in != nil {
+// withHostAddresses fills in each member's address, name and data from its host.
+func (n *Node[C, R]) withHostAddresses(members []Member) []Member {
+	if n.owner != nil {
 		hosts := n.members.Configuration().WithLabels(n.config.labels())
 		for i := range members {
-			at, _ := hosts.Member(members[i].ID)
-			members[i].Address, members[i].Name, members[i].Data = at.Address, at.Name, at.Data
+			hostMember, _ := hosts.Member(members[i].ID)
+			members[i].Address, members[i].Name, members[i].Data = hostMember.Address, hostMember.Name, hostMember.Data
 		}
 	}
 	return members
 }
 
-// Join validates a GroupConfig against the host's data directory and the other hosts.
+// The functions below validate a GroupConfig against the host's data directory and the other hosts, for Join.
 
 // claim reserves the ID of a group that is not joined, until release. Otherwise one call could delete a group as empty
 // while another one joins it.
@@ -250,45 +250,45 @@ func (h *Host) claim(id GroupID) (release func(), _ error) {
 	}, nil
 }
 
-// stored returns the number under which this host has a group, or zero.
-func (h *Host) stored(id GroupID) raft.GroupID {
+// storedNumber returns the group number under which this host stores a group, or zero.
+func (h *Host) storedNumber(id GroupID) raft.GroupID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.numbers[id]
 }
 
-// numberOf returns the number of the group that config means. mistaken, unless it is zero, is that of an earlier Join
-// which config corrects: the group has no entries, and is to be deleted first. The caller has claimed the ID.
+// numberOf returns the group number that config selects. mistaken, if not zero, is the number from an earlier Join that
+// config corrects: that group has no entries, and must be deleted first. The caller must have claimed the ID.
 func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistaken raft.GroupID, _ error) {
-	has := h.stored(config.ID)
+	stored := h.storedNumber(config.ID)
 	if config.Join == 0 && len(config.Members) == 0 {
-		if has == 0 {
-			return 0, 0, fmt.Errorf("balsa: this host has no data of group %d: set GroupConfig.Members or "+
+		if stored == 0 {
+			return 0, 0, fmt.Errorf("balsa: this host has no data for group %d: set GroupConfig.Members or "+
 				"GroupConfig.Join", config.ID)
 		}
-		return has, 0, nil
+		return stored, 0, nil
 	}
 	number = raft.GroupID(config.Cluster())
-	if has == 0 {
+	if stored == 0 {
 		return number, 0, h.checkViable(ctx, config)
 	}
-	switch entries, founders, _, err := h.hosts.host.Inspect(has); {
+	switch entries, hasInitialMembers, _, err := h.hosts.host.Inspect(stored); {
 	case err != nil:
 		return 0, 0, err
-	case has != number && entries:
+	case stored != number && entries:
 		return 0, 0, fmt.Errorf("balsa: this host has a group %d that started with other members, as cluster %x: "+
-			"GroupConfig.Members are the initial members, even if others were added since", config.ID, has)
-	case has != number:
-		return number, has, h.checkViable(ctx, config)
-	case !entries && founders && config.Join != 0: // as an initial member it could bootstrap the group again
-		return number, has, nil
+			"GroupConfig.Members are the initial members, even if others were added since", config.ID, stored)
+	case stored != number:
+		return number, stored, h.checkViable(ctx, config)
+	case !entries && hasInitialMembers && config.Join != 0: // as an initial member it could bootstrap the group again
+		return number, stored, nil
 	}
 	return number, 0, nil
 }
 
-// deleteEmpty deletes a group that was only joined, and fails if it has entries. The caller has claimed the ID.
+// deleteEmpty deletes a group without entries, and fails if it has any. The caller must have claimed the ID.
 func (h *Host) deleteEmpty(id GroupID) error {
-	number := h.stored(id)
+	number := h.storedNumber(id)
 	if number == 0 {
 		return nil
 	}
@@ -304,36 +304,36 @@ func (h *Host) deleteEmpty(id GroupID) error {
 // viableTimeouts is how many election timeouts checkViable waits for other hosts.
 const viableTimeouts = 2
 
-// checkViable rejects the Members of a group that this host does not have, if the group cannot elect a leader. In doubt
-// it accepts them. Only a suspicious call waits for other hosts.
+// checkViable rejects the Members of a group that is new to this host if they could not elect a leader. In doubt it
+// accepts them. It waits for other hosts only if the local check finds a problem.
 func (h *Host) checkViable(ctx context.Context, config GroupConfig) error {
-	founders, number := config.configuration(), raft.GroupID(config.Cluster())
-	if _, is := founders.Member(h.hosts.config.ID); !is {
+	initial, number := config.configuration(), raft.GroupID(config.Cluster())
+	if _, is := initial.Member(h.hosts.config.ID); !is {
 		return nil // the initial members may have been replaced long ago
 	}
 	_, _, removed, err := h.hosts.host.Inspect(number)
-	if err != nil || !removed && h.missingHosts(founders) == nil {
+	if err != nil || !removed && h.missingHosts(initial) == nil {
 		return err
 	}
-	asking, cancel := context.WithTimeout(ctx, viableTimeouts*h.hosts.config.ElectionTimeout)
+	queryCtx, cancel := context.WithTimeout(ctx, viableTimeouts*h.hosts.config.ElectionTimeout)
 	defer cancel()
-	if _, err := h.hosts.Read(asking, Linearizable); err != nil { // this host's list of hosts may be stale
+	if _, err := h.hosts.Read(queryCtx, Linearizable); err != nil { // this host's list of hosts may be stale
 		return ctx.Err()
 	}
-	if removed && h.isGone(asking, number) {
+	if removed && h.isRemovedEverywhere(queryCtx, number) {
 		return fmt.Errorf("balsa: group %d was removed from all hosts, and its ID cannot be used again: "+
 			"choose a new ID", config.ID)
 	}
-	if missing := h.missingHosts(founders); !removed && missing != nil {
+	if missing := h.missingHosts(initial); !removed && missing != nil {
 		return fmt.Errorf("balsa: group %d would have no quorum: GroupConfig.Members %x are not hosts; add them with "+
 			"Host.ChangeHosts first, or set GroupConfig.Join if the group exists already", config.ID, missing)
 	}
 	return ctx.Err()
 }
 
-// missingHosts returns the voters that are not hosts, if the others are no quorum.
-func (h *Host) missingHosts(founders raft.Configuration) (missing []uint64) {
-	hosts, voters := h.hosts.members.Configuration(), founders.Voters()
+// missingHosts returns the voters that are not hosts, if the remaining voters are not a quorum.
+func (h *Host) missingHosts(initial raft.Configuration) (missing []uint64) {
+	hosts, voters := h.hosts.members.Configuration(), initial.Voters()
 	for _, id := range voters {
 		if _, is := hosts.Member(id); !is {
 			missing = append(missing, uint64(id))
@@ -345,14 +345,15 @@ func (h *Host) missingHosts(founders raft.Configuration) (missing []uint64) {
 	return missing
 }
 
-// The versions in a response to anyEntries. Hosts of 0.2.0 do not know the query, and name no member.
+// Responses to an anyEntries query, sent in the version field. A 0.2.0 host does not support the query, and returns no
+// member.
 const (
 	hasNoEntries Index = 1 + iota
 	hasEntries
 )
 
-// isGone reports whether every other host confirms that it has no entries of a group.
-func (h *Host) isGone(ctx context.Context, number raft.GroupID) bool {
+// isRemovedEverywhere reports whether every other host confirms that it has no entries for the group.
+func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) bool {
 	hosts := h.hosts.members.Configuration().Members
 	gone := make(chan bool, len(hosts))
 	ctx, cancel := context.WithCancel(ctx)
@@ -377,7 +378,7 @@ func (h *Host) isGone(ctx context.Context, number raft.GroupID) bool {
 	return all
 }
 
-// serveEntriesQuery serves the query anyEntries.
+// serveEntriesQuery responds to an anyEntries query.
 func (p *process) serveEntriesQuery(group string) (member NodeID, incarnation uint64, version Index) {
 	number, _ := strconv.ParseUint(group, 16, 64)
 	version = hasEntries

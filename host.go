@@ -25,9 +25,9 @@ type Host struct {
 	mu     sync.Mutex
 	closed bool
 	joined map[raft.GroupID]*replica // by the group's number
-	// numbers are those of the groups that are joined, or have data in the directory.
+	// numbers maps the ID of each group that is joined, or has data in the directory, to its group number.
 	numbers map[GroupID]raft.GroupID
-	claimed map[GroupID]bool // by a call of Join or Restore: see claim
+	claimed map[GroupID]bool // IDs reserved by a Join or Restore in progress: see claim
 }
 
 // hostsGroup is the number of the group of all hosts. No other group can have it: see GroupConfig.Cluster.
@@ -65,7 +65,7 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 			h.numbers[idOf(number)] = number
 		}
 	}
-	stray := h.stray
+	stray := h.handleStray
 	hosts.stray.Store(&stray)
 	hosts.running.Go(func() { hosts.replaceSelf(h.discoverGroups) })
 	if err := h.awaitReplaced(ctx); err != nil {
@@ -97,11 +97,11 @@ type HostStatus struct {
 
 // Status returns the host list, and totals over this host's groups. Node.Status describes one group.
 func (h *Host) Status() HostStatus {
-	of := h.hosts.Status()
+	status := h.hosts.Status()
 	s := HostStatus{
-		ID: of.ID, Cluster: of.Cluster, Hosts: of.Members, HostsVersion: of.MembersVersion,
-		HostsPending: of.MembersPending, LogBytes: of.LogBytes, LogWritten: of.LogWritten,
-		Unsafe: of.Unsafe, Refused: of.Refused,
+		ID: status.ID, Cluster: status.Cluster, Hosts: status.Members, HostsVersion: status.MembersVersion,
+		HostsPending: status.MembersPending, LogBytes: status.LogBytes, LogWritten: status.LogWritten,
+		Unsafe: status.Unsafe, Refused: status.Refused,
 	}
 	for _, r := range h.replicas() {
 		group := r.group.Status()
@@ -146,7 +146,7 @@ func (h *Host) Close() error {
 	h.mu.Unlock()
 	var leaving sync.WaitGroup
 	for _, r := range h.replicas() {
-		leaving.Go(r.retire)
+		leaving.Go(r.drain)
 	}
 	leaving.Wait()
 	return h.hosts.Close()
@@ -169,7 +169,7 @@ type nothing struct{}
 
 func (nothing) Apply(batch iter.Seq[Entry[nothing, nothing]]) error {
 	for range batch {
-		return errors.New("the group of all hosts takes no commands")
+		return errors.New("the group of all hosts accepts no commands")
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (h *Host) Remove(id GroupID) error {
 		return errorf("%w: group %d", ErrNoGroup, id)
 	}
 	if r != nil {
-		r.retire()
+		r.drain()
 		if err := h.leave(r); err != nil {
 			return err
 		}
@@ -229,20 +229,20 @@ func (h *Host) delete(number raft.GroupID) error {
 	if err := h.hosts.host.Remove(number); err != nil {
 		return err
 	}
-	h.hosts.versionsKnown.Delete(number)
+	h.hosts.supportedVersions.Delete(number)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.numbers[idOf(number)] == number { // else a Join has corrected it meanwhile
+	if h.numbers[idOf(number)] == number { // otherwise a concurrent Join has corrected the number
 		delete(h.numbers, idOf(number))
 	}
 	return nil
 }
 
-// has reports whether this host has data of a group.
-func (h *Host) has(number raft.GroupID) bool { return h.stored(idOf(number)) == number }
+// has reports whether this host stores the group.
+func (h *Host) isStored(number raft.GroupID) bool { return h.storedNumber(idOf(number)) == number }
 
-// enter registers the replica with this host.
-func (h *Host) enter(r *replica) error {
+// register registers the replica with this host.
+func (h *Host) register(r *replica) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -252,7 +252,7 @@ func (h *Host) enter(r *replica) error {
 	return nil
 }
 
-// leave stops the replica of a closed Node. Its data stay.
+// leave stops the replica of a closed Node, and keeps its data.
 func (h *Host) leave(r *replica) error {
 	(*r.stopListening)()
 	h.hosts.stopArchive(r)
@@ -269,21 +269,21 @@ func (h *Host) leave(r *replica) error {
 	return nil // the host was closed meanwhile
 }
 
-// stray handles a message for a group that is not joined here. If this host has a group with the same ID and other
-// initial members, the two would wait for each other forever. A group without entries is stopped, so that the
-// application sees the mistake.
-func (h *Host) stray(from NodeID, of raft.GroupID) {
+// handleStray handles a message for a group that is not joined here. If this host has a group with the same ID and
+// different initial members, the two would wait for each other forever. The local group is stopped if it has no
+// entries, so that the application sees the mistake.
+func (h *Host) handleStray(from NodeID, target raft.GroupID) {
 	h.mu.Lock()
-	number := h.numbers[idOf(of)]
+	number := h.numbers[idOf(target)]
 	r := h.joined[number]
 	h.mu.Unlock()
-	if r == nil || number == of || r.astray.Swap(true) {
+	if r == nil || number == target || r.strayHandled.Swap(true) {
 		return
 	}
 	err := fmt.Errorf("host %x has a group %d that started with other members, as cluster %x: GroupConfig.Members "+
-		"are the initial members, even if others were added since", uint64(from), idOf(of), of)
+		"are the initial members, even if others were added since", uint64(from), idOf(target), target)
 	if r.group.Status().LastIndex > 0 {
-		h.hosts.config.Logger.Warn("two groups have the same ID", "group", idOf(of), "error", err)
+		h.hosts.config.Logger.Warn("two groups have the same ID", "group", idOf(target), "error", err)
 		return
 	}
 	r.group.Fail(err)
@@ -296,8 +296,8 @@ func (h *Host) Abort() error {
 	h.mu.Unlock()
 	err := h.hosts.Abort()
 	for _, r := range h.replicas() {
-		r.leave.do(func() {})
-		r.end(ErrClosed)
+		r.shutdown.do(func() {})
+		r.markStopped(ErrClosed)
 	}
 	return err
 }

@@ -32,15 +32,15 @@ func (n *Node[C, R]) Lead(ctx context.Context) (leading context.Context, term Te
 		if status.Leader != status.ID {
 			continue
 		}
-		leading, end := n.source.beginLeadership(ctx, status.ID, status.Term)
+		leading, cancel := n.source.trackLeadership(ctx, status.ID, status.Term)
 		if _, err = n.Read(leading, Linearizable); leading.Err() != nil || n.group.Err() != nil {
-			continue // an event follows
+			continue // a later event reports the change
 		}
 		if err != nil {
-			end(err)
+			cancel(err)
 			return nil, 0, err
 		}
-		n.fences.Store(true)
+		n.usesLead.Store(true)
 		return context.WithValue(leading, leaderKey{n.source}, status.Term), status.Term, nil
 	}
 	if ctx.Err() != nil {
@@ -49,49 +49,50 @@ func (n *Node[C, R]) Lead(ctx context.Context) (leading context.Context, term Te
 	return nil, 0, n.Err()
 }
 
-// leaderKey is the context key of the term in which a Node leads.
+// leaderKey is the context key for the term in which a Node is the leader.
 type leaderKey struct{ *source }
 
-// leadership is a context of Node.Lead that has not ended.
+// leadership tracks a context from Node.Lead until it is canceled.
 type leadership struct {
 	leader NodeID
 	term   Term
-	end    context.CancelCauseFunc
+	cancel context.CancelCauseFunc
 }
 
-// beginLeadership returns a context that ends unless, or as soon as, this member does not lead in term.
-func (s *source) beginLeadership(ctx context.Context, id NodeID, term Term) (context.Context, context.CancelCauseFunc) {
-	ctx, end := context.WithCancelCause(ctx)
-	l := &leadership{id, term, end}
+// trackLeadership returns a context that is canceled as soon as this member is not the leader in term.
+func (s *source) trackLeadership(ctx context.Context, id NodeID, term Term) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	l := &leadership{id, term, cancel}
 	s.leaderships.Store(l, nil)
 	context.AfterFunc(ctx, func() { s.leaderships.Delete(l) })
 	if now := s.status(); now.Leader != id || now.Term != term || now.Stopped != "" { // its event may have passed
-		end(ErrNotLeader)
+		cancel(ErrNotLeader)
 	}
-	return ctx, end
+	return ctx, cancel
 }
 
-// endLeaderships is synchronous with the event, so that the contexts have ended when Transfer or Close returns.
-func (s *source) endLeaderships(e Event) {
+// cancelLeaderships cancels the contexts that e invalidates. It runs synchronously with the event, so that they are
+// canceled by the time Transfer or Close returns.
+func (s *source) cancelLeaderships(e Event) {
 	if e.Kind != EventLeader && e.Kind != EventStopped {
 		return
 	}
 	for key := range s.leaderships.Range {
 		if l := key.(*leadership); l.leader != e.Leader || l.term != e.Term {
-			l.end(ErrNotLeader)
+			l.cancel(ErrNotLeader)
 		}
 	}
 }
 
-// leaderTerm returns the term of a context of Lead, or zero.
+// leaderTerm returns the term of a context from Lead, or zero for any other context.
 func (r *replica) leaderTerm(ctx context.Context) (term Term) {
-	if r.fences.Load() { // saves other applications the lookup
+	if r.usesLead.Load() { // applications that never call Lead skip the lookup
 		term, _ = ctx.Value(leaderKey{r.source}).(Term)
 	}
 	return term
 }
 
-// withLeadershipLoss adds ErrNotLeader to the error of a call whose context has ended for that reason.
+// withLeadershipLoss adds ErrNotLeader to err if ctx was canceled by a loss of leadership.
 func withLeadershipLoss(ctx context.Context, err error) error {
 	if err != nil && context.Cause(ctx) == ErrNotLeader && !errors.Is(err, ErrNotLeader) {
 		return errorf("%w: %w", err, ErrNotLeader)

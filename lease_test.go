@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestLeaseEndsBeforeThePromises: other members have promised, for a time on their clocks, not to elect another
-// leader. The leader serves reads for a time on its own clock. That time must be shorter by as much as the other
-// clocks may run faster. Otherwise the leader would still serve reads when a new leader has already taken writes.
+// TestLeaseEndsBeforeThePromises: followers promise not to elect another leader for a time on their clocks, and the
+// leader serves lease reads for a time on its own. The lease must be shorter by the maximum clock drift. Otherwise the
+// leader could still serve reads after a new leader has accepted writes.
 func TestLeaseEndsBeforeThePromises(t *testing.T) {
 	for _, drift := range []float64{clockDriftMin, 0.05, 1} {
 		c := Config{ID: 1, Members: []Member{{ID: 1}}, ElectionTimeout: time.Second, ClockDrift: drift,

@@ -8,14 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestLeaderAsksAnotherBeforeItCloses: a leader that closes transfers leadership. The others would also notice that it
-// is gone, but those that have promised it not to vote would wait for an election timeout.
+// TestLeaderAsksAnotherBeforeItCloses: a leader transfers leadership on Close. The followers would also detect that it
+// is gone, but those bound by its lease would wait for an election timeout.
 func TestLeaderAsksAnotherBeforeItCloses(t *testing.T) {
 	for range 5 {
-		m := newMail(t)
+		m := newTestCluster(t)
 		leader, _, _ := m.leader()
 		asked := make(chan struct{}, 1)
-		m.lose(func(l letter) bool {
+		m.dropIf(func(l envelope) bool {
 			if _, ok := l.message.(raft.TimeoutNow); ok && l.from == leader.config.ID {
 				signal(asked)
 			}
@@ -27,31 +27,31 @@ func TestLeaderAsksAnotherBeforeItCloses(t *testing.T) {
 		select {
 		case <-asked:
 			return
-		default: // the host stalled, and the member was not the leader any more
+		default: // the test stalled, and the member had lost leadership
 		}
 	}
-	t.Error("leaders close and ask nobody to take over")
+	t.Error("no leader transferred leadership on Close")
 }
 
-// TestCallersHearBeforeTheirMemberCloses: a command is committed, and its member is told to close a moment before
-// it hears of that. The caller still gets the result, and not an unknown outcome.
+// TestCallersHearBeforeTheirMemberCloses: a member is closed just before it learns that a command is committed. The
+// caller still gets the result, not an unknown outcome.
 func TestCallersHearBeforeTheirMemberCloses(t *testing.T) {
 	var err error
-	for range 5 { // if the host stalls for longer than Close waits, callers are left in doubt
-		if err = closeUnderWay(t); err == nil {
+	for range 5 { // if the test stalls for longer than Close waits, the outcome is unknown
+		if err = closeInFlight(t); err == nil {
 			return
 		}
 	}
-	t.Errorf("the caller of a member that closes is told: %v", err)
+	t.Errorf("proposal during Close failed: %v", err)
 }
 
-// closeUnderWay closes a member while a command is in flight, and returns the error of that command.
-func closeUnderWay(t *testing.T) error {
+// closeInFlight closes a member while a command is in flight, and returns the error of that command.
+func closeInFlight(t *testing.T) error {
 	t.Helper()
-	m := newMail(t)
+	m := newTestCluster(t)
 	_, closes, _ := m.leader()
 	given := make(chan struct{}, 1)
-	m.lose(func(l letter) bool {
+	m.dropIf(func(l envelope) bool {
 		if _, ok := l.message.(raft.ForwardProposals); ok && l.from == closes.config.ID {
 			signal(given)
 		}
@@ -65,10 +65,10 @@ func closeUnderWay(t *testing.T) error {
 	<-given
 	go func() { closed <- closes.Close() }()
 	select {
-	case err := <-outcome: // no member has sent it anything
+	case err := <-outcome: // it has received no message yet
 		return errors.Join(err, <-closed)
 	case <-time.After(50 * time.Millisecond):
 	}
-	m.lose(nil)
+	m.dropIf(nil)
 	return errors.Join(<-outcome, <-closed)
 }

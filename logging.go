@@ -15,25 +15,25 @@ type groupLog struct{ slog.Handler }
 
 // Handle implements slog.Handler.
 func (l groupLog) Handle(ctx context.Context, r slog.Record) error {
-	named, ofOne := slog.NewRecord(r.Time, r.Level, r.Message, r.PC), false
+	rewritten, perGroup := slog.NewRecord(r.Time, r.Level, r.Message, r.PC), false
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "group" && a.Value.Kind() == slog.KindUint64 {
 			if number := raft.GroupID(a.Value.Uint64()); number == hostsGroup {
 				a.Value = slog.StringValue("hosts")
 			} else {
-				a.Value, ofOne = slog.Uint64Value(uint64(idOf(number))), true
+				a.Value, perGroup = slog.Uint64Value(uint64(idOf(number))), true
 			}
 		}
-		named.AddAttrs(a)
+		rewritten.AddAttrs(a)
 		return true
 	})
-	if ofOne && r.Level == slog.LevelInfo {
-		named.Level = slog.LevelDebug
-		if !l.Enabled(ctx, named.Level) {
+	if perGroup && r.Level == slog.LevelInfo {
+		rewritten.Level = slog.LevelDebug
+		if !l.Enabled(ctx, rewritten.Level) {
 			return nil
 		}
 	}
-	return l.Handler.Handle(ctx, named)
+	return l.Handler.Handle(ctx, rewritten)
 }
 
 // WithAttrs implements slog.Handler.
@@ -66,15 +66,15 @@ type startLog struct {
 	config Config
 	now    func() time.Time
 
-	began time.Time // when the current phase started
-	said  time.Time // when progress was last logged
-	took  [host.Phases]time.Duration
-	total [host.Phases]int64
-	over  bool // the recovery is complete
+	phaseStart time.Time // when the current phase started
+	loggedAt   time.Time // when progress was last logged
+	took       [host.Phases]time.Duration
+	total      [host.Phases]int64
+	recovered  bool // the recovery is complete
 }
 
 func newStartLog(c Config, now func() time.Time) *startLog {
-	return &startLog{config: c, now: now, began: now(), said: now()}
+	return &startLog{config: c, now: now, phaseStart: now(), loggedAt: now()}
 }
 
 // report handles a progress report. The host calls it from one goroutine at a time.
@@ -84,38 +84,39 @@ func (l *startLog) report(p Progress) {
 	}
 	now := l.now()
 	if p.Done == 0 {
-		l.began = now
-		if l.over {
-			l.said = now
+		l.phaseStart = now
+		if l.recovered {
+			l.loggedAt = now
 		}
 	}
 	switch {
 	case p.Done == p.Total:
-		l.took[p.Phase], l.total[p.Phase] = now.Sub(l.began), p.Total
-		l.end(p)
-	case now.Sub(l.said) >= startLogInterval:
-		l.said = now
+		l.took[p.Phase], l.total[p.Phase] = now.Sub(l.phaseStart), p.Total
+		l.finishPhase(p)
+	case now.Sub(l.loggedAt) >= startLogInterval:
+		l.loggedAt = now
 		l.config.Logger.Info(p.String())
 	}
 }
 
-// end is the end of a phase.
-func (l *startLog) end(p Progress) {
+// finishPhase logs the summary when the recovery, or a slow restore of the leader's snapshot, completes.
+func (l *startLog) finishPhase(p Progress) {
 	switch {
-	case l.over && l.took[p.Phase] >= startLogInterval:
-		l.config.Logger.Info("restored snapshot from leader", "took", text(l.took[p.Phase]))
-	case !l.over && p.Phase == host.ExecutingLog:
-		l.over = true
+	case l.recovered && l.took[p.Phase] >= startLogInterval:
+		l.config.Logger.Info("restored snapshot from leader", "took", formatDuration(l.took[p.Phase]))
+	case !l.recovered && p.Phase == host.ExecutingLog:
+		l.recovered = true
 		if l.total[host.ReadingLog] == 0 {
 			return // the data directory is new
 		}
 		l.config.Logger.Info("recovered state from the data directory",
 			"log-mib", l.total[host.ReadingLog]>>20, "reading-took",
-			text(l.took[host.ReadingLog]+l.took[host.ReadingEntries]),
-			"snapshot-mib", l.total[host.RestoringSnapshot]>>20, "restoring-took", text(l.took[host.RestoringSnapshot]),
-			"entries", l.total[host.ExecutingLog], "executing-took", text(l.took[host.ExecutingLog]))
+			formatDuration(l.took[host.ReadingLog]+l.took[host.ReadingEntries]),
+			"snapshot-mib", l.total[host.RestoringSnapshot]>>20,
+			"restoring-took", formatDuration(l.took[host.RestoringSnapshot]),
+			"entries", l.total[host.ExecutingLog], "executing-took", formatDuration(l.took[host.ExecutingLog]))
 	}
 }
 
-// text formats a duration, which JSON logs would show in nanoseconds.
-func text(d time.Duration) string { return d.Round(time.Millisecond).String() }
+// formatDuration formats a duration, which JSON logs would show in nanoseconds.
+func formatDuration(d time.Duration) string { return d.Round(time.Millisecond).String() }

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// TestGroupLog: the log of a host names groups as the program does, and has no line for each election of each group.
+// TestGroupLog: a host's log shows the application's group IDs, and has no Info line for each group's elections.
 func TestGroupLog(t *testing.T) {
 	number := GroupConfig{ID: 42, Members: []Member{{ID: 1}}}.Cluster()
 	for level, want := range map[slog.Level]string{
@@ -37,8 +37,8 @@ func TestGroupLog(t *testing.T) {
 	}
 }
 
-// TestStartLog: a start says every few seconds how far it is, and at its end how long each phase took. A short
-// start says only the latter.
+// TestStartLog: a slow recovery logs its progress every few seconds, and finally the duration of each phase. A short
+// one logs only the durations.
 func TestStartLog(t *testing.T) {
 	type step struct {
 		seconds int
@@ -81,10 +81,10 @@ func TestStartLog(t *testing.T) {
 		var log bytes.Buffer
 		now := time.Unix(0, 0)
 		config := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		tell := newStartLog(config, func() time.Time { return now }).report
+		report := newStartLog(config, func() time.Time { return now }).report
 		for _, s := range test.steps {
 			now = time.Unix(int64(s.seconds), 0)
-			tell(s.p)
+			report(s.p)
 		}
 		var got []string
 		for line := range strings.Lines(log.String()) {

@@ -60,51 +60,52 @@ func (t *TLS) FindMember(ctx context.Context, peer string, id NodeID) (Place, er
 	return Config{TLS: t}.FindMember(ctx, peer, id)
 }
 
-// Queries other than a lookup by address start with one of these prefixes. An older member takes them for an address,
-// and finds no member.
+// Queries other than a lookup by address start with one of these prefixes. An older member treats such a query as an
+// address, and finds no member.
 const (
-	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
-	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
-	versionOf   = "%" // before a group, in hexadecimal: asks for the version of commands that the member itself knows
-	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
-	readsLabels = "&" // alone: asks whether the member supports names and data
+	byID        = "#" // + hexadecimal member ID: looks up the member with that ID
+	connectedAt = "@" // + address: looks up the peer that is connected at that address
+	versionOf   = "%" // + hexadecimal group number: asks which command version the responder supports
+	anyEntries  = "!" // + hexadecimal group number: asks whether the responder has entries for the group
+	readsLabels = "&" // no argument: asks whether the responder supports member names and data
 )
 
-// serveQuery responds to other servers: which member is at an address or, if about is empty, which one this is.
-func (p *process) serveQuery(about string) (member NodeID, incarnation uint64, version Index) {
+// serveQuery responds to a query from another server. A plain address looks up the member at that address, and an empty
+// query returns this member.
+func (p *process) serveQuery(query string) (member NodeID, incarnation uint64, version Index) {
 	c := p.members.Configuration()
 	find := func(id NodeID) (NodeID, uint64, Index) {
 		m, _ := c.Member(id)
 		return m.ID, m.Incarnation, c.Index
 	}
-	if about == "" || about == readsLabels {
+	if query == "" || query == readsLabels {
 		return p.config.ID, p.host.Identity().Incarnation, c.Index
 	}
-	if a, is := datadir.AnswerOrigin(p.config.FS, p.config.Dir, about); is {
+	if a, is := datadir.AnswerOrigin(p.config.FS, p.config.Dir, query); is {
 		return a.Member, a.Incarnation, a.At
 	}
-	if group, is := strings.CutPrefix(about, versionOf); is {
+	if group, is := strings.CutPrefix(query, versionOf); is {
 		number, _ := strconv.ParseUint(group, 16, 64)
-		known, joined := p.versionsKnown.Load(raft.GroupID(number))
+		known, joined := p.supportedVersions.Load(raft.GroupID(number))
 		if !joined {
 			return 0, 0, c.Index
 		}
 		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
 	}
-	if group, is := strings.CutPrefix(about, anyEntries); is {
+	if group, is := strings.CutPrefix(query, anyEntries); is {
 		return p.serveEntriesQuery(group)
 	}
-	if q, is := parseReplaceQuery(about); is {
+	if q, is := parseReplaceQuery(query); is {
 		return p.serveReplaceQuery(q)
 	}
-	if id, after, is := parseNextGroup(about); is {
+	if id, after, is := parseNextGroup(query); is {
 		return p.serveNextGroupQuery(id, after)
 	}
-	if id, is := strings.CutPrefix(about, byID); is {
+	if id, is := strings.CutPrefix(query, byID); is {
 		wanted, _ := strconv.ParseUint(id, 16, 64)
 		return find(NodeID(wanted))
 	}
-	if address, is := strings.CutPrefix(about, connectedAt); is {
+	if address, is := strings.CutPrefix(query, connectedAt); is {
 		for id, at := range p.transport.ConnectedAt() {
 			if at == address {
 				return find(id)
@@ -112,10 +113,10 @@ func (p *process) serveQuery(about string) (member NodeID, incarnation uint64, v
 		}
 		return 0, 0, c.Index
 	}
-	return p.host.Find(about)
+	return p.host.Find(query)
 }
 
-// The queries of a member that has lost its data directory. docs/internals/formats.md lists them.
+// Queries sent by a member that has lost its data directory. docs/internals/formats.md lists them.
 
 // replaceQuery asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
 type replaceQuery struct {
@@ -125,11 +126,11 @@ type replaceQuery struct {
 
 const (
 	replaceFormat = wire.AsMember + "%x.%x.%x"
-	// nextGroupFormat has a member and a group number. It asks for the next higher group that lists the member.
+	// nextGroupFormat takes a member ID and a group number. It asks for the next higher group that lists the member.
 	nextGroupFormat = "&%x.%x"
 )
 
-// The versions in a response to a replaceQuery.
+// Responses to a replaceQuery, sent in the version field.
 const (
 	replaceNoLeader  Index = 1 + iota
 	replacePending         // there is a leader

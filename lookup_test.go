@@ -2,7 +2,7 @@ package balsa
 
 import "testing"
 
-// TestDeprecatedLookups: the released ways to look up a member keep working.
+// TestDeprecatedLookups: the deprecated lookup functions keep working.
 func TestDeprecatedLookups(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	n, err := Open(ctx, Config{Dir: dir, ID: 26, Members: []Member{{ID: 26, Address: "127.0.0.1:0"}}}, nothing{})

@@ -12,13 +12,13 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// hasty leaves each batch after a number of entries.
-type hasty struct {
-	repeater
+// earlyExit returns from each batch after a number of entries.
+type earlyExit struct {
+	echoMachine
 	after, seen int
 }
 
-func (h *hasty) Apply(batch iter.Seq[Entry[int, string]]) error {
+func (h *earlyExit) Apply(batch iter.Seq[Entry[int, string]]) error {
 	for range batch {
 		if h.seen++; h.seen == h.after {
 			break
@@ -27,7 +27,7 @@ func (h *hasty) Apply(batch iter.Seq[Entry[int, string]]) error {
 	return nil
 }
 
-func (*hasty) Snapshot() (func(io.Writer) error, error) { return nil, nil }
+func (*earlyExit) Snapshot() (func(io.Writer) error, error) { return nil, nil }
 
 func entriesOf(commands ...string) (batch []host.Entry) {
 	for i, c := range commands {
@@ -36,19 +36,20 @@ func entriesOf(commands ...string) (batch []host.Entry) {
 	return batch
 }
 
-// TestNoEntryIsLeftOut: a member that went on without a command would differ from the others for good. So if this
-// program cannot read a command, or the state machine does not take it, that is an error, which stops the member.
+// TestNoEntryIsLeftOut: a member that skipped a command would diverge permanently. So a command that cannot be decoded,
+// or that the state machine does not consume, is an error that stops the member.
 func TestNoEntryIsLeftOut(t *testing.T) {
 	for _, test := range []struct {
 		batch []host.Entry
 		after int
-		want  string // in the error; none: no error
+		want  string // a substring of the error; empty if none is expected
 	}{
 		{entriesOf("1", "2", "3"), 0, ""},
 		{entriesOf("1", "two", "3"), 0, "entry 8"},
 		{entriesOf("1", "2", "3"), 2, "entry 8"},
 	} {
-		m := &machine[int, string]{user: &hasty{after: test.after}, codec: CodecFor[int](), results: CodecFor[string]()}
+		m := &machine[int, string]{user: &earlyExit{after: test.after},
+			codec: CodecFor[int](), results: CodecFor[string]()}
 		err := m.Apply(test.batch)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s, left after %d: %v; want %q", test.batch[1].Command, test.after, err, test.want)
@@ -56,25 +57,25 @@ func TestNoEntryIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestAnswersAreGivenAway: the adapter does not keep what it has noted of a batch with commands of sessions.
+// TestAnswersAreGivenAway: the adapter does not retain the session replies of a batch after Apply.
 func TestAnswersAreGivenAway(t *testing.T) {
-	m := &machine[int, string]{user: &hasty{}, codec: CodecFor[int](), results: CodecFor[string]()}
+	m := &machine[int, string]{user: &earlyExit{}, codec: CodecFor[int](), results: CodecFor[string]()}
 	for range 3 {
 		batch := entriesOf("1")
 		batch[0].Answer = &host.Answer{}
-		if err := m.Apply(batch); err != nil || len(m.answers) != 0 {
-			t.Errorf("%v, %d answers are left", err, len(m.answers))
+		if err := m.Apply(batch); err != nil || len(m.replies) != 0 {
+			t.Errorf("%v, %d replies were retained", err, len(m.replies))
 		}
 	}
 }
 
-// unlucky fails at the second entry, or after the last one.
-type unlucky struct {
-	hasty
+// failingMachine fails at the second entry, or after the last one.
+type failingMachine struct {
+	earlyExit
 	atEnd bool
 }
 
-func (u *unlucky) Apply(batch iter.Seq[Entry[int, string]]) error {
+func (u *failingMachine) Apply(batch iter.Seq[Entry[int, string]]) error {
 	n := 0
 	for range batch {
 		if n++; n == 2 && !u.atEnd {
@@ -84,12 +85,12 @@ func (u *unlucky) Apply(batch iter.Seq[Entry[int, string]]) error {
 	return errors.New("unlucky")
 }
 
-// TestErrorNamesEntry: the error of a state machine says where in the log it was.
+// TestErrorNamesEntry: a state machine's error is reported with the log index.
 func TestErrorNamesEntry(t *testing.T) {
 	for atEnd, want := range map[bool]string{
 		false: "apply entry 8: unlucky", true: "apply entries 7 to 9: unlucky",
 	} {
-		m, err := newMachine(&unlucky{atEnd: atEnd})
+		m, err := newMachine(&failingMachine{atEnd: atEnd})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,20 +109,20 @@ func (hex) Decode(b []byte) (int, error) {
 	return int(c), err
 }
 
-// coded brings a codec of its own for commands, and none for results.
-type coded struct{ hasty }
+// coded has a custom codec for commands, and none for results.
+type coded struct{ earlyExit }
 
 func (*coded) Codecs() (Codec[int], Codec[string]) { return hex{}, nil }
 
-// wrong and mistaken have the methods of optional interfaces, for other commands than theirs.
+// wrongCoded and wrongVersioned have the methods of optional interfaces, with the wrong command type.
 type (
-	wrong    struct{ hasty }
-	mistaken struct{ hasty }
+	wrongCoded     struct{ earlyExit }
+	wrongVersioned struct{ earlyExit }
 )
 
-func (*wrong) Codecs() (Codec[string], Codec[string])  { return nil, nil }
-func (*mistaken) CommandVersion() int                  { return 2 }
-func (*mistaken) VersionOf(command string) (level int) { return 2 }
+func (*wrongCoded) Codecs() (Codec[string], Codec[string])   { return nil, nil }
+func (*wrongVersioned) CommandVersion() int                  { return 2 }
+func (*wrongVersioned) VersionOf(command string) (level int) { return 2 }
 
 // TestCoded: a state machine's own codec is used, and a method that would never be called is an error.
 func TestCoded(t *testing.T) {
@@ -135,9 +136,9 @@ func TestCoded(t *testing.T) {
 	if b, err := m.results.Append(nil, "a"); string(b) != "a" || err != nil {
 		t.Errorf("the result is written as %q, %v", b, err)
 	}
-	for _, user := range []StateMachine[int, string]{&wrong{}, &mistaken{}} {
+	for _, user := range []StateMachine[int, string]{&wrongCoded{}, &wrongVersioned{}} {
 		if _, err := newMachine(user); err == nil {
-			t.Errorf("%T is taken", user)
+			t.Errorf("%T was accepted", user)
 		}
 	}
 }
@@ -156,17 +157,17 @@ func (large) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
-// heedless ignores the errors of its writer.
-type heedless struct{ large }
+// errorIgnorer ignores the errors of its snapshot writer.
+type errorIgnorer struct{ large }
 
-func (h heedless) Snapshot() (func(io.Writer) error, error) {
+func (h errorIgnorer) Snapshot() (func(io.Writer) error, error) {
 	write, err := h.large.Snapshot()
 	return func(w io.Writer) error { write(w); return nil }, err
 }
 
 // TestMaySnapshotIgnored: a truncated snapshot fails even if the state machine reports no error.
 func TestMaySnapshotIgnored(t *testing.T) {
-	m := &machine[int, string]{user: heedless{}, mayWrite: func(written int64) error {
+	m := &machine[int, string]{user: errorIgnorer{}, maySnapshot: func(written int64) error {
 		if written > 0 {
 			return io.ErrShortWrite
 		}
@@ -181,16 +182,16 @@ func TestMaySnapshotIgnored(t *testing.T) {
 	}
 }
 
-// TestMaySnapshot: the question comes before the snapshot and after each MiB, and a no ends it.
+// TestMaySnapshot: MaySnapshot is called before the snapshot and after each MiB, and an error aborts the snapshot.
 func TestMaySnapshot(t *testing.T) {
 	no := errors.New("no")
-	for refused, want := range []int{-1, 1 << 20, 2 << 20, 3 << 20} {
-		asked := 0
-		m := &machine[int, string]{user: large{}, mayWrite: func(written int64) error {
-			if written != int64(asked)<<20 {
-				t.Errorf("question %d comes after %d bytes", asked, written)
+	for allowed, want := range []int{-1, 1 << 20, 2 << 20, 3 << 20} {
+		calls := 0
+		m := &machine[int, string]{user: large{}, maySnapshot: func(written int64) error {
+			if written != int64(calls)<<20 {
+				t.Errorf("call %d came after %d bytes", calls, written)
 			}
-			if asked++; asked > refused {
+			if calls++; calls > allowed {
 				return no
 			}
 			return nil
@@ -199,7 +200,7 @@ func TestMaySnapshot(t *testing.T) {
 		write, err := m.Snapshot()
 		if want < 0 {
 			if err != no {
-				t.Errorf("refused at once: %v", err)
+				t.Errorf("rejected at the first call: %v", err)
 			}
 			continue
 		}
@@ -207,7 +208,7 @@ func TestMaySnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := write(&written); written.Len() != want || (err == no) != (want < 3<<20) {
-			t.Errorf("refused after %d questions: %d bytes, %v", refused, written.Len(), err)
+			t.Errorf("rejected after %d calls: %d bytes, %v", allowed, written.Len(), err)
 		}
 	}
 }

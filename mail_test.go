@@ -21,39 +21,38 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// mail is three members in this process, on disks in memory. A test delivers their messages: it can lose some of
-// them, and wait for others. An entry must be the same in every message that has it, whichever member gets it, and
-// whenever. mail checks that.
-type mail struct {
+// testCluster is three in-process members on in-memory disks. The test delivers their messages, so it can drop some and
+// wait for others. It also checks that an entry is identical in every message that carries it.
+type testCluster struct {
 	t     *testing.T
 	nodes []*Node[string, string]
 
 	mu      sync.Mutex
 	work    sync.Cond
 	closed  bool
-	queue   []letter // sent, and not delivered yet
-	loses   func(letter) bool
-	entries map[place]raft.Entry
+	queue   []envelope // sent, and not delivered yet
+	loses   func(envelope) bool
+	entries map[entryID]raft.Entry
 }
 
-// letter is a message in flight.
-type letter struct {
+// envelope is a message in flight.
+type envelope struct {
 	from, to NodeID
 	message  raft.Message
 }
 
-type place struct {
+type entryID struct {
 	index Index
 	term  Term
 }
 
-// soon is how long a test waits for something that takes milliseconds on a machine that is not busy.
-const soon = 30 * time.Second
+// waitTimeout bounds a wait for something that takes milliseconds on an idle host.
+const waitTimeout = 30 * time.Second
 
-// newMail starts the members. Their logs are forgotten after a few commands.
-func newMail(t *testing.T) *mail {
+// newTestCluster starts the members. Their logs are compacted after a few commands.
+func newTestCluster(t *testing.T) *testCluster {
 	t.Helper()
-	m := &mail{t: t, entries: map[place]raft.Entry{}}
+	m := &testCluster{t: t, entries: map[entryID]raft.Entry{}}
 	m.work.L = &m.mu
 	config := Config{
 		Dir: "data", HeartbeatInterval: 20 * time.Millisecond, ElectionTimeout: 500 * time.Millisecond,
@@ -96,12 +95,12 @@ func newMail(t *testing.T) *mail {
 }
 
 // open does what Open does, except for the transport.
-func (m *mail) open(config Config) *Node[string, string] {
+func (m *testCluster) open(config Config) *Node[string, string] {
 	m.t.Helper()
 	n := &Node[string, string]{
 		process: &process{stage: stagefs.New(nil), config: config, feed: newFeed()},
 		replica: replica{done: make(chan struct{})},
-		machine: &machine[string, string]{user: repeater{}, codec: CodecFor[string](), results: CodecFor[string]()},
+		machine: &machine[string, string]{user: echoMachine{}, codec: CodecFor[string](), results: CodecFor[string]()},
 	}
 	var err error
 	if n.host, err = host.Open(config.host()); err != nil {
@@ -110,9 +109,9 @@ func (m *mail) open(config Config) *Node[string, string] {
 	if n.group, err = n.host.Join(soleGroup, config.raft(), n.machine.forHost()); err != nil {
 		m.t.Fatal(err)
 	}
-	n.group.OnStop(n.end)
-	n.host.Connect(&letterbox{m, config.ID})
-	// Close ends it. Nothing is sent over it.
+	n.group.OnStop(n.markStopped)
+	n.host.Connect(&testTransport{m, config.ID})
+	// This transport exists only for Close. Nothing is sent over it.
 	if n.transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "127.0.0.1:0",
 		Logger: config.Logger}, n.host); err != nil {
 		m.t.Fatal(err)
@@ -121,40 +120,40 @@ func (m *mail) open(config Config) *Node[string, string] {
 	return n
 }
 
-// repeater replies to each command with the command itself.
-type repeater struct{}
+// echoMachine replies to each command with the command itself.
+type echoMachine struct{}
 
-func (repeater) Apply(batch iter.Seq[Entry[string, string]]) error {
+func (echoMachine) Apply(batch iter.Seq[Entry[string, string]]) error {
 	for e := range batch {
 		e.Reply(e.Command)
 	}
 	return nil
 }
 
-func (repeater) Snapshot() (func(io.Writer) error, error) {
+func (echoMachine) Snapshot() (func(io.Writer) error, error) {
 	return func(io.Writer) error { return nil }, nil
 }
-func (repeater) Restore(io.Reader) error { return nil }
+func (echoMachine) Restore(io.Reader) error { return nil }
 
-// letterbox is a member's transport.
-type letterbox struct {
-	m    *mail
+// testTransport is a member's transport.
+type testTransport struct {
+	m    *testCluster
 	from NodeID
 }
 
-// SetPeer and Recheck have nothing to do: all members reach each other.
-func (*letterbox) SetPeer(NodeID, string) {}
-func (*letterbox) Recheck()               {}
+// SetPeer and Recheck are no-ops: all members are always reachable.
+func (*testTransport) SetPeer(NodeID, string) {}
+func (*testTransport) Recheck()               {}
 
-func (b *letterbox) Send(to NodeID, p wire.Packet) {
-	sent, err := wire.DecodePacket(wire.AppendPacket(nil, p)) // nothing of p is kept
+func (b *testTransport) Send(to NodeID, p wire.Packet) {
+	sent, err := wire.DecodePacket(wire.AppendPacket(nil, p)) // copy, because p must not be retained
 	if err != nil {
 		b.m.t.Errorf("a packet from %d to %d: %v", b.from, to, err)
 		return
 	}
 	b.m.mu.Lock()
 	defer b.m.mu.Unlock()
-	l := letter{b.from, to, sent.Message}
+	l := envelope{b.from, to, sent.Message}
 	b.m.compare(l)
 	if l.to <= NodeID(len(b.m.nodes)) && (b.m.loses == nil || !b.m.loses(l)) {
 		b.m.queue = append(b.m.queue, l)
@@ -163,10 +162,10 @@ func (b *letterbox) Send(to NodeID, p wire.Packet) {
 }
 
 // compare checks that entries do not change. The caller holds mu.
-func (m *mail) compare(l letter) {
+func (m *testCluster) compare(l envelope) {
 	request, _ := l.message.(raft.AppendEntries)
 	for _, e := range request.Entries {
-		at := place{e.Index, e.Term}
+		at := entryID{e.Index, e.Term}
 		if first, ok := m.entries[at]; ok && (first.Type != e.Type || !bytes.Equal(first.Data, e.Data)) {
 			m.t.Errorf("entry %d of term %d was %q, and is %q for member %d", e.Index, e.Term, first.Data, e.Data, l.to)
 		}
@@ -175,7 +174,7 @@ func (m *mail) compare(l letter) {
 	}
 }
 
-func (m *mail) deliver() {
+func (m *testCluster) deliver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for !m.closed {
@@ -191,16 +190,16 @@ func (m *mail) deliver() {
 	}
 }
 
-// lose makes the messages get lost for which loses returns true, from now on, and those to members that do not
-// run. It is called for one message at a time.
-func (m *mail) lose(loses func(letter) bool) {
+// dropIf drops, from now on, the messages for which drop returns true, and those to members that are not running. drop
+// is called for one message at a time.
+func (m *testCluster) dropIf(drop func(envelope) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.loses = loses
+	m.loses = drop
 }
 
 // leader waits until all members know a leader, and returns it and the two others.
-func (m *mail) leader() (leader, one, other *Node[string, string]) {
+func (m *testCluster) leader() (leader, one, other *Node[string, string]) {
 	m.t.Helper()
 	var id NodeID
 	m.await("a leader", func() bool {
@@ -211,22 +210,22 @@ func (m *mail) leader() (leader, one, other *Node[string, string]) {
 	return m.nodes[id-1], m.nodes[id%3], m.nodes[(id+1)%3]
 }
 
-func (m *mail) await(what string, done func() bool) {
+func (m *testCluster) await(what string, done func() bool) {
 	m.t.Helper()
-	for until := time.Now().Add(soon); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(until) {
+	for deadline := time.Now().Add(waitTimeout); !done(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
 			m.t.Fatalf("there is not %s: %+v", what, m.nodes[0].Status())
 		}
 	}
 }
 
-func (m *mail) context() context.Context {
-	ctx, cancel := context.WithTimeout(m.t.Context(), soon)
+func (m *testCluster) context() context.Context {
+	ctx, cancel := context.WithTimeout(m.t.Context(), waitTimeout)
 	m.t.Cleanup(cancel)
 	return ctx
 }
 
-func (m *mail) propose(n *Node[string, string], command string) {
+func (m *testCluster) propose(n *Node[string, string], command string) {
 	m.t.Helper()
 	if _, err := n.Propose(m.context(), command); err != nil {
 		m.t.Fatalf("member %d: %v", n.config.ID, err)

@@ -32,7 +32,7 @@ type Member struct {
 	// members need a release after 0.2.0: see docs/embed/membership.md.
 	Name, Data string
 
-	// Status sets the rest. Open and Join do not read it.
+	// The remaining fields are set by Status. Open and Join ignore them.
 
 	// Promoting marks a learner that becomes a voter as soon as it has caught up. In Change.Members it takes precedence
 	// over Learner: clear it to cancel the promotion.
@@ -96,12 +96,12 @@ func (n *Node[C, R]) changeMembers(ctx context.Context, c Change) error {
 	if len(c.Members) == 0 {
 		return errors.New("balsa: Change.Members is empty: list all members that the cluster should have")
 	}
-	if n.in != nil {
+	if n.owner != nil {
 		c.Members = withoutAddresses(c.Members)
 	}
-	now := n.group.Configuration().Configuration
-	want := n.resolve(c, now)
-	if !want.changesNothing(now) {
+	current := n.group.Configuration().Configuration
+	want := n.resolve(c, current)
+	if !want.changesNothing(current) {
 		// Invalid input must not wait for a quorum. A leaving member may share its address with its replacement.
 		staying := slices.DeleteFunc(slices.Clone(c.Members), isLeaving)
 		if err := validateMembers("Change.Members", staying, true); err != nil {
@@ -111,66 +111,66 @@ func (n *Node[C, R]) changeMembers(ctx context.Context, c Change) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// What this member knows may be from before a change that the caller has already seen the end of on another
-	// member. In a joint configuration a read needs both quorums, and c may be meant to replace one that is lost.
+	// The local configuration may predate a change that the caller has already seen complete on another member. The
+	// read is skipped in a joint configuration: it would need both quorums, and c may be meant to replace a lost one.
 	leaving := slices.ContainsFunc(c.Members, isLeaving)
-	unsure := c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now))
-	if unsure {
+	maybeStale := c.Base != membersVersion(current) || !current.Joint() && (leaving || want.changesNothing(current))
+	if maybeStale {
 		if err := n.syncMembers(ctx); err != nil {
 			return err
 		}
-		now = n.group.Configuration().Configuration
-		want = n.resolve(c, now)
+		current = n.group.Configuration().Configuration
+		want = n.resolve(c, current)
 	}
 	switch {
-	case leaving && want.Base != membersVersion(now): // only the configuration of that version resolves Leaving
+	case leaving && want.Base != membersVersion(current): // only the configuration of that version resolves Leaving
 		return &ChangeError{Reason: ChangeStale, Detail: "Change.Base is outdated; read the members again"}
-	case !want.changesNothing(now):
-		return n.startChange(ctx, want, now)
-	case now.Change == 0: // the first members
+	case !want.changesNothing(current):
+		return n.startChange(ctx, want, current)
+	case current.Change == 0: // still the initial configuration
 		return nil
 	}
-	return n.awaitChange(ctx, want, following(now))
+	return n.awaitChange(ctx, want, waitOnlyChange(current))
 }
 
 // startChange validates the resolved change c, submits it and waits.
-func (n *Node[C, R]) startChange(ctx context.Context, c Change, now raft.Configuration) error {
+func (n *Node[C, R]) startChange(ctx context.Context, c Change, current raft.Configuration) error {
 	if err := validateMembers("Change.Members", c.Members, true); err != nil {
 		return err
 	}
-	if n.in == nil {
-		if err := checkAddresses(c.Members, now); err != nil {
+	if n.owner == nil {
+		if err := checkAddresses(c.Members, current); err != nil {
 			return err
 		}
 	}
-	if err := n.checkLabelSupport(ctx, c.Members, now); err != nil {
+	if err := n.checkLabelSupport(ctx, c.Members, current); err != nil {
 		return err
 	}
 	change := c.raft()
 	// Without a Base, a member that was added during the check would be removed.
-	change.ID, change.Base = rand.Uint64(), cmp.Or(c.Base, membersVersion(now))
+	change.ID, change.Base = rand.Uint64(), cmp.Or(c.Base, membersVersion(current))
 	return n.awaitChange(ctx, c, change)
 }
 
-// following returns the request that only waits for the change that has led to now.
-func following(now raft.Configuration) raft.Change {
-	return raft.Change{ID: now.Change, Base: now.Change}
+// waitOnlyChange returns a request that only waits for the change that produced current.
+func waitOnlyChange(current raft.Configuration) raft.Change {
+	return raft.Change{ID: current.Change, Base: current.Change}
 }
 
-// awaitChange submits change, and waits until the members are those of c, also if another change with the same goal
-// replaces it.
+// awaitChange submits change, and waits until the membership matches c, even if another change with the same target
+// supersedes it.
 func (n *Node[C, R]) awaitChange(ctx context.Context, c Change, change raft.Change) error {
 	before := n.group.Configuration().Configuration
 	err := n.submitChange(ctx, c, change)
 	for errors.Is(err, ErrSuperseded) && ctx.Err() == nil {
-		now := n.group.Configuration().Configuration
-		if amends(now, change.ID) {
+		current := n.group.Configuration().Configuration
+		if amends(current, change.ID) {
 			return n.awaitAmended(ctx, c, before)
 		}
-		if !leadsTo(now, c.Members) {
+		if !leadsTo(current, c.Members) {
 			break
 		}
-		change = following(now)
+		change = waitOnlyChange(current)
 		next := n.submitChange(ctx, c, change)
 		if errors.As(next, new(*ChangeError)) {
 			break // a ChangeError would claim that nothing has changed
@@ -180,29 +180,29 @@ func (n *Node[C, R]) awaitChange(ctx context.Context, c Change, change raft.Chan
 	return err
 }
 
-// submitChange passes change to the group, and waits as long as c.Begin says.
+// submitChange submits change to the group. It waits until the change completes or, with c.Begin, until it starts.
 func (n *Node[C, R]) submitChange(ctx context.Context, c Change, change raft.Change) error {
-	wish := n.group.ChangeMembers(change)
-	begun := wish.Begun()
+	request := n.group.ChangeMembers(change)
+	started := request.Begun()
 	if !c.Begin {
-		begun = nil
+		started = nil
 	}
 	select {
-	case <-begun:
+	case <-started:
 		return nil
-	case <-wish.Done():
-		return wish.Err()
+	case <-request.Done():
+		return request.Err()
 	case <-ctx.Done():
 	}
-	n.group.AbandonChange(wish)
-	<-wish.Done()
-	if wish.Err() == nil {
+	n.group.AbandonChange(request)
+	<-request.Done()
+	if request.Err() == nil {
 		return nil
 	}
-	return errorf("%w: %w", wish.Err(), ctx.Err())
+	return errorf("%w: %w", request.Err(), ctx.Err())
 }
 
-// checkAddresses returns an error if there is a new member without an address. Nobody could reach it.
+// checkAddresses returns an error if a new member has no address, because it would be unreachable.
 func checkAddresses(members []Member, known raft.Configuration) error {
 	for _, m := range members {
 		if _, is := known.Member(m.ID); !is && m.Address == "" {
@@ -225,8 +225,9 @@ func (c Change) raft() raft.Change {
 	return change
 }
 
-// validateMembers returns an error about the first member that cannot be. If keep is set, addresses may be empty.
-func validateMembers(what string, members []Member, keep bool) error {
+// validateMembers returns an error for the first invalid member. If isChange is set, an address may be empty, which
+// keeps the current one.
+func validateMembers(what string, members []Member, isChange bool) error {
 	ids, addresses := map[NodeID]bool{}, map[string]bool{}
 	if len(members) > raft.MembersMax {
 		return fmt.Errorf("balsa: %s has %d members, the limit is %d", what, len(members), raft.MembersMax)
@@ -239,12 +240,12 @@ func validateMembers(what string, members []Member, keep bool) error {
 		case len(m.Address) > raft.AddressBytesMax:
 			return fmt.Errorf("balsa: %s: the address of member %x has %d bytes, the limit is %d",
 				what, m.ID, len(m.Address), raft.AddressBytesMax)
-		case m.Address == "" && keep:
-		case !keep && transport.AnyPort(m.Address): // it is not known yet where the member will be
+		case m.Address == "" && isChange:
+		case !isChange && transport.AnyPort(m.Address): // the port is not known yet
 		case m.Address == "" || addresses[m.Address]:
 			return fmt.Errorf("balsa: %s: member %x at %q needs an ID and an address that no other member has",
 				what, m.ID, m.Address)
-		case keep:
+		case isChange:
 			if err := transport.CheckAdvertise(m.Address); err != nil {
 				return errorf("balsa: %s: the address of member %x is not reachable by peers: %w", what, m.ID, err)
 			}
@@ -277,28 +278,28 @@ func FolderOwner(dir string) (cluster uint64, member NodeID, err error) {
 // Status.Members describes the present, and Change.Members the target. This file translates one into the other, so that
 // a list that was read during a change can be written back.
 
-// membersVersion is Status.MembersVersion.
+// membersVersion returns Status.MembersVersion.
 func membersVersion(c raft.Configuration) uint64 { return cmp.Or(c.Change, host.FirstBase) }
 
 func isLeaving(m Member) bool { return m.Leaving }
 
 // resolve returns c as it is sent to the leader: without Promoting and Leaving, and with default priorities.
-func (n *Node[C, R]) resolve(c Change, now raft.Configuration) Change {
+func (n *Node[C, R]) resolve(c Change, current raft.Configuration) Change {
 	if c.Base == 0 && slices.ContainsFunc(c.Members, isLeaving) {
-		c.Base = membersVersion(now)
+		c.Base = membersVersion(current)
 	}
-	c.Members = targets(c.Members, now)
-	n.config.dropUnrecordedLabels(c.Members, now)
-	if n.in != nil && !leadsTo(now, c.Members) {
-		c.Members = preferring(idOf(n.number), c.Members)
+	c.Members = targets(c.Members, current)
+	n.config.dropUnrecordedLabels(c.Members, current)
+	if n.owner != nil && !leadsTo(current, c.Members) {
+		c.Members = withDefaultPriorities(idOf(n.number), c.Members)
 	}
 	return c
 }
 
 // targets returns the members that the list asks for, with Promoting and Leaving resolved.
-func targets(members []Member, now raft.Configuration) (wanted []Member) {
+func targets(members []Member, current raft.Configuration) (wanted []Member) {
 	for _, m := range members {
-		if target := m.target(now); target != raft.NonMember {
+		if target := m.target(current); target != raft.NonMember {
 			m.Learner, m.Promoting, m.Leaving = target == raft.Learner, false, false
 			wanted = append(wanted, m)
 		}
@@ -306,12 +307,12 @@ func targets(members []Member, now raft.Configuration) (wanted []Member) {
 	return wanted
 }
 
-// target returns the suffrage that m asks for. m may have been read at an earlier step of the change than now.
-func (m Member) target(now raft.Configuration) raft.Suffrage {
+// target returns the suffrage that m requests. m may have been read at an earlier step of the change than current.
+func (m Member) target(current raft.Configuration) raft.Suffrage {
 	// Leaving does not distinguish removal from demotion, but the configuration does. A member that has left has no
 	// target.
-	if is, ok := now.Member(m.ID); m.Leaving && (!ok || !m.editsLeaving(is)) {
-		return is.Target
+	if existing, ok := current.Member(m.ID); m.Leaving && (!ok || !m.editsLeaving(existing)) {
+		return existing.Target
 	}
 	if m.Learner && !m.Promoting {
 		return raft.Learner
@@ -319,24 +320,25 @@ func (m Member) target(now raft.Configuration) raft.Suffrage {
 	return raft.Voter
 }
 
-// editsLeaving reports whether the caller has set Learner to a value that Status has not shown for the leaving member.
-// A voter shows as a learner from the joint configuration on, so both values are unedited from then.
-func (m Member) editsLeaving(is raft.Member) bool {
-	if is.Suffrage == raft.Voter {
-		return m.Learner && is.Target != raft.Voter
+// editsLeaving reports whether the caller has set Learner to a value that Status never reported for the leaving member.
+// Status reports a leaving voter as a learner from the joint configuration on, so both values count as unedited then.
+func (m Member) editsLeaving(existing raft.Member) bool {
+	if existing.Suffrage == raft.Voter {
+		return m.Learner && existing.Target != raft.Voter
 	}
-	return !m.Learner && is.Target == raft.NonMember && is.Old != raft.Voter
+	return !m.Learner && existing.Target == raft.NonMember && existing.Old != raft.Voter
 }
 
-// leadsTo reports whether the change that has led to now ends with these members, which targets has returned.
-func leadsTo(now raft.Configuration, members []Member) bool {
+// leadsTo reports whether the change that produced current ends with members, which must come from targets.
+func leadsTo(current raft.Configuration, members []Member) bool {
 	wanted := Change{Members: members}.raft().Members
-	for _, is := range now.Members {
-		if is.Target == raft.NonMember {
+	for _, have := range current.Members {
+		if have.Target == raft.NonMember {
 			continue
 		}
 		i := slices.IndexFunc(wanted, func(m raft.Member) bool {
-			return m.ID == is.ID && m.Suffrage == is.Target && m.Priority == is.Priority && keepsTexts(is, m)
+			return m.ID == have.ID && m.Suffrage == have.Target && m.Priority == have.Priority &&
+				keepsMetadata(have, m)
 		})
 		if i < 0 {
 			return false
@@ -346,8 +348,8 @@ func leadsTo(now raft.Configuration, members []Member) bool {
 	return len(wanted) == 0
 }
 
-// changesNothing reports whether the resolved change c asks for no more than now has, or is going to have.
-func (c Change) changesNothing(now raft.Configuration) bool {
-	addsOption := !now.AtRest() && (c.Force && !now.Forced || c.Apart && !now.Apart)
-	return (c.Base == 0 || c.Base == membersVersion(now)) && !addsOption && leadsTo(now, c.Members)
+// changesNothing reports whether the resolved change c matches the current configuration or its pending target.
+func (c Change) changesNothing(current raft.Configuration) bool {
+	addsOption := !current.AtRest() && (c.Force && !current.Forced || c.Apart && !current.Apart)
+	return (c.Base == 0 || c.Base == membersVersion(current)) && !addsOption && leadsTo(current, c.Members)
 }

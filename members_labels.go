@@ -26,7 +26,7 @@ func (c Config) labels() (labels []raft.Member) {
 	return labels
 }
 
-// validateLabels returns an error about the first name or data that is invalid.
+// validateLabels returns an error for the first invalid name or data.
 func validateLabels(what string, members []Member) error {
 	for i, m := range members {
 		if n := max(len(m.Name), len(m.Data)); n > raft.LabelBytesMax {
@@ -51,13 +51,13 @@ func (c Config) validateLabelBytes() error {
 	return nil
 }
 
-// dropUnrecordedLabels clears the labels that Status shows from Config.Members alone. Otherwise a list from Status
-// could not be passed to ChangeMembers during a rolling upgrade.
-func (c Config) dropUnrecordedLabels(members []Member, now raft.Configuration) {
-	shown := now.WithLabels(c.labels())
+// dropUnrecordedLabels clears the labels that Status takes from Config.Members but that are not in the log. Otherwise a
+// list from Status could not be passed to ChangeMembers during a rolling upgrade.
+func (c Config) dropUnrecordedLabels(members []Member, current raft.Configuration) {
+	shown := current.WithLabels(c.labels())
 	for i, m := range members {
-		is, _ := now.Member(m.ID)
-		if as, _ := shown.Member(m.ID); !is.Labeled() && m.Name == as.Name && m.Data == as.Data {
+		recorded, _ := current.Member(m.ID)
+		if status, _ := shown.Member(m.ID); !recorded.Labeled() && m.Name == status.Name && m.Data == status.Data {
 			members[i].Name, members[i].Data = "", ""
 		}
 	}
@@ -70,24 +70,24 @@ func (n *Node[C, R]) checkLabelSupport(ctx context.Context, members []Member, no
 	if !inUse && !slices.ContainsFunc(members, Member.labeled) {
 		return nil
 	}
-	ask := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { _, is := now.Member(m.ID); return is })
+	toQuery := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { _, is := now.Member(m.ID); return is })
 	if !inUse {
-		ask = append(ask, membersOf(now)...)
+		toQuery = append(toQuery, membersOf(now)...)
 	}
-	connected, old := n.transport.ConnectedAt(), make([]string, len(ask))
-	var asked sync.WaitGroup
-	for i, m := range ask {
-		if m.ID == n.config.ID || m.Promoting && connected[m.ID] == "" { // it may never start, and must delay nobody
+	connected, old := n.transport.ConnectedAt(), make([]string, len(toQuery))
+	var queries sync.WaitGroup
+	for i, m := range toQuery {
+		if m.ID == n.config.ID || m.Promoting && connected[m.ID] == "" { // it may never start: do not wait for it
 			continue
 		}
-		asked.Go(func() {
+		queries.Go(func() {
 			a, err := n.transport.Ask(ctx, cmp.Or(connected[m.ID], m.Address), readsLabels)
 			if err == nil && a.ClusterID == n.cluster() && a.Member == 0 {
 				old[i] = "member " + m.ID.Hex()
 			}
 		})
 	}
-	asked.Wait()
+	queries.Wait()
 	if old = slices.DeleteFunc(old, func(s string) bool { return s == "" }); len(old) == 0 {
 		return ctx.Err()
 	}

@@ -38,8 +38,8 @@ func stepsOfChange(r *rand.Rand) (steps []raft.Configuration) {
 	return steps
 }
 
-// TestWriteBackChangesNothing: a list that is read at any step of a change, and written at that or a later step, asks
-// for the goal of that change. An entry that is edited asks for what it says, and the others are not affected.
+// TestWriteBackChangesNothing: a member list that is read at any step of a change, and written back at that or a later
+// step, requests the target of that change. An edited entry takes effect, and does not affect the others.
 func TestWriteBackChangesNothing(t *testing.T) {
 	for seed := range uint64(300) {
 		steps := stepsOfChange(rand.New(rand.NewPCG(seed, 0)))
@@ -50,7 +50,7 @@ func TestWriteBackChangesNothing(t *testing.T) {
 			read := membersOf(then)
 			for _, now := range steps[i:] {
 				for _, in := range []*Host{nil, {}} {
-					n := &Node[int, int]{process: &process{}, replica: replica{in: in, number: 7}}
+					n := &Node[int, int]{process: &process{}, replica: replica{owner: in, number: 7}}
 					if c := n.resolve(Change{Members: read}, now); !c.changesNothing(now) {
 						t.Fatalf("seed %d: read at %v and written at %v, it asks for %+v", seed, then, now, c.Members)
 					}

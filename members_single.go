@@ -29,7 +29,7 @@ import (
 func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
 	one := []Member{m}
 	one[0].Learner = m.Learner && !m.Promoting
-	if n.in != nil {
+	if n.owner != nil {
 		one = withoutAddresses(one)
 	}
 	if err := validateMembers("AddMember", one, true); err != nil {
@@ -60,9 +60,9 @@ func (n *Node[C, R]) RemoveMember(ctx context.Context, id NodeID) error {
 	return err
 }
 
-// syncMembers waits until this member knows every change that has completed.
+// syncMembers waits until this member has applied every completed membership change.
 func (n *Node[C, R]) syncMembers(ctx context.Context) error {
-	if n.group.Status().LacksState { // without state no read ends, and a change may be the way to get it back
+	if n.group.Status().LacksState { // reads would block forever, and a change may be needed to restore the state
 		return ctx.Err()
 	}
 	if _, err := n.Read(ctx, Linearizable); err != nil {
@@ -71,14 +71,14 @@ func (n *Node[C, R]) syncMembers(ctx context.Context) error {
 	return nil
 }
 
-// changeMember makes one member what want says.
+// changeMember changes one member to match want, and waits for the result.
 func (n *Node[C, R]) changeMember(ctx context.Context, want raft.Member) error {
 	started := false
 	return n.pollMembers(ctx, func(now raft.Configuration) (waits string, err error) {
-		switch is, _ := now.Member(want.ID); {
-		case hasTarget(is, want) && is.Suffrage == is.Target:
+		switch existing, _ := now.Member(want.ID); {
+		case hasTarget(existing, want) && existing.Suffrage == existing.Target:
 			return "", nil
-		case hasTarget(is, want) && (started || now.Apart || !amendable(now)):
+		case hasTarget(existing, want) && (started || now.Apart || !amendable(now)):
 			started = true
 			return fmt.Sprintf("member %x to become a %v", want.ID, want.Suffrage), nil
 		case started: // another attempt would undo the later call
@@ -101,32 +101,33 @@ func (n *Node[C, R]) changeMember(ctx context.Context, want raft.Member) error {
 	})
 }
 
-// hasTarget reports whether the member is, or is going to be, what want says.
-func hasTarget(is, want raft.Member) bool {
-	return is.Target == want.Suffrage && cmp.Or(want.Priority, is.Priority) == is.Priority && keepsTexts(is, want)
+// hasTarget reports whether have matches want, or will once the change in progress completes.
+func hasTarget(have, want raft.Member) bool {
+	return have.Target == want.Suffrage && cmp.Or(want.Priority, have.Priority) == have.Priority &&
+		keepsMetadata(have, want)
 }
 
-// keepsTexts reports whether want leaves the member's address, name and data as they are.
-func keepsTexts(is, want raft.Member) bool {
-	return cmp.Or(want.Address, is.Address) == is.Address && cmp.Or(want.Name, is.Name) == is.Name &&
-		cmp.Or(want.Data, is.Data) == is.Data
+// keepsMetadata reports whether want leaves the member's address, name and data unchanged.
+func keepsMetadata(have, want raft.Member) bool {
+	return cmp.Or(want.Address, have.Address) == have.Address && cmp.Or(want.Name, have.Name) == have.Name &&
+		cmp.Or(want.Data, have.Data) == have.Data
 }
 
 func isOutgoing(m raft.Member) bool { return m.Target < m.Suffrage }
 
 // amendable reports whether the change in progress, if any, can continue with Apart and without Force. An atomic
 // replacement cannot: the old member would leave before the new one is ready.
-func amendable(now raft.Configuration) bool {
-	return now.AtRest() || !now.Forced && (now.Apart || !slices.ContainsFunc(now.Members, isOutgoing))
+func amendable(current raft.Configuration) bool {
+	return current.AtRest() || !current.Forced && (current.Apart || !slices.ContainsFunc(current.Members, isOutgoing))
 }
 
-func (n *Node[C, R]) checkAmendment(now raft.Configuration, want raft.Member) error {
-	is, known := now.Member(want.ID)
-	if !known && want.Address == "" && n.in == nil {
+func (n *Node[C, R]) checkAmendment(current raft.Configuration, want raft.Member) error {
+	existing, known := current.Member(want.ID)
+	if !known && want.Address == "" && n.owner == nil {
 		return invalidChange("the new member %x needs an Address", want.ID)
 	}
 	otherVoter := false
-	for _, o := range now.Members {
+	for _, o := range current.Members {
 		if o.ID == want.ID || o.Target == raft.NonMember {
 			continue
 		}
@@ -135,7 +136,7 @@ func (n *Node[C, R]) checkAmendment(now raft.Configuration, want raft.Member) er
 		}
 		otherVoter = otherVoter || o.Suffrage == raft.Voter && o.Target == raft.Voter
 	}
-	if is.Suffrage == raft.Voter && want.Suffrage != raft.Voter && !otherVoter {
+	if existing.Suffrage == raft.Voter && want.Suffrage != raft.Voter && !otherVoter {
 		return invalidChange("member %x is the last voter: add another voter first", want.ID)
 	}
 	return nil
@@ -149,12 +150,12 @@ func invalidChange(format string, args ...any) error {
 // progress, whose caller can then distinguish an amendment from a replacement.
 const amendmentBits = 40
 
-func amendment(now raft.Configuration, want raft.Member) raft.Change {
-	change := raft.Change{Base: membersVersion(now), Apart: true}
-	if !now.AtRest() {
-		change.ID = now.Change ^ (1 + rand.Uint64N(1<<amendmentBits-1))
+func amendment(current raft.Configuration, want raft.Member) raft.Change {
+	change := raft.Change{Base: membersVersion(current), Apart: true}
+	if !current.AtRest() {
+		change.ID = current.Change ^ (1 + rand.Uint64N(1<<amendmentBits-1))
 	}
-	for _, m := range now.Members {
+	for _, m := range current.Members {
 		if m.ID == want.ID {
 			want.Priority = cmp.Or(want.Priority, m.Priority)
 		} else if m.Target != raft.NonMember {
@@ -168,8 +169,8 @@ func amendment(now raft.Configuration, want raft.Member) raft.Change {
 }
 
 // amends reports whether only amendments have followed the change with this ID.
-func amends(now raft.Configuration, id uint64) bool {
-	return now.Apart && (now.Change^id)>>amendmentBits == 0
+func amends(current raft.Configuration, id uint64) bool {
+	return current.Apart && (current.Change^id)>>amendmentBits == 0
 }
 
 // awaitAmended waits for the rest of c after an amendment. before is the configuration from which c started.
@@ -183,11 +184,11 @@ func (n *Node[C, R]) awaitAmended(ctx context.Context, c Change, before raft.Con
 	return n.pollMembers(ctx, func(now raft.Configuration) (waits string, err error) {
 		for _, want := range wanted {
 			was, _ := before.Member(want.ID)
-			switch is, _ := now.Member(want.ID); {
+			switch existing, _ := now.Member(want.ID); {
 			case was.Suffrage == want.Suffrage: // c does not wait for this member
-			case is.Target != want.Suffrage:
+			case existing.Target != want.Suffrage:
 				return "", errorf("%w: member %x was changed again", ErrSuperseded, want.ID)
-			case is.Suffrage != is.Target:
+			case existing.Suffrage != existing.Target:
 				waits = fmt.Sprintf("member %x to become a %v", want.ID, want.Suffrage)
 			}
 		}
@@ -198,8 +199,8 @@ func (n *Node[C, R]) awaitAmended(ctx context.Context, c Change, before raft.Con
 // membersPollMax bounds the backoff of pollMembers.
 const membersPollMax = 20 * time.Millisecond
 
-// pollMembers calls step with the configuration, whenever that is committed and not joint, until step fails or waits
-// for nothing.
+// pollMembers polls the configuration, and calls step whenever it is committed and not joint. It returns when step
+// fails, or reports that there is nothing left to wait for.
 func (n *Node[C, R]) pollMembers(ctx context.Context, step func(raft.Configuration) (waits string, err error)) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, membersPollMax) {
 		var err error
@@ -224,24 +225,24 @@ func (n *Node[C, R]) pollMembers(ctx context.Context, step func(raft.Configurati
 	}
 }
 
-// unconnectedVoter returns why there is no connection to a member that is to become a voter, and prefers a rejection.
-// If among is not nil, it checks only those members.
+// unconnectedVoter returns the connection error of a learner that is being promoted, preferring a rejection. If among
+// is not nil, it checks only those members.
 func (p *process) unconnectedVoter(c raft.Configuration, among []Member) (err error) {
 	for _, peer := range p.transport.Stats().Peers {
 		m, _ := c.Member(peer.ID)
 		wanted := among == nil || slices.ContainsFunc(among, func(o Member) bool { return o.ID == m.ID })
 		// A member that is leaving may still respond at the address of its replacement.
-		shares := func(o raft.Member) bool { return o.ID != m.ID && o.Address != "" && o.Address == m.Address }
+		sharesAddress := func(o raft.Member) bool { return o.ID != m.ID && o.Address != "" && o.Address == m.Address }
 		if wanted && m.Suffrage == raft.Learner && m.Target == raft.Voter && !peer.Connected && peer.LastErr != nil &&
-			!errors.Is(err, ErrRejected) && !slices.ContainsFunc(c.Members, shares) {
+			!errors.Is(err, ErrRejected) && !slices.ContainsFunc(c.Members, sharesAddress) {
 			err = errorf("balsa: cannot connect to member %x at %s: %w", uint64(m.ID), peer.Address, peer.LastErr)
 		}
 	}
 	return err
 }
 
-// rejectedTimeouts is for how many election timeouts a rejection must last before it ends a membership change. A
-// removed member needs about three to stop, and only then can its server restart as a new member.
+// rejectedTimeouts is how many election timeouts a rejection must last before it fails a membership change. A removed
+// member needs about three to stop, and only then can its server restart as a new member.
 const rejectedTimeouts = 5
 
 // unlessRejected runs a membership change, and ends it early if a new voter among members rejects this member
@@ -274,8 +275,8 @@ func (n *Node[C, R]) unlessRejected(ctx context.Context, members []Member, chang
 	if cause := context.Cause(ctx); errors.Is(cause, ErrRejected) { // the caller's context has not ended
 		return errorf("%w: the membership change has not completed: %w", ErrUnknownOutcome, cause)
 	}
-	if why := unconnected(); why != nil {
-		return errorf("%w; %w", err, why)
+	if connErr := unconnected(); connErr != nil {
+		return errorf("%w; %w", err, connErr)
 	}
 	return err
 }

@@ -24,28 +24,29 @@ type Node[C, R any] struct {
 	machine *machine[C, R]
 }
 
-// replica is what a Node has besides the types of its commands and results.
+// replica is the part of a Node that does not depend on its command and result types.
 type replica struct {
-	group    *host.Group
-	number   raft.GroupID
-	versions *versions
-	fences   atomic.Bool                    // Lead has returned a context
-	uploader atomic.Pointer[archive.Runner] // nil without an Archive
-	source   *source                        // of this node's events; nil for the group of all hosts
-	in       *Host                          // nil if the process was started with this group: the two end together
-	astray   atomic.Bool                    // Host.stray has dealt with it
+	group        *host.Group
+	number       raft.GroupID
+	versions     *versionCheck
+	usesLead     atomic.Bool                    // Lead has returned a context
+	uploader     atomic.Pointer[archive.Runner] // nil without an Archive
+	source       *source                        // publishes this node's events; nil for the group of all hosts
+	owner        *Host                          // nil if the process was started with this group: they stop together
+	strayHandled atomic.Bool                    // Host.handleStray has reported a conflict
 
-	// listening ends when the Node of a Host's group is closed. Otherwise Accept would wait until the Host closes.
+	// listening is canceled when the Node of a Host's group is closed. Otherwise Accept would block until the Host
+	// closes.
 	listening     context.Context
 	stopListening *context.CancelFunc // a pointer, because Node was released as a comparable type
 
-	leave patientOnce // the first Close transfers leadership and drains before done is closed
-	done  chan struct{}
-	once  sync.Once
-	err   error // why done is closed; written before that
+	shutdown chanOnce // the first Close transfers leadership and drains before done is closed
+	done     chan struct{}
+	once     sync.Once
+	err      error // why the node stopped; written before done is closed
 }
 
-// soleGroup is the only group of a process that Open has started.
+// soleGroup is the only group in a process started with Open.
 const soleGroup = 1
 
 // Open starts this member. It recovers the WAL in config.Dir or creates one, replays it into the state machine, and
@@ -66,7 +67,7 @@ func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R])
 	return n, err
 }
 
-// open starts a process with the group whose members are the members of the cluster.
+// open starts a process and its first group, whose configuration is the cluster's membership.
 func open[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
@@ -94,7 +95,7 @@ func open[C, R any](
 		config.Archive = nil
 	}
 	m.prepareArchive(config.Archive)
-	if err := n.begin(ctx, id); err != nil {
+	if err := n.start(ctx, id); err != nil {
 		return nil, p.abandon(err)
 	}
 	p.onceAdded(func() { n.startArchive(config.Archive, 0) })
@@ -103,10 +104,10 @@ func open[C, R any](
 }
 
 func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R] {
-	m.mayWrite, m.joinErr = p.config.MaySnapshot, ctx.Err
-	p.versionsKnown.Store(id, m.CommandVersion())
+	m.maySnapshot, m.joinErr = p.config.MaySnapshot, ctx.Err
+	p.supportedVersions.Store(id, m.CommandVersion())
 	n := &Node[C, R]{
-		process: p, replica: replica{number: id, versions: newVersions(), done: make(chan struct{})}, machine: m,
+		process: p, replica: replica{number: id, versions: newVersionCheck(), done: make(chan struct{})}, machine: m,
 	}
 	listening, stop := context.WithCancel(context.Background())
 	n.listening, n.stopListening = listening, &stop
@@ -120,28 +121,28 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 // startEvents starts publishing the node's events.
 func (n *Node[C, R]) startEvents() {
 	if n.source != nil {
-		n.feed.join(n.source)
+		n.feed.addSource(n.source)
 	}
 }
 
-// begin makes n a member of the process's first group, and starts the process.
-func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
+// start joins the process's first group, and starts the process.
+func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 	if err := n.checkKind(); err != nil {
 		return err
 	}
-	if err := n.checkLost(ctx); err != nil {
+	if err := n.checkDataLost(ctx); err != nil {
 		return err
 	}
 	config := n.config.raft()
 	config.Labels = n.config.labels()
-	if config.Configuration, err = n.founders(config.Configuration); err != nil {
+	if config.Configuration, err = n.initialConfiguration(config.Configuration); err != nil {
 		return err
 	}
 	alone, err := n.host.BeganAlone(config.Configuration)
 	if err != nil {
 		return err
 	}
-	n.alone.still.Store(alone)
+	n.solo.active.Store(alone)
 	if n.group, err = n.host.Join(id, config, n.machine.forHost()); err != nil {
 		return err
 	}
@@ -149,20 +150,20 @@ func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
 		return err
 	}
 	n.machine.group.Store(n.group)
-	n.group.OnStop(n.end)
-	n.listUnmet(n.group.Configuration().Configuration)
+	n.group.OnStop(n.markStopped)
+	n.initUnverified(n.group.Configuration().Configuration)
 	if err := n.connect(n.group); err != nil {
 		return err
 	}
-	n.running.Go(func() { n.listSelf(n.ctx) })
+	n.running.Go(func() { n.publishAddress(n.ctx) })
 	if alone {
 		n.running.Go(n.awaitVoter)
 	}
 	return nil
 }
 
-// end marks the replica as stopped, for the first reason that it is given.
-func (r *replica) end(err error) {
+// markStopped marks the replica as stopped. Only the first error is kept.
+func (r *replica) markStopped(err error) {
 	r.once.Do(func() {
 		r.err = err
 		close(r.done)
@@ -218,7 +219,7 @@ func (n *Node[C, R]) encode(headerBytes int, command C) ([]byte, error) {
 	return a.Commit(data), nil
 }
 
-// propose hands in a proposal and waits for its outcome.
+// propose submits a proposal and waits for its outcome.
 func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, withLeadershipLoss(ctx, errorf("%w: %w", ErrNotCommitted, err))
@@ -277,52 +278,53 @@ func (n *Node[C, R]) Err() error {
 //
 // If the member was started by Join, its host and the other groups keep running.
 func (n *Node[C, R]) Close() error {
-	n.retire()
+	n.drain()
 	return n.release()
 }
 
-// release stops the group, which ends a leadership transfer and a drain, and frees what the member holds.
+// release stops the group, which interrupts a leadership transfer or a drain, and frees the member's resources.
 func (n *Node[C, R]) release() error {
-	if n.in != nil {
-		return n.in.leave(&n.replica)
+	if n.owner != nil {
+		return n.owner.leave(&n.replica)
 	}
 	return n.close()
 }
 
-// retire ends what this member does for others and for its callers.
-func (r *replica) retire() {
-	r.leave.do(func() {
+// drain starts a graceful shutdown: it transfers leadership, drains pending proposals, flushes the archive, and marks
+// the replica as stopped.
+func (r *replica) drain() {
+	r.shutdown.do(func() {
 		u := r.uploader.Load()
 		if u != nil {
 			u.Settle()
 		}
-		led := r.handOver()
+		wasLeader := r.transferLeadership()
 		r.group.Drain()
-		if !led {
-			r.handOver() // a leader that stops at the same time may just have chosen this member
+		if !wasLeader {
+			r.transferLeadership() // a leader that stops at the same time may just have chosen this member
 		}
 		if u != nil {
 			//mutant:skip stop-skips-the-archive
 			u.Flush()
 		}
 	})
-	r.end(ErrClosed)
+	r.markStopped(ErrClosed)
 }
 
-// handOver transfers leadership if this member leads, and reports whether it did lead. If the transfer fails, the
-// others elect a leader by themselves.
-func (r *replica) handOver() (led bool) {
-	if led = r.group.Err() == nil && r.group.Status().Role == raft.Leader; led {
+// transferLeadership transfers leadership if this member is the leader, and reports whether it was. If the transfer
+// fails, the other members hold an election.
+func (r *replica) transferLeadership() (wasLeader bool) {
+	if wasLeader = r.group.Err() == nil && r.group.Status().Role == raft.Leader; wasLeader {
 		<-r.group.Transfer(0).Done()
 	}
-	return led
+	return wasLeader
 }
 
-// patientOnce is a sync.Once for work that takes time. Later callers wait for a channel: in a bubble of
-// testing/synctest time stands still while anybody waits for a mutex, and the work would never end.
-type patientOnce struct{ done atomic.Pointer[chan struct{}] }
+// chanOnce is a sync.Once whose later callers block on a channel. In a testing/synctest bubble the clock does not
+// advance while a goroutine waits for a mutex, so slow work under a sync.Once would never finish.
+type chanOnce struct{ done atomic.Pointer[chan struct{}] }
 
-func (o *patientOnce) do(work func()) {
+func (o *chanOnce) do(work func()) {
 	done := make(chan struct{})
 	if !o.done.CompareAndSwap(nil, &done) {
 		<-*o.done.Load()
@@ -332,8 +334,8 @@ func (o *patientOnce) do(work func()) {
 	work()
 }
 
-// skip keeps later calls of do from doing their work. It does not wait for work that is in progress.
-func (o *patientOnce) skip() {
+// skip turns later calls of do into no-ops. It does not wait for a call in progress.
+func (o *chanOnce) skip() {
 	done := make(chan struct{})
 	close(done)
 	o.done.CompareAndSwap(nil, &done)
@@ -344,8 +346,8 @@ func (o *patientOnce) skip() {
 // Acknowledged commands are still durable. Like Close, it interrupts a restore, a replay and a snapshot, and waits for
 // the state machine to return. It also cuts short a Close that is in progress.
 func (n *Node[C, R]) Abort() error {
-	n.leave.skip()
-	n.end(ErrClosed)
+	n.shutdown.skip()
+	n.markStopped(ErrClosed)
 	return n.release()
 }
 

@@ -17,10 +17,10 @@ const (
 	keepaliveSlack = time.Second
 )
 
-// peerHealth is the failure detector's state of one peer.
+// peerHealth is the failure detector's state for one peer.
 type peerHealth struct {
-	known   time.Time // since when the peer is a member
-	suspect bool      // it was overdue at the last check
+	memberSince time.Time // when the peer was first seen as a member
+	suspect     bool      // it was overdue at the last check
 }
 
 // watchPeers is a failure detector on the transport's keepalives, so it works between followers and for idle groups.
@@ -46,16 +46,16 @@ func (p *process) checkPeers(last map[NodeID]peerHealth) map[NodeID]peerHealth {
 		}
 		h, ok := last[peer.ID]
 		if !ok {
-			h.known = time.Now()
+			h.memberSince = time.Now()
 		}
 		timeout := p.config.ElectionTimeout
 		if peer.Connected {
 			timeout += keepaliveSlack
 		}
-		overdue := min(time.Since(h.known), time.Since(peer.LastContact)) > timeout
+		overdue := min(time.Since(h.memberSince), time.Since(peer.LastContact)) > timeout
 		// It takes two checks, or a member that was paused itself would report all of its peers.
 		p.setDown(peer, overdue && h.suspect)
-		next[peer.ID] = peerHealth{h.known, overdue}
+		next[peer.ID] = peerHealth{h.memberSince, overdue}
 	}
 	for id := range last {
 		if _, ok := next[id]; !ok {
@@ -96,8 +96,8 @@ func (p *process) setDown(peer transport.PeerStats, down bool) {
 	}
 }
 
-// admit is transport.Config.Admit. A member that has failed rejects its peers, or its keepalives would signal to them
-// that it is up until the application closes it.
+// admit implements transport.Config.Admit. A failed member rejects its peers. Otherwise its keepalives would make it
+// look healthy until the application closes it.
 func (p *process) admit(peer NodeID, incarnation uint64) error {
 	if err := p.host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
 		return err
@@ -108,7 +108,7 @@ func (p *process) admit(peer NodeID, incarnation uint64) error {
 	return nil
 }
 
-// failure returns why all groups of this process have stopped by themselves, or nil.
+// failure returns the error with which all groups of this process have failed, or nil.
 func (p *process) failure() error {
 	err := p.members.Err()
 	if p.config.manyGroups { // the groups of a removed host still have to learn of their own removal
@@ -155,15 +155,15 @@ func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 //
 // Each group of a Host has its own listener, and closing it does not affect the others.
 func (n *Node[C, R]) Listener() net.Listener {
-	if n.in == nil {
+	if n.owner == nil {
 		return n.transport.Listener()
 	}
 	return n.transport.GroupListener(n.listening, n.number)
 }
 
-// route returns the group whose listener Dial asks for. A process that Open has started has only one listener.
+// route returns the group whose listener Dial connects to. A process started with Open has only one listener.
 func (n *Node[C, R]) route() GroupID {
-	if n.in == nil {
+	if n.owner == nil {
 		return 0
 	}
 	return n.number

@@ -24,10 +24,10 @@ import (
 //
 // Propose must not be called concurrently. A Pipeline need not be closed.
 type Pipeline[C, R any] struct {
-	node  *Node[C, R]
-	order host.Order
-	open  []*Pending[R] // in flight, oldest first; and some that have ended
-	bytes int           // of them
+	node     *Node[C, R]
+	order    host.Order
+	inflight []*Pending[R] // oldest first; may include completed commands
+	bytes    int           // the total size of inflight
 }
 
 // These bound what a pipeline has in flight. A single command may be larger.
@@ -61,7 +61,7 @@ func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
 	c.waiter.LeaderTerm = p.node.leaderTerm(ctx)
 	c.rejected = group.ProposeInOrder(&p.order, &c.waiter.Proposal, func() bool { return p.waitForOldest(ctx) == nil })
 	if c.rejected == nil {
-		p.open, p.bytes = append(p.open, c), p.bytes+c.size
+		p.inflight, p.bytes = append(p.inflight, c), p.bytes+c.size
 	}
 	return c
 }
@@ -71,7 +71,7 @@ func (p *Pipeline[C, R]) waitForSpace(ctx context.Context, size int) error {
 	if err := ctx.Err(); err != nil {
 		return errorf("%w: %w", ErrNotCommitted, err)
 	}
-	for len(p.open) > 0 && (len(p.open) >= pipelineMax || p.bytes+size > pipelineBytesMax) {
+	for len(p.inflight) > 0 && (len(p.inflight) >= pipelineMax || p.bytes+size > pipelineBytesMax) {
 		if err := p.waitForOldest(ctx); err != nil {
 			return err
 		}
@@ -79,19 +79,19 @@ func (p *Pipeline[C, R]) waitForSpace(ctx context.Context, size int) error {
 	return nil
 }
 
-// waitForOldest waits until the oldest in-flight command has ended. It fails if there is none.
+// waitForOldest waits until the oldest in-flight command has completed. It fails if there is none.
 func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
-	if len(p.open) == 0 {
+	if len(p.inflight) == 0 {
 		return ErrOverloaded
 	}
 	select {
-	case <-p.open[0].Done():
+	case <-p.inflight[0].Done():
 	case <-ctx.Done():
 		return errorf("%w: the pipeline is full: %w", ErrNotCommitted, ctx.Err())
 	}
-	p.bytes -= p.open[0].size
-	p.open[0] = nil // whoever waits for it has it
-	p.open = p.open[1:]
+	p.bytes -= p.inflight[0].size
+	p.inflight[0] = nil // drop the reference; the caller has its own
+	p.inflight = p.inflight[1:]
 	return nil
 }
 
@@ -100,7 +100,7 @@ type Pending[R any] struct {
 	waiter   waiter[R]
 	group    *host.Group
 	size     int
-	rejected error // it was never in flight
+	rejected error // set if the command was rejected before it was in flight
 }
 
 var alwaysDone = func() <-chan struct{} {

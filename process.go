@@ -31,16 +31,16 @@ type process struct {
 	bound     *prebound
 	transport *transport.Transport
 	feed      *feed // of all groups
-	// members is the group whose configuration says who the members of the cluster are, and where.
+	// members is the group whose configuration lists the cluster's members and their addresses.
 	members *host.Group
-	// wasAt is the address that this member had when it last ran, according to its data directory. At its first start
-	// it is the address that it has.
-	wasAt string
-	// bootstrappedAt is this member's address in Config.Members, if this start has stored the initial members.
-	bootstrappedAt string
+	// previousAddress is this member's address when it last ran, according to its data directory. At the first start it
+	// is the configured address.
+	previousAddress string
+	// bootstrapAddress is this member's address in Config.Members, if this start has stored the initial members.
+	bootstrapAddress string
 
-	alone soloBootstrap
-	unmet unmetFounders
+	solo       soloBootstrap
+	unverified unverifiedPeers
 
 	replacer *replacer
 	down     sync.Map // the keys are the IDs of the peers that are down
@@ -48,14 +48,14 @@ type process struct {
 	uploaders   sync.Map      // *archive.Runner by raft.GroupID
 	fullBackups chan struct{} // a semaphore
 
-	ctx     context.Context // ends when close starts
+	ctx     context.Context // canceled when close starts
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	// versionsKnown has the command version that each group's state machine supports, by raft.GroupID.
-	versionsKnown sync.Map
+	// supportedVersions maps each raft.GroupID to the command version that its state machine supports.
+	supportedVersions sync.Map
 
-	// stray is Host.stray, once there is a Host.
+	// stray is Host.handleStray, once there is a Host.
 	stray atomic.Pointer[func(NodeID, raft.GroupID)]
 }
 
@@ -71,23 +71,23 @@ func openProcess(ctx context.Context, config Config) (*process, error) {
 	files := cancelfs.New(ctx, config.FS)
 	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
 	p.fullBackups = make(chan struct{}, fullBackupsMax)
-	forHost := config.host()
-	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).report
-	p.alone.changed = make(chan struct{}, 1)
-	forHost.Notify = func(of raft.GroupID, n host.Notice) {
-		p.alone.notice(n)
-		p.feed.notice(of, n)
-		if u, ok := p.uploaders.Load(of); ok && n.Kind == host.NoticeLeader {
+	hostConfig := config.host()
+	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
+	p.solo.changed = make(chan struct{}, 1)
+	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {
+		p.solo.onNotice(n)
+		p.feed.publishNotice(group, n)
+		if u, ok := p.uploaders.Load(group); ok && n.Kind == host.NoticeLeader {
 			u.(*archive.Runner).Wake()
 		}
 	}
-	forHost.Stray = func(from NodeID, of raft.GroupID) {
+	hostConfig.Stray = func(from NodeID, group raft.GroupID) {
 		if stray := p.stray.Load(); stray != nil {
-			(*stray)(from, of)
+			(*stray)(from, group)
 		}
 	}
 	var err error
-	if p.host, err = host.Open(forHost); err == nil {
+	if p.host, err = host.Open(hostConfig); err == nil {
 		err = bindErr
 	}
 	if canceled := files.Detach(); canceled != nil { // an interrupted read says nothing about the file
@@ -99,7 +99,7 @@ func openProcess(ctx context.Context, config Config) (*process, error) {
 	return p, nil
 }
 
-// abandon ends a start that has failed with err.
+// abandon releases the resources of a start that failed with err.
 func (p *process) abandon(err error) error {
 	if p.host != nil {
 		err = errors.Join(err, p.host.Close())
@@ -109,19 +109,19 @@ func (p *process) abandon(err error) error {
 	return err
 }
 
-// connect starts the process, as a member of the cluster that the group members belongs to.
+// connect starts the transport and the host. members is the group that holds the cluster's membership.
 func (p *process) connect(members *host.Group) (err error) {
-	// Before any peer hears of this member: its identity must be durable by then.
+	// The member's identity must be durable before any peer learns of it.
 	if !p.isWaiting() {
 		if err := p.stage.Commit(); err != nil {
 			return errorf("balsa: write to the data directory: %w", err)
 		}
 	}
 	p.members = members
-	// Before the host starts: the leader may send the address of this member's next move at once.
+	// Read the address before the host starts: the leader may at once replicate the address of this member's next move.
 	if s := members.Configuration(); s.Index > 0 {
 		self, _ := s.Member(p.config.ID)
-		p.wasAt = self.Address
+		p.previousAddress = self.Address
 	}
 	t := p.config.transport(p.host)
 	if t.Network != nil {
@@ -130,10 +130,10 @@ func (p *process) connect(members *host.Group) (err error) {
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.host.MeetCluster
 	listening := make(chan struct{})
-	t.Find = func(about string) (NodeID, uint64, Index) {
-		// A question may come before Listen has returned.
+	t.Find = func(query string) (NodeID, uint64, Index) {
+		// A query may arrive before Listen has returned.
 		<-listening
-		return p.serveQuery(about)
+		return p.serveQuery(query)
 	}
 	if p.transport, err = transport.Listen(t, p.host); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (p *process) connect(members *host.Group) (err error) {
 	return nil
 }
 
-// close stops all that the process has started. Another close waits for the first, and returns the same.
+// close stops everything that the process has started. A second call waits for the first, and returns the same error.
 func (p *process) close() error {
 	p.cancel()
 	p.running.Wait()
@@ -199,7 +199,7 @@ func (c Config) bind() (*prebound, error) {
 			b.listeners[address] = l
 		}
 		if op := (*net.OpError)(nil); errors.As(err, &op) {
-			err = op.Err // the rest repeats the address
+			err = op.Err // the wrapper repeats the address
 		}
 		if err != nil {
 			b.close()
@@ -250,7 +250,7 @@ func (p *process) logWaiting() {
 	}
 }
 
-// bindCluster is transport.Config.Bind.
+// bindCluster implements transport.Config.Bind.
 func (p *process) bindCluster(cluster uint64, peer NodeID) error {
 	err := p.host.Bind(cluster, p.config.FS, p.stage.Commit)
 	if err == nil {
@@ -259,7 +259,7 @@ func (p *process) bindCluster(cluster uint64, peer NodeID) error {
 	return err
 }
 
-// onceAdded calls start as soon as the cluster ID is known: before it returns, if possible.
+// onceAdded calls start as soon as the cluster ID is known: synchronously if it is known already.
 func (p *process) onceAdded(start func()) {
 	if !p.isWaiting() {
 		start()

@@ -26,11 +26,11 @@ import (
 // change nothing. If the listed address has changed since the member started, the member leaves it alone: an
 // administrator may be preparing its next move.
 //
-// Two kinds of address are never replaced, because they follow the member after a delay, and are all that its peers
-// have after the next full restart: a host name, by an IP address; and the address of a proxy (rediscovery.go).
+// Two kinds of address are never replaced: a host name by an IP address, and the address of a proxy (rediscovery.go).
+// They follow the member after a delay, and are the only addresses that its peers have after the next full restart.
 
-// places returns the configured addresses of the other members. They are fallbacks for the listed ones.
-func (c Config) places() map[NodeID][]string {
+// peerAddresses returns the other members' addresses from Config.Members. They are fallbacks for the listed ones.
+func (c Config) peerAddresses() map[NodeID][]string {
 	all := map[NodeID][]string{}
 	for _, m := range c.Members {
 		if m.ID != c.ID && m.Address != "" {
@@ -48,62 +48,63 @@ func (c Config) addressOf(m Member) string {
 	return m.Address
 }
 
-// founders returns the initial configuration, and sets wasAt to this member's address in the stored one.
-func (p *process) founders(given raft.Configuration) (first raft.Configuration, err error) {
-	kept, err := p.host.Founders(raft.Configuration{})
+// initialConfiguration returns the initial configuration, and sets previousAddress to this member's address in the
+// stored one.
+func (p *process) initialConfiguration(given raft.Configuration) (initial raft.Configuration, err error) {
+	stored, err := p.host.Founders(raft.Configuration{})
 	if err != nil {
 		return given, err
 	}
-	first, err = p.host.Founders(given)
-	self, _ := kept.Member(p.config.ID)
-	if len(kept.Members) == 0 {
-		self, _ = first.Member(p.config.ID)
-		p.bootstrappedAt = self.Address
+	initial, err = p.host.Founders(given)
+	self, _ := stored.Member(p.config.ID)
+	if len(stored.Members) == 0 {
+		self, _ = initial.Member(p.config.ID)
+		p.bootstrapAddress = self.Address
 	}
-	p.wasAt = self.Address
-	return first, err
+	p.previousAddress = self.Address
+	return initial, err
 }
 
-// The backoff between a member's checks of its address doubles from listPauseMin to listPauseMax.
+// The backoff between a member's checks of its address doubles from addressBackoffMin to addressBackoffMax.
 const (
-	listPauseMin = 50 * time.Millisecond
-	listPauseMax = 5 * time.Second
+	addressBackoffMin = 50 * time.Millisecond
+	addressBackoffMax = 5 * time.Second
 )
 
-// listSelf updates this member's address in the configuration, if it has moved. It returns when the address is listed,
-// or need not be.
-func (n *Node[C, R]) listSelf(ctx context.Context) {
-	here := cmp.Or(n.config.Advertise, n.transport.Addr())
-	if transport.CheckAdvertise(here) != nil {
+// publishAddress updates this member's address in the configuration, if it has moved. It returns once the address is
+// listed, or no update is needed.
+func (n *Node[C, R]) publishAddress(ctx context.Context) {
+	actual := cmp.Or(n.config.Advertise, n.transport.Addr())
+	if transport.CheckAdvertise(actual) != nil {
 		// It listens on all interfaces, and has no advertised address.
 		return
 	}
-	if n.wasAt == here && !n.host.Replacing() {
+	if n.previousAddress == actual && !n.host.Replacing() {
 		// It has not moved. If it is listed elsewhere by now, it is about to move.
-		n.noteProxy(here, here)
+		n.recordProxy(actual, actual)
 		return
 	}
 	if _, err := n.Read(ctx, Linearizable); err != nil {
 		return
 	}
 	// If the listed address changes after the first check, it is newer than this start's configuration.
-	listed, looked := "", false
-	for pause := listPauseMin; ; pause = min(2*pause, listPauseMax) {
-		now, version, committed := n.listedAt()
-		if committed && !looked {
-			listed, looked = now, true
+	listed, checked := "", false
+	for pause := addressBackoffMin; ; pause = min(2*pause, addressBackoffMax) {
+		current, version, committed := n.listedAddress()
+		if committed && !checked {
+			listed, checked = current, true
 		}
 		switch {
-		case !committed: // it may yet be undone
-		case now == here:
-			if n.noteProxy(here, here); now != listed {
-				n.config.Logger.Info("updated this member's address in the member list", "address", here,
+		case !committed: // it may still be rolled back
+		case current == actual:
+			if n.recordProxy(actual, actual); current != listed {
+				n.config.Logger.Info("updated this member's address in the member list", "address", actual,
 					"before", listed)
 			}
 			return
-		case now != listed || now == "" || transport.AnyPort(now) && len(n.Status().Members) == 1:
+		case current != listed || current == "" || transport.AnyPort(current) && len(n.Status().Members) == 1:
 			return
-		case n.relist(ctx, here, listed, version):
+		case n.tryUpdateAddress(ctx, actual, listed, version):
 			return
 		}
 		select {
@@ -114,52 +115,54 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 	}
 }
 
-// relist makes one attempt to replace the listed address by here. It returns true if the listed one must stay.
-func (n *Node[C, R]) relist(ctx context.Context, here, listed string, version uint64) (stays bool) {
-	stated := listed == n.bootstrappedAt && !n.replacer.lost.Load() // in the same Config as here
-	atListed, atHere := n.isReached(ctx, here, listed)
+// tryUpdateAddress makes one attempt to replace the listed address with actual. It returns true if the listed address
+// must be kept.
+func (n *Node[C, R]) tryUpdateAddress(ctx context.Context, actual, listed string, version uint64) (keep bool) {
+	configured := listed == n.bootstrapAddress && !n.replacer.lost.Load() // from the same Config as actual
+	atListed, atActual := n.reachability(ctx, actual, listed)
 	if n.config.Advertise == "" && endpoint.IsName(listed) && hostOf(listed) == hostOf(n.config.Listen) {
-		_, port, _ := net.SplitHostPort(here)
-		here = net.JoinHostPort(hostOf(listed), port) // the listener has resolved the name
+		_, port, _ := net.SplitHostPort(actual)
+		actual = net.JoinHostPort(hostOf(listed), port) // the listener has resolved the name
 	}
 	switch {
-	case listed == here, (atListed || stated) && n.noteProxy(listed, here):
+	case listed == actual, (atListed || configured) && n.recordProxy(listed, actual):
 		return true
-	case atListed || !atHere:
-	case n.keepsProxy(listed, here) || endpoint.IsName(listed) && !endpoint.IsName(here) && !transport.AnyPort(listed):
+	case atListed || !atActual:
+	case n.keepsProxy(listed, actual) ||
+		endpoint.IsName(listed) && !endpoint.IsName(actual) && !transport.AnyPort(listed):
 		n.config.Logger.Warn("peers do not reach this member at its listed address, which is kept; if that lasts, "+
-			"update the member's address", "listed-address", listed, "address", here)
+			"update the member's address", "listed-address", listed, "address", actual)
 		return true
 	default:
-		if err := n.listAt(ctx, here, version); err != nil {
-			n.config.Logger.Debug("failed to update this member's address; will retry", "address", here, "cause", err)
+		if err := n.updateAddress(ctx, actual, version); err != nil {
+			n.config.Logger.Debug("failed to update this member's address; will retry", "address", actual, "cause", err)
 		}
 	}
 	return false
 }
 
-// listedAt returns the address at which the members know this one, or nothing if it is no member. It also returns
-// the version of the members, and whether they are committed.
-func (n *Node[C, R]) listedAt() (address string, version uint64, committed bool) {
+// listedAddress returns this member's address in the configuration, or "" if it is not a member. It also returns the
+// membership version, and whether the configuration is committed.
+func (n *Node[C, R]) listedAddress() (address string, version uint64, committed bool) {
 	s := n.group.Status()
 	self, _ := s.Configuration.Member(n.config.ID)
 	return self.Address, membersVersion(s.Configuration.Configuration), s.Configuration.Index <= s.CommitIndex
 }
 
-// isReached reports whether others reach this member where it is listed, or else at the address here. The only member
-// of a cluster looks itself.
-func (n *Node[C, R]) isReached(ctx context.Context, here, listed string) (atListed, atHere bool) {
+// reachability reports whether peers reach this member at its listed address or, failing that, at its actual one. In a
+// single-member cluster the member dials itself.
+func (n *Node[C, R]) reachability(ctx context.Context, actual, listed string) (atListed, atActual bool) {
 	if len(n.Status().Members) == 1 {
-		told := n.config.Advertise != "" || hostOf(here) == hostOf(listed)
-		return n.leadsHere(ctx, listed), told && n.leadsHere(ctx, here)
+		explicit := n.config.Advertise != "" || hostOf(actual) == hostOf(listed)
+		return n.isOwnAddress(ctx, listed), explicit && n.isOwnAddress(ctx, actual)
 	}
 	for _, peer := range n.transport.ConnectedAt() {
 		if n.reaches(ctx, peer, listed) {
 			return true, false
 		}
-		atHere = atHere || n.reaches(ctx, peer, here)
+		atActual = atActual || n.reaches(ctx, peer, actual)
 	}
-	return false, atHere
+	return false, atActual
 }
 
 // reaches reports whether the member at peer is connected to this member at address.
@@ -168,8 +171,8 @@ func (n *Node[C, R]) reaches(ctx context.Context, peer, address string) bool {
 	return err == nil && a.Member == n.config.ID
 }
 
-// leadsHere reports whether this member is the one that serves peers at address.
-func (n *Node[C, R]) leadsHere(ctx context.Context, address string) bool {
+// isOwnAddress reports whether a connection to address reaches this member.
+func (n *Node[C, R]) isOwnAddress(ctx context.Context, address string) bool {
 	a, err := n.transport.Ask(ctx, address, "")
 	return err == nil && a.Member == n.config.ID && a.Incarnation == n.host.Identity().Incarnation
 }
@@ -179,10 +182,10 @@ func hostOf(address string) string {
 	return host
 }
 
-// listAt has the cluster list this member at address. If other members are still listed there, they have moved
-// too: they are listed where they are reached now. Until they are found, this fails.
-func (n *Node[C, R]) listAt(ctx context.Context, address string, version uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, listPauseMax)
+// updateAddress changes this member's address in the configuration. Other members that are still listed at that address
+// have moved too, and get the addresses at which they are now reached. The update fails until they are found.
+func (n *Node[C, R]) updateAddress(ctx context.Context, address string, version uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, addressBackoffMax)
 	defer cancel()
 	if now := n.group.Configuration().Configuration; now.Pending() && now.Apart && !now.Forced {
 		// A server that was added and never starts must not block the update.
@@ -196,28 +199,28 @@ func (n *Node[C, R]) listAt(ctx context.Context, address string, version uint64)
 	if st.MembersPending != "" {
 		return errors.New("balsa: another membership change is in progress, and would be superseded")
 	}
-	members := relisted(st.Members, n.config.ID, address, n.transport.ConnectedAt())
+	members := withNewAddress(st.Members, n.config.ID, address, n.transport.ConnectedAt())
 	return n.ChangeMembers(ctx, Change{Members: members, Base: version})
 }
 
-// relisted returns the members with the new address of the member id. A member that is listed at that address
+// withNewAddress returns the members with the new address of the member id. A member that is listed at that address
 // already gets the address at which it is reached, and so does a member that had no port when the cluster bootstrapped.
 // If members have exchanged their addresses, all must change at once.
-func relisted(members []Member, id NodeID, address string, reached map[NodeID]string) []Member {
+func withNewAddress(members []Member, id NodeID, address string, reached map[NodeID]string) []Member {
 	members = slices.Clone(members)
 	for i := range members {
 		if members[i].ID == id {
 			members[i].Address = address
 		}
 	}
-	// Each member that gets another address may then be in the way of the next.
+	// Each new address may in turn collide with that of another member.
 	for range members {
 		for i := range members {
 			m := &members[i]
-			inTheWay := transport.AnyPort(m.Address) || slices.ContainsFunc(members, func(o Member) bool {
+			conflicts := transport.AnyPort(m.Address) || slices.ContainsFunc(members, func(o Member) bool {
 				return o.ID != m.ID && o.Address == m.Address
 			})
-			if m.ID != id && inTheWay && reached[m.ID] != "" {
+			if m.ID != id && conflicts && reached[m.ID] != "" {
 				m.Address = reached[m.ID]
 			}
 		}
@@ -248,13 +251,13 @@ func (p *process) listensAt(address string) bool {
 	})
 }
 
-// noteProxy records that listed leads to this member while it advertises here, unless listed is its own address. It
-// reports whether listed is a proxy's.
-func (p *process) noteProxy(listed, here string) bool {
+// recordProxy records that listed routes to this member while it advertises actual, unless listed is the member's own
+// address. It reports whether listed is a proxy address.
+func (p *process) recordProxy(listed, actual string) bool {
 	if transport.CheckAdvertise(listed) != nil || p.listensAt(listed) {
 		return false
 	}
-	record := listed + "\n" + here + "\n"
+	record := listed + "\n" + actual + "\n"
 	if stored, _ := p.readProxy(); stored == record {
 		return true
 	}
@@ -265,15 +268,15 @@ func (p *process) noteProxy(listed, here string) bool {
 	return true
 }
 
-// keepsProxy reports whether listed is a proxy's address that here must not replace. If the member used to advertise
+// keepsProxy reports whether listed is a proxy address that actual must not replace. If the member used to advertise
 // listed itself, and now advertises another proxy, the user has moved it.
-func (p *process) keepsProxy(listed, here string) bool {
+func (p *process) keepsProxy(listed, actual string) bool {
 	stored, err := p.readProxy()
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	advertised, found := strings.CutPrefix(stored, listed+"\n")
-	return found && (advertised != listed+"\n" || p.listensAt(here))
+	return found && (advertised != listed+"\n" || p.listensAt(actual))
 }
 
 func (p *process) readProxy() (string, error) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRelisted: a member has moved to an address where another one is listed. That one is listed where it is
-// reached, and all others stay.
+// TestRelisted: a member has moved to an address at which another one is listed. That one gets the address at which it
+// is reached, and all others are unchanged.
 func TestRelisted(t *testing.T) {
 	all := []Member{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}, {ID: 3, Address: "c"}, {ID: 4, Address: "d"}}
 	for _, test := range []struct {
@@ -22,7 +22,7 @@ func TestRelisted(t *testing.T) {
 		{"to that of one that is not found", "b", nil, "[b b c d]"},
 	} {
 		var got []string
-		for _, m := range relisted(all, 1, test.address, test.reached) {
+		for _, m := range withNewAddress(all, 1, test.address, test.reached) {
 			got = append(got, m.Address)
 		}
 		if fmt.Sprint(got) != test.want {
@@ -34,11 +34,11 @@ func TestRelisted(t *testing.T) {
 	}
 }
 
-// TestRelistedFromAnyPort: a member that was to take any port is listed where it is reached, or the change would be
-// refused.
+// TestRelistedFromAnyPort: a member that is listed with port 0 gets the address at which it is reached, or the change
+// would be rejected.
 func TestRelistedFromAnyPort(t *testing.T) {
 	all := []Member{{ID: 1, Address: "a:0"}, {ID: 2, Address: "b:0"}, {ID: 3, Address: "c:3"}}
-	got := relisted(all, 1, "a:1", map[NodeID]string{2: "b:2", 3: "elsewhere:3"})
+	got := withNewAddress(all, 1, "a:1", map[NodeID]string{2: "b:2", 3: "elsewhere:3"})
 	want := []Member{{ID: 1, Address: "a:1"}, {ID: 2, Address: "b:2"}, {ID: 3, Address: "c:3"}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)

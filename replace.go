@@ -56,7 +56,7 @@ func Replace(ctx context.Context, config Config) error {
 	return err
 }
 
-// openOrReplace is open with Config.AutoReplace for a directory that is not empty.
+// openOrReplace calls open. With Config.AutoReplace it replaces an unusable, non-empty data directory, and retries.
 func openOrReplace[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
@@ -80,24 +80,24 @@ type replacer struct {
 	config Config
 	self   host.Identity
 	done   chan struct{} // closed when process.replaceSelf returns
-	lost   atomic.Bool   // this process has been Replacing
+	lost   atomic.Bool   // this process is or was replacing a lost data directory
 
-	waitsFor string // why the last request has failed
+	waitsFor string // why the last request failed
 	loggedAt time.Time
 
 	mu      sync.Mutex
-	callers map[NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
+	inbound map[NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
 }
 
 func newReplacer(config Config, self host.Identity) *replacer {
-	return &replacer{config: config, self: self, done: make(chan struct{}), callers: map[NodeID]string{}}
+	return &replacer{config: config, self: self, done: make(chan struct{}), inbound: map[NodeID]string{}}
 }
 
-func (r *replacer) noteCaller(m transport.Meeting) {
+func (r *replacer) recordInbound(m transport.Meeting) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if m.Called && m.Address != "" && (len(r.callers) < raft.MembersMax || r.callers[m.Peer] != "") {
-		r.callers[m.Peer] = m.Address
+	if m.Called && m.Address != "" && (len(r.inbound) < raft.MembersMax || r.inbound[m.Peer] != "") {
+		r.inbound[m.Peer] = m.Address
 	}
 }
 
@@ -107,10 +107,10 @@ const seekTimeout = 2 * time.Second
 // peers returns the addresses at which other members may be.
 func (r *replacer) peers(ctx context.Context) []string {
 	r.mu.Lock()
-	all := slices.Collect(maps.Values(r.callers))
+	all := slices.Collect(maps.Values(r.inbound))
 	r.mu.Unlock()
 	all = slices.AppendSeq(all, maps.Values(r.config.Addresses))
-	for _, addresses := range r.config.places() {
+	for _, addresses := range r.config.peerAddresses() {
 		all = append(all, addresses...)
 	}
 	if r.config.Seek != nil {
@@ -127,7 +127,7 @@ func (r *replacer) peers(ctx context.Context) []string {
 
 // ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
 func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]Place {
-	answers := map[string]Place{}
+	responses := map[string]Place{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, peer := range peers {
@@ -136,29 +136,29 @@ func (r *replacer) ask(ctx context.Context, peers []string, query string) map[st
 			if err == nil && a.Cluster == r.self.ClusterID && a.Member == r.self.Member {
 				mu.Lock()
 				defer mu.Unlock()
-				answers[peer] = a
+				responses[peer] = a
 			}
 		})
 	}
 	asking.Wait()
-	return answers
+	return responses
 }
 
-func (r *replacer) isOther(incarnation uint64) bool {
+func (r *replacer) isOtherDir(incarnation uint64) bool {
 	return incarnation != 0 && incarnation != r.self.Incarnation
 }
 
-// isLost reports whether a peer knows this member with another data directory.
+// isLost reports whether a peer lists this member with a different data directory.
 func (r *replacer) isLost(ctx context.Context) bool {
 	for _, a := range r.ask(ctx, r.peers(ctx), byID+r.self.Member.Hex()) {
-		if r.isOther(a.Incarnation) {
+		if r.isOtherDir(a.Incarnation) {
 			return true
 		}
 	}
 	return false
 }
 
-// Why a replacement waits.
+// Reasons for which a replacement is blocked.
 const (
 	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
 		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\""
@@ -171,17 +171,17 @@ const (
 // request makes one attempt, and reports whether the replacement is committed.
 func (r *replacer) request(ctx context.Context, peers []string) bool {
 	query, waits := replaceQuery{member: r.self.Member, cluster: r.self.ClusterID}, waitsForQuorum
-	answers := r.ask(ctx, peers, query.String())
-	for _, a := range answers {
+	responses := r.ask(ctx, peers, query.String())
+	for _, a := range responses {
 		switch {
-		case a.Version == replaceConnected && r.isOther(a.Incarnation): // it may be partitioned from the leader only
+		case a.Version == replaceConnected && r.isOtherDir(a.Incarnation): // it may be partitioned only from the leader
 			waits = waitsForExit
 		case a.Version != replaceNoLeader && waits == waitsForQuorum:
 			waits = waitsForLeader
 		}
 	}
 	if query.incarnation = r.self.Incarnation; waits == waitsForLeader {
-		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(answers)), query.String()) {
+		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(responses)), query.String()) {
 			if a.Version == replaceCommitted {
 				return true
 			}
@@ -204,18 +204,18 @@ func (r *replacer) pause(ctx context.Context) bool {
 	}
 }
 
-// callerPatience is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.
-const callerPatience = 5 * time.Second
+// inboundTimeout is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.
+const inboundTimeout = 5 * time.Second
 
-// awaitQuorum has the replacement committed while the member is not running. It listens only to learn where its peers
-// are.
+// awaitQuorum requests the replacement while the member is not running, and waits until it is committed. It listens
+// only to learn its peers' addresses.
 func (r *replacer) awaitQuorum(ctx context.Context) error {
 	c := r.config
 	t, err := transport.Listen(transport.Config{
 		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
 		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS.transport(),
 		Vet: func(m transport.Meeting) error {
-			r.noteCaller(m)
+			r.recordInbound(m)
 			return errors.New("it has lost its data directory, and waits to be replaced")
 		},
 	}, noHandler{})
@@ -225,7 +225,7 @@ func (r *replacer) awaitQuorum(ctx context.Context) error {
 	defer t.Close()
 	for start := time.Now(); ; {
 		switch peers := r.peers(ctx); {
-		case len(peers) == 0 && time.Since(start) > callerPatience:
+		case len(peers) == 0 && time.Since(start) > inboundTimeout:
 			return errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
 		case len(peers) > 0 && r.request(ctx, peers):
 			return nil
@@ -243,9 +243,9 @@ func (noHandler) Receive(NodeID, []wire.Packet)        {}
 func (noHandler) Unreachable(NodeID)                   {}
 func (noHandler) Refused(NodeID, wire.Verdict, string) {}
 
-// checkLost asks the peers about an empty directory before the member starts. Otherwise a majority of empty members
-// could elect a leader before the survivor has rejected them.
-func (p *process) checkLost(ctx context.Context) error {
+// checkDataLost asks the peers, before the member starts, whether an empty directory means lost data. Otherwise a
+// majority of empty members could elect a leader before the survivor has rejected them.
+func (p *process) checkDataLost(ctx context.Context) error {
 	p.replacer = newReplacer(p.config, p.host.Identity())
 	if p.isWaiting() {
 		return nil
@@ -256,7 +256,7 @@ func (p *process) checkLost(ctx context.Context) error {
 	return nil
 }
 
-// replaceSelf completes the replacement of a running member, if it needs one. admitted is its last step.
+// replaceSelf completes the replacement of a running member, if it needs one. It calls admitted as the last step.
 func (p *process) replaceSelf(admitted func() error) {
 	r := p.replacer
 	defer close(r.done)
@@ -303,7 +303,8 @@ func (p *process) awaitLost() bool {
 	}
 }
 
-// awaitRecorded requests the replacement until the local log has committed it. It returns false if the member stops.
+// awaitRecorded requests the replacement until it is committed and durable in the local log. It returns false if the
+// member stops.
 func (p *process) awaitRecorded() bool {
 	for r := p.replacer; ; {
 		s := p.members.Status()
@@ -323,7 +324,7 @@ func (p *process) awaitRecorded() bool {
 	}
 }
 
-// awaitReplaced waits until a host that has lost its data directory knows its groups again.
+// awaitReplaced waits until a host that has lost its data directory has rediscovered its groups.
 func (h *Host) awaitReplaced(ctx context.Context) error {
 	if !h.hosts.host.Replacing() {
 		return nil
@@ -364,9 +365,9 @@ func (h *Host) discoverGroups() error {
 	return nil
 }
 
-// expect adds a group to Groups, unless this host has another one with its ID.
+// expect adds a discovered group to Groups, unless this host stores another group with the same ID.
 func (h *Host) expect(number raft.GroupID) error {
-	if has := h.stored(idOf(number)); has != 0 && has != number {
+	if stored := h.storedNumber(idOf(number)); stored != 0 && stored != number {
 		return nil
 	}
 	if err := h.hosts.host.Expect(number); err != nil {

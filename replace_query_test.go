@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// FuzzReplaceQuery: a query is about the member whose certificate the transport has verified.
+// FuzzReplaceQuery: a parsed query always names the member whose certificate the transport has verified.
 func FuzzReplaceQuery(f *testing.F) {
 	for _, s := range []string{replaceQuery{10, 2, 3}.String(), "=a.2.3x", "=0_a.2.3", "= a.2.3", "=", "&a.0"} {
 		f.Add(s)

@@ -60,11 +60,11 @@ var ErrFolderInUse = host.ErrFolderInUse
 //
 // It reads only Dir, FS, ID, ClusterID and Members of config.
 func RestoreFolder(config Config, s State) error {
-	b, err := config.beginning(s)
+	b, err := config.bootstrapParams(s)
 	if err != nil {
 		if s.Write != nil {
 			// Write may have to release something, so it is called in any case.
-			s.Write(nowhere{err})
+			s.Write(failingWriter{err})
 		}
 		return err
 	}
@@ -72,7 +72,7 @@ func RestoreFolder(config Config, s State) error {
 	return err
 }
 
-func (c Config) beginning(s State) (host.Beginning, error) {
+func (c Config) bootstrapParams(s State) (host.Beginning, error) {
 	switch {
 	case s.Write == nil:
 		return host.Beginning{}, errors.New("balsa: State.Write is nil: nothing would be restored")
@@ -82,7 +82,7 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 		return host.Beginning{}, errors.New("balsa: Config.Join is set: a restore bootstraps a new cluster, which " +
 			"needs Config.Members; a member that joins receives the state from the leader")
 	}
-	// All members are given the same addresses, so none of them can know better where it is reached.
+	// Every member is restored with the same addresses, so Config.Advertise cannot correct an unreachable one.
 	for _, m := range c.Members {
 		if err := transport.CheckAdvertise(m.Address); err != nil {
 			return host.Beginning{}, errorf("balsa: the address of member %x is not reachable by peers: set it "+
@@ -98,10 +98,10 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 	}, nil
 }
 
-// nowhere takes a state that is not needed any more, and fails with err.
-type nowhere struct{ err error }
+// failingWriter fails every write with err.
+type failingWriter struct{ err error }
 
-func (w nowhere) Write([]byte) (int, error) { return 0, w.err }
+func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }
 
 // LoadFolder loads the data directory of a stopped member into an empty state machine: the newest snapshot, and all
 // commands after it. It does not modify the directory. Use it to inspect a member's data, or for an offline backup:
@@ -280,7 +280,7 @@ func RestoreArchive[C, R any](
 	if _, err := host.ReadIdentity(files, config.Dir); err == nil {
 		return r, errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrFolderInUse)
 	}
-	if _, err := config.beginning(State{Write: func(io.Writer) error { return nil }}); err != nil {
+	if _, err := config.bootstrapParams(State{Write: func(io.Writer) error { return nil }}); err != nil {
 		return r, err
 	}
 	objects, err := a.open(t.Group)
@@ -315,7 +315,7 @@ func pipe(ctx context.Context, write func(io.Writer) error, read func(io.Reader)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	r, w := io.Pipe()
-	// Not the cause itself: read could take an io.ErrUnexpectedEOF for the end of the stream.
+	// Do not close with the cause: read could mistake an io.ErrUnexpectedEOF for the end of the stream.
 	defer context.AfterFunc(ctx, func() { r.Close() })()
 	done := make(chan struct{})
 	go func() {

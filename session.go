@@ -29,10 +29,9 @@ type Session[C, R any] struct {
 	id   Index
 
 	mu     sync.Mutex
-	lowest uint64 // the lowest serial whose reply is still wanted
-	// closed[i] says that the reply of serial lowest+i is not wanted any more. The first is false, if there is
-	// one.
-	closed []bool
+	lowest uint64 // the lowest serial whose result is still needed
+	// released[i] is set once the result of serial lowest+i is no longer needed. released[0], if present, is false.
+	released []bool
 }
 
 // SessionState is what another process needs to continue a session: see Node.ResumeSession.
@@ -55,8 +54,7 @@ func (n *Node[C, R]) NewSession(ctx context.Context) (*Session[C, R], error) {
 		switch {
 		case err == nil:
 			return &Session[C, R]{node: n, id: id, lowest: 1}, nil
-		// After ErrSkipped nobody has the ID of the session that may have been registered. That session will be
-		// forgotten.
+		// After ErrSkipped a session may have been registered, but no client has its ID, so it is eventually evicted.
 		case !errors.Is(err, host.ErrSkipped):
 			return nil, errorf("balsa: failed to register the session: %w", err)
 		}
@@ -69,14 +67,14 @@ func (n *Node[C, R]) ResumeSession(s SessionState) (*Session[C, R], error) {
 	if s.ID == 0 || s.Wanted == 0 || s.Next < s.Wanted || s.Next-s.Wanted > openMax {
 		return nil, fmt.Errorf("balsa: invalid session state %+v", s)
 	}
-	return &Session[C, R]{node: n, id: s.ID, lowest: s.Wanted, closed: make([]bool, s.Next-s.Wanted)}, nil
+	return &Session[C, R]{node: n, id: s.ID, lowest: s.Wanted, released: make([]bool, s.Next-s.Wanted)}, nil
 }
 
 // State returns what ResumeSession needs. It is valid until the session's next command starts or completes.
 func (s *Session[C, R]) State() SessionState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return SessionState{ID: s.id, Wanted: s.lowest, Next: s.lowest + uint64(len(s.closed))}
+	return SessionState{ID: s.id, Wanted: s.lowest, Next: s.lowest + uint64(len(s.released))}
 }
 
 // End deletes the session on all members. Its commands that have no outcome by then never get one. It is safe to retry.
@@ -101,7 +99,8 @@ func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], erro
 	return t.Propose(ctx)
 }
 
-// openMax is how far apart the serials of open commands can be. The members have the same limit.
+// openMax is the maximum distance between the serials of open commands. The replicated session table enforces the same
+// limit.
 const openMax = host.SessionOpenMax
 
 // Ticket assigns the next serial number to a command, without proposing it. It fails with ErrOverloaded if the oldest
@@ -114,13 +113,13 @@ func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 	version := s.node.machine.versionOf(command)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.closed) == openMax {
+	if len(s.released) == openMax {
 		return nil, errorf("%w: %w: command %d of the session is open, and the next would be %d: complete or "+
 			"release it first", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
 	}
-	s.closed = append(s.closed, false)
+	s.released = append(s.released, false)
 	return &Ticket[C, R]{
-		session: s, serial: s.lowest + uint64(len(s.closed)) - 1, version: version, data: data,
+		session: s, serial: s.lowest + uint64(len(s.released)) - 1, version: version, data: data,
 	}, nil
 }
 
@@ -134,7 +133,7 @@ func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
 	version := s.node.machine.versionOf(command)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if serial < s.lowest || serial-s.lowest >= uint64(len(s.closed)) || s.closed[serial-s.lowest] {
+	if serial < s.lowest || serial-s.lowest >= uint64(len(s.released)) || s.released[serial-s.lowest] {
 		return nil, fmt.Errorf("balsa: command %d of the session is not open", serial)
 	}
 	return &Ticket[C, R]{session: s, serial: serial, version: version, data: data, uncertain: true}, nil
@@ -145,16 +144,16 @@ func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
 func (s *Session[C, R]) Release(serial uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if serial < s.lowest || serial-s.lowest >= uint64(len(s.closed)) {
+	if serial < s.lowest || serial-s.lowest >= uint64(len(s.released)) {
 		return
 	}
-	s.closed[serial-s.lowest] = true
+	s.released[serial-s.lowest] = true
 	n := 0
-	for n < len(s.closed) && s.closed[n] {
+	for n < len(s.released) && s.released[n] {
 		n++
 	}
 	s.lowest += uint64(n)
-	s.closed = slices.Delete(s.closed, 0, n)
+	s.released = slices.Delete(s.released, 0, n)
 }
 
 // Ticket is a command with its serial number in a session, which makes retries idempotent. It is not safe for
@@ -162,13 +161,13 @@ func (s *Session[C, R]) Release(serial uint64) {
 type Ticket[C, R any] struct {
 	session *Session[C, R]
 	serial  uint64
-	// data has space for the host's header, and then the command. The first try gives it away as it is.
+	// data has space for the host's header, followed by the command. The first attempt proposes it without a copy.
 	data      []byte
 	version   int // of the command: see Versioned
 	tried     bool
-	uncertain bool // a try had no outcome, so the command may have been applied
+	uncertain bool // an attempt had an unknown outcome, so the command may have been applied
 
-	ended  bool
+	done   bool
 	result Result[R]
 	err    error // ErrAnswerLost, or nil
 }
@@ -192,12 +191,11 @@ func (t *Ticket[C, R]) Release() { t.session.Release(t.serial) }
 //
 // If the error also wraps ErrSessionExpired, retrying is pointless.
 func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
-	for !t.ended {
+	for !t.done {
 		err := t.try(ctx)
 		switch {
 		case err == nil:
-		// A snapshot caught this member up, so it does not know the attempt's outcome. The log reports it at the
-		// next one.
+		// This member caught up from a snapshot, so the attempt's outcome is unknown. The next attempt finds it out.
 		case errors.Is(err, host.ErrSkipped):
 			t.uncertain = true
 		case errors.Is(err, ErrUnknownOutcome):
@@ -213,7 +211,7 @@ func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 	return t.result, t.err
 }
 
-// try proposes the command once. If it returns nil, the ticket has ended.
+// try proposes the command once. If it returns nil, the ticket is done.
 func (t *Ticket[C, R]) try(ctx context.Context) error {
 	n, w := t.session.node, &waiter[R]{}
 	if err := n.mayPropose(ctx, t.version); err != nil {
@@ -221,7 +219,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	}
 	w.Owner, w.Data = w, t.data
 	if t.tried {
-		// What an earlier try has proposed may be in the log.
+		// The log may still reference the buffer of an earlier attempt.
 		w.Data = slices.Clone(t.data)
 	}
 	t.tried = true
@@ -230,14 +228,14 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	switch {
 	case errors.Is(err, ErrAnswerLost):
 		t.err = err
-		if why := n.machine.unstored.Load(); why != nil {
-			t.err = errorf("%w; the latest result that could not be stored: %v", err, *why)
+		if cause := n.machine.lastStoreErr.Load(); cause != nil {
+			t.err = errorf("%w; the latest result that could not be stored: %v", err, *cause)
 		}
 	case err != nil:
 		return err
 	}
-	t.ended, t.data, t.result = true, nil, Result[R]{Value: w.value, Index: index}
-	if b, kept, answered := w.Answer(); answered && kept {
+	t.done, t.data, t.result = true, nil, Result[R]{Value: w.value, Index: index}
+	if b, kept, duplicate := w.Answer(); duplicate && kept {
 		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
 		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
 			t.err = errorf("%w: it cannot be decoded: %w", ErrAnswerLost, err)
@@ -247,7 +245,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	return nil
 }
 
-// wanted returns the lowest serial whose reply is still wanted.
+// wanted returns the lowest serial whose result is still needed.
 func (s *Session[C, R]) wanted() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

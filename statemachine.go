@@ -218,7 +218,7 @@ var _ host.SoleKeeper = soleKeeper[int, int]{}
 // KeepsAlone implements host.SoleKeeper.
 func (m soleKeeper[C, R]) KeepsAlone() (stateBytes int64, yes bool) { return m.sole.KeepsAlone() }
 
-// Diagnosis forwards what the state machine knows about a loss of its state.
+// Diagnosis returns the state machine's explanation for a loss of its state, if it has one.
 func (m soleKeeper[C, R]) Diagnosis() string {
 	if d, ok := m.sole.(interface{ Diagnosis() string }); ok {
 		return d.Diagnosis()
@@ -226,7 +226,8 @@ func (m soleKeeper[C, R]) Diagnosis() string {
 	return ""
 }
 
-// Checkpoints passes on the storage of the server's state machine, whose files are sent instead of full snapshots.
+// Checkpoints returns the checkpoint store of the server's state machine, whose files are sent instead of full
+// snapshots.
 func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
 	if c, ok := m.sole.(interface{ Checkpoints() checkpoint.Store }); ok {
 		return c.Checkpoints()
@@ -234,7 +235,7 @@ func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
 	return nil
 }
 
-// forHost returns the state machine as the host sees it.
+// forHost returns the host.Machine adapter, with the optional interfaces that the user's state machine implements.
 func (m *machine[C, R]) forHost() host.Machine {
 	d, ok := m.user.(Durable)
 	if !ok {

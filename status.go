@@ -89,12 +89,12 @@ func (n *Node[C, R]) Status() Status {
 		CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, DurableIndex: s.DurableIndex,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
 		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
-		Members:        n.located(membersOf(s.Configuration.WithLabels(n.config.labels()))),
-		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.changeWaits(s),
+		Members:        n.withHostAddresses(membersOf(s.Configuration.WithLabels(n.config.labels()))),
+		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.membersPending(s),
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: said(s.Divergence),
-		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
-		Repair: said(s.Repair), Corruptions: s.Corruptions,
+		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: errorText(s.Divergence),
+		Proposals: Proposals(s.Outcomes), Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
+		Repair: errorText(s.Repair), Corruptions: s.Corruptions,
 	}
 	if u := n.uploader.Load(); u != nil {
 		status.Archive = ArchiveStatus(u.Status())
@@ -105,8 +105,8 @@ func (n *Node[C, R]) Status() Status {
 	return status
 }
 
-// changeWaits is Status.MembersPending.
-func (n *Node[C, R]) changeWaits(s host.Status) string {
+// membersPending returns Status.MembersPending.
+func (n *Node[C, R]) membersPending(s host.Status) string {
 	if s.ChangeWaits != "" {
 		if err := n.unconnectedVoter(s.Configuration.Configuration, nil); errors.Is(err, ErrRejected) {
 			return s.ChangeWaits + "; " + errprefix.Trim(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// oneTry is a context that ends between the first try of a command and the second.
+// oneTry is a context that expires between a command's first and second attempts.
 type oneTry struct {
 	context.Context
 	asked bool
@@ -24,14 +24,14 @@ func (c *oneTry) Err() error {
 	return nil
 }
 
-// TestTicketThatASnapshotPassedOver: while a member waits for a command, a snapshot brings it forward, so it
-// cannot tell whether the command was applied. Then the time is over before it can ask. The second try has had no
-// effect. But the command as a whole may have had one, and the error must say so.
+// TestTicketThatASnapshotPassedOver: a member catches up from a snapshot while it waits for a command, so it cannot
+// tell whether the command was applied. The context then expires before the retry is sent. The second attempt had no
+// effect, but the first may have, so the error must be ErrUnknownOutcome.
 func TestTicketThatASnapshotPassedOver(t *testing.T) {
 	for range 5 {
-		err, passed := passOver(t)
+		err, passed := proposeAcrossSnapshot(t)
 		if !passed {
-			continue // the host stalled, and there was another leader: then the member knows the outcome
+			continue // the test stalled and the leader changed, so the member knows the outcome
 		}
 		if !errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrNotCommitted) ||
 			!errors.Is(err, context.DeadlineExceeded) {
@@ -42,10 +42,10 @@ func TestTicketThatASnapshotPassedOver(t *testing.T) {
 	t.Error("no leader stays for long enough")
 }
 
-// passOver proposes a command at a member whose messages are lost, until the others have compacted the log that it
-// needs.
-func passOver(t *testing.T) (err error, passed bool) {
-	m := newMail(t)
+// proposeAcrossSnapshot proposes a command on a member whose messages are dropped until the others have compacted the
+// entries that it needs.
+func proposeAcrossSnapshot(t *testing.T) (err error, passed bool) {
+	m := newTestCluster(t)
 	leader, away, _ := m.leader()
 	session, err := away.NewSession(m.context())
 	if err != nil {
@@ -56,7 +56,7 @@ func passOver(t *testing.T) (err error, passed bool) {
 		t.Fatal(err)
 	}
 	given := make(chan struct{}, 1)
-	m.lose(func(l letter) bool {
+	m.dropIf(func(l envelope) bool {
 		if _, ok := l.message.(raft.ForwardProposals); ok && l.from == away.config.ID {
 			signal(given)
 		}
@@ -72,7 +72,7 @@ func passOver(t *testing.T) (err error, passed bool) {
 	for leader.Status().FirstIndex <= last+1 {
 		m.propose(leader, strings.Repeat("x", 100))
 	}
-	m.lose(nil)
+	m.dropIf(nil)
 	err = <-outcome
 	return err, leader.Status().Term == term
 }
@@ -85,11 +85,11 @@ func signal(c chan struct{}) {
 	}
 }
 
-// TestTicketTriedAgainLeavesTheFirstTry: a command is in the leader's log, and the other members have not received
-// it yet. By the time it is proposed again, the session wants other replies. This must not change the entry that
-// is in the log: members would have different entries at the same index. mail would notice that.
+// TestTicketTriedAgainLeavesTheFirstTry: a command is in the leader's log, but not yet replicated. When it is retried,
+// the session's header has changed. That must not modify the entry in the log, or members would have different entries
+// at the same index, which testCluster detects.
 func TestTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
-	m := newMail(t)
+	m := newTestCluster(t)
 	leader, _, _ := m.leader()
 	session, err := leader.NewSession(m.context())
 	if err != nil {
@@ -104,7 +104,7 @@ func TestTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(m.context())
-	m.lose(func(l letter) bool {
+	m.dropIf(func(l envelope) bool {
 		request, ok := l.message.(raft.AppendEntries)
 		for _, e := range request.Entries {
 			if bytes.HasSuffix(e.Data, []byte("twice")) {
@@ -117,16 +117,16 @@ func TestTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
 		t.Fatalf("without the others: %v", err)
 	}
 	before.Release()
-	m.lose(nil)
+	m.dropIf(nil)
 	if r, err := ticket.Propose(m.context()); err != nil || r.Value != "twice" {
 		t.Errorf("with them: %+v, %v", r, err)
 	}
 }
 
-// TestCommandsThatFailedAreNotOpen: the open commands of a session can only be so far apart. Commands that have
-// failed, and that cannot be tried again, must not hold up the rest.
+// TestCommandsThatFailedAreNotOpen: the distance between a session's open commands is limited, so failed commands that
+// cannot be retried must be released.
 func TestCommandsThatFailedAreNotOpen(t *testing.T) {
-	m := newMail(t)
+	m := newTestCluster(t)
 	leader, _, _ := m.leader()
 	session, err := leader.NewSession(m.context())
 	if err != nil {

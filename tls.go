@@ -50,7 +50,7 @@ type TLS struct {
 
 func (t *TLS) transport() *transport.TLS { return (*transport.TLS)(t) }
 
-// unsafe is Status.Unsafe.
+// unsafe returns Status.Unsafe.
 func (n *Node[C, R]) unsafe() string {
 	if n.config.TLS == nil {
 		return ""
@@ -61,22 +61,22 @@ func (n *Node[C, R]) unsafe() string {
 			"verified")
 	}
 	if n.config.TLS.OrClear {
-		all = append(all, n.speaksClear())
+		all = append(all, n.plaintextWarning())
 	}
 	return strings.Join(all, "; ")
 }
 
-// speaksClear says with whom this member speaks without TLS, while TLS.OrClear is set.
-func (n *Node[C, R]) speaksClear() string {
-	var clear []string
+// plaintextWarning returns the warning for TLS.OrClear, with the peers that are connected without TLS.
+func (n *Node[C, R]) plaintextWarning() string {
+	var plaintext []string
 	for _, c := range n.Connections() {
 		if c.Connected && !c.TLS {
-			clear = append(clear, c.ID.Hex())
+			plaintext = append(plaintext, c.ID.Hex())
 		}
 	}
-	const may = "members may connect without TLS, because TLS.OrClear is set (--listen-peer-urls has http://)"
-	if len(clear) == 0 {
-		return may
+	const warning = "members may connect without TLS, because TLS.OrClear is set (--listen-peer-urls has http://)"
+	if len(plaintext) == 0 {
+		return warning
 	}
-	return fmt.Sprintf("%s, and this one does with %s", may, strings.Join(clear, ", "))
+	return fmt.Sprintf("%s; connected without TLS: %s", warning, strings.Join(plaintext, ", "))
 }

@@ -40,23 +40,23 @@ type Versioned[C any] interface {
 // confirmed that it supports the command's version. See Versioned.
 var ErrNotUnderstood = errors.New("balsa: not every member supports the command")
 
-// versions is what a member remembers of asking the others which commands they know.
-type versions struct {
-	turn chan struct{} // holds a token while one call asks; the others wait for what it finds
+// versionCheck serializes the queries for the peers' command versions, and caches the last result.
+type versionCheck struct {
+	lock chan struct{} // a semaphore: one call queries the peers, and the others wait for its result
 
-	// Only the call that has the turn uses these.
-	refusal   error // the result of the last time; nil if all members knew the version
-	asked     int   // the version that it is about
-	refusedAt time.Time
+	// Guarded by lock.
+	rejection error // the result of the last check; nil if all members supported the version
+	version   int   // the version that was checked
+	checkedAt time.Time
 }
 
-func newVersions() *versions { return &versions{turn: make(chan struct{}, 1)} }
+func newVersionCheck() *versionCheck { return &versionCheck{lock: make(chan struct{}, 1)} }
 
-// rejectionAge is how long a rejection is cached for later commands. Callers retry at once, and the members would be
-// asked just as often.
+// rejectionAge is how long a rejection is cached. Callers retry immediately, and each retry would otherwise query all
+// members.
 const rejectionAge = 500 * time.Millisecond
 
-// versionOf returns the version that members need to know for a command.
+// versionOf returns the version that members must support to apply a command.
 func (m *machine[C, R]) versionOf(command C) int {
 	if m.versioned == nil {
 		return 1
@@ -72,33 +72,33 @@ func (m *machine[C, R]) CommandVersion() uint32 {
 	return uint32(max(1, m.versioned.CommandVersion()))
 }
 
-// mayPropose returns an error, which wraps ErrNotCommitted, unless there can be commands of a version in the log. If
-// this is the first one, mayPropose asks all members, and then says so in the log.
+// mayPropose returns an error that wraps ErrNotCommitted unless commands of this version are allowed in the log. For
+// the first such command it queries all members, and then activates the version with a log entry.
 func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 	switch {
 	case version <= int(n.group.CommandVersion()):
 		return nil
 	case version > int(n.machine.CommandVersion()):
-		return errorf("%w: %w: it is of version %d, and this binary's CommandVersion is %d",
+		return errorf("%w: %w: it needs version %d, but this binary's CommandVersion is %d",
 			ErrNotCommitted, ErrNotUnderstood, version, n.machine.CommandVersion())
 	}
 	select {
-	case n.versions.turn <- struct{}{}:
-		defer func() { <-n.versions.turn }()
+	case n.versions.lock <- struct{}{}:
+		defer func() { <-n.versions.lock }()
 	case <-ctx.Done():
 		return host.Outcome(ErrNotCommitted, ctx.Err())
 	}
-	// Another member may have activated the version. And the members that are asked must be the newest.
+	// Another member may have activated the version, and the member list to query must be current.
 	if _, err := n.Read(ctx, Linearizable); err != nil {
 		return host.Outcome(ErrNotCommitted, err)
 	}
 	if version <= int(n.group.CommandVersion()) {
 		return nil
 	}
-	if v := n.versions; v.refusal == nil || v.asked != version || time.Since(v.refusedAt) >= rejectionAge {
-		v.refusal, v.asked, v.refusedAt = n.askVersions(ctx, version), version, time.Now()
+	if v := n.versions; v.rejection == nil || v.version != version || time.Since(v.checkedAt) >= rejectionAge {
+		v.rejection, v.version, v.checkedAt = n.askVersions(ctx, version), version, time.Now()
 	}
-	if err := n.versions.refusal; err != nil {
+	if err := n.versions.rejection; err != nil {
 		return err
 	}
 	return n.activateVersion(ctx, version)
@@ -115,46 +115,46 @@ func (n *Node[C, R]) activateVersion(ctx context.Context, version int) error {
 			n.config.Logger.Info("enabled a new command version; older binaries can no longer run in this cluster",
 				"version", version)
 			return nil
-		case !errors.Is(err, host.ErrSkipped): // else it may be in the log, and twice is as good as once
+		case !errors.Is(err, host.ErrSkipped): // after ErrSkipped, retry: the entry is idempotent
 			return host.Outcome(ErrNotCommitted, err)
 		}
 	}
 }
 
-// askVersions asks all other members whether they know a version. The error says which of them do not.
+// askVersions asks all other members whether they support a version. The error names those that do not.
 func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 	members := n.Status().Members
-	todo := make([]string, len(members))
-	var asked sync.WaitGroup
+	advice := make([]string, len(members))
+	var queries sync.WaitGroup
 	for i, m := range members {
 		if m.ID != n.config.ID {
-			asked.Go(func() { todo[i] = n.lacksVersion(ctx, m, version) })
+			queries.Go(func() { advice[i] = n.versionAdvice(ctx, m, version) })
 		}
 	}
-	asked.Wait()
+	queries.Wait()
 	if ctx.Err() == nil && !slices.Equal(members, n.Status().Members) {
-		return n.askVersions(ctx, version) // a member that was not asked may have started, and been promoted
+		return n.askVersions(ctx, version) // a member that was not queried may have started and been promoted
 	}
-	todo = slices.DeleteFunc(todo, func(what string) bool { return what == "" })
-	if len(todo) == 0 {
+	advice = slices.DeleteFunc(advice, func(what string) bool { return what == "" })
+	if len(advice) == 0 {
 		return nil
 	}
-	return errorf("%w: %w: it is of version %d: %s",
-		ErrNotCommitted, ErrNotUnderstood, version, strings.Join(todo, "; "))
+	return errorf("%w: %w: it needs version %d: %s",
+		ErrNotCommitted, ErrNotUnderstood, version, strings.Join(advice, "; "))
 }
 
-// lacksVersion says what has to be done before a member knows a version, or returns nothing. A member that has never
-// reported a data directory has most likely never started, and does not count unless it responds.
-func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) string {
+// versionAdvice returns what the operator must do before member m supports a version, or "" if nothing. A member that
+// has never reported a data directory has most likely never started, and is ignored unless it responds.
+func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
-	// A member with an older Balsa does not know the query, and responds that the address is unknown.
-	is, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
+	// A member with an older Balsa does not support the query, and responds that the address is unknown.
+	info, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
 	switch {
-	case err == nil && (is.Member == m.ID || is.Member == 0) && is.Version < Index(version):
+	case err == nil && (info.Member == m.ID || info.Member == 0) && info.Version < Index(version):
 		return fmt.Sprintf("start member %x with the newer binary, it supports version %d",
-			uint64(m.ID), max(1, is.Version))
-	case err == nil && is.Member != m.ID:
-		err = fmt.Errorf("member %x is at its address", uint64(is.Member))
+			uint64(m.ID), max(1, info.Version))
+	case err == nil && info.Member != m.ID:
+		err = fmt.Errorf("member %x is at its address", uint64(info.Member))
 	}
 	if err != nil && m.Incarnation != 0 {
 		return fmt.Sprintf("start member %x, which does not respond: %s", uint64(m.ID), errprefix.Trim(err))
@@ -162,19 +162,19 @@ func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) st
 	return ""
 }
 
-// A leader promotes no learner whose command version is too old. Members report their version with each
-// acknowledgement. What follows are the two cases in which the host needs more: see host/membership_change.go.
+// A leader does not promote a learner whose command version is too old. Members report their version with each
+// acknowledgement. The code below covers the two cases in which that is not enough: see host/membership_change.go.
 
-// leveled is the server's state machine, which has feature levels instead of command versions.
-type leveled[C, R any] interface {
+// featureLeveled is implemented by the server's state machine, which has feature levels instead of command versions.
+type featureLeveled[C, R any] interface {
 	FeatureLevels() (known, inUse uint32)
 	// FeatureLevelOf returns the highest level that another member supports, or zero if that is unknown.
 	FeatureLevelOf(ctx context.Context, n *Node[C, R], member NodeID) uint32
 }
 
-// FeatureLevels passes on the levels of a state machine that has any.
+// FeatureLevels returns the state machine's feature levels, or zeros if it has none.
 func (m *machine[C, R]) FeatureLevels() (known, inUse uint32) {
-	if l, ok := m.user.(leveled[C, R]); ok {
+	if l, ok := m.user.(featureLeveled[C, R]); ok {
 		return l.FeatureLevels()
 	}
 	return 0, 0
@@ -187,14 +187,14 @@ func (m *machine[C, R]) AskVersion(member NodeID, respond func(uint32)) {
 
 // askLearner returns the command version that a connected member supports, or zero if it does not respond.
 func (n *Node[C, R]) askLearner(member NodeID) uint32 {
-	if l, ok := n.machine.user.(leveled[C, R]); ok {
+	if l, ok := n.machine.user.(featureLeveled[C, R]); ok {
 		return l.FeatureLevelOf(n.ctx, n, member)
 	}
-	question := versionOf + strconv.FormatUint(uint64(n.number), 16)
-	switch is, err := n.transport.Ask(n.ctx, n.transport.ConnectedAt()[member], question); {
-	case err == nil && is.Member == member:
-		return uint32(is.At)
-	case err == nil && is.Member == 0: // 0.1.0 does not know the question
+	query := versionOf + strconv.FormatUint(uint64(n.number), 16)
+	switch info, err := n.transport.Ask(n.ctx, n.transport.ConnectedAt()[member], query); {
+	case err == nil && info.Member == member:
+		return uint32(info.At)
+	case err == nil && info.Member == 0: // 0.1.0 does not support the query
 		return 1
 	}
 	return 0
