@@ -47,7 +47,7 @@ func NewDurableCluster[M balsa.StateMachine[C, R], C, R any](
 ) *Cluster[M, C, R] {
 	t.Helper()
 	c := &Cluster[M, C, R]{Network: memnet.New(), t: t, open: open, change: change}
-	t.Cleanup(c.end)
+	t.Cleanup(c.abortAll)
 	for i := range n {
 		c.members = append(c.members, newMember(c, balsa.NodeID(i+1)))
 	}
@@ -57,15 +57,15 @@ func NewDurableCluster[M balsa.StateMachine[C, R], C, R any](
 	return c
 }
 
-// end stops all members at once. A leader that looked for a successor would find fewer and fewer.
-func (c *Cluster[M, C, R]) end() {
+// abortAll stops all members without leadership transfers, which would run out of successors.
+func (c *Cluster[M, C, R]) abortAll() {
 	for _, m := range c.members {
-		m.logs.Set(noLine) // that the others go is no news
+		m.logs.Set(levelOff) // suppress the messages about lost peers
 	}
 	for _, m := range c.members {
 		if m.state == running {
 			m.state = stopped
-			if err := m.end(m.node.Abort); err != nil {
+			if err := m.shutdown(m.node.Abort); err != nil {
 				c.t.Errorf("balsatest: member %d failed to shut down: %v", m.ID, err)
 			}
 		}
@@ -104,7 +104,7 @@ func (c *Cluster[M, C, R]) Leader() *Member[M, C, R] {
 	return leader
 }
 
-// leader returns the running member that says that it leads; if there are more, that of the latest term.
+// leader returns the running member that reports itself as the leader in the highest term, or nil.
 func (c *Cluster[M, C, R]) leader() (leader *Member[M, C, R]) {
 	var term balsa.Term
 	for _, m := range c.members {
@@ -123,7 +123,7 @@ func (c *Cluster[M, C, R]) Follower() *Member[M, C, R] {
 	c.t.Helper()
 	leader := c.Leader()
 	for _, m := range c.members {
-		if m != leader && m.state == running && !m.cut {
+		if m != leader && m.state == running && !m.partitioned {
 			return m
 		}
 	}
@@ -134,19 +134,19 @@ func (c *Cluster[M, C, R]) Follower() *Member[M, C, R] {
 // CatchUp waits until every running member has applied all commands acknowledged so far.
 func (c *Cluster[M, C, R]) CatchUp() {
 	c.t.Helper()
-	var all balsa.Index
+	var index balsa.Index
 	c.await("a quorum to agree on the last index", func(ctx context.Context) (err error) {
 		leader := c.leader()
 		if leader == nil {
 			return balsa.ErrNoLeader
 		}
-		all, err = leader.node.Read(ctx, balsa.Linearizable)
+		index, err = leader.node.Read(ctx, balsa.Linearizable)
 		return err
 	})
 	for _, m := range c.members {
 		if m.state == running {
 			c.await(fmt.Sprintf("member %d to catch up", m.ID), func(ctx context.Context) error {
-				_, err := m.node.Read(ctx, balsa.AtLeast(all))
+				_, err := m.node.Read(ctx, balsa.AtLeast(index))
 				return err
 			})
 		}
@@ -154,42 +154,42 @@ func (c *Cluster[M, C, R]) CatchUp() {
 }
 
 const (
-	// clusterPatience is how long a cluster may take for something. It is much more than it needs.
-	clusterPatience = 30 * time.Second
-	// tryFor is how long one attempt may take: the leader that was asked may have lost its majority.
-	tryFor  = 300 * time.Millisecond
-	tryNext = 5 * time.Millisecond
+	// clusterTimeout bounds each wait for the cluster. It is far longer than normally needed.
+	clusterTimeout = 30 * time.Second
+	// attemptTimeout bounds one attempt, because the leader may have lost its quorum.
+	attemptTimeout = 300 * time.Millisecond
+	retryInterval  = 5 * time.Millisecond
 )
 
-// await tries until there is no error. If that takes too long it fails the test.
+// await retries until try succeeds. It fails the test after clusterTimeout.
 func (c *Cluster[M, C, R]) await(what string, try func(context.Context) error) {
 	c.t.Helper()
-	for start := time.Now(); ; time.Sleep(tryNext) {
-		ctx, cancel := context.WithTimeout(context.Background(), tryFor)
+	for start := time.Now(); ; time.Sleep(retryInterval) {
+		ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 		err := try(ctx)
 		cancel()
 		if err == nil {
 			return
 		}
-		if time.Since(start) > clusterPatience {
+		if time.Since(start) > clusterTimeout {
 			c.t.Fatalf("balsatest: timed out after %v waiting for %s: %v\n%s",
-				clusterPatience, what, err, c.describe())
+				clusterTimeout, what, err, c.describe())
 		}
 	}
 }
 
-// describe says what each member does.
+// describe returns the status of each member, for failure messages.
 func (c *Cluster[M, C, R]) describe() (all string) {
-	run := 0
+	available := 0
 	for _, m := range c.members {
 		all += fmt.Sprintf("  member %d %s\n", m.ID, m.describe())
-		if m.state == running && !m.cut {
-			run++
+		if m.state == running && !m.partitioned {
+			available++
 		}
 	}
-	if most := len(c.members)/2 + 1; run < most {
+	if quorum := len(c.members)/2 + 1; available < quorum {
 		all += fmt.Sprintf("  %d of %d members are available, and a quorum needs %d\n",
-			run, len(c.members), most)
+			available, len(c.members), quorum)
 	}
 	return all
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestCluster: acknowledged writes survive, whatever happens to a minority, in a bubble and without one.
+// TestCluster: acknowledged writes survive any failure of a minority, inside and outside a synctest bubble.
 func TestCluster(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, func(*testing.T)){
 		"in a bubble": synctest.Test, "in real time": func(t *testing.T, f func(*testing.T)) { f(t) },
@@ -33,7 +33,7 @@ func TestCluster(t *testing.T) {
 				add := func(m *balsatest.Member[*sum, int, int]) {
 					t.Helper()
 					if want++; m.Propose(1) != want {
-						t.Fatalf("the answer of member %d is not %d", m.ID, want)
+						t.Fatalf("the result on member %d is not %d", m.ID, want)
 					}
 				}
 				add(c.Member(2))
@@ -66,7 +66,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// TestAllInABubble: all that members do works in a bubble, where a minute passes in a moment, and Wait returns.
+// TestAllInABubble: all features of a member work in a synctest bubble: time advances, and synctest.Wait returns.
 func TestAllInABubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := papers.NewCA(t)
@@ -130,8 +130,8 @@ func TestAllInABubble(t *testing.T) {
 	})
 }
 
-// TestKilledMemberAnswersNobody: a caller of a member that is killed gets an error at once, and what it wanted is lost
-// or not, as with a process that is gone.
+// TestKilledMemberAnswersNobody: a proposal on a killed member fails at once with an unknown outcome, as if its process
+// had died.
 func TestKilledMemberAnswersNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := balsatest.NewCluster(t, 3, newStock)
@@ -143,10 +143,10 @@ func TestKilledMemberAnswersNobody(t *testing.T) {
 			ended <- err
 		}()
 		synctest.Wait()
-		began := time.Now()
+		start := time.Now()
 		go m.Kill()
-		if err := <-ended; !errors.Is(err, balsa.ErrUnknownOutcome) || time.Since(began) > 0 {
-			t.Errorf("after %v: %v", time.Since(began), err)
+		if err := <-ended; !errors.Is(err, balsa.ErrUnknownOutcome) || time.Since(start) > 0 {
+			t.Errorf("after %v: %v", time.Since(start), err)
 		}
 		synctest.Wait()
 		if _, err := m.Node().Propose(t.Context(), movement{"log", 1}); !errors.Is(err, balsa.ErrClosed) {
@@ -155,7 +155,7 @@ func TestKilledMemberAnswersNobody(t *testing.T) {
 	})
 }
 
-// failing is a test that may fail.
+// failing is a testing.TB that records an expected failure.
 type failing struct {
 	testing.TB
 	said string
@@ -166,7 +166,7 @@ func (f *failing) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// TestFailuresSayWhatMembersDo: a test that waits for what cannot happen reports each member's status.
+// TestFailuresSayWhatMembersDo: a wait that times out reports each member's status.
 func TestFailuresSayWhatMembersDo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &failing{TB: t}
@@ -193,7 +193,7 @@ func TestFailuresSayWhatMembersDo(t *testing.T) {
 	})
 }
 
-// TestKillLosesWhatWasNotSynced: that is the difference to Stop.
+// TestKillLosesWhatWasNotSynced: unlike Stop, Kill discards unsynced writes.
 func TestKillLosesWhatWasNotSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var disk vfs.FS

@@ -6,25 +6,25 @@ import (
 	"runtime/debug"
 )
 
-// checkCommands: a command that was encoded and decoded means the same to the state machine as the original.
+// checkCommands checks that a command has the same effect after encoding and decoding as the original.
 func (s *subject[C, R]) checkCommands(round uint64) {
-	asGiven := s.player("a state machine that gets the original commands")
-	again := s.sameCommands(round)
-	for asGiven.at < s.length+tail {
-		if err := asGiven.give(1, func(int) C { return s.command(again) }); err != nil {
-			failf("%s: Apply of %s: %v", asGiven.name, s.describe(asGiven.at), err)
+	original := s.player("a state machine that gets the original commands")
+	source := s.commandSource(round)
+	for original.applied < s.length+tail {
+		if err := original.tryApply(1, func(int) C { return s.command(source) }); err != nil {
+			failf("%s: Apply of %s: %v", original.name, s.describe(original.applied), err)
 		}
 	}
-	s.player("a state machine that gets the decoded commands").end()
+	s.player("a state machine that gets the decoded commands").finish()
 
-	again = s.sameCommands(round)
+	source = s.commandSource(round)
 	for i := range s.length {
-		s.checkEncoding(i, s.command(again))
+		s.checkEncoding(i, s.command(source))
 		s.checkDecoding(i)
 	}
 }
 
-// checkEncoding: Append leaves the bytes that are there already, and puts the encoding after them.
+// checkEncoding checks that Append keeps the existing bytes, and appends the encoding to them.
 func (s *subject[C, R]) checkEncoding(i int, c C) {
 	before := []byte("before")
 	b, err := s.codec.Append(bytes.Clone(before), c)
@@ -39,8 +39,8 @@ func (s *subject[C, R]) checkEncoding(i int, c C) {
 	}
 }
 
-// checkDecoding: Decode does not change its bytes. Truncated input is rejected, or decodes to another command;
-// they cause no panic.
+// checkDecoding checks that Decode does not modify its input, and does not panic on truncated input. It may reject such
+// input, or decode it to another command.
 func (s *subject[C, R]) checkDecoding(i int) {
 	data := bytes.Clone(s.entry(i).data)
 	if _, err := s.codec.Decode(data); err != nil {
@@ -50,14 +50,14 @@ func (s *subject[C, R]) checkDecoding(i int) {
 		failf("%s: decoding it has changed its bytes from %q to %q", s.describe(i), s.entry(i).data, data)
 	}
 	for _, n := range []int{0, s.rand.IntN(len(data) + 1), max(0, len(data)-1)} {
-		cut := bytes.Clone(data[:n:n])
-		noPanic(fmt.Sprintf("decoding %q, the first %d bytes of %s", cut, n, s.describe(i)), func() {
-			s.codec.Decode(cut)
+		truncated := bytes.Clone(data[:n:n])
+		noPanic(fmt.Sprintf("decoding %q, the first %d bytes of %s", truncated, n, s.describe(i)), func() {
+			s.codec.Decode(truncated)
 		})
 	}
 }
 
-// noPanic calls f. If f panics, the check fails, and what says what f was about.
+// noPanic calls f, and fails the check if f panics. what describes f in the failure message.
 func noPanic(what string, f func()) {
 	defer func() {
 		if r := recover(); r != nil {

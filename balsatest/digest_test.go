@@ -21,7 +21,7 @@ func TestDigestThatDependsOnBatching(t *testing.T) {
 		}}
 	}
 	for _, c := range checks[order, string]() {
-		err := try(c, create, randomOrder, Options[order, string]{Commands: 60})
+		err := runCheck(c, create, randomOrder, Options[order, string]{Commands: 60})
 		if err != nil && strings.Contains(err.Error(), "gets the digest") {
 			return
 		}

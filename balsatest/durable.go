@@ -39,7 +39,7 @@ type Disk[C, R any] struct {
 func Durable[C, R any](t *testing.T, disk func() Disk[C, R], command func(*rand.Rand) C, o Options[C, R]) {
 	for _, c := range durableChecks(disk) {
 		t.Run(c.name, func(t *testing.T) {
-			if err := try(c, createOn(disk), command, o); err != nil {
+			if err := runCheck(c, createOn(disk), command, o); err != nil {
 				t.Error(err)
 			}
 		})
@@ -59,7 +59,7 @@ func createOn[C, R any](disk func() Disk[C, R]) func() balsa.StateMachine[C, R] 
 func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 	on := func(f func(s *subject[C, R], disk func() Disk[C, R])) func(*subject[C, R], uint64) {
 		return func(s *subject[C, R], _ uint64) {
-			s.player("a state machine that never crashes").to(s.length+tail, one)
+			s.player("a state machine that never crashes").applyTo(s.length+tail, one)
 			f(s, disk)
 		}
 	}
@@ -76,13 +76,13 @@ func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 // durablePlayer is a player whose state machine persists its own state.
 type durablePlayer[C, R any] struct {
 	*player[C, R]
-	disk    Disk[C, R]
-	durable balsa.Durable
-	synced  int // how many entries were part of the state at the last Sync
-	most    int // how many entries may be part of it
-	// fresh is how many entries a snapshot has that is being restored; zero if none is.
-	fresh int
-	slot  int // the state machine's index in subject.opened
+	disk       Disk[C, R]
+	durable    balsa.Durable
+	synced     int // entries that were applied at the last Sync
+	appliedMax int // upper bound on the entries that the state may include
+	// restoring is the number of entries in the snapshot that is being restored, or zero.
+	restoring int
+	slot      int // the state machine's index in subject.opened
 }
 
 func (s *subject[C, R]) durablePlayer(disk func() Disk[C, R], format string, args ...any) *durablePlayer[C, R] {
@@ -104,14 +104,14 @@ func (k *durablePlayer[C, R]) open() {
 	if k.durable, ok = k.machine.(balsa.Durable); !ok {
 		failf("%T does not implement balsa.Durable", k.machine)
 	}
-	k.at = k.appliedCount()
-	if k.fresh > 0 && (k.at == 0 || k.at == k.fresh) {
+	k.applied = k.appliedCount()
+	if k.restoring > 0 && (k.applied == 0 || k.applied == k.restoring) {
 		return // see restoreAgain
 	}
-	if k.at < k.synced {
-		failf("%s was synced after %d commands, but kept %d", k.name, k.synced, k.at)
+	if k.applied < k.synced {
+		failf("%s was synced after %d commands, but kept %d", k.name, k.synced, k.applied)
 	}
-	k.look()
+	k.compareState()
 }
 
 // appliedCount returns how many commands the state machine reports as applied.
@@ -123,7 +123,7 @@ func (k *durablePlayer[C, R]) appliedCount() int {
 	if index == 0 && term == 0 {
 		return 0
 	}
-	for i := range max(k.most, k.fresh) {
+	for i := range max(k.appliedMax, k.restoring) {
 		if e := k.s.entry(i); e.index == index && e.term == term {
 			return i + 1
 		}
@@ -132,11 +132,11 @@ func (k *durablePlayer[C, R]) appliedCount() int {
 	return 0
 }
 
-// run applies the history up to an entry.
+// run applies the history up to entry end, in random batches.
 func (k *durablePlayer[C, R]) run(end int) *durablePlayer[C, R] {
-	for k.at < end {
-		n := min(k.s.some(), end-k.at)
-		k.most = max(k.most, k.at+n)
+	for k.applied < end {
+		n := min(k.s.some(), end-k.applied)
+		k.appliedMax = max(k.appliedMax, k.applied+n)
 		k.apply(n)
 	}
 	return k
@@ -146,7 +146,7 @@ func (k *durablePlayer[C, R]) sync() *durablePlayer[C, R] {
 	if err := k.durable.Sync(); err != nil {
 		failf("%s: Sync: %v", k.name, err)
 	}
-	k.synced = k.at
+	k.synced = k.applied
 	return k
 }
 
@@ -167,35 +167,35 @@ func (k *durablePlayer[C, R]) restart() {
 }
 
 func (k *durablePlayer[C, R]) reopen() {
-	// The old state machine is gone, and must not be closed.
+	// The old state machine has crashed or is closed, and must not be closed again.
 	k.s.opened[k.slot] = nil
 	k.open()
-	// What was lost is given again, perhaps in other batches.
-	k.most = k.at
+	// Lost entries are applied again, possibly in different batches.
+	k.appliedMax = k.applied
 }
 
-// off is the panic with which a power failure ends a state machine's method.
-type off struct{}
+// powerFailure is the panic value with which a simulated crash interrupts a state machine's method.
+type powerFailure struct{}
 
-// until calls f. A power failure may end it.
-func until(f func()) {
+// untilCrash calls f, and recovers from a powerFailure panic.
+func untilCrash(f func()) {
 	defer func() {
-		if r := recover(); r != nil && r != (off{}) {
+		if r := recover(); r != nil && r != (powerFailure{}) {
 			panic(r)
 		}
 	}()
 	f()
 }
 
-// checkCrashes: after a crash the state matches the reported applied index, and includes at least what
-// was synced.
+// checkCrashes checks that after a crash the state matches the reported applied index, and includes everything that was
+// synced.
 func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
 	k := s.durablePlayer(disk, "a state machine restarted after a crash")
-	if k.at != 0 {
-		failf("a state machine on an empty disk reports %d commands as applied", k.at)
+	if k.applied != 0 {
+		failf("a state machine on an empty disk reports %d commands as applied", k.applied)
 	}
-	for k.at < s.length {
-		k.run(min(k.at+s.some(), s.length))
+	for k.applied < s.length {
+		k.run(min(k.applied+s.some(), s.length))
 		if s.rand.IntN(3) == 0 {
 			k.sync()
 		}
@@ -208,10 +208,10 @@ func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
 	}
 	k.sync().crash()
 	k.run(s.length + tail)
-	k.checkGiven()
+	k.checkUnmodified()
 }
 
-// checkCrashesInABatch: a crash in the middle of a batch leaves the state at an index within the batch, or before it.
+// checkCrashesInABatch checks that a crash during a batch leaves the state at an index within or before the batch.
 func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 	for range 8 {
 		k := s.durablePlayer(disk, "a state machine that crashed in the middle of a batch")
@@ -220,13 +220,13 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 			k.sync()
 		}
 		n := s.some()
-		last := k.at + s.rand.IntN(n)
-		k.most = k.at + n
-		until(func() {
-			k.give(n, func(i int) C {
+		last := k.applied + s.rand.IntN(n)
+		k.appliedMax = k.applied + n
+		untilCrash(func() {
+			k.tryApply(n, func(i int) C {
 				if i == last {
 					k.disk.Crash()
-					panic(off{})
+					panic(powerFailure{})
 				}
 				return k.decode(i)
 			})
@@ -237,15 +237,16 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 	}
 }
 
-// checkSyncs: Sync runs while Apply goes on, and keeps at least what had been applied when it was called.
+// checkSyncs checks that Sync can run concurrently with Apply, and persists at least what was applied when it was
+// called.
 func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 	k := s.durablePlayer(disk, "a state machine that was synced concurrently with Apply")
-	for k.at < s.length {
-		k.run(min(k.at+s.some(), s.length))
-		at := k.at
+	for k.applied < s.length {
+		k.run(min(k.applied+s.some(), s.length))
+		at := k.applied
 		synced := make(chan error, 1)
 		go func(d balsa.Durable) { synced <- d.Sync() }(k.durable)
-		k.run(min(k.at+2*s.some(), s.length))
+		k.run(min(k.applied+2*s.some(), s.length))
 		if err := <-synced; err != nil {
 			failf("%s: Sync: %v", k.name, err)
 		}
@@ -255,39 +256,39 @@ func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 	k.run(s.length + tail)
 }
 
-// snapshotOn returns a snapshot that a state machine on a disk has taken. at is after how many commands: more than half
-// of the history.
+// snapshotOn takes a snapshot of a state machine on a new disk. at is the number of commands in it, which is more than
+// half of the history.
 func (s *subject[C, R]) snapshotOn(disk func() Disk[C, R]) (b []byte, at int) {
 	at = s.length - s.rand.IntN((s.length+1)/2)
 	k := s.durablePlayer(disk, "a state machine that takes a snapshot").run(at)
 	return k.snapshot(), at
 }
 
-// away returns a lagging state machine: it has applied less than a snapshot after at commands holds.
-func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *durablePlayer[C, R] {
+// lagging returns a state machine that has applied fewer than at commands, and is about to be restored to at.
+func (s *subject[C, R]) lagging(disk func() Disk[C, R], at int, name string) *durablePlayer[C, R] {
 	k := s.durablePlayer(disk, "%s from a snapshot after %d commands", name, at).run(s.rand.IntN(at))
 	if s.rand.IntN(2) == 0 {
 		k.sync()
 	}
-	k.fresh = at
+	k.restoring = at
 	return k
 }
 
-// checkRestored: the applied index is part of the snapshot, and is persisted with the rest of it.
+// checkRestored checks that the applied index is part of the snapshot, and is persisted with it.
 func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	for n := range 6 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a state machine that was restored and then crashed")
+		k := s.lagging(disk, at, "a state machine that was restored and then crashed")
 		synced := make(chan error, 1)
-		go func() { synced <- k.durable.Sync() }() // of what was applied before
+		go func() { synced <- k.durable.Sync() }() // concurrently with Restore
 		k.restore(readerOf(b), at)
 		if err := <-synced; err != nil {
 			failf("%s: Sync: %v", k.name, err)
 		}
 		if n%2 == 0 {
 			k.sync().crash()
-			if k.at != at {
-				failf("%s was synced, but reports %d commands as applied", k.name, k.at)
+			if k.applied != at {
+				failf("%s was synced, but reports %d commands as applied", k.name, k.applied)
 			}
 		} else {
 			k.crash()
@@ -299,29 +300,29 @@ func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	}
 }
 
-// restoreAgain does what Balsa does at startup: a state machine that is older than the newest snapshot is restored from
-// it. Any other must have the right state.
+// restoreAgain does what Balsa does at startup: it restores a state machine that is older than the newest snapshot.
+// Otherwise it verifies the state.
 func (k *durablePlayer[C, R]) restoreAgain(b []byte) {
-	at := k.fresh
-	if k.at == at {
-		k.look()
+	at := k.restoring
+	if k.applied == at {
+		k.compareState()
 	} else {
 		k.restore(readerOf(b), at)
 	}
-	k.most, k.fresh = at, 0
+	k.appliedMax, k.restoring = at, 0
 }
 
-// checkCrashesInARestore: if a crash or an error ends a Restore, the state machine has the old state, or the new one,
-// or says that it has none.
+// checkCrashesInARestore checks that a Restore that is interrupted by a crash or an error leaves the old state, the new
+// state, or applied index zero.
 func (s *subject[C, R]) checkCrashesInARestore(disk func() Disk[C, R]) {
 	for n := range 12 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a state machine that crashed during Restore")
+		k := s.lagging(disk, at, "a state machine that crashed during Restore")
 		part := bytes.NewReader(b[:s.rand.IntN(len(b)+1)])
 		if n%2 == 0 {
-			until(func() {
+			untilCrash(func() {
 				s.restoreMachine(k.machine, io.MultiReader(part, crashingReader{k.disk.Crash}), at)
-				// Restore has not read that far.
+				// Restore returned without reading up to the crash point.
 				k.disk.Crash()
 			})
 			k.reopen()
@@ -329,10 +330,10 @@ func (s *subject[C, R]) checkCrashesInARestore(disk func() Disk[C, R]) {
 			s.restoreMachine(k.machine, io.MultiReader(part, failingReader{io.ErrUnexpectedEOF}), at)
 			k.crash()
 		}
-		if k.at > 0 && k.at != at {
-			k.look()
+		if k.applied > 0 && k.applied != at {
+			k.compareState()
 			if s.rand.IntN(2) == 0 {
-				k.fresh = 0
+				k.restoring = 0
 				k.run(s.length + tail)
 				continue
 			}
@@ -346,41 +347,41 @@ type crashingReader struct{ crash func() }
 
 func (r crashingReader) Read([]byte) (int, error) {
 	r.crash()
-	panic(off{})
+	panic(powerFailure{})
 }
 
-// checkOperations: the disk fails at its first operation, at its second, and so on.
+// checkOperations injects a disk failure at the first operation, then at the second, and so on.
 func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 	if disk().FailAt == nil || s.length > s.options.Commands/rounds {
-		// The last history is longer than the others, and finds no more.
+		// Skip the last, longest history: it is slow, and finds nothing new.
 		return
 	}
 	b, at := s.snapshotOn(disk)
 	for n, failed := 1, true; failed; n++ {
 		k := s.durablePlayer(disk, "a state machine whose disk failed from operation %d on", n)
 		fired := k.disk.FailAt(n)
-		k.life(b, at)
+		k.runWorkload(b, at)
 		failed = fired()
 		k.crash()
-		if k.fresh > 0 {
+		if k.restoring > 0 {
 			k.restoreAgain(b)
 		}
 		k.run(s.length + tail).sync().crash()
-		if k.at != s.length+tail {
+		if k.applied != s.length+tail {
 			failf("%s, and then recovered: it was synced after %d commands, but kept %d",
-				k.name, s.length+tail, k.at)
+				k.name, s.length+tail, k.applied)
 		}
 	}
 }
 
-// life drives a state machine as a member does: it applies commands, syncs it, and restores it from
-// a snapshot. It ends when the state machine reports that its disk has failed, or when all is done.
-func (k *durablePlayer[C, R]) life(b []byte, at int) {
+// runWorkload drives a state machine as a member does: it applies commands, syncs, and restores a snapshot. It returns
+// at the first disk error, or at the end of the history.
+func (k *durablePlayer[C, R]) runWorkload(b []byte, at int) {
 	step := func(end int) error {
-		for k.at < end {
-			n := min(k.s.some(), end-k.at)
-			k.most = max(k.most, k.at+n)
-			if err := k.give(n, k.decode); err != nil {
+		for k.applied < end {
+			n := min(k.s.some(), end-k.applied)
+			k.appliedMax = max(k.appliedMax, k.applied+n)
+			if err := k.tryApply(n, k.decode); err != nil {
 				return err
 			}
 			if k.s.rand.IntN(2) > 0 {
@@ -389,20 +390,20 @@ func (k *durablePlayer[C, R]) life(b []byte, at int) {
 			if err := k.durable.Sync(); err != nil {
 				return err
 			}
-			k.synced = k.at
+			k.synced = k.applied
 		}
 		return nil
 	}
 	restore := func() error {
-		k.fresh = at
+		k.restoring = at
 		if err := k.s.restoreMachine(k.machine, readerOf(b), at); err != nil {
 			return err
 		}
-		k.at = at
+		k.applied = at
 		if err := k.durable.Sync(); err != nil {
 			return err
 		}
-		k.synced, k.most, k.fresh = at, at, 0
+		k.synced, k.appliedMax, k.restoring = at, at, 0
 		return nil
 	}
 	var err error

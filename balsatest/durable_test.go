@@ -16,51 +16,51 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// kept is a table that keeps its state in a file, which it writes anew after each batch. planted says which
-// mistake it makes.
-type kept struct {
+// durableTable is a table that stores its state in a file, which it rewrites after each batch. Its flags select an
+// injected bug.
+type durableTable struct {
 	*table
 	index balsa.Index
 	term  balsa.Term
 	disk  vfs.FS
 
-	planted plantedKept
+	planted bugs
 }
 
-type plantedKept struct {
-	apart    bool // state and applied index are in two files
-	unsynced bool // Sync does nothing
-	early    bool // the index of a command is persisted before its effect
-	homeless bool // a Restore does not adopt the applied index
-	steps    bool // a Restore persists first the applied index, and then the state
-	wiping   bool // a Restore starts with an empty state at the old applied index
-	lazy     bool // Sync does nothing if nothing was applied
-	termless bool // the applied index has no term
-	torn     bool // a file gets its name before its contents are durable
-	deaf     bool // Sync does not pass on the disk's errors
-	born     bool // an empty disk reports an applied index
-	unready  bool // Applied fails
-	cleaning bool // it removes its file when it is closed
+type bugs struct {
+	twoFiles          bool // state and applied index are in two files
+	unsynced          bool // Sync does nothing
+	indexFirst        bool // the index of a command is persisted before its effect
+	restoreKeepsIndex bool // a Restore does not adopt the applied index
+	restoreInSteps    bool // a Restore persists first the applied index, and then the state
+	restoreWipes      bool // a Restore starts with an empty state at the old applied index
+	lazy              bool // Sync does nothing if nothing was applied
+	termless          bool // the applied index has no term
+	torn              bool // a file is renamed before its contents are durable
+	syncHidesErrors   bool // Sync ignores disk errors
+	phantomIndex      bool // an empty disk reports an applied index
+	appliedFails      bool // Applied fails
+	closeRemoves      bool // it removes its file when it is closed
 
 	dirty bool // for lazy: something was applied
 }
 
-// contentsAt is contents with their applied index.
+// contentsAt is a table's contents with its applied index.
 type contentsAt struct {
 	contents
 	Index balsa.Index
 	Term  balsa.Term
 }
 
-func openKept(disk vfs.FS, plant func(*plantedKept)) (*kept, error) {
-	k := &kept{table: newTable(), disk: disk}
+func openTable(disk vfs.FS, plant func(*bugs)) (*durableTable, error) {
+	k := &durableTable{table: newTable(), disk: disk}
 	plant(&k.planted)
 	if err := disk.MkdirAll("kept"); err != nil {
 		return nil, err
 	}
 	var c contentsAt
 	found, err := k.read("kept/state", &c)
-	if found && k.planted.apart {
+	if found && k.planted.twoFiles {
 		var at contentsAt
 		if _, err = k.read("kept/place", &at); err == nil {
 			c.Index, c.Term = at.Index, at.Term
@@ -68,13 +68,13 @@ func openKept(disk vfs.FS, plant func(*plantedKept)) (*kept, error) {
 	}
 	if found {
 		k.values, k.count, k.index, k.term = c.Values, c.Count, c.Index, c.Term
-	} else if k.planted.born {
+	} else if k.planted.phantomIndex {
 		k.index, k.term = 1, 1
 	}
 	return k, err
 }
 
-func (k *kept) read(name string, v any) (found bool, err error) {
+func (k *durableTable) read(name string, v any) (found bool, err error) {
 	f, err := k.disk.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -94,7 +94,7 @@ func (k *kept) read(name string, v any) (found bool, err error) {
 	return true, json.Unmarshal(b, v)
 }
 
-func (k *kept) write(name string, v any) error {
+func (k *durableTable) write(name string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -116,9 +116,9 @@ func (k *kept) write(name string, v any) error {
 	return k.disk.Rename(name+".new", name)
 }
 
-func (k *kept) save() error {
+func (k *durableTable) save() error {
 	c := contentsAt{contents{k.values, k.count}, k.index, k.term}
-	if k.planted.apart {
+	if k.planted.twoFiles {
 		if err := k.write("kept/place", c); err != nil {
 			return err
 		}
@@ -126,8 +126,8 @@ func (k *kept) save() error {
 	return k.write("kept/state", c)
 }
 
-func (k *kept) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
-	if k.planted.early {
+func (k *durableTable) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
+	if k.planted.indexFirst {
 		for e := range batch {
 			k.index, k.term = e.Index, e.Term
 			if err := k.save(); err != nil {
@@ -147,13 +147,13 @@ func (k *kept) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	return k.save()
 }
 
-func (k *kept) Snapshot() (func(io.Writer) error, error) {
+func (k *durableTable) Snapshot() (func(io.Writer) error, error) {
 	c := contentsAt{contents{maps.Clone(k.values), k.count}, k.index, k.term}
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(c) }, nil
 }
 
-func (k *kept) Restore(r io.Reader) error {
-	if k.planted.wiping {
+func (k *durableTable) Restore(r io.Reader) error {
+	if k.planted.restoreWipes {
 		k.values, k.count = map[string]int{}, 0
 		if err := k.save(); err != nil {
 			return err
@@ -163,10 +163,10 @@ func (k *kept) Restore(r io.Reader) error {
 	if err := json.NewDecoder(r).Decode(&c); err != nil {
 		return err
 	}
-	if !k.planted.homeless {
+	if !k.planted.restoreKeepsIndex {
 		k.index, k.term = c.Index, c.Term
 	}
-	if k.planted.steps {
+	if k.planted.restoreInSteps {
 		if err := k.save(); err != nil {
 			return err
 		}
@@ -175,9 +175,9 @@ func (k *kept) Restore(r io.Reader) error {
 	return k.save()
 }
 
-func (k *kept) Applied() (balsa.Index, balsa.Term, error) {
+func (k *durableTable) Applied() (balsa.Index, balsa.Term, error) {
 	switch {
-	case k.planted.unready:
+	case k.planted.appliedFails:
 		return 0, 0, errors.New("no idea")
 	case k.planted.termless:
 		return k.index, 0, nil
@@ -185,13 +185,13 @@ func (k *kept) Applied() (balsa.Index, balsa.Term, error) {
 	return k.index, k.term, nil
 }
 
-func (k *kept) Sync() error {
+func (k *durableTable) Sync() error {
 	p := &k.planted
 	if p.unsynced || p.lazy && !p.dirty {
 		return nil
 	}
 	err := k.disk.SyncDir("kept")
-	if p.deaf {
+	if p.syncHidesErrors {
 		return nil
 	}
 	if p.lazy {
@@ -200,14 +200,14 @@ func (k *kept) Sync() error {
 	return err
 }
 
-func (k *kept) Close() error {
-	if k.planted.cleaning && k.index > 0 {
+func (k *durableTable) Close() error {
+	if k.planted.closeRemoves && k.index > 0 {
 		return k.disk.Remove("kept/state")
 	}
 	return nil
 }
 
-// inMemory returns a disk for Durable. It is in memory, and a crash keeps any part of what was not synced.
+// inMemory returns an in-memory disk for Durable. A crash keeps an arbitrary part of the unsynced writes.
 func inMemory[C, R any](open func(disk vfs.FS) (balsa.StateMachine[C, R], error)) func() Disk[C, R] {
 	seed := uint64(0)
 	return func() Disk[C, R] {
@@ -226,25 +226,27 @@ func inMemory[C, R any](open func(disk vfs.FS) (balsa.StateMachine[C, R], error)
 	}
 }
 
-func keptDisk(plant func(*plantedKept)) func() Disk[order, string] {
-	return inMemory(func(disk vfs.FS) (balsa.StateMachine[order, string], error) { return openKept(disk, plant) })
+func durableTableDisk(plant func(*bugs)) func() Disk[order, string] {
+	return inMemory(func(disk vfs.FS) (balsa.StateMachine[order, string], error) { return openTable(disk, plant) })
 }
 
 func TestDurableSound(t *testing.T) {
-	sound := keptDisk(func(*plantedKept) {})
+	sound := durableTableDisk(func(*bugs) {})
 	o := Options[order, string]{Commands: 100, State: func(m balsa.StateMachine[order, string]) any {
-		return m.(*kept).sum()
+		return m.(*durableTable).sum()
 	}}
 	Durable(t, sound, randomOrder, o)
 	StateMachine(t, createOn(sound), randomOrder, o)
 }
 
 // indexedRestorer is a durable state machine whose snapshots do not have their log index.
-type indexedRestorer struct{ *kept }
+type indexedRestorer struct{ *durableTable }
 
 func (m indexedRestorer) Snapshot() (func(io.Writer) error, error) { return m.table.Snapshot() }
 
-func (m indexedRestorer) Restore(io.Reader) error { return errors.New("nobody says at which place") }
+func (m indexedRestorer) Restore(io.Reader) error {
+	return errors.New("Restore was called instead of RestoreAt")
+}
 
 func (m indexedRestorer) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error {
 	var c contents
@@ -258,7 +260,7 @@ func (m indexedRestorer) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) err
 // TestRestorerAt: a state machine that needs a snapshot's index and term receives them, as in Balsa.
 func TestRestorerAt(t *testing.T) {
 	disk := inMemory(func(disk vfs.FS) (balsa.StateMachine[order, string], error) {
-		k, err := openKept(disk, func(*plantedKept) {})
+		k, err := openTable(disk, func(*bugs) {})
 		return indexedRestorer{k}, err
 	})
 	o := Options[order, string]{Commands: 100}
@@ -270,36 +272,36 @@ func TestRestorerAt(t *testing.T) {
 func TestDurablePlanted(t *testing.T) {
 	for _, test := range []struct {
 		name, check, want string
-		plant             func(p *plantedKept)
+		plant             func(p *bugs)
 	}{
-		{"state and place in two files", "crashes", "Members would diverge", func(p *plantedKept) { p.apart = true }},
-		{"state and place in two files", "operations", "Members would diverge",
-			func(p *plantedKept) { p.apart = true }},
-		{"a Sync that does nothing", "crashes", "was synced after", func(p *plantedKept) { p.unsynced = true }},
-		{"a Sync that does nothing", "syncs", "was synced after", func(p *plantedKept) { p.unsynced = true }},
-		{"a place that is ahead", "crashes in a batch", "Members would diverge",
-			func(p *plantedKept) { p.early = true }},
-		{"a Restore without the place", "restored", "was synced, but reports",
-			func(p *plantedKept) { p.homeless = true }},
-		{"a Restore in steps", "operations", "Members would diverge", func(p *plantedKept) { p.steps = true }},
+		{"state and index in two files", "crashes", "Members would diverge", func(p *bugs) { p.twoFiles = true }},
+		{"state and index in two files", "operations", "Members would diverge",
+			func(p *bugs) { p.twoFiles = true }},
+		{"a Sync that does nothing", "crashes", "was synced after", func(p *bugs) { p.unsynced = true }},
+		{"a Sync that does nothing", "syncs", "was synced after", func(p *bugs) { p.unsynced = true }},
+		{"an applied index that is ahead", "crashes in a batch", "Members would diverge",
+			func(p *bugs) { p.indexFirst = true }},
+		{"a Restore without the applied index", "restored", "was synced, but reports",
+			func(p *bugs) { p.restoreKeepsIndex = true }},
+		{"a Restore in steps", "operations", "Members would diverge", func(p *bugs) { p.restoreInSteps = true }},
 		{"a Sync that does not sync a Restore", "restored", "was synced, but reports",
-			func(p *plantedKept) { p.lazy = true }},
-		{"a place without a term", "crashes", "was never given that entry", func(p *plantedKept) { p.termless = true }},
-		{"a file that is torn", "crashes", "cannot be opened", func(p *plantedKept) { p.torn = true }},
-		{"a Sync that hears nothing", "operations", "was synced after", func(p *plantedKept) { p.deaf = true }},
-		{"a place on an empty disk", "crashes", "was never given that entry", func(p *plantedKept) { p.born = true }},
-		{"a Close that loses something", "crashes", "was synced after", func(p *plantedKept) { p.cleaning = true }},
-		{"a Restore that begins with nothing", "crashes in a restore", "Members would diverge",
-			func(p *plantedKept) { p.wiping = true }},
-		{"no place", "crashes", "Applied: no idea", func(p *plantedKept) { p.unready = true }},
+			func(p *bugs) { p.lazy = true }},
+		{"an index without a term", "crashes", "was never given that entry", func(p *bugs) { p.termless = true }},
+		{"a file that is torn", "crashes", "cannot be opened", func(p *bugs) { p.torn = true }},
+		{"a Sync that hides errors", "operations", "was synced after", func(p *bugs) { p.syncHidesErrors = true }},
+		{"an index on an empty disk", "crashes", "was never given that entry", func(p *bugs) { p.phantomIndex = true }},
+		{"a Close that loses something", "crashes", "was synced after", func(p *bugs) { p.closeRemoves = true }},
+		{"a Restore that first wipes the state", "crashes in a restore", "Members would diverge",
+			func(p *bugs) { p.restoreWipes = true }},
+		{"Applied fails", "crashes", "Applied: no idea", func(p *bugs) { p.appliedFails = true }},
 	} {
 		t.Run(test.name+", "+test.check, func(t *testing.T) {
-			expectDurableFailure(t, test.check, test.want, keptDisk(test.plant), Options[order, string]{})
+			expectDurableFailure(t, test.check, test.want, durableTableDisk(test.plant), Options[order, string]{})
 		})
 	}
 }
 
-// TestDurableMistaken: a state machine without the methods of balsa.Durable fails, and is not tested for less.
+// TestDurableMistaken: a state machine that does not implement balsa.Durable fails the test, instead of being skipped.
 func TestDurableMistaken(t *testing.T) {
 	disk := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return newTable(), nil })
 	expectDurableFailure(t, "crashes", "does not implement balsa.Durable", disk, Options[order, string]{})
@@ -311,7 +313,7 @@ func expectDurableFailure(t *testing.T, name, want string, disk func() Disk[orde
 	t.Helper()
 	for _, c := range durableChecks(disk) {
 		if c.name == name {
-			if err := try(c, createOn(disk), randomOrder, o); err == nil || !strings.Contains(err.Error(), want) {
+			if err := runCheck(c, createOn(disk), randomOrder, o); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s finds: %v\nwant: %s", name, err, want)
 			}
 			return

@@ -18,11 +18,12 @@ import (
 // sum adds up numbers, and keeps the sum in a file, with its applied index.
 type sum struct {
 	disk vfs.FS
-	kept keptSum
+	kept storedSum
 }
 
-// keptSum is the file, and the snapshots. Sum and index are in one file, so that no crash comes between them.
-type keptSum struct {
+// storedSum is the format of the file and of snapshots. The sum and the index share one file, so they change
+// atomically.
+type storedSum struct {
 	Sum   int
 	Index balsa.Index
 	Term  balsa.Term
@@ -48,14 +49,14 @@ func openSum(disk vfs.FS) (*sum, error) {
 
 func (s *sum) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 	for e := range batch {
-		s.kept = keptSum{Sum: s.kept.Sum + e.Command, Index: e.Index, Term: e.Term}
+		s.kept = storedSum{Sum: s.kept.Sum + e.Command, Index: e.Index, Term: e.Term}
 		e.Reply(s.kept.Sum)
 	}
 	return s.save()
 }
 
-// save replaces the file by a new one. The new contents are durable before the file gets the name. The name itself
-// need not be durable yet.
+// save atomically replaces the file. The new contents are synced before the rename. The rename itself need not be
+// durable yet.
 func (s *sum) save() error {
 	b, err := json.Marshal(s.kept)
 	if err != nil {
@@ -95,9 +96,8 @@ func (s *sum) Restore(r io.Reader) error {
 
 var _ balsa.Durable = (*sum)(nil)
 
-// sumDisk returns a disk in memory. A state machine on files of the operating system can copy its directory when it is
-// to crash: that is as if its process had been killed. Storage engines often have a file system of their own that can
-// lose power.
+// sumDisk returns an in-memory disk. For a state machine on real files, Crash can copy the directory, which simulates a
+// killed process. Storage engines often have a test file system that can simulate a power failure.
 func sumDisk() balsatest.Disk[int, int] {
 	disk := memfs.New()
 	r := rand.New(rand.NewPCG(1, 2))

@@ -11,39 +11,39 @@ import (
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
-// stock counts what is in a warehouse.
+// stock counts the articles in a warehouse.
 type stock struct{ pieces map[string]int }
 
-// movement is a command: a number of pieces come in, or leave.
+// movement is a command that adds or removes pieces of an article.
 type movement struct {
 	Article string
 	Pieces  int
 }
 
-// answer is the result of a movement. A command that is rejected is a result like any other, not an error of Apply.
-type answer struct {
+// result is the reply to a movement. A rejected command is an ordinary result, not an error of Apply.
+type result struct {
 	Left    int
 	Refused string
 }
 
 func newStock() *stock { return &stock{pieces: map[string]int{}} }
 
-func (s *stock) Apply(batch iter.Seq[balsa.Entry[movement, answer]]) error {
+func (s *stock) Apply(batch iter.Seq[balsa.Entry[movement, result]]) error {
 	for e := range batch {
 		m := e.Command
 		left := s.pieces[m.Article] + m.Pieces
 		if left < 0 {
-			e.Reply(answer{Left: s.pieces[m.Article], Refused: "there are not so many"})
+			e.Reply(result{Left: s.pieces[m.Article], Refused: "insufficient stock"})
 			continue
 		}
 		s.pieces[m.Article] = left
-		e.Reply(answer{Left: left})
+		e.Reply(result{Left: left})
 	}
 	return nil
 }
 
 func (s *stock) Snapshot() (func(io.Writer) error, error) {
-	b, err := json.Marshal(s.pieces) // now, not when the function is called: by then there may be other pieces
+	b, err := json.Marshal(s.pieces) // capture the state now: Apply continues while the snapshot is written
 	return func(w io.Writer) error {
 		_, err := w.Write(b)
 		return err
@@ -51,7 +51,7 @@ func (s *stock) Snapshot() (func(io.Writer) error, error) {
 }
 
 func (s *stock) Restore(r io.Reader) error {
-	pieces := map[string]int{} // a new map: what is not in the snapshot must be gone
+	pieces := map[string]int{} // a new map, so that none of the old state remains
 	err := json.NewDecoder(r).Decode(&pieces)
 	s.pieces = pieces
 	return err
@@ -61,11 +61,11 @@ func (s *stock) Restore(r io.Reader) error {
 func ExampleStateMachine() {
 	_ = func(t *testing.T) {
 		balsatest.StateMachine(t,
-			func() balsa.StateMachine[movement, answer] { return newStock() },
+			func() balsa.StateMachine[movement, result] { return newStock() },
 			func(r *rand.Rand) movement {
 				articles := []string{"log", "rope", "sail"}
 				return movement{Article: articles[r.IntN(len(articles))], Pieces: r.IntN(20) - 10}
 			},
-			balsatest.Options[movement, answer]{SameBytes: true}) // JSON sorts the keys of maps
+			balsatest.Options[movement, result]{SameBytes: true}) // JSON sorts the keys of maps
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestExamples: what the examples show passes.
+// TestExamples runs the checks that the examples show.
 func TestExamples(t *testing.T) {
 	t.Run("stock", func(t *testing.T) {
-		balsatest.StateMachine(t, func() balsa.StateMachine[movement, answer] { return newStock() },
+		balsatest.StateMachine(t, func() balsa.StateMachine[movement, result] { return newStock() },
 			func(r *rand.Rand) movement { return movement{string(rune('a' + r.IntN(3))), r.IntN(20) - 10} },
-			balsatest.Options[movement, answer]{SameBytes: true})
+			balsatest.Options[movement, result]{SameBytes: true})
 	})
 	number := func(r *rand.Rand) int { return r.IntN(100) }
 	t.Run("sum", func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// order is a command of the tables.
+// order is a command to a table.
 type order struct {
 	Op    string
 	Key   string
@@ -25,10 +25,10 @@ func randomOrder(r *rand.Rand) order {
 	return order{ops[r.IntN(len(ops))], string(rune('a' + r.IntN(8))), r.IntN(100)}
 }
 
-// table is a state machine that follows the contract. Those in planted_test.go change one thing about it.
+// table is a state machine that meets the contract. The variants in planted_test.go each add one bug.
 type table struct {
 	values map[string]int
-	count  int // of all orders
+	count  int // commands applied
 }
 
 func newTable() *table { return &table{values: map[string]int{}} }
@@ -67,7 +67,7 @@ func (t *table) sum() string {
 	return fmt.Sprint(sum, " after ", t.count)
 }
 
-// contents is the form that a table has in its snapshots.
+// contents is a table's snapshot format.
 type contents struct {
 	Values map[string]int
 	Count  int
@@ -123,7 +123,7 @@ func (p *planted) Restore(r io.Reader) error {
 	return p.table.Restore(r)
 }
 
-// texts is a state machine whose commands are bytes, and which keeps them.
+// texts is a state machine that retains its []byte commands.
 type texts struct {
 	all   [][]byte
 	apply func(b []byte) // may be nil

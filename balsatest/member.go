@@ -18,19 +18,19 @@ import (
 type Member[M balsa.StateMachine[C, R], C, R any] struct {
 	ID balsa.NodeID
 
-	cluster *Cluster[M, C, R]
-	disk    *memfs.FS
-	host    *memnet.Host
-	logs    *slog.LevelVar // of the newest start
-	state   state
-	cut     bool
+	cluster     *Cluster[M, C, R]
+	disk        *memfs.FS
+	host        *memnet.Host
+	logs        *slog.LevelVar // for the logger of the latest start
+	state       state
+	partitioned bool
 
-	mu      sync.Mutex // guards what follows against other goroutines of the test; its own one alone changes it
+	mu      sync.Mutex // guards the fields below; only the test's goroutine writes them
 	node    *balsa.Node[C, R]
 	machine M
 }
 
-// state is what has become of a member.
+// state is a member's lifecycle state, as failure messages print it.
 type state string
 
 const (
@@ -75,7 +75,7 @@ func (m *Member[M, C, R]) Start() {
 	}
 	node, err := balsa.Open(context.Background(), config, machine)
 	if err != nil {
-		end(machine)
+		closeMachine(machine)
 		m.cluster.t.Fatalf("balsatest: member %d cannot be started: %v", m.ID, err)
 	}
 	m.mu.Lock()
@@ -83,16 +83,16 @@ func (m *Member[M, C, R]) Start() {
 	m.machine, m.node, m.state = machine, node, running
 }
 
-// noLine is a level that no line has.
-const noLine = slog.Level(1 << 20)
+// levelOff is above all log levels, so it disables logging.
+const levelOff = slog.Level(1 << 20)
 
-// logger returns a logger whose lines belong to the test. They are shown if it fails, or with go test -v.
+// logger returns a logger that writes to the test's output, which is shown on failure or with go test -v.
 func (m *Member[M, C, R]) logger() *slog.Logger {
 	m.logs = new(slog.LevelVar)
 	return slog.New(slog.NewTextHandler(m.cluster.t.Output(), &slog.HandlerOptions{Level: m.logs})).With("member", m.ID)
 }
 
-// config returns the member's Config. Its times are short for tests without a bubble.
+// config returns the member's Config. Its timeouts are short, for tests that run on the real clock.
 func (m *Member[M, C, R]) config() balsa.Config {
 	c := balsa.Config{
 		Dir: "balsa", ID: m.ID, FS: m.disk, Network: m.host, Logger: m.logger(),
@@ -114,7 +114,7 @@ func (m *Member[M, C, R]) Stop() {
 		return
 	}
 	m.state = stopped
-	if err := m.end(m.node.Close); err != nil {
+	if err := m.shutdown(m.node.Close); err != nil {
 		m.cluster.t.Errorf("balsatest: member %d cannot be stopped: %v", m.ID, err)
 	}
 }
@@ -125,17 +125,19 @@ func (m *Member[M, C, R]) Kill() {
 		return
 	}
 	m.state = killed
-	m.logs.Set(noLine)
-	m.host.Crash() // first, so that nobody hears of what is lost
+	m.logs.Set(levelOff)
+	m.host.Crash() // first, so that no peer learns of writes that are about to be lost
 	m.disk = m.disk.Crash(memfs.CrashConfig{})
-	m.end(m.node.Abort) // whatever it says of its disk
+	m.shutdown(m.node.Abort) // errors from the crashed disk are expected
 }
 
-// end stops the node, and then closes the state machine.
-func (m *Member[M, C, R]) end(node func() error) error { return errors.Join(node(), end(m.machine)) }
+// shutdown stops the node, and then closes the state machine.
+func (m *Member[M, C, R]) shutdown(stopNode func() error) error {
+	return errors.Join(stopNode(), closeMachine(m.machine))
+}
 
-// end closes a state machine if it is an io.Closer.
-func end(machine any) error {
+// closeMachine closes a state machine if it is an io.Closer.
+func closeMachine(machine any) error {
 	if c, ok := machine.(io.Closer); ok {
 		return c.Close()
 	}
@@ -149,9 +151,9 @@ func (m *Member[M, C, R]) CutOff() { m.link(memnet.Link{Down: true}) }
 func (m *Member[M, C, R]) Heal() { m.link(memnet.Link{}) }
 
 func (m *Member[M, C, R]) link(l memnet.Link) {
-	m.cut = l.Down
+	m.partitioned = l.Down
 	for _, other := range m.cluster.members {
-		if other != m && !(other.cut && !l.Down) {
+		if other != m && !(other.partitioned && !l.Down) {
 			m.cluster.Network.BothWays(m.name(), other.name(), l)
 		}
 	}
@@ -160,7 +162,7 @@ func (m *Member[M, C, R]) link(l memnet.Link) {
 // Propose proposes a command, and returns its result once this member has applied it. It fails the test on a timeout.
 func (m *Member[M, C, R]) Propose(command C) R {
 	m.cluster.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), clusterPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clusterTimeout)
 	defer cancel()
 	r, err := m.node.Propose(ctx, command)
 	if err != nil {
@@ -170,7 +172,7 @@ func (m *Member[M, C, R]) Propose(command C) R {
 	return r.Value
 }
 
-// describe says what the member does.
+// describe returns the member's status, for failure messages.
 func (m *Member[M, C, R]) describe() string {
 	if m.state != running {
 		return string(m.state)
@@ -186,7 +188,7 @@ func (m *Member[M, C, R]) describe() string {
 		text += fmt.Sprintf("follows member %d, ", s.Leader)
 	}
 	text += fmt.Sprintf("has applied %d of its %d entries", s.AppliedIndex, s.LastIndex)
-	if m.cut {
+	if m.partitioned {
 		text += ", and is partitioned"
 	}
 	return text

@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestSound: state machines that follow the contract pass, also those of unusual types.
+// TestSound: state machines that meet the contract pass, including those with unusual types.
 func TestSound(t *testing.T) {
 	StateMachine(t, func() balsa.StateMachine[order, string] { return newTable() }, randomOrder, Options[order, string]{
 		SameBytes: true,
@@ -42,8 +42,8 @@ func TestSound(t *testing.T) {
 		StateMachine(t, func() balsa.StateMachine[order, string] {
 			return &planted{table: newTable(), apply: func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
-					if answer := t.applyCommand(e.Command); e.Command.Op != "delete" {
-						e.Reply(answer)
+					if result := t.applyCommand(e.Command); e.Command.Op != "delete" {
+						e.Reply(result)
 					}
 				}
 				return nil
@@ -57,14 +57,14 @@ func TestSound(t *testing.T) {
 	})
 }
 
-// expectFailure runs the one check that must find the planted mistake.
+// expectFailure runs the one check that must detect the planted bug.
 func expectFailure[C, R any](t *testing.T, name, want string, create func() balsa.StateMachine[C, R],
 	command func(*rand.Rand) C, o Options[C, R]) {
 	t.Helper()
 	o.Commands = cmpOr(o.Commands, 100)
 	for _, c := range checks[C, R]() {
 		if c.name == name {
-			err := try(c, create, command, o)
+			err := runCheck(c, create, command, o)
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s finds: %v\nwant: %s", name, err, want)
 			}
@@ -81,7 +81,7 @@ func cmpOr(a, b int) int {
 	return b
 }
 
-// process is shared by mistake by all state machines of one process.
+// process is a global that all state machines share, as a planted bug.
 var process int
 
 // mapOrder returns a deterministic substitute for iteration over a map. As with a map of two keys, which is the hardest
@@ -125,7 +125,7 @@ func TestPlanted(t *testing.T) {
 		want  string
 		plant func(p *planted)
 	}{
-		{"the order of a map in an answer", "batches", "Members would diverge", func(p *planted) {
+		{"map order in a reply", "batches", "Members would diverge", func(p *planted) {
 			p.applyCommand = func(t *table, o order) string {
 				if o.Op != "keys" {
 					return t.applyCommand(o)
@@ -133,13 +133,13 @@ func TestPlanted(t *testing.T) {
 				return fmt.Sprint(keysOf(t.values))
 			}
 		}},
-		{"the clock in an answer", "batches", "Members would diverge", func(p *planted) {
+		{"the clock in a reply", "batches", "Members would diverge", func(p *planted) {
 			p.applyCommand = func(t *table, o order) string {
 				time.Sleep(time.Microsecond) // or synctest's clock would not advance
 				return fmt.Sprint(t.applyCommand(o), time.Now().UnixNano())
 			}
 		}},
-		{"an address in an answer", "batches", "Members would diverge", func(p *planted) {
+		{"an address in a reply", "batches", "Members would diverge", func(p *planted) {
 			p.applyCommand = func(t *table, o order) string { return fmt.Sprintf("%s %p", t.applyCommand(o), t) }
 		}},
 		{"something that the machines of a process share", "batches", "Members would diverge", func(p *planted) {
@@ -162,21 +162,21 @@ func TestPlanted(t *testing.T) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				first := true
 				for e := range batch {
-					if answer := t.applyCommand(e.Command); first {
-						e.Reply(answer)
+					if result := t.applyCommand(e.Command); first {
+						e.Reply(result)
 					}
 					first = false
 				}
 				return nil
 			}
 		}},
-		{"answers that come too late", "answers", "was called after Apply had returned", func(p *planted) {
+		{"late replies", "answers", "was called after Apply had returned", func(p *planted) {
 			later := func() {}
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
 					later()
-					answer := t.applyCommand(e.Command)
-					later = func() { e.Reply(answer) }
+					result := t.applyCommand(e.Command)
+					later = func() { e.Reply(result) }
 				}
 				return nil
 			}
@@ -195,7 +195,7 @@ func TestPlanted(t *testing.T) {
 		{"a batch that is not read", "answers", "returned from its batch of", func(p *planted) {
 			p.apply = func(*table, iter.Seq[balsa.Entry[order, string]]) error { return nil }
 		}},
-		{"an error for a command that is refused", "answers", "An error stops the member", func(p *planted) {
+		{"an error for a rejected command", "answers", "An error stops the member", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
 					if _, ok := t.values[e.Command.Key]; e.Command.Op == "delete" && !ok {
@@ -325,7 +325,7 @@ func TestPlanted(t *testing.T) {
 		}},
 		{"a Restore that adds to what is there", "restores", "Members would diverge", func(p *planted) {
 			p.restore = func(t *table, r io.Reader) error {
-				c := contents{Values: t.values} // JSON adds to the map that it finds
+				c := contents{Values: t.values} // JSON decodes into the existing map
 				err := json.NewDecoder(r).Decode(&c)
 				t.values, t.count = c.Values, c.Count
 				return err
@@ -435,7 +435,7 @@ func readLines(t *table, r io.Reader, careless bool) error {
 	return lines.Err()
 }
 
-// TestLinesAreSound: writeLines and readLines are no mistake by themselves. The mistakes are planted beside them.
+// TestLinesAreSound: writeLines and readLines pass by themselves, so only the bugs planted next to them fail.
 func TestLinesAreSound(t *testing.T) {
 	StateMachine(t, func() balsa.StateMachine[order, string] {
 		return &planted{table: newTable(), snapshot: writeLines,
@@ -470,7 +470,7 @@ func TestPlantedOptions(t *testing.T) {
 			return p
 		}
 	}
-	unseen := create(func(p *planted) { // what it does not restore shows in no result
+	unseen := create(func(p *planted) { // no result reveals the state that it fails to restore
 		p.applyCommand = func(t *table, o order) string { t.applyCommand(o); return "done" }
 		p.snapshot = func(t *table) (func(io.Writer) error, error) {
 			c := contents{Values: maps.Clone(t.values)}
@@ -503,7 +503,7 @@ func TestPlantedOptions(t *testing.T) {
 	expectFailure(t, "batches", "Members would diverge", create(func(*planted) {}), randomOrder, never)
 }
 
-// The encodings of these commands are wrong, each in its own way.
+// Each of these commands has a different encoding bug.
 type (
 	hidden    struct{ Key, amount string } // JSON does not see amount
 	forgetful struct{ Key, Amount string }
@@ -538,7 +538,7 @@ func (c *picky) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// TestPlantedEncodings: these mistakes lose something of a command between Propose and Apply.
+// TestPlantedEncodings: the checks detect encodings that lose part of a command between Propose and Apply.
 func TestPlantedEncodings(t *testing.T) {
 	number := func(r *rand.Rand) string { return strconv.Itoa(r.IntN(20)) }
 	plantedEncoding(t, "hidden.amount would be lost", func(r *rand.Rand) hidden { return hidden{"k", number(r)} })
@@ -566,8 +566,8 @@ type closing struct {
 
 func (c closing) Close() error { *c.open--; return nil }
 
-// TestCloseThatHangs: a state machine whose lock is held for ever fails the test, and its Close does not keep the test
-// from its end. So it is with a database whose read transaction stays open.
+// TestCloseThatHangs: a state machine that never releases its lock fails the test, and its blocked Close does not hang
+// the test. A database with a leaked read transaction behaves this way.
 func TestCloseThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expectFailure(t, "snapshots", "set Options.InitialMmapSize", func() balsa.StateMachine[order, string] {
@@ -576,7 +576,7 @@ func TestCloseThatHangs(t *testing.T) {
 	})
 }
 
-// locked is a table that nobody can change or close from Snapshot on until its function has ended.
+// locked is a table whose Apply and Close block from Snapshot until the write function returns.
 type locked struct {
 	*table
 	mu mutex
@@ -603,7 +603,7 @@ func (l *locked) Close() error {
 	return nil
 }
 
-// TestLateDifference: what differs is shown, also at the end of a long value.
+// TestLateDifference: the failure message shows a difference even at the end of a long value.
 func TestLateDifference(t *testing.T) {
 	long := strings.Repeat("x", 10*shownMax)
 	for _, test := range []struct{ a, b, showsA, showsB any }{
@@ -624,7 +624,7 @@ func TestClose(t *testing.T) {
 	open, made := 0, 0
 	for _, c := range checks[order, string]() {
 		for _, equal := range []bool{true, false} {
-			try(c, func() balsa.StateMachine[order, string] {
+			runCheck(c, func() balsa.StateMachine[order, string] {
 				open++
 				made++
 				return closing{newTable(), &open}

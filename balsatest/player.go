@@ -13,17 +13,17 @@ import (
 
 // player applies the history to a state machine, and compares its results and state with those of the others.
 type player[C, R any] struct {
-	s       *subject[C, R]
-	name    string
-	machine balsa.StateMachine[C, R]
-	at      int     // entries that the state machine has applied
-	given   []given // commands that the state machine received, and may still reference
+	s         *subject[C, R]
+	name      string
+	machine   balsa.StateMachine[C, R]
+	applied   int                // entries that the state machine has applied
+	delivered []deliveredCommand // commands that the state machine received, and may still reference
 
 	late atomic.Pointer[int] // the first entry whose Reply was called after Apply had returned
 }
 
-// given is the bytes of a command that a state machine was given.
-type given struct {
+// deliveredCommand is the encoded form of a command that was passed to a state machine.
+type deliveredCommand struct {
 	entry int
 	data  []byte
 }
@@ -36,10 +36,10 @@ func (s *subject[C, R]) player(format string, args ...any) *player[C, R] {
 	return &player[C, R]{s: s, name: fmt.Sprintf(format, args...), machine: m}
 }
 
-// to applies the history up to an entry. size chooses the sizes of the batches.
-func (p *player[C, R]) to(end int, size func() int) *player[C, R] {
-	for p.at < end {
-		p.apply(min(size(), end-p.at))
+// applyTo applies the history up to entry end. size chooses the size of each batch.
+func (p *player[C, R]) applyTo(end int, size func() int) *player[C, R] {
+	for p.applied < end {
+		p.apply(min(size(), end-p.applied))
 	}
 	return p
 }
@@ -51,27 +51,26 @@ func (s *subject[C, R]) some() int { return 1 + s.rand.IntN(12) }
 
 func (s *subject[C, R]) all() int { return s.length + tail }
 
-// end applies the rest of the history and the commands after it, and checks the state one last
-// time.
-func (p *player[C, R]) end() {
-	p.to(p.s.length+tail, p.s.some)
-	p.checkGiven()
+// finish applies the rest of the history and its tail, and checks that no command was modified.
+func (p *player[C, R]) finish() {
+	p.applyTo(p.s.length+tail, p.s.some)
+	p.checkUnmodified()
 }
 
-// apply gives the state machine a batch of the next n entries.
+// apply applies the next n entries as one batch, and fails the check on an error.
 func (p *player[C, R]) apply(n int) {
-	if err := p.give(n, p.decode); err != nil {
+	if err := p.tryApply(n, p.decode); err != nil {
 		failf("%s: Apply of commands %d to %d: %v\nAn error stops the member. To reject a command, reply with a "+
 			"value of R.",
-			p.name, p.at, p.at+n-1, err)
+			p.name, p.applied, p.applied+n-1, err)
 	}
 }
 
-// decode returns the command of entry i, as the state machine gets it from the log.
+// decode returns the command of entry i, decoded from its bytes in the log.
 func (p *player[C, R]) decode(i int) C {
-	g := given{entry: i, data: bytes.Clone(p.s.entry(i).data)}
+	g := deliveredCommand{entry: i, data: bytes.Clone(p.s.entry(i).data)}
 	g.data = g.data[:len(g.data):len(g.data)]
-	p.given = append(p.given, g)
+	p.delivered = append(p.delivered, g)
 	c, err := p.s.codec.Decode(g.data)
 	if err != nil {
 		failf("command %d cannot be decoded: %v\nEvery member would stop at it, at every start.", i, err)
@@ -79,22 +78,22 @@ func (p *player[C, R]) decode(i int) C {
 	return c
 }
 
-// give gives the state machine the next n entries. command returns their commands. The error is that of Apply.
-func (p *player[C, R]) give(n int, command func(i int) C) error {
-	from := p.at
+// tryApply applies the next n entries as one batch, and returns the error of Apply. command supplies their commands.
+func (p *player[C, R]) tryApply(n int, command func(i int) C) error {
+	from := p.applied
 	b := batch[C, R]{p: p, from: from, values: make([]R, n), digests: make([]balsa.Digest, n), command: command}
 	err := p.machine.Apply(b.each)
-	// A reply that comes too late waits for the lock, and is reported after a later batch.
+	// A late Reply blocks on the lock, and is reported after a later batch.
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.over = true
+	b.returned = true
 	switch {
 	case err != nil:
 		return err
 	case b.next < n:
 		failf("%s: Apply returned from its batch of %d commands before %s", p.name, n, p.s.describe(from+b.next))
 	}
-	p.at += n
+	p.applied += n
 	if late := p.late.Load(); late != nil {
 		failf("%s: Reply to %s was called after Apply had returned\nIts caller gets the zero %T.",
 			p.name, p.s.describe(*late), *new(R))
@@ -103,21 +102,21 @@ func (p *player[C, R]) give(n int, command func(i int) C) error {
 		p.compareResult(from+k, b.values[k], n)
 		p.compareDigest(from+k, b.digests[k], n)
 	}
-	p.look()
+	p.compareState()
 	return nil
 }
 
-// batch is some entries, as a state machine sees them.
+// batch is the entries of one Apply call, and the results that they receive.
 type batch[C, R any] struct {
 	p       *player[C, R]
 	from    int
 	command func(i int) C
-	next    int // the next one to give, counted from the batch's first
+	next    int // the next entry to yield, relative to from
 	digests []balsa.Digest
 
-	mu     sync.Mutex
-	values []R
-	over   bool
+	mu       sync.Mutex
+	values   []R
+	returned bool
 }
 
 func (b *batch[C, R]) each(yield func(balsa.Entry[C, R]) bool) {
@@ -135,19 +134,19 @@ func (b *batch[C, R]) each(yield func(balsa.Entry[C, R]) bool) {
 func (b *batch[C, R]) reply(k int, r R) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.over {
+	if b.returned {
 		b.p.late.CompareAndSwap(nil, new(b.from+k))
 		return
 	}
 	b.values[k] = r
 }
 
-// compareResult compares the result of entry i with that of another state machine, if there is one.
+// compareResult compares the result of entry i with the first one recorded for it, or records it.
 func (p *player[C, R]) compareResult(i int, r R, n int) {
 	by := fmt.Sprintf("%s, in a batch of %d", p.name, n)
 	first, ok := p.s.results[i]
 	if !ok {
-		p.s.results[i] = seen[R]{r, by}
+		p.s.results[i] = observed[R]{r, by}
 	} else if !p.s.options.Equal(first.value, r) {
 		was, is := showBoth(first.value, r)
 		failf("%s gets the reply %s from %s,\nand %s from %s\nMembers would diverge.",
@@ -162,33 +161,33 @@ func (p *player[C, R]) compareDigest(i int, d balsa.Digest, n int) {
 	}
 	first, ok := p.s.digests[i]
 	if !ok {
-		p.s.digests[i] = seen[balsa.Digest]{d, fmt.Sprintf("%s, in a batch of %d", p.name, n)}
+		p.s.digests[i] = observed[balsa.Digest]{d, fmt.Sprintf("%s, in a batch of %d", p.name, n)}
 	} else if first.value != d {
 		failf("%s gets the digest %+v from %s,\nand %+v from %s, in a batch of %d\nA member would stop as diverged.",
 			p.s.describe(i), first.value, first.by, d, p.name, n)
 	}
 }
 
-// look compares the state with that of another state machine after the same entry. Without Options.State there is
-// nothing to compare.
-func (p *player[C, R]) look() {
+// compareState compares the state with that of another state machine after the same entry. It does nothing without
+// Options.State.
+func (p *player[C, R]) compareState() {
 	if p.s.options.State == nil {
 		return
 	}
 	state := p.s.options.State(p.machine)
-	first, ok := p.s.states[p.at]
+	first, ok := p.s.states[p.applied]
 	if !ok {
-		p.s.states[p.at] = seen[any]{state, p.name}
+		p.s.states[p.applied] = observed[any]{state, p.name}
 	} else if !reflect.DeepEqual(first.value, state) {
 		was, is := showBoth(first.value, state)
 		failf("after %d commands the state is %s of %s,\nand %s of %s\nMembers would diverge.",
-			p.at, was, first.by, is, p.name)
+			p.applied, was, first.by, is, p.name)
 	}
 }
 
-// checkGiven checks that the state machine has not changed the commands that it was given.
-func (p *player[C, R]) checkGiven() {
-	for _, g := range p.given {
+// checkUnmodified checks that the state machine has not modified the commands that it received.
+func (p *player[C, R]) checkUnmodified() {
+	for _, g := range p.delivered {
 		if want := p.s.entry(g.entry).data; !bytes.Equal(g.data, want) {
 			failf("%s has changed the bytes of %s, from %q to %q\nThey belong to the log, and may still be sent to "+
 				"other members.",
@@ -197,11 +196,11 @@ func (p *player[C, R]) checkGiven() {
 	}
 }
 
-// pin takes a snapshot. The function that it returns writes it once.
+// pin calls Snapshot, and returns its write function, which must be called once.
 func (p *player[C, R]) pin() func(io.Writer) error {
 	write, err := p.machine.Snapshot()
 	if err != nil {
-		failf("%s: Snapshot after %d commands: %v", p.name, p.at, err)
+		failf("%s: Snapshot after %d commands: %v", p.name, p.applied, err)
 	}
 	return write
 }
@@ -210,21 +209,20 @@ func (p *player[C, R]) pin() func(io.Writer) error {
 func (p *player[C, R]) snapshot() []byte {
 	var b bytes.Buffer
 	if err := p.pin()(&b); err != nil {
-		failf("%s: the snapshot after %d commands cannot be written: %v", p.name, p.at, err)
+		failf("%s: the snapshot after %d commands cannot be written: %v", p.name, p.applied, err)
 	}
-	p.compareBytes(p.at, b.Bytes())
+	p.compareBytes(p.applied, b.Bytes())
 	return b.Bytes()
 }
 
-// compareBytes compares a snapshot after at commands with another one of the same state, if Options.SameBytes asks
-// for it.
+// compareBytes compares a snapshot after at commands with the first one of the same state, if Options.SameBytes is set.
 func (p *player[C, R]) compareBytes(at int, b []byte) {
 	if !p.s.options.SameBytes {
 		return
 	}
 	first, ok := p.s.written[at]
 	if !ok {
-		p.s.written[at] = seen[[]byte]{bytes.Clone(b), p.name}
+		p.s.written[at] = observed[[]byte]{bytes.Clone(b), p.name}
 	} else if !bytes.Equal(first.value, b) {
 		was, is := showBoth(first.value, b)
 		failf("after %d commands the snapshot of %s is\n%s,\nand that of %s\n%s", at, first.by, was, p.name, is)
@@ -236,8 +234,8 @@ func (p *player[C, R]) restore(r io.Reader, at int) *player[C, R] {
 	if err := p.s.restoreMachine(p.machine, r, at); err != nil {
 		failf("%s: Restore of the snapshot after %d commands: %v", p.name, at, err)
 	}
-	p.at = at
-	p.look()
+	p.applied = at
+	p.compareState()
 	return p
 }
 
@@ -248,7 +246,7 @@ func (s *subject[C, R]) restoreMachine(m balsa.StateMachine[C, R], r io.Reader, 
 	if !ok {
 		return m.Restore(r)
 	}
-	var last logged
+	var last logEntry
 	if at > 0 {
 		last = *s.entry(at - 1)
 	}

@@ -12,17 +12,17 @@ import (
 // up to 7 times in 8, so a single comparison often misses a snapshot that is written in map order.
 const sameBytesSamples = 32
 
-// checkSnapshots: a snapshot is the whole state at the moment when it was taken, whatever is applied
-// before and while it is written. Taking it does not change the state machine.
+// checkSnapshots checks that a snapshot holds the complete state at the time it was taken, whatever is applied before
+// and while it is written. Taking it must not change the state machine.
 func (s *subject[C, R]) checkSnapshots(uint64) {
-	s.player("a state machine that never takes a snapshot").to(s.length, one).end()
+	s.player("a state machine that never takes a snapshot").applyTo(s.length, one).finish()
 	for _, at := range []int{0, s.position(), s.position(), s.length} {
 		p := s.player("a state machine that keeps applying while its snapshot after %d commands is written",
-			at).to(at, s.some)
+			at).applyTo(at, s.some)
 		write := p.pin()
-		p.whileWritten(func() { p.to(min(at+s.some(), s.length), s.some) })
-		b := p.writeAndGoOn(write)
-		p.end()
+		p.duringSnapshot(func() { p.applyTo(min(at+s.some(), s.length), s.some) })
+		b := p.writeInterleaved(write)
+		p.finish()
 		p.compareBytes(at, b)
 
 		const whileWritten = "a state machine restored from a snapshot after %d commands, written concurrently " +
@@ -34,33 +34,33 @@ func (s *subject[C, R]) checkSnapshots(uint64) {
 				restored.snapshot()
 			}
 		}
-		restored.end()
+		restored.finish()
 		s.player("a state machine restored from the snapshot of one that was itself restored, after %d commands", at).
-			restore(readerOf(again), at).end()
+			restore(readerOf(again), at).finish()
 	}
 	s.checkRaces()
 }
 
-// whileWritten calls f, which applies commands after a snapshot was pinned and before it is written.
-func (p *player[C, R]) whileWritten(f func()) {
-	awaitOr(waitsForSnapshot, "Apply, while a snapshot is being written,", 1, f)
+// duringSnapshot calls f, which applies commands after a snapshot was pinned and before it is written.
+func (p *player[C, R]) duringSnapshot(f func()) {
+	awaitWithHint(blockedApplyHint, "Apply, while a snapshot is being written,", 1, f)
 }
 
-const waitsForSnapshot = "\nThe member would apply nothing until the snapshot is written, which can take minutes. " +
+const blockedApplyHint = "\nThe member would apply nothing until the snapshot is written, which can take minutes. " +
 	"Snapshot should pin the state without holding a lock that Apply needs.\nIn bbolt a write waits for open read " +
 	"transactions when the file has to grow: set Options.InitialMmapSize."
 
-// piecesMax is how many pieces of a snapshot are followed by commands.
-const piecesMax = 20
+// interleavedWritesMax is how many of a snapshot's writes are each followed by a batch of commands.
+const interleavedWritesMax = 20
 
-// writeAndGoOn writes a snapshot. Each time a piece of it was written, the state machine applies commands.
-func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
+// writeInterleaved writes a snapshot, and applies commands between its writes.
+func (p *player[C, R]) writeInterleaved(write func(io.Writer) error) []byte {
 	var b bytes.Buffer
 	batches := 0
 	w := writerFunc(func(piece []byte) (int, error) {
-		if batches++; batches <= piecesMax {
-			n := min(p.s.some(), p.s.length+tail/2-p.at)
-			p.whileWritten(func() {
+		if batches++; batches <= interleavedWritesMax {
+			n := min(p.s.some(), p.s.length+tail/2-p.applied)
+			p.duringSnapshot(func() {
 				if n > 0 {
 					p.apply(n)
 				}
@@ -68,7 +68,7 @@ func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
 		}
 		return b.Write(piece)
 	})
-	await("the function returned by Snapshot", 2+piecesMax, func() {
+	await("the function returned by Snapshot", 2+interleavedWritesMax, func() {
 		if err := write(w); err != nil {
 			failf("%s: the snapshot cannot be written: %v", p.name, err)
 		}
@@ -78,8 +78,8 @@ func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
 
 // checkRaces runs Apply while a snapshot is being written, so that the race detector sees both.
 func (s *subject[C, R]) checkRaces() {
-	p := s.player("a state machine that keeps applying while snapshots are written").to(s.length/2, s.some)
-	for p.at < s.length {
+	p := s.player("a state machine that keeps applying while snapshots are written").applyTo(s.length/2, s.some)
+	for p.applied < s.length {
 		write := p.pin()
 		var b bytes.Buffer
 		written := make(chan any, 1)
@@ -93,21 +93,21 @@ func (s *subject[C, R]) checkRaces() {
 				failf("%s: a snapshot cannot be written: %v", p.name, err)
 			}
 		}()
-		at := p.at
-		p.to(min(p.at+s.length/4+1, s.length), s.some)
+		at := p.applied
+		p.applyTo(min(p.applied+s.length/4+1, s.length), s.some)
 		if r := <-written; r != nil {
 			panic(r)
 		}
 		s.player("a state machine restored from a snapshot after %d commands, of one that kept applying meanwhile", at).
-			restore(&b, at).end()
+			restore(&b, at).finish()
 	}
-	p.end()
+	p.finish()
 }
 
-// checkWriters: if a snapshot cannot be written, the state machine reports it, wherever it happens. The state machine
-// and its next snapshot stay as they were.
+// checkWriters checks that a write error at any offset fails the snapshot, and affects neither the state machine nor
+// its next snapshot.
 func (s *subject[C, R]) checkWriters(uint64) {
-	p := s.player("a state machine whose snapshots cannot be written").to(s.length/2, s.some)
+	p := s.player("a state machine whose snapshots cannot be written").applyTo(s.length/2, s.some)
 	broken := errors.New("the writer is broken")
 	for k := range 12 {
 		size := len(p.snapshot())
@@ -132,15 +132,17 @@ func (s *subject[C, R]) checkWriters(uint64) {
 					"compacted behind a truncated snapshot.", p.name, capacity, size)
 			}
 		})
-		await("Apply, after a snapshot that could not be written,", 1, func() { p.to(min(p.at+1, s.length), one) })
+		await("Apply, after a snapshot that could not be written,", 1, func() {
+			p.applyTo(min(p.applied+1, s.length), one)
+		})
 	}
-	at := p.at
+	at := p.applied
 	b := p.snapshot()
-	p.end()
+	p.finish()
 	const afterFailures = "a state machine restored from a snapshot after %d commands, of one whose earlier " +
 		"snapshots could not be written"
-	s.player(afterFailures, at).restore(readerOf(b), at).end()
-	s.player("a state machine that never takes a snapshot").end()
+	s.player(afterFailures, at).restore(readerOf(b), at).finish()
+	s.player("a state machine that never takes a snapshot").finish()
 }
 
 // sampleOffsets returns some offsets below size, including the first and the last.
@@ -155,41 +157,41 @@ func (s *subject[C, R]) sampleOffsets(size int) (offsets []int) {
 	return offsets
 }
 
-// checkRestores: a snapshot replaces the state of a state machine that has applied less, such as that of a member that
-// was down. The sizes of the reads do not matter.
+// checkRestores checks that a snapshot replaces the state of a lagging state machine, such as that of a member that was
+// down, regardless of the sizes of the reads.
 func (s *subject[C, R]) checkRestores(uint64) {
-	p := s.player("a state machine that applies all commands").to(s.length, one)
+	p := s.player("a state machine that applies all commands").applyTo(s.length, one)
 	b := p.snapshot()
-	p.end()
+	p.finish()
 	for _, behind := range []int{0, s.length / 3, s.length / 2, s.rand.IntN(s.length + 1), max(0, s.length-1)} {
 		s.player("a state machine that was restored after %d commands from a snapshot after %d", behind, s.length).
-			to(behind, s.some).restore(readerOf(b), s.length).end()
+			applyTo(behind, s.some).restore(readerOf(b), s.length).finish()
 	}
-	s.player("a state machine restored byte by byte").restore(byteReader{readerOf(b)}, s.length).end()
+	s.player("a state machine restored byte by byte").restore(byteReader{readerOf(b)}, s.length).finish()
 	s.player("a state machine restored from a reader that returns io.EOF with its "+
-		"last bytes").restore(&endingReader{b}, s.length).end()
+		"last bytes").restore(&dataEOFReader{b}, s.length).finish()
 }
 
-// checkReaders: a state machine does not mistake a truncated snapshot for a complete one. It always gets a read
-// error: Balsa's reader never ends with io.EOF before the snapshot does.
+// checkReaders checks that a state machine does not mistake a truncated snapshot for a complete one. Truncation always
+// shows as a read error: Balsa's reader never returns io.EOF before the end of the snapshot.
 func (s *subject[C, R]) checkReaders(uint64) {
-	p := s.player("a state machine that applies all commands").to(s.length, s.some)
+	p := s.player("a state machine that applies all commands").applyTo(s.length, s.some)
 	b := p.snapshot()
-	p.end()
+	p.finish()
 	for k, n := range s.sampleOffsets(len(b)) {
 		broken := []error{io.ErrUnexpectedEOF, errors.New("the reader is broken")}[k%2]
 		cut := s.player("a state machine restored from a snapshot of which it could read %d of %d bytes", n, len(b)).
-			to(s.length/2, s.some)
+			applyTo(s.length/2, s.some)
 		var err error
 		what := fmt.Sprintf("Restore, which could read %d of %d bytes and then got the error %q", n, len(b), broken)
 		noPanic(what, func() {
 			err = s.restoreMachine(cut.machine, io.MultiReader(bytes.NewReader(b[:n]), failingReader{broken}), s.length)
 		})
-		// Without an error, the state machine has read all that counts.
+		// If Restore succeeded, it must have read everything that matters.
 		if err == nil {
-			cut.at = s.length
-			cut.look()
-			cut.end()
+			cut.applied = s.length
+			cut.compareState()
+			cut.finish()
 		}
 	}
 }
@@ -208,10 +210,10 @@ type byteReader struct{ r io.Reader }
 
 func (r byteReader) Read(b []byte) (int, error) { return r.r.Read(b[:min(1, len(b))]) }
 
-// endingReader returns io.EOF together with its last bytes.
-type endingReader struct{ b []byte }
+// dataEOFReader returns io.EOF together with its last bytes.
+type dataEOFReader struct{ b []byte }
 
-func (r *endingReader) Read(b []byte) (int, error) {
+func (r *dataEOFReader) Read(b []byte) (int, error) {
 	n := copy(b, r.b)
 	if r.b = r.b[n:]; len(r.b) == 0 {
 		return n, io.EOF

@@ -19,14 +19,14 @@ func StateMachine[C, R any](
 ) {
 	for _, c := range checks[C, R]() {
 		t.Run(c.name, func(t *testing.T) {
-			if err := try(c, create, command, o); err != nil {
+			if err := runCheck(c, create, command, o); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 }
 
-// check is one thing that is tested.
+// check is one named test of the contract.
 type check[C, R any] struct {
 	name string
 	run  func(s *subject[C, R], round uint64)
@@ -44,11 +44,10 @@ func checks[C, R any]() []check[C, R] {
 	}
 }
 
-// rounds is how many histories each check has, from a short one to a long one. What fails after few commands is
-// easier to understand.
+// rounds is the number of histories per check, from short to long. A failure in a short history is easier to debug.
 const rounds = 4
 
-func try[C, R any](
+func runCheck[C, R any](
 	c check[C, R], create func() balsa.StateMachine[C, R], command func(*rand.Rand) C, o Options[C, R],
 ) error {
 	for round := range uint64(rounds) {
@@ -60,27 +59,27 @@ func try[C, R any](
 	return nil
 }
 
-// checkResults: no Reply comes after Apply has returned, and Apply returns no error. The bytes of the commands
-// stay as they are, also when the state machine writes a snapshot and forgets them.
+// checkResults checks that Apply returns no error, and that no Reply is called after it has returned. The commands'
+// bytes must stay unmodified, even after a snapshot.
 func (s *subject[C, R]) checkResults(uint64) {
-	p := s.player("a state machine").to(s.length, s.some)
-	p.checkGiven()
+	p := s.player("a state machine").applyTo(s.length, s.some)
+	p.checkUnmodified()
 	p.snapshot()
-	p.checkGiven()
-	p.end()
+	p.checkUnmodified()
+	p.finish()
 }
 
-// checkBatches: state machines that get the same commands in different batches do the same.
+// checkBatches checks that results and state do not depend on how the commands are batched.
 func (s *subject[C, R]) checkBatches(uint64) {
-	s.player("a state machine").to(s.length, one).end()
-	s.player("a state machine").to(s.length, s.all).end()
-	s.player("a state machine").to(s.length, s.some).end()
-	// Side by side: then it shows if the two state machines share anything by mistake.
+	s.player("a state machine").applyTo(s.length, one).finish()
+	s.player("a state machine").applyTo(s.length, s.all).finish()
+	s.player("a state machine").applyTo(s.length, s.some).finish()
+	// Interleave two state machines, to detect state that they share by mistake.
 	a, b := s.player("one of two state machines"), s.player("the other of two state machines")
-	for a.at < s.length {
-		a.apply(min(s.some(), s.length-a.at))
-		b.to(max(b.at, a.at-s.rand.IntN(5)), s.some)
+	for a.applied < s.length {
+		a.apply(min(s.some(), s.length-a.applied))
+		b.applyTo(max(b.applied, a.applied-s.rand.IntN(5)), s.some)
 	}
-	b.end()
-	a.end()
+	b.finish()
+	a.finish()
 }

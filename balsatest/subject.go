@@ -45,29 +45,29 @@ type subject[C, R any] struct {
 	create  func() balsa.StateMachine[C, R]
 	command func(*rand.Rand) C
 	codec   balsa.Codec[C]
-	length  int // of the history; the commands after it only serve to tell states apart
+	length  int // of the history; the tail after it only serves to distinguish states
 	opened  []balsa.StateMachine[C, R]
 
-	rand     *rand.Rand // for what happens to the state machines
-	commands *rand.Rand // only for the commands, so that they can be made again
-	log      []logged
+	rand     *rand.Rand // for batch sizes, crashes and other test decisions
+	commands *rand.Rand // only for the commands, so that they can be regenerated
+	log      []logEntry
 
-	// What the first state machine has produced; all others must produce the same.
-	results map[int]seen[R]      // the result of entry i
-	states  map[int]seen[any]    // the state before entry i
-	written map[int]seen[[]byte] // the snapshot before entry i
-	digests map[int]seen[balsa.Digest]
+	// The output of the first state machine, which all others must reproduce.
+	results map[int]observed[R]      // the result of entry i
+	states  map[int]observed[any]    // the state before entry i
+	written map[int]observed[[]byte] // the snapshot before entry i
+	digests map[int]observed[balsa.Digest]
 }
 
-// logged is a command as the log has it.
-type logged struct {
+// logEntry is an encoded command with its index and term.
+type logEntry struct {
 	index balsa.Index
 	term  balsa.Term
 	data  []byte
 }
 
-// seen is an observed value, and the state machine that produced it.
-type seen[T any] struct {
+// observed is an observed value, and the state machine that produced it.
+type observed[T any] struct {
 	value T
 	by    string
 }
@@ -83,24 +83,24 @@ func newSubject[C, R any](
 		options: o, create: create, command: command, codec: balsa.CodecFor[C](),
 		length:  max(1, o.Commands>>(2*(rounds-1-round))),
 		rand:    rand.New(rand.NewPCG(o.Seed, 2*round)),
-		results: map[int]seen[R]{}, states: map[int]seen[any]{}, written: map[int]seen[[]byte]{},
-		digests: map[int]seen[balsa.Digest]{},
+		results: map[int]observed[R]{}, states: map[int]observed[any]{}, written: map[int]observed[[]byte]{},
+		digests: map[int]observed[balsa.Digest]{},
 	}
-	s.commands = s.sameCommands(round)
+	s.commands = s.commandSource(round)
 	return s
 }
 
-// sameCommands returns a source that makes the commands of the history, from the first one on.
-func (s *subject[C, R]) sameCommands(round uint64) *rand.Rand {
+// commandSource returns a new random source that generates the history's commands from the start.
+func (s *subject[C, R]) commandSource(round uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(s.options.Seed, 2*round+1))
 }
 
-// failure is the value with which a check panics if the state machine does not pass.
+// failure is the panic value of a failed check.
 type failure struct{ text string }
 
 func failf(format string, args ...any) { panic(failure{fmt.Sprintf(format, args...)}) }
 
-// run lets a check run to its end. The error says why the state machine does not pass.
+// run runs a check, and returns its failure or panic as an error.
 func (s *subject[C, R]) run(check func(*subject[C, R])) (err error) {
 	defer s.close()
 	defer func() {
@@ -116,8 +116,8 @@ func (s *subject[C, R]) run(check func(*subject[C, R])) (err error) {
 	return nil
 }
 
-// close closes the state machines that were opened. Whether Close works is for their own tests. One that has failed
-// because it hangs may hang in Close, too, and is left.
+// close closes all opened state machines, and ignores errors. A state machine that failed by hanging may hang in Close
+// too, so the wait is bounded.
 func (s *subject[C, R]) close() {
 	opened, closed := s.opened, make(chan struct{})
 	s.opened = nil
@@ -131,18 +131,18 @@ func (s *subject[C, R]) close() {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 	}
 }
 
 // entry returns entry i of the history, counted from 0.
-func (s *subject[C, R]) entry(i int) *logged {
+func (s *subject[C, R]) entry(i int) *logEntry {
 	for len(s.log) <= i {
-		e := logged{index: 1, term: 1}
+		e := logEntry{index: 1, term: 1}
 		if n := len(s.log); n > 0 {
-			e = logged{index: s.log[n-1].index + 1, term: s.log[n-1].term}
+			e = logEntry{index: s.log[n-1].index + 1, term: s.log[n-1].term}
 		}
-		// Sometimes an entry is not for the state machine, as after an election.
+		// Leave occasional index gaps, like the no-op entry after an election.
 		if s.rand.IntN(8) == 0 {
 			e.index++
 			e.term += balsa.Term(s.rand.IntN(2))
@@ -156,7 +156,7 @@ func (s *subject[C, R]) entry(i int) *logged {
 	return &s.log[i]
 }
 
-// describe returns entry i for people.
+// describe formats entry i for a failure message.
 func (s *subject[C, R]) describe(i int) string {
 	c, err := s.codec.Decode(bytes.Clone(s.entry(i).data))
 	if err != nil {
@@ -165,13 +165,13 @@ func (s *subject[C, R]) describe(i int) string {
 	return fmt.Sprintf("command %d, %s", i, show(c))
 }
 
-// shownMax is how many characters of a value are shown.
+// shownMax is the maximum number of characters printed for a value.
 const shownMax = 200
 
-// show returns a value on one line of limited length.
+// show formats a value, truncated to shownMax characters.
 func show(v any) string { return excerpt([]rune(textOf(v)), 0) }
 
-// showBoth returns two values as show does, from a little before the offset where they differ.
+// showBoth formats two values as show does, starting shortly before their first difference.
 func showBoth(a, b any) (string, string) {
 	x, y := []rune(textOf(a)), []rune(textOf(b))
 	same := 0
@@ -214,15 +214,15 @@ func (s *subject[C, R]) position() int {
 	return s.length - s.rand.IntN(s.length/4+1)
 }
 
-// patience is how long a step may take that nothing should hold up.
-const patience = 10 * time.Second
+// stepTimeout bounds a step that should never block.
+const stepTimeout = 10 * time.Second
 
-// await calls f, and fails if f does not return in time. f consists of so many steps, and must not depend on
-// anything else that goes on.
-func await(what string, steps int, f func()) { awaitOr("", what, steps, f) }
+// await calls f, and fails the check unless it returns within stepTimeout per step. f must not depend on other
+// goroutines making progress.
+func await(what string, steps int, f func()) { awaitWithHint("", what, steps, f) }
 
-// awaitOr is await with a hint for those whose f does not return.
-func awaitOr(hint, what string, steps int, f func()) {
+// awaitWithHint is await with a hint that is appended to the timeout message.
+func awaitWithHint(hint, what string, steps int, f func()) {
 	done := make(chan any, 1)
 	go func() {
 		defer func() { done <- recover() }()
@@ -233,7 +233,7 @@ func awaitOr(hint, what string, steps int, f func()) {
 		if r != nil {
 			panic(r)
 		}
-	case <-time.After(time.Duration(steps) * patience):
-		failf("%s has not returned within %v%s", what, time.Duration(steps)*patience, hint)
+	case <-time.After(time.Duration(steps) * stepTimeout):
+		failf("%s has not returned within %v%s", what, time.Duration(steps)*stepTimeout, hint)
 	}
 }
