@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Node is what a Collector needs of a balsa.Node.
+// Node is the part of balsa.Node that a Collector uses.
 type Node interface {
 	Status() balsa.Status
 	Metrics(to trace.Sink)
@@ -18,24 +18,24 @@ type Node interface {
 
 // Collector is a prometheus.Collector for any number of nodes. It reads their metrics on each scrape.
 type Collector struct {
-	metrics   []described
+	metrics   []descriptor
 	durations []prometheus.Collector
 	timings   map[trace.Part]timing
 
 	mu     sync.Mutex
-	nodes  []added
+	nodes  []memberNode
 	meters map[balsa.NodeID]*meter
 }
 
-// described is a metric as Prometheus knows it.
-type described struct {
+// descriptor is a metric with its Prometheus description and value type.
+type descriptor struct {
 	trace.Metric
 	desc *prometheus.Desc
 	kind prometheus.ValueType
 }
 
-// added is a node with the member that it belongs to.
-type added struct {
+// memberNode is a node and the label of its member.
+type memberNode struct {
 	Node
 	member string
 }
@@ -52,7 +52,7 @@ func New() *Collector {
 		if m.Counter {
 			kind = prometheus.CounterValue
 		}
-		c.metrics = append(c.metrics, described{m, prometheus.NewDesc(m.Name, m.Help, labels, nil), kind})
+		c.metrics = append(c.metrics, descriptor{m, prometheus.NewDesc(m.Name, m.Help, labels, nil), kind})
 	}
 	return c
 }
@@ -62,14 +62,14 @@ func (c *Collector) Add(n Node) {
 	member := n.Status().ID.Hex()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes = append(c.nodes, added{n, member})
+	c.nodes = append(c.nodes, memberNode{n, member})
 }
 
 // Remove undoes Add. Call it when the node is closed.
 func (c *Collector) Remove(n Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes = slices.DeleteFunc(c.nodes, func(a added) bool { return a.Node == n })
+	c.nodes = slices.DeleteFunc(c.nodes, func(a memberNode) bool { return a.Node == n })
 }
 
 // Describe implements prometheus.Collector.
@@ -89,7 +89,7 @@ func (c *Collector) Collect(all chan<- prometheus.Metric) {
 	c.mu.Unlock()
 	read := sums{}
 	for _, n := range nodes {
-		n.Metrics(from{read, n.member})
+		n.Metrics(memberSink{read, n.member})
 	}
 	for _, m := range c.metrics {
 		for of, value := range read[m.Name] {
@@ -101,7 +101,7 @@ func (c *Collector) Collect(all chan<- prometheus.Metric) {
 		}
 	}
 	for _, m := range meters {
-		m.keep(func(peer series) bool {
+		m.prunePeers(func(peer series) bool {
 			_, running := read["balsa_groups"][series{m.member, ""}]
 			_, connected := read["balsa_peer_connected"][peer]
 			return connected || !running
@@ -112,20 +112,20 @@ func (c *Collector) Collect(all chan<- prometheus.Metric) {
 	}
 }
 
-// series is one of a metric's.
+// series identifies one time series of a metric by its label values.
 type series struct{ member, label string }
 
-// sums are the values of all nodes, by the name of the metric.
+// sums holds the aggregated values of all nodes, by metric name.
 type sums map[string]map[series]float64
 
-// from is a trace.Sink that adds the values of one of a member's nodes.
-type from struct {
+// memberSink is a trace.Sink that adds one node's values to its member's sums.
+type memberSink struct {
 	sums
 	member string
 }
 
 // Value implements trace.Sink.
-func (f from) Value(m trace.Metric, label string, value float64) {
+func (f memberSink) Value(m trace.Metric, label string, value float64) {
 	all := f.sums[m.Name]
 	if all == nil {
 		all = map[series]float64{}
@@ -133,7 +133,7 @@ func (f from) Value(m trace.Metric, label string, value float64) {
 	}
 	of := series{f.member, label}
 	if m.Shared {
-		all[of] = max(all[of], value) // each node tells the same, a moment later
+		all[of] = max(all[of], value) // a member's nodes all report the same shared value
 	} else {
 		all[of] += value
 	}

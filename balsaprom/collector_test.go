@@ -24,9 +24,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-// echo answers each command with itself.
+// echo replies to each command with the command itself.
 type echo struct{}
 
 func (echo) Apply(batch iter.Seq[balsa.Entry[string, string]]) error {
@@ -41,22 +41,22 @@ func (echo) Snapshot() (func(io.Writer) error, error) {
 }
 func (echo) Restore(io.Reader) error { return nil }
 
-// page is what Prometheus is answered: values by series.
+// page is a scrape response: values by series.
 type page map[string]float64
 
 var line = regexp.MustCompile(`(?m)^([a-z_]+(?:\{.*\})?) (\S+)$`)
 
-// scrape asks as Prometheus does.
+// scrape fetches and parses the metrics as Prometheus does.
 func scrape(t *testing.T, url string) page {
 	t.Helper()
-	answer, err := http.Get(url)
+	resp, err := http.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %v: %s", answer.Status, err, text)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %v: %s", resp.Status, err, text)
 	}
 	p := page{}
 	for _, m := range line.FindAllStringSubmatch(string(text), -1) {
@@ -67,7 +67,7 @@ func scrape(t *testing.T, url string) page {
 	return p
 }
 
-// sum adds up the series of a metric, or of one with some of its labels.
+// sum adds up the series of a metric. name may include some of its labels.
 func (p page) sum(name string) (sum float64) {
 	for series, v := range p {
 		if strings.HasPrefix(series, name) {
@@ -77,11 +77,11 @@ func (p page) sum(name string) (sum float64) {
 	return sum
 }
 
-// TestScrape: a cluster of three members is watched by one collector. Prometheus sees each of them lead or follow, what
-// was proposed, and who is connected; and when two have gone, that the third one has no leader.
+// TestScrape: one collector exports a three-member cluster. A scrape shows each member's role, the proposals and the
+// connections. After two members stop, it shows that the third has no leader.
 func TestScrape(t *testing.T) {
 	collector := balsaprom.New()
-	registry := prometheus.NewPedanticRegistry() // which checks what it is given
+	registry := prometheus.NewPedanticRegistry() // validates the collected metrics
 	registry.MustRegister(collector)
 	server := httptest.NewServer(promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	defer server.Close()
@@ -105,7 +105,7 @@ func TestScrape(t *testing.T) {
 		collector.Add(n)
 		nodes = append(nodes, n)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	const proposals = 20
 	for range proposals {
@@ -143,8 +143,8 @@ func TestScrape(t *testing.T) {
 
 func await(t *testing.T, what string, seen func() bool) {
 	t.Helper()
-	for until := time.Now().Add(patience); !seen(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(until) {
+	for deadline := time.Now().Add(waitTimeout); !seen(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatalf("no scrape has shown %s", what)
 		}
 	}
@@ -168,8 +168,8 @@ func (g *group) Metrics(to trace.Sink) {
 	}
 }
 
-// TestManyGroups: the groups of a member are added up, but for what they have in common. A peer that is no member any
-// more is forgotten.
+// TestManyGroups: the values of a member's groups are summed, except for shared metrics. The series of a removed peer
+// are deleted.
 func TestManyGroups(t *testing.T) {
 	collector := balsaprom.New()
 	for i := range 100 {

@@ -9,14 +9,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// timing is where the durations of a part of a member's work go.
+// timing is the Prometheus metric that records the durations of one trace.Part.
 type timing struct {
-	of     func(labels ...string) prometheus.Observer // by member, and by peer if the part names one
-	forget func(labels ...string) bool
-	peers  bool
+	get          func(labels ...string) prometheus.Observer // labels: the member and, if peers is set, the peer
+	deleteSeries func(labels ...string) bool
+	peers        bool
 }
 
-// newTimings returns the collectors of all durations, and where each part goes. A part that goes nowhere is a sum.
+// newTimings returns all duration collectors, and the metric for each part. Parts that are sums of others have none.
 func newTimings() (all []prometheus.Collector, by map[trace.Part]timing) {
 	histogram := func(name, help string, labels ...string) *prometheus.HistogramVec {
 		h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -25,7 +25,7 @@ func newTimings() (all []prometheus.Collector, by map[trace.Part]timing) {
 		all = append(all, h)
 		return h
 	}
-	own := func(name, help string) timing { return timing{of: histogram(name, help).WithLabelValues} }
+	own := func(name, help string) timing { return timing{get: histogram(name, help).WithLabelValues} }
 	ofPeer := func(name, help string) timing {
 		h := histogram(name, help, "peer")
 		return timing{h.WithLabelValues, h.DeleteLabelValues, true}
@@ -40,7 +40,7 @@ func newTimings() (all []prometheus.Collector, by map[trace.Part]timing) {
 	}
 	waits := histogram("balsa_write_wait_seconds", "Latency of each stage of a write.", "step")
 	wait := func(step string) timing {
-		return timing{of: func(labels ...string) prometheus.Observer { return waits.WithLabelValues(labels[0], step) }}
+		return timing{get: func(labels ...string) prometheus.Observer { return waits.WithLabelValues(labels[0], step) }}
 	}
 	return all, map[trace.Part]timing{
 		trace.Gathering: wait("gather"), trace.Storing: wait("disk"),
@@ -67,11 +67,11 @@ func newTimings() (all []prometheus.Collector, by map[trace.Part]timing) {
 type meter struct {
 	member string
 	by     map[trace.Part]timing
-	own    [trace.Parts]prometheus.Observer // for parts that name no peer; nil for those that go nowhere
-	peers  sync.Map                         // toPeer -> prometheus.Observer; to find one by its labels takes longer
+	own    [trace.Parts]prometheus.Observer // for parts without a peer; nil if the part has no metric
+	peers  sync.Map                         // caches peerKey -> prometheus.Observer; a lookup by labels is slower
 }
 
-type toPeer struct {
+type peerKey struct {
 	part trace.Part
 	peer balsa.NodeID
 }
@@ -86,7 +86,7 @@ func (c *Collector) Meter(member balsa.NodeID) trace.Meter {
 	m := &meter{member: member.Hex(), by: c.timings}
 	for part, t := range c.timings {
 		if !t.peers {
-			m.own[part] = t.of(m.member)
+			m.own[part] = t.get(m.member)
 		}
 	}
 	c.meters[member] = m
@@ -97,10 +97,10 @@ func (c *Collector) Meter(member balsa.NodeID) trace.Meter {
 func (m *meter) Took(part trace.Part, peer balsa.NodeID, took time.Duration) {
 	one := m.own[part]
 	if t := m.by[part]; t.peers {
-		key := toPeer{part, peer}
+		key := peerKey{part, peer}
 		found, ok := m.peers.Load(key)
 		if !ok {
-			found, _ = m.peers.LoadOrStore(key, t.of(m.member, peer.Hex()))
+			found, _ = m.peers.LoadOrStore(key, t.get(m.member, peer.Hex()))
 		}
 		one = found.(prometheus.Observer)
 	}
@@ -109,12 +109,12 @@ func (m *meter) Took(part trace.Part, peer balsa.NodeID, took time.Duration) {
 	}
 }
 
-// keep forgets the peers that are no members any more. Otherwise each that was ever there would cost memory.
-func (m *meter) keep(isPeer func(series) bool) {
+// prunePeers deletes the series of peers that are no longer members, which would otherwise leak memory.
+func (m *meter) prunePeers(isPeer func(series) bool) {
 	m.peers.Range(func(key, _ any) bool {
-		if of := key.(toPeer); !isPeer(series{m.member, of.peer.Hex()}) {
+		if of := key.(peerKey); !isPeer(series{m.member, of.peer.Hex()}) {
 			m.peers.Delete(key)
-			m.by[of.part].forget(m.member, of.peer.Hex())
+			m.by[of.part].deleteSeries(m.member, of.peer.Hex())
 		}
 		return true
 	})
