@@ -55,7 +55,7 @@ func (c *counter) Restore(r io.Reader) error {
 	return err
 }
 
-const patience = 5 * time.Second // per request: without a quorum, none succeeds
+const requestTimeout = 5 * time.Second // without a quorum, no request succeeds
 
 func main() {
 	id := flag.Int("id", 0, "the `number` of this member, from 1 (default: all members run in this process)")
@@ -103,7 +103,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 		return err
 	}
 	defer node.Close()
-	server := &http.Server{Addr: address, Handler: handler(node, c), ReadTimeout: 2 * patience}
+	server := &http.Server{Addr: address, Handler: handler(node, c), ReadTimeout: 2 * requestTimeout}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	log.Printf("member %x: http://%s", config.ID, address)
@@ -115,7 +115,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	case <-ctx.Done():
 	}
 	// First drain the requests in flight. Then the member transfers leadership, if it is the leader.
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), node.Close())
 }
@@ -123,7 +123,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 func handler(node *balsa.Node[int64, int64], c *counter) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		// After this linearizable read, the count includes every addition that any member has acknowledged.
 		if _, err := node.Read(ctx, balsa.Linearizable); err != nil {
@@ -138,7 +138,7 @@ func handler(node *balsa.Node[int64, int64], c *counter) http.Handler {
 			http.Error(w, "add must be a whole number, as in curl -d add=5", http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		switch count, err := node.Propose(ctx, n); {
 		case errors.Is(err, balsa.ErrUnknownOutcome):

@@ -13,12 +13,12 @@ func newMachine() balsa.StateMachine[int64, int64] { return &counter{} }
 
 func randomNumber(r *rand.Rand) int64 { return r.Int64N(200) - 100 }
 
-// TestContract: the machine does what Balsa needs of it.
+// TestContract: the state machine meets the contract of balsa.StateMachine.
 func TestContract(t *testing.T) {
 	balsatest.StateMachine(t, newMachine, randomNumber, balsatest.Options[int64, int64]{SameBytes: true})
 }
 
-// TestSimulated: whole clusters count right, whatever goes wrong.
+// TestSimulated: simulated clusters count correctly under injected faults.
 func TestSimulated(t *testing.T) {
 	sim.Test(t, sim.Machine[int64, int64]{
 		New: newMachine, Command: randomNumber, SameBytes: true,

@@ -21,14 +21,14 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// member is a process of the program.
+// member is a process that runs the example.
 type member struct {
 	args []string
 	url  string
 	*proctest.Process
 }
 
-// startMembers starts three members, which are killed with the test.
+// startMembers starts three members, which are killed when the test ends.
 func startMembers(t *testing.T) (members []*member) {
 	t.Helper()
 	dir := t.TempDir()
@@ -49,7 +49,7 @@ func startMembers(t *testing.T) (members []*member) {
 
 func (m *member) start(t *testing.T) { m.Process = proctest.Start(t, proctest.Self(m.args...)) }
 
-// add adds one, and returns the status of the answer.
+// add adds one, and returns the HTTP status.
 func (m *member) add() int {
 	r, err := http.PostForm(m.url, url.Values{"add": {"1"}})
 	if err != nil {
@@ -60,13 +60,13 @@ func (m *member) add() int {
 	return r.StatusCode
 }
 
-// count reads the count. It tries until the member answers.
+// count reads the count. It retries until the member responds.
 func (m *member) count(t *testing.T) (n int64) {
 	t.Helper()
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(20 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(20 * time.Millisecond) {
 		r, err := http.Get(m.url)
 		if err != nil {
-			continue // it does not listen yet
+			continue // not listening yet
 		}
 		_, err = fmt.Fscan(r.Body, &n)
 		r.Body.Close()
@@ -74,11 +74,11 @@ func (m *member) count(t *testing.T) (n int64) {
 			return n
 		}
 	}
-	t.Fatal("the member does not answer")
+	t.Fatal("the member does not respond")
 	return 0
 }
 
-// TestKilled: what was answered stays counted, though one member is killed under load, and then all of them.
+// TestKilled: acknowledged additions survive when one member is killed under load, and then all of them.
 func TestKilled(t *testing.T) {
 	members := startMembers(t)
 	members[0].count(t)

@@ -26,15 +26,15 @@ const (
 	waitLimit     = 60       // seconds for which a worker waits for a job
 )
 
-// patience is the timeout of a command. Without a quorum, none succeeds.
-const patience = 5 * time.Second
+// requestTimeout bounds a proposal or read. Without a quorum, none succeeds.
+const requestTimeout = 5 * time.Second
 
 // api serves HTTP. Each member has one, and any member accepts any request.
 type api struct {
 	node  *balsa.Node[command, result]
 	queue *queue
-	// leaving is closed when the member is about to stop, so that waiting workers move to another member.
-	leaving <-chan struct{}
+	// stopping is closed when the member is about to stop, so that waiting workers move to another member.
+	stopping <-chan struct{}
 }
 
 func (a *api) handler() http.Handler {
@@ -70,20 +70,20 @@ func (a *api) put(w http.ResponseWriter, r *http.Request) {
 	case !utf8.ValidString(key) || !utf8.Valid(text):
 		http.Error(w, "a job and its key must be valid UTF-8", http.StatusBadRequest) // commands are stored as JSON
 	default:
-		a.answer(w, r, command{Do: put, Key: key, Text: string(text), Limit: jobsLimit})
+		a.respond(w, r, command{Do: put, Key: key, Text: string(text), Limit: jobsLimit})
 	}
 }
 
 // withLease serves a worker that holds a job, or held it.
 func (a *api) withLease(do action) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		lease, err := number(r, "lease", 0, 1, math.MaxInt)
-		seconds, err2 := number(r, "seconds", 30, 1, leaseLimit)
+		lease, err := formInt(r, "lease", 0, 1, math.MaxInt)
+		seconds, err2 := formInt(r, "seconds", 30, 1, leaseLimit)
 		if err := errors.Join(err, err2); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		a.answer(w, r, command{
+		a.respond(w, r, command{
 			Do: do, Key: r.PathValue("key"), Lease: lease, Seconds: seconds, Limit: finishedLimit,
 		})
 	}
@@ -91,8 +91,8 @@ func (a *api) withLease(do action) http.HandlerFunc {
 
 // take gives a worker a job. If there is none, the worker waits, without writing to the log.
 func (a *api) take(w http.ResponseWriter, r *http.Request) {
-	seconds, err := number(r, "seconds", 30, 1, leaseLimit)
-	wait, err2 := number(r, "wait", 20, 0, waitLimit)
+	seconds, err := formInt(r, "seconds", 30, 1, leaseLimit)
+	wait, err2 := formInt(r, "wait", 20, 0, waitLimit)
 	if err := errors.Join(err, err2); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -101,7 +101,7 @@ func (a *api) take(w http.ResponseWriter, r *http.Request) {
 	if !a.catchUp(w, r) {
 		return
 	}
-	defer a.queue.wake() // however this request ends: if jobs are left, the next worker looks for them
+	defer a.queue.wake() // if jobs are left, the next worker takes one, however this request ends
 	for {
 		if waiting, _ := a.queue.count(); waiting > 0 {
 			got, ok := a.propose(w, r, command{Do: take, Seconds: seconds})
@@ -118,7 +118,7 @@ func (a *api) take(w http.ResponseWriter, r *http.Request) {
 		case <-timeout:
 			w.WriteHeader(http.StatusNoContent)
 			return
-		case <-a.leaving:
+		case <-a.stopping:
 			w.WriteHeader(http.StatusNoContent)
 			return
 		case <-r.Context().Done(): // the worker disconnected
@@ -127,8 +127,8 @@ func (a *api) take(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// answer proposes a command and sends the client its outcome.
-func (a *api) answer(w http.ResponseWriter, r *http.Request, c command) {
+// respond proposes a command and sends the client its outcome.
+func (a *api) respond(w http.ResponseWriter, r *http.Request, c command) {
 	got, ok := a.propose(w, r, c)
 	if !ok {
 		return
@@ -136,12 +136,12 @@ func (a *api) answer(w http.ResponseWriter, r *http.Request, c command) {
 	switch got.Outcome {
 	case done:
 		fmt.Fprintln(w, "done")
-	case before:
+	case duplicate:
 		fmt.Fprintln(w, "done before")
 	case full:
 		http.Error(w, fmt.Sprintf("there are %d jobs already: try again later", jobsLimit),
 			http.StatusServiceUnavailable)
-	case over:
+	case expired:
 		http.Error(w, "the lease has expired: the job was requeued, or another worker holds it or has finished it",
 			http.StatusConflict)
 	}
@@ -150,7 +150,7 @@ func (a *api) answer(w http.ResponseWriter, r *http.Request, c command) {
 // propose proposes a command. On failure it responds to the client. The command may or may not have been applied then,
 // which does not matter: every request is idempotent, so the client retries.
 func (a *api) propose(w http.ResponseWriter, r *http.Request, c command) (result, bool) {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	got, err := a.node.Propose(ctx, c)
 	return got.Value, succeeded(w, err)
@@ -158,7 +158,7 @@ func (a *api) propose(w http.ResponseWriter, r *http.Request, c command) (result
 
 // catchUp waits until this member has applied everything that any member has acknowledged.
 func (a *api) catchUp(w http.ResponseWriter, r *http.Request) bool {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	_, err := a.node.Read(ctx, balsa.Linearizable)
 	return succeeded(w, err)
@@ -171,20 +171,20 @@ func succeeded(w http.ResponseWriter, err error) bool {
 	return err == nil
 }
 
-// number returns a field of the request's form.
-func number(r *http.Request, name string, byDefault, least, most int) (int, error) {
+// formInt parses an integer form field, and checks its range.
+func formInt(r *http.Request, name string, fallback, low, high int) (int, error) {
 	if err := r.ParseForm(); err != nil {
 		return 0, err
 	}
-	n := byDefault
+	n := fallback
 	if text := r.Form.Get(name); text != "" {
 		var err error
 		if n, err = strconv.Atoi(text); err != nil {
 			return 0, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if n < least || n > most {
-		return 0, fmt.Errorf("%s must be a number from %d to %d, and is %d", name, least, most, n)
+	if n < low || n > high {
+		return 0, fmt.Errorf("%s must be a number from %d to %d, not %d", name, low, high, n)
 	}
 	return n, nil
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
-// cluster is three members in this process. It is used in a bubble of synctest: nothing takes time there but what the
-// test is about.
+// cluster is three in-process members. It runs in a synctest bubble, so only the waits under test advance the clock.
 type cluster struct {
 	*balsatest.Cluster[*queue, command, result]
 	leave func()
@@ -26,15 +25,15 @@ func newCluster(t *testing.T) *cluster {
 	ctx, cancel := context.WithCancel(t.Context())
 	c.leave = cancel
 	for _, m := range c.Members() {
-		go keepTime(ctx, m.Node(), m.Machine())
-		c.apis = append(c.apis, &api{node: m.Node(), queue: m.Machine(), leaving: ctx.Done()})
+		go runClock(ctx, m.Node(), m.Machine())
+		c.apis = append(c.apis, &api{node: m.Node(), queue: m.Machine(), stopping: ctx.Done()})
 	}
 	c.Leader()
 	return c
 }
 
-// ask sends a request to a member.
-func (c *cluster) ask(member int, method, path, body string) *httptest.ResponseRecorder {
+// request sends a request to a member.
+func (c *cluster) request(member int, method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	if method == "POST" {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -44,38 +43,38 @@ func (c *cluster) ask(member int, method, path, body string) *httptest.ResponseR
 	return w
 }
 
-// taken is what a worker gets.
+// taken is the response to a take request.
 type taken struct {
 	Key, Text string
 	Lease     int
 	after     time.Duration
 }
 
-// take sends a worker to a member. What it gets comes on the channel.
+// take sends a take request to a member in the background. The channel receives the response.
 func (c *cluster) take(t *testing.T, member int, form string) <-chan taken {
-	got, began := make(chan taken, 1), time.Now()
+	got, start := make(chan taken, 1), time.Now()
 	go func() {
 		var j taken
-		w := c.ask(member, "POST", "/take", form)
+		w := c.request(member, "POST", "/take", form)
 		if w.Code == http.StatusOK {
 			if err := json.Unmarshal(w.Body.Bytes(), &j); err != nil {
 				t.Error(err)
 			}
 		}
-		j.after = time.Since(began)
+		j.after = time.Since(start)
 		got <- j
 	}()
 	return got
 }
 
-// TestWorkersWait: a worker that waits gets a job as soon as there is one, wherever it was put.
+// TestWorkersWait: a waiting worker gets a job as soon as there is one, whichever member received it.
 func TestWorkersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		workers := []<-chan taken{c.take(t, 1, "wait=60"), c.take(t, 1, "wait=60")}
 		time.Sleep(10 * time.Second)
 		for _, key := range []string{"a", "b"} {
-			if w := c.ask(2, "PUT", "/jobs/"+key, "text of "+key); w.Code != http.StatusOK {
+			if w := c.request(2, "PUT", "/jobs/"+key, "text of "+key); w.Code != http.StatusOK {
 				t.Fatal(w.Body)
 			}
 		}
@@ -89,12 +88,12 @@ func TestWorkersWait(t *testing.T) {
 	})
 }
 
-// TestDeadWorker: the job of a worker that is not heard again comes back when its lease has ended, and not before, also
-// if the leader dies meanwhile.
+// TestDeadWorker: the job of a dead worker is requeued when its lease expires and no earlier, even if the leader dies
+// meanwhile.
 func TestDeadWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.ask(1, "PUT", "/jobs/a", "x")
+		c.request(1, "PUT", "/jobs/a", "x")
 		lost := <-c.take(t, 1, "seconds=10")
 		dead := c.Leader()
 		alive := int(dead.ID)%3 + 1
@@ -104,13 +103,13 @@ func TestDeadWorker(t *testing.T) {
 		if j := <-next; j.Key != "a" || j.Lease == lost.Lease || j.after < 10*time.Second || j.after > 14*time.Second {
 			t.Errorf("the next worker got %+v after %+v", j, lost)
 		}
-		if w := c.ask(alive, "POST", "/jobs/a/finish", "lease=1"); w.Code != http.StatusConflict {
+		if w := c.request(alive, "POST", "/jobs/a/finish", "lease=1"); w.Code != http.StatusConflict {
 			t.Errorf("the worker that was lost has finished the job: %v", w)
 		}
 	})
 }
 
-// TestLeaving: a member that is to stop does not keep the workers that wait there.
+// TestLeaving: a member that is stopping releases its waiting workers.
 func TestLeaving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -123,14 +122,14 @@ func TestLeaving(t *testing.T) {
 	})
 }
 
-// TestRequests are those of one client after the other, at different members.
+// TestRequests sends a sequence of client requests to different members, and checks each response.
 func TestRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		for i, test := range []struct {
 			method, path, body string
 			code               int
-			answer             string
+			response           string
 		}{
 			{"PUT", "/jobs/a", "resize", 200, "done"},
 			{"PUT", "/jobs/a", "resize", 200, "done before"},
@@ -151,18 +150,18 @@ func TestRequests(t *testing.T) {
 			{"PUT", "/jobs/b", "\xff", 400, "UTF-8"},
 			{"POST", "/jobs/b/renew", "", 400, "lease must be a number"},
 			{"POST", "/take", "wait=x", 400, "wait: "},
-			{"POST", "/take", "seconds=0", 400, "seconds must be a number from 1 to 3600, and is 0"},
+			{"POST", "/take", "seconds=0", 400, "seconds must be a number from 1 to 3600, not 0"},
 			{"GET", "/take", "", 405, ""},
 		} {
-			w := c.ask(1+i%3, test.method, test.path, test.body)
-			if w.Code != test.code || !strings.Contains(w.Body.String(), test.answer) {
+			w := c.request(1+i%3, test.method, test.path, test.body)
+			if w.Code != test.code || !strings.Contains(w.Body.String(), test.response) {
 				t.Errorf("%s %.20s %.20q: %d %s", test.method, test.path, test.body, w.Code, w.Body)
 			}
 		}
 		w := httptest.NewRecorder()
-		c.apis[0].answer(w, httptest.NewRequest("PUT", "/jobs/c", nil), command{Do: put, Key: "c", Limit: 0})
+		c.apis[0].respond(w, httptest.NewRequest("PUT", "/jobs/c", nil), command{Do: put, Key: "c", Limit: 0})
 		if w.Code != 503 || !strings.Contains(w.Body.String(), "10000 jobs already") {
-			t.Errorf("a full queue answers %d %s", w.Code, w.Body)
+			t.Errorf("a full queue responded with %d %s", w.Code, w.Body)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // queue is the replicated state machine. All members' copies are equal, because they apply the same commands in the
-// same order. So a command may depend only on itself and the queue. It cannot read a clock: see keepTime.
+// same order. So a command may depend only on itself and the queue. It cannot read a clock: see runClock.
 type queue struct {
 	mu sync.Mutex // requests read the state while Apply changes it
 	state
@@ -24,10 +24,10 @@ type queue struct {
 
 // state is the content of a snapshot.
 type state struct {
-	Waiting []job       // in the order in which workers get them
-	Taken   map[int]use // by lease
-	Leases  int         // leases granted so far: the newest has this number, and no number is reused
-	Clock   int         // seconds, counted while jobs are taken
+	Waiting []job         // in the order in which workers get them
+	Taken   map[int]claim // by lease
+	Leases  int           // leases granted so far: the newest has this number, and no number is reused
+	Clock   int           // seconds, counted while jobs are taken
 
 	// Known maps each job's key to 0 or, once the job is finished, to the lease that finished it. So a retried request
 	// does not add a second job.
@@ -37,8 +37,8 @@ type state struct {
 
 type job struct{ Key, Text string }
 
-// use is a job that a worker holds.
-type use struct {
+// claim is a job that a worker has leased.
+type claim struct {
 	Job  job
 	Ends int // when the lease expires, by the queue's clock
 }
@@ -80,22 +80,22 @@ type result struct {
 type outcome int
 
 const (
-	done   outcome = iota
-	before         // already done: the request was a retry
+	done      outcome = iota
+	duplicate         // already done: the request was a retry
 	full
-	none // no job is waiting
-	over // the worker's lease has expired, so it no longer holds the job
+	none    // no job is waiting
+	expired // the worker's lease has expired, so it no longer holds the job
 )
 
 func newQueue() *queue {
-	return &queue{state: state{Taken: map[int]use{}, Known: map[string]int{}}, ready: make(chan struct{}, 1)}
+	return &queue{state: state{Taken: map[int]claim{}, Known: map[string]int{}}, ready: make(chan struct{}, 1)}
 }
 
 func (q *queue) Apply(batch iter.Seq[balsa.Entry[command, result]]) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for e := range batch {
-		r, err := q.execute(e.Command)
+		r, err := q.apply(e.Command)
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (q *queue) Apply(batch iter.Seq[balsa.Entry[command, result]]) error {
 	return nil
 }
 
-func (s *state) execute(c command) (result, error) {
+func (s *state) apply(c command) (result, error) {
 	switch c.Do {
 	case put:
 		return s.put(c), nil
@@ -128,7 +128,7 @@ func (s *state) execute(c command) (result, error) {
 
 func (s *state) put(c command) result {
 	if _, known := s.Known[c.Key]; known {
-		return result{Outcome: before}
+		return result{Outcome: duplicate}
 	}
 	if len(s.Waiting)+len(s.Taken) >= c.Limit {
 		return result{Outcome: full}
@@ -144,12 +144,12 @@ func (s *state) take(c command) result {
 	}
 	s.Leases++
 	j := removeFirst(&s.Waiting)
-	s.Taken[s.Leases] = use{Job: j, Ends: s.end(c.Seconds)}
+	s.Taken[s.Leases] = claim{Job: j, Ends: s.expiry(c.Seconds)}
 	return result{Job: j, Lease: s.Leases}
 }
 
-// end returns the expiry time of a lease with the given TTL. The next tick may come at once, so it does not count.
-func (s *state) end(seconds int) int { return s.Clock + seconds + 1 }
+// expiry returns when a lease with the given TTL expires. The next tick may come at once, so it does not count.
+func (s *state) expiry(seconds int) int { return s.Clock + seconds + 1 }
 
 // holds reports whether the worker that sent the command holds the job.
 func (s *state) holds(c command) bool {
@@ -159,18 +159,18 @@ func (s *state) holds(c command) bool {
 
 func (s *state) renew(c command) result {
 	if !s.holds(c) {
-		return result{Outcome: over}
+		return result{Outcome: expired}
 	}
-	s.Taken[c.Lease] = use{Job: s.Taken[c.Lease].Job, Ends: s.end(c.Seconds)}
+	s.Taken[c.Lease] = claim{Job: s.Taken[c.Lease].Job, Ends: s.expiry(c.Seconds)}
 	return result{}
 }
 
 func (s *state) finish(c command) result {
 	if by := s.Known[c.Key]; by != 0 && by == c.Lease {
-		return result{Outcome: before}
+		return result{Outcome: duplicate}
 	}
 	if !s.holds(c) {
-		return result{Outcome: over}
+		return result{Outcome: expired}
 	}
 	delete(s.Taken, c.Lease)
 	s.Known[c.Key] = c.Lease
@@ -183,14 +183,14 @@ func (s *state) finish(c command) result {
 
 func (s *state) giveBack(c command) result {
 	if !s.holds(c) {
-		return result{Outcome: over}
+		return result{Outcome: expired}
 	}
-	s.free(c.Lease)
+	s.requeue(c.Lease)
 	return result{}
 }
 
-// free requeues a taken job. It goes to the back, so a job that crashes its workers does not block the others.
-func (s *state) free(lease int) {
+// requeue returns a taken job to the back of the queue, so a job that crashes its workers does not block the others.
+func (s *state) requeue(lease int) {
 	s.Waiting = append(s.Waiting, s.Taken[lease].Job)
 	delete(s.Taken, lease)
 }
@@ -198,12 +198,12 @@ func (s *state) free(lease int) {
 // tick advances the clock by a second, unless another command has already done so for the same second.
 func (s *state) tick(c command) result {
 	if c.Clock != s.Clock {
-		return result{Outcome: before}
+		return result{Outcome: duplicate}
 	}
 	s.Clock++
 	for _, lease := range slices.Sorted(maps.Keys(s.Taken)) { // map iteration order differs between members
 		if s.Taken[lease].Ends <= s.Clock {
-			s.free(lease)
+			s.requeue(lease)
 		}
 	}
 	return result{}

@@ -81,13 +81,13 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 		return err
 	}
 	defer node.Close()
-	go keepTime(ctx, node, q)
+	go runClock(ctx, node, q)
 
-	a := &api{node: node, queue: q, leaving: ctx.Done()}
+	a := &api{node: node, queue: q, stopping: ctx.Done()}
 	server := &http.Server{
 		Addr: address, Handler: a.handler(),
 		// This timeout ends a request, so it must exceed the time that workers wait for a job.
-		ReadTimeout: waitLimit*time.Second + 3*patience,
+		ReadTimeout: waitLimit*time.Second + 3*requestTimeout,
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
@@ -100,7 +100,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	case <-ctx.Done():
 	}
 	// First drain the requests in flight. Then the member transfers leadership, if it is the leader.
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), node.Close())
 }

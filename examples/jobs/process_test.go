@@ -20,13 +20,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// member is a process of the program.
+// member is a process that runs the example.
 type member struct {
 	url string
 	*proctest.Process
 }
 
-// startMembers starts three members, which are killed with the test.
+// startMembers starts three members, which are killed when the test ends.
 func startMembers(t *testing.T) (members []*member) {
 	t.Helper()
 	dir := t.TempDir()
@@ -42,14 +42,14 @@ func startMembers(t *testing.T) (members []*member) {
 	return members
 }
 
-// client asks one member after the other until one answers, as the package's text says.
+// client tries the members in turn until one responds, as the package comment recommends.
 type client struct {
 	members []*member
 	next    int
 }
 
-func (c *client) ask(t *testing.T, method, path, body string) (status int, answer []byte) {
-	for began := time.Now(); time.Since(began) < time.Minute; {
+func (c *client) request(t *testing.T, method, path, body string) (status int, response []byte) {
+	for start := time.Now(); time.Since(start) < time.Minute; {
 		m := c.members[c.next%len(c.members)]
 		c.next++
 		r, err := http.NewRequest(method, m.url+path, strings.NewReader(body))
@@ -62,21 +62,21 @@ func (c *client) ask(t *testing.T, method, path, body string) (status int, answe
 		}
 		w, err := http.DefaultClient.Do(r)
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // it does not listen yet, or not any more
+			time.Sleep(10 * time.Millisecond) // the member is not listening
 			continue
 		}
-		answer, err = io.ReadAll(w.Body)
+		response, err = io.ReadAll(w.Body)
 		w.Body.Close()
 		if err == nil && w.StatusCode < 500 {
-			return w.StatusCode, answer
+			return w.StatusCode, response
 		}
 	}
-	t.Errorf("%s %s: no member answers", method, path)
+	t.Errorf("%s %s: no member responds", method, path)
 	return 0, nil
 }
 
-// TestKilled: each job that was put is done once, though a member is killed while clients put them. Then another member
-// is told to stop, and does so in order.
+// TestKilled: each job is finished exactly once, although a member is killed while clients put jobs. Then another
+// member is signaled, and shuts down gracefully.
 func TestKilled(t *testing.T) {
 	const clients, jobsOfClient = 4, 20
 	members := startMembers(t)
@@ -88,8 +88,8 @@ func TestKilled(t *testing.T) {
 				if i == 0 && n == jobsOfClient/2 {
 					members[0].Kill()
 				}
-				if status, answer := c.ask(t, "PUT", fmt.Sprintf("/jobs/%d-%d", i, n), "x"); status != http.StatusOK {
-					t.Errorf("a job was answered with %d %s", status, answer)
+				if status, body := c.request(t, "PUT", fmt.Sprintf("/jobs/%d-%d", i, n), "x"); status != http.StatusOK {
+					t.Errorf("PUT of a job returned %d %s", status, body)
 				}
 			}
 		})
@@ -99,7 +99,7 @@ func TestKilled(t *testing.T) {
 	c := &client{members: members[1:]}
 	finished := map[string]bool{}
 	for {
-		status, answer := c.ask(t, "POST", "/take", "wait=0")
+		status, body := c.request(t, "POST", "/take", "wait=0")
 		if status != http.StatusOK {
 			break
 		}
@@ -107,16 +107,16 @@ func TestKilled(t *testing.T) {
 			Key   string
 			Lease int
 		}
-		if err := json.Unmarshal(answer, &j); err != nil {
-			t.Fatalf("%v: %s", err, answer)
+		if err := json.Unmarshal(body, &j); err != nil {
+			t.Fatalf("%v: %s", err, body)
 		}
 		if finished[j.Key] {
 			t.Errorf("job %s was finished, and comes again", j.Key)
 		}
 		finished[j.Key] = true
-		status, answer = c.ask(t, "POST", "/jobs/"+j.Key+"/finish", fmt.Sprint("lease=", j.Lease))
+		status, body = c.request(t, "POST", "/jobs/"+j.Key+"/finish", fmt.Sprint("lease=", j.Lease))
 		if status != http.StatusOK {
-			t.Errorf("job %s is not finished: %d %s", j.Key, status, answer)
+			t.Errorf("job %s is not finished: %d %s", j.Key, status, body)
 		}
 	}
 	if len(finished) != clients*jobsOfClient {
@@ -124,6 +124,6 @@ func TestKilled(t *testing.T) {
 	}
 
 	if err := members[1].Stop(); err != nil {
-		t.Errorf("a member that was told to stop: %v", err)
+		t.Errorf("graceful shutdown failed: %v", err)
 	}
 }

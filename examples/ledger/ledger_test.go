@@ -24,12 +24,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("sim.seeds", "8") // each takes time; the flag can still say otherwise
+	flag.Set("sim.seeds", "8") // seeds are slow; the command line can override this
 	os.Exit(m.Run())
 }
 
-// folder returns a folder whose disk is quick to sync, if there is one.
-func folder(t testing.TB) string {
+// tempDir returns a temporary directory, on a file system with a fast fsync if there is one.
+func tempDir(t testing.TB) string {
 	dir, err := os.MkdirTemp("/dev/shm", "ledger-*")
 	if err != nil {
 		return t.TempDir()
@@ -38,10 +38,10 @@ func folder(t testing.TB) string {
 	return dir
 }
 
-// disks returns disks for ledgers. A crash is the end of a process: what was written stays. The test's process lives on
-// and has the files open, so the next machine is given copies.
+// disks returns test disks for ledgers. A crash is a process crash, so written data survives. The test process still
+// has the files open, so the next state machine gets copies.
 func disks(t testing.TB) func() balsatest.Disk[transfer, string] {
-	all, n := folder(t), 0
+	all, n := tempDir(t), 0
 	next := func() string {
 		n++
 		return filepath.Join(all, strconv.Itoa(n))
@@ -61,13 +61,13 @@ func disks(t testing.TB) func() balsatest.Disk[transfer, string] {
 					t.Error(err)
 				}
 				os.RemoveAll(was)
-				go l.Close() // it waits for the transactions that the crash has cut off
+				go l.Close() // it waits for the transactions that the crash interrupted
 			},
 		}
 	}
 }
 
-// copyFiles copies the files of a folder, but for the room after the first MiB that bbolt keeps for later.
+// copyFiles copies the files of a directory, without the space that bbolt preallocates after the first MiB.
 func copyFiles(to, from string) error {
 	files, err := os.ReadDir(from)
 	err = errors.Join(err, os.Mkdir(to, 0o700))
@@ -95,8 +95,8 @@ func randomTransfer(r *rand.Rand) transfer {
 	}
 }
 
-// books returns the balances, which must add up to nothing.
-func books(t testing.TB) func(balsa.StateMachine[transfer, string]) any {
+// balancesOf returns the balances, and checks that they sum to zero.
+func balancesOf(t testing.TB) func(balsa.StateMachine[transfer, string]) any {
 	return func(m balsa.StateMachine[transfer, string]) any {
 		all, err := m.(*ledger).balances()
 		if err != nil {
@@ -119,7 +119,7 @@ func checkSum(t testing.TB, all map[string]int64) {
 	}
 }
 
-// model says how transfers must be answered.
+// model returns the reference model, which computes the expected reply to each transfer.
 func model() func(balsa.Entry[transfer, string]) string {
 	has, made := map[string]int64{}, map[string]transfer{}
 	return func(e balsa.Entry[transfer, string]) string {
@@ -152,22 +152,22 @@ func TestMachine(t *testing.T) {
 		}
 		return m
 	}
-	o := balsatest.Options[transfer, string]{Commands: 50, State: books(t)}
+	o := balsatest.Options[transfer, string]{Commands: 50, State: balancesOf(t)}
 	balsatest.StateMachine(t, create, randomTransfer, o)
 	balsatest.Durable(t, disks(t), randomTransfer, o)
 }
 
 func TestCluster(t *testing.T) {
 	sim.Test(t, sim.Machine[transfer, string]{
-		Disk: disks(t), Command: randomTransfer, Model: model, State: books(t),
+		Disk: disks(t), Command: randomTransfer, Model: model, State: balancesOf(t),
 	}, sim.Options{Duration: time.Second, Members: 3})
 }
 
-// TestBackup: while transfers go on, a backup is written, and accounts are read. A new cluster that begins with the
-// backup has all money of one moment.
+// TestBackup: a backup is written and accounts are read while transfers continue. A new cluster that is restored from
+// the backup has a consistent set of balances.
 func TestBackup(t *testing.T) {
 	c := balsatest.NewDurableCluster(t, 3, func(config balsa.Config) (*ledger, error) {
-		return open(filepath.Join(folder(t), fmt.Sprint(config.ID)))
+		return open(filepath.Join(tempDir(t), fmt.Sprint(config.ID)))
 	})
 	var handlers []http.Handler
 	for _, m := range c.Members() {
@@ -205,13 +205,13 @@ func TestBackup(t *testing.T) {
 		}
 	}
 	if w := ask(0, "PUT", "/transfers/x?from=member0&to=member1&amount=1000"); w.Code != http.StatusConflict {
-		t.Errorf("a transfer of what is not there is answered with %d %s", w.Code, w.Body)
+		t.Errorf("an overdraft returned %d %s", w.Code, w.Body)
 	}
 }
 
-// checkBackup begins a cluster with a backup.
+// checkBackup restores a cluster from a backup, and checks its balances.
 func checkBackup(t *testing.T, backup io.Reader) {
-	dir := folder(t)
+	dir := tempDir(t)
 	config := balsa.Config{
 		Dir: filepath.Join(dir, "balsa"), ID: 1, Members: []balsa.Member{{ID: 1, Address: loopback.Address(t)}},
 		Logger: slog.New(slog.DiscardHandler),
@@ -232,5 +232,5 @@ func checkBackup(t *testing.T, backup io.Reader) {
 	if _, err := node.Read(t.Context(), balsa.Linearizable); err != nil {
 		t.Fatal(err)
 	}
-	books(t)(l)
+	balancesOf(t)(l)
 }

@@ -27,7 +27,7 @@ type transfer struct {
 const bank = "bank"
 
 // The file's buckets. The applied index is written in the same transaction as the state that it describes.
-var accounts, transfers, place = []byte("accounts"), []byte("transfers"), []byte("place")
+var accounts, transfers, meta = []byte("accounts"), []byte("transfers"), []byte("place")
 
 // ledger is the state machine. Its file is this member's only copy of the state: see balsa.SoleKeeper.
 type ledger struct {
@@ -54,7 +54,7 @@ func openFile(name string) (*bbolt.DB, error) {
 		return nil, err
 	}
 	return db, db.Update(func(tx *bbolt.Tx) (err error) {
-		for _, bucket := range [][]byte{accounts, transfers, place} {
+		for _, bucket := range [][]byte{accounts, transfers, meta} {
 			_, failed := tx.CreateBucketIfNotExists(bucket)
 			err = errors.Join(err, failed)
 		}
@@ -67,20 +67,20 @@ func openFile(name string) (*bbolt.DB, error) {
 // corrupt the file instead of just losing the newest transactions.
 func (l *ledger) Apply(batch iter.Seq[balsa.Entry[transfer, string]]) error {
 	return l.db.Load().Update(func(tx *bbolt.Tx) error {
-		var at []byte
+		var applied []byte
 		for e := range batch {
-			refused, err := execute(tx.Bucket(accounts), tx.Bucket(transfers), e.Command)
+			rejection, err := applyTransfer(tx.Bucket(accounts), tx.Bucket(transfers), e.Command)
 			if err != nil {
 				return err // a disk error: this member stops
 			}
-			e.Reply(refused)
-			at = fmt.Append(nil, e.Index, " ", e.Term)
+			e.Reply(rejection)
+			applied = fmt.Append(nil, e.Index, " ", e.Term)
 		}
-		return tx.Bucket(place).Put(place, at)
+		return tx.Bucket(meta).Put(meta, applied)
 	})
 }
 
-func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
+func applyTransfer(book, history *bbolt.Bucket, t transfer) (rejection string, err error) {
 	for _, name := range []string{t.ID, t.From, t.To} {
 		if name == "" || len(name) > 100 { // bbolt has limits too, but its error would stop every member
 			return "a transfer needs an id, from and to, each of 1 to 100 bytes", nil
@@ -88,7 +88,7 @@ func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
 	}
 	from, to := balance(book.Get([]byte(t.From))), balance(book.Get([]byte(t.To)))
 	text := fmt.Sprintf("%q %q %d", t.From, t.To, t.Amount)
-	switch before := made.Get([]byte(t.ID)); {
+	switch before := history.Get([]byte(t.ID)); {
 	case string(before) == text:
 		return "", nil
 	case before != nil:
@@ -98,11 +98,11 @@ func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
 	case t.From != bank && from < t.Amount:
 		return fmt.Sprintf("%s has only %d", t.From, from), nil
 	}
-	return "", errors.Join(made.Put([]byte(t.ID), []byte(text)),
+	return "", errors.Join(history.Put([]byte(t.ID), []byte(text)),
 		book.Put([]byte(t.From), fmt.Append(nil, from-t.Amount)), book.Put([]byte(t.To), fmt.Append(nil, to+t.Amount)))
 }
 
-// balance reads what execute has written. An unknown account has a balance of zero.
+// balance parses a stored balance. An unknown account has a balance of zero.
 func balance(text []byte) int64 {
 	n, _ := strconv.ParseInt(string(text), 10, 64)
 	return n
@@ -121,8 +121,8 @@ func (l *ledger) balances() (map[string]int64, error) {
 
 func (l *ledger) Applied() (i balsa.Index, t balsa.Term, err error) {
 	err = l.db.Load().View(func(tx *bbolt.Tx) error {
-		if at := tx.Bucket(place).Get(place); at != nil {
-			_, err = fmt.Sscan(string(at), &i, &t)
+		if applied := tx.Bucket(meta).Get(meta); applied != nil {
+			_, err = fmt.Sscan(string(applied), &i, &t)
 		}
 		return err
 	})

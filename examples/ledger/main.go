@@ -59,8 +59,8 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	if err != nil {
 		return err
 	}
-	defer node.Close() // until then it calls the ledger
-	server := &http.Server{Addr: address, Handler: handler(node, l), ReadTimeout: patience}
+	defer node.Close() // the node must be closed before the ledger
+	server := &http.Server{Addr: address, Handler: handler(node, l), ReadTimeout: requestTimeout}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {
@@ -70,7 +70,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 		return node.Err()
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), node.Close())
 }

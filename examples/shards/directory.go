@@ -23,7 +23,7 @@ type shard struct {
 
 	Hosts    []balsa.NodeID // its replicas; during a move, the last one is the destination
 	Founders []balsa.NodeID // its initial hosts: see balsa.GroupConfig
-	Returned []balsa.NodeID `json:",omitempty"` // founders that it left and later moved back to
+	Returned []balsa.NodeID `json:",omitempty"` // initial hosts that it left and later moved back to
 	Leaving  balsa.NodeID   `json:",omitempty"` // the source host of a move; zero if it is not moving
 	Moves    int            // moves started so far, so that completing an old move cannot complete a new one
 }
@@ -75,7 +75,7 @@ func (p plan) shard(id balsa.GroupID) (s, upper shard) {
 
 // order is a command to the directory. Its result is the reason for a rejection, or empty.
 type order struct {
-	Do    string // one of the constants below, which say what else is needed
+	Do    string // one of the constants below, which list the fields that they use
 	Shard balsa.GroupID
 	Key   string
 	Hosts []balsa.NodeID
@@ -85,12 +85,12 @@ type order struct {
 }
 
 const (
-	begin    = "begin"     // Hosts are the initial hosts, and get one shard with all keys
-	admit    = "admit"     // add Hosts
-	split    = "split"     // split Shard at Key
-	hasSplit = "has split" // Shard has received all keys of its parent's upper part
-	move     = "move"      // move Shard from the host From to the host To
-	hasMoved = "has moved" // Shard's move number Moves is complete
+	bootstrap = "begin"     // Hosts are the initial hosts, and get one shard with all keys
+	admit     = "admit"     // add Hosts
+	split     = "split"     // split Shard at Key
+	hasSplit  = "has split" // Shard has received all keys of its parent's upper part
+	move      = "move"      // move Shard from the host From to the host To
+	hasMoved  = "has moved" // Shard's move number Moves is complete
 )
 
 // directory is the state machine that holds the plan. Every host is a member of its group, so lookups are local.
@@ -104,8 +104,8 @@ func newDirectory() *directory {
 	return &directory{changed: make(chan struct{})}
 }
 
-// now returns this host's copy of the plan, and a channel that is closed when it changes.
-func (d *directory) now() (plan, <-chan struct{}) {
+// current returns this host's copy of the plan, and a channel that is closed when it changes.
+func (d *directory) current() (plan, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.plan
@@ -113,7 +113,7 @@ func (d *directory) now() (plan, <-chan struct{}) {
 	return p, d.changed
 }
 
-// find returns the shard that owns a key in this host's copy of the plan, and a channel as now does.
+// find returns the shard that owns a key in this host's copy of the plan, and a channel as current does.
 func (d *directory) find(key string) (shard, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -125,17 +125,17 @@ func (d *directory) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for e := range batch {
-		e.Reply(d.plan.execute(e.Command))
+		e.Reply(d.plan.apply(e.Command))
 	}
 	close(d.changed)
 	d.changed = make(chan struct{})
 	return nil
 }
 
-func (p *plan) execute(o order) (refused string) {
+func (p *plan) apply(o order) (rejection string) {
 	i := slices.IndexFunc(p.Shards, func(s shard) bool { return s.ID == o.Shard })
 	switch {
-	case o.Do == begin:
+	case o.Do == bootstrap:
 		if len(p.Shards) == 0 {
 			p.Last = firstShard
 			p.Hosts, p.Shards = o.Hosts, []shard{{ID: p.Last, Hosts: o.Hosts, Founders: o.Hosts}}
@@ -169,7 +169,7 @@ func (p *plan) execute(o order) (refused string) {
 }
 
 // split starts to split a shard. The new one starts on the same hosts.
-func (p *plan) split(i int, key string) (refused string) {
+func (p *plan) split(i int, key string) (rejection string) {
 	s := p.Shards[i]
 	if key <= s.From || s.To != "" && key >= s.To {
 		return fmt.Sprintf("shard %d has no keys on both sides of %q", s.ID, key)
@@ -184,7 +184,7 @@ func (p *plan) split(i int, key string) (refused string) {
 }
 
 // move starts to move a shard.
-func (p *plan) move(i int, from, to balsa.NodeID) (refused string) {
+func (p *plan) move(i int, from, to balsa.NodeID) (rejection string) {
 	s := &p.Shards[i]
 	if !slices.Contains(p.Hosts, to) || !slices.Contains(s.Hosts, from) || slices.Contains(s.Hosts, to) {
 		return fmt.Sprintf("shard %d cannot move from host %x to %x: it is on %x", s.ID, from, to, s.Hosts)

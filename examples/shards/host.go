@@ -22,13 +22,13 @@ const (
 
 // host is one process. It has a replica of the directory and of some of the shards.
 //
-// The directory holds the desired state, and each host reconciles it with the actual state in a loop: settle joins and
-// leaves shards, oversee runs on the directory's leader, and tend on each shard's leader. So an operation completes
-// even if the host that started it is killed.
+// The directory holds the desired state, and each host reconciles it with the actual state in a loop: reconcileHost
+// joins and leaves shards, reconcileCluster runs on the directory's leader, and reconcileShard on each shard's leader.
+// So an operation completes even if the host that started it is killed.
 type host struct {
 	*balsa.Host
 	id         balsa.NodeID
-	first      []balsa.NodeID // the initial hosts
+	initial    []balsa.NodeID // the initial hosts
 	splitBytes int            // a larger shard is split
 	log        *slog.Logger
 
@@ -37,8 +37,8 @@ type host struct {
 	peers     *http.Client               // sends requests to the other hosts
 	server    *http.Server               // serves their requests
 
-	ending  context.Context
-	end     context.CancelFunc
+	ctx     context.Context
+	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	mu     sync.Mutex
@@ -53,22 +53,22 @@ type replica struct {
 	leave func() error // stops the host's work for the shard, and closes the node
 }
 
-// open starts a host. config has its ID, data directory and address. first are the initial hosts: any other host waits
-// until one of the existing hosts has admitted it.
-func open(ctx context.Context, config balsa.Config, first []balsa.Member, splitBytes int) (*host, error) {
-	group := balsa.GroupConfig{ID: directoryID, Members: first}
-	if slices.ContainsFunc(first, func(m balsa.Member) bool { return m.ID == config.ID }) {
-		config.Members = first
+// open starts a host. config has its ID, data directory and address. A host that is not among the initial ones waits
+// until an existing host has admitted it.
+func open(ctx context.Context, config balsa.Config, initial []balsa.Member, splitBytes int) (*host, error) {
+	group := balsa.GroupConfig{ID: directoryID, Members: initial}
+	if slices.ContainsFunc(initial, func(m balsa.Member) bool { return m.ID == config.ID }) {
+		config.Members = initial
 	} else {
-		config.Join = balsa.Config{Members: first}.Cluster()
+		config.Join = balsa.Config{Members: initial}.Cluster()
 		group = balsa.GroupConfig{ID: directoryID, Join: group.Cluster()}
 	}
 	h := &host{
 		id: config.ID, splitBytes: splitBytes, log: cmp.Or(config.Logger, slog.Default()),
 		directory: newDirectory(), shards: map[balsa.GroupID]*replica{},
 	}
-	for _, m := range first {
-		h.first = append(h.first, m.ID)
+	for _, m := range initial {
+		h.initial = append(h.initial, m.ID)
 	}
 	var err error
 	if h.Host, err = balsa.OpenHost(ctx, config); err != nil {
@@ -77,18 +77,18 @@ func open(ctx context.Context, config balsa.Config, first []balsa.Member, splitB
 	if h.node, err = balsa.Join(ctx, h.Host, group, h.directory); err != nil {
 		return nil, errors.Join(err, h.Host.Close())
 	}
-	h.ending, h.end = context.WithCancel(context.Background())
+	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.peers = &http.Client{Transport: h.transport()}
-	h.server = &http.Server{Handler: h.forPeers()}
+	h.server = &http.Server{Handler: h.peerHandler()}
 	h.running.Go(func() { h.server.Serve(h.node.Listener()) }) // until Close
-	h.running.Go(func() { h.repeat(h.ending, "settle", h.settle) })
-	h.running.Go(func() { h.repeat(h.ending, "oversee", h.oversee) })
+	h.running.Go(func() { h.repeat(h.ctx, "reconcile host", h.reconcileHost) })
+	h.running.Go(func() { h.repeat(h.ctx, "reconcile cluster", h.reconcileCluster) })
 	return h, nil
 }
 
 // Close stops the host's background work, and then the host.
 func (h *host) Close() error {
-	h.end()
+	h.cancel()
 	h.server.Close()
 	h.running.Wait()
 	h.peers.CloseIdleConnections()
@@ -96,33 +96,33 @@ func (h *host) Close() error {
 }
 
 const (
-	// attempt is the timeout of one reconciliation attempt.
-	attempt = 10 * time.Second
-	// rest is the polling interval while the plan is unchanged. Polling is how a host notices leader changes.
-	rest = time.Second
+	// attemptTimeout bounds one reconciliation attempt or request.
+	attemptTimeout = 10 * time.Second
+	// pollInterval applies while the plan is unchanged. Polling is how a host notices leader changes.
+	pollInterval = time.Second
 )
 
 // repeat calls a function until ctx ends: whenever the directory changes, and periodically.
 func (h *host) repeat(ctx context.Context, what string, do func(context.Context) error) {
 	for ctx.Err() == nil {
-		_, changed := h.directory.now()
-		trying, cancel := context.WithTimeout(ctx, attempt)
-		if err := do(trying); err != nil && ctx.Err() == nil {
-			h.log.Warn("failed; retrying", "what", what, "error", err)
+		_, changed := h.directory.current()
+		attemptCtx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		if err := do(attemptCtx); err != nil && ctx.Err() == nil {
+			h.log.Warn("reconciliation failed; retrying", "what", what, "error", err)
 		}
 		cancel()
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(rest):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// newest returns the plan by a linearizable read, not this host's possibly stale copy.
-func (h *host) newest(ctx context.Context) (plan, error) {
+// readPlan returns the plan after a linearizable read, not this host's possibly stale copy.
+func (h *host) readPlan(ctx context.Context) (plan, error) {
 	_, err := h.node.Read(ctx, balsa.Linearizable)
-	p, _ := h.directory.now()
+	p, _ := h.directory.current()
 	return p, err
 }
 
@@ -133,19 +133,19 @@ func (h *host) order(ctx context.Context, o order) error {
 		return err
 	}
 	defer session.End(ctx)
-	refused, err := session.Propose(ctx, o)
-	if err == nil && refused.Value != "" {
-		err = fmt.Errorf("%w: %s", errRefused, refused.Value)
+	result, err := session.Propose(ctx, o)
+	if err == nil && result.Value != "" {
+		err = fmt.Errorf("%w: %s", errRejected, result.Value)
 	}
 	return err
 }
 
-// errRefused is wrapped by the error of an order that is invalid, or not possible now.
-var errRefused = errors.New("refused")
+// errRejected is wrapped by the error of an order that is invalid, or not possible now.
+var errRejected = errors.New("rejected")
 
-// settle joins the shards that belong on this host, and deletes the others.
-func (h *host) settle(ctx context.Context) error {
-	p, err := h.newest(ctx)
+// reconcileHost joins the shards that belong on this host, and deletes the others.
+func (h *host) reconcileHost(ctx context.Context) error {
+	p, err := h.readPlan(ctx)
 	if err != nil {
 		return err
 	}
@@ -188,15 +188,16 @@ func (h *host) join(ctx context.Context, s shard) error {
 	if r.node, err = balsa.Join(ctx, h.Host, group, r.store); err != nil {
 		return err
 	}
-	tending, stop := context.WithCancel(h.ending)
-	ended := make(chan struct{})
+	shardCtx, stop := context.WithCancel(h.ctx)
+	stopped := make(chan struct{})
 	h.running.Go(func() {
-		defer close(ended)
-		h.repeat(tending, fmt.Sprint("tend shard ", s.ID), func(ctx context.Context) error { return h.tend(ctx, r) })
+		defer close(stopped)
+		h.repeat(shardCtx, fmt.Sprint("reconcile shard ", s.ID),
+			func(ctx context.Context) error { return h.reconcileShard(ctx, r) })
 	})
 	r.leave = func() error {
 		stop()
-		<-ended
+		<-stopped
 		h.mu.Lock()
 		delete(h.shards, r.id)
 		h.mu.Unlock()
@@ -224,7 +225,7 @@ func (h *host) drop(ctx context.Context, id balsa.GroupID) error {
 	}
 	// From now on this host acknowledges nothing for the shard. Check the plan again: the shard may have moved back
 	// since the first check, and may depend on the data that is about to be deleted.
-	p, err := h.newest(ctx)
+	p, err := h.readPlan(ctx)
 	if s, _ := p.shard(id); err != nil || s.isOn(h.id) {
 		return err
 	}

@@ -24,19 +24,19 @@ import (
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// fleet is hosts in this process, on a network and with disks in memory.
+// fleet is a set of in-process hosts, with an in-memory network and disks.
 type fleet struct {
 	t     *testing.T
 	net   *memnet.Network
 	first []balsa.Member
 
-	mu      sync.Mutex // guards servers: only the test's own goroutine adds some
+	mu      sync.Mutex // guards servers, to which only the test's goroutine appends
 	servers []*server
 
-	struck int // how often a host was killed in the middle of something
+	killedMidway int // how often a host was killed during a split or move
 }
 
-// server is where a host runs. It has a host while it is up.
+// server is a simulated machine. It has a host while it is up.
 type server struct {
 	fleet *fleet
 	id    balsa.NodeID
@@ -73,7 +73,7 @@ func (f *fleet) add() *server {
 
 func (s *server) name() string { return fmt.Sprint("host", s.id) }
 
-// any returns one of the servers, whether it runs or not.
+// any returns a random server, running or not.
 func (f *fleet) any() *server {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,7 +97,7 @@ func (s *server) start() {
 	s.host = h
 }
 
-// kill ends the host as a loss of power does.
+// kill simulates a power failure of the host.
 func (s *server) kill() {
 	s.mu.Lock()
 	h := s.host
@@ -108,24 +108,24 @@ func (s *server) kill() {
 	h.Close()
 }
 
-// ask sends a client's request to the host.
-func (s *server) ask(method, path, body string) (status int, answer string) {
+// request sends a client's request to the host.
+func (s *server) request(method, path, body string) (status int, response string) {
 	s.mu.Lock()
 	h := s.host
 	s.mu.Unlock()
 	if h == nil {
-		return http.StatusServiceUnavailable, "" // nobody listens
+		return http.StatusServiceUnavailable, "" // not listening
 	}
 	w := httptest.NewRecorder()
-	h.forClients().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+	h.clientHandler().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	return w.Code, w.Body.String()
 }
 
-// await waits until all hosts have the same plan, and it is ok.
+// await waits until all hosts have the same plan, and ok accepts it.
 func (f *fleet) await(what string, ok func(plan) bool) (p plan) {
 	f.t.Helper()
 	for range 600 {
-		if p, _ = f.servers[0].host.directory.now(); len(p.Shards) > 0 && ok(p) {
+		if p, _ = f.servers[0].host.directory.current(); len(p.Shards) > 0 && ok(p) {
 			return p
 		}
 		time.Sleep(seconds(1) / 5)
@@ -138,8 +138,8 @@ func isQuiet(p plan) bool {
 	return !slices.ContainsFunc(p.Shards, func(s shard) bool { return s.Parent != 0 || s.Leaving != 0 })
 }
 
-// key is one that a writer of the test writes, with rising numbers. What a write without an answer has done is not
-// known, now or later.
+// key is a key that the test writes with increasing numbers. A write without a response has an unknown outcome, and may
+// take effect later.
 type key struct {
 	name string
 
@@ -150,7 +150,7 @@ type key struct {
 
 // write writes the next number.
 func (k *key) write(s *server, n int) {
-	status, answer := s.ask("PUT", "/keys/"+k.name, fmt.Sprintf("%08d", n))
+	status, response := s.request("PUT", "/keys/"+k.name, fmt.Sprintf("%08d", n))
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch status {
@@ -160,20 +160,20 @@ func (k *key) write(s *server, n int) {
 	case http.StatusGatewayTimeout:
 		k.unknown = append(k.unknown, n)
 	default:
-		s.fleet.t.Errorf("a write of %s is answered with %d %s", k.name, status, answer)
+		s.fleet.t.Errorf("a write of %s returned %d %s", k.name, status, response)
 	}
 }
 
-// read checks that there is nothing older than what was written before.
+// read checks that the value is not older than the last acknowledged write.
 func (k *key) read(s *server) (ok bool) {
 	k.mu.Lock()
 	written := k.written
 	k.mu.Unlock()
-	status, answer := s.ask("GET", "/keys/"+k.name, "")
+	status, response := s.request("GET", "/keys/"+k.name, "")
 	if status == http.StatusServiceUnavailable {
 		return false
 	}
-	n, _ := strconv.Atoi(answer)
+	n, _ := strconv.Atoi(response)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if n < written && !slices.Contains(k.unknown, n) {
@@ -207,24 +207,24 @@ func (f *fleet) load(keys []*key) (stop func()) {
 	}
 }
 
-// moment says whether the split or move of shard s has come to some step. of is the shard, and old its parent if it is
-// being split off, on the host that sees to that.
-type moment func(s shard, of, old *replica) bool
+// phase reports whether the split or move of shard s has reached a certain step. of is the shard's replica on the host
+// that drives the operation, and old is its parent's during a split.
+type phase func(s shard, of, old *replica) bool
 
 // has reports whether a host is a member of the shard's group.
 func (r *replica) has(id balsa.NodeID) bool {
 	return slices.ContainsFunc(r.node.Status().Members, func(m balsa.Member) bool { return m.ID == id })
 }
 
-// splitting and moving have a moment after each step.
+// splitting and moving have a phase for each step.
 var (
-	splitting = []moment{
+	splitting = []phase{
 		func(s shard, _, _ *replica) bool { return s.Parent != 0 },
 		func(s shard, _, old *replica) bool { return s.Parent != 0 && old.store.now().Frozen != "" },
 		func(s shard, of, _ *replica) bool { return s.Parent != 0 && of.store.now().Complete },
 		func(s shard, _, old *replica) bool { return s.Parent != 0 && old.store.now().To == s.From },
 	}
-	moving = []moment{
+	moving = []phase{
 		func(s shard, _, _ *replica) bool { return s.Leaving != 0 },
 		func(s shard, of, _ *replica) bool { return s.Leaving != 0 && of.has(s.Hosts[len(s.Hosts)-1]) },
 		func(s shard, of, _ *replica) bool { return s.Leaving != 0 && !of.has(s.Leaving) },
@@ -237,10 +237,10 @@ func (s *store) now() pairs {
 	return s.pairs
 }
 
-// at returns the host that sees to a split or move of which it is the moment, if there is one.
-func (f *fleet) at(m moment) *server {
+// at returns the host that drives a split or move in phase m, if there is one.
+func (f *fleet) at(m phase) *server {
 	for _, server := range f.servers {
-		p, _ := server.host.directory.now()
+		p, _ := server.host.directory.current()
 		for _, s := range p.Shards {
 			of, old := server.host.shard(s.ID), server.host.shard(cmp.Or(s.Parent, s.ID))
 			if of != nil && old != nil && m(s, of, old) && old.node.Status().Leader == server.id {
@@ -251,15 +251,15 @@ func (f *fleet) at(m moment) *server {
 	return nil
 }
 
-// harm kills the host that leads a shard after each step of a split or move, so many times, or now and then all hosts.
-// If nothing is split or moves for some time, it strikes at any other moment.
-func (f *fleet) harm(times int, moments []moment) {
+// injectCrashes kills a shard's leader after each step of a split or move, the given number of times, and occasionally
+// all hosts. If no split or move happens for a while, it kills at an arbitrary time.
+func (f *fleet) injectCrashes(times int, phases []phase) {
 	for i := range times {
 		down := []*server{f.any()}
 		for range 3000 {
-			if at := f.at(moments[i%len(moments)]); at != nil {
+			if at := f.at(phases[i%len(phases)]); at != nil {
 				down = []*server{at}
-				f.struck++
+				f.killedMidway++
 				break
 			}
 			time.Sleep(time.Millisecond)
@@ -278,8 +278,8 @@ func (f *fleet) harm(times int, moments []moment) {
 	}
 }
 
-// TestShardsUnderLoad: shards are split, and move to a new host, while hosts are killed and clients go on. Then each
-// write that was acknowledged is there, in the shard that has its key, on each host that has the shard.
+// TestShardsUnderLoad: shards split and move to a new host under load, while hosts are killed. Afterwards every
+// acknowledged write is in the shard that owns its key, on every replica.
 func TestShardsUnderLoad(t *testing.T) {
 	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -296,16 +296,16 @@ func TestShardsUnderLoad(t *testing.T) {
 			keys = append(keys, &key{name: fmt.Sprintf("key-%02d", i)})
 		}
 		stop := f.load(keys)
-		f.harm(8, splitting)
+		f.injectCrashes(8, splitting)
 		f.await("shards were split", func(p plan) bool { return isQuiet(p) && len(p.Shards) >= 4 })
 
 		for status := 0; status != http.StatusOK; time.Sleep(seconds(1)) {
-			status, _ = f.servers[0].ask("POST", "/hosts/4?address=host4:7001", "")
+			status, _ = f.servers[0].request("POST", "/hosts/4?address=host4:7001", "")
 		}
 		f.await("a shard is to move", func(p plan) bool { return !isQuiet(p) })
-		time.Sleep(2 * attempt)
+		time.Sleep(2 * attemptTimeout)
 		fourth := f.add()
-		f.harm(4, moving)
+		f.injectCrashes(4, moving)
 		p := f.await("the new host has as many shards as others", func(p plan) bool {
 			_, uneven := p.balance()
 			return isQuiet(p) && !uneven
@@ -323,10 +323,10 @@ func TestShardsUnderLoad(t *testing.T) {
 			}
 		}
 		f.checkStores(p)
-		if t.Logf("hosts were killed %d times in the middle of something", f.struck); f.struck == 0 {
+		if t.Logf("hosts were killed %d times in the middle of something", f.killedMidway); f.killedMidway == 0 {
 			t.Error("nothing was interrupted")
 		}
-		f.checkAnswers()
+		f.checkResponses()
 	})
 }
 
@@ -340,14 +340,14 @@ func (f *fleet) checkStores(p plan) {
 				continue
 			}
 			if _, err := r.node.Read(f.t.Context(), balsa.Linearizable); err != nil {
-				f.t.Errorf("host %d does not answer for shard %d: %v", id, s.ID, err)
+				f.t.Errorf("host %d does not serve shard %d: %v", id, s.ID, err)
 			}
 			r.store.mu.Lock()
 			if r.store.From != s.From || r.store.To != s.To || r.store.Frozen != "" || len(r.store.Values) == 0 {
 				f.t.Errorf("on host %d shard %+v has %+v", id, s, r.store.pairs)
 			}
 			for key := range r.store.Values {
-				if !r.store.has(key) {
+				if !r.store.owns(key) {
 					f.t.Errorf("on host %d shard %+v has the key %s", id, s, key)
 				}
 			}
@@ -356,8 +356,8 @@ func (f *fleet) checkStores(p plan) {
 	}
 }
 
-// checkAnswers: what makes no sense is refused, and says so.
-func (f *fleet) checkAnswers() {
+// checkResponses checks that invalid requests are rejected with the right status.
+func (f *fleet) checkResponses() {
 	for _, test := range []struct {
 		method, path, body string
 		status             int
@@ -377,8 +377,8 @@ func (f *fleet) checkAnswers() {
 		{"POST", "/hosts/5", "", http.StatusBadRequest},
 		{"POST", "/hosts/5?address=0.0.0.0:7001", "", http.StatusServiceUnavailable},
 	} {
-		if status, answer := f.servers[1].ask(test.method, test.path, test.body); status != test.status {
-			f.t.Errorf("%s %s is answered with %d %s", test.method, test.path, status, answer)
+		if status, response := f.servers[1].request(test.method, test.path, test.body); status != test.status {
+			f.t.Errorf("%s %s returned %d %s", test.method, test.path, status, response)
 		}
 	}
 }

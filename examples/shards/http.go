@@ -17,16 +17,16 @@ import (
 // valueBytes is the maximum size of a value.
 const valueBytes = 1 << 20
 
-// forClients serves clients. Any host serves any request.
-func (h *host) forClients() http.Handler {
+// clientHandler serves clients. Any host serves any request.
+func (h *host) clientHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
 		h.serve(w, r, r.PathValue("key"), h.do)
 	})
 	mux.HandleFunc("GET /shards", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), attempt)
+		ctx, cancel := context.WithTimeout(r.Context(), attemptTimeout)
 		defer cancel()
-		p, err := h.newest(ctx)
+		p, err := h.readPlan(ctx)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
@@ -34,16 +34,16 @@ func (h *host) forClients() http.Handler {
 		json.NewEncoder(w).Encode(p)
 	})
 	mux.HandleFunc("POST /shards/{id}/split", func(w http.ResponseWriter, r *http.Request) {
-		h.serveOrder(w, r, order{Do: split, Shard: balsa.GroupID(number(r.PathValue("id"))), Key: r.FormValue("at")})
+		h.serveOrder(w, r, order{Do: split, Shard: balsa.GroupID(parseID(r.PathValue("id"))), Key: r.FormValue("at")})
 	})
 	mux.HandleFunc("POST /shards/{id}/move", func(w http.ResponseWriter, r *http.Request) {
-		from, to := balsa.NodeID(number(r.FormValue("from"))), balsa.NodeID(number(r.FormValue("to")))
-		h.serveOrder(w, r, order{Do: move, Shard: balsa.GroupID(number(r.PathValue("id"))), From: from, To: to})
+		from, to := balsa.NodeID(parseID(r.FormValue("from"))), balsa.NodeID(parseID(r.FormValue("to")))
+		h.serveOrder(w, r, order{Do: move, Shard: balsa.GroupID(parseID(r.PathValue("id"))), From: from, To: to})
 	})
 	mux.HandleFunc("POST /hosts/{id}", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), attempt)
+		ctx, cancel := context.WithTimeout(r.Context(), attemptTimeout)
 		defer cancel()
-		m := balsa.Member{ID: balsa.NodeID(number(r.PathValue("id"))), Address: r.FormValue("address")}
+		m := balsa.Member{ID: balsa.NodeID(parseID(r.PathValue("id"))), Address: r.FormValue("address")}
 		if _, _, err := net.SplitHostPort(m.Address); m.ID == 0 || err != nil {
 			http.Error(w, "a host needs a number and a peer address", http.StatusBadRequest)
 			return
@@ -55,19 +55,19 @@ func (h *host) forClients() http.Handler {
 	return mux
 }
 
-// number parses an ID. Invalid text gives zero, which is never an ID, so the order is rejected.
-func number(text string) uint64 {
+// parseID parses an ID. Invalid text gives zero, which is never an ID, so the order is rejected.
+func parseID(text string) uint64 {
 	n, _ := strconv.ParseUint(text, 10, 64)
 	return n
 }
 
-// forPeers serves the other hosts' requests for keys of local shards.
-func (h *host) forPeers() http.Handler {
+// peerHandler serves the other hosts' requests for keys of local shards.
+func (h *host) peerHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/shards/{id}", func(w http.ResponseWriter, r *http.Request) {
-		shard := balsa.GroupID(number(r.PathValue("id")))
+		shard := balsa.GroupID(parseID(r.PathValue("id")))
 		h.serve(w, r, r.URL.Query().Get("key"), func(ctx context.Context, r request) ([]byte, error) {
-			return h.execute(ctx, shard, r)
+			return h.serveLocal(ctx, shard, r)
 		})
 	})
 	return mux
@@ -92,7 +92,7 @@ func (h *host) serve(
 		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), attempt)
+	ctx, cancel := context.WithTimeout(r.Context(), attemptTimeout)
 	defer cancel()
 	value, err = do(ctx, request{method: r.Method, key: key, value: value})
 	if err != nil {
@@ -104,7 +104,7 @@ func (h *host) serve(
 
 // serveOrder applies an order to the directory. That only starts the operation: GET /shards shows when it is done.
 func (h *host) serveOrder(w http.ResponseWriter, r *http.Request, o order) {
-	ctx, cancel := context.WithTimeout(r.Context(), attempt)
+	ctx, cancel := context.WithTimeout(r.Context(), attemptTimeout)
 	defer cancel()
 	if err := h.order(ctx, o); err != nil {
 		http.Error(w, err.Error(), statusOf(err))
@@ -116,7 +116,7 @@ func statusOf(err error) int {
 	switch {
 	case errors.Is(err, errNoKey):
 		return http.StatusNotFound
-	case errors.Is(err, errRefused):
+	case errors.Is(err, errRejected):
 		return http.StatusConflict
 	case errors.Is(err, balsa.ErrUnknownOutcome):
 		return http.StatusGatewayTimeout
@@ -131,7 +131,7 @@ func errorOf(status int, text []byte) error {
 	case http.StatusNotFound:
 		return errNoKey
 	case http.StatusServiceUnavailable:
-		return errNotNow
+		return errUnavailable
 	}
 	return fmt.Errorf("%w: %s", balsa.ErrUnknownOutcome, text)
 }

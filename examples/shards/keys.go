@@ -25,30 +25,30 @@ type request struct {
 }
 
 var (
-	// errNotNow means that the request had no effect and never will, so it can be retried on any host.
-	errNotNow = errors.New("not now")
-	errNoKey  = errors.New("there is no such key")
+	// errUnavailable means that the request had no effect and never will, so it can be retried on any host.
+	errUnavailable = errors.New("unavailable")
+	errNoKey       = errors.New("there is no such key")
 )
 
-// readAttempt is the timeout of a read on one host. A write is not abandoned so early, because its outcome would then
+// readTimeout is the timeout of a read on one host. A write is not abandoned so early, because its outcome would then
 // be unknown.
-const readAttempt = 2 * time.Second
+const readTimeout = 2 * time.Second
 
 // do routes a request to a host that has the key. If the key is moving to another shard or host, the request waits. The
-// error wraps errNoKey, errNotNow, or balsa.ErrUnknownOutcome.
+// error wraps errNoKey, errUnavailable, or balsa.ErrUnknownOutcome.
 func (h *host) do(ctx context.Context, r request) ([]byte, error) {
 	for {
 		s, changed := h.directory.find(r.key)
 		for _, at := range h.nearest(s.serving()) {
-			if value, err := h.ask(ctx, at, s.ID, r); !errors.Is(err, errNotNow) {
+			if value, err := h.send(ctx, at, s.ID, r); !errors.Is(err, errUnavailable) {
 				return value, err
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: no host of shard %d responds", errNotNow, s.ID)
+			return nil, fmt.Errorf("%w: no host of shard %d responds", errUnavailable, s.ID)
 		case <-changed: // usually this is what the request was waiting for
-		case <-time.After(rest / 10):
+		case <-time.After(pollInterval / 10):
 		}
 	}
 }
@@ -72,52 +72,52 @@ func (h *host) nearest(hosts []balsa.NodeID) []balsa.NodeID {
 	return slices.Concat(here, near, far)
 }
 
-// ask sends a request to one host.
-func (h *host) ask(ctx context.Context, at balsa.NodeID, shard balsa.GroupID, r request) ([]byte, error) {
+// send sends a request to one host.
+func (h *host) send(ctx context.Context, at balsa.NodeID, shard balsa.GroupID, r request) ([]byte, error) {
 	if r.method == http.MethodGet {
-		attempt, cancel := context.WithTimeout(ctx, readAttempt)
+		attempt, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
 		ctx = attempt
 	}
 	if at == h.id {
-		return h.execute(ctx, shard, r)
+		return h.serveLocal(ctx, shard, r)
 	}
 	to := fmt.Sprintf("http://%d/shards/%d?key=%s", at, shard, url.QueryEscape(r.key))
-	q, err := http.NewRequestWithContext(ctx, r.method, to, bytes.NewReader(r.value))
+	req, err := http.NewRequestWithContext(ctx, r.method, to, bytes.NewReader(r.value))
 	if err != nil {
 		return nil, err
 	}
 	var value []byte
-	a, err := h.peers.Do(q)
+	resp, err := h.peers.Do(req)
 	if err == nil {
-		value, err = io.ReadAll(a.Body)
-		a.Body.Close()
+		value, err = io.ReadAll(resp.Body)
+		resp.Body.Close()
 	}
 	switch {
-	case errors.Is(err, errNotNow): // the host could not be reached
+	case errors.Is(err, errUnavailable): // the host could not be reached
 		return nil, err
 	case err != nil && r.method == http.MethodGet:
-		return nil, fmt.Errorf("%w: %w", errNotNow, err)
+		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: host %x did not respond: %w", balsa.ErrUnknownOutcome, at, err)
 	}
-	return value, errorOf(a.StatusCode, value)
+	return value, errorOf(resp.StatusCode, value)
 }
 
-// execute runs a request on this host's replica of a shard.
-func (h *host) execute(ctx context.Context, shard balsa.GroupID, r request) ([]byte, error) {
+// serveLocal runs a request on this host's replica of a shard.
+func (h *host) serveLocal(ctx context.Context, shard balsa.GroupID, r request) ([]byte, error) {
 	replica := h.shard(shard)
 	if replica == nil {
-		return nil, errNotNow
+		return nil, errUnavailable
 	}
 	if r.method == http.MethodGet {
 		if _, err := replica.node.Read(ctx, balsa.Linearizable); err != nil {
-			return nil, fmt.Errorf("%w: %w", errNotNow, err)
+			return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 		}
-		value, found, here := replica.store.get(r.key)
+		value, found, owned := replica.store.get(r.key)
 		switch {
-		case !here:
-			return nil, errNotNow
+		case !owned:
+			return nil, errUnavailable
 		case !found:
 			return nil, errNoKey
 		}
@@ -129,7 +129,7 @@ func (h *host) execute(ctx context.Context, shard balsa.GroupID, r request) ([]b
 	}
 	result, err := replica.node.Propose(ctx, c)
 	if errors.Is(err, balsa.ErrNotCommitted) || err == nil && result.Value != done {
-		return nil, errNotNow
+		return nil, errUnavailable
 	}
 	return nil, err
 }
@@ -148,7 +148,7 @@ func (h *host) transport() *http.Transport {
 			}
 			conn, err := h.node.Dial(ctx, balsa.NodeID(id))
 			if err != nil {
-				return nil, fmt.Errorf("%w: %w", errNotNow, err)
+				return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 			}
 			return conn, nil
 		},

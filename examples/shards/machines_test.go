@@ -12,7 +12,7 @@ import (
 
 func randomKey(r *rand.Rand) string { return string(rune('a' + r.IntN(8))) }
 
-// randomCommand makes commands of all kinds. Most machines are complete after a few.
+// randomCommand generates commands of all kinds. Most shards become complete after a few.
 func randomCommand(r *rand.Rand) command {
 	c := command{Key: randomKey(r), Value: fmt.Append(nil, r.IntN(100))}
 	switch r.IntN(12) {
@@ -30,7 +30,7 @@ func randomCommand(r *rand.Rand) command {
 	return c
 }
 
-// contents is what readers see of a store.
+// contents returns the state that readers can see.
 func contents(m balsa.StateMachine[command, outcome]) any {
 	s := m.(*store)
 	values := map[string]string{}
@@ -41,7 +41,7 @@ func contents(m balsa.StateMachine[command, outcome]) any {
 }
 
 func randomOrder(r *rand.Rand) order {
-	do := []string{begin, admit, split, split, hasSplit, hasSplit, move, hasMoved, hasMoved}
+	do := []string{bootstrap, admit, split, split, hasSplit, hasSplit, move, hasMoved, hasMoved}
 	id := func() balsa.NodeID { return balsa.NodeID(1 + r.IntN(5)) }
 	return order{
 		Do: do[r.IntN(len(do))], Shard: firstShard + balsa.GroupID(r.IntN(5)), Key: randomKey(r),
@@ -59,7 +59,7 @@ func TestMachines(t *testing.T) {
 	t.Run("directory", func(t *testing.T) {
 		create := func() balsa.StateMachine[order, string] { return newDirectory() }
 		state := func(m balsa.StateMachine[order, string]) any {
-			p, _ := m.(*directory).now()
+			p, _ := m.(*directory).current()
 			if err := p.check(); err != nil {
 				t.Error(err)
 			}
@@ -71,7 +71,7 @@ func TestMachines(t *testing.T) {
 	})
 }
 
-// check returns an error if not each key has exactly one shard.
+// check returns an error unless every key belongs to exactly one shard.
 func (p plan) check() error {
 	next := ""
 	for i, s := range p.Shards {
@@ -80,13 +80,13 @@ func (p plan) check() error {
 			return fmt.Errorf("shard %d is not the upper part of the one before it: %+v", s.ID, p)
 		case s.Parent != 0:
 		case s.From != next || i > 0 && next == "":
-			return fmt.Errorf("shard %d does not begin where the one before it ends: %+v", s.ID, p)
+			return fmt.Errorf("shard %d does not start where the previous one ends: %+v", s.ID, p)
 		default:
 			next = s.To
 		}
 	}
 	if next != "" {
-		return fmt.Errorf("nobody has the keys from %q on: %+v", next, p)
+		return fmt.Errorf("no shard owns the keys from %q on: %+v", next, p)
 	}
 	return nil
 }

@@ -76,13 +76,13 @@ func main() {
 }
 
 // run runs one host until ctx ends.
-func run(ctx context.Context, config balsa.Config, first []balsa.Member, splitBytes int, address string) error {
-	h, err := open(ctx, config, first, splitBytes)
+func run(ctx context.Context, config balsa.Config, initial []balsa.Member, splitBytes int, address string) error {
+	h, err := open(ctx, config, initial, splitBytes)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
-	server := &http.Server{Addr: address, Handler: h.forClients(), ReadTimeout: attempt}
+	server := &http.Server{Addr: address, Handler: h.clientHandler(), ReadTimeout: attemptTimeout}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {
@@ -92,7 +92,7 @@ func run(ctx context.Context, config balsa.Config, first []balsa.Member, splitBy
 		return h.Err()
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), attempt)
+	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), h.Close())
 }
@@ -102,14 +102,14 @@ func announce(ctx context.Context, m balsa.Member, clients []string) {
 	for ctx.Err() == nil {
 		for _, address := range clients {
 			to := fmt.Sprintf("http://%s/hosts/%d?address=%s", address, m.ID, m.Address)
-			if a, err := http.Post(to, "", nil); err == nil {
-				a.Body.Close()
-				if a.StatusCode == http.StatusOK {
+			if resp, err := http.Post(to, "", nil); err == nil {
+				resp.Body.Close()
+				if resp.StatusCode == http.StatusOK {
 					return
 				}
-				log.Printf("host %x is not admitted: %s", m.ID, a.Status)
+				log.Printf("host %x is not admitted: %s", m.ID, resp.Status)
 			}
 		}
-		time.Sleep(rest)
+		time.Sleep(pollInterval)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // How a shard moves to another host.
 //
 //  1. The directory records the destination host and the source host.
-//  2. The new host joins the group (settle, host.go), and waits.
+//  2. The new host joins the group (reconcileHost, host.go), and waits.
 //  3. The group's leader changes the membership. The new replica catches up first, and then replaces the old one in one
 //     step. Requests are served throughout.
 //  4. The directory records that the move is complete. The old host deletes its data.
@@ -32,18 +32,18 @@ func (h *host) move(ctx context.Context, r *replica, s shard, version uint64) er
 	return h.order(ctx, order{Do: hasMoved, Shard: s.ID, Moves: s.Moves})
 }
 
-// oversee runs on the directory's leader and does the cluster-wide work: it creates the first shard, and rebalances
-// shards to hosts that have few.
-func (h *host) oversee(ctx context.Context) error {
+// reconcileCluster runs on the directory's leader and does the cluster-wide work: it creates the first shard, and
+// rebalances shards to hosts that have few.
+func (h *host) reconcileCluster(ctx context.Context) error {
 	if h.node.Status().Leader != h.id {
 		return nil
 	}
-	p, err := h.newest(ctx)
+	p, err := h.readPlan(ctx)
 	if err != nil {
 		return err
 	}
 	if len(p.Shards) == 0 {
-		return h.order(ctx, order{Do: begin, Hosts: h.first})
+		return h.order(ctx, order{Do: bootstrap, Hosts: h.initial})
 	}
 	if o, uneven := p.balance(); uneven {
 		return h.order(ctx, o)
@@ -57,13 +57,13 @@ func (h *host) oversee(ctx context.Context) error {
 // placement, which keeps the quorum small.
 func (h *host) admit(ctx context.Context, m balsa.Member) error {
 	m.Learner = true
-	is := func(other balsa.Member) bool { return other.ID == m.ID }
-	if s := h.Status(); !slices.ContainsFunc(s.Hosts, is) {
+	sameID := func(other balsa.Member) bool { return other.ID == m.ID }
+	if s := h.Status(); !slices.ContainsFunc(s.Hosts, sameID) {
 		if err := h.ChangeHosts(ctx, balsa.Change{Members: append(s.Hosts, m), Base: s.HostsVersion}); err != nil {
 			return err
 		}
 	}
-	if !slices.ContainsFunc(h.node.Status().Members, is) { // AddMember would demote an initial host
+	if !slices.ContainsFunc(h.node.Status().Members, sameID) { // AddMember would demote an initial host
 		if err := h.node.AddMember(ctx, m); err != nil {
 			return err
 		}
@@ -77,18 +77,18 @@ func (h *host) admit(ctx context.Context, m balsa.Member) error {
 // This could be part of the state machine, but then all hosts would have to decide identically, even while some run a
 // newer binary with a better algorithm.
 func (p plan) balance() (o order, uneven bool) {
-	has := map[balsa.NodeID]int{}
+	count := map[balsa.NodeID]int{}
 	for _, s := range p.Shards {
 		if s.Leaving != 0 {
 			return order{}, false
 		}
 		for _, id := range s.Hosts {
-			has[id]++
+			count[id]++
 		}
 	}
-	fewer := func(a, b balsa.NodeID) int { return cmp.Or(cmp.Compare(has[a], has[b]), cmp.Compare(a, b)) }
+	fewer := func(a, b balsa.NodeID) int { return cmp.Or(cmp.Compare(count[a], count[b]), cmp.Compare(a, b)) }
 	few, many := slices.MinFunc(p.Hosts, fewer), slices.MaxFunc(p.Hosts, fewer)
-	if has[many]-has[few] < 2 {
+	if count[many]-count[few] < 2 {
 		return order{}, false
 	}
 	for i, s := range p.Shards {

@@ -17,14 +17,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// TestMain lets the test's own program be the hosts, too, so that nothing has to be built.
+// TestMain lets the test binary act as a host, so that nothing has to be built.
 func TestMain(m *testing.M) {
 	proctest.RunMain(main)
-	flag.Set("sim.seeds", "8") // each takes time; the flag can still say otherwise
+	flag.Set("sim.seeds", "8") // seeds are slow; the command line can override this
 	m.Run()
 }
 
-// processes are hosts, each in a process of its own.
+// processes is a set of hosts, each in its own process.
 type processes struct {
 	t       *testing.T
 	flags   []string
@@ -48,8 +48,8 @@ func (p *processes) start(id int) {
 	p.running[id] = proctest.Start(p.t, proctest.Self(append(p.flags, "-id", strconv.Itoa(id))...))
 }
 
-// ask asks one host, until it answers otherwise than that it cannot now.
-func (p *processes) ask(id int, method, path, body string) string {
+// request sends a request to one host, and retries while the host is unavailable or busy.
+func (p *processes) request(id int, method, path, body string) string {
 	p.t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		q, err := http.NewRequest(method, "http://"+p.clients[id-1]+path, strings.NewReader(body))
@@ -58,23 +58,23 @@ func (p *processes) ask(id int, method, path, body string) string {
 		}
 		a, err := http.DefaultClient.Do(q)
 		if err != nil {
-			continue // it does not listen yet
+			continue // not listening yet
 		}
 		text, err := io.ReadAll(a.Body)
 		a.Body.Close()
 		switch {
 		case err == nil && a.StatusCode == http.StatusOK:
 			return string(text)
-		case a.StatusCode < 500 && a.StatusCode != http.StatusConflict: // something is busy
+		case a.StatusCode < 500 && a.StatusCode != http.StatusConflict: // 409: the shard is busy
 			p.t.Fatalf("%s %s: %d %s", method, path, a.StatusCode, text)
 		}
 	}
-	p.t.Fatalf("%s %s: host %d does not answer", method, path, id)
+	p.t.Fatalf("%s %s: host %d does not respond", method, path, id)
 	return ""
 }
 
-// TestProcesses: three hosts begin, a shard is split, and a fourth host comes. While shards move to it, by themselves
-// and on request, one of the others is killed, and starts again later.
+// TestProcesses: three hosts bootstrap, a shard is split, and a fourth host joins. While shards move to it, by
+// rebalancing and on request, one of the others is killed and later restarted.
 func TestProcesses(t *testing.T) {
 	long.Test(t)
 	p := newProcesses(t)
@@ -82,15 +82,15 @@ func TestProcesses(t *testing.T) {
 		p.start(id)
 	}
 	for i := range 26 {
-		p.ask(1+i%3, "PUT", fmt.Sprintf("/keys/%c", 'a'+i), fmt.Sprint(i))
+		p.request(1+i%3, "PUT", fmt.Sprintf("/keys/%c", 'a'+i), fmt.Sprint(i))
 	}
-	p.ask(2, "POST", "/shards/2/split?at=m", "")
+	p.request(2, "POST", "/shards/2/split?at=m", "")
 	p.start(4)
-	p.ask(3, "POST", "/shards/3/move?from=2&to=4", "") // refused until the fourth host is there
+	p.request(3, "POST", "/shards/3/move?from=2&to=4", "") // rejected until the fourth host has joined
 	p.running[1].Kill()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		var now plan
-		if err := json.Unmarshal([]byte(p.ask(4, "GET", "/shards", "")), &now); err != nil {
+		if err := json.Unmarshal([]byte(p.request(4, "GET", "/shards", "")), &now); err != nil {
 			t.Fatal(err)
 		}
 		if len(now.Shards) == 2 && isQuiet(now) && slices.Contains(now.Shards[1].Hosts, 4) {
@@ -102,11 +102,11 @@ func TestProcesses(t *testing.T) {
 	}
 	p.start(1)
 	for i := range 26 {
-		if got := p.ask(1+i%4, "GET", fmt.Sprintf("/keys/%c", 'a'+i), ""); got != fmt.Sprint(i) {
+		if got := p.request(1+i%4, "GET", fmt.Sprintf("/keys/%c", 'a'+i), ""); got != fmt.Sprint(i) {
 			t.Errorf("key %c has %q, want %d", 'a'+i, got, i)
 		}
 	}
 	if err := p.running[2].Stop(); err != nil {
-		t.Errorf("a host that was told to stop: %v", err)
+		t.Errorf("graceful shutdown failed: %v", err)
 	}
 }

@@ -34,16 +34,16 @@ import (
 // stale the plan that routed the request. A group only ever loses keys, and IDs are never reused, so ranges need no
 // epoch number.
 
-// pieceBytes is roughly how much of a shard one command copies. The group applies nothing else meanwhile.
-const pieceBytes = 1 << 20
+// chunkBytes is roughly how much of a shard one command copies. The group applies nothing else meanwhile.
+const chunkBytes = 1 << 20
 
-// tend does a shard's pending work, on its leader.
-func (h *host) tend(ctx context.Context, r *replica) error {
+// reconcileShard does a shard's pending work, on its leader.
+func (h *host) reconcileShard(ctx context.Context, r *replica) error {
 	status := r.node.Status()
 	if status.Leader != h.id {
 		return nil
 	}
-	p, err := h.newest(ctx) // after status, of which move needs the version
+	p, err := h.readPlan(ctx) // after Status: move needs a version that is no newer than the plan
 	if err != nil {
 		return err
 	}
@@ -70,11 +70,11 @@ func (h *host) tend(ctx context.Context, r *replica) error {
 // split performs steps 2 to 5.
 func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 	into := h.shard(upper.ID)
-	for ; into == nil; into = h.shard(upper.ID) { // settle is about to join it
+	for ; into == nil; into = h.shard(upper.ID) { // reconcileHost is about to join it
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(rest / 100):
+		case <-time.After(pollInterval / 100):
 		}
 	}
 	// Freeze nothing until the new group can accept the keys, which needs a quorum.
@@ -88,9 +88,9 @@ func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 	case frozen.Value == notHere:
 		return fmt.Errorf("shard %d cannot freeze the keys from %q on", old.id, upper.From)
 	case frozen.Value == done: // and not gone, which means that step 4 is already done
-		for piece := range pieces(old.store.above(upper.From)) {
-			piece.Do, piece.Key, piece.To = fill, upper.From, upper.To
-			if err := propose(ctx, into, piece); err != nil {
+		for chunk := range chunks(old.store.above(upper.From)) {
+			chunk.Do, chunk.Key, chunk.To = fill, upper.From, upper.To
+			if err := propose(ctx, into, chunk); err != nil {
 				return err
 			}
 		}
@@ -111,12 +111,12 @@ func propose(ctx context.Context, r *replica, c command) error {
 	}
 }
 
-// pieces splits pairs into commands of about pieceBytes. The last one is marked, and there is always at least one.
-func pieces(all map[string][]byte) iter.Seq[command] {
+// chunks splits pairs into commands of about chunkBytes. The last one is marked, and there is always at least one.
+func chunks(all map[string][]byte) iter.Seq[command] {
 	return func(yield func(command) bool) {
 		c, bytes := command{Pairs: map[string][]byte{}}, 0
 		for _, key := range slices.Sorted(maps.Keys(all)) {
-			if bytes > pieceBytes {
+			if bytes > chunkBytes {
 				if !yield(c) {
 					return
 				}

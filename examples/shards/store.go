@@ -13,7 +13,7 @@ import (
 
 // command is a command to a shard.
 type command struct {
-	Do    string // one of the constants below, which say what else is needed
+	Do    string // one of the constants below, which list the fields that they use
 	Key   string
 	Value []byte
 	To    string
@@ -57,8 +57,8 @@ type pairs struct {
 
 func newStore() *store { return &store{pairs: pairs{Values: map[string][]byte{}}} }
 
-// has reports whether the shard owns a key, whether or not it has a value.
-func (p *pairs) has(key string) bool {
+// owns reports whether the shard owns a key, whether or not it has a value.
+func (p *pairs) owns(key string) bool {
 	return p.Complete && key >= p.From && (p.To == "" || key < p.To)
 }
 
@@ -67,13 +67,13 @@ func (s *store) Apply(batch iter.Seq[balsa.Entry[command, outcome]]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for e := range batch {
-		e.Reply(s.execute(e.Command))
+		e.Reply(s.apply(e.Command))
 	}
 	return nil
 }
 
-func (p *pairs) execute(c command) outcome {
-	writable := p.has(c.Key) && (p.Frozen == "" || c.Key < p.Frozen)
+func (p *pairs) apply(c command) outcome {
+	writable := p.owns(c.Key) && (p.Frozen == "" || c.Key < p.Frozen)
 	switch {
 	case c.Do == put && writable:
 		p.set(c.Key, c.Value)
@@ -84,7 +84,7 @@ func (p *pairs) execute(c command) outcome {
 		for key, value := range c.Pairs {
 			p.set(key, value)
 		}
-	case c.Do == freeze && p.has(c.Key) && (p.Frozen == "" || p.Frozen == c.Key):
+	case c.Do == freeze && p.owns(c.Key) && (p.Frozen == "" || p.Frozen == c.Key):
 		p.Frozen = c.Key
 	case c.Do == freeze && p.Complete && p.To == c.Key:
 		return gone
@@ -108,18 +108,18 @@ func (p *pairs) set(key string, value []byte) {
 }
 
 func (p *pairs) delete(key string) {
-	if value, there := p.Values[key]; there {
+	if value, ok := p.Values[key]; ok {
 		delete(p.Values, key)
 		p.Bytes -= len(key) + len(value)
 	}
 }
 
-// get returns the value of a key. here reports whether this shard owns the key.
-func (s *store) get(key string) (value []byte, found, here bool) {
+// get returns the value of a key. owned reports whether this shard owns the key.
+func (s *store) get(key string) (value []byte, found, owned bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	value, found = s.Values[key]
-	return value, found, s.has(key)
+	return value, found, s.owns(key)
 }
 
 // above returns the pairs from a key on.
@@ -156,19 +156,19 @@ func (s *store) middle() (middle string) {
 
 // Snapshot writes the current pairs. The copy shares the values, which are never modified.
 func (s *store) Snapshot() (func(io.Writer) error, error) {
-	now := s.pairs
-	now.Values = maps.Clone(now.Values)
-	return func(w io.Writer) error { return gob.NewEncoder(w).Encode(now) }, nil
+	snapshot := s.pairs
+	snapshot.Values = maps.Clone(snapshot.Values)
+	return func(w io.Writer) error { return gob.NewEncoder(w).Encode(snapshot) }, nil
 }
 
 // Restore replaces all pairs.
 func (s *store) Restore(r io.Reader) error {
-	now := pairs{Values: map[string][]byte{}}
-	if err := gob.NewDecoder(r).Decode(&now); err != nil {
+	restored := pairs{Values: map[string][]byte{}}
+	if err := gob.NewDecoder(r).Decode(&restored); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pairs = now
+	s.pairs = restored
 	return nil
 }
