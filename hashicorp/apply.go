@@ -13,7 +13,7 @@ import (
 // queueMax bounds the commands that wait for the pipeline. Beyond it Apply blocks until its timeout.
 const queueMax = 256
 
-// proposal is a log on its way into the pipeline.
+// proposal is a raft.Log that is queued for the pipeline.
 type proposal struct {
 	future
 	log       raft.Log
@@ -57,7 +57,7 @@ func (r *Raft) enqueue(l *leadership, log raft.Log, timeout time.Duration) *futu
 		p.index, p.response, p.err = r.machine.index(result.Index), result.Value, r.translate(err)
 	}
 	select {
-	case l.queue <- p: // saves the timer
+	case l.queue <- p: // fast path without a timer
 		return &p.future
 	default:
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// bootstrap is a call of BootstrapCluster.
+// bootstrap is a request from BootstrapCluster.
 type bootstrap struct {
 	members []balsa.Member
 	result  chan error
@@ -65,7 +65,8 @@ func (r *Raft) awaitCluster() bool {
 	return false
 }
 
-// canBootstrap is also true for an empty server that a peer with the same initial configuration has contacted first.
+// canBootstrap reports whether the server may bootstrap. An empty server still may after a peer with the same initial
+// configuration has contacted it.
 func (r *Raft) canBootstrap(n *node, b bootstrap) bool {
 	s, c := n.Status(), r.config
 	c.Members = b.members
@@ -73,7 +74,7 @@ func (r *Raft) canBootstrap(n *node, b bootstrap) bool {
 		(s.Cluster == 0 || s.Cluster == c.Cluster() && !b.isOnlyVoter(r.conf.LocalID))
 }
 
-// bootstrap opens the node with initial members. If they are rejected, the server goes on waiting.
+// bootstrap opens the node with initial members. If they are rejected, the server keeps waiting.
 func (r *Raft) bootstrap(b bootstrap) error {
 	c := r.config
 	c.Members = b.members

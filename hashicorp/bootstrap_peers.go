@@ -16,7 +16,8 @@ import (
 // initialMembersBytesMax bounds that array. A larger one is ignored.
 const initialMembersBytesMax = 1 << 20
 
-// sendInitialMembers pauses first, or the peers' own calls of BootstrapCluster would fail.
+// sendInitialMembers sends the initial members to the peers. It waits first, or their own calls of BootstrapCluster
+// would fail.
 func (r *Raft) sendInitialMembers(ctx context.Context, n *node) {
 	for sleep(ctx, r.conf.HeartbeatTimeout) {
 		status := n.Status()
@@ -31,7 +32,7 @@ func (r *Raft) sendInitialMembers(ctx context.Context, n *node) {
 	}
 }
 
-// sendMembers ignores errors: the caller repeats it.
+// sendMembers sends the members to one peer. It ignores errors, because the caller retries.
 func sendMembers(ctx context.Context, n *node, to balsa.NodeID, members []balsa.Member) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -42,7 +43,8 @@ func sendMembers(ctx context.Context, n *node, to balsa.NodeID, members []balsa.
 	}
 }
 
-// receiveInitialMembers relies on canBootstrap to reject members that do not match the cluster ID.
+// receiveInitialMembers accepts initial members from peers. canBootstrap rejects those that do not match the cluster
+// ID.
 func (r *Raft) receiveInitialMembers(ctx context.Context, n *node) {
 	listener := n.Listener()
 	for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {

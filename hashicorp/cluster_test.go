@@ -162,8 +162,8 @@ func hostOf(a raft.ServerAddress) string {
 	return host
 }
 
-// firewall ends when the connections of a server are to be reset and refused. That includes the end of the test,
-// because hashicorp/raft leaves them open.
+// firewall is a context that is canceled to reset and refuse a server's connections. It is also canceled at the end of
+// the test, because hashicorp/raft leaves them open.
 type firewall struct {
 	context.Context
 	reject context.CancelFunc
@@ -295,7 +295,7 @@ func (s *server) open() error {
 
 func (s *server) stop() { is(s.t, s.Shutdown().Error(), nil) }
 
-// wipe loses the disk of a stopped server.
+// wipe erases the disk of a stopped server.
 func (s *server) wipe() *server {
 	s.store, s.options.Dir = nil, s.t.TempDir()
 	return s

@@ -64,7 +64,7 @@ func (o Options) dataDir() (string, error) {
 	return own, nil
 }
 
-// hasIdentity is also true if the identity is unreadable, so that Open reports the error.
+// hasIdentity reports whether dir has an identity file. An unreadable one counts, so that Open reports the error.
 func hasIdentity(dir string) bool {
 	_, _, err := balsa.FolderOwner(dir)
 	return !errors.Is(err, fs.ErrNotExist)

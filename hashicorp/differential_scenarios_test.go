@@ -168,7 +168,7 @@ var scenarios = map[string]func(*testing.T, *cluster){
 	},
 	"in-memory servers return": func(t *testing.T, c *cluster) {
 		c.bootstrap(3).put("a")
-		for round := range 3 { // the second survivor has returned itself
+		for round := range 3 { // the second survivor has itself rejoined before
 			time.Sleep(settleTime)
 			survivor := c.servers[round]
 			for _, s := range c.servers {

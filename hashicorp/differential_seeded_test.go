@@ -32,7 +32,7 @@ func TestDifferentialSeeds(t *testing.T) {
 	}
 }
 
-// walk is one random sequence. Elections are not repeatable, so the seed chooses the leader after each.
+// walk is one random sequence. Elections are not deterministic, so the seed picks the leader after each.
 type walk struct {
 	*cluster
 	random           *rand.Rand
@@ -64,20 +64,20 @@ func (w *walk) run() {
 		{"isolate a follower", w.isolateFollower}, {"isolate the leader", w.isolateLeader},
 	}
 	for i := range 15 {
-		w.look()
+		w.recordAll()
 		op := operations[w.random.IntN(len(operations))]
 		w.step = fmt.Sprintf("step %d, %s", i, op.name)
 		op.do()
 	}
-	w.look()
+	w.recordAll()
 }
 
 func (w *walk) see(what string, value any) { w.cluster.see(w.step+": "+what, value) }
 
 func (w *walk) members() []*server { return slices.Concat([]*server{w.leader}, w.voters, w.learners) }
 
-// look records what each server has seen since the last step.
-func (w *walk) look() {
+// recordAll records what each server has observed since the last step.
+func (w *walk) recordAll() {
 	time.Sleep(settleTime)
 	for _, s := range w.members() {
 		_, leader := s.LeaderWithID()
@@ -131,7 +131,7 @@ func summarize(observations []raft.Observation) string {
 	return fmt.Sprint(state, leader, slices.Compact(peers))
 }
 
-// forget drops what the servers have seen of an election, or of a case in the guide.
+// forget discards the servers' observations of an election, or of a difference that the guide documents.
 func (w *walk) forget(servers ...*server) {
 	time.Sleep(settleTime)
 	for _, s := range servers {
@@ -204,7 +204,7 @@ func (w *walk) restore() {
 	}
 	b := w.backups[w.random.IntN(len(w.backups))]
 	meta := *b.meta
-	meta.Index += w.random.Uint64N(2) << 20 // as if it were of an older cluster
+	meta.Index += w.random.Uint64N(2) << 20 // as if it came from an older cluster
 	w.see("Restore", w.leader.Restore(&meta, strings.NewReader(b.state), 0))
 	w.forget(w.members()...)
 	f := w.leader.Apply([]byte("restored"), 0)
@@ -281,7 +281,7 @@ func (w *walk) transferTo(next *server) bool {
 	return done
 }
 
-// reelect makes the same server the leader as before an election.
+// reelect restores the leader from before an election.
 func (w *walk) reelect() {
 	time.Sleep(4 * settleTime) // hashicorp/raft's backoff for a peer that was down
 	for w.in(raft.Leader) != w.leader {

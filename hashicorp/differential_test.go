@@ -20,7 +20,7 @@ const guide = "../docs/embed/from-hashicorp.md"
 
 type observed struct{ what, value string }
 
-// see records something that the application can see. Its name is the first cell of the guide's row, if it has one.
+// see records an observation of the application. what is the first cell of its row in the guide, if it has one.
 func (c *cluster) see(what string, value any) {
 	if err, ok := value.(error); ok || value == nil {
 		value = errorName(err)

@@ -11,15 +11,15 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// leadership is one term in which this server leads.
+// leadership is the state of one term in which this server is the leader.
 type leadership struct {
 	node  *node
-	ctx   context.Context // of Node.Lead
+	ctx   context.Context // from Node.Lead
 	queue chan *proposal
-	ended chan struct{} // closed when nothing more is taken from queue
+	ended chan struct{} // closed when queue is no longer consumed
 }
 
-// lead serves each term in which n leads.
+// lead serves each term in which n is the leader.
 func (r *Raft) lead(n *node) {
 	for r.ctx.Err() == nil && n.Err() == nil {
 		ctx, _, err := n.Lead(r.ctx)
@@ -72,7 +72,7 @@ func send[T any](ctx context.Context, c chan<- T, v T) bool {
 // the latest value; Config.NotifyCh gets all.
 func (r *Raft) LeaderCh() <-chan bool { return r.leaderCh }
 
-// current returns nil unless this server leads.
+// current returns the current leadership, or nil if this server is not the leader.
 func (r *Raft) current() *leadership {
 	if l := r.leading.Load(); l != nil && l.ctx.Err() == nil {
 		return l
@@ -80,8 +80,8 @@ func (r *Raft) current() *leadership {
 	return nil
 }
 
-// leadership is current, but waits for an elected leader to apply earlier terms: followers forward requests to it
-// already.
+// leadership is like current, but waits while a newly elected leader applies earlier terms, because followers already
+// forward requests to it.
 func (r *Raft) leadership(timeout time.Duration) (*leadership, error) {
 	for waited := time.Duration(0); timeout <= 0 || waited < timeout; waited += pollInterval {
 		if l := r.current(); l != nil {

@@ -22,30 +22,30 @@ type entry = balsa.Entry[*raft.Log, any]
 type machine struct {
 	fsm      raft.FSM
 	batchMax int
-	scratch  string // the directory for temporary files; empty: memory
+	scratch  string // the directory for temporary files; if empty, memory is used
 
-	// onRequest is set if the application has turned snapshots off. They may lack the state then, so Balsa must not
-	// take one to repair its WAL.
+	// onRequest is set if the application has disabled snapshots. Its FSM may then not implement them, so Balsa must
+	// not take one to repair its WAL.
 	onRequest bool
-	requests  atomic.Int32 // calls of the application that wait for a snapshot
+	requests  atomic.Int32 // application calls that are waiting for a snapshot
 
-	// started is closed when the FSM may get commands. It may use the result of NewRaft, which hashicorp/raft returns
-	// long before the first one.
+	// started is closed once the FSM may receive commands. An FSM may use the result of NewRaft, which hashicorp/raft
+	// returns long before the first command.
 	started <-chan struct{}
 
 	// Semaphores. Only Raft.Restore competes with Balsa for them.
 	calling    chan struct{} // held during a call of the FSM; guards the next group of fields
 	persisting chan struct{} // held from FSM.Snapshot to Release
 
-	// The FSM has the entries up to applied. A removed server that is added again receives them a second time, and
-	// seen is then behind.
+	// applied is the last entry that the FSM has applied, and seen the last one that Balsa has delivered. seen is
+	// behind while a removed server that was added again receives the entries a second time.
 	applied, seen balsa.Index
 	offline       bool  // no entry follows a snapshot
 	broken        error // why the FSM must not be called
 
-	restored      atomic.Bool              // from a snapshot of Balsa's
+	restored      atomic.Bool              // the FSM was restored from a Balsa snapshot
 	upload        atomic.Pointer[upload]   // of a Raft.Restore in progress
-	shift         atomic.Pointer[shift]    // nil if indexes are Balsa's
+	shift         atomic.Pointer[shift]    // nil if the application sees Balsa's indexes unchanged
 	configuration atomic.Pointer[raft.Log] // the last one that was applied; nil after a restore
 }
 
@@ -61,7 +61,8 @@ func newMachine(fsm raft.FSM, conf *raft.Config, o Options) *machine {
 
 func (m *machine) Codecs() (balsa.Codec[*raft.Log], balsa.Codec[any]) { return logCodec{}, nil }
 
-// CommandVersion and VersionOf keep the entries of Raft.Restore from servers of 0.3.0, which would skip them.
+// CommandVersion and VersionOf keep the entries of Raft.Restore out of the log while a server runs 0.3.0, which would
+// skip them.
 func (m *machine) CommandVersion() int { return 2 }
 
 func (m *machine) VersionOf(l *raft.Log) int {

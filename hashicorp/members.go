@@ -102,13 +102,13 @@ func (r *Raft) addServer(s raft.Server, prevIndex uint64, timeout time.Duration)
 	})
 }
 
-// These bound waits, in election timeouts.
+// Timeouts of membership changes, in election timeouts.
 const (
 	connectTimeouts = 2  // for a new server to connect
 	changeTimeouts  = 10 // for it to catch up, or for the leader's own removal or demotion
 )
 
-// failureAgeMin is how long a connection must fail before a change does. Dials are up to a second apart.
+// failureAgeMin is how long a connection must keep failing before a change fails. Dials are up to a second apart.
 const failureAgeMin = 3 * time.Second
 
 // awaitServer waits until a server that was added is connected and, if it is to be a voter, promoted. So the caller can
@@ -166,7 +166,7 @@ func hasQuorumWithoutLearners(members []balsa.Member) bool {
 	return lead > 0
 }
 
-// add does not use AddMember, which would wait for the server to start.
+// add adds or updates a member. It does not use AddMember, which would wait for the server to start.
 func (l *leadership) add(m balsa.Member) error {
 	if m.Name == "" || m.Address == "" {
 		return fmt.Errorf("balsa: server %q at %q needs both an ID and an address", m.Name, m.Address)
@@ -208,7 +208,7 @@ func (r *Raft) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Dur
 	})
 }
 
-// leave runs a change that takes a server out of the voters.
+// leave runs a change that removes or demotes a voter.
 func (r *Raft) leave(
 	id raft.ServerID, prevIndex uint64, timeout time.Duration, do func(context.Context, *node) error,
 ) *future {

@@ -80,7 +80,7 @@ func (r *Raft) observeRole() {
 
 // watch turns the events of n into observations, until n stops.
 func (r *Raft) watch(n *node) {
-	var replicated balsa.Status // the last one while this server leads
+	var replicated balsa.Status // the last status seen as the leader
 	for event, status := range n.Events(context.Background()) {
 		if status.Leader != 0 {
 			r.startFSM()
@@ -115,7 +115,8 @@ func (r *Raft) observePeers(a, b balsa.Status, removed bool) {
 	}
 }
 
-// observeFailures repeats its reports, because applications remove a peer once its LastContact is old enough.
+// observeFailures reports unreachable peers repeatedly, because applications remove a peer once its LastContact is old
+// enough.
 func (r *Raft) observeFailures(l *leadership) {
 	elected := time.Now()
 	for sleep(l.ctx, r.conf.HeartbeatTimeout) {

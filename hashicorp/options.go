@@ -31,14 +31,14 @@ type Options struct {
 	Tune func(*balsa.Config)
 }
 
-// commandBytesMax is the most that Balsa allows, because hashicorp/raft has no limit.
+// commandBytesMax is Balsa's maximum, because hashicorp/raft has no limit.
 const commandBytesMax = 48 << 20
 
-// never, as balsa.Config.SnapshotLogBytes, leaves it to SnapshotThreshold to trigger snapshots. An FSM that does not
+// never disables balsa.Config.SnapshotLogBytes, so that only SnapshotThreshold triggers snapshots. An FSM that does not
 // implement them relies on that.
 const never = 1 << 60
 
-// config translates everything but the listener.
+// config converts conf to a balsa.Config, except for the listener.
 func (o Options) config(conf *raft.Config) (balsa.Config, error) {
 	if err := raft.ValidateConfig(conf); err != nil {
 		return balsa.Config{}, err
@@ -81,8 +81,8 @@ func stepDownTimeout(lease time.Duration, c balsa.Config) time.Duration {
 	return timeout
 }
 
-// warnOfSettings names the consequence of each setting that the application has changed, and Balsa cannot honor.
-func warnOfSettings(conf *raft.Config, c balsa.Config) {
+// warnUnsupported logs the consequence of each non-default setting that Balsa cannot honor.
+func warnUnsupported(conf *raft.Config, c balsa.Config) {
 	for _, s := range []struct {
 		applies              bool
 		setting, consequence string

@@ -99,7 +99,7 @@ func TestCatchUpFromSnapshot(t *testing.T) {
 	})
 }
 
-// TestSettingsAreDocumented: the guide says what each setting does, also one that a later hashicorp/raft adds.
+// TestSettingsAreDocumented: the guide documents every setting, including those that a later hashicorp/raft adds.
 func TestSettingsAreDocumented(t *testing.T) {
 	var documented string
 	for _, cells := range guideTable(t, "Settings") {

@@ -28,8 +28,8 @@ type Raft struct {
 
 	node          atomic.Pointer[node] // replaced by a bootstrap or a removal
 	leading       atomic.Pointer[leadership]
-	snapshotIndex atomic.Uint64             // Balsa's
-	opened        atomic.Pointer[time.Time] // the node
+	snapshotIndex atomic.Uint64             // Balsa's index, without a shift
+	opened        atomic.Pointer[time.Time] // when the node was opened
 	startFSM      context.CancelFunc        // see machine.started
 
 	observing sync.Mutex // held during a delivery
@@ -61,7 +61,7 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 	if err := o.checkOwner(config, conf.LocalID); err != nil {
 		return nil, err
 	}
-	warnOfSettings(conf, config)
+	warnUnsupported(conf, config)
 	network, err := o.listen()
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (r *Raft) run() error {
 	}
 }
 
-// await returns when n must be closed, with the function that opens its successor, or nil at the shutdown.
+// await blocks until n must be closed. It returns the function that opens the next node, or nil at shutdown.
 func (r *Raft) await(n *node) (next func() error) {
 	for {
 		select {
@@ -174,7 +174,7 @@ func (r *Raft) await(n *node) (next func() error) {
 // rejoin keeps a removed or replaced server running, so that it can become a member again.
 func (r *Raft) rejoin(old *node) error {
 	status := old.Status()
-	// After a snapshot was restored, only Balsa knows how far the FSM is.
+	// After a snapshot was restored, only Balsa knows the FSM's applied index.
 	r.machine.lock()
 	r.machine.applied = max(r.machine.applied, status.AppliedIndex)
 	r.machine.unlock()

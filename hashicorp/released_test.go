@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
-// TestReleasedDirectory: the directory of each release that has the adapter keeps its server, and its commands in a
-// snapshot and in the log after it.
+// TestReleasedDirectory: a data directory of each release with the adapter still has its server, and the commands in
+// its snapshot and in the log after it.
 func TestReleasedDirectory(t *testing.T) {
 	if released.Recording() != "" {
 		onBalsa(t, func(t *testing.T, c *cluster) {

@@ -72,7 +72,7 @@ func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.D
 	if err := l.cancelRestore(); err != nil {
 		return r.translate(err)
 	}
-	if err := r.machine.try(backup); err != nil {
+	if err := r.machine.trialRestore(backup); err != nil {
 		r.Barrier(0).Error() // stops this server if the trial has broken its FSM
 		return err
 	}
@@ -106,7 +106,7 @@ func (l *leadership) cancelRestore() error {
 	return nil
 }
 
-// propose waits out backpressure, and returns an error that the machine has replied.
+// propose proposes log, and retries on backpressure. It also returns an error that the state machine replied with.
 func (l *leadership) propose(log *raft.Log) error {
 	for log.AppendedAt = time.Now(); ; sleep(l.ctx, pollInterval) {
 		result, err := l.node.Propose(l.ctx, log)
@@ -119,9 +119,9 @@ func (l *leadership) propose(log *raft.Log) error {
 	}
 }
 
-// try restores the backup, and then the previous state. A backup that the FSM rejects must not enter the log: it would
-// stop every server, at every start.
-func (m *machine) try(backup *spool) error {
+// trialRestore restores the backup, and then the previous state. A backup that the FSM rejects must not enter the log:
+// it would stop every server, at every start.
+func (m *machine) trialRestore(backup *spool) error {
 	previous, err := m.newSpool()
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (m *machine) try(backup *spool) error {
 	return nil
 }
 
-// upload has the chunks of a restore so far.
+// upload holds the chunks of a restore that were applied so far.
 type upload struct {
 	*spool
 	term balsa.Term
@@ -170,8 +170,9 @@ func (m *machine) dropUploadBefore(term balsa.Term) {
 	}
 }
 
-// continues returns the upload if it ends at the offset in the entry's extensions. Otherwise it cancels the restore.
-func (m *machine) continues(e entry) *upload {
+// uploadFor returns the upload that e continues: it must end at the offset in e's extensions. Otherwise it cancels the
+// restore.
+func (m *machine) uploadFor(e entry) *upload {
 	u, offset := m.upload.Load(), e.Command.Extensions
 	if u == nil || len(offset) != 8 || binary.LittleEndian.Uint64(offset) != uint64(u.size) {
 		m.dropUpload()
@@ -190,7 +191,7 @@ func (m *machine) applyChunk(e entry) error {
 		}
 		m.upload.Store(&upload{s, e.Term})
 	}
-	if u := m.continues(e); u != nil {
+	if u := m.uploadFor(e); u != nil {
 		_, err := u.Write(e.Command.Data)
 		return err
 	}
@@ -198,7 +199,7 @@ func (m *machine) applyChunk(e entry) error {
 }
 
 func (m *machine) applyRestore(e entry) error {
-	u := m.continues(e)
+	u := m.uploadFor(e)
 	if u == nil {
 		return nil
 	}

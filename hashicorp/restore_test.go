@@ -41,7 +41,7 @@ func (c *cluster) bootstrapTuned(n int, tune func(*balsa.Config)) *server {
 	return leader
 }
 
-// TestRestoreLasts: the state and the raised indexes survive a replay, a snapshot, and the transfer of a snapshot.
+// TestRestoreLasts: the state and the shifted indexes survive a replay, a snapshot and a snapshot transfer.
 func TestRestoreLasts(t *testing.T) {
 	onBalsa(t, func(t *testing.T, c *cluster) {
 		s := c.bootstrapTuned(1, withSmallCommands)

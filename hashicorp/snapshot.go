@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// snapshotPeriodically needs both SnapshotInterval and SnapshotThreshold to be reached. Each of Balsa's own settings
-// triggers a snapshot by itself, which would be many per second under load.
+// snapshotPeriodically takes a snapshot once both SnapshotInterval and SnapshotThreshold are reached. Balsa's own
+// settings each trigger one independently, which would be many per second under load.
 func (r *Raft) snapshotPeriodically(ctx context.Context, n *node) {
 	for sleep(ctx, r.conf.SnapshotInterval) {
 		applied, last := uint64(n.Status().AppliedIndex), r.snapshotIndex.Load()

@@ -186,7 +186,7 @@ func startOld(t *testing.T, layout, root, ids string) *oldCluster {
 	return c
 }
 
-// onLeader retries a call until it succeeds, and returns the server on which it did.
+// onLeader retries a call until it succeeds, and returns the server on which it succeeded.
 func (c *oldCluster) onLeader(call func(*oldServer) raft.Future) (leader *oldServer) {
 	eventually(c.t, "a leader", func() bool {
 		for _, leader = range c.running {
@@ -231,7 +231,7 @@ func (c *oldCluster) stopAll() {
 	}
 }
 
-// tree describes all files and directories. A temporary file would change the time of its directory.
+// tree describes all files and directories. Even a temporary file would change its directory's modification time.
 func tree(from dirs) map[string]string {
 	all := map[string]string{}
 	for _, dir := range from {

@@ -13,7 +13,7 @@ import (
 // depthMax is how many levels of subdirectories are searched; deeper ones are ignored. Consul's raft/wal needs two.
 const depthMax = 2
 
-// discover finds the log and the newest snapshot. Applications choose their own file names, so it goes by content.
+// discover finds the log and the newest snapshot by file content, because applications choose their own file names.
 func (s *source) discover(ctx context.Context, dir string, depth int) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

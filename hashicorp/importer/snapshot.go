@@ -32,7 +32,7 @@ type snapshot struct {
 	}
 }
 
-// findNewest goes by name, so that corrupt metadata cannot hide the newest snapshot.
+// findNewest finds the newest snapshot by directory name, so that corrupt metadata cannot hide it.
 func (s *snapshot) findNewest(store string) error {
 	entries, err := os.ReadDir(store)
 	for _, entry := range entries {

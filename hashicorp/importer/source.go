@@ -177,5 +177,5 @@ func (p position) compare(q position) int {
 	return cmp.Or(cmp.Compare(p.term, q.term), cmp.Compare(p.index, q.index))
 }
 
-// conflicts reports whether the term would decrease from p to q, which it does in no log.
+// conflicts reports whether the term would decrease from p to q, which is impossible in a Raft log.
 func (p position) conflicts(q position) bool { return p.index <= q.index && p.term > q.term }

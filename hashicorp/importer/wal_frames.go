@@ -44,7 +44,7 @@ func peekWord(r *bufio.Reader) (kind, value uint32, err error) {
 
 func padded(length uint32) int64 { return (int64(length) + wordBytes - 1) &^ (wordBytes - 1) }
 
-// prefix is the size of the first part of a segment.
+// prefix is the size of a prefix of a segment.
 type prefix struct {
 	entries uint64
 	bytes   int64
