@@ -26,8 +26,8 @@ func (discarding) Snapshot() (func(io.Writer) error, error) {
 
 func (discarding) Restore(io.Reader) error { return nil }
 
-// TestAllocations holds what three members allocate together for one call, from the public API to the network. Each
-// call runs until all members are idle, and no time passes, so the numbers hardly vary. The test is not parallel:
+// TestAllocations bounds the total allocations of three members per call, from the public API to the network. Each call
+// runs until all members are idle, and no time passes, so the numbers hardly vary. The test is not parallel:
 // AllocsPerRun counts all goroutines. host.TestAllocations has the numbers for batches.
 func TestAllocations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ func TestArchiveHeals(t *testing.T) {
 	remove := func(b *bucket, name string) { b.objects.Delete(name) }
 	garble := func(b *bucket, name string) { b.objects.Store(name, []byte("garbage")) }
 	for _, dir := range []string{"full/", "data/", "log/", "owner/", ""} {
-		for verb, damage := range map[string]func(*bucket, string){"remove": remove, "garble": garble} {
+		for verb, corrupt := range map[string]func(*bucket, string){"remove": remove, "garble": garble} {
 			for _, which := range []string{"first", "middle", "last", "all"} {
 				t.Run(verb+" "+which+" of "+dir, func(t *testing.T) {
 					const interval = 100 * time.Millisecond
@@ -32,7 +32,7 @@ func TestArchiveHeals(t *testing.T) {
 							names = names[i : i+1]
 						}
 						for _, name := range names {
-							damage(a.bucket, name)
+							corrupt(a.bucket, name)
 						}
 						time.Sleep(150 * interval)
 						a.expectHealthy(5)
@@ -43,7 +43,7 @@ func TestArchiveHeals(t *testing.T) {
 	}
 }
 
-// TestArchiveReportsDamage: while the full backup that repairs it cannot be taken, the leader claims no backup.
+// TestArchiveReportsDamage: the leader reports no backup while it cannot take the full backup that repairs the archive.
 func TestArchiveReportsDamage(t *testing.T) {
 	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
 		a.write(5)
@@ -51,12 +51,12 @@ func TestArchiveReportsDamage(t *testing.T) {
 		if ranges, err := a.archive.Ranges(t.Context(), 0); !errors.Is(err, balsa.ErrBadBackup) {
 			t.Errorf("ranges %+v, error %v", ranges, err)
 		}
-		a.bucket.full.Store(true)
+		a.bucket.denyFull.Store(true)
 		time.Sleep(3 * time.Minute)
 		if s := a.Leader().Node().Status().Archive; !s.Newest.IsZero() || !strings.Contains(s.Error, "is missing") {
 			t.Errorf("the status is %+v", s)
 		}
-		a.bucket.full.Store(false)
+		a.bucket.denyFull.Store(false)
 		time.Sleep(2 * time.Minute)
 		a.expectHealthy(5)
 	})
@@ -78,7 +78,7 @@ func TestArchiveWithoutManifestsIsNotEmpty(t *testing.T) {
 func TestArchiveReportsFailedPruning(t *testing.T) {
 	settings := balsa.Archive{FullInterval: time.Minute, Retention: time.Minute}
 	withArchive(t, 3, settings, func(t *testing.T, a *archived) {
-		a.bucket.keeps.Store(true)
+		a.bucket.denyDeletes.Store(true)
 		a.write(1)
 		time.Sleep(5 * time.Minute)
 		for range 2 {
@@ -90,7 +90,7 @@ func TestArchiveReportsFailedPruning(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 		}
-		a.bucket.keeps.Store(false)
+		a.bucket.denyDeletes.Store(false)
 		time.Sleep(15 * time.Second)
 		a.expectHealthy(1)
 	})
@@ -156,7 +156,7 @@ func TestArchiveFollowsKeyChange(t *testing.T) {
 func TestNewHistoryInheritsEncryption(t *testing.T) {
 	withSite(t, func(t *testing.T, s site) {
 		setKey(s.archive, "key")
-		s.start(s.at("production"), 1).Abort()
+		s.start(s.configAt("production"), 1).Abort()
 		config, before := s.restore("production", newestMoment), s.archive.Store.(*bucket).backups()
 		s.archive.Encrypt = nil
 		status := s.start(config, 1).Status().Archive
@@ -248,7 +248,7 @@ func TestFollowerUploadsNoPlaintext(t *testing.T) {
 
 func TestLostEndFailsTheRestore(t *testing.T) {
 	withSite(t, func(t *testing.T, s site) {
-		s.start(s.at("production"), 1).Abort()
+		s.start(s.configAt("production"), 1).Abort()
 		m := s.start(s.restore("production", newestMoment), 1)
 		s.add(m, 1)
 		b, history := s.archive.Store.(*bucket), m.history().History

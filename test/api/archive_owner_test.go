@@ -16,13 +16,13 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// site runs sole members at any address, with one archive, on a simulated clock.
+// site runs single-member clusters at any address, with one shared archive, on a simulated clock.
 type site struct {
 	t       *testing.T
 	archive *balsa.Archive
 }
 
-type sole struct {
+type soloMember struct {
 	*balsa.Node[int, int]
 	config balsa.Config
 }
@@ -31,8 +31,8 @@ func withSite(t *testing.T, test func(*testing.T, site)) {
 	synctest.Test(t, func(t *testing.T) { test(t, site{t, &balsa.Archive{Store: &bucket{}}}) })
 }
 
-// at returns the settings of a member with an empty directory, on a network of its own.
-func (s site) at(host string) balsa.Config {
+// configAt returns the Config of a member with an empty directory, on its own network.
+func (s site) configAt(host string) balsa.Config {
 	address := host + ":1"
 	return balsa.Config{
 		ID: 1, Dir: s.t.TempDir(), Members: []balsa.Member{{ID: 1, Address: address}}, Archive: s.archive,
@@ -41,17 +41,17 @@ func (s site) at(host string) balsa.Config {
 }
 
 // start adds to the sum, and waits for longer than the uploader needs.
-func (s site) start(config balsa.Config, add int) sole {
+func (s site) start(config balsa.Config, add int) soloMember {
 	s.t.Helper()
 	n, err := balsa.Open(s.t.Context(), config, &adder{})
 	s.must(err)
 	s.t.Cleanup(func() { n.Abort() })
-	m := sole{n, config}
+	m := soloMember{n, config}
 	s.add(m, add)
 	return m
 }
 
-func (s site) add(m sole, n int) {
+func (s site) add(m soloMember, n int) {
 	s.t.Helper()
 	_, err := m.Propose(s.t.Context(), n)
 	s.must(err)
@@ -60,7 +60,7 @@ func (s site) add(m sole, n int) {
 
 func (s site) restore(host string, target balsa.ArchiveTarget) balsa.Config {
 	s.t.Helper()
-	config := s.at(host)
+	config := s.configAt(host)
 	_, err := balsa.RestoreArchive(s.t.Context(), config, s.archive, target, &adder{})
 	s.must(err)
 	return config
@@ -75,7 +75,7 @@ func (s site) must(err error) {
 
 // expect checks the default restore, and what each member reports: "current", "disturbed" or "displaced". A sum of zero
 // is for an ambiguous archive.
-func (s site) expect(sum int, want string, members ...sole) {
+func (s site) expect(sum int, want string, members ...soloMember) {
 	s.t.Helper()
 	var got []string
 	for _, m := range members {
@@ -100,14 +100,14 @@ func (s site) expect(sum int, want string, members ...sole) {
 	}
 }
 
-func (m sole) history() balsa.ArchiveTarget {
+func (m soloMember) history() balsa.ArchiveTarget {
 	return balsa.ArchiveTarget{History: m.Status().Archive.History}
 }
 
 func TestDrillBesideIdleProduction(t *testing.T) {
 	for _, host := range []string{"production", "drill"} {
 		withSite(t, func(t *testing.T, s site) {
-			production := s.start(s.at("production"), 1)
+			production := s.start(s.configAt("production"), 1)
 			drill := s.start(s.restore(host, newestMoment), 100)
 			s.expect(1, "disturbed displaced", production, drill)
 			time.Sleep(10 * time.Minute)
@@ -129,7 +129,7 @@ func TestDrillBesideIdleProduction(t *testing.T) {
 func TestDrillWhileProductionIsDown(t *testing.T) {
 	t.Run("of an old point", func(t *testing.T) {
 		withSite(t, func(t *testing.T, s site) {
-			production := s.start(s.at("production"), 1)
+			production := s.start(s.configAt("production"), 1)
 			old := balsa.ArchiveTarget{Index: production.Status().Archive.Index}
 			s.add(production, 1)
 			production.Abort()
@@ -141,12 +141,12 @@ func TestDrillWhileProductionIsDown(t *testing.T) {
 	})
 	t.Run("of the newest point", func(t *testing.T) {
 		withSite(t, func(t *testing.T, s site) {
-			production := s.start(s.at("production"), 1)
+			production := s.start(s.configAt("production"), 1)
 			first := production.history()
 			production.Abort()
 			drill := s.start(s.restore("drill", newestMoment), 100)
-			s.expect(101, "current", drill) // so far it is a restore on other hosts
-			_, err := balsa.RestoreArchive(t.Context(), s.at("production"), s.archive, newestMoment, &adder{})
+			s.expect(101, "current", drill) // so far indistinguishable from a restore on other hosts
+			_, err := balsa.RestoreArchive(t.Context(), s.configAt("production"), s.archive, newestMoment, &adder{})
 			if err == nil {
 				t.Fatal("production was restored from the drill's history")
 			}
@@ -161,7 +161,7 @@ func TestDrillWhileProductionIsDown(t *testing.T) {
 
 func TestRollbackContinuesTheArchive(t *testing.T) {
 	withSite(t, func(t *testing.T, s site) {
-		m := s.start(s.at("production"), 1)
+		m := s.start(s.configAt("production"), 1)
 		old := m.history()
 		old.Index = m.Status().Archive.Index
 		for _, add := range []int{10, 20} {
@@ -176,7 +176,7 @@ func TestRollbackContinuesTheArchive(t *testing.T) {
 func TestCloneKeepsOutOfTheHistory(t *testing.T) {
 	for _, host := range []string{"production", "clone"} {
 		withSite(t, func(t *testing.T, s site) {
-			production := s.start(s.at("production"), 1)
+			production := s.start(s.configAt("production"), 1)
 			history, config := production.history(), s.clone(production, host)
 			clone := s.start(config, 100)
 			s.expect(1, "disturbed displaced", production, clone)
@@ -195,7 +195,7 @@ func TestCloneKeepsOutOfTheHistory(t *testing.T) {
 func TestRecoveryThatLosesArchivedWrites(t *testing.T) {
 	for lost, want := range map[int]string{0: "current", 10: "displaced"} {
 		withSite(t, func(t *testing.T, s site) {
-			m, survivor := s.start(s.at("production"), 1), s.at("production")
+			m, survivor := s.start(s.configAt("production"), 1), s.configAt("production")
 			s.must(os.CopyFS(survivor.Dir, os.DirFS(m.config.Dir)))
 			if lost > 0 {
 				s.add(m, lost)
@@ -209,13 +209,13 @@ func TestRecoveryThatLosesArchivedWrites(t *testing.T) {
 }
 
 func TestCloneWhileProductionIsDown(t *testing.T) {
-	for _, stop := range []func(sole) error{sole.Close, sole.Abort} {
+	for _, stop := range []func(soloMember) error{soloMember.Close, soloMember.Abort} {
 		withSite(t, func(t *testing.T, s site) {
-			production := s.start(s.at("production"), 1)
+			production := s.start(s.configAt("production"), 1)
 			history := production.history()
 			s.must(stop(production))
 			clone := s.start(s.clone(production, "clone"), 100)
-			s.expect(101, "current", clone) // so far it is a move
+			s.expect(101, "current", clone) // so far indistinguishable from a move
 			expectArchived(t, s.archive, history, 1)
 			s.expect(0, "displaced displaced", s.start(production.config, 1), clone)
 			expectArchived(t, s.archive, history, 2)
@@ -223,10 +223,10 @@ func TestCloneWhileProductionIsDown(t *testing.T) {
 	}
 }
 
-// TestNamedHistoryStaysSet loses a cluster again and again, and restores it as --backup-history does.
+// TestNamedHistoryStaysSet repeatedly loses a cluster, and restores it as --backup-history does.
 func TestNamedHistoryStaysSet(t *testing.T) {
 	withSite(t, func(t *testing.T, s site) {
-		first := s.at("production")
+		first := s.configAt("production")
 		first.ClusterID = 7 // as after a membership change, the restored clusters have another one
 		m := s.start(first, 1)
 		setting := archive.Restorer{History: m.history().History, Addresses: []string{"production:1"}, Automatic: true}
@@ -252,7 +252,7 @@ func TestNamedHistoryStaysSet(t *testing.T) {
 func TestRestoreFromFileContinuesTheArchive(t *testing.T) {
 	for host, sum := range map[string]int{"production": 2, "drill": 0} {
 		withSite(t, func(t *testing.T, s site) {
-			first := s.at("production")
+			first := s.configAt("production")
 			first.ClusterID = 7
 			s.start(first, 1).Abort()
 			m := s.start(s.withOrigin(s.restore(host, newestMoment), func(o *datadir.Origin) { o.History = 0 }), 1)
@@ -270,8 +270,8 @@ func (s site) withOrigin(config balsa.Config, change func(*datadir.Origin)) bals
 	return config
 }
 
-func (s site) clone(m sole, host string) balsa.Config {
-	config := s.at(host)
+func (s site) clone(m soloMember, host string) balsa.Config {
+	config := s.configAt(host)
 	s.must(os.CopyFS(config.Dir, os.DirFS(m.config.Dir)))
 	config.Members, config.Listen, config.Advertise = m.config.Members, host+":1", host+":1"
 	return config

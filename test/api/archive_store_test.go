@@ -13,9 +13,9 @@ import (
 
 // bucket is an ObjectStore in memory.
 type bucket struct {
-	objects     sync.Map
-	down, hung  atomic.Bool
-	keeps, full atomic.Bool // it denies deletes, or the parts of full backups
+	objects               sync.Map
+	down, hung            atomic.Bool
+	denyDeletes, denyFull atomic.Bool // denyFull rejects the parts of full backups
 }
 
 var errBucketDown = errors.New("connection refused")
@@ -32,7 +32,7 @@ func (b *bucket) request(ctx context.Context) error {
 
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	err := b.request(ctx)
-	if b.full.Load() && strings.HasPrefix(name, "data/") {
+	if b.denyFull.Load() && strings.HasPrefix(name, "data/") {
 		return fs.ErrPermission
 	}
 	if err == nil {
@@ -53,7 +53,7 @@ func (b *bucket) List(ctx context.Context, prefix, _ string) ([]string, error) {
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	if b.keeps.Load() {
+	if b.denyDeletes.Load() {
 		return fs.ErrPermission
 	}
 	b.objects.Delete(name)

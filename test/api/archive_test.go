@@ -27,7 +27,7 @@ type archived struct {
 	writes  []balsa.ArchivePoint // after writes[i] the sum is i+1
 }
 
-// hashedAdder reports its sum as the digest, plus an error.
+// hashedAdder reports its sum, plus an injected deviation, as the digest.
 type hashedAdder struct {
 	adder
 	bug int
@@ -90,7 +90,7 @@ func expectRejected(t *testing.T, a *balsa.Archive, target balsa.ArchiveTarget, 
 	}
 }
 
-// expectHealthy checks that the leader reports a current backup, and that it is one.
+// expectHealthy checks that the leader reports a current backup, and that the backup restores sum.
 func (a *archived) expectHealthy(sum int) {
 	a.t.Helper()
 	if s := a.Leader().Node().Status().Archive; s.Error != "" || time.Since(s.Newest) > 2*time.Second {

@@ -34,7 +34,7 @@ func (m *awaits) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
 func (m *awaits) Snapshot() (func(io.Writer) error, error) { return nil, io.ErrClosedPipe } // so the log is replayed
 func (m *awaits) Restore(io.Reader) error                  { return nil }
 
-// TestAwaited: a replay awaits only the commands of sessions, and these never see the context of a caller: their
+// TestAwaited: during a replay only session commands are awaited. They never see a caller's context, because their
 // replies must be the same on every member.
 func TestAwaited(t *testing.T) {
 	t.Parallel()

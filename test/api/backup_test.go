@@ -12,10 +12,10 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// backup takes a backup at member i.
+// backup takes a backup on member i.
 func (c *cluster) backup(i int, level balsa.Level) ([]byte, balsa.Backup) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	var out bytes.Buffer
 	b, err := c.nodes[i].Backup(ctx, &out, level)
@@ -32,8 +32,8 @@ func (c *cluster) mustRestore(i int, backup []byte) {
 	}
 }
 
-// TestBackup: a member writes a backup while others write. A new cluster bootstraps from it on one server, others join
-// and have the state, and a client goes on with its session.
+// TestBackup: a member writes a backup under write load. A new cluster is restored from it on one server, others join
+// and receive the state, and a client resumes its session.
 func TestBackup(t *testing.T) {
 	old := newCluster(t, 3)
 	session := old.session(0)
@@ -54,7 +54,7 @@ func TestBackup(t *testing.T) {
 	cancel()
 	<-ended
 	if b.Member != 3 || b.Cluster != old.nodes[0].Status().Cluster || b.Machine != "*api_test.adder" ||
-		len(b.Members) != 3 || time.Since(b.Time) > patience {
+		len(b.Members) != 3 || time.Since(b.Time) > waitMax {
 		t.Errorf("it is %+v", b)
 	}
 	if read, err := balsa.ReadBackup(bytes.NewReader(stored)); err != nil || read.String() != b.String() {
@@ -66,7 +66,7 @@ func TestBackup(t *testing.T) {
 	c.start(0)
 	sum := c.read(0)
 	if sum < 6 {
-		t.Errorf("the new cluster begins with %d, and 6 was answered before the backup", sum)
+		t.Errorf("the new cluster starts with %d, but 6 was acknowledged before the backup", sum)
 	}
 	second := c.newMember()
 	i := c.join(second)
@@ -80,15 +80,15 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestBackupThatEnds: whoever reads the backup has no free space, is slow, or has no more time. The member goes on.
+// TestBackupThatEnds: the backup's destination is full or slow, or the context expires. The member keeps running.
 func TestBackupThatEnds(t *testing.T) {
 	c := newCluster(t, 1)
 	c.add(0, 7)
-	full := errors.New("no room")
+	full := errors.New("no space left")
 	if _, err := c.nodes[0].Backup(t.Context(), failing{full}, balsa.Linearizable); !errors.Is(err, full) {
-		t.Errorf("without room: %v", err)
+		t.Errorf("full destination: %v", err)
 	}
-	r, w := io.Pipe() // nobody reads yet
+	r, w := io.Pipe() // no reader yet
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
@@ -120,7 +120,7 @@ type failing struct{ err error }
 
 func (f failing) Write([]byte) (int, error) { return 0, f.err }
 
-// TestBackupWithoutALeader: a backup that must be fresh waits for a leader, and one that need not does not.
+// TestBackupWithoutALeader: a linearizable backup waits for a leader, and one that may be stale does not.
 func TestBackupWithoutALeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -131,7 +131,7 @@ func TestBackupWithoutALeader(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := c.nodes[1].Backup(ctx, io.Discard, balsa.Linearizable); err == nil {
-		t.Error("there is a fresh backup, and nobody leads")
+		t.Error("a linearizable backup succeeded without a leader")
 	}
 	stored, _ := c.backup(1, balsa.Local)
 	alone := unstarted(t, 1)
@@ -142,13 +142,13 @@ func TestBackupWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses: what cannot be restored is rejected with a reason, and the directory cannot be started.
+// TestRestoreRefuses: an invalid restore is rejected with a reason, and no member can start in the directory.
 func TestRestoreRefuses(t *testing.T) {
 	old := newCluster(t, 1)
 	old.add(0, 7)
 	stored, _ := old.backup(0, balsa.Linearizable)
 	if _, err := balsa.Restore(old.config(0), bytes.NewReader(stored)); !errors.Is(err, balsa.ErrFolderInUse) {
-		t.Errorf("into a folder with data: %v", err)
+		t.Errorf("restore into a non-empty directory: %v", err)
 	}
 	c := unstarted(t, 1)
 	half := bytes.NewReader(stored[:len(stored)-20])
@@ -166,8 +166,8 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 }
 
-// TestGroupIsRestored: a backup of a group becomes another group, on one host. Others join it, and have its state, and
-// so has the host after a restart. The group that the backup is of goes on.
+// TestGroupIsRestored: a group's backup is restored as another group on one host. Other hosts join and receive its
+// state, which also survives a restart. The source group keeps running.
 func TestGroupIsRestored(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

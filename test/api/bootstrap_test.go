@@ -14,15 +14,15 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// grown is a cluster that server 1 has bootstrapped alone, in a bubble.
-type grown struct {
+// soloCluster is a cluster that server 1 has bootstrapped alone, in a synctest bubble.
+type soloCluster struct {
 	t     *testing.T
 	net   *memnet.Network
 	disks map[balsa.NodeID]*memfs.FS
 }
 
-func withGrown(t *testing.T, test func(*testing.T, *grown)) {
-	synctest.Test(t, func(t *testing.T) { test(t, &grown{t, memnet.New(), map[balsa.NodeID]*memfs.FS{}}) })
+func withSolo(t *testing.T, test func(*testing.T, *soloCluster)) {
+	synctest.Test(t, func(t *testing.T) { test(t, &soloCluster{t, memnet.New(), map[balsa.NodeID]*memfs.FS{}}) })
 }
 
 func servers(ids ...balsa.NodeID) (members []balsa.Member) {
@@ -32,7 +32,7 @@ func servers(ids ...balsa.NodeID) (members []balsa.Member) {
 	return members
 }
 
-func (g *grown) config(id balsa.NodeID, join bool) balsa.Config {
+func (g *soloCluster) config(id balsa.NodeID, join bool) balsa.Config {
 	if g.disks[id] == nil {
 		g.disks[id] = memfs.New()
 	}
@@ -46,14 +46,14 @@ func (g *grown) config(id balsa.NodeID, join bool) balsa.Config {
 	return c
 }
 
-func (g *grown) must(err error) {
+func (g *soloCluster) must(err error) {
 	g.t.Helper()
 	if err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-func (g *grown) start(id balsa.NodeID) member {
+func (g *soloCluster) start(id balsa.NodeID) member {
 	g.t.Helper()
 	machine := &adder{}
 	n, err := balsa.Open(g.t.Context(), g.config(id, id != 1), machine)
@@ -62,17 +62,18 @@ func (g *grown) start(id balsa.NodeID) member {
 	return member{n, machine}
 }
 
-// change starts a change of the members, and leaves it the time to end.
-func (g *grown) change(by func(context.Context, balsa.Change) error, ids ...balsa.NodeID) {
+// change starts a membership change, and sleeps long enough for it to complete.
+func (g *soloCluster) change(by func(context.Context, balsa.Change) error, ids ...balsa.NodeID) {
 	g.t.Helper()
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), waitMax)
 	defer cancel()
 	g.must(by(ctx, balsa.Change{Members: servers(ids...), Begin: true, Force: true}))
 	time.Sleep(3 * time.Second)
 }
 
-// loseFounder makes a cluster of three with the sum 5, and takes server 1 and its disk away. It returns server 2.
-func (g *grown) loseFounder() member {
+// loseFirstMember grows the cluster to three members with the sum 5, and then loses server 1 and its disk. It returns
+// server 2.
+func (g *soloCluster) loseFirstMember() member {
 	first, second := g.start(1), g.start(2)
 	g.start(3)
 	first.add(g.t, 5, 5)
@@ -83,8 +84,8 @@ func (g *grown) loseFounder() member {
 	return second
 }
 
-// startTwin starts server 1 as at first. It acknowledges a write before the others reach it.
-func (g *grown) startTwin() member {
+// startDuplicate starts server 1 with its original configuration. It acknowledges a write before the others reach it.
+func (g *soloCluster) startDuplicate() member {
 	g.net.BothWays("1", "2", memnet.Link{Down: true})
 	g.net.BothWays("1", "3", memnet.Link{Down: true})
 	twin := g.start(1)
@@ -94,20 +95,20 @@ func (g *grown) startTwin() member {
 	return twin
 }
 
-func (g *grown) expectStop(twin member) {
+func (g *soloCluster) expectStop(twin member) {
 	g.t.Helper()
 	time.Sleep(1500 * time.Millisecond)
 	if err := twin.Err(); !errors.Is(err, balsa.ErrBegunTwice) || !errors.Is(err, balsa.ErrFailed) {
-		g.t.Fatalf("the second founder is a %s with the sum %d: %v", twin.Status().Role, twin.machine.value(), err)
+		g.t.Fatalf("the duplicate is a %s with the sum %d: %v", twin.Status().Role, twin.machine.value(), err)
 	}
 }
 
-// TestBegunTwice: the duplicate initial member stops for good when it is reached. Its directory can still become a new
-// cluster.
+// TestBegunTwice: after a duplicate bootstrap, the member stops permanently once a peer reaches it. Its directory can
+// still become a new cluster.
 func TestBegunTwice(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
-		second := g.loseFounder()
-		term, twin := second.Status().Term, g.startTwin()
+	withSolo(t, func(t *testing.T, g *soloCluster) {
+		second := g.loseFirstMember()
+		term, twin := second.Status().Term, g.startDuplicate()
 		g.expectStop(twin)
 		g.disks[1] = g.disks[1].Crash(memfs.CrashConfig{})
 		twin.Close()
@@ -127,13 +128,13 @@ func TestBegunTwice(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndAddedAgain: the leader would take the duplicate initial member's entries of term 1 for its own.
+// TestBegunTwiceAndAddedAgain: the leader must not mistake the duplicate member's entries of term 1 for its own.
 func TestBegunTwiceAndAddedAgain(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
-		second := g.loseFounder()
+	withSolo(t, func(t *testing.T, g *soloCluster) {
+		second := g.loseFirstMember()
 		g.change(second.ChangeMembers, 2, 3)
 		g.change(second.ChangeMembers, 1, 2, 3)
-		twin := g.startTwin()
+		twin := g.startDuplicate()
 		g.expectStop(twin)
 		twin.Close()
 
@@ -146,15 +147,15 @@ func TestBegunTwiceAndAddedAgain(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndGrowing: a duplicate initial member that the cluster has forgotten adds the servers that it added at
-// first.
+// TestBegunTwiceAndGrowing: a duplicate initial member that the cluster has removed adds the same servers as after the
+// first bootstrap.
 func TestBegunTwiceAndGrowing(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
-		second := g.loseFounder()
+	withSolo(t, func(t *testing.T, g *soloCluster) {
+		second := g.loseFirstMember()
 		g.change(second.ChangeMembers, 2, 3)
 		time.Sleep(12 * time.Second)
 		term := second.Status().Term
-		g.change(g.startTwin().ChangeMembers, 1, 2, 3)
+		g.change(g.startDuplicate().ChangeMembers, 1, 2, 3)
 		time.Sleep(3 * time.Second)
 		if second.add(t, 1, 6); second.Status().Term != term {
 			t.Error("the cluster has had an election")
@@ -165,14 +166,14 @@ func TestBegunTwiceAndGrowing(t *testing.T) {
 // TestBegunTwiceSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even if that
 // is alone again.
 func TestBegunTwiceSparesTheFirst(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, other := g.start(1), g.start(4)
 		g.change(first.ChangeMembers, 1, 4)
 		g.change(first.ChangeMembers, 1)
 		g.must(errors.Join(other.Close(), first.Close()))
 		disk := g.disks[1]
 		delete(g.disks, 1)
-		g.loseFounder()
+		g.loseFirstMember()
 		g.disks[1] = disk
 		first = g.start(1)
 		time.Sleep(3 * time.Second)
@@ -180,10 +181,11 @@ func TestBegunTwiceSparesTheFirst(t *testing.T) {
 	})
 }
 
-// TestBegunOnce: an initial member that is the only voter knows its own learner again, also one that gives no address.
+// TestBegunOnce: an initial member that is the only voter recognizes its own learner, even one that advertises no
+// address.
 func TestBegunOnce(t *testing.T) {
 	for _, listen := range []string{"2:7000", ":7000"} {
-		withGrown(t, func(t *testing.T, g *grown) {
+		withSolo(t, func(t *testing.T, g *soloCluster) {
 			first, config, machine, members := g.start(1), g.config(2, true), &adder{}, servers(1, 2)
 			config.Listen, members[1].Learner = listen, true
 			n, err := balsa.Open(t.Context(), config, machine)
@@ -198,9 +200,9 @@ func TestBegunOnce(t *testing.T) {
 	}
 }
 
-// TestGroupBegunTwice: a host comes back rightly with an empty directory, but bootstraps a group as it did at first.
+// TestGroupBegunTwice: a host correctly rejoins with an empty directory, but then bootstraps a group again.
 func TestGroupBegunTwice(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		open := func(id balsa.NodeID, join bool) *balsa.Host {
 			h, err := balsa.OpenHost(t.Context(), g.config(id, join))
 			g.must(err)
@@ -209,9 +211,9 @@ func TestGroupBegunTwice(t *testing.T) {
 		}
 		f := &fleet{t: t, hosts: []*balsa.Host{open(1, false), open(2, true), open(3, true)}}
 		g.change(f.hosts[0].ChangeHosts, 1, 2, 3)
-		begin := balsa.GroupConfig{ID: 7, Members: servers(1)}
-		join := balsa.GroupConfig{ID: 7, Join: begin.Cluster()}
-		first, second, _ := f.join(0, begin), f.join(1, join), f.join(2, join)
+		initial := balsa.GroupConfig{ID: 7, Members: servers(1)}
+		join := balsa.GroupConfig{ID: 7, Join: initial.Cluster()}
+		first, second, _ := f.join(0, initial), f.join(1, join), f.join(2, join)
 		first.add(t, 5, 5)
 		g.change(first.ChangeMembers, 1, 2, 3)
 		f.stop(0)
@@ -220,7 +222,7 @@ func TestGroupBegunTwice(t *testing.T) {
 		g.change(f.hosts[1].ChangeHosts, 2, 3)
 		g.change(f.hosts[1].ChangeHosts, 1, 2, 3)
 		f.hosts[0] = open(1, true)
-		twin := f.join(0, begin)
+		twin := f.join(0, initial)
 		twin.add(t, 100, 100)
 		g.change(second.ChangeMembers, 1, 2, 3)
 		g.expectStop(twin)

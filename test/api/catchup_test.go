@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-var catchUpFlag = flag.Int("catchup", 0, "measure so many rounds of TestCatchUp, some two minutes each")
+var catchUpFlag = flag.Int("catchup", 0, "rounds of TestCatchUp to measure, about two minutes each")
 
 const (
 	recordBytes = 128
@@ -27,7 +27,7 @@ const (
 	catchUpKeys = 800_000 // a state of 100 MB
 )
 
-// records is a state machine of pages. While a snapshot has the pages, Apply copies those that it changes.
+// records is a paged state machine. While a snapshot references the pages, Apply copies them on write.
 type records struct {
 	mu         sync.Mutex
 	generation int
@@ -96,10 +96,10 @@ func (r *records) Restore(from io.Reader) error {
 	return nil
 }
 
-// catchUp is a cluster of three members with callers that write without a pause. A fourth member may join.
+// catchUp is a three-member cluster under continuous write load. A fourth member may join.
 type catchUp struct {
 	t      *testing.T
-	like   *cluster // directories and addresses
+	layout *cluster // directories and addresses
 	nodes  []*balsa.Node[[]byte, struct{}]
 	leader int
 	writes atomic.Int64
@@ -107,8 +107,8 @@ type catchUp struct {
 
 func (c *catchUp) open(i int, adjust func(*balsa.Config)) {
 	c.t.Helper()
-	config := c.like.config(i)
-	config.HeartbeatInterval, config.ElectionTimeout = 0, 0 // as embedders have them
+	config := c.layout.config(i)
+	config.HeartbeatInterval, config.ElectionTimeout = 0, 0 // the defaults
 	if adjust != nil {
 		adjust(&config)
 	}
@@ -136,12 +136,12 @@ func (c *catchUp) write(stop context.Context, seed uint64) {
 	}
 }
 
-// measure returns writes a second until done, and logs them.
+// measure logs and returns the writes per second, until done reports true.
 func (c *catchUp) measure(what string, done func(since time.Duration, writes int64) bool) float64 {
 	c.t.Helper()
-	begun, before := time.Now(), c.writes.Load()
-	worst, last, lastWrites := -1.0, begun, before
-	for !c.t.Failed() && !done(time.Since(begun), c.writes.Load()-before) {
+	start, before := time.Now(), c.writes.Load()
+	worst, last, lastWrites := -1.0, start, before
+	for !c.t.Failed() && !done(time.Since(start), c.writes.Load()-before) {
 		time.Sleep(10 * time.Millisecond)
 		if took := time.Since(last); took > time.Second {
 			now := c.writes.Load()
@@ -151,14 +151,14 @@ func (c *catchUp) measure(what string, done func(since time.Duration, writes int
 			last, lastWrites = time.Now(), now
 		}
 	}
-	took := time.Since(begun)
+	took := time.Since(start)
 	rate := float64(c.writes.Load()-before) / took.Seconds()
 	c.t.Logf("%-28s %6.1f s %8.0f/s, in the worst second %.0f/s", what, took.Seconds(), rate, worst)
 	return rate
 }
 
-// isThere reports whether member i has applied nearly all that is committed, several times in a row.
-func (c *catchUp) isThere(i int) func(time.Duration, int64) bool {
+// caughtUp reports whether member i has applied nearly all committed entries, several times in a row.
+func (c *catchUp) caughtUp(i int) func(time.Duration, int64) bool {
 	times := 0
 	return func(time.Duration, int64) bool {
 		times++
@@ -169,19 +169,18 @@ func (c *catchUp) isThere(i int) func(time.Duration, int64) bool {
 	}
 }
 
-// TestCatchUp measures what it costs the callers when a member comes back after a million writes, and when a new
-// one joins. Each catches up from a snapshot and the log after it. All members share the CPUs and the
-// disk of this machine.
+// TestCatchUp measures the impact on callers when a member returns after a million writes, and when a new one joins.
+// Each catches up from a snapshot and the log after it. All members share this host's CPUs and disk.
 func TestCatchUp(t *testing.T) {
 	if *catchUpFlag == 0 {
 		t.Skip("a measurement, with -catchup")
 	}
-	c := &catchUp{t: t, like: newCluster(t, 3)}
-	for i := range 3 { // all of them first: members that still ran would reject the new directories of the others
-		c.like.stop(i)
+	c := &catchUp{t: t, layout: newCluster(t, 3)}
+	for i := range 3 { // all of them first: a running member would reject the others' new directories
+		c.layout.stop(i)
 	}
 	for i := range 3 {
-		if err := os.RemoveAll(c.like.config(i).Dir); err != nil {
+		if err := os.RemoveAll(c.layout.config(i).Dir); err != nil {
 			t.Fatal(err)
 		}
 		c.open(i, nil)
@@ -215,11 +214,11 @@ func TestCatchUp(t *testing.T) {
 		c.measure("one is down", million)
 		var during float64
 		c.open(away, nil)
-		during = c.measure("it comes back", c.isThere(away))
+		during = c.measure("it comes back", c.caughtUp(away))
 		after := c.measure("three members", five)
 		back = append(back, 2*during/(before+after))
 
-		four := c.like.newMember()
+		four := c.layout.newMember()
 		four.ID = balsa.NodeID(4 + len(joined))
 		c.open(3, func(config *balsa.Config) {
 			config.Dir, config.ID, config.Members, config.Listen = t.TempDir(), four.ID, nil, four.Address
@@ -228,7 +227,7 @@ func TestCatchUp(t *testing.T) {
 		change := make(chan error, 1)
 		go func() {
 			change <- c.nodes[c.leader].ChangeMembers(t.Context(),
-				balsa.Change{Members: append(slices.Clone(c.like.members), four)})
+				balsa.Change{Members: append(slices.Clone(c.layout.members), four)})
 		}()
 		during = c.measure("a new one joins", func(time.Duration, int64) bool {
 			select {
@@ -242,7 +241,7 @@ func TestCatchUp(t *testing.T) {
 			}
 		})
 		joined = append(joined, 2*during/(before+after))
-		if err := c.nodes[c.leader].ChangeMembers(t.Context(), balsa.Change{Members: c.like.members}); err != nil {
+		if err := c.nodes[c.leader].ChangeMembers(t.Context(), balsa.Change{Members: c.layout.members}); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.nodes[3].Close(); err != nil {

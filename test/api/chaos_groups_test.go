@@ -13,20 +13,20 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// chaosGroup is a group, and what its operator wants of it.
+// chaosGroup is a group and its desired membership.
 type chaosGroup struct {
 	chaos   *chaos
 	id      balsa.GroupID
 	first   balsa.GroupConfig
-	referee referee
+	referee checker
 
-	operator sync.Mutex     // held by whoever changes what follows
-	members  []balsa.Member // none after the group's end
-	leaving  balsa.NodeID   // a former member, until the change is known to be made
+	operator sync.Mutex     // guards the fields below
+	members  []balsa.Member // empty once the group is deleted
+	leaving  balsa.NodeID   // a former member, until its removal is confirmed
 	moved    bool
 
 	mu    sync.Mutex
-	story []string
+	trail []string
 }
 
 func newChaosGroup(c *chaos, id balsa.GroupID, r *rand.Rand) *chaosGroup {
@@ -38,7 +38,7 @@ func newChaosGroup(c *chaos, id balsa.GroupID, r *rand.Rand) *chaosGroup {
 	return g
 }
 
-// operate does one thing to one group.
+// operate performs one random operation on one group.
 func (c *chaos) operate(r *rand.Rand) {
 	time.Sleep(time.Duration(1+r.IntN(300)) * time.Millisecond)
 	g := c.pick(r)
@@ -48,11 +48,11 @@ func (c *chaos) operate(r *rand.Rand) {
 	defer g.operator.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*chaosTimeout)
 	defer cancel()
-	if g.seat(); g.finishMove(ctx) != nil || len(g.members) == 0 {
+	if g.reconcile(); g.finishMove(ctx) != nil || len(g.members) == 0 {
 		return
 	}
 	i := r.IntN(len(g.members))
-	s := g.seatOn(g.members[i].ID)
+	s := g.replicaOn(g.members[i].ID)
 	if s == nil {
 		return
 	}
@@ -66,7 +66,7 @@ func (c *chaos) operate(r *rand.Rand) {
 	case n == 2:
 		s.note("aborted")
 		s.leave(s.Abort)
-	case g.serves(ctx) != nil: // what follows deletes a copy, which must not be the last
+	case g.serves(ctx) != nil: // the cases below delete a replica, which must not be the last
 	case n == 3:
 		s.note("removed as a member")
 		s.remove()
@@ -74,27 +74,27 @@ func (c *chaos) operate(r *rand.Rand) {
 		s.note("group ends")
 		g.members = nil
 	default:
-		to := c.hosts[1+r.IntN(chaosHosts)].life.Load()
-		if to == nil || g.isMember(to.id) || g.seatIn(to) != nil || to.ending.Load() {
+		to := c.hosts[1+r.IntN(chaosHosts)].proc.Load()
+		if to == nil || g.isMember(to.id) || g.replicaIn(to) != nil || to.stopping.Load() {
 			return
 		}
 		s.note("moves away")
 		g.leaving, g.members[i].ID, g.moved = s.life.id, to.id, true
-		g.seat()
+		g.reconcile()
 		g.finishMove(ctx)
 	}
 	if r.IntN(2) == 0 {
-		g.seat()
+		g.reconcile()
 	}
 }
 
-// finishMove makes the members what they are to be.
+// finishMove changes the membership to the desired one.
 func (g *chaosGroup) finishMove(ctx context.Context) error {
 	if g.leaving == 0 {
 		return nil
 	}
 	for _, m := range g.members {
-		if s := g.seatOn(m.ID); s != nil && s.Status().Leader != 0 {
+		if s := g.replicaOn(m.ID); s != nil && s.Status().Leader != 0 {
 			if err := s.ChangeMembers(ctx, balsa.Change{Members: g.members}); err != nil || s.life.dead.Load() {
 				return fmt.Errorf("host %d changes the members: %v", m.ID, err)
 			}
@@ -110,21 +110,21 @@ func (g *chaosGroup) isMember(id balsa.NodeID) bool {
 	return slices.ContainsFunc(g.members, func(m balsa.Member) bool { return m.ID == id })
 }
 
-// seat has the group run on the hosts of its members, and removes it from the others.
-func (g *chaosGroup) seat() {
+// reconcile joins the group on the hosts of its members, and removes it from the others.
+func (g *chaosGroup) reconcile() {
 	for i := range g.chaos.hosts {
-		l := g.chaos.hosts[i].life.Load()
+		l := g.chaos.hosts[i].proc.Load()
 		if l == nil {
 			continue
 		}
-		s, member := g.seatIn(l), g.isMember(l.id)
+		s, member := g.replicaIn(l), g.isMember(l.id)
 		if s != nil && s.Err() != nil {
 			switch err := s.Err(); {
 			case errors.Is(err, balsa.ErrRemoved) && !member:
 				s.note("removed after it has stopped")
 				s.remove()
 				continue
-			case !errors.Is(err, errUnlucky) && !errors.Is(err, balsa.ErrClosed):
+			case !errors.Is(err, errInjected) && !errors.Is(err, balsa.ErrClosed):
 				g.checkIn(l, err)
 			}
 		}
@@ -148,53 +148,53 @@ func (g *chaosGroup) seat() {
 	}
 }
 
-func (g *chaosGroup) join(l *chaosLife, config balsa.GroupConfig) {
-	s := &chaosSeat{group: g, life: l}
-	s.machine.seat = s
+func (g *chaosGroup) join(l *chaosProcess, config balsa.GroupConfig) {
+	s := &chaosReplica{group: g, life: l}
+	s.machine.replica = s
 	var err error
 	if s.Node, err = balsa.Join(context.Background(), l.Host, config, &s.machine); err != nil {
 		g.checkIn(l, err)
 		return
 	}
 	s.note("joins")
-	l.seats.Store(g.id, s)
+	l.replicas.Store(g.id, s)
 }
 
-func (s *chaosSeat) leave(how func() error) { s.group.checkIn(s.life, how()) }
+func (s *chaosReplica) leave(how func() error) { s.group.checkIn(s.life, how()) }
 
-func (s *chaosSeat) remove() {
+func (s *chaosReplica) remove() {
 	if err := s.life.Remove(s.group.id); !errors.Is(err, balsa.ErrNoGroup) {
 		s.group.checkIn(s.life, err)
 	}
-	s.life.seats.Delete(s.group.id)
+	s.life.replicas.Delete(s.group.id)
 }
 
-func (g *chaosGroup) seatIn(l *chaosLife) *chaosSeat {
+func (g *chaosGroup) replicaIn(l *chaosProcess) *chaosReplica {
 	if l != nil {
-		if s, ok := l.seats.Load(g.id); ok {
-			return s.(*chaosSeat)
+		if s, ok := l.replicas.Load(g.id); ok {
+			return s.(*chaosReplica)
 		}
 	}
 	return nil
 }
 
-func (g *chaosGroup) seatOn(id balsa.NodeID) *chaosSeat {
-	return g.seatIn(g.chaos.hosts[id].life.Load())
+func (g *chaosGroup) replicaOn(id balsa.NodeID) *chaosReplica {
+	return g.replicaIn(g.chaos.hosts[id].proc.Load())
 }
 
-func (g *chaosGroup) anySeat(r *rand.Rand) *chaosSeat {
+func (g *chaosGroup) anyReplica(r *rand.Rand) *chaosReplica {
 	for _, i := range r.Perm(chaosHosts) {
-		if s := g.seatOn(balsa.NodeID(i + 1)); s != nil {
+		if s := g.replicaOn(balsa.NodeID(i + 1)); s != nil {
 			return s
 		}
 	}
 	return nil
 }
 
-// serves returns nil if the group takes a write, and all members can read it.
+// serves returns nil if the group accepts a write, and all members can read it.
 func (g *chaosGroup) serves(ctx context.Context) error {
 	for i, m := range g.members {
-		s := g.seatOn(m.ID)
+		s := g.replicaOn(m.ID)
 		if s == nil {
 			return fmt.Errorf("it does not run on host %d", m.ID)
 		}
@@ -213,8 +213,8 @@ func (g *chaosGroup) serves(ctx context.Context) error {
 // mustServe fails the test unless the group serves soon.
 func (g *chaosGroup) mustServe() {
 	var err error
-	for end := time.Now().Add(chaosPatience); time.Now().Before(end); time.Sleep(chaosTimeout / 2) {
-		g.seat()
+	for end := time.Now().Add(chaosWaitMax); time.Now().Before(end); time.Sleep(chaosTimeout / 2) {
+		g.reconcile()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*chaosTimeout)
 		if err = g.finishMove(ctx); err == nil {
 			err = g.serves(ctx)
@@ -224,25 +224,25 @@ func (g *chaosGroup) mustServe() {
 		}
 	}
 	for id := range balsa.NodeID(chaosHosts) {
-		if s := g.seatOn(id + 1); s != nil {
+		if s := g.replicaOn(id + 1); s != nil {
 			err = fmt.Errorf("%w\n%+v", err, s.Status())
 		}
 	}
 	g.check(fmt.Errorf("it does not serve: %w", err))
 }
 
-// note adds to the story that a failure of the group is shown with.
-func (s *chaosSeat) note(what string) {
+// note adds a line to the history that is printed if the group fails.
+func (s *chaosReplica) note(what string) {
 	g := s.group
 	g.chaos.count(what)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.story = append(g.story, fmt.Sprintf("%v: host %d: %s", time.Since(g.chaos.began), s.life.id, what))
+	g.trail = append(g.trail, fmt.Sprintf("%v: host %d: %s", time.Since(g.chaos.startedAt), s.life.id, what))
 }
 
-// checkIn is check for the calls of a process, which may fail when it ends.
-func (g *chaosGroup) checkIn(l *chaosLife, err error) {
-	if err != nil && !l.ending.Load() {
+// checkIn is check for the calls of a process, whose errors are expected while it stops.
+func (g *chaosGroup) checkIn(l *chaosProcess, err error) {
+	if err != nil && !l.stopping.Load() {
 		g.check(fmt.Errorf("host %d: %w", l.id, err))
 	}
 }
@@ -251,6 +251,6 @@ func (g *chaosGroup) check(err error) {
 	if err != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.chaos.check(fmt.Errorf("group %d: %w\n%s", g.id, err, strings.Join(g.story[max(0, len(g.story)-25):], "\n")))
+		g.chaos.check(fmt.Errorf("group %d: %w\n%s", g.id, err, strings.Join(g.trail[max(0, len(g.trail)-25):], "\n")))
 	}
 }

@@ -14,40 +14,40 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// chaosHost is a computer. Only the test's own goroutine starts and ends its processes.
+// chaosHost is a simulated machine. Only the test's goroutine starts and stops its processes.
 type chaosHost struct {
 	disk *memfs.FS
-	life atomic.Pointer[chaosLife] // nil while no process runs
+	proc atomic.Pointer[chaosProcess] // nil while no process runs
 }
 
-// chaosLife is a process, from its start to its end.
-type chaosLife struct {
+// chaosProcess is one run of a host's process, from start to exit.
+type chaosProcess struct {
 	*balsa.Host
-	id    balsa.NodeID
-	seats sync.Map // *chaosSeat by GroupID
+	id       balsa.NodeID
+	replicas sync.Map // *chaosReplica by GroupID
 
-	ending atomic.Bool // its calls may fail
-	dead   atomic.Bool // its goroutines still run, but nobody hears of what they do
+	stopping atomic.Bool // its calls may fail
+	dead     atomic.Bool // its goroutines still run, but their effects are ignored
 }
 
 func chaosName(id balsa.NodeID) string { return fmt.Sprint("host", uint64(id)) }
 
-// strike lets hosts and links fail. The faults take turns, starting with a power cut of all hosts.
-func (c *chaos) strike(r *rand.Rand) {
+// injectFaults fails hosts and links. It cycles through the faults, starting with a power failure of all hosts.
+func (c *chaos) injectFaults(r *rand.Rand) {
 	faults := []struct {
 		name string
 		do   func(balsa.NodeID)
 	}{
 		{"loses power with all others", func(balsa.NodeID) { c.cutPower(1, 2, 3, 4, 5); c.heal() }},
 		{"loses power", func(id balsa.NodeID) { c.cutPower(id) }},
-		{"is aborted", func(id balsa.NodeID) { c.check(c.end(id, (*balsa.Host).Abort)) }},
-		{"is closed", func(id balsa.NodeID) { c.check(c.end(id, (*balsa.Host).Close)) }},
+		{"is aborted", func(id balsa.NodeID) { c.check(c.stop(id, (*balsa.Host).Abort)) }},
+		{"is closed", func(id balsa.NodeID) { c.check(c.stop(id, (*balsa.Host).Close)) }},
 		{"is cut off", func(id balsa.NodeID) { c.link(id, memnet.Link{Down: true}) }},
 	}
 	for i := 0; i < *chaosFaults && !c.t.Failed(); i++ {
 		time.Sleep(time.Duration(r.Int64N(int64(2 * chaosTimeout))))
 		f, id := faults[i%len(faults)], balsa.NodeID(1+r.IntN(chaosHosts))
-		c.t.Logf("%v: host %d %s", time.Since(c.began), id, f.name)
+		c.t.Logf("%v: host %d %s", time.Since(c.startedAt), id, f.name)
 		c.start(id)
 		f.do(id)
 		time.Sleep(6 * chaosTimeout >> r.IntN(6))
@@ -64,19 +64,19 @@ func (c *chaos) link(id balsa.NodeID, l memnet.Link) {
 	}
 }
 
-// heal mends all links, and starts all hosts.
+// heal restores all links, and starts all hosts.
 func (c *chaos) heal() {
-	c.t.Logf("%v: all is mended", time.Since(c.began))
+	c.t.Logf("%v: all faults are healed", time.Since(c.startedAt))
 	for id := range balsa.NodeID(chaosHosts) {
 		c.link(id+1, memnet.Link{Delay: 2 * time.Millisecond})
 		c.start(id + 1)
 	}
 }
 
-// start starts a host, unless it runs, with all groups that it has data of.
+// start starts a host, unless it is running, with all groups for which it has data.
 func (c *chaos) start(id balsa.NodeID) {
-	h, l := &c.hosts[id], &chaosLife{id: id}
-	if h.life.Load() != nil {
+	h, l := &c.hosts[id], &chaosProcess{id: id}
+	if h.proc.Load() != nil {
 		return
 	}
 	if h.disk == nil {
@@ -98,16 +98,16 @@ func (c *chaos) start(id balsa.NodeID) {
 	for _, group := range l.Groups() {
 		c.groups[group-1].join(l, balsa.GroupConfig{ID: group})
 	}
-	h.life.Store(l)
+	h.proc.Store(l)
 }
 
-// end ends a host's process, if there is one.
-func (c *chaos) end(id balsa.NodeID, how func(*balsa.Host) error) error {
-	l := c.hosts[id].life.Swap(nil)
+// stop stops a host's process, if there is one.
+func (c *chaos) stop(id balsa.NodeID, how func(*balsa.Host) error) error {
+	l := c.hosts[id].proc.Swap(nil)
 	if l == nil {
 		return nil
 	}
-	if !l.ending.Swap(true) {
+	if !l.stopping.Swap(true) {
 		c.check(l.Err())
 	}
 	return how(l.Host)
@@ -115,22 +115,22 @@ func (c *chaos) end(id balsa.NodeID, how func(*balsa.Host) error) error {
 
 func (c *chaos) abort() {
 	for id := range balsa.NodeID(chaosHosts) {
-		c.check(c.end(id+1, (*balsa.Host).Abort))
+		c.check(c.stop(id+1, (*balsa.Host).Abort))
 	}
 }
 
-// cutPower ends hosts, which lose all that they have not synced.
+// cutPower simulates a power failure of hosts, which lose their unsynced writes.
 func (c *chaos) cutPower(ids ...balsa.NodeID) {
 	for _, id := range ids {
 		h := &c.hosts[id]
-		if l := h.life.Load(); l != nil {
-			l.ending.Store(true)
+		if l := h.proc.Load(); l != nil {
+			l.stopping.Store(true)
 			l.dead.Store(true)
 		}
 		c.net.Host(chaosName(id)).Crash()
 		h.disk = h.disk.CrashClone(memfs.CrashConfig{})
 	}
 	for _, id := range ids {
-		c.end(id, (*balsa.Host).Abort)
+		c.stop(id, (*balsa.Host).Abort)
 	}
 }

@@ -14,97 +14,97 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// referee knows the one history of a group. It outlives all crashes. So if a command is lost that was applied
-// anywhere, the next one takes its position, and the referee sees it.
-type referee struct {
+// checker records the single history of a group, and survives all crashes. If a command that was applied anywhere is
+// lost, the next one takes its position, and the checker detects that.
+type checker struct {
 	mu       sync.Mutex
-	executed []uint64 // the commands' numbers, in order
-	refused  []uint64
+	applied  []uint64 // the commands' numbers, in order
+	rejected []uint64
 }
 
-// execute records that a state machine applies a command as its n-th.
-func (r *referee) execute(n int, command uint64) error {
+// recordApply records that a state machine applies a command as its n-th.
+func (r *checker) recordApply(n int, command uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n == len(r.executed)+1 {
+	if n == len(r.applied)+1 {
 		switch {
-		case slices.Contains(r.executed, command):
-			return fmt.Errorf("command %d is executed twice", command)
-		case slices.Contains(r.refused, command):
-			return fmt.Errorf("command %d is executed, and was refused", command)
+		case slices.Contains(r.applied, command):
+			return fmt.Errorf("command %d was applied twice", command)
+		case slices.Contains(r.rejected, command):
+			return fmt.Errorf("command %d was applied after it was rejected", command)
 		}
-		r.executed = append(r.executed, command)
+		r.applied = append(r.applied, command)
 	}
-	return r.hasLocked(n, command)
+	return r.checkPositionLocked(n, command)
 }
 
-// has returns an error unless the command is the n-th.
-func (r *referee) has(n int, command uint64) error {
+// checkPosition returns an error unless the command is the n-th.
+func (r *checker) checkPosition(n int, command uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.hasLocked(n, command)
+	return r.checkPositionLocked(n, command)
 }
 
-func (r *referee) hasLocked(n int, command uint64) error {
+func (r *checker) checkPositionLocked(n int, command uint64) error {
 	switch {
-	case n < 1 || n > len(r.executed):
-		return fmt.Errorf("command %d has place %d of %d", command, n, len(r.executed))
-	case r.executed[n-1] != command:
-		return fmt.Errorf("command %d has place %d, which command %d had", command, n, r.executed[n-1])
+	case n < 1 || n > len(r.applied):
+		return fmt.Errorf("command %d has position %d of %d", command, n, len(r.applied))
+	case r.applied[n-1] != command:
+		return fmt.Errorf("command %d has position %d, which command %d had", command, n, r.applied[n-1])
 	}
 	return nil
 }
 
-func (r *referee) refuse(command uint64) error {
+func (r *checker) recordReject(command uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refused = append(r.refused, command); slices.Contains(r.executed, command) {
-		return fmt.Errorf("command %d is refused, and was executed", command)
+	if r.rejected = append(r.rejected, command); slices.Contains(r.applied, command) {
+		return fmt.Errorf("command %d was rejected after it was applied", command)
 	}
 	return nil
 }
 
-func (r *referee) length() int {
+func (r *checker) length() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.executed)
+	return len(r.applied)
 }
 
-// chaosSeat is a group's Node in one process.
-type chaosSeat struct {
+// chaosReplica is a group's Node in one process.
+type chaosReplica struct {
 	*balsa.Node[[]byte, int]
 	group   *chaosGroup
-	life    *chaosLife
+	life    *chaosProcess
 	machine chaosMachine
 }
 
-// command returns a command that starts with a number of its own.
+// command returns a command that starts with a unique number.
 func (c *chaos) command(padding int) []byte {
 	b := make([]byte, 8+padding)
 	binary.LittleEndian.PutUint64(b, c.commands.Add(1))
 	return b
 }
 
-func (s *chaosSeat) write(ctx context.Context, padding int) error {
+func (s *chaosReplica) write(ctx context.Context, padding int) error {
 	command := s.group.chaos.command(padding)
 	result, err := s.Propose(ctx, command)
-	return s.answered(command, result.Value, err)
+	return s.checkOutcome(command, result.Value, err)
 }
 
 var errDead = errors.New("the process is dead")
 
-// answered checks the outcome of a command.
-func (s *chaosSeat) answered(command []byte, place int, err error) error {
+// checkOutcome checks the outcome of a command.
+func (s *chaosReplica) checkOutcome(command []byte, position int, err error) error {
 	g, number := s.group, binary.LittleEndian.Uint64(command)
 	switch {
 	case s.life.dead.Load():
 		return errDead
 	case err == nil:
 		g.chaos.count("writes")
-		g.check(g.referee.has(place, number))
+		g.check(g.referee.checkPosition(position, number))
 	case errors.Is(err, balsa.ErrNotCommitted):
-		g.chaos.count("writes refused")
-		g.check(g.referee.refuse(number))
+		g.chaos.count("writes rejected")
+		g.check(g.referee.recordReject(number))
 	case errors.Is(err, balsa.ErrUnknownOutcome):
 		g.chaos.count("writes unknown")
 	default:
@@ -114,7 +114,7 @@ func (s *chaosSeat) answered(command []byte, place int, err error) error {
 }
 
 // read checks that a linearizable read sees all that was applied anywhere before it.
-func (s *chaosSeat) read(ctx context.Context) error {
+func (s *chaosReplica) read(ctx context.Context) error {
 	before := s.group.referee.length()
 	if _, err := s.Read(ctx, balsa.Linearizable); err != nil {
 		return err
@@ -129,26 +129,26 @@ func (s *chaosSeat) read(ctx context.Context) error {
 	return nil
 }
 
-// chaosMachine counts commands, replies to each with its position, and shows the referee all that it does.
+// chaosMachine counts commands, replies to each with its position, and reports every apply to the checker.
 type chaosMachine struct {
-	seat  *chaosSeat
-	count atomic.Uint64
-	last  uint64 // the last command's number
+	replica *chaosReplica
+	count   atomic.Uint64
+	last    uint64 // the last command's number
 
 	fails atomic.Bool
 }
 
-var errUnlucky = errors.New("this machine was told to fail")
+var errInjected = errors.New("injected state machine failure")
 
 func (m *chaosMachine) Apply(batch iter.Seq[balsa.Entry[[]byte, int]]) error {
 	for e := range batch {
 		if m.fails.Load() {
-			return errUnlucky
+			return errInjected
 		}
 		m.last = binary.LittleEndian.Uint64(e.Command)
 		n := int(m.count.Add(1))
-		if g := m.seat.group; !m.seat.life.dead.Load() {
-			g.check(g.referee.execute(n, m.last))
+		if g := m.replica.group; !m.replica.life.dead.Load() {
+			g.check(g.referee.recordApply(n, m.last))
 		}
 		e.Reply(n)
 	}
@@ -156,7 +156,7 @@ func (m *chaosMachine) Apply(batch iter.Seq[balsa.Entry[[]byte, int]]) error {
 }
 
 func (m *chaosMachine) Snapshot() (func(io.Writer) error, error) {
-	m.seat.group.chaos.count("snapshots")
+	m.replica.group.chaos.count("snapshots")
 	state := []uint64{m.count.Load(), m.last}
 	return func(w io.Writer) error { return binary.Write(w, binary.LittleEndian, state) }, nil
 }
@@ -168,9 +168,9 @@ func (m *chaosMachine) Restore(r io.Reader) error {
 	}
 	m.count.Store(state[0])
 	m.last = state[1]
-	if g := m.seat.group; state[0] > 0 && !m.seat.life.dead.Load() {
+	if g := m.replica.group; state[0] > 0 && !m.replica.life.dead.Load() {
 		g.chaos.count("snapshots restored")
-		g.check(g.referee.execute(int(state[0]), m.last))
+		g.check(g.referee.recordApply(int(state[0]), m.last))
 	}
 	return nil
 }

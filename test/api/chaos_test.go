@@ -18,22 +18,23 @@ import (
 )
 
 var (
-	chaosGroups = flag.Int("chaos.groups", 40, "how many groups TestChaos begins with")
+	chaosGroups = flag.Int("chaos.groups", 40, "how many groups TestChaos starts with")
 	chaosFaults = flag.Int("chaos.faults", 5, "how many faults of hosts and links a run of TestChaos has")
 	chaosSeed   = flag.Uint64("chaos.seed", 1, "the first seed of TestChaos")
 	chaosSeeds  = flag.Uint64("chaos.seeds", 1, "how many seeds TestChaos runs")
 )
 
 const (
-	chaosHosts    = 5
-	chaosTimeout  = time.Second     // of elections
-	chaosPatience = 3 * time.Minute // once all is healed; a leader may pause for 96 timeouts before it steps down
+	chaosHosts   = 5
+	chaosTimeout = time.Second     // the election timeout
+	chaosWaitMax = 3 * time.Minute // after healing; a leader may pause for 96 timeouts before it steps down
 )
 
-// TestChaos runs many groups of three members on five hosts, by the public API, on disks and a network in memory. Hosts
-// and links fail (chaos_hosts_test.go), and groups come, go and move (chaos_groups_test.go), while callers write and
-// read. Each group's referee sees all that is applied and returned (chaos_referee_test.go). In the end everything is
-// healed, and every member of every group must serve, have all that was applied anywhere, and quiesce again.
+// TestChaos runs many three-member groups on five hosts through the public API, with in-memory disks and network. Hosts
+// and links fail (chaos_hosts_test.go), and groups are created, deleted and moved (chaos_groups_test.go), while callers
+// write and read. Each group's checker sees everything that is applied and returned (chaos_referee_test.go). Finally
+// all faults are healed, and every member of every group must serve, have everything that was applied anywhere, and
+// quiesce again.
 //
 // It covers what the simulator's workload "groups" cannot: package balsa, the transport, real goroutines, and thousands
 // of groups. The seed decides the faults, but not the order of goroutines, so a failure may take several runs to recur.
@@ -42,7 +43,7 @@ func TestChaos(t *testing.T) {
 	for seed := *chaosSeed; seed < *chaosSeed+*chaosSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &chaos{t: t, seed: seed, began: time.Now(), net: memnet.New(), counts: map[string]int{}}
+				c := &chaos{t: t, seed: seed, startedAt: time.Now(), net: memnet.New(), counts: map[string]int{}}
 				c.run()
 				t.Log(c.counts)
 				if t.Failed() {
@@ -56,18 +57,18 @@ func TestChaos(t *testing.T) {
 
 // chaos is one run.
 type chaos struct {
-	t      *testing.T
-	seed   uint64
-	began  time.Time
-	net    *memnet.Network
-	hosts  [chaosHosts + 1]chaosHost // by ID
-	groups []*chaosGroup             // by ID, less one
+	t         *testing.T
+	seed      uint64
+	startedAt time.Time
+	net       *memnet.Network
+	hosts     [chaosHosts + 1]chaosHost // by ID
+	groups    []*chaosGroup             // indexed by ID - 1
 
 	commands atomic.Uint64
 	failures atomic.Int64
 
 	mu     sync.Mutex
-	counts map[string]int // what has happened how often
+	counts map[string]int // event counts, by name
 }
 
 func (c *chaos) run() {
@@ -78,11 +79,11 @@ func (c *chaos) run() {
 		c.groups = append(c.groups, newChaosGroup(c, balsa.GroupID(i+1), r))
 	}
 	c.each(func(g *chaosGroup) {
-		g.seat()
+		g.reconcile()
 		g.mustServe()
 	})
 	time.Sleep(3 * chaosTimeout) // all quiesce
-	asleep := c.traffic()
+	idle := c.traffic()
 
 	ctx, stop := context.WithCancel(context.Background())
 	var busy sync.WaitGroup
@@ -96,27 +97,27 @@ func (c *chaos) run() {
 			})
 		}
 	}
-	c.strike(r)
+	c.injectFaults(r)
 	stop()
 	busy.Wait()
 
 	c.heal()
-	c.each((*chaosGroup).seat)
+	c.each((*chaosGroup).reconcile)
 	c.each((*chaosGroup).mustServe)
-	c.each((*chaosGroup).seat)
-	for end := time.Now().Add(chaosPatience); !c.t.Failed() && c.traffic() > asleep+asleep/20; {
+	c.each((*chaosGroup).reconcile)
+	for end := time.Now().Add(chaosWaitMax); !c.t.Failed() && c.traffic() > idle+idle/20; {
 		if time.Now().After(end) {
-			c.check(fmt.Errorf("not all fall asleep again: hosts send %d bytes, at first %d", c.traffic(), asleep))
+			c.check(fmt.Errorf("not all groups quiesced again: hosts send %d bytes, at first %d", c.traffic(), idle))
 		}
 	}
-	c.t.Logf("%v: the end; hosts whose groups sleep send %d bytes a second", time.Since(c.began), asleep)
+	c.t.Logf("%v: done; hosts with quiesced groups send %d bytes per second", time.Since(c.startedAt), idle)
 }
 
 // traffic returns how many bytes all hosts send in the next second.
 func (c *chaos) traffic() uint64 {
 	sent := func() (bytes uint64) {
 		for i := range c.hosts {
-			if l := c.hosts[i].life.Load(); l != nil {
+			if l := c.hosts[i].proc.Load(); l != nil {
 				for _, to := range l.Connections() {
 					bytes += to.SentBytes
 				}
@@ -129,7 +130,7 @@ func (c *chaos) traffic() uint64 {
 	return sent() - before
 }
 
-// each does something with all groups, with many of them at a time.
+// each calls do for all groups, concurrently.
 func (c *chaos) each(do func(*chaosGroup)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -143,7 +144,7 @@ func (c *chaos) each(do func(*chaosGroup)) {
 	all.Wait()
 }
 
-// pick returns a group. A few are busy, and the others have the time to quiesce.
+// pick returns a random group. A few are hot, so that the others have time to quiesce.
 func (c *chaos) pick(r *rand.Rand) *chaosGroup {
 	if r.IntN(4) > 0 {
 		return c.groups[r.IntN(min(len(c.groups), 6+len(c.groups)/50))]
@@ -151,11 +152,11 @@ func (c *chaos) pick(r *rand.Rand) *chaosGroup {
 	return c.groups[r.IntN(len(c.groups))]
 }
 
-// call is one call of a client, on any host that has the group. That need not be a member any more.
+// call makes one client call on any host that has the group, which may no longer be a member.
 func (c *chaos) call(r *rand.Rand) {
 	time.Sleep(time.Duration(1+r.IntN(40)) * time.Millisecond)
 	g := c.pick(r)
-	s := g.anySeat(r)
+	s := g.anyReplica(r)
 	if s == nil {
 		return
 	}
@@ -174,9 +175,9 @@ func (c *chaos) count(what string) {
 	c.counts[what]++
 }
 
-// check fails the test if there is an error. Thousands of groups can have the same one, so only the first are shown.
+// check fails the test on an error. Thousands of groups can have the same one, so only the first few are printed.
 func (c *chaos) check(errs ...error) {
 	if err := errors.Join(errs...); err != nil && c.failures.Add(1) <= 5 {
-		c.t.Errorf("%v: %v", time.Since(c.began), err)
+		c.t.Errorf("%v: %v", time.Since(c.startedAt), err)
 	}
 }

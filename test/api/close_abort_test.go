@@ -20,7 +20,7 @@ func TestAbortInterruptsClose(t *testing.T) {
 					n := started(balsa.Open(t.Context(), f.config(i), machine))(t)
 					members = append(members, member{n, machine})
 				} else {
-					f.up(i)
+					f.startHosts(i)
 					members = append(members, f.join(i, balsa.GroupConfig{ID: 7, Members: f.members}))
 				}
 			}

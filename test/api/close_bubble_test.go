@@ -11,7 +11,7 @@ import (
 // TestTwoClosesInABubble: time passes while the second Close waits for the first to transfer leadership. Otherwise this
 // hangs.
 func TestTwoClosesInABubble(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, _ := g.start(1), g.start(2)
 		g.change(first.ChangeMembers, 1, 2)
 		g.net.BothWays("1", "2", memnet.Link{Delay: time.Millisecond})

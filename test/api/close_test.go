@@ -46,7 +46,7 @@ func openOne[C, R any](t *testing.T, dir string, machine balsa.StateMachine[C, R
 	}, machine)
 }
 
-// TestCloseTwice: a second Close, from any goroutine, waits for the first and returns the same.
+// TestCloseTwice: a second Close, from any goroutine, waits for the first and returns the same error.
 func TestCloseTwice(t *testing.T) {
 	dir := t.TempDir()
 	n, err := openOne(t, dir, &adder{})
@@ -89,8 +89,7 @@ func TestCloseTwice(t *testing.T) {
 	expectNoGoroutines(t)
 }
 
-// TestCloseEndsEveryWait: callers that wait without a deadline come back when their member closes, whether or not
-// there is a leader.
+// TestCloseEndsEveryWait: calls without a deadline return when their member closes, with or without a leader.
 func TestCloseEndsEveryWait(t *testing.T) {
 	for _, alive := range []int{3, 1} { // with one of three there is no leader
 		c := newCluster(t, 3)
@@ -126,7 +125,7 @@ func TestCloseEndsEveryWait(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(50 * time.Millisecond) // by now they wait, or are at work
+		time.Sleep(50 * time.Millisecond) // by now the calls are blocked or running
 		c.stop(0)
 		callers.Wait()
 		for i := range c.nodes {
@@ -136,8 +135,8 @@ func TestCloseEndsEveryWait(t *testing.T) {
 	}
 }
 
-// TestCloseEndsEveryCall: under load, calls of every kind wait without a deadline when their member closes. They
-// come back soon, each with an error that its documentation names, and no goroutine is left.
+// TestCloseEndsEveryCall: calls of every kind, without a deadline, are in flight when their member closes. They return
+// promptly with a documented error, and no goroutine leaks.
 func TestCloseEndsEveryCall(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -184,7 +183,7 @@ func TestCloseEndsEveryCall(t *testing.T) {
 								t.Errorf("%s, %s: %v", test.name, what, err)
 							}
 							return
-						case what == "transfer" || what == "change": // rejected, or overtaken, or without effect
+						case what == "transfer" || what == "change": // rejected, superseded, or a no-op
 							if n.Err() != nil {
 								return
 							}
@@ -230,7 +229,7 @@ func TestCloseEndsEveryCall(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond) // more of them wait
 
-		watch, begun := watchStalls(t), time.Now()
+		watch, start := watchStalls(t), time.Now()
 		if err := n.Close(); err != nil {
 			t.Errorf("%s: %v", test.name, err)
 		}
@@ -238,12 +237,12 @@ func TestCloseEndsEveryCall(t *testing.T) {
 		go func() { callers.Wait(); close(ended) }()
 		select {
 		case <-ended:
-		case <-time.After(patience):
-			t.Fatalf("%s: calls have not ended %v after Close began: %s",
-				test.name, time.Since(begun), strings.Join(goroutines(), "\n\n"))
+		case <-time.After(waitMax):
+			t.Fatalf("%s: calls have not returned %v after Close started: %s",
+				test.name, time.Since(start), strings.Join(goroutines(), "\n\n"))
 		}
-		if took := time.Since(begun) - watch.sum(); took > 5*time.Second { // three election timeouts are 600 ms
-			t.Errorf("%s: the last call ended %v after Close began", test.name, took)
+		if took := time.Since(start) - watch.sum(); took > 5*time.Second { // three election timeouts are 600 ms
+			t.Errorf("%s: the last call returned %v after Close started", test.name, took)
 		}
 		for i := range c.nodes {
 			c.stop(i)
@@ -252,7 +251,7 @@ func TestCloseEndsEveryCall(t *testing.T) {
 	}
 }
 
-// TestOpenThatFailsLeavesNothing: when the address is taken, the directory is unlocked again.
+// TestOpenThatFailsLeavesNothing: if the address is in use, Open unlocks the directory again.
 func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -283,17 +282,17 @@ func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	}
 }
 
-// careless is a command that does not append its encoding to what it is given.
-type careless struct{ Text string }
+// nonAppending is a command whose AppendBinary ignores the buffer that it is given.
+type nonAppending struct{ Text string }
 
-func (c careless) AppendBinary(b []byte) ([]byte, error) { return []byte(c.Text), nil }
-func (c *careless) UnmarshalBinary(b []byte) error       { c.Text = string(b); return nil }
-func (careless) Apply(iter.Seq[balsa.Entry[careless, int]]) error {
+func (c nonAppending) AppendBinary(b []byte) ([]byte, error) { return []byte(c.Text), nil }
+func (c *nonAppending) UnmarshalBinary(b []byte) error       { c.Text = string(b); return nil }
+func (nonAppending) Apply(iter.Seq[balsa.Entry[nonAppending, int]]) error {
 	return errors.New("it is in the log")
 }
 
-func (careless) Snapshot() (func(io.Writer) error, error) { return nil, errors.ErrUnsupported }
-func (careless) Restore(io.Reader) error                  { return errors.ErrUnsupported }
+func (nonAppending) Snapshot() (func(io.Writer) error, error) { return nil, errors.ErrUnsupported }
+func (nonAppending) Restore(io.Reader) error                  { return errors.ErrUnsupported }
 
 // unreadable is a command that can be written as JSON, but not read back.
 type unreadable struct{ Value fmt.Stringer }
@@ -305,16 +304,16 @@ func (unreadable) Apply(iter.Seq[balsa.Entry[unreadable, int]]) error {
 func (unreadable) Snapshot() (func(io.Writer) error, error) { return nil, errors.ErrUnsupported }
 func (unreadable) Restore(io.Reader) error                  { return errors.ErrUnsupported }
 
-// TestCommandsThatNobodyCouldReadAreRefused: in the log such commands would stop every member, again at each
-// start.
+// TestCommandsThatNobodyCouldReadAreRefused: undecodable commands are rejected. In the log they would stop every
+// member, at every start.
 func TestCommandsThatNobodyCouldReadAreRefused(t *testing.T) {
-	c, err := openOne(t, t.TempDir(), careless{})
+	c, err := openOne(t, t.TempDir(), nonAppending{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	for _, text := range []string{"", "short", "longer than what is in front of a command"} {
-		if _, err := c.Propose(t.Context(), careless{text}); !errors.Is(err, balsa.ErrNotCommitted) {
+		if _, err := c.Propose(t.Context(), nonAppending{text}); !errors.Is(err, balsa.ErrNotCommitted) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

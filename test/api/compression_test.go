@@ -70,8 +70,8 @@ func TestCompressionIsTransparent(t *testing.T) {
 	eventually(t, "an uncompressed snapshot", func() bool { return snapshotVersion(config.Dir) == 1 })
 }
 
-// TestCompressionWithReleases: a member of a release catches up from members that compress their snapshots, and
-// rejects their data directories.
+// TestCompressionWithReleases: a member of an earlier release catches up from members that compress their snapshots,
+// and rejects their data directories.
 func TestCompressionWithReleases(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

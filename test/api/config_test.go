@@ -16,7 +16,7 @@ import (
 func TestOddConfigurations(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*balsa.Config)
-		want   string // in the error; empty: it works
+		want   string // a substring of the error; empty if the configuration is valid
 	}{
 		"the smallest intervals": {func(c *balsa.Config) {
 			c.HeartbeatInterval, c.ElectionTimeout = time.Millisecond, 3*time.Millisecond
@@ -103,7 +103,7 @@ func testMembersInAnyOrder(t *testing.T, c *cluster) {
 		c.members = append(slices.Clone(sorted[i:]), sorted[:i]...)
 		mine := c.members
 		c.start(i)
-		mine[0].Address, mine[1] = "changed", balsa.Member{} // the slice is the caller's, which may change it
+		mine[0].Address, mine[1] = "changed", balsa.Member{} // the caller owns the slice, and may modify it
 	}
 	for i := range c.nodes {
 		c.add(i, 1)
@@ -124,8 +124,8 @@ func testMembersInAnyOrder(t *testing.T, c *cluster) {
 	c.members = sorted
 }
 
-// TestAFolderBelongsToItsMembers: a member of three is started again as the only one. It must be rejected: it would
-// be a majority by itself, without what the other two have acknowledged.
+// TestAFolderBelongsToItsMembers: one of three members is restarted as the only member. It must be rejected: it would
+// be a quorum by itself, without the writes that the other two have acknowledged.
 func TestAFolderBelongsToItsMembers(t *testing.T) { simulated(t, 3, testAFolderBelongsToItsMembers) }
 
 func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
@@ -138,7 +138,7 @@ func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
 		n, err := balsa.Open(t.Context(), c.config(0), &adder{})
 		if err == nil {
 			n.Close()
-			t.Errorf("the folder of three was opened with members %v", members)
+			t.Errorf("the directory of a three-member cluster was opened with members %v", members)
 		} else if !strings.Contains(err.Error(), "belongs to") || !strings.Contains(err.Error(), "members") {
 			t.Error(err)
 		}
@@ -152,8 +152,8 @@ func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
 	c.members = all
 }
 
-// TestMembersThatDisagreeDoNotMeet: two members were configured with three members, and three with five. Both
-// groups are majorities, and must not write into each other's logs.
+// TestMembersThatDisagreeDoNotMeet: two servers are configured with three members, and three with five. Both sets are
+// quorums, and must not write to each other's logs.
 func TestMembersThatDisagreeDoNotMeet(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 5)

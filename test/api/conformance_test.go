@@ -8,8 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
-// TestExampleConforms: the state machine of the README keeps to the contract, and so does the one that the tests
-// rely on.
+// TestExampleConforms: the README's state machine meets the contract, and so does the one that the tests use.
 func TestExampleConforms(t *testing.T) {
 	balsatest.StateMachine(t, func() balsa.StateMachine[int, int] { return &counter{} },
 		func(r *rand.Rand) int { return r.IntN(2000) - 1000 }, balsatest.Options[int, int]{SameBytes: true})

@@ -42,26 +42,26 @@ type unsendableSum struct{ volatileSum }
 
 func (*unsendableSum) Snapshot() (func(io.Writer) error, error) { return nil, errors.New("disk full") }
 
-// TestForceNewClusterSkipsGroupWithoutEntries: a host that has heard the leader of a group, and still waits for the
-// snapshot, must not serve an empty state in place of the group's.
+// TestForceNewClusterSkipsGroupWithoutEntries: a host that has heard from a group's leader, and still waits for the
+// snapshot, must not serve an empty state for that group.
 func TestForceNewClusterSkipsGroupWithoutEntries(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *bubbleFleet) {
 		f.change = func(c *balsa.Config) { c.SnapshotLogBytes, c.LogTailBytes = 500, 1 }
-		f.up(0, 1)
+		f.startHosts(0, 1)
 		config := balsa.GroupConfig{ID: 7, Members: f.members[:1]}
 		leader := started(balsa.Join(t.Context(), f.hosts[0], config, &unsendableSum{}))(t)
 		f.g.addOnes(leader, 50)
 		learner := f.join(1, balsa.GroupConfig{ID: 7, Join: config.Cluster()})
-		f.g.must(leader.ChangeMembers(shortly(t), balsa.Change{Members: f.members, Begin: true}))
+		f.g.must(leader.ChangeMembers(shortCtx(t), balsa.Change{Members: f.members, Begin: true}))
 		time.Sleep(5 * time.Second)
 		if s := learner.Status(); s.Term == 0 || s.LastIndex > 0 {
 			t.Fatalf("the learner is in term %d and has %d entries, want a term and no entries", s.Term, s.LastIndex)
 		}
-		f.cut(0, 1)
+		f.cutPower(0, 1)
 
 		orFatal(balsa.ForceNewCluster(t.Context(), f.config(1), true))(t)
-		f.up(1)
-		if _, err := f.join(1, balsa.GroupConfig{ID: 7}).Read(shortly(t), balsa.Linearizable); err == nil {
+		f.startHosts(1)
+		if _, err := f.join(1, balsa.GroupConfig{ID: 7}).Read(shortCtx(t), balsa.Linearizable); err == nil {
 			t.Error("the group serves reads from an empty state")
 		}
 	})

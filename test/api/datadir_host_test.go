@@ -22,13 +22,13 @@ import (
 // bubbleFleet is a fleet on simulated disks, links and clocks.
 type bubbleFleet struct {
 	*fleet
-	g      *grown
+	g      *soloCluster
 	change func(*balsa.Config)
 }
 
 // withFleet runs a test with n hosts, none of which is started yet.
 func withFleet(t *testing.T, n int, test func(*testing.T, *bubbleFleet)) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		members := servers(1, 2, 3, 4)[:n]
 		test(t, &bubbleFleet{&fleet{t: t, members: members, hosts: make([]*balsa.Host, n)}, g, func(*balsa.Config) {}})
 	})
@@ -41,7 +41,7 @@ func (f *bubbleFleet) config(i int) balsa.Config {
 	return c
 }
 
-func (f *bubbleFleet) up(hosts ...int) {
+func (f *bubbleFleet) startHosts(hosts ...int) {
 	for _, i := range hosts {
 		f.start(i, func(c *balsa.Config) { *c = f.config(i) })
 		h := f.hosts[i]
@@ -49,8 +49,8 @@ func (f *bubbleFleet) up(hosts ...int) {
 	}
 }
 
-// cut takes the power from hosts.
-func (f *bubbleFleet) cut(hosts ...int) {
+// cutPower simulates a power failure of hosts.
+func (f *bubbleFleet) cutPower(hosts ...int) {
 	for _, i := range hosts {
 		id := f.members[i].ID
 		f.g.disks[id] = f.g.disks[id].Crash(memfs.CrashConfig{})
@@ -72,53 +72,53 @@ func expectError(t *testing.T, err error, want string) {
 	}
 }
 
-func shortly(t *testing.T) context.Context {
+func shortCtx(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// TestJoinIsDurable: groups without a single entry survive a power cut, and go on with the ID alone. No two initial
-// members have met before.
+// TestJoinIsDurable: groups without any entry survive a power failure, and can be rejoined by ID alone. No two initial
+// members have been connected before.
 func TestJoinIsDurable(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		const id = balsa.GroupIDMax
 		config := balsa.GroupConfig{ID: id, Members: f.members[:2]}
 		for i, c := range []balsa.GroupConfig{config, config, {ID: id, Join: config.Cluster()}} {
-			f.up(i)
+			f.startHosts(i)
 			f.join(i, c)
 			f.g.must(f.join(i, balsa.GroupConfig{ID: 1, Members: f.members}).Close())
 			f.join(i, balsa.GroupConfig{ID: 2, Members: f.members})
 			f.g.must(f.hosts[i].Remove(2))
 			f.expectGroups(i, 1, id)
-			f.cut(i)
+			f.cutPower(i)
 		}
-		f.up(0, 1, 2)
+		f.startHosts(0, 1, 2)
 		var group []member
 		for i := range f.hosts {
 			f.expectGroups(i, 1, id)
 			group = append(group, f.join(i, balsa.GroupConfig{ID: id}))
 		}
 		group[0].add(t, 5, 5)
-		f.g.must(group[0].ChangeMembers(shortly(t), balsa.Change{Members: f.members}))
+		f.g.must(group[0].ChangeMembers(shortCtx(t), balsa.Change{Members: f.members}))
 		group[2].expect(t, 5)
 
 		f.g.must(f.hosts[0].Remove(1))
-		f.cut(0)
-		f.up(0)
+		f.cutPower(0)
+		f.startHosts(0)
 		f.expectGroups(0, id)
 	})
 }
 
-// TestJoinIsCorrected: the last Join of a group without entries counts, also across power cuts.
+// TestJoinIsCorrected: for a group without entries the last Join wins, even across power failures.
 func TestJoinIsCorrected(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		two, three := balsa.GroupConfig{ID: 7, Members: f.members[:2]}, balsa.GroupConfig{ID: 7, Members: f.members}
-		f.up(0)
+		f.startHosts(0)
 		for _, c := range []balsa.GroupConfig{two, three, {ID: 7, Join: three.Cluster()}, three, two} {
 			f.join(0, c)
-			f.cut(0)
-			f.up(0)
+			f.cutPower(0)
+			f.startHosts(0)
 			f.expectGroups(0, 7)
 			m := f.join(0, balsa.GroupConfig{ID: 7})
 			if s := m.Status(); s.Cluster != c.Cluster() || len(s.Members) != len(c.Members) {
@@ -140,10 +140,10 @@ func TestJoinIsCorrected(t *testing.T) {
 	})
 }
 
-// TestJoinThatCannotWork: the error says why.
+// TestJoinThatCannotWork: an impossible Join fails with the reason.
 func TestJoinThatCannotWork(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
-		f.up(0, 1, 2)
+		f.startHosts(0, 1, 2)
 		time.Sleep(10 * time.Second) // until the hosts have a leader, Join cannot know who is a host
 		_, err := balsa.Join(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 1, Members: servers(1, 8, 9)}, &adder{})
 		expectError(t, err, "[8 9] are not hosts")
@@ -154,12 +154,12 @@ func TestJoinThatCannotWork(t *testing.T) {
 			m.add(t, 1, i+1)
 		}
 		f.g.must(errors.Join(f.hosts[0].Remove(3), f.hosts[1].Remove(3)))
-		f.cut(2)                // it may still have the group
+		f.cutPower(2)           // it may still have the group
 		time.Sleep(time.Second) // a heartbeat in flight would give the rejoined member a leader
-		_, err = f.join(0, config).Propose(shortly(t), 1)
+		_, err = f.join(0, config).Propose(shortCtx(t), 1)
 		expectError(t, err, "was removed from this host")
-		f.up(2)
-		f.join(1, config) // it has, although it has not joined it
+		f.startHosts(2)
+		f.join(1, config) // it stores the group, although it has not joined it
 		for _, h := range f.hosts {
 			f.g.must(h.Remove(3))
 		}
@@ -171,7 +171,7 @@ func TestJoinThatCannotWork(t *testing.T) {
 		// The first has an entry, so it is the second that stops.
 		f.join(1, balsa.GroupConfig{ID: 4, Members: []balsa.Member{{ID: 1, Learner: true}, {ID: 2}}}).add(t, 1, 1)
 		mistaken := f.join(0, balsa.GroupConfig{ID: 4, Members: f.members})
-		_, err = mistaken.Propose(shortly(t), 1)
+		_, err = mistaken.Propose(shortCtx(t), 1)
 		if expectError(t, err, "other members"); !errors.Is(err, balsa.ErrFailed) {
 			t.Errorf("%v does not wrap ErrFailed", err)
 		}
@@ -206,7 +206,7 @@ func TestDirectoryOfTheOtherKind(t *testing.T) {
 					expectError(t, err, "or use another directory")
 					_, err = balsa.LoadFolder(f.config(0), &adder{})
 					if isHost := kind == "host"; (err != nil) != isHost || (folder.Groups != nil) != isHost {
-						t.Errorf("%s: LoadFolder says %v, and ReadFolder %v", kind, err, folder)
+						t.Errorf("%s: LoadFolder returned %v, and ReadFolder %v", kind, err, folder)
 					}
 					if after := disk.String(); after != before {
 						t.Errorf("%s: the files were\n%sand are\n%s", kind, before, after)
@@ -218,11 +218,10 @@ func TestDirectoryOfTheOtherKind(t *testing.T) {
 	}
 }
 
-// TestHostSurvives: ReadFolder lists the groups of a host, and ForceNewCluster lets it go on with those that it is a
-// member of.
+// TestHostSurvives: ReadFolder lists a host's groups, and ForceNewCluster recovers those of which it is a member.
 func TestHostSurvives(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
-		f.up(0, 1, 2)
+		f.startHosts(0, 1, 2)
 		written := f.joinAll(1)[0]
 		written.add(t, 5, 5)
 		orFatal(written.Compact(t.Context()))(t)
@@ -232,7 +231,7 @@ func TestHostSurvives(t *testing.T) {
 		f.g.must(f.hosts[0].Remove(4))
 		time.Sleep(10 * time.Second)
 		want := written.Status()
-		f.cut(0, 1, 2)
+		f.cutPower(0, 1, 2)
 
 		folder := orFatal(balsa.ReadFolder(f.config(0)))(t)
 		got := folder.Groups[1]
@@ -248,11 +247,11 @@ func TestHostSurvives(t *testing.T) {
 		}
 
 		orFatal(balsa.ForceNewCluster(t.Context(), f.config(0), true))(t)
-		f.up(0)
+		f.startHosts(0)
 		f.expectGroups(0, 1, 2, 3)
 		f.join(0, balsa.GroupConfig{ID: 1}).add(t, 1, 6)
 		f.join(0, balsa.GroupConfig{ID: 2}).add(t, 1, 1)
-		if _, err := f.join(0, balsa.GroupConfig{ID: 3}).Propose(shortly(t), 1); !errors.Is(err, balsa.ErrNoLeader) {
+		if _, err := f.join(0, balsa.GroupConfig{ID: 3}).Propose(shortCtx(t), 1); !errors.Is(err, balsa.ErrNoLeader) {
 			t.Errorf("a group that the host was never added to: %v", err)
 		}
 	})
@@ -261,11 +260,11 @@ func TestHostSurvives(t *testing.T) {
 // TestHostSurvivesBeforeTheOthersCame: a group has entries, and the list of hosts has none.
 func TestHostSurvivesBeforeTheOthersCame(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
-		f.up(0)
+		f.startHosts(0)
 		f.join(0, balsa.GroupConfig{ID: 1, Members: f.members[:1]}).add(t, 5, 5)
-		f.cut(0)
+		f.cutPower(0)
 		orFatal(balsa.ForceNewCluster(t.Context(), f.config(0), true))(t)
-		f.up(0)
+		f.startHosts(0)
 		f.join(0, balsa.GroupConfig{ID: 1}).expect(t, 5)
 		if got := f.hosts[0].Status().Hosts; len(got) != 1 || got[0].Address != f.members[0].Address {
 			t.Errorf("the hosts are %+v", got)
@@ -334,8 +333,8 @@ func (s soleDiscarder) Applied() (balsa.Index, balsa.Term, error) {
 	return s.index, s.term, nil
 }
 
-// TestSharedWALBound: groups write twice the bound, one after the other, and then are idle. The files are within the
-// bound, nothing warns, and the groups open again.
+// TestSharedWALBound: groups write twice the WAL's bound, one after the other, and then go idle. The files stay within
+// the bound, no warning is logged, and the groups reopen.
 func TestSharedWALBound(t *testing.T) {
 	const groups, commandBytes, bound = 80, 200 << 10, 8 << 20
 	for name, c := range map[string]struct {
@@ -360,7 +359,7 @@ func TestSharedWALBound(t *testing.T) {
 				if !c.lagging {
 					running, members, f.members = running[:1], members[:1], f.members[:1]
 				}
-				f.up(running...)
+				f.startHosts(running...)
 				machines := map[[2]int]*discarder{}
 				join := func(id int) (n *balsa.Node[[]byte, int]) {
 					for i := range slices.Backward(running) {
@@ -398,8 +397,8 @@ func TestSharedWALBound(t *testing.T) {
 					}
 				}
 				log.mu.Unlock()
-				f.cut(running...)
-				f.up(running...)
+				f.cutPower(running...)
+				f.startHosts(running...)
 				for id := range groups {
 					join(id)
 				}

@@ -28,9 +28,8 @@ func (c *cluster) force(i int, asked bool) (done bool, logged string) {
 	return done, log.String()
 }
 
-// TestForceNewCluster: two of three members are lost, and the third goes on alone, with the configuration that it
-// has always had. Two new members join. Then the old ones come back, which were only out of reach: they are not
-// members any more.
+// TestForceNewCluster: two of three members are lost, and the third continues alone, with its original Config. Two new
+// members join. Then the old ones, which were only unreachable, return: they are no longer members.
 func TestForceNewCluster(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 3)
@@ -73,7 +72,7 @@ func TestForceNewCluster(t *testing.T) {
 		t.Errorf("the old cluster's sum is %d, want 56", got)
 	}
 
-	// The flag has stayed in a unit file, so the next start asks again.
+	// The flag was left in a unit file, so the next start requests a new cluster again.
 	c.stop(0)
 	if done, logged := c.force(0, true); done || !strings.Contains(logged, "ignored the request to force") {
 		t.Errorf("a restart makes another new cluster: %v\n%s", done, logged)
@@ -88,7 +87,7 @@ func TestForceNewCluster(t *testing.T) {
 		}
 	}
 
-	// A start has not asked. After it, another disaster can be survived in the same way.
+	// One start without the flag re-arms it for the next disaster.
 	for i := range c.nodes {
 		c.stop(i)
 	}
@@ -104,7 +103,7 @@ func TestForceNewCluster(t *testing.T) {
 	}
 }
 
-// TestForceNewClusterIsRefused: a new cluster is rejected if it would do harm, or nothing.
+// TestForceNewClusterIsRefused: the call is rejected if it would be harmful or pointless.
 func TestForceNewClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -119,7 +118,7 @@ func TestForceNewClusterIsRefused(t *testing.T) {
 		t.Errorf("while the others are well: %v", err)
 	}
 	if after := c.folder(0); after.String() != before.String() {
-		t.Errorf("the folder held\n%v\nand holds\n%v", before, after)
+		t.Errorf("the directory changed from\n%v\nto\n%v", before, after)
 	}
 	c.start(0)
 	c.add(0, 1)
@@ -127,20 +126,20 @@ func TestForceNewClusterIsRefused(t *testing.T) {
 	config := c.config(0)
 	config.Dir = t.TempDir()
 	if _, err := balsa.ForceNewCluster(t.Context(), config, true); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("empty directory: %v", err)
 	}
 	if files, _ := os.ReadDir(config.Dir); len(files) > 0 {
-		t.Errorf("there is something in the empty folder now: %v", files)
+		t.Errorf("files were created in the empty directory: %v", files)
 	}
 	if done, err := balsa.ForceNewCluster(t.Context(), config, false); done || err != nil {
-		t.Errorf("not asked, and an empty folder: %v, %v", done, err)
+		t.Errorf("not requested, empty directory: %v, %v", done, err)
 	}
 	c.stop(1)
 	config = c.config(1)
 	config.ID = 3
 	if _, err := balsa.ForceNewCluster(t.Context(), config, true); err == nil ||
 		!strings.Contains(err.Error(), "belongs to member 2, not to 3") {
-		t.Errorf("another member's folder: %v", err)
+		t.Errorf("another member's directory: %v", err)
 	}
 }
 
@@ -157,7 +156,7 @@ func (c *cluster) folder(i int) balsa.Folder {
 func TestReadFolder(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	begin := time.Now()
+	start := time.Now()
 	c.add(0, 1)
 	if _, err := balsa.ReadFolder(c.config(0)); !errors.Is(err, balsa.ErrLocked) {
 		t.Errorf("while the member runs: %v", err)
@@ -180,8 +179,8 @@ func TestReadFolder(t *testing.T) {
 	if late.LastTerm > f.LastTerm || late.LastTerm == f.LastTerm && late.LastIndex >= f.LastIndex {
 		t.Errorf("the member that stopped earlier has more: %v\n%v", late, f)
 	}
-	if age := f.Written.Sub(begin); age < -time.Minute || age > 10*time.Minute {
-		t.Errorf("last written at %v, and the test began at %v", f.Written, begin)
+	if age := f.Written.Sub(start); age < -time.Minute || age > 10*time.Minute {
+		t.Errorf("last written at %v, but the test started at %v", f.Written, start)
 	}
 	moved := c.config(0)
 	moved.Dir = filepath.Join(t.TempDir(), "member[1]") // as a pattern it would not match itself
@@ -192,11 +191,11 @@ func TestReadFolder(t *testing.T) {
 		t.Errorf("in %s: last written at %v: %v", moved.Dir, got.Written, err)
 	}
 	if _, err := balsa.ReadFolder(balsa.Config{Dir: t.TempDir()}); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("empty directory: %v", err)
 	}
 }
 
-// TestFolderString: the text says what is certain, and what is not.
+// TestFolderString: the description says which entries are known to be committed.
 func TestFolderString(t *testing.T) {
 	f := balsa.Folder{Dir: "d", Cluster: 0xabc, Member: 1, LastTerm: 3, LastIndex: 70,
 		Members: []balsa.Member{{ID: 1}, {ID: 0x1f, Address: "a:1"}}}

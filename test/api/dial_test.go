@@ -20,8 +20,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// TestConversations: members speak the application's own protocol over peer streams, whichever of them dials, and also
-// after one of them has started again.
+// TestConversations: members run the application's protocol over peer streams, whichever of them dials, and after a
+// restart.
 func TestConversations(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -31,7 +31,7 @@ func TestConversations(t *testing.T) {
 		}))
 	}
 	get := func(from, to int) (string, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 		defer cancel()
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return c.nodes[from].Dial(ctx, balsa.NodeID(to+1))
@@ -42,12 +42,12 @@ func TestConversations(t *testing.T) {
 		if err != nil {
 			return "", err
 		}
-		answer, err := client.Do(r)
+		resp, err := client.Do(r)
 		if err != nil {
 			return "", err
 		}
-		defer answer.Body.Close()
-		b, err := io.ReadAll(answer.Body)
+		defer resp.Body.Close()
+		b, err := io.ReadAll(resp.Body)
 		return string(b), err
 	}
 	if _, err := get(0, 1); err == nil || !strings.Contains(err.Error(), "not accepting peer streams") {
@@ -70,9 +70,9 @@ func TestConversations(t *testing.T) {
 	}
 	stopped := c.nodes[1]
 	c.stop(1)
-	open.SetReadDeadline(time.Now().Add(patience))
+	open.SetReadDeadline(time.Now().Add(waitMax))
 	if _, err := open.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a conversation outlives its node: %v", err)
+		t.Errorf("a peer stream outlives its node: %v", err)
 	}
 	if _, err := stopped.Dial(t.Context(), 1); !errors.Is(err, balsa.ErrClosed) {
 		t.Errorf("dialled by a node that is closed: %v", err)
@@ -85,8 +85,8 @@ func TestConversations(t *testing.T) {
 	both("after a restart")
 }
 
-// TestConversationWithAReleasedMember: a member of 0.1.0 is recognised, whichever of the two has
-// started first. It connects, and refuses no connection.
+// TestConversationWithAReleasedMember: a member of 0.1.0 is detected, whichever of the two starts first. It connects,
+// and rejects no connection.
 func TestConversationWithAReleasedMember(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -102,7 +102,7 @@ func TestConversationWithAReleasedMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	for err = nil; !errors.Is(err, balsa.ErrNoConversation); _, err = node.Dial(ctx, 1) {
 		if ctx.Err() != nil {

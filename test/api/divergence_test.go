@@ -50,7 +50,7 @@ func TestDivergence(t *testing.T) {
 			})
 		})
 	}
-	// expect waits a minute. Then only member odd has stopped, and so many others report a divergence.
+	// expect waits a minute, and checks that only member odd has stopped, and how many others report a divergence.
 	expect := func(t *testing.T, c cluster, odd balsa.NodeID, unresolved int) {
 		t.Helper()
 		time.Sleep(time.Minute)

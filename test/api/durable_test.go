@@ -19,24 +19,24 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// diary is a journal that keeps itself in a file. What Apply does stays in memory until the file is synced.
-type diary struct {
+// fileJournal is a journal that is stored in a file. Applied commands stay in memory until Sync.
+type fileJournal struct {
 	file     string
 	restores int
 
 	mu   sync.Mutex
-	kept diaryKept
+	kept journalState
 }
 
-type diaryKept struct {
+type journalState struct {
 	Commands []uint64
 	Indexes  []balsa.Index
 	Term     balsa.Term // of the last entry
 }
 
-func openDiary(t *testing.T, file string) *diary {
+func openJournal(t *testing.T, file string) *fileJournal {
 	t.Helper()
-	d := &diary{file: file}
+	d := &fileJournal{file: file}
 	b, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(b, &d.kept)
@@ -47,20 +47,20 @@ func openDiary(t *testing.T, file string) *diary {
 	return d
 }
 
-func (k diaryKept) index() balsa.Index {
+func (k journalState) index() balsa.Index {
 	if len(k.Indexes) == 0 {
 		return 0
 	}
 	return k.Indexes[len(k.Indexes)-1]
 }
 
-func (d *diary) now() diaryKept {
+func (d *fileJournal) snapshot() journalState {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return diaryKept{slices.Clone(d.kept.Commands), slices.Clone(d.kept.Indexes), d.kept.Term}
+	return journalState{slices.Clone(d.kept.Commands), slices.Clone(d.kept.Indexes), d.kept.Term}
 }
 
-func (d *diary) Apply(batch iter.Seq[balsa.Entry[uint64, int]]) error {
+func (d *fileJournal) Apply(batch iter.Seq[balsa.Entry[uint64, int]]) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for e := range batch {
@@ -75,10 +75,12 @@ func (d *diary) Apply(batch iter.Seq[balsa.Entry[uint64, int]]) error {
 	return nil
 }
 
-func (d *diary) Applied() (balsa.Index, balsa.Term, error) { return d.kept.index(), d.kept.Term, nil }
+func (d *fileJournal) Applied() (balsa.Index, balsa.Term, error) {
+	return d.kept.index(), d.kept.Term, nil
+}
 
-func (d *diary) Sync() error {
-	b, err := json.Marshal(d.now())
+func (d *fileJournal) Sync() error {
+	b, err := json.Marshal(d.snapshot())
 	if err == nil {
 		err = os.WriteFile(d.file+".new", b, fs.FileMode(0o600))
 	}
@@ -88,21 +90,21 @@ func (d *diary) Sync() error {
 	return err
 }
 
-func (d *diary) Snapshot() (func(io.Writer) error, error) {
-	kept := d.now()
+func (d *fileJournal) Snapshot() (func(io.Writer) error, error) {
+	kept := d.snapshot()
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(kept) }, nil
 }
 
-func (d *diary) Restore(r io.Reader) error {
+func (d *fileJournal) Restore(r io.Reader) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.restores++
-	d.kept = diaryKept{}
+	d.kept = journalState{}
 	return json.NewDecoder(r).Decode(&d.kept)
 }
 
-// TestDurable: members resume from what their state machines have stored. Each restart loses a part of that, while the
-// logs are compacted.
+// TestDurable: members resume from their state machines' stored state. Each restart loses the unsynced part, while the
+// logs are being compacted.
 func TestDurable(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -110,21 +112,21 @@ func TestDurable(t *testing.T) {
 		c.stop(i)
 	}
 	c.dir = t.TempDir()
-	diaries := make([]*diary, 3)
+	diaries := make([]*fileJournal, 3)
 	nodes := make([]*balsa.Node[uint64, int], 3)
 	file := func(i int) string { return filepath.Join(c.dir, fmt.Sprintf("diary%d", i)) }
 	open := func(i int) {
 		config := c.config(i)
 		config.SnapshotLogBytes, config.LogTailBytes = 2000, 500
-		diaries[i] = openDiary(t, file(i))
-		kept := diaries[i].now().index()
+		diaries[i] = openJournal(t, file(i))
+		kept := diaries[i].snapshot().index()
 		var err error
 		if nodes[i], err = balsa.Open(t.Context(), config, diaries[i]); err != nil {
 			t.Fatal(err)
 		}
-		// The member may have heard the leader by now, and applied entries that are no commands.
+		// The member may have heard from the leader by now, and applied entries that are not commands.
 		if at, err := nodes[i].Read(t.Context(), balsa.Local); err != nil || at < kept {
-			t.Errorf("member %d begins at %d, %v, and its machine was at %d", i, at, err, kept)
+			t.Errorf("member %d starts at %d, %v, but its state machine was at %d", i, at, err, kept)
 		}
 	}
 	closeAll := func() {
@@ -148,14 +150,14 @@ func TestDurable(t *testing.T) {
 			r, err := nodes[rng.IntN(3)].Propose(t.Context(), next)
 			next++
 			if err != nil || r.Value != int(next) {
-				t.Fatalf("command %d is answered with %d, %v", next-1, r.Value, err)
+				t.Fatalf("command %d returned %d, %v", next-1, r.Value, err)
 			}
 		}
 		i := round % 3
-		if _, err := nodes[i].Read(t.Context(), balsa.Linearizable); err != nil { // or a snapshot may bring it back
+		if _, err := nodes[i].Read(t.Context(), balsa.Linearizable); err != nil { // otherwise a snapshot may restore it
 			t.Fatal(err)
 		}
-		for until := time.Now().Add(patience); round > 0 && nodes[i].Status().FirstIndex == 1 &&
+		for until := time.Now().Add(waitMax); round > 0 && nodes[i].Status().FirstIndex == 1 &&
 			time.Now().Before(until); {
 			time.Sleep(time.Millisecond) // its snapshot is being written
 		}
@@ -166,35 +168,34 @@ func TestDurable(t *testing.T) {
 			t.Errorf("member %d has compacted nothing", i)
 		}
 		open(i)
-		if n := len(diaries[i].now().Commands); diaries[i].restores > 0 || round > 0 && n == 0 {
-			t.Errorf("member %d begins with %d commands and was restored %d times", i, n, diaries[i].restores)
+		if n := len(diaries[i].snapshot().Commands); diaries[i].restores > 0 || round > 0 && n == 0 {
+			t.Errorf("member %d starts with %d commands and was restored %d times", i, n, diaries[i].restores)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	for i, n := range nodes {
 		if _, err := n.Read(ctx, balsa.Linearizable); err != nil {
 			t.Fatal(i, err)
 		}
-		commands := diaries[i].now().Commands
+		commands := diaries[i].snapshot().Commands
 		for k := range next {
 			if k >= uint64(len(commands)) || commands[k] != k {
-				t.Fatalf("member %d has executed %v", i, commands)
+				t.Fatalf("member %d has applied %v", i, commands)
 			}
 		}
 	}
 }
 
-// TestDurableElsewhere: a state machine that has kept the state of another log is rejected. After that the directory is
-// unlocked again.
+// TestDurableElsewhere: a state machine with the state of another log is rejected, and the directory is unlocked again.
 func TestDurableElsewhere(t *testing.T) {
 	dir := t.TempDir()
-	kept := diaryKept{Commands: []uint64{1}, Indexes: []balsa.Index{7}, Term: 3}
-	_, err := openOne[uint64, int](t, dir, &diary{kept: kept})
+	kept := journalState{Commands: []uint64{1}, Indexes: []balsa.Index{7}, Term: 3}
+	_, err := openOne[uint64, int](t, dir, &fileJournal{kept: kept})
 	if err == nil || !strings.Contains(err.Error(), "is at entry 7, term 3, which is not of this log") {
 		t.Errorf("it starts: %v", err)
 	}
-	n, err := openOne[uint64, int](t, dir, openDiary(t, filepath.Join(dir, "diary")))
+	n, err := openOne[uint64, int](t, dir, openJournal(t, filepath.Join(dir, "diary")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestEvents: each member of a cluster reports who leads and who the members are, from its first event on, and at last
-// that it has stopped. The status that comes with an event is never behind the event or an earlier status.
+// TestEvents: each member reports the leader and the membership from its first event on, and finally that it has
+// stopped. An event's status is never older than the event or an earlier status.
 func TestEvents(t *testing.T) { simulated(t, 3, testEvents) }
 
 func testEvents(t *testing.T, c *cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	var loops sync.WaitGroup
 	added := make(chan balsa.NodeID, len(c.nodes)) // members that know the fourth one
@@ -56,7 +56,7 @@ func testEvents(t *testing.T, c *cluster) {
 		select {
 		case <-added:
 		case <-ctx.Done():
-			t.Fatal("a member does not tell of the fourth one")
+			t.Fatal("a member did not report the fourth member")
 		}
 	}
 	for i := range c.nodes {
@@ -68,14 +68,14 @@ func testEvents(t *testing.T, c *cluster) {
 	}
 }
 
-// firsts are the first values of pairs.
+// firsts returns an iterator over the first value of each pair.
 func firsts[A, B any](pairs func(func(A, B) bool)) func(func(A) bool) {
 	return func(yield func(A) bool) {
 		pairs(func(a A, _ B) bool { return yield(a) })
 	}
 }
 
-// TestEventsEnd: a loop ends with its context, though nothing happens.
+// TestEventsEnd: a loop ends with its context, even without an event.
 func TestEventsEnd(t *testing.T) {
 	c := newCluster(t, 1)
 	c.leader()

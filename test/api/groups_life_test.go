@@ -77,7 +77,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// TestHostRestarts: after a restart the host knows its groups, and a program that asks it for them needs nothing else.
+// TestHostRestarts: after a restart Host.Groups lists the groups, and the application can rejoin them by ID alone.
 func TestHostRestarts(t *testing.T) {
 	long.Test(t)
 	const groups = 50
@@ -107,7 +107,7 @@ func (b *blocking) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 	return b.adder.Apply(batch)
 }
 
-// TestOneGroupBlocks: a state machine that blocks holds up its own group, and no other.
+// TestOneGroupBlocks: a blocked state machine stalls only its own group.
 func TestOneGroupBlocks(t *testing.T) {
 	f := newFleet(t, 1)
 	machine := &blocking{busy: make(chan struct{}, 1), goOn: make(chan struct{})}
@@ -128,13 +128,13 @@ func TestOneGroupBlocks(t *testing.T) {
 	}
 }
 
-// TestGroupMovesToANewHost: a fourth host comes, and replaces another one in a group.
+// TestGroupMovesToANewHost: a fourth host is added, and replaces another one in a group.
 func TestGroupMovesToANewHost(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	group := f.joinAll(42)
 	group[0].add(t, 7, 7)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	fourth := balsa.Member{ID: 4, Address: loopback.Address(t)}
 	joins := f.config(3)
@@ -165,15 +165,15 @@ func TestGroupMovesToANewHost(t *testing.T) {
 	}
 }
 
-// TestGroupMovesAwayAndBack: a group moves from host 1 to host 4 and back, again and again, while another member takes
-// commands. In the end all members have them all.
+// TestGroupMovesAwayAndBack: a group repeatedly moves from host 1 to host 4 and back, while another member accepts
+// commands. In the end every member has all of them.
 func TestGroupMovesAwayAndBack(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 4)
 	config := balsa.GroupConfig{ID: 42, Members: f.members[:3]}
 	group := []member{f.join(0, config), f.join(1, config), f.join(2, config), {}}
 	group[1].add(t, 1, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	stop, written := make(chan struct{}), make(chan int)
 	go func() {
@@ -205,8 +205,8 @@ func TestGroupMovesAwayAndBack(t *testing.T) {
 	}
 }
 
-// TestGroupRemovedByMistake: a host removes a group of which it is still a member. When it joins again, it is sent
-// everything, whichever way it is told which group it is.
+// TestGroupRemovedByMistake: a host removes a group of which it is still a member. When it rejoins, it receives the
+// whole state, however the GroupConfig identifies the group.
 func TestGroupRemovedByMistake(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
@@ -223,8 +223,8 @@ func TestGroupRemovedByMistake(t *testing.T) {
 	}
 }
 
-// TestOverloadOfManyGroups: what waits in all groups together has one bound, and a group that comes late still has
-// room.
+// TestOverloadOfManyGroups: the pending proposals of all groups share one limit, and a group that proposes late still
+// gets a share.
 func TestOverloadOfManyGroups(t *testing.T) {
 	f := newFleet(t, 3, func(c *balsa.Config) { c.PendingBytesMax = 100_000 })
 	f.stop(1)
@@ -236,19 +236,19 @@ func TestOverloadOfManyGroups(t *testing.T) {
 	taken := 0
 	for id := range balsa.GroupID(10) {
 		m := f.join(0, balsa.GroupConfig{ID: id + 1, Members: f.members})
-		refused := make(chan error, 1000)
+		rejected := make(chan error, 1000)
 		for range 300 {
 			waiting.Go(func() {
 				if _, err := m.Propose(ctx, 1); errors.Is(err, balsa.ErrOverloaded) {
-					refused <- err
+					rejected <- err
 				}
 			})
 		}
-		eventually(t, fmt.Sprintf("all callers of group %d wait or were refused", id+1), func() bool {
-			return m.Status().Pending+len(refused) == 300
+		eventually(t, fmt.Sprintf("all callers of group %d wait or were rejected", id+1), func() bool {
+			return m.Status().Pending+len(rejected) == 300
 		})
 		if m.Status().Pending == 0 {
-			t.Errorf("group %d has no room, because others came first", id+1)
+			t.Errorf("group %d was starved by earlier groups", id+1)
 		}
 		taken += m.Status().Pending
 	}
@@ -258,7 +258,7 @@ func TestOverloadOfManyGroups(t *testing.T) {
 }
 
 // TestGroupOfOtherMembers: a host that is added to a group, and is given the current members instead of the initial
-// ones, would wait for ever. Its application is notified. The group itself goes on.
+// ones, would wait forever. Its Node fails instead, and the group keeps running.
 func TestGroupOfOtherMembers(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
@@ -266,7 +266,7 @@ func TestGroupOfOtherMembers(t *testing.T) {
 	group := []member{f.join(0, config), f.join(1, config)}
 	group[0].add(t, 1, 1)
 	mistaken := f.join(2, balsa.GroupConfig{ID: 1, Members: f.members})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	change := balsa.Change{Members: f.members, Begin: true}
 	if err := group[0].ChangeMembers(ctx, change); err != nil {
@@ -274,7 +274,7 @@ func TestGroupOfOtherMembers(t *testing.T) {
 	}
 	await(t, mistaken.Done())
 	if err := mistaken.Err(); !errors.Is(err, balsa.ErrFailed) || !strings.Contains(err.Error(), "other members") {
-		t.Errorf("the host that was told other members has stopped because: %v", err)
+		t.Errorf("the host with different initial members stopped with: %v", err)
 	}
 	group[1].add(t, 1, 2)
 	if err := mistaken.Close(); err != nil {

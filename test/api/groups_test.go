@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// fleet is hosts in this process, with loopback addresses and with temporary directories.
+// fleet is a set of in-process hosts, with loopback addresses and temporary directories.
 type fleet struct {
 	t       *testing.T
 	dir     string
@@ -75,13 +75,13 @@ func (f *fleet) stop(i int) {
 	f.hosts[i] = nil
 }
 
-// member is a host's part in a group.
+// member is a host's replica of a group.
 type member struct {
 	*balsa.Node[int, int]
 	machine *adder
 }
 
-// join has one host join a group.
+// join joins a group on one host.
 func (f *fleet) join(i int, config balsa.GroupConfig) member {
 	f.t.Helper()
 	machine := &adder{}
@@ -92,7 +92,7 @@ func (f *fleet) join(i int, config balsa.GroupConfig) member {
 	return member{n, machine}
 }
 
-// joinAll has all hosts join a group.
+// joinAll joins a group on all hosts.
 func (f *fleet) joinAll(id balsa.GroupID) (all []member) {
 	f.t.Helper()
 	for i := range f.hosts {
@@ -103,7 +103,7 @@ func (f *fleet) joinAll(id balsa.GroupID) (all []member) {
 
 func (m member) add(t *testing.T, n, want int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	if r, err := m.Propose(ctx, n); err != nil || r.Value != want {
 		t.Fatalf("%d was added: the sum is %d (%v), want %d", n, r.Value, err, want)
@@ -112,14 +112,14 @@ func (m member) add(t *testing.T, n, want int) {
 
 func (m member) expect(t *testing.T, want int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	if _, err := m.Read(ctx, balsa.Linearizable); err != nil || m.machine.value() != want {
 		t.Fatalf("the sum is %d (%v), want %d", m.machine.value(), err, want)
 	}
 }
 
-// TestManyGroups: each group has a state of its own, and all of them together need no more goroutines than one.
+// TestManyGroups: each group has its own state, and many groups need no more goroutines than one.
 func TestManyGroups(t *testing.T) {
 	const groups = 300
 	f := newFleet(t, 3)
@@ -164,8 +164,7 @@ func (f *faulty) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 	return f.adder.Apply(batch)
 }
 
-// TestOneGroupFails: a state machine that fails stops its group on this host. All other groups go on, and so does the
-// host.
+// TestOneGroupFails: a failing state machine stops its group on this host. The host and all other groups keep running.
 func TestOneGroupFails(t *testing.T) {
 	f := newFleet(t, 1)
 	config := balsa.GroupConfig{ID: 1, Members: f.members}
@@ -176,7 +175,7 @@ func TestOneGroupFails(t *testing.T) {
 	good := f.joinAll(2)[0]
 	good.add(t, 1, 1)
 	if _, err := bad.Propose(t.Context(), -1); !errors.Is(err, balsa.ErrFailed) {
-		t.Errorf("a command that the machine cannot execute ends with %v", err)
+		t.Errorf("a command that fails the state machine returned %v", err)
 	}
 	await(t, bad.Done())
 	if err := bad.Err(); !errors.Is(err, balsa.ErrFailed) || !strings.Contains(err.Error(), "-1 is negative") {
@@ -188,7 +187,7 @@ func TestOneGroupFails(t *testing.T) {
 	}
 }
 
-// TestLeadersAreSpread: members that share many groups lead the same number of them, also when one is down.
+// TestLeadersAreSpread: members that share many groups each lead the same number, even when one is down.
 func TestLeadersAreSpread(t *testing.T) {
 	members := []balsa.Member{{ID: 5}, {ID: 1}, {ID: 3}, {ID: 9, Learner: true, Priority: 7}}
 	const groups = 3000
@@ -217,7 +216,7 @@ func TestLeadersAreSpread(t *testing.T) {
 	}
 }
 
-// TestGroupConfigThatCannotBe: each mistake is named, before anything has happened.
+// TestGroupConfigThatCannotBe: each invalid GroupConfig is rejected with its reason, before anything has changed.
 func TestGroupConfigThatCannotBe(t *testing.T) {
 	f := newFleet(t, 1)
 	group := func(id balsa.GroupID, change func(*balsa.GroupConfig)) balsa.GroupConfig {
@@ -237,7 +236,7 @@ func TestGroupConfigThatCannotBe(t *testing.T) {
 	} {
 		if _, err := balsa.Join(t.Context(), f.hosts[0], config, &adder{}); err == nil ||
 			!strings.Contains(err.Error(), want) {
-			t.Errorf("%+v is refused with %v, want %q", config, err, want)
+			t.Errorf("%+v was rejected with %v, want %q", config, err, want)
 		}
 	}
 	if n := f.hosts[0].Status().Groups; n != 0 {
@@ -248,9 +247,9 @@ func TestGroupConfigThatCannotBe(t *testing.T) {
 // eventually waits until ok.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(waitMax); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not so after %v: %s", patience, what)
+			t.Fatalf("not so after %v: %s", waitMax, what)
 		}
 	}
 }
@@ -260,7 +259,7 @@ func await(t *testing.T, done <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(waitMax):
 		t.Fatal("it goes on")
 	}
 }

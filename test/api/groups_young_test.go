@@ -13,10 +13,10 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestYoungGroupsLosePower: all hosts lose power, with groups at each moment of their bootstrap. A host that has
-// anything of a group needs only its ID to go on.
+// TestYoungGroupsLosePower: all hosts lose power, with groups at every stage of their bootstrap. A host that has stored
+// anything for a group can rejoin it by ID alone.
 func TestYoungGroupsLosePower(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		const groups = 24
 		f := &fleet{t: t, members: servers(1, 2, 3), hosts: make([]*balsa.Host, 3)}
 		start := func() {
@@ -59,7 +59,7 @@ func TestYoungGroupsLosePower(t *testing.T) {
 		}
 		f.hosts[0].Abort()
 		if folder, err := host.ReadFolder(g.disks[1], "data"); err != nil || len(folder.Groups) != groups+1 {
-			t.Errorf("the folder has %d groups: %v", len(folder.Groups), err)
+			t.Errorf("the directory has %d groups: %v", len(folder.Groups), err)
 		}
 	})
 }

@@ -22,12 +22,12 @@ import (
 
 // slowCounter counts commands. While it is slow, each command and each byte of a snapshot takes time.
 type slowCounter struct {
-	t        *testing.T
-	slow     atomic.Bool
-	delayed  atomic.Bool // it has been slow at least once
-	collects bool        // Apply reads its whole batch before it works
-	rereads  bool        // Apply takes its index from a second pass over the batch
-	careless bool        // it ignores the errors of snapshot readers and writers
+	t             *testing.T
+	slow          atomic.Bool
+	delayed       atomic.Bool // it has been slow at least once
+	collects      bool        // Apply buffers its whole batch before it applies it
+	rereads       bool        // Apply takes its index from a second pass over the batch
+	ignoresErrors bool        // it ignores the errors of snapshot readers and writers
 
 	mu    sync.Mutex
 	state slowState
@@ -62,8 +62,8 @@ func (c *slowCounter) set(s slowState) {
 	c.state = s
 }
 
-// whole returns the state, which Balsa must not use while it is partial.
-func (c *slowCounter) whole(call string) slowState {
+// completeState returns the state, which Balsa must not use while it is partial.
+func (c *slowCounter) completeState(call string) slowState {
 	s := c.get()
 	if s.partial {
 		c.t.Errorf("%s of a partial state", call)
@@ -72,7 +72,7 @@ func (c *slowCounter) whole(call string) slowState {
 }
 
 func (c *slowCounter) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
-	s, each := c.whole("Apply"), 20*time.Millisecond
+	s, each := c.completeState("Apply"), 20*time.Millisecond
 	s.index, s.term = 0, 0 // an empty batch would leave a state without an index
 	if c.collects {
 		batch, each = slices.Values(slices.Collect(batch)), time.Millisecond
@@ -95,7 +95,7 @@ func (c *slowCounter) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 }
 
 func (c *slowCounter) Snapshot() (func(io.Writer) error, error) {
-	s := c.whole("Snapshot")
+	s := c.completeState("Snapshot")
 	return func(w io.Writer) error {
 		_, err := fmt.Fprintln(w, s.count, uint64(s.index), uint64(s.term))
 		for i := 0; i < slowBytes && err == nil; i++ {
@@ -120,15 +120,15 @@ func (c *slowCounter) Restore(r io.Reader) error {
 	return c.report(err)
 }
 
-// report does not wrap the error, as a state machine need not.
+// report returns the error without wrapping it, which a state machine is allowed to do.
 func (c *slowCounter) report(err error) error {
-	if err == nil || c.careless {
+	if err == nil || c.ignoresErrors {
 		return nil
 	}
 	return errors.New("the snapshot is corrupt")
 }
 
-// slowDurable keeps its state over restarts.
+// slowDurable keeps its state across restarts.
 type slowDurable struct{ *slowCounter }
 
 func (c slowDurable) Applied() (balsa.Index, balsa.Term, error) {
@@ -137,17 +137,17 @@ func (c slowDurable) Applied() (balsa.Index, balsa.Term, error) {
 }
 
 func (c slowDurable) Sync() error {
-	c.whole("Sync")
+	c.completeState("Sync")
 	return nil
 }
 
-type slowKeeper struct{ slowDurable }
+type slowSoleKeeper struct{ slowDurable }
 
-func (slowKeeper) KeepsAlone() (int64, bool) { return 0, true }
+func (slowSoleKeeper) KeepsAlone() (int64, bool) { return 0, true }
 
 // slowMember is one of two members: 1 is the only voter, and 2 a learner.
 type slowMember struct {
-	*grown
+	*soloCluster
 	*slowCounter
 	*balsa.Node[int, int]
 	t      *testing.T
@@ -160,7 +160,7 @@ type slowMember struct {
 	snapshotLogBytes int64
 }
 
-// warnings is a log that several goroutines write.
+// warnings is a log buffer that is safe for concurrent use.
 type warnings struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -179,10 +179,11 @@ func (w *warnings) take() string {
 }
 
 func withSlowMembers(t *testing.T, kind string, hosted bool, test func(first, second *slowMember)) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		var both []*slowMember
 		for id := range balsa.NodeID(2) {
-			m := &slowMember{grown: g, slowCounter: &slowCounter{t: t}, t: t, id: id + 1, kind: kind, hosted: hosted}
+			m := &slowMember{soloCluster: g, slowCounter: &slowCounter{t: t}, t: t, id: id + 1,
+				kind: kind, hosted: hosted}
 			defer m.stop()
 			both = append(both, m)
 		}
@@ -204,7 +205,7 @@ func (m *slowMember) open(ctx context.Context) (err error) {
 	case "Durable":
 		machine = slowDurable{m.slowCounter}
 	case "SoleKeeper":
-		machine = slowKeeper{slowDurable{m.slowCounter}}
+		machine = slowSoleKeeper{slowDurable{m.slowCounter}}
 	default:
 		machine = m.slowCounter
 		m.set(slowState{})
@@ -251,7 +252,7 @@ func (m *slowMember) write(n int) {
 	m.must(err)
 }
 
-// compact writes 10 commands, and has the log forget the first one.
+// compact writes 10 commands, and compacts the log past the first one.
 func (m *slowMember) compact() {
 	m.t.Helper()
 	for range 10 {
@@ -286,7 +287,7 @@ func (m *slowMember) expectPrompt(stop func()) {
 	}
 }
 
-// expectRecovery restarts the member, which must arrive at the given count.
+// expectRecovery restarts the member, which must reach the given count.
 func (m *slowMember) expectRecovery(count int) {
 	m.t.Helper()
 	m.slow.Store(false)
@@ -294,12 +295,12 @@ func (m *slowMember) expectRecovery(count int) {
 	m.run()
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
 	defer cancel()
-	if _, err := m.Read(ctx, balsa.Linearizable); err != nil || m.whole("Read").count != count {
+	if _, err := m.Read(ctx, balsa.Linearizable); err != nil || m.completeState("Read").count != count {
 		m.t.Errorf("after a restart the state is %+v, want count %d: %v", m.get(), count, err)
 	}
 }
 
-// slowOperation starts something that takes 20 seconds or more. It returns the member that does it, and the count.
+// slowOperation starts an operation that takes 20 seconds or more. It returns the member that runs it, and the count.
 type slowOperation func(first, second *slowMember) (*slowMember, int)
 
 func slowInstall(first, second *slowMember) (*slowMember, int) {
@@ -309,7 +310,7 @@ func slowInstall(first, second *slowMember) (*slowMember, int) {
 	return second, 10
 }
 
-func slowRefill(first, second *slowMember) (*slowMember, int) {
+func slowStateRestore(first, second *slowMember) (*slowMember, int) {
 	second.run()
 	for range 10 {
 		first.write(1)
@@ -379,7 +380,7 @@ func TestStopInterrupts(t *testing.T) {
 		start      slowOperation
 	}{
 		{"restore", "memory", slowInstall}, {"restore", "Durable", slowInstall},
-		{"restore of a lost state", "SoleKeeper", slowRefill},
+		{"restore of a lost state", "SoleKeeper", slowStateRestore},
 		{"replay", "SoleKeeper", slowReplay(1000)},
 		{"snapshot", "Durable", slowSnapshot}, {"backup", "memory", slowBackup},
 		{"outgoing snapshot", "SoleKeeper", slowOutgoing},
@@ -430,12 +431,12 @@ func TestCloseInterruptsABatch(t *testing.T) {
 	}
 }
 
-// TestInterruptionIgnored: a state machine that ignores the error of its reader or writer loses nothing by it.
+// TestInterruptionIgnored: a state machine that ignores the error of its reader or writer loses no data.
 func TestInterruptionIgnored(t *testing.T) {
 	for kind, start := range map[string]slowOperation{"memory": slowSnapshot, "Durable": slowInstall} {
 		t.Run(kind, func(t *testing.T) {
 			withSlowMembers(t, kind, false, func(first, second *slowMember) {
-				first.careless, second.careless = true, true
+				first.ignoresErrors, second.ignoresErrors = true, true
 				first.run()
 				m, count := start(first, second)
 				m.awaitDelay()
@@ -473,7 +474,7 @@ func TestContextInterruptsAStart(t *testing.T) {
 	}
 }
 
-// TestContextInterruptsRecovery: whichever read is the last one before the context ends, no other follows.
+// TestContextInterruptsRecovery: recovery issues no further read once the context is done, whichever read came last.
 func TestContextInterruptsRecovery(t *testing.T) {
 	calls := map[string]func(context.Context, *slowMember) error{
 		"Open": func(ctx context.Context, m *slowMember) error { return m.open(ctx) },
@@ -509,7 +510,7 @@ func TestContextInterruptsRecovery(t *testing.T) {
 	})
 }
 
-// TestContextInterruptsABackup: a backup whose caller has left does not hold up the next snapshot.
+// TestContextInterruptsABackup: a canceled backup does not delay the next snapshot.
 func TestContextInterruptsABackup(t *testing.T) {
 	withSlowMembers(t, "memory", false, func(m, _ *slowMember) {
 		m.run()

@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// blobs are members whose state machines keep nothing, so whatever grows belongs to the members.
+// blobs is a cluster whose state machines store nothing, so any memory growth is Balsa's.
 type blobs struct {
 	t     *testing.T
 	nodes []*balsa.Node[[]byte, struct{}]
@@ -50,10 +50,10 @@ func newBlobs(t *testing.T, n int, adjust func(c *balsa.Config)) *blobs {
 	return b
 }
 
-// leader waits until a member leads and all members know it.
+// leader waits until there is a leader that all members know.
 func (b *blobs) leader() int {
 	b.t.Helper()
-	for until := time.Now().Add(patience); time.Now().Before(until); time.Sleep(5 * time.Millisecond) {
+	for until := time.Now().Add(waitMax); time.Now().Before(until); time.Sleep(5 * time.Millisecond) {
 		leader := b.nodes[0].Status().Leader
 		for _, n := range b.nodes {
 			if s := n.Status(); s.Leader != leader {
@@ -64,19 +64,20 @@ func (b *blobs) leader() int {
 			return int(leader) - 1
 		}
 	}
-	b.t.Fatal("nobody leads")
+	b.t.Fatal("no leader")
 	return 0
 }
 
 func heap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // the first call leaves what pools have kept
+	runtime.GC() // the first call does not free pooled objects
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-// TestAMemberThatIsDownCostsNoMemory: what a member lacks is on the disks of the others, not in their memory.
+// TestAMemberThatIsDownCostsNoMemory: the entries that a down member is missing stay on the others' disks, not in their
+// memory.
 func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 	long.Test(t)
 	// With the default the log would be compacted before it could fill the memory.
@@ -91,7 +92,7 @@ func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 		for range 8 {
 			writers.Go(func() {
 				for range 2 * megabytes / 8 {
-					ctx, cancel := context.WithTimeout(t.Context(), patience)
+					ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 					_, err := n.Propose(ctx, make([]byte, 512<<10))
 					cancel()
 					if err != nil {
@@ -108,7 +109,7 @@ func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 	write(120)
 	after := heap()
 	t.Logf("heap after 96 MiB: %d MiB, after 216: %d", before>>20, after>>20)
-	// A cache is 16 MiB, and with what has just left it up to twice that.
+	// A cache is 16 MiB, and up to twice that with recently evicted entries.
 	if grown := after - before; grown > 80<<20 || after > 200<<20 {
 		t.Errorf("120 MiB more written while a member is down take %d MiB of memory, %d in all", grown>>20, after>>20)
 	}
@@ -119,7 +120,7 @@ func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 func TestTheLimitIsInTheError(t *testing.T) {
 	t.Parallel()
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.CommandBytesMax = 1000 })
-	refused := func(i int, propose func(context.Context, []byte) (balsa.Result[struct{}], error)) {
+	expectTooLarge := func(i int, propose func(context.Context, []byte) (balsa.Result[struct{}], error)) {
 		t.Helper()
 		_, err := propose(t.Context(), make([]byte, 1001))
 		if !errors.Is(err, balsa.ErrTooLarge) || !errors.Is(err, balsa.ErrNotCommitted) ||
@@ -127,22 +128,22 @@ func TestTheLimitIsInTheError(t *testing.T) {
 			t.Errorf("member %d: %v", i, err)
 		}
 	}
-	refused(0, b.nodes[0].Propose) // perhaps before there is a leader
+	expectTooLarge(0, b.nodes[0].Propose) // perhaps before there is a leader
 	b.leader()
 	for i, n := range b.nodes {
-		refused(i, n.Propose)
+		expectTooLarge(i, n.Propose)
 		s, err := n.NewSession(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		refused(i, s.Propose)
+		expectTooLarge(i, s.Propose)
 		if r, err := s.Propose(t.Context(), make([]byte, 1000)); err != nil || r.Index == 0 {
 			t.Errorf("member %d, 1000 bytes: %+v, %v", i, r, err)
 		}
 	}
 }
 
-// gate holds up all that passes it while it is shut.
+// gate blocks callers of pass while it is closed.
 type gate struct {
 	mu   sync.Mutex
 	shut chan struct{} // nil while it is open
@@ -172,7 +173,7 @@ func (g *gate) pass() {
 	}
 }
 
-// stuck is a disk whose writes wait at the gate.
+// stuck is a disk hook that blocks writes at the gate.
 func (g *gate) stuck(op memfs.Op, _ string) error {
 	if op == memfs.OpWriteAt || op == memfs.OpSync {
 		g.pass()
@@ -180,17 +181,17 @@ func (g *gate) stuck(op memfs.Op, _ string) error {
 	return nil
 }
 
-// flood is a number of callers that propose without a pause and without a deadline.
+// flood is a set of callers that propose continuously, without a deadline.
 type flood struct {
-	t                *testing.T
-	stalls           *stalls
-	callers          sync.WaitGroup
-	stop             atomic.Bool
-	applied, refused atomic.Int64
-	slowest          atomic.Int64 // rejection, in nanoseconds
+	t                 *testing.T
+	stalls            *stalls
+	callers           sync.WaitGroup
+	stop              atomic.Bool
+	applied, rejected atomic.Int64
+	slowest           atomic.Int64 // the slowest rejection, in nanoseconds
 }
 
-func (f *flood) begin(n *balsa.Node[[]byte, struct{}], callers, size int) {
+func (f *flood) start(n *balsa.Node[[]byte, struct{}], callers, size int) {
 	for range callers {
 		f.callers.Go(func() {
 			for !f.stop.Load() && f.propose(n, size) {
@@ -200,14 +201,14 @@ func (f *flood) begin(n *balsa.Node[[]byte, struct{}], callers, size int) {
 }
 
 func (f *flood) propose(n *balsa.Node[[]byte, struct{}], size int) bool {
-	begun, stalled := time.Now(), f.stalls.sum()
+	start, stalled := time.Now(), f.stalls.sum()
 	_, err := n.Propose(context.Background(), make([]byte, size))
 	switch {
 	case err == nil:
 		f.applied.Add(1)
 	case errors.Is(err, balsa.ErrOverloaded) && errors.Is(err, balsa.ErrNotCommitted):
-		f.refused.Add(1)
-		for took := int64(time.Since(begun) - (f.stalls.sum() - stalled)); ; {
+		f.rejected.Add(1)
+		for took := int64(time.Since(start) - (f.stalls.sum() - stalled)); ; {
 			if was := f.slowest.Load(); took <= was || f.slowest.CompareAndSwap(was, took) {
 				break
 			}
@@ -224,15 +225,15 @@ func (f *flood) propose(n *balsa.Node[[]byte, struct{}], size int) bool {
 func (f *flood) await(what string, count *atomic.Int64, n int64) {
 	f.t.Helper()
 	least := count.Load() + n
-	for until := time.Now().Add(patience); count.Load() < least; time.Sleep(time.Millisecond) {
+	for until := time.Now().Add(waitMax); count.Load() < least; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) || f.t.Failed() {
-			f.t.Fatalf("%s: in vain: %d applied, %d refused", what, f.applied.Load(), f.refused.Load())
+			f.t.Fatalf("%s: timed out: %d applied, %d rejected", what, f.applied.Load(), f.rejected.Load())
 		}
 	}
 }
 
-// TestOverloadIsRefusedEarly: while the disks are stuck, every member rejects at once what exceeds its limit. No
-// caller has to wait for its deadline. Commands that were accepted before get their outcome when the disks go on.
+// TestOverloadIsRefusedEarly: while the disks are stalled, every member immediately rejects proposals beyond its limit,
+// so no caller waits for its deadline. Accepted commands get their outcome when the disks resume.
 func TestOverloadIsRefusedEarly(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		disks := &gate{}
@@ -245,24 +246,25 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 		b.leader()
 		f := &flood{t: t, stalls: watchStalls(t)}
 		for _, n := range b.nodes {
-			f.begin(n, 64, 4000)
+			f.start(n, 64, 4000)
 		}
 		f.await("a cluster that is well", &f.applied, 300)
 		disks.close()
-		f.await("stuck disks", &f.refused, 2000)
+		f.await("stuck disks", &f.rejected, 2000)
 		applied := f.applied.Load()
-		f.await("stuck disks", &f.refused, 2000)
+		f.await("stuck disks", &f.rejected, 2000)
 		for i, n := range b.nodes {
-			// For a moment nothing waits: the leader has rejected them, and the callers have not tried again yet.
+			// Nothing may be pending for a moment: the leader has rejected the proposals, and the callers have not
+			// retried.
 			s := n.Status()
-			for until := time.Now().Add(patience); s.Pending == 0 && time.Now().Before(until); s = n.Status() {
+			for until := time.Now().Add(waitMax); s.Pending == 0 && time.Now().Before(until); s = n.Status() {
 				time.Sleep(time.Millisecond)
 			}
 			if s.Pending == 0 || s.Pending > 24 {
 				t.Errorf("%d of 4,000 bytes wait at member %d, and the limit is 100,000", s.Pending, i)
 			}
 		}
-		// Of each caller, one command that was on its way when the disks got stuck may have been counted late.
+		// For each caller, one command that was in flight when the disks stalled may have been counted late.
 		if now := f.applied.Load(); now > applied+64*int64(members) {
 			t.Errorf("%d commands are applied while no disk writes", now-applied)
 		}
@@ -271,7 +273,7 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 		f.stop.Store(true)
 		f.callers.Wait()
 		if slowest := time.Duration(f.slowest.Load()); slowest > 2*time.Second {
-			t.Errorf("%d members: a refusal took %v", members, slowest)
+			t.Errorf("%d members: a rejection took %v", members, slowest)
 		}
 		for _, n := range b.nodes {
 			n.Close()
@@ -280,20 +282,20 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 	expectNoGoroutines(t)
 }
 
-// TestFloodIsRefusedEarly: there are more callers than the limits admit, while the disks work well.
+// TestFloodIsRefusedEarly: with healthy disks, proposals beyond the limits are also rejected immediately.
 func TestFloodIsRefusedEarly(t *testing.T) {
 	long.Test(t)
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.FS, c.PendingBytesMax = memfs.New(), 50_000 })
 	b.leader()
 	f := &flood{t: t, stalls: watchStalls(t)}
 	for _, n := range b.nodes {
-		f.begin(n, 200, 1000)
+		f.start(n, 200, 1000)
 	}
 	f.await("a flood", &f.applied, 2000)
-	f.await("a flood", &f.refused, 1000)
+	f.await("a flood", &f.rejected, 1000)
 	f.stop.Store(true)
 	f.callers.Wait()
 	if slowest := time.Duration(f.slowest.Load()); slowest > 2*time.Second {
-		t.Errorf("a refusal took %v", slowest)
+		t.Errorf("a rejection took %v", slowest)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// sharedLog is a log that several members write.
+// sharedLog is a log buffer that several members write to.
 type sharedLog struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -26,8 +26,8 @@ func (p *sharedLog) Write(b []byte) (int, error) {
 	return p.text.Write(b)
 }
 
-// TestLogsNameMembers: logs, errors and the status write the ID of a member in one way, which is etcd's: the operators
-// of a cluster look for a member everywhere with the same word.
+// TestLogsNameMembers: logs, errors and the status all format member IDs as etcd does, so operators can search for one
+// string.
 func TestLogsNameMembers(t *testing.T) {
 	t.Parallel()
 	logs := &sharedLog{}
@@ -46,20 +46,20 @@ func TestLogsNameMembers(t *testing.T) {
 	}
 	c.add(0, 1)
 	absent := balsa.Member{ID: first + 3, Address: loopback.Address(t)}
-	begin := balsa.Change{Members: append(slices.Clone(c.members), absent), Begin: true}
-	refused := begin
-	refused.Ready = true
-	said := fmt.Sprint(c.change(1, refused))
-	for until := time.Now().Add(patience); c.change(0, begin) != nil && time.Now().Before(until); {
+	add := balsa.Change{Members: append(slices.Clone(c.members), absent), Begin: true}
+	notReady := add
+	notReady.Ready = true
+	message := fmt.Sprint(c.change(1, notReady))
+	for until := time.Now().Add(waitMax); c.change(0, add) != nil && time.Now().Before(until); {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for _, n := range c.nodes {
-		said += fmt.Sprint(" ", n.Status().MembersPending, n.Transfer(t.Context(), first+9))
+		message += fmt.Sprint(" ", n.Status().MembersPending, n.Transfer(t.Context(), first+9))
 	}
 	c.stop(2)
 	logs.mu.Lock()
 	defer logs.mu.Unlock()
-	text := said + logs.text.String()
+	text := message + logs.text.String()
 	for i := range balsa.NodeID(10) {
 		if decimal := fmt.Sprintf("%d", first+i); strings.Contains(text, decimal) {
 			at := strings.Index(text, decimal)
@@ -76,7 +76,7 @@ func TestLogsNameMembers(t *testing.T) {
 	}
 }
 
-// TestLogOfAMemberThatWaits: a server that was started with Config.Join, and that nobody has added, says what it waits
+// TestLogOfAMemberThatWaits: a server that was started with Config.Join, and has not been added, logs what it waits
 // for.
 func TestLogOfAMemberThatWaits(t *testing.T) {
 	t.Parallel()

@@ -90,7 +90,7 @@ func TestRetryReturnsTheFirstResult(t *testing.T) {
 	checkRetries(t, "panic", nilTime{})
 }
 
-// checkRetries expects ErrAnswerLost and the text lost, unless that is empty.
+// checkRetries expects ErrAnswerLost with lost in its message, unless lost is empty.
 func checkRetries[R any](t *testing.T, lost string, results ...R) {
 	t.Helper()
 	n, err := openOne(t, t.TempDir(), &echo[R]{func(c string) (R, bool) { return results[len(c)], true }})

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/papers"
 )
 
-// TestNewVoterRejects: a change that waits for a server which can never join ends with the reason.
+// TestNewVoterRejects: a change that waits for a server that can never join fails with the reason.
 func TestNewVoterRejects(t *testing.T) {
 	for reason, edit := range map[string]func(*balsa.Config){
 		"cluster ID mismatch": func(c *balsa.Config) {
@@ -48,7 +48,7 @@ func TestNewVoterRejects(t *testing.T) {
 	}
 }
 
-// TestFailedMemberIsDown: a member that has stopped by itself is down for its peers, although it is not closed.
+// TestFailedMemberIsDown: peers report a failed member as down, even before it is closed.
 func TestFailedMemberIsDown(t *testing.T) {
 	withNamedCluster(t, 3, func(t *testing.T, c *namedCluster) {
 		c.nodes[2].Close()

@@ -60,7 +60,7 @@ func (c *namedCluster) check(err error) {
 	}
 }
 
-// background returns once call blocks.
+// background runs call in a goroutine, and returns once it blocks.
 func (c *namedCluster) background(call func() error) <-chan error {
 	done := make(chan error, 1)
 	go func() { done <- call() }()

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// newMember is a server that is not in the cluster yet.
+// newMember returns a member that is not in the cluster yet.
 func (c *cluster) newMember() balsa.Member {
 	c.t.Helper()
 	return balsa.Member{ID: balsa.NodeID(len(c.nodes) + 1), Address: loopback.Address(c.t)}
@@ -37,22 +37,22 @@ func (c *cluster) join(m balsa.Member) int {
 }
 
 func (c *cluster) change(i int, change balsa.Change) error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	return c.nodes[i].ChangeMembers(ctx, change)
 }
 
-// mustChange makes a change. A leader may reject it for a while: it hears no other member for as long as the
-// host stalls.
+// mustChange makes a change, and retries ChangeUnreachable: while the test stalls, the leader hears from no other
+// member.
 func (c *cluster) mustChange(i int, members ...balsa.Member) {
 	c.t.Helper()
-	for until := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(waitMax); ; time.Sleep(10 * time.Millisecond) {
 		err := c.change(i, balsa.Change{Members: members})
 		if err == nil {
 			return
 		}
-		if refused := (*balsa.ChangeError)(nil); !errors.As(err, &refused) ||
-			refused.Reason != balsa.ChangeUnreachable || time.Now().After(until) {
+		if rejected := (*balsa.ChangeError)(nil); !errors.As(err, &rejected) ||
+			rejected.Reason != balsa.ChangeUnreachable || time.Now().After(until) {
 			c.t.Fatalf("change at member %d: %v", i, err)
 		}
 	}
@@ -65,8 +65,8 @@ func ids(members []balsa.Member) (ids []balsa.NodeID) {
 	return ids
 }
 
-// TestMembersComeAndGo: the cluster grows from three members to five, and changes to three others. Any member can
-// be asked.
+// TestMembersComeAndGo: the cluster grows from three members to five, and changes to three others. Any member accepts
+// the requests.
 func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -102,12 +102,12 @@ func TestMembersComeAndGo(t *testing.T) {
 		if err := c.nodes[leader].Err(); !errors.Is(err, balsa.ErrRemoved) {
 			t.Errorf("the removed leader stopped: %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitMax):
 		t.Errorf("the removed leader goes on: %+v", c.nodes[leader].Status())
 	}
 }
 
-// TestRemovedWhileDown: a member is removed while it does not run. It finds out when it is started again.
+// TestRemovedWhileDown: a member is removed while it is down, and learns of that when it restarts.
 func TestRemovedWhileDown(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 3)
@@ -121,7 +121,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	c.start(gone)
 	select {
 	case <-c.nodes[gone].Done():
-	case <-time.After(patience):
+	case <-time.After(waitMax):
 		t.Fatalf("the removed member runs: %+v", c.nodes[gone].Status())
 	}
 	if err := c.nodes[gone].Err(); !errors.Is(err, balsa.ErrRemoved) {
@@ -143,19 +143,19 @@ func TestM10_WipedMember(t *testing.T) {
 	if err := os.RemoveAll(c.config(wiped).Dir); err != nil {
 		t.Fatal(err)
 	}
-	ends := func(want error, advice string) {
+	expectStop := func(want error, advice string) {
 		t.Helper()
 		c.start(wiped)
 		select {
 		case <-c.nodes[wiped].Done():
-		case <-time.After(patience):
+		case <-time.After(waitMax):
 			t.Fatalf("the wiped member runs: %+v", c.nodes[wiped].Status())
 		}
 		if err := c.nodes[wiped].Err(); !errors.Is(err, want) || !strings.Contains(err.Error(), advice) {
 			t.Errorf("the wiped member says %v", err)
 		}
 	}
-	ends(balsa.ErrReplaced, "remove this member and add a new one")
+	expectStop(balsa.ErrReplaced, "remove this member and add a new one")
 	fresh := c.newMember()
 	i := c.join(fresh)
 	members := slices.Clone(c.members)
@@ -165,9 +165,9 @@ func TestM10_WipedMember(t *testing.T) {
 		t.Errorf("the new member reads %d", got)
 	}
 	c.stop(wiped)
-	ends(balsa.ErrRemoved, "add it, and let it join") // by now no member knows which directory it had
+	expectStop(balsa.ErrRemoved, "add it, and let it join") // by now no member knows which directory it had
 
-	// Once it is added again, it comes back with its old ID and its old configuration, as a pod has to.
+	// Once it is added again, it rejoins with its old ID and Config, as a Kubernetes pod must.
 	c.stop(wiped)
 	again := balsa.Change{Members: append(members, c.members[wiped]), Begin: true}
 	if err := c.change(other, again); err != nil {
@@ -179,8 +179,8 @@ func TestM10_WipedMember(t *testing.T) {
 	}
 }
 
-// TestChangeDecidedOnTheFirstMembers: two changes are based on the same members, here the first ones. The second
-// is rejected, because it would undo the first.
+// TestChangeDecidedOnTheFirstMembers: two changes have the same base, the initial configuration. The second is
+// rejected, because it would undo the first.
 func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
 	simulated(t, 3, testChangeDecidedOnTheFirstMembers)
 }
@@ -194,13 +194,13 @@ func testChangeDecidedOnTheFirstMembers(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	err := c.change(1, balsa.Change{Members: c.members, Base: base})
-	if refused := (*balsa.ChangeError)(nil); !errors.As(err, &refused) || refused.Reason != balsa.ChangeStale {
+	if rejected := (*balsa.ChangeError)(nil); !errors.As(err, &rejected) || rejected.Reason != balsa.ChangeStale {
 		t.Errorf("the second change: %v", err)
 	}
 }
 
-// TestChangesAtOneMemberAfterAnother: a caller that does not say what its change is based on means the members as
-// they are. So a call sees what earlier calls did at other members.
+// TestChangesAtOneMemberAfterAnother: a change without Base refers to the current membership, so it sees earlier
+// changes that were made through other members.
 func TestChangesAtOneMemberAfterAnother(t *testing.T) {
 	simulated(t, 3, testChangesAtOneMemberAfterAnother)
 }
@@ -223,51 +223,51 @@ func TestChangeReady(t *testing.T) {
 	c.add(0, 1)
 	four := c.newMember()
 	promote := balsa.Change{Members: append(slices.Clone(c.members), four), Ready: true}
-	refused := (*balsa.ChangeError)(nil)
-	if err := c.change(0, promote); !errors.As(err, &refused) || refused.Reason != balsa.ChangeNotReady {
+	rejected := (*balsa.ChangeError)(nil)
+	if err := c.change(0, promote); !errors.As(err, &rejected) || rejected.Reason != balsa.ChangeNotReady {
 		t.Errorf("who is no learner becomes a voter: %v", err)
 	}
 	learner := four
 	learner.Learner = true
 	c.mustChange(0, append(slices.Clone(c.members), learner)...)
-	if err := c.change(1, promote); !errors.As(err, &refused) || refused.Reason != balsa.ChangeNotReady {
+	if err := c.change(1, promote); !errors.As(err, &rejected) || rejected.Reason != balsa.ChangeNotReady {
 		t.Errorf("a learner that has not started becomes a voter: %v", err)
 	}
 	i := c.join(four)
 	c.read(i)
-	for until := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(waitMax); ; time.Sleep(10 * time.Millisecond) {
 		err := c.change(2, promote)
 		if err == nil {
 			break
 		}
-		if !errors.As(err, &refused) || refused.Reason != balsa.ChangeNotReady || time.Now().After(until) {
+		if !errors.As(err, &rejected) || rejected.Reason != balsa.ChangeNotReady || time.Now().After(until) {
 			t.Fatalf("a learner that has caught up: %v", err)
 		}
 	}
-	c.read(i) // the change was made at another member, and this one must hear of it first
+	c.read(i) // the change was made through another member, so catch up first
 	if m := c.nodes[i].Status().Members[3]; m.Learner || m.Promoting {
 		t.Errorf("after its promotion it is %+v", m)
 	}
 }
 
-// awaitSilence waits until the leader has not heard from a member for an election timeout. Before that the leader
-// cannot know that the member is down. The connection breaks at some time after the process has ended, and an
-// earlier response may be read even later than that.
-func (c *cluster) awaitSilence(of balsa.NodeID) {
+// awaitInactive waits until the leader has not heard from a member for an election timeout. Until then the leader
+// cannot know that the member is down: the connection breaks some time after the process exits, and an earlier response
+// may be read even later.
+func (c *cluster) awaitInactive(id balsa.NodeID) {
 	c.t.Helper()
-	for until := time.Now().Add(patience); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(waitMax); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
 		for _, n := range c.nodes {
 			if n == nil {
 				continue
 			}
 			for _, p := range n.Status().Peers { // only a leader has peers
-				if p.ID == of && !p.Active {
+				if p.ID == id && !p.Active {
 					return
 				}
 			}
 		}
 	}
-	c.t.Fatalf("member %d is still heard", of)
+	c.t.Fatalf("member %d is still heard", id)
 }
 
 // TestUnreachableMajorityIsRefused: the change would leave two voters, and one of them is down.
@@ -279,7 +279,7 @@ func testUnreachableMajorityIsRefused(t *testing.T, c *cluster) {
 	leader := c.leader()
 	down, up := (leader+1)%3, (leader+2)%3
 	c.stop(down)
-	c.awaitSilence(c.members[down].ID)
+	c.awaitInactive(c.members[down].ID)
 	err := c.change(up, balsa.Change{Members: []balsa.Member{c.members[leader], c.members[down]}})
 	if err == nil || !strings.Contains(err.Error(), "cannot reach") {
 		t.Errorf("removing one of two: %v", err)
@@ -287,7 +287,7 @@ func testUnreachableMajorityIsRefused(t *testing.T, c *cluster) {
 	c.mustChange(leader, c.members[leader], c.members[up])
 }
 
-// TestFindPlace: a server that knows only addresses finds out what Open needs to know.
+// TestFindPlace: a server that knows only addresses can look up the cluster ID and its member ID.
 func TestFindPlace(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -304,8 +304,7 @@ func TestFindPlace(t *testing.T) {
 			t.Errorf("%s: %+v, %v", about, got, err)
 		}
 	}
-	// A member that replaces another one at the same address is found there before the other one has
-	// left.
+	// A member that replaces another one at the same address is found there before the old one has left.
 	old := c.members[2]
 	five := balsa.Member{ID: 9, Address: old.Address}
 	if err := c.change(0, balsa.Change{Members: append(slices.Clone(c.members[:2]), five), Begin: true}); err != nil {
@@ -317,14 +316,14 @@ func TestFindPlace(t *testing.T) {
 	}
 	if cluster, member, err := balsa.FolderOwner(c.config(1).Dir); err != nil || cluster != place.Cluster ||
 		member != c.members[1].ID {
-		t.Errorf("the folder is of %x, member %d, %v", cluster, member, err)
+		t.Errorf("the directory belongs to cluster %x, member %d, %v", cluster, member, err)
 	}
 	if _, _, err := balsa.FolderOwner(t.TempDir()); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("no folder: %v", err)
+		t.Errorf("not a data directory: %v", err)
 	}
 }
 
-// TestNewMemberNeedsAnAddress: nobody could reach it, and the change would wait for it.
+// TestNewMemberNeedsAnAddress: without one it would be unreachable, and the change would wait forever.
 func TestNewMemberNeedsAnAddress(t *testing.T) {
 	c := newCluster(t, 1)
 	members := append(c.nodes[0].Status().Members, balsa.Member{ID: 9})

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// changer is a list of members that can be read and changed: that of Open, of a Host's group, or of the hosts.
+// changer reads and changes a member list: that of Open, of a Host's group, or of the hosts.
 type changer struct {
 	read   func() (members []balsa.Member, version uint64)
 	change func(context.Context, balsa.Change) error
@@ -87,7 +87,7 @@ func (at changer) expectVoters(t *testing.T, want ...balsa.NodeID) {
 	}
 }
 
-// TestWriteBackDuringReplacement: member 4 replaces member 3, and starts late. Both callers see the end of the change.
+// TestWriteBackDuringReplacement: member 4 replaces member 3, and starts late. Both callers see the change complete.
 func TestWriteBackDuringReplacement(t *testing.T) {
 	withChangers(t, func(t *testing.T, all []balsa.Member, at changer, join func(balsa.NodeID)) {
 		if at.writeBack(t, balsa.Change{Apart: true}) {
@@ -114,7 +114,7 @@ func TestWriteBackDuringReplacement(t *testing.T) {
 		}
 		at.expectVoters(t, 1, 2, 4)
 
-		// The list from before the end does not bring member 3 back.
+		// A list that was read before the change completed does not bring member 3 back.
 		if err := at.change(ctx, balsa.Change{Members: members}); err != nil {
 			t.Error(err)
 		}

@@ -11,31 +11,31 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// meter counts how often it was called for each part, for each member that was named.
+// meter counts its calls by part and peer.
 type meter struct {
-	mu   sync.Mutex
-	told map[trace.Part]map[balsa.NodeID]int
+	mu    sync.Mutex
+	calls map[trace.Part]map[balsa.NodeID]int
 }
 
 // Took implements trace.Meter.
 func (m *meter) Took(part trace.Part, peer balsa.NodeID, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.told == nil {
-		m.told = map[trace.Part]map[balsa.NodeID]int{}
+	if m.calls == nil {
+		m.calls = map[trace.Part]map[balsa.NodeID]int{}
 	}
-	if m.told[part] == nil {
-		m.told[part] = map[balsa.NodeID]int{}
+	if m.calls[part] == nil {
+		m.calls[part] = map[balsa.NodeID]int{}
 	}
-	if took >= 0 && took < time.Minute { // other times are not counted, and the test misses them
-		m.told[part][peer]++
+	if took >= 0 && took < time.Minute { // an implausible duration is not counted, which fails the test
+		m.calls[part][peer]++
 	}
 }
 
 func (m *meter) times(part trace.Part, peer balsa.NodeID) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.told[part][peer]
+	return m.calls[part][peer]
 }
 
 // TestMeter: each member reports how long each step of a write takes, and how fast the others respond, whichever
@@ -60,7 +60,7 @@ func TestMeter(t *testing.T) {
 	const writes = 10
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	// Otherwise the entries of the start could be stored after the baseline, and count as writes.
+	// Otherwise the startup entries could be stored after the baseline, and count as writes.
 	if _, err := c.nodes[leader].Propose(ctx, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -82,16 +82,16 @@ func TestMeter(t *testing.T) {
 		t.Skip("the leader has changed")
 	}
 	for _, part := range parts {
-		// The disk may be reported after the majority, and then one write is not measured.
+		// The local fsync may finish after the quorum, and then one write is not measured.
 		if got := m.times(part, 0) - before[part]; got > writes+1 || got < writes/2 {
-			t.Errorf("%v was told %d times for %d writes", part, got, writes)
+			t.Errorf("%v was reported %d times for %d writes", part, got, writes)
 		}
 	}
 	await := func(part trace.Part, of int, peer balsa.NodeID, n int) {
 		t.Helper()
 		for meters[of].times(part, peer) < n {
 			if ctx.Err() != nil {
-				t.Fatalf("member %d was told %d times of %v with %d, not %d",
+				t.Fatalf("member %d got %d reports of %v for peer %d, want %d",
 					of+1, meters[of].times(part, peer), part, peer, n)
 			}
 			time.Sleep(time.Millisecond)
@@ -121,8 +121,8 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-// TestMeterOfSnapshots: a member that was away for long is sent a snapshot, and all three members know how long
-// that took.
+// TestMeterOfSnapshots: a member that was down for long is sent a snapshot, and all three members report their snapshot
+// durations.
 func TestMeterOfSnapshots(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 3)

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// sink keeps the values that it is given, by name and label.
+// sink records the values that it receives, by name and label.
 type sink map[string]float64
 
 // Value implements trace.Sink.
@@ -20,7 +20,7 @@ func (s sink) Value(m trace.Metric, label string, value float64) {
 	s[strings.TrimSpace(m.Name+" "+label)] = value
 }
 
-// TestMetrics: every metric that is announced has a value on a leader, and says what the cluster does.
+// TestMetrics: every declared metric has a value on a leader, and the values reflect the cluster's state.
 func TestMetrics(t *testing.T) { simulated(t, 3, testMetrics) }
 
 func testMetrics(t *testing.T, c *cluster) {

@@ -9,12 +9,12 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestMonotonic: a member that is started alone knows less than it has shown before. Local reads see that, and
-// Monotonic reads wait for another member.
+// TestMonotonic: a member that restarts alone has applied less than it served before. Local reads see the older state,
+// and Monotonic reads wait for another member.
 func TestMonotonic(t *testing.T) { simulated(t, 3, testMonotonic) }
 
 func testMonotonic(t *testing.T, c *cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitMax)
 	defer cancel()
 	if _, err := c.nodes[0].Propose(ctx, 1); err != nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func (a *adder) value() int {
 	return a.sum
 }
 
-// cluster is a number of members in this process, with loopback addresses and with temporary directories.
+// cluster is a set of in-process members, with loopback addresses and temporary directories.
 type cluster struct {
 	t        *testing.T
 	dir      string
@@ -69,7 +69,7 @@ type cluster struct {
 	machines []*adder
 	address  func(i int) string    // returns a new address for member i
 	drift    float64               // Config.ClockDrift
-	changes  []func(*balsa.Config) // of each member's Config
+	changes  []func(*balsa.Config) // applied to each member's Config
 }
 
 func newCluster(t *testing.T, n int, changes ...func(*balsa.Config)) *cluster {
@@ -130,7 +130,7 @@ func (c *cluster) stop(i int) {
 
 func (c *cluster) add(i, n int) int {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	r, err := c.nodes[i].Propose(ctx, n)
 	if err != nil {
@@ -141,7 +141,7 @@ func (c *cluster) add(i, n int) int {
 
 func (c *cluster) read(i int) int {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	if _, err := c.nodes[i].Read(ctx, balsa.Linearizable); err != nil {
 		c.t.Fatalf("read at member %d: %v", i, err)
@@ -149,11 +149,11 @@ func (c *cluster) read(i int) int {
 	return c.machines[i].value()
 }
 
-// leader returns the member that leads. If several say so, it is the one of the latest term. On a slow machine it
-// may not lead any more when it is asked.
+// leader returns the member that reports itself as the leader in the highest term. On a slow host it may lose
+// leadership before the caller uses it.
 func (c *cluster) leader() int {
 	c.t.Helper()
-	for until := time.Now().Add(patience); time.Now().Before(until); {
+	for until := time.Now().Add(waitMax); time.Now().Before(until); {
 		c.add(0, 0)
 		leader, term := -1, balsa.Term(0)
 		for i, n := range c.nodes {
@@ -168,14 +168,14 @@ func (c *cluster) leader() int {
 			return leader
 		}
 	}
-	c.t.Fatal("commands are applied and nobody leads")
+	c.t.Fatal("commands were applied, but there is no leader")
 	return 0
 }
 
-// awaitNoLeader waits until member i knows that there is no leader that it can hear.
+// awaitNoLeader waits until member i reports no leader.
 func (c *cluster) awaitNoLeader(i int) {
 	c.t.Helper()
-	for until := time.Now().Add(patience); c.nodes[i].Status().Leader != 0; time.Sleep(time.Millisecond) {
+	for until := time.Now().Add(waitMax); c.nodes[i].Status().Leader != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
 			c.t.Fatalf("member %d has a leader: %+v", i, c.nodes[i].Status())
 		}
@@ -304,7 +304,7 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 		"in use":              func(*balsa.Config) {},
 		"Dir is empty":        func(f *balsa.Config) { f.Dir = "" },
 		"ID is zero":          func(f *balsa.Config) { f.ID = 0 },
-		"does not have this":  func(f *balsa.Config) { f.ID = 9 },
+		"does not include":    func(f *balsa.Config) { f.ID = 9 },
 		"less than three":     func(f *balsa.Config) { f.ElectionTimeout = f.HeartbeatInterval },
 		"no other member has": func(f *balsa.Config) { f.Members = append(f.Members, f.Members[0]) },
 		"CommandBytesMax":     func(f *balsa.Config) { f.CommandBytesMax = 1 << 40 },
@@ -326,7 +326,7 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 	config.ClusterID++
 	if _, err := balsa.Open(t.Context(), config, &adder{}); err == nil ||
 		!strings.Contains(err.Error(), "belongs to cluster") {
-		t.Errorf("a folder of another cluster: %v", err)
+		t.Errorf("another cluster's directory: %v", err)
 	}
 }
 
@@ -443,7 +443,7 @@ func TestSnapshotsTakeTheLogsPlace(t *testing.T) {
 		defer func() { nodes[i].Close() }()
 	}
 	put := func(i, key, n int) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 		defer cancel()
 		command := bytes.Repeat([]byte{byte(key)}, 8<<10)
 		binary.LittleEndian.PutUint32(command[1:], uint32(n))
@@ -464,7 +464,7 @@ func TestSnapshotsTakeTheLogsPlace(t *testing.T) {
 	}
 	start(2)
 	for i := range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 		defer cancel()
 		if _, err := nodes[i].Read(ctx, balsa.Linearizable); err != nil {
 			t.Fatalf("read at member %d: %v", i, err)
@@ -479,7 +479,7 @@ func TestSnapshotsTakeTheLogsPlace(t *testing.T) {
 		start(i)
 	}
 	for i := range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 		defer cancel()
 		if _, err := nodes[i].Read(ctx, balsa.Linearizable); err != nil {
 			t.Fatalf("read at member %d after a restart: %v", i, err)
@@ -512,7 +512,7 @@ func TestTheLeadIsHandedOver(t *testing.T) {
 			}
 		})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	for moved := 0; moved < 5; {
 		leader := c.leader()

@@ -16,15 +16,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// speech is what was said, one command after the other.
-type speech struct {
-	silent bool // nothing is remembered
+// transcript is a state machine that records its commands in order.
+type transcript struct {
+	silent bool // record nothing
 
 	mu   sync.Mutex
 	said string
 }
 
-func (s *speech) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
+func (s *transcript) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for e := range batch {
@@ -36,25 +36,25 @@ func (s *speech) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
 	return nil
 }
 
-func (s *speech) Snapshot() (func(io.Writer) error, error) {
+func (s *transcript) Snapshot() (func(io.Writer) error, error) {
 	said := s.text()
 	return func(w io.Writer) error { _, err := io.WriteString(w, said); return err }, nil
 }
 
-func (s *speech) Restore(r io.Reader) error {
+func (s *transcript) Restore(r io.Reader) error {
 	said, err := io.ReadAll(r)
 	s.said = string(said)
 	return err
 }
 
-func (s *speech) text() string {
+func (s *transcript) text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.said
 }
 
-// openSpeech opens the only member of a cluster.
-func openSpeech(t testing.TB, s *speech, changes ...func(*balsa.Config)) *balsa.Node[string, int] {
+// openTranscript opens a single-member cluster.
+func openTranscript(t testing.TB, s *transcript, changes ...func(*balsa.Config)) *balsa.Node[string, int] {
 	t.Helper()
 	config := balsa.Config{
 		Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: loopback.Address(t)}},
@@ -71,12 +71,12 @@ func openSpeech(t testing.TB, s *speech, changes ...func(*balsa.Config)) *balsa.
 	return n
 }
 
-// TestPipeline: one goroutine proposes on each member, and waits afterwards. Each member's commands are applied in its
-// order, and each has its own result.
+// TestPipeline: one goroutine per member proposes commands, and then waits for them. Each member's commands are applied
+// in the order proposed, and each gets its own result.
 func TestPipeline(t *testing.T) { simulated(t, 3, testPipeline) }
 
 func testPipeline(t *testing.T, c *cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	const each = 3000 // more than can be in flight
 	var callers sync.WaitGroup
@@ -114,7 +114,7 @@ func testPipeline(t *testing.T, c *cluster) {
 	}
 }
 
-// TestPipelineEnds: after a command that is rejected, or given up, none is applied. Those before it are.
+// TestPipelineEnds: no command after a rejected or abandoned one is applied. Those before it are.
 func TestPipelineEnds(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -128,8 +128,8 @@ func TestPipelineEnds(t *testing.T) {
 		"nothing is different": {"x", t.Context(), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			said := &speech{}
-			n := openSpeech(t, said, func(c *balsa.Config) { c.CommandBytesMax = 1000 })
+			said := &transcript{}
+			n := openTranscript(t, said, func(c *balsa.Config) { c.CommandBytesMax = 1000 })
 			pipeline := n.Pipeline()
 			first := pipeline.Propose(t.Context(), "first ")
 			second := pipeline.Propose(test.ctx, test.command)
@@ -141,8 +141,8 @@ func TestPipelineEnds(t *testing.T) {
 				t.Errorf("the second command: %v, want %v", err, test.want)
 			}
 			_, err := third.Wait(t.Context())
-			refused := errors.Is(err, balsa.ErrNotCommitted) && errors.Is(err, test.want)
-			if refused != (test.want != nil) {
+			rejected := errors.Is(err, balsa.ErrNotCommitted) && errors.Is(err, test.want)
+			if rejected != (test.want != nil) {
 				t.Errorf("the third command: %v", err)
 			}
 			want := "first "
@@ -150,14 +150,14 @@ func TestPipelineEnds(t *testing.T) {
 				want = "first x third"
 			}
 			if got := said.text(); got != want {
-				t.Errorf("the machine has executed %q, want %q", got, want)
+				t.Errorf("the state machine applied %q, want %q", got, want)
 			}
 		})
 	}
 }
 
-// TestPipelineWithoutLeader: commands that wait for a leader can be given up, and those after them end, too. Propose
-// waits for space no longer than its context.
+// TestPipelineWithoutLeader: commands that wait for a leader can be abandoned, and later ones then fail too. Propose
+// waits for space only until its context is done.
 func TestPipelineWithoutLeader(t *testing.T) { simulated(t, 3, testPipelineWithoutLeader) }
 
 func testPipelineWithoutLeader(t *testing.T, c *cluster) {
@@ -170,13 +170,13 @@ func testPipelineWithoutLeader(t *testing.T, c *cluster) {
 		all = append(all, pipeline.Propose(ctx, 1))
 	}
 	if len(all) != 1025 {
-		t.Errorf("%d commands were taken until there was no room", len(all)-1)
+		t.Errorf("%d commands were accepted until the pipeline was full", len(all)-1)
 	}
 	unknown := 0
 	for i, p := range all {
 		_, err := p.Wait(ctx)
 		switch {
-		case errors.Is(err, balsa.ErrUnknownOutcome): // this member still led
+		case errors.Is(err, balsa.ErrUnknownOutcome): // this member was still the leader
 			unknown++
 		case !errors.Is(err, balsa.ErrNotCommitted):
 			t.Fatalf("command %d: %v", i, err)
@@ -192,10 +192,10 @@ func testPipelineWithoutLeader(t *testing.T, c *cluster) {
 
 var pipelineCallers = flag.Int("pipeline.callers", 256, "how many callers BenchmarkPropose compares a pipeline with")
 
-// BenchmarkPropose: the same number of commands in flight, by as many callers or by one goroutine with a pipeline. They
-// take turns, so that both see the same machine. The result is how many times faster the pipeline is.
+// BenchmarkPropose compares concurrent callers with one pipelining goroutine, at the same number of commands in flight.
+// They alternate, so that both see the same host load. The result is the pipeline's speedup.
 func BenchmarkPropose(b *testing.B) {
-	n := openSpeech(b, &speech{silent: true})
+	n := openTranscript(b, &transcript{silent: true})
 	callers := func(total int) {
 		var all sync.WaitGroup
 		for range *pipelineCallers {

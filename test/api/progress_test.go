@@ -16,25 +16,25 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// TestProgress: a start reports each of its phases, in order and to its end, with how much there was.
+// TestProgress: startup reports each phase in order and to completion, with its total.
 func TestProgress(t *testing.T) {
 	var mu sync.Mutex
-	var told []balsa.Progress
+	var reports []balsa.Progress
 	config := balsa.Config{
 		Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}},
 		SnapshotLogBytes: 200 << 10, LogTailBytes: 1, Logger: slog.New(slog.DiscardHandler),
 		Progress: func(p balsa.Progress) {
 			mu.Lock()
 			defer mu.Unlock()
-			told = append(told, p)
+			reports = append(reports, p)
 		},
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	// life runs the member until it has applied some more commands, and returns the phases that have ended.
-	life := func(commands int) (ended []balsa.Progress) {
-		told = nil
-		node, err := balsa.Open(ctx, config, &shelf{})
+	// runOnce runs the member until it has applied some more commands, and returns the completed phases.
+	runOnce := func(commands int) (ended []balsa.Progress) {
+		reports = nil
+		node, err := balsa.Open(ctx, config, &accumulator{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,10 +46,10 @@ func TestProgress(t *testing.T) {
 		if err := node.Close(); err != nil {
 			t.Fatal(err)
 		}
-		for i, p := range told {
+		for i, p := range reports {
 			if p.Done < 0 || p.Done > p.Total ||
-				i > 0 && (p.Phase < told[i-1].Phase || p.Phase == told[i-1].Phase && p.Done < told[i-1].Done) {
-				t.Errorf("%v: after %v", p, told[:i])
+				i > 0 && (p.Phase < reports[i-1].Phase || p.Phase == reports[i-1].Phase && p.Done < reports[i-1].Done) {
+				t.Errorf("%v: after %v", p, reports[:i])
 			}
 			if p.Done == p.Total {
 				ended = append(ended, p)
@@ -64,34 +64,34 @@ func TestProgress(t *testing.T) {
 		return phases
 	}
 
-	if first := life(5); !slices.Equal(first, []balsa.Progress{{Phase: host.ExecutingLog}}) {
-		t.Errorf("a new member was told %v", first)
+	if first := runOnce(5); !slices.Equal(first, []balsa.Progress{{Phase: host.ExecutingLog}}) {
+		t.Errorf("a new member reported %v", first)
 	}
-	second := life(50)
+	second := runOnce(50)
 	if !slices.Equal(phases(second), []host.Phase{host.ReadingLog, host.ReadingEntries, host.ExecutingLog}) ||
 		second[2].Total < 5 || second[0].Total < 50<<10 {
-		t.Errorf("without a snapshot it was told %v", second)
+		t.Errorf("without a snapshot it reported %v", second)
 	}
-	third := life(1)
+	third := runOnce(1)
 	if !slices.Equal(phases(third), []host.Phase{host.ReadingLog, host.RestoringSnapshot, host.ReadingEntries,
 		host.ExecutingLog}) || third[1].Total < 200<<10 {
-		t.Errorf("with a snapshot it was told %v", third)
+		t.Errorf("with a snapshot it reported %v", third)
 	}
 }
 
-// shelf keeps all that it is given, so its snapshots grow.
-type shelf struct{ all []string }
+// accumulator stores every command, so its snapshots grow.
+type accumulator struct{ all []string }
 
-func (s *shelf) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
+func (s *accumulator) Apply(batch iter.Seq[balsa.Entry[string, int]]) error {
 	for e := range batch {
 		s.all = append(s.all, e.Command)
 	}
 	return nil
 }
 
-func (s *shelf) Snapshot() (func(io.Writer) error, error) {
+func (s *accumulator) Snapshot() (func(io.Writer) error, error) {
 	all := slices.Clone(s.all)
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(all) }, nil
 }
 
-func (s *shelf) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&s.all) }
+func (s *accumulator) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&s.all) }

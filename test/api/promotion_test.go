@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// volatileSum is a SoleKeeper whose state lasts as long as the value does. A new one has lost its state.
+// volatileSum is a SoleKeeper that keeps its state only in memory, so a new instance has lost its state.
 type volatileSum struct {
 	applyTime, restoreTime time.Duration
 	restoreErr             error
@@ -70,7 +70,7 @@ func (*newerSum) CommandVersion() int { return 2 }
 func (*newerSum) VersionOf(int) int   { return 2 }
 
 // openCompacting starts a member whose log is compacted after a few commands.
-func (g *grown) openCompacting(id balsa.NodeID, machine balsa.StateMachine[int, int]) *balsa.Node[int, int] {
+func (g *soloCluster) openCompacting(id balsa.NodeID, machine balsa.StateMachine[int, int]) *balsa.Node[int, int] {
 	g.t.Helper()
 	config := g.config(id, id != 1)
 	config.SnapshotLogBytes, config.LogTailBytes = 500, 1
@@ -80,15 +80,15 @@ func (g *grown) openCompacting(id balsa.NodeID, machine balsa.StateMachine[int, 
 	return n
 }
 
-// within returns a context that ends after so many seconds.
-func (g *grown) within(seconds time.Duration) context.Context {
+// within returns a context that expires after the given number of seconds.
+func (g *soloCluster) within(seconds time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(g.t.Context(), seconds*time.Second)
 	g.t.Cleanup(cancel)
 	return ctx
 }
 
-// addOnes proposes 1 so many times, and waits until the members have compacted their logs.
-func (g *grown) addOnes(n *balsa.Node[int, int], times int) {
+// addOnes proposes 1 the given number of times, and waits until the members have compacted their logs.
+func (g *soloCluster) addOnes(n *balsa.Node[int, int], times int) {
 	g.t.Helper()
 	for range times {
 		_, err := n.Propose(g.within(10), 1)
@@ -98,7 +98,7 @@ func (g *grown) addOnes(n *balsa.Node[int, int], times int) {
 	time.Sleep(time.Second)
 }
 
-// TestLearnerThatFailsIsNotPromoted: the cluster goes on, says what the change waits for, and can take it back.
+// TestLearnerThatFailsIsNotPromoted: the cluster keeps running, reports what the change waits for, and can cancel it.
 func TestLearnerThatFailsIsNotPromoted(t *testing.T) {
 	for waits, machines := range map[string][2]balsa.StateMachine[int, int]{
 		"member 2 has not restored its state yet": {
@@ -106,7 +106,7 @@ func TestLearnerThatFailsIsNotPromoted(t *testing.T) {
 		},
 		"member 2 supports command version 1, but the cluster uses 2": {&newerSum{}, &volatileSum{}},
 	} {
-		withGrown(t, func(t *testing.T, g *grown) {
+		withSolo(t, func(t *testing.T, g *soloCluster) {
 			first := g.openCompacting(1, machines[0])
 			g.addOnes(first, 50)
 			second := g.openCompacting(2, machines[1])
@@ -123,9 +123,9 @@ func TestLearnerThatFailsIsNotPromoted(t *testing.T) {
 	}
 }
 
-// TestSlowLearnerIsPromotedUnderLoad: its state machine falls farther behind all the time.
+// TestSlowLearnerIsPromotedUnderLoad: a learner is promoted although its state machine keeps falling further behind.
 func TestSlowLearnerIsPromotedUnderLoad(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, slow := g.start(1), &volatileSum{applyTime: 100 * time.Millisecond}
 		for i := range 20 {
 			first.add(t, 1, i+1)
@@ -145,10 +145,10 @@ func TestSlowLearnerIsPromotedUnderLoad(t *testing.T) {
 	})
 }
 
-// TestMembersWithoutState: all but the last member lose their state, and start first. They get it back.
+// TestMembersWithoutState: all but the last member lose their state, and start first. They recover it from that member.
 func TestMembersWithoutState(t *testing.T) {
 	for _, learner := range []bool{false, true} {
-		withGrown(t, func(t *testing.T, g *grown) {
+		withSolo(t, func(t *testing.T, g *soloCluster) {
 			members := servers(1, 2, 3)
 			members[2].Learner = learner
 			machines := []*volatileSum{{}, {}, {}}

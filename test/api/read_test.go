@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestLevels: what reads of each level see, on every member of a cluster with leases, and on a member whose peers
+// TestLevels checks each read consistency level on every member of a cluster with leases, and on a member whose peers
 // have stopped.
 func TestLevels(t *testing.T) { simulated(t, 3, testLevels) }
 
@@ -22,7 +22,7 @@ func testLevels(t *testing.T, c *cluster) {
 	for i := range c.nodes {
 		c.start(i)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitMax)
 	defer cancel()
 	for sum := 1; sum <= 30; sum++ {
 		r, err := c.nodes[sum%3].Propose(ctx, 1)

@@ -16,11 +16,11 @@ import (
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// awaitAddresses waits until every member that runs lists the members at the addresses in want.
+// awaitAddresses waits until every running member lists the addresses in want.
 func (c *cluster) awaitAddresses(want []balsa.Member) {
 	c.t.Helper()
 	var last []string
-	for until := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for until := time.Now().Add(waitMax); ; time.Sleep(5 * time.Millisecond) {
 		last = nil
 		for _, n := range c.nodes {
 			if n != nil {
@@ -43,8 +43,8 @@ func addressesOf(members []balsa.Member) (all []string) {
 	return all
 }
 
-// TestAllMembersMove: all members come back at other addresses. They find each other by what they were given at the
-// start, serve, and list each other there. This works even if they exchange their addresses.
+// TestAllMembersMove: all members restart at new addresses. They find each other through Config.Members, serve
+// requests, and update the member list. This works even if they swap addresses.
 func TestAllMembersMove(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -83,15 +83,15 @@ func TestAllMembersMove(t *testing.T) {
 	}
 }
 
-// TestOneMemberMoves: the others are not notified, and find it all the same. A member that is started later, with
-// addresses of long ago, knows from its log where the others are.
+// TestOneMemberMoves: the others find a moved member without being reconfigured. A member that starts later with
+// outdated addresses gets the current ones from its log.
 func TestOneMemberMoves(t *testing.T) { withJitter(t, 3, testOneMemberMoves) }
 
 func testOneMemberMoves(t *testing.T, c *cluster) {
 	first := slices.Clone(c.members)
 	now := slices.Clone(first)
 	c.add(0, 1)
-	for _, i := range []int{1, 0, 2} { // one after another, so that in the end none is where it was
+	for _, i := range []int{1, 0, 2} { // one after another, until all have moved
 		c.stop(i)
 		now[i].Address = c.address(i)
 		c.members = slices.Clone(first)
@@ -104,7 +104,7 @@ func testOneMemberMoves(t *testing.T, c *cluster) {
 	}
 }
 
-// TestSeek: members know today's addresses, but not which member is at which of them.
+// TestSeek: members know the current addresses, but not which member is at which.
 func TestSeek(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -133,8 +133,8 @@ func TestSeek(t *testing.T) {
 	}
 }
 
-// TestLoneMemberMoves: the only member of a cluster lists its own new address. It does not if the list is right,
-// and what the member was given is old.
+// TestLoneMemberMoves: the only member of a cluster lists its own new address, unless the list is correct and its
+// Config is outdated.
 func TestLoneMemberMoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -160,16 +160,15 @@ func TestLoneMemberMoves(t *testing.T) {
 	c.awaitAddresses(is)
 }
 
-// TestAddressOfTheNextMove: an administrator tells the cluster a new address before the member is there. The
-// address stays, and the member is still reached where it is. The member has started before the change, so what it
-// was given is older.
+// TestAddressOfTheNextMove: an administrator updates a member's address before the member has moved. The new address
+// stays listed, and the member is still reached at its old one. It started before the change, so its Config is older.
 func TestAddressOfTheNextMove(t *testing.T) { withJitter(t, 3, testAddressOfTheNextMove) }
 
 func testAddressOfTheNextMove(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	next := slices.Clone(c.members)
 	next[2].Address = c.address(2)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	if err := c.nodes[0].ChangeMembers(ctx, balsa.Change{Members: next}); err != nil {
 		t.Fatal(err)
@@ -178,7 +177,7 @@ func testAddressOfTheNextMove(t *testing.T, c *cluster) {
 	time.Sleep(5 * c.config(0).ElectionTimeout)
 	c.awaitAddresses(next)
 	c.stop(1)
-	if got := c.add(0, 1); got != 2 { // together with the member that is not where it is listed
+	if got := c.add(0, 1); got != 2 { // the quorum includes the member that is not at its listed address
 		t.Errorf("the sum is %d, want 2", got)
 	}
 	c.stop(2)
@@ -191,8 +190,8 @@ func testAddressOfTheNextMove(t *testing.T, c *cluster) {
 	c.awaitAddresses(next)
 }
 
-// TestAnyPort: members that take any free port find each other if each is given the addresses of those that started
-// before it. They are listed where they are, also when each has come back at another port.
+// TestAnyPort: members that listen on port 0 find each other if each is given the addresses of those that started
+// before it. Their actual addresses are listed, even after each has restarted on another port.
 func TestAnyPort(t *testing.T) {
 	t.Parallel()
 	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], 3), machines: make([]*adder, 3)}
@@ -220,7 +219,7 @@ func TestAnyPort(t *testing.T) {
 	}
 }
 
-// forwarding is a network on which some addresses lead to others, as through DNS or a load balancer.
+// forwarding is a network that redirects some addresses, like DNS or a load balancer.
 type forwarding struct {
 	balsa.Network
 	targets *sync.Map
@@ -290,7 +289,7 @@ func testStableAddresses(t *testing.T, listed string, advertise bool) {
 	if got := c.add(0, 1); got != 2 {
 		t.Errorf("the sum is %d, want 2", got)
 	}
-	// Once a member is listed at its own address, that follows it again.
+	// Once a member is listed at its own address, the list follows its moves again.
 	members[0].Address = c.nodes[0].Address()
 	if err := c.nodes[0].AddMember(t.Context(), members[0]); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// stock is a number of things that can be taken, as long as there are enough.
+// stock is a counter that commands decrement, as long as enough is left.
 type stock struct{ left int }
 
 func (s *stock) Apply(batch iter.Seq[balsa.Entry[int, bool]]) error {
@@ -30,9 +30,8 @@ func (s *stock) Snapshot() (func(io.Writer) error, error) {
 
 func (s *stock) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&s.left) }
 
-// TestC9_RefusedWhenExecuted: all commands made sense when they were proposed, but only some of them can be
-// applied, one after the other. No command has a promised result before it is applied. A rejection is a reply,
-// and the member goes on.
+// TestC9_RefusedWhenExecuted: all commands are valid when they are proposed, but only some are when they are applied in
+// order. No result is decided before the apply. A rejection is an ordinary reply, and the member keeps running.
 func TestC9_RefusedWhenExecuted(t *testing.T) {
 	machine := &stock{left: 3}
 	n, err := openOne(t, t.TempDir(), machine)

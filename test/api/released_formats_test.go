@@ -139,7 +139,7 @@ func (b pausedBank) Snapshot() (func(io.Writer) error, error) {
 }
 
 // rejoin joins the removed group 2 as a member that waits to be added.
-func rejoin(t *testing.T, h *balsa.Host, config balsa.Config) branch {
+func rejoin(t *testing.T, h *balsa.Host, config balsa.Config) bankNode {
 	t.Helper()
 	initial := balsa.GroupConfig{ID: 2, Members: config.Members}
 	return joinBank(t, h, balsa.GroupConfig{ID: 2, Join: initial.Cluster()})
@@ -223,7 +223,7 @@ func expectHost(t *testing.T, config balsa.Config, groups []balsa.GroupID) {
 	}
 }
 
-func expectCash(t *testing.T, b branch) {
+func expectCash(t *testing.T, b bankNode) {
 	t.Helper()
 	if got := orFatal(b.Propose(t.Context(), booking{"cash", 1}))(t).Value; got != 101 {
 		t.Errorf("the balance is %d, want 101", got)

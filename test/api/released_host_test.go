@@ -29,7 +29,7 @@ func soleMember(dir string) balsa.Config {
 		Logger: slog.New(slog.DiscardHandler)}
 }
 
-// orFatal returns v, and ends the test if err is not nil: orFatal(f())(t).
+// orFatal returns v, and fails the test if err is not nil: orFatal(f())(t).
 func orFatal[V any](v V, err error) func(*testing.T) V {
 	return func(t *testing.T) V {
 		t.Helper()
@@ -41,9 +41,9 @@ func orFatal[V any](v V, err error) func(*testing.T) V {
 }
 
 // fillBank applies commands with and without a session. With compact, the first half ends up in a snapshot.
-func fillBank(t *testing.T, b branch, amount int, compact bool) (want bankContent) {
+func fillBank(t *testing.T, b bankNode, amount int, compact bool) (want bankContent) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	for i, account := range []string{"early", "late"} {
 		orFatal(b.Propose(ctx, booking{"cash", amount}))(t)
@@ -60,7 +60,7 @@ func fillBank(t *testing.T, b branch, amount int, compact bool) (want bankConten
 }
 
 // expectAndWrite compares a member with want, and applies one more command, which it adds to want.
-func expectAndWrite(t *testing.T, b branch, want bankContent) {
+func expectAndWrite(t *testing.T, b bankNode, want bankContent) {
 	t.Helper()
 	expectBank(t, b, want)
 	want.Balances["since"]++
@@ -93,10 +93,10 @@ func recordOrCheck(t *testing.T, first string, record func(), check func(*testin
 	}
 }
 
-func joinBank(t *testing.T, h *balsa.Host, config balsa.GroupConfig) branch {
+func joinBank(t *testing.T, h *balsa.Host, config balsa.GroupConfig) bankNode {
 	t.Helper()
 	b := emptyBank()
-	return branch{orFatal(balsa.Join(t.Context(), h, config, b))(t), b}
+	return bankNode{orFatal(balsa.Join(t.Context(), h, config, b))(t), b}
 }
 
 // TestReleasedHost: a host's directory has all its groups, with and without a snapshot, and not the one that was
@@ -152,7 +152,7 @@ type fileBankState struct {
 	Term     balsa.Term
 }
 
-func openFileBank(t *testing.T, dir string, alone bool) branch {
+func openFileBank(t *testing.T, dir string, alone bool) bankNode {
 	t.Helper()
 	f := &fileBank{file: filepath.Join(dir, "bank.json"), alone: alone, bank: emptyBank()}
 	stored, err := os.ReadFile(f.file)
@@ -164,7 +164,7 @@ func openFileBank(t *testing.T, dir string, alone bool) branch {
 	}
 	n := orFatal(balsa.Open(t.Context(), soleMember(filepath.Join(dir, "raft")), f))(t)
 	t.Cleanup(func() { n.Close() })
-	return branch{n, f.bank}
+	return bankNode{n, f.bank}
 }
 
 func (f *fileBank) Apply(batch iter.Seq[balsa.Entry[booking, int]]) error {

@@ -10,11 +10,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// recordBank makes this release store what TestReleasedEmbedder reads: a snapshot and the log after it, as a
-// member leaves them when it is killed.
+// recordBank writes the fixture that TestReleasedEmbedder reads: a snapshot and the log after it, as a killed member
+// leaves them.
 func recordBank(t *testing.T) {
 	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	addresses := map[balsa.NodeID]string{1: loopback.Address(t), 2: loopback.Address(t), 3: loopback.Address(t)}
 	config := func(id balsa.NodeID) balsa.Config {
@@ -34,14 +34,14 @@ func recordBank(t *testing.T) {
 	three := openBank(t, config(3))
 	one.changeMembers(t, balsa.Member{ID: 1}, balsa.Member{ID: 2}, balsa.Member{ID: 3, Address: addresses[3]})
 
-	// The addresses that are stored must not lead to any server of this machine. No server listens on such a port.
-	// Config.Addresses is used whatever the cluster says.
+	// The stored addresses must not reach any server on this host, so they use a port on which none listens.
+	// Config.Addresses overrides them.
 	const nowhere = "127.0.0.1:7000"
 	one.changeMembers(t, balsa.Member{ID: 1, Address: nowhere + "1"}, balsa.Member{ID: 2, Address: nowhere + "2"},
 		balsa.Member{ID: 3, Address: nowhere + "3"})
 
 	var want bankContent
-	execute := func(s *balsa.Session[booking, int], c booking) {
+	propose := func(s *balsa.Session[booking, int], c booking) {
 		t.Helper()
 		ticket, err := s.Ticket(c)
 		if err != nil {
@@ -55,8 +55,8 @@ func recordBank(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(first.Propose(ctx, booking{"cash", -10}))
-	execute(first, booking{"rent", 10})
-	for _, b := range []branch{one, two, three} {
+	propose(first, booking{"rent", 10})
+	for _, b := range []bankNode{one, two, three} {
 		for b.Status().FirstIndex == 1 {
 			must(one.Propose(ctx, booking{"small", 1}))
 		}
@@ -66,7 +66,7 @@ func recordBank(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	execute(second, booking{"cash", 7})
+	propose(second, booking{"cash", 7})
 	two.changeMembers(t, balsa.Member{ID: 2}, balsa.Member{ID: 3, Priority: 3},
 		balsa.Member{ID: 4, Address: nowhere + "4", Learner: true})
 	must(three.Propose(ctx, booking{"last", 5}))
@@ -85,9 +85,9 @@ func recordBank(t *testing.T) {
 	released.RecordFolder(t, "embedder", dir)
 }
 
-func (b branch) changeMembers(t *testing.T, members ...balsa.Member) {
+func (b bankNode) changeMembers(t *testing.T, members ...balsa.Member) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	if err := b.ChangeMembers(ctx, balsa.Change{Members: members}); err != nil {
 		t.Fatal(err)

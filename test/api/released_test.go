@@ -18,9 +18,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// patience is how long a test waits for something that takes milliseconds on a machine that is not busy.
-// It is in this file because internal/released/add compiles the released*_test.go files without the others.
-const patience = 30 * time.Second
+// waitMax bounds a wait for something that takes milliseconds on an idle host. It is in this file because
+// internal/released/add compiles the released*_test.go files without the others.
+const waitMax = 30 * time.Second
 
 // booking is a command of an embedder's application, and its reply is the new balance.
 type booking struct {
@@ -28,7 +28,7 @@ type booking struct {
 	Amount  int
 }
 
-// bank is that program's state machine.
+// bank is that application's state machine.
 type bank struct {
 	mu       sync.Mutex
 	balances map[string]int
@@ -64,14 +64,14 @@ func (b *bank) all() map[string]int {
 	return maps.Clone(b.balances)
 }
 
-// branch is one member of that program's cluster.
-type branch struct {
+// bankNode is one member of that application's cluster.
+type bankNode struct {
 	*balsa.Node[booking, int]
 	bank *bank
 }
 
-// bankConfig is the configuration of members 2 and 3, which a release has stored: 2 is one of the first members, 3
-// has joined.
+// bankConfig returns the Config of member 2 or 3, whose data a release has stored: 2 is an initial member, and 3 has
+// joined.
 func bankConfig(dir string, id balsa.NodeID, addresses map[balsa.NodeID]string) balsa.Config {
 	c := balsa.Config{
 		Dir: filepath.Join(dir, "member"+string('0'+rune(id))), ID: id, ClusterID: 11, Addresses: addresses,
@@ -86,9 +86,9 @@ func bankConfig(dir string, id balsa.NodeID, addresses map[balsa.NodeID]string) 
 	return c
 }
 
-func openBank(t *testing.T, c balsa.Config) branch {
+func openBank(t *testing.T, c balsa.Config) bankNode {
 	t.Helper()
-	b := branch{bank: emptyBank()}
+	b := bankNode{bank: emptyBank()}
 	n, err := balsa.Open(t.Context(), c, b.bank)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ type openCommand struct {
 	Result  balsa.Result[int]
 }
 
-// bankMember is what the test needs to know of a member.
+// bankMember is the part of a member's configuration that the test compares.
 type bankMember struct {
 	ID          balsa.NodeID
 	Address     string // of a member that has never started; the others have moved
@@ -115,7 +115,7 @@ type bankMember struct {
 	Incarnation uint64
 }
 
-func (b branch) members() (all []bankMember) {
+func (b bankNode) members() (all []bankMember) {
 	for _, m := range b.Status().Members {
 		if m.Incarnation != 0 {
 			m.Address = ""
@@ -125,7 +125,7 @@ func (b branch) members() (all []bankMember) {
 	return all
 }
 
-// bankContent is what all the members must know.
+// bankContent is the state that every member must have.
 type bankContent struct {
 	Balances map[string]int
 	Members  []bankMember
@@ -133,11 +133,10 @@ type bankContent struct {
 	Open     []openCommand
 }
 
-// expectBank compares what a member knows with want. It also asks the member for the replies that the owner has
-// not seen.
-func expectBank(t *testing.T, b branch, want bankContent) {
+// expectBank compares a member's state with want. It also retries the open commands, and checks their replies.
+func expectBank(t *testing.T, b bankNode, want bankContent) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	if _, err := b.Read(ctx, balsa.Linearizable); err != nil {
 		t.Fatal(err)
@@ -152,7 +151,7 @@ func expectBank(t *testing.T, b branch, want bankContent) {
 			t.Fatal(err)
 		}
 		if got, err := ticket.Propose(ctx); got != open.Result || err != nil {
-			t.Errorf("member %d: %+v again: %+v, %v; the answer was %+v",
+			t.Errorf("member %d: %+v again: %+v, %v; the first result was %+v",
 				b.Status().ID, open.Command, got, err, open.Result)
 		}
 	}
@@ -166,8 +165,8 @@ func expectBank(t *testing.T, b branch, want bankContent) {
 	}
 }
 
-// TestReleasedEmbedder: what an embedder's program has stored with each release is still there: the state, the
-// members, and which commands were applied.
+// TestReleasedEmbedder: the data that an application stored with each release is still readable: the state, the members
+// and the sessions.
 func TestReleasedEmbedder(t *testing.T) {
 	if released.Recording() != "" {
 		recordBank(t)
@@ -199,7 +198,7 @@ func TestReleasedEmbedder(t *testing.T) {
 				three.Close()
 			}
 			if want.Balances["since"] != 2 {
-				t.Errorf("of two new commands %d were executed", want.Balances["since"])
+				t.Errorf("of two new commands %d were applied", want.Balances["since"])
 			}
 		})
 	}

@@ -41,7 +41,7 @@ func contentOf(disk *memfs.FS, name string) string {
 	return strings.TrimRight(string(b), "\x00")
 }
 
-// corruptAny flips a bit in, truncates or deletes one file, and returns what it has done.
+// corruptAny flips a bit in, truncates or deletes one file, and describes the corruption.
 func corruptAny(r *rand.Rand, disk *memfs.FS) string {
 	files := filesIn(disk, []string{"data", "data/wal", "data/snapshots"}[r.IntN(3)])
 	if len(files) == 0 {
@@ -74,7 +74,7 @@ func compactingCluster(t *testing.T, n int) *revertible {
 }
 
 func (c *revertible) kill(i int) {
-	synctest.Wait() // or the member could acknowledge what the copy lacks
+	synctest.Wait() // otherwise the member could acknowledge entries that the copy is missing
 	c.configs[i].FS = c.disk(i).KillClone()
 	c.stop(i)
 }
@@ -120,7 +120,7 @@ func TestRepairAtStart(t *testing.T) {
 // TestRepairWhileRunning: the scrubber finds the corruption, and even a single member repairs it.
 func TestRepairWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, r, began := compactingCluster(t, 1), rand.New(rand.NewPCG(2, 2)), 0
+		c, r, repairs := compactingCluster(t, 1), rand.New(rand.NewPCG(2, 2)), 0
 		for sum := 20; sum <= 600; sum += 20 {
 			c.addUpTo(0, sum)
 			synctest.Wait()
@@ -130,7 +130,7 @@ func TestRepairWhileRunning(t *testing.T) {
 			for e := range c.members[0].Events(ctx) {
 				if e.Kind == balsa.EventRepair {
 					if last = e.Err; errors.Is(last, balsa.ErrCorrupt) {
-						began++
+						repairs++
 					}
 				}
 			}
@@ -141,7 +141,7 @@ func TestRepairWhileRunning(t *testing.T) {
 				t.Fatalf("the start has found corruption, or the last event has an error: %v", last)
 			}
 		}
-		if began == 0 {
+		if repairs == 0 {
 			t.Error("no repair was reported")
 		}
 	})
@@ -167,7 +167,7 @@ func TestRepairOfAllMembers(t *testing.T) {
 			c.members[0].add(c.t, n, 1+sum)
 			time.Sleep(time.Second)
 		}
-		c.members[0].add(c.t, 0, 1+sum) // after a power loss, a corrupt last frame passes for a torn one
+		c.members[0].add(c.t, 0, 1+sum) // after a power failure, a corrupt last frame looks like a torn write
 		synctest.Wait()
 		return 1 + sum
 	}

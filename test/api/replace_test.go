@@ -19,20 +19,20 @@ import (
 
 // wipeable is a cluster with AutoReplace, in a bubble.
 type wipeable struct {
-	*grown
+	*soloCluster
 	size   int
 	change func(*balsa.Config)
 	nodes  map[balsa.NodeID]member
 }
 
 func withWipeable(t *testing.T, size int, test func(*testing.T, *wipeable)) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		test(t, &wipeable{g, size, func(*balsa.Config) {}, map[balsa.NodeID]member{}})
 	})
 }
 
 func (w *wipeable) config(id balsa.NodeID) balsa.Config {
-	c := w.grown.config(id, false)
+	c := w.soloCluster.config(id, false)
 	c.Members, c.AutoReplace = servers(1, 2, 3, 4, 5)[:w.size], true
 	w.change(&c)
 	return c
@@ -77,7 +77,7 @@ func joining(c *balsa.Config) {
 	c.Members, c.Join, c.Listen = nil, c.Cluster(), servers(c.ID)[0].Address
 }
 
-// TestAutoReplace: every member loses its disk while it leads, and restarts with its configuration.
+// TestAutoReplace: each member in turn loses its disk while it is the leader, and restarts with the same Config.
 func TestAutoReplace(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		withWipeable(t, 3, func(t *testing.T, w *wipeable) {
@@ -282,8 +282,8 @@ func testReplaceHost(t *testing.T, w *wipeable, how string) {
 	case "Replace":
 		w.must(balsa.Replace(simulatedMinute(t), w.config(1)))
 	case "ChangeHosts":
-		w.grown.change(f.hosts[1].ChangeHosts, 2, 3)
-		w.grown.change(f.hosts[1].ChangeHosts, 1, 2, 3)
+		w.soloCluster.change(f.hosts[1].ChangeHosts, 2, 3)
+		w.soloCluster.change(f.hosts[1].ChangeHosts, 1, 2, 3)
 	}
 	if f.hosts[0] = open(1); how != "ChangeHosts" {
 		f.hosts[0].Abort()

@@ -66,35 +66,35 @@ func (j *journal) last() balsa.Index {
 	return j.indexes[len(j.indexes)-1]
 }
 
-// seat is a member that is restarted again and again. A caller keeps using the node with which it started.
-type seat struct {
+// slot holds a member that is restarted repeatedly. A caller keeps using the node with which it started.
+type slot struct {
 	mu      sync.Mutex
 	node    *balsa.Node[uint64, int]
 	machine *journal
 }
 
-func (s *seat) get() (*balsa.Node[uint64, int], *journal) {
+func (s *slot) get() (*balsa.Node[uint64, int], *journal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.node, s.machine
 }
 
-// load is a number of callers with short timeouts, and their results.
+// load is a set of callers with short timeouts, and their results.
 type load struct {
-	t       *testing.T
-	seats   []*seat
-	next    atomic.Uint64
-	floor   atomic.Uint64 // the last index that a caller received
-	ended   atomic.Bool
-	mu      sync.Mutex
-	applied map[uint64]balsa.Result[int]
-	refused map[uint64]bool
-	unknown int
-	reads   int
+	t        *testing.T
+	slots    []*slot
+	next     atomic.Uint64
+	floor    atomic.Uint64 // the last index that a caller received
+	ended    atomic.Bool
+	mu       sync.Mutex
+	applied  map[uint64]balsa.Result[int]
+	rejected map[uint64]bool
+	unknown  int
+	reads    int
 }
 
 func (l *load) write(rng *rand.Rand) {
-	n, _ := l.seats[rng.IntN(len(l.seats))].get()
+	n, _ := l.slots[rng.IntN(len(l.slots))].get()
 	command := l.next.Add(1)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+rng.IntN(400))*time.Millisecond)
 	defer cancel()
@@ -110,14 +110,14 @@ func (l *load) write(rng *rand.Rand) {
 	case errors.Is(err, balsa.ErrUnknownOutcome) && !errors.Is(err, balsa.ErrNotCommitted):
 		l.unknown++
 	case errors.Is(err, balsa.ErrNotCommitted) && !errors.Is(err, balsa.ErrUnknownOutcome):
-		l.refused[command] = true
+		l.rejected[command] = true
 	default:
 		l.t.Errorf("command %d ends with %v", command, err)
 	}
 }
 
 func (l *load) read(rng *rand.Rand) {
-	n, machine := l.seats[rng.IntN(len(l.seats))].get()
+	n, machine := l.slots[rng.IntN(len(l.slots))].get()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+rng.IntN(400))*time.Millisecond)
 	defer cancel()
 	floor := balsa.Index(l.floor.Load())
@@ -133,8 +133,8 @@ func (l *load) read(rng *rand.Rand) {
 	}
 }
 
-// TestRestartsUnderLoad: members close and start again, while callers write and read on all of them and may give
-// up at any moment. Whatever was acknowledged is there, once, at its index. Whatever was rejected is not. No read
+// TestRestartsUnderLoad: members close and restart while callers write and read on all of them, and may time out at any
+// moment. Every acknowledged command is applied exactly once, at its index. No rejected command is applied, and no read
 // is stale.
 func TestRestartsUnderLoad(t *testing.T) {
 	c := newCluster(t, 3)
@@ -142,7 +142,7 @@ func TestRestartsUnderLoad(t *testing.T) {
 		c.stop(i)
 	}
 	c.dir = t.TempDir()
-	l := &load{t: t, applied: map[uint64]balsa.Result[int]{}, refused: map[uint64]bool{}}
+	l := &load{t: t, applied: map[uint64]balsa.Result[int]{}, rejected: map[uint64]bool{}}
 	open := func(i int) (*balsa.Node[uint64, int], *journal) {
 		machine := &journal{}
 		n, err := balsa.Open(t.Context(), c.config(i), machine)
@@ -153,7 +153,7 @@ func TestRestartsUnderLoad(t *testing.T) {
 	}
 	for i := range c.nodes {
 		n, machine := open(i)
-		l.seats = append(l.seats, &seat{node: n, machine: machine})
+		l.slots = append(l.slots, &slot{node: n, machine: machine})
 	}
 	var callers sync.WaitGroup
 	for w := range 16 {
@@ -171,7 +171,7 @@ func TestRestartsUnderLoad(t *testing.T) {
 	for range restarts {
 		time.Sleep(time.Duration(20+rng.IntN(150)) * time.Millisecond)
 		i := rng.IntN(3)
-		s := l.seats[i]
+		s := l.slots[i]
 		var closers sync.WaitGroup
 		old, _ := s.get()
 		for range 2 {
@@ -190,13 +190,13 @@ func TestRestartsUnderLoad(t *testing.T) {
 	l.ended.Store(true)
 	callers.Wait()
 	l.check()
-	for _, s := range l.seats {
+	for _, s := range l.slots {
 		if err := s.node.Close(); err != nil {
 			t.Error(err)
 		}
 	}
 	expectNoGoroutines(t)
-	t.Logf("%d applied, %d refused, %d unknown, %d reads", len(l.applied), len(l.refused), l.unknown, l.reads)
+	t.Logf("%d applied, %d rejected, %d unknown, %d reads", len(l.applied), len(l.rejected), l.unknown, l.reads)
 	if len(l.applied) == 0 || l.reads == 0 {
 		t.Error("nothing was tested")
 	}
@@ -205,26 +205,26 @@ func TestRestartsUnderLoad(t *testing.T) {
 const restarts = 6
 
 func (l *load) check() {
-	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(l.t.Context(), waitMax)
 	defer cancel()
-	for _, s := range l.seats {
+	for _, s := range l.slots {
 		if _, err := s.node.Read(ctx, balsa.Linearizable); err != nil {
 			l.t.Fatal(err)
 		}
 	}
-	first := l.seats[0].machine
-	for i, s := range l.seats {
+	first := l.slots[0].machine
+	for i, s := range l.slots {
 		if !slices.Equal(s.machine.commands, first.commands) || !slices.Equal(s.machine.indexes, first.indexes) {
-			l.t.Errorf("members 0 and %d have executed different commands", i)
+			l.t.Errorf("members 0 and %d have applied different commands", i)
 		}
 	}
 	at := map[uint64]int{}
 	for k, command := range first.commands {
 		if was, twice := at[command]; twice {
-			l.t.Errorf("command %d was executed at entries %d and %d", command, first.indexes[was], first.indexes[k])
+			l.t.Errorf("command %d was applied at entries %d and %d", command, first.indexes[was], first.indexes[k])
 		}
-		if l.refused[command] {
-			l.t.Errorf("command %d was refused and is at entry %d", command, first.indexes[k])
+		if l.rejected[command] {
+			l.t.Errorf("command %d was rejected, but is at entry %d", command, first.indexes[k])
 		}
 		at[command] = k
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// adding returns the state of an adder with that sum.
-func adding(sum string) balsa.State {
+// sumState returns the state of an adder with that sum.
+func sumState(sum string) balsa.State {
 	return balsa.State{Write: func(w io.Writer) error { _, err := io.WriteString(w, sum); return err }}
 }
 
-// unstarted is a cluster of members that have no data directories yet.
+// unstarted returns a cluster whose members have no data directories yet.
 func unstarted(t *testing.T, n int) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], n), machines: make([]*adder, n)}
 	for i := range n {
@@ -40,8 +40,8 @@ func (c *cluster) restore(i int, s balsa.State) {
 	}
 }
 
-// TestRestoreFolder: a cluster is gone, and its state is taken from one member's directory. A new cluster of three
-// bootstraps from this state, with the old configuration, and goes on after its last entry.
+// TestRestoreFolder: a cluster is lost, and its state is loaded from one member's directory. A new three-member cluster
+// bootstraps from this state with the old Config, and its log continues after the last entry.
 func TestRestoreFolder(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t, 3)
@@ -55,7 +55,7 @@ func TestRestoreFolder(t *testing.T) {
 	machine := &adder{}
 	folder, err := balsa.LoadFolder(old.config(1), machine)
 	if err != nil || machine.value() != 55 {
-		t.Fatalf("the folder holds %d, %v; want 55", machine.value(), err)
+		t.Fatalf("the directory holds %d, %v; want 55", machine.value(), err)
 	}
 	write, err := machine.Snapshot()
 	if err != nil {
@@ -68,7 +68,7 @@ func TestRestoreFolder(t *testing.T) {
 
 	c := unstarted(t, 3)
 	for i := range c.nodes {
-		s := adding(state.String())
+		s := sumState(state.String())
 		s.Index = folder.LastIndex
 		c.restore(i, s)
 		c.start(i)
@@ -82,7 +82,7 @@ func TestRestoreFolder(t *testing.T) {
 		}
 	}
 	if s := c.nodes[0].Status(); s.FirstIndex <= folder.LastIndex || s.Cluster == folder.Cluster {
-		t.Errorf("it begins with entry %d, as cluster %x; the old one %x ended with entry %d",
+		t.Errorf("the log starts at entry %d, as cluster %x; the old one %x ended with entry %d",
 			s.FirstIndex, s.Cluster, folder.Cluster, folder.LastIndex)
 	}
 }
@@ -91,7 +91,7 @@ func TestRestoreFolder(t *testing.T) {
 func TestRestoreFolderForOne(t *testing.T) {
 	t.Parallel()
 	c := unstarted(t, 1)
-	c.restore(0, adding("41"))
+	c.restore(0, sumState("41"))
 	c.start(0)
 	c.add(0, 1)
 	second := c.newMember()
@@ -102,21 +102,21 @@ func TestRestoreFolderForOne(t *testing.T) {
 	}
 }
 
-// TestRestoredApart: three members should bootstrap from one state, but one of them was given another state, or none.
-// That member is rejected, and says why. The other two are a cluster.
+// TestRestoredApart: three members should bootstrap from the same state, but one gets another state, or none. That
+// member is rejected, and logs why. The other two form a cluster.
 func TestRestoredApart(t *testing.T) {
 	for _, test := range []struct {
 		name, want string
 		state      balsa.State
 	}{
-		{"another", "they used different backups", adding("8")},
+		{"another", "they used different backups", sumState("8")},
 		{"none", "was forced into a new cluster", balsa.State{}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			c := unstarted(t, 3)
-			c.restore(0, adding("7"))
-			c.restore(1, adding("7"))
+			c.restore(0, sumState("7"))
+			c.restore(1, sumState("7"))
 			if test.state.Write != nil {
 				c.restore(2, test.state)
 			}
@@ -133,7 +133,7 @@ func TestRestoredApart(t *testing.T) {
 			if got := c.add(0, 1); got != 8 {
 				t.Errorf("the two go on with %d, want 8", got)
 			}
-			until := time.Now().Add(patience)
+			until := time.Now().Add(waitMax)
 			for !strings.Contains(logged.String(), test.want) {
 				if time.Now().After(until) {
 					t.Fatalf("the third does not say %q:\n%s", test.want, logged.String())
@@ -147,7 +147,7 @@ func TestRestoredApart(t *testing.T) {
 	}
 }
 
-// lockedLog is written and read by several goroutines.
+// lockedLog is a log buffer that is safe for concurrent use.
 type lockedLog struct {
 	mu sync.Mutex
 	strings.Builder
@@ -165,31 +165,31 @@ func (l *lockedLog) String() string {
 	return l.Builder.String()
 }
 
-// TestRestoreFolderRefuses: settings that cannot work are rejected, and the state is released all the same.
+// TestRestoreFolderRefuses: invalid settings are rejected, and State.Write is still called to release the state.
 func TestRestoreFolderRefuses(t *testing.T) {
 	for want, change := range map[string]func(*balsa.Config){
-		"Config.Join is set":           func(c *balsa.Config) { c.Join, c.Members = 5, nil },
-		"Config.Members does not have": func(c *balsa.Config) { c.ID = 9 },
+		"Config.Join is set":              func(c *balsa.Config) { c.Join, c.Members = 5, nil },
+		"Config.Members does not include": func(c *balsa.Config) { c.ID = 9 },
 		"member 1 is not reachable": func(c *balsa.Config) {
 			c.Members = []balsa.Member{{ID: 1, Address: ":7001"}}
 		},
 		"the directory is not empty":           func(c *balsa.Config) { c.Dir = filepath.Dir(c.Dir) },
-		"is the data directory of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, adding("1")) },
+		"is the data directory of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, sumState("1")) },
 	} {
 		c := unstarted(t, 1)
 		config := c.config(0)
-		balsa.RestoreFolder(balsa.Config{Dir: filepath.Join(c.dir, "other"), ID: 1, Members: c.members}, adding("1"))
+		balsa.RestoreFolder(balsa.Config{Dir: filepath.Join(c.dir, "other"), ID: 1, Members: c.members}, sumState("1"))
 		change(&config)
-		var told error
+		var writeErr error
 		err := balsa.RestoreFolder(config, balsa.State{Write: func(w io.Writer) error {
-			_, told = w.Write([]byte("1"))
-			return told
+			_, writeErr = w.Write([]byte("1"))
+			return writeErr
 		}})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
-		if told == nil || !errors.Is(err, told) {
-			t.Errorf("%s: the state is told %v", want, told)
+		if writeErr == nil || !errors.Is(err, writeErr) {
+			t.Errorf("%s: State.Write got %v", want, writeErr)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func TestLostWrite(t *testing.T) {
 			stop(c)
 			c.stop(1)
 			c.configs[1].FS = old
-			for range 6 { // until its WAL is longer than member 0 has seen it, and its term higher
+			for range 6 { // until its WAL is longer than member 0 last saw it, and its term higher
 				c.stop(1, 2)
 				c.start(1, 2)
 				c.members[1].add(t, 0, 1)
@@ -213,7 +213,7 @@ func TestLostWriteInRepeatedTerm(t *testing.T) {
 			}
 			c.start(0)
 			time.Sleep(time.Second)
-			c.members[2].Propose(shortly(t), 20)
+			c.members[2].Propose(shortCtx(t), 20)
 			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrReplaced, "Keep the data directory")
 		})
 	}
@@ -224,5 +224,5 @@ func (c *revertible) elect(i int) {
 	c.stop(i, 1)
 	c.start(1)
 	c.start(i)
-	orFatal(c.members[i].Read(shortly(c.t), balsa.Linearizable))(c.t)
+	orFatal(c.members[i].Read(shortCtx(c.t), balsa.Linearizable))(c.t)
 }

@@ -16,43 +16,43 @@ import (
 
 var rollsFlag = flag.Int("rolls", 3, "how many leaders TestRollingRestart restarts")
 
-// roll is a number of callers that write without a pause, on any member. When a member rejects a write, they try
-// another one.
-type roll struct {
+// writers is a set of callers that write continuously, on any member. When a member rejects a write, they try another
+// one.
+type writers struct {
 	t     *testing.T
-	seats []*seat
+	slots []*slot
 	next  atomic.Uint64
 	ended atomic.Bool
 
-	mu      sync.Mutex
-	writes  []write
-	refused int
-	unknown int
+	mu       sync.Mutex
+	writes   []write
+	rejected int
+	unknown  int
 }
 
 // write is an acknowledged write.
 type write struct {
-	command      uint64
-	began, ended time.Time
+	command    uint64
+	start, end time.Time
 }
 
-func (r *roll) write(worker int) {
-	began := time.Now()
+func (r *writers) write(worker int) {
+	start := time.Now()
 	for try := worker; ; try++ {
-		n, _ := r.seats[try%len(r.seats)].get()
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		n, _ := r.slots[try%len(r.slots)].get()
+		ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 		command := r.next.Add(1)
 		_, err := n.Propose(ctx, command)
 		cancel()
 		r.mu.Lock()
 		switch {
 		case err == nil:
-			r.writes = append(r.writes, write{command, began, time.Now()})
+			r.writes = append(r.writes, write{command, start, time.Now()})
 		case errors.Is(err, balsa.ErrNotCommitted) && errors.Is(err, balsa.ErrClosed):
-			r.refused++ // the member closes; another one will take the write
+			r.rejected++ // the member is closing; retry on another one
 		default:
 			r.unknown++
-			r.t.Logf("a write on member %d ends with: %v", try%len(r.seats), err)
+			r.t.Logf("a write on member %d ends with: %v", try%len(r.slots), err)
 		}
 		r.mu.Unlock()
 		if err == nil || r.t.Failed() {
@@ -61,26 +61,25 @@ func (r *roll) write(worker int) {
 	}
 }
 
-// stall looks at the writes of a window. It returns the longest time without an acknowledged write, and the
-// longest time that one write took which ended in the window.
-func (r *roll) stall(from, to time.Time) (gap, longest time.Duration) {
+// stall returns, for a time window, the longest gap without an acknowledged write, and the highest latency of a write
+// that completed in it.
+func (r *writers) stall(from, to time.Time) (gap, longest time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := from
 	for _, w := range r.writes {
-		if w.ended.Before(from) || w.ended.After(to) {
+		if w.end.Before(from) || w.end.After(to) {
 			continue
 		}
-		gap, last = max(gap, w.ended.Sub(last)), w.ended
-		longest = max(longest, w.ended.Sub(w.began))
+		gap, last = max(gap, w.end.Sub(last)), w.end
+		longest = max(longest, w.end.Sub(w.start))
 	}
 	return max(gap, to.Sub(last)), longest
 }
 
-// TestRollingRestart: while callers write everywhere, one leader after the other closes and starts again. No write
-// fails or ends in doubt, and another member leads before each leader has closed, unless the host stalls
-// so long that there are elections. The test logs how long writes stall, and does not check it: the host
-// may be busy.
+// TestRollingRestart: one leader after another closes and restarts, under write load on all members. No write fails or
+// has an unknown outcome, and leadership is transferred before each Close returns, unless the host stalls long enough
+// to cause elections. The test logs how long writes stall, but does not check it, because the host may be busy.
 func TestRollingRestart(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 3)
@@ -88,7 +87,7 @@ func TestRollingRestart(t *testing.T) {
 		c.stop(i)
 	}
 	c.dir = t.TempDir()
-	r := &roll{t: t}
+	r := &writers{t: t}
 	open := func(i int) (*balsa.Node[uint64, int], *journal) {
 		config := c.config(i)
 		config.HeartbeatInterval, config.ElectionTimeout = 0, 0 // the defaults
@@ -101,7 +100,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	for i := range c.nodes {
 		n, machine := open(i)
-		r.seats = append(r.seats, &seat{node: n, machine: machine})
+		r.slots = append(r.slots, &slot{node: n, machine: machine})
 	}
 	var callers sync.WaitGroup
 	for w := range 24 {
@@ -118,31 +117,31 @@ func TestRollingRestart(t *testing.T) {
 	for range *rollsFlag {
 		time.Sleep(time.Second)
 		leader := -1
-		for until := time.Now().Add(patience); leader < 0 && time.Now().Before(until); time.Sleep(time.Millisecond) {
-			leader = slices.IndexFunc(r.seats, func(s *seat) bool { return s.node.Status().Role == "leader" })
+		for until := time.Now().Add(waitMax); leader < 0 && time.Now().Before(until); time.Sleep(time.Millisecond) {
+			leader = slices.IndexFunc(r.slots, func(s *slot) bool { return s.node.Status().Role == "leader" })
 		}
 		if leader < 0 {
-			t.Error("nobody leads")
+			t.Error("no leader")
 			break
 		}
 		stalled := watch.sum()
-		began := time.Now()
-		gap, _ := r.stall(began.Add(-window), began)
+		start := time.Now()
+		gap, _ := r.stall(start.Add(-window), start)
 		idle = append(idle, gap)
-		s := r.seats[leader]
+		s := r.slots[leader]
 		if err := s.node.Close(); err != nil {
 			t.Error(err)
 		}
-		closing = append(closing, time.Since(began))
-		if !slices.ContainsFunc(r.seats, func(o *seat) bool { return o != s && o.node.Status().Role == "leader" }) {
+		closing = append(closing, time.Since(start))
+		if !slices.ContainsFunc(r.slots, func(o *slot) bool { return o != s && o.node.Status().Role == "leader" }) {
 			if stalled = watch.sum() - stalled; stalled < stalledMax {
-				t.Errorf("member %d has closed and nobody leads: it did not hand over", leader)
+				t.Errorf("member %d closed without transferring leadership", leader)
 			} else {
-				t.Logf("member %d has closed and nobody leads; the machine stood still for %v", leader, stalled)
+				t.Logf("member %d closed and there is no leader; the host stalled for %v", leader, stalled)
 			}
 		}
-		time.Sleep(time.Until(began.Add(window)))
-		gap, wait := r.stall(began, began.Add(window))
+		time.Sleep(time.Until(start.Add(window)))
+		gap, wait := r.stall(start, start.Add(window))
 		gaps, waits = append(gaps, gap), append(waits, wait)
 		n, machine := open(leader)
 		s.mu.Lock()
@@ -151,7 +150,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	r.ended.Store(true)
 	callers.Wait()
-	for _, s := range r.seats {
+	for _, s := range r.slots {
 		if err := s.node.Close(); err != nil {
 			t.Error(err)
 		}
@@ -164,7 +163,8 @@ func TestRollingRestart(t *testing.T) {
 	}
 	t.Logf("%d writes, %d given again, %d restarts; longest time without an acknowledgement, median %v, worst %v "+
 		"(before each: %v, %v); longest write %v, %v; Close %v, %v",
-		len(r.writes), r.refused, len(gaps), gaps[len(gaps)/2], gaps[len(gaps)-1], idle[len(idle)/2], idle[len(idle)-1],
+		len(r.writes), r.rejected, len(gaps), gaps[len(gaps)/2], gaps[len(gaps)-1],
+		idle[len(idle)/2], idle[len(idle)-1],
 		waits[len(waits)/2], waits[len(waits)-1], closing[len(closing)/2], closing[len(closing)-1])
 	if r.unknown > 0 && watch.sum() < stalledMax {
 		t.Errorf("%d writes ended in doubt", r.unknown)

@@ -15,10 +15,10 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// session registers a session at member i.
+// session registers a session on member i.
 func (c *cluster) session(i int) *balsa.Session[int, int] {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	s, err := c.nodes[i].NewSession(ctx)
 	if err != nil {
@@ -47,7 +47,7 @@ func ticketOf(t *testing.T, ticket *balsa.Ticket[int, int], err error) *balsa.Ti
 // expectResult proposes a ticket, with enough time for a result.
 func (c *cluster) expectResult(ticket *balsa.Ticket[int, int], want int) balsa.Result[int] {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
 	r, err := ticket.Propose(ctx)
 	if err != nil || r.Value != want {
@@ -56,8 +56,8 @@ func (c *cluster) expectResult(ticket *balsa.Ticket[int, int], want int) balsa.R
 	return r
 }
 
-// TestSessionGoesOnElsewhere: a client did not hear the outcome of a command. It is proposed again at another
-// member, and by another process.
+// TestSessionGoesOnElsewhere: a client did not receive a command's outcome. The command is retried on another member,
+// and by another process.
 func TestSessionGoesOnElsewhere(t *testing.T) { simulated(t, 3, testSessionGoesOnElsewhere) }
 
 func testSessionGoesOnElsewhere(t *testing.T, c *cluster) {
@@ -70,7 +70,7 @@ func testSessionGoesOnElsewhere(t *testing.T, c *cluster) {
 
 	open, err := s.Ticket(6)
 	ticketOf(t, open, err)
-	state := s.State() // what a client writes down before it proposes
+	state := s.State() // what a client persists before it proposes
 	if state.Next != 3 || state.Wanted != 2 {
 		t.Fatalf("the state is %+v", state)
 	}
@@ -114,16 +114,15 @@ func (c *cluster) loseMajority(s *balsa.Session[int, int]) (
 	return leader, ticket, ctx, failed
 }
 
-// TestTicketIsTriedAgain: a context ends while there is no majority. The ticket does not know what has become of
-// the command, and finds out later.
+// TestTicketIsTriedAgain: a context expires while there is no quorum. The outcome is unknown, and a later retry of the
+// ticket determines it.
 func TestTicketIsTriedAgain(t *testing.T) { simulated(t, 3, testTicketIsTriedAgain) }
 
 func testTicketIsTriedAgain(t *testing.T, c *cluster) {
 	s := c.session(0)
 	leader, ticket, ctx, err := c.loseMajority(s)
 	for tries := 1; errors.Is(err, balsa.ErrNotCommitted) && tries < 20; tries++ {
-		// The host stalled: the member was not the leader any more when it was given the command, or the
-		// time was over before.
+		// The test stalled: the member lost leadership before it received the command, or the context expired first.
 		ticket.Release()
 		c.start((leader + 1) % 3)
 		c.start((leader + 2) % 3)
@@ -150,7 +149,7 @@ func TestSessionsCountOnce(t *testing.T) { simulated(t, 3, testSessionsCountOnce
 
 func testSessionsCountOnce(t *testing.T, c *cluster) {
 	const clients, commands = 6, 30
-	var mu sync.Mutex // of c.nodes
+	var mu sync.Mutex // guards c.nodes
 	node := func(i int) *balsa.Node[int, int] {
 		mu.Lock()
 		defer mu.Unlock()
@@ -202,8 +201,8 @@ func testSessionsCountOnce(t *testing.T, c *cluster) {
 	}
 }
 
-// TestSessionEnds: commands after the end of a session are certainly rejected, unless an earlier try of them is in
-// doubt.
+// TestSessionEnds: commands of an ended session fail with ErrNotCommitted, unless an earlier attempt has an unknown
+// outcome.
 func TestSessionEnds(t *testing.T) {
 	c := newCluster(t, 1)
 	s := c.session(0)
@@ -235,7 +234,7 @@ func TestSessionEnds(t *testing.T) {
 	}
 }
 
-// TestSessionWindow: a limited number of commands can be open, and no more.
+// TestSessionWindow: the number of open commands in a session is limited.
 func TestSessionWindow(t *testing.T) {
 	c := newCluster(t, 1)
 	s := c.session(0)
@@ -279,12 +278,12 @@ func TestSessionWindow(t *testing.T) {
 	}
 }
 
-// echo gives each command the reply that the command names.
-type echo[R any] struct{ answer func(string) (R, bool) }
+// echo replies to each command with the result of a function.
+type echo[R any] struct{ reply func(string) (R, bool) }
 
 func (m *echo[R]) Apply(batch iter.Seq[balsa.Entry[string, R]]) error {
 	for e := range batch {
-		if r, ok := m.answer(e.Command); ok {
+		if r, ok := m.reply(e.Command); ok {
 			e.Reply(r)
 		}
 	}
@@ -296,29 +295,29 @@ func (m *echo[R]) Snapshot() (func(io.Writer) error, error) {
 }
 func (m *echo[R]) Restore(io.Reader) error { return nil }
 
-// TestAnswersOfAllTypes: a reply that is given a second time is the same one, whatever its type.
+// TestAnswersOfAllTypes: a retry returns the same reply as the first attempt, whatever its type.
 func TestAnswersOfAllTypes(t *testing.T) {
 	type pair struct {
 		Key   string
 		Value *int
 	}
 	seven := 7
-	checkAnswer(t, func(c string) ([]byte, bool) { return []byte(c), c != "" }, "[97]")
-	checkAnswer(t, func(c string) (string, bool) { return "", true }, "")
-	checkAnswer(t, func(c string) (int, bool) { return 9, false }, "0")
-	checkAnswer(t, func(c string) (*int, bool) { return nil, true }, "<nil>")
-	checkAnswer(t, func(c string) (pair, bool) { return pair{Key: c}, true }, "{a <nil>}")
-	checkAnswer(t, func(c string) (error, bool) { return nil, false }, "<nil>")
-	checkAnswer(t, func(c string) (pair, bool) { return pair{c, &seven}, true }, "")
-	checkAnswer(t, func(c string) (func(), bool) { return func() {}, true }, "lost")
+	checkReply(t, func(c string) ([]byte, bool) { return []byte(c), c != "" }, "[97]")
+	checkReply(t, func(c string) (string, bool) { return "", true }, "")
+	checkReply(t, func(c string) (int, bool) { return 9, false }, "0")
+	checkReply(t, func(c string) (*int, bool) { return nil, true }, "<nil>")
+	checkReply(t, func(c string) (pair, bool) { return pair{Key: c}, true }, "{a <nil>}")
+	checkReply(t, func(c string) (error, bool) { return nil, false }, "<nil>")
+	checkReply(t, func(c string) (pair, bool) { return pair{c, &seven}, true }, "")
+	checkReply(t, func(c string) (func(), bool) { return func() {}, true }, "lost")
 }
 
-func checkAnswer[R any](t *testing.T, answer func(string) (R, bool), want string) {
+func checkReply[R any](t *testing.T, reply func(string) (R, bool), want string) {
 	t.Helper()
 	n, err := balsa.Open(t.Context(), balsa.Config{
 		Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}},
 		Logger: slog.New(slog.DiscardHandler),
-	}, &echo[R]{answer})
+	}, &echo[R]{reply})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -350,6 +349,6 @@ func checkAnswer[R any](t *testing.T, answer func(string) (R, bool), want string
 			t.Errorf("%T: %+v, %v", r.Value, r, err)
 		}
 	case err != nil || got != want && !(want == "" && strings.HasPrefix(got, "{a 0x")):
-		t.Errorf("%T: answered again with %v, %v; want %s", r.Value, got, err, want)
+		t.Errorf("%T: the retry returned %v, %v; want %s", r.Value, got, err, want)
 	}
 }

@@ -13,24 +13,24 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// soleDiary is a diary that wants no copy of itself beside the log.
-type soleDiary struct {
-	*diary
+// soleJournal is a fileJournal that is a SoleKeeper: it needs no full snapshots.
+type soleJournal struct {
+	*fileJournal
 }
 
-func (d soleDiary) KeepsAlone() (stateBytes int64, yes bool) { return 0, true }
+func (d soleJournal) KeepsAlone() (stateBytes int64, yes bool) { return 0, true }
 
-// soleDiaries is a cluster of three members with such diaries, in real files.
-type soleDiaries struct {
+// soleCluster is a three-member cluster of soleJournals, on real files.
+type soleCluster struct {
 	*cluster
-	diaries []*diary
+	diaries []*fileJournal
 	nodes   []*balsa.Node[uint64, int]
 	next    uint64
 }
 
-func newSoleDiaries(t *testing.T) *soleDiaries {
-	c := &soleDiaries{
-		cluster: newCluster(t, 3), diaries: make([]*diary, 3), nodes: make([]*balsa.Node[uint64, int], 3),
+func newSoleCluster(t *testing.T) *soleCluster {
+	c := &soleCluster{
+		cluster: newCluster(t, 3), diaries: make([]*fileJournal, 3), nodes: make([]*balsa.Node[uint64, int], 3),
 	}
 	for i := range c.nodes {
 		c.cluster.stop(i)
@@ -49,23 +49,23 @@ func newSoleDiaries(t *testing.T) *soleDiaries {
 	return c
 }
 
-func (c *soleDiaries) file(i int) string { return filepath.Join(c.dir, "diary"+string(rune('0'+i))) }
+func (c *soleCluster) file(i int) string { return filepath.Join(c.dir, "diary"+string(rune('0'+i))) }
 
-func (c *soleDiaries) open(i int, join uint64) (err error) {
+func (c *soleCluster) open(i int, join uint64) (err error) {
 	config := c.config(i)
 	config.SnapshotLogBytes, config.LogTailBytes = 2000, 500
 	if join != 0 {
 		config.Members, config.Join, config.Listen = nil, join, c.members[i].Address
 	}
-	c.diaries[i] = openDiary(c.t, c.file(i))
-	n, err := balsa.Open(c.t.Context(), config, soleDiary{c.diaries[i]})
+	c.diaries[i] = openJournal(c.t, c.file(i))
+	n, err := balsa.Open(c.t.Context(), config, soleJournal{c.diaries[i]})
 	if err == nil {
 		c.nodes[i] = n
 	}
 	return err
 }
 
-func (c *soleDiaries) close(i int) {
+func (c *soleCluster) close(i int) {
 	if c.nodes[i] != nil {
 		if err := c.nodes[i].Close(); err != nil {
 			c.t.Error(err)
@@ -74,23 +74,23 @@ func (c *soleDiaries) close(i int) {
 	}
 }
 
-// write proposes so many commands at a member.
-func (c *soleDiaries) write(i, n int) {
+// write proposes n commands on member i.
+func (c *soleCluster) write(i, n int) {
 	c.t.Helper()
 	for range n {
 		r, err := c.nodes[i].Propose(c.t.Context(), c.next)
 		c.next++
 		if err != nil || r.Value != int(c.next) {
-			c.t.Fatalf("command %d is answered with %d, %v", c.next-1, r.Value, err)
+			c.t.Fatalf("command %d returned %d, %v", c.next-1, r.Value, err)
 		}
 	}
 }
 
 // expectAll waits until a member has applied everything.
-func (c *soleDiaries) expectAll(i int) {
+func (c *soleCluster) expectAll(i int) {
 	c.t.Helper()
-	for until := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		commands := c.diaries[i].now().Commands
+	for until := time.Now().Add(waitMax); ; time.Sleep(time.Millisecond) {
+		commands := c.diaries[i].snapshot().Commands
 		if len(commands) == int(c.next) && slices.IsSorted(commands) {
 			return
 		}
@@ -100,21 +100,21 @@ func (c *soleDiaries) expectAll(i int) {
 	}
 }
 
-// await waits until something holds.
-func (c *soleDiaries) await(what string, holds func() bool) {
+// await waits until holds returns true.
+func (c *soleCluster) await(what string, holds func() bool) {
 	c.t.Helper()
-	for until := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for until := time.Now().Add(waitMax); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
 			c.t.Fatalf("in vain: %s", what)
 		}
 	}
 }
 
-// TestSoleKeeper: the log is compacted without whole snapshots. A member that has lost its disk is replaced, and sent
-// the state. So is one whose state machine alone has lost its state.
+// TestSoleKeeper: the log is compacted without full snapshots. A member that has lost its disk is replaced, and
+// receives the state. So does one that has lost only its state machine's files.
 func TestSoleKeeper(t *testing.T) {
 	long.Test(t)
-	c := newSoleDiaries(t)
+	c := newSoleCluster(t)
 	c.write(0, 300)
 	for i := range c.nodes {
 		c.await("the log is compacted", func() bool { return c.nodes[i].Status().FirstIndex > 100 })
@@ -167,7 +167,8 @@ func TestSoleKeeper(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperAlone: a state machine that has lost its state does not start with a hole if nobody else has it.
+// TestSoleKeeperAlone: a single member whose state machine has lost its state fails to start, instead of skipping
+// entries.
 func TestSoleKeeperAlone(t *testing.T) {
 	dir := t.TempDir()
 	config := balsa.Config{
@@ -175,7 +176,7 @@ func TestSoleKeeperAlone(t *testing.T) {
 		SnapshotLogBytes: 2000, LogTailBytes: 500,
 	}
 	open := func() (*balsa.Node[uint64, int], error) {
-		return balsa.Open(t.Context(), config, soleDiary{openDiary(t, filepath.Join(dir, "diary"))})
+		return balsa.Open(t.Context(), config, soleJournal{openJournal(t, filepath.Join(dir, "diary"))})
 	}
 	n, err := open()
 	if err != nil {
@@ -203,33 +204,33 @@ func TestSoleKeeperAlone(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperFolder: what reads a data directory says that the state is not in it, and goes on from a copy of the
-// state machine's files.
+// TestSoleKeeperFolder: ReadFolder and LoadFolder report that the state is not in the data directory, and LoadFolder
+// continues from a copy of the state machine's files.
 func TestSoleKeeperFolder(t *testing.T) {
 	t.Parallel()
-	c := newSoleDiaries(t)
+	c := newSoleCluster(t)
 	c.write(0, 200)
 	c.expectAll(1)
 	c.close(1)
 	f := c.folder(1)
 	if !f.StateElsewhere || f.SnapshotIndex < 100 {
-		t.Errorf("the folder says %+v", f)
+		t.Errorf("ReadFolder returned %+v", f)
 	}
 	config := c.config(1)
 	if _, err := balsa.LoadFolder(config, &journal{}); !errors.Is(err, balsa.ErrStateElsewhere) {
 		t.Errorf("into a machine that keeps nothing: %v", err)
 	}
-	if _, err := balsa.LoadFolder(config, soleDiary{&diary{}}); !errors.Is(err, balsa.ErrStateElsewhere) {
+	if _, err := balsa.LoadFolder(config, soleJournal{&fileJournal{}}); !errors.Is(err, balsa.ErrStateElsewhere) {
 		t.Errorf("into an empty machine: %v", err)
 	}
-	d := openDiary(t, c.file(1))
-	if d.now().index() == 0 {
+	d := openJournal(t, c.file(1))
+	if d.snapshot().index() == 0 {
 		t.Fatal("the machine was never synced")
 	}
-	if _, err := balsa.LoadFolder(config, soleDiary{d}); err != nil {
+	if _, err := balsa.LoadFolder(config, soleJournal{d}); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(d.now().Commands); n != 200 || d.restores > 0 {
-		t.Errorf("it has executed %d commands, after %d restores", n, d.restores)
+	if n := len(d.snapshot().Commands); n != 200 || d.restores > 0 {
+		t.Errorf("it has applied %d commands, after %d restores", n, d.restores)
 	}
 }

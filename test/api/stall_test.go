@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// nap is how long a watch sleeps. If a nap lasts longer than awake, the host has stalled.
-const nap, awake = 2 * time.Millisecond, 10 * time.Millisecond
+// The stall detector sleeps for stallPoll. If that takes longer than stallMin, the host has stalled.
+const stallPoll, stallMin = 2 * time.Millisecond, 10 * time.Millisecond
 
-// stalls measures for how long this machine had no time for the process. Other programs may have had it, or the
-// machine was paused. Tests subtract this time from what they measure.
+// stalls measures how long the process was not scheduled, because the host was busy or paused. Tests subtract this time
+// from their measurements.
 type stalls struct {
 	mu    sync.Mutex
-	total time.Duration // until the last look
+	total time.Duration // up to the last poll
 	last  time.Time
 }
 
@@ -25,7 +25,7 @@ func watchStalls(t *testing.T) *stalls {
 			select {
 			case <-stop:
 				return
-			case <-time.After(nap):
+			case <-time.After(stallPoll):
 			}
 			s.mu.Lock()
 			s.total += s.since()
@@ -36,11 +36,11 @@ func watchStalls(t *testing.T) *stalls {
 	return s
 }
 
-// since returns the time lost since the last look.
-func (s *stalls) since() time.Duration { return max(0, time.Since(s.last)-awake) }
+// since returns the stall time since the last poll.
+func (s *stalls) since() time.Duration { return max(0, time.Since(s.last)-stallMin) }
 
-// sum returns the time lost since the watch started. It includes what was lost since the last look, because the
-// caller may go on before the watch does.
+// sum returns the total stall time. It includes the time since the last poll, because the caller may resume before the
+// polling goroutine does.
 func (s *stalls) sum() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

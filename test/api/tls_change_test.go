@@ -13,10 +13,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/papers"
 )
 
-// underLoad is a cluster whose callers write without a pause while its members are changed.
+// underLoad is a cluster under continuous write load while its members are reconfigured.
 type underLoad struct {
 	*cluster
-	roll    *roll
+	roll    *writers
 	callers sync.WaitGroup
 }
 
@@ -27,13 +27,13 @@ func newUnderLoad(t *testing.T, tls func(member int) *balsa.TLS) *underLoad {
 		c.stop(i)
 	}
 	c.dir = t.TempDir()
-	u := &underLoad{cluster: c, roll: &roll{t: t}}
+	u := &underLoad{cluster: c, roll: &writers{t: t}}
 	for i := range c.nodes {
-		u.roll.seats = append(u.roll.seats, &seat{})
+		u.roll.slots = append(u.roll.slots, &slot{})
 		u.open(i, tls(i))
 	}
 	t.Cleanup(func() {
-		for _, s := range u.roll.seats {
+		for _, s := range u.roll.slots {
 			s.node.Close()
 		}
 	})
@@ -57,7 +57,7 @@ func (u *underLoad) open(i int, tls *balsa.TLS) {
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	s := u.roll.seats[i]
+	s := u.roll.slots[i]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.node, s.machine = n, machine
@@ -65,26 +65,26 @@ func (u *underLoad) open(i int, tls *balsa.TLS) {
 
 func (u *underLoad) close(i int) {
 	u.t.Helper()
-	if err := u.roll.seats[i].node.Close(); err != nil {
+	if err := u.roll.slots[i].node.Close(); err != nil {
 		u.t.Fatal(err)
 	}
 }
 
 func (u *underLoad) await(what string, done func() bool) {
 	u.t.Helper()
-	for until := time.Now().Add(patience); !done(); time.Sleep(time.Millisecond) {
+	for until := time.Now().Add(waitMax); !done(); time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
 			u.t.Fatalf("did not happen: %s", what)
 		}
 	}
 }
 
-// awaitAll waits until the members that run are connected to each other, and up to date.
+// awaitAll waits until the running members are connected to each other, and up to date.
 func (u *underLoad) awaitAll(running ...int) {
 	u.t.Helper()
 	for _, i := range running {
-		n := u.roll.seats[i].node
-		ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+		n := u.roll.slots[i].node
+		ctx, cancel := context.WithTimeout(u.t.Context(), waitMax)
 		_, err := n.Read(ctx, balsa.Linearizable)
 		cancel()
 		if err != nil {
@@ -102,8 +102,8 @@ func (u *underLoad) awaitAll(running ...int) {
 	}
 }
 
-// end ends the writes, and checks that every member has each acknowledged one, once.
-func (u *underLoad) end() {
+// finish stops the writes, and checks that every member has applied each acknowledged one exactly once.
+func (u *underLoad) finish() {
 	u.t.Helper()
 	u.roll.ended.Store(true)
 	u.callers.Wait()
@@ -111,7 +111,7 @@ func (u *underLoad) end() {
 		u.t.Errorf("%d writes were acknowledged, %d ended in doubt", len(u.roll.writes), u.roll.unknown)
 	}
 	u.awaitAll(0, 1, 2)
-	for i, s := range u.roll.seats {
+	for i, s := range u.roll.slots {
 		times := map[uint64]int{}
 		s.machine.mu.Lock()
 		for _, command := range s.machine.commands {
@@ -124,10 +124,11 @@ func (u *underLoad) end() {
 			}
 		}
 	}
-	u.t.Logf("%d writes, %d given again", len(u.roll.writes), u.roll.refused)
+	u.t.Logf("%d writes, %d retried", len(u.roll.writes), u.roll.rejected)
 }
 
-// TestClusterChangesToTLSAndBack takes a cluster from clear to both, to TLS only, and back, member by member.
+// TestClusterChangesToTLSAndBack migrates a cluster from plaintext to permissive mode, to TLS only, and back, member by
+// member.
 func TestClusterChangesToTLSAndBack(t *testing.T) {
 	long.Test(t)
 	ca := papers.NewCA(t)
@@ -141,17 +142,17 @@ func TestClusterChangesToTLSAndBack(t *testing.T) {
 		tls    *balsa.TLS
 		unsafe bool
 	}{{"both", &both, true}, {"TLS only", tls, false}, {"both again", &both, true}, {"clear", nil, false}} {
-		for i := range u.roll.seats {
+		for i := range u.roll.slots {
 			u.close(i)
 			u.open(i, step.tls)
 			u.awaitAll(0, 1, 2)
-			if s := u.roll.seats[i].node.Status(); (s.Unsafe != "") != step.unsafe {
+			if s := u.roll.slots[i].node.Status(); (s.Unsafe != "") != step.unsafe {
 				t.Errorf("%s: the status says %q", step.name, s.Unsafe)
 			}
 		}
-		for i, s := range u.roll.seats {
+		for i, s := range u.roll.slots {
 			for _, c := range s.node.Connections() {
-				// A member that has no time for a handshake is spoken with in the clear, as long as that is allowed.
+				// If a handshake times out, the connection falls back to plaintext while that is allowed.
 				if c.TLS != (step.tls != nil) && watch.sum() < time.Second/2 {
 					t.Errorf("%s: member %d has %+v, and says %q", step.name, i, c, s.node.Status().Unsafe)
 				}
@@ -159,11 +160,11 @@ func TestClusterChangesToTLSAndBack(t *testing.T) {
 		}
 		t.Logf("%s: %d writes so far", step.name, u.roll.next.Load())
 	}
-	u.end()
+	u.finish()
 }
 
-// TestMemberThatMissedTheChange: a member that was down while the others changed to TLS cannot speak with them, and
-// harms nobody. Once it has TLS, it goes on.
+// TestMemberThatMissedTheChange: a member that was down while the others migrated to TLS cannot connect to them, and
+// does not disrupt them. Once it has TLS, it catches up.
 func TestMemberThatMissedTheChange(t *testing.T) {
 	long.Test(t)
 	tls := withTLS(papers.New(t, papers.NewCA(t)))
@@ -179,29 +180,29 @@ func TestMemberThatMissedTheChange(t *testing.T) {
 		u.awaitAll(0, 1)
 	}
 	u.open(2, nil)
-	missing := u.roll.seats[2].node
-	u.await("the others refuse it", func() bool { return u.roll.seats[0].node.Status().Refused > 0 })
+	missing := u.roll.slots[2].node
+	u.await("the others reject it", func() bool { return u.roll.slots[0].node.Status().Refused > 0 })
 	if s := missing.Status(); s.Leader != 0 {
 		t.Errorf("it knows of leader %d", s.Leader)
 	}
 	u.awaitAll(0, 1)
 	u.close(2)
 	u.open(2, tls)
-	u.end()
+	u.finish()
 }
 
-// change changes all members, one after the other.
+// change restarts all members with the TLS settings, one after the other.
 func (u *underLoad) change(tls *balsa.TLS) {
 	u.t.Helper()
-	for i := range u.roll.seats {
+	for i := range u.roll.slots {
 		u.close(i)
 		u.open(i, tls)
 		u.awaitAll(0, 1, 2)
 	}
 }
 
-// TestNewCAWhileMembersRun takes a cluster from one CA to another without a restart. All the while members open new
-// connections to each other, and none fails.
+// TestNewCAWhileMembersRun rotates a cluster's CA without a restart. Members keep opening new connections to each
+// other, and none fails.
 func TestNewCAWhileMembersRun(t *testing.T) {
 	long.Test(t)
 	old, next := papers.NewCA(t), papers.NewCA(t)
@@ -211,7 +212,7 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	}
 	u := newUnderLoad(t, func(i int) *balsa.TLS { return withTLS(files[i]) })
 	u.awaitAll(0, 1, 2)
-	for _, s := range u.roll.seats {
+	for _, s := range u.roll.slots {
 		go accept(s.node.Listener())
 	}
 	dialled := 0
@@ -228,7 +229,7 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 			if from == to {
 				continue
 			}
-			conn, err := u.roll.seats[from].node.Dial(t.Context(), balsa.NodeID(to+1))
+			conn, err := u.roll.slots[from].node.Dial(t.Context(), balsa.NodeID(to+1))
 			if err != nil {
 				t.Errorf("member %d cannot connect to member %d: %v", from, to, err)
 				return
@@ -236,7 +237,7 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 			conn.Close()
 		}
 	})
-	const taken = 1500 * time.Millisecond // by then all use files that have changed
+	const reloadDelay = 1500 * time.Millisecond // by then all members have reloaded changed files
 	for _, change := range []func(papers.Papers){
 		func(p papers.Papers) { p.Trust(old, next) },
 		func(p papers.Papers) { p.Issue(next) },
@@ -244,9 +245,9 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	} {
 		for _, p := range files {
 			change(p)
-			time.Sleep(taken / 3)
+			time.Sleep(reloadDelay / 3)
 		}
-		time.Sleep(taken)
+		time.Sleep(reloadDelay)
 	}
 	close(stop)
 	dialling.Wait()
@@ -254,9 +255,9 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	late := papers.New(t, old)
 	late.Trust(old, next)
 	if place, err := (balsa.Config{TLS: withTLS(late)}).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
-		t.Errorf("a certificate of the old CA is still taken: %+v", place)
+		t.Errorf("a certificate of the old CA is still accepted: %+v", place)
 	}
-	u.end()
+	u.finish()
 }
 
 func accept(l net.Listener) {

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/papers"
 )
 
-// withTLS returns what a member needs to speak TLS with those that have papers of the same CA.
+// withTLS returns a member's TLS settings for the test certificates p.
 func withTLS(p papers.Papers) *balsa.TLS {
 	return &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name)}
 }
@@ -23,7 +23,7 @@ func TestMembersSpeakTLS(t *testing.T) {
 	for i := range c.nodes {
 		sum += i + 1
 		if got := c.add(i, i+1); got != sum {
-			t.Errorf("member %d answers %d, want %d", i, got, sum)
+			t.Errorf("member %d returned %d, want %d", i, got, sum)
 		}
 	}
 	for i := range c.nodes {
@@ -43,22 +43,23 @@ func TestMembersSpeakTLS(t *testing.T) {
 	peer := c.members[0].Address
 	place, err := (balsa.Config{TLS: withTLS(papers.New(t, ca))}).FindPlace(t.Context(), peer, c.members[1].Address)
 	if err != nil || place.Member != 2 {
-		t.Errorf("a server with a certificate is told %+v, %v", place, err)
+		t.Errorf("a server with a certificate got %+v, %v", place, err)
 	}
 	if place, err := (balsa.Config{}).FindPlace(t.Context(), peer, ""); err == nil {
-		t.Errorf("a server without TLS is told %+v", place)
+		t.Errorf("a server without TLS got %+v", place)
 	} else {
 		t.Log(err)
 	}
 	otherCA := balsa.Config{TLS: withTLS(papers.New(t, papers.NewCA(t)))}
 	if place, err := otherCA.FindPlace(t.Context(), peer, ""); err == nil {
-		t.Errorf("a server of another cluster is told %+v", place)
+		t.Errorf("a server of another cluster got %+v", place)
 	} else {
 		t.Log(err)
 	}
 }
 
-// TestUnverifiedMembers: members that take every certificate speak with each other, and say what that means.
+// TestUnverifiedMembers: members that skip certificate verification connect to each other, and report it in
+// Status.Unsafe.
 func TestUnverifiedMembers(t *testing.T) {
 	t.Parallel()
 	files, err := certs.Load(certs.Config{

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// TestTracer: members report each step of a write, so its whole path is known, from the proposal to the reply.
+// TestTracer: members report each step of a write, from the proposal to the reply.
 func TestTracer(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.nodes {
@@ -42,7 +42,7 @@ func TestTracer(t *testing.T) {
 		t.Skip("the leader has changed")
 	}
 	for i := range c.nodes {
-		c.stop(i) // the member that was not waited for has taken all its steps, too
+		c.stop(i) // so that the member outside the quorum has reported all its steps too
 	}
 	var hops []trace.Hop
 	for _, r := range recorders {

@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// process is a member in a process of its own: internal/released/member.
+// process is a member in its own process: internal/released/member.
 type process struct {
 	t     *testing.T
 	args  []string
@@ -40,7 +40,7 @@ func (p *process) start(program string) {
 	p.lines = bufio.NewScanner(out)
 }
 
-// stop lets the member close its node.
+// stop makes the member close its node.
 func (p *process) stop() {
 	p.t.Helper()
 	p.stdin.Close()
@@ -61,9 +61,9 @@ func (p *process) ask(format string, args ...any) (numbers [3]int) {
 	return numbers
 }
 
-// TestUpgradedLibrary: the members of a program were built with a release. One by one they are replaced by
-// members that are built with today's code, and two of them go back for a while. Each is away until the others
-// have compacted the log that it has. So members of both versions send it a snapshot.
+// TestUpgradedLibrary: the members start on a release, and are upgraded one by one to the current code. Two of them are
+// rolled back for a while. Each stays down until the others have compacted past its log, so members of both versions
+// send it a snapshot.
 func TestUpgradedLibrary(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestUpgradedLibrary(t *testing.T) {
 	}
 }
 
-func upgradeLibrary(t *testing.T, old, today string) {
+func upgradeLibrary(t *testing.T, old, current string) {
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	var members []*process
 	for i := range addresses {
@@ -91,7 +91,7 @@ func upgradeLibrary(t *testing.T, old, today string) {
 	for step, change := range []struct {
 		member int
 		to     string
-	}{{0, today}, {1, today}, {0, old}, {2, today}, {1, old}, {0, today}, {1, today}} {
+	}{{0, current}, {1, current}, {0, old}, {2, current}, {1, old}, {0, current}, {1, current}} {
 		p, other := members[change.member], members[(change.member+1)%3]
 		last := p.ask("read")[2]
 		p.stop()
@@ -109,7 +109,7 @@ func upgradeLibrary(t *testing.T, old, today string) {
 				step, change.member+1, got[0], got[1], sum, last)
 		}
 		if again := p.ask("again %d %d %d", added, opened[1], opened[2])[0]; again != opened[0] {
-			t.Errorf("step %d: a command of a session is answered with %d, first it was %d", step, again, opened[0])
+			t.Errorf("step %d: the retry of a session command returned %d, want %d", step, again, opened[0])
 		}
 	}
 	for _, p := range members {

@@ -19,18 +19,18 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// tab is the state machine of an application of which there are two versions. It counts what guests owe.
+// tab is the state machine of an application that has two versions. It tracks what guests owe.
 type tab[C any] struct {
-	mu      sync.Mutex
-	owes    map[string]int
-	execute func(owes map[string]int, command C)
+	mu    sync.Mutex
+	owes  map[string]int
+	apply func(owes map[string]int, command C)
 }
 
 func (t *tab[C]) Apply(batch iter.Seq[balsa.Entry[C, int]]) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for e := range batch {
-		t.execute(t.owes, e.Command)
+		t.apply(t.owes, e.Command)
 		e.Reply(len(t.owes))
 	}
 	return nil
@@ -54,8 +54,7 @@ func (t *tab[C]) all() map[string]int {
 	return maps.Clone(t.owes)
 }
 
-// order is a command as the old program has it. newOrder is the new program's: Tip matters, and the old program would
-// leave it out without a word.
+// order is the old version's command, and newOrder the new version's. The old version would silently ignore Tip.
 type (
 	order struct {
 		Guest string
@@ -69,7 +68,7 @@ type (
 )
 
 func newTab() *tab[order] {
-	return &tab[order]{owes: map[string]int{}, execute: func(owes map[string]int, c order) { owes[c.Guest] += c.Price }}
+	return &tab[order]{owes: map[string]int{}, apply: func(owes map[string]int, c order) { owes[c.Guest] += c.Price }}
 }
 
 // newerTab is the new version's state machine.
@@ -84,13 +83,13 @@ func (*newerTab) VersionOf(c newOrder) int {
 }
 
 func newNewerTab() *newerTab {
-	return &newerTab{tab[newOrder]{owes: map[string]int{}, execute: func(owes map[string]int, c newOrder) {
+	return &newerTab{tab[newOrder]{owes: map[string]int{}, apply: func(owes map[string]int, c newOrder) {
 		owes[c.Guest] += c.Price + c.Tip
 	}}}
 }
 
-// waitress is a member of either program.
-type waitress struct {
+// tabMember is a member that runs either version.
+type tabMember struct {
 	serve func(ctx context.Context, guest string, price, tip int) error
 	owes  func(ctx context.Context) (map[string]int, error)
 	done  <-chan struct{}
@@ -98,15 +97,15 @@ type waitress struct {
 	close func() error
 }
 
-func hire[C any](t *testing.T, c balsa.Config, m balsa.StateMachine[C, int], all func() map[string]int,
+func openTab[C any](t *testing.T, c balsa.Config, m balsa.StateMachine[C, int], all func() map[string]int,
 	command func(guest string, price, tip int) C,
-) (*waitress, error) {
+) (*tabMember, error) {
 	n, err := balsa.Open(t.Context(), c, m)
 	if err != nil {
 		return nil, err
 	}
 	t.Cleanup(func() { n.Close() })
-	return &waitress{
+	return &tabMember{
 		serve: func(ctx context.Context, guest string, price, tip int) error {
 			_, err := n.Propose(ctx, command(guest, price, tip))
 			return err
@@ -119,22 +118,22 @@ func hire[C any](t *testing.T, c balsa.Config, m balsa.StateMachine[C, int], all
 	}, nil
 }
 
-func hireOld(t *testing.T, c balsa.Config) (*waitress, error) {
+func openOld(t *testing.T, c balsa.Config) (*tabMember, error) {
 	m := newTab()
-	return hire(t, c, m, m.all, func(guest string, price, _ int) order { return order{guest, price} })
+	return openTab(t, c, m, m.all, func(guest string, price, _ int) order { return order{guest, price} })
 }
 
-func hireNew(t *testing.T, c balsa.Config) (*waitress, error) {
+func openNew(t *testing.T, c balsa.Config) (*tabMember, error) {
 	m := newNewerTab()
-	return hire(t, c, m, m.all, func(guest string, price, tip int) newOrder { return newOrder{guest, price, tip} })
+	return openTab(t, c, m, m.all, func(guest string, price, tip int) newOrder { return newOrder{guest, price, tip} })
 }
 
-// TestRollingChange: the members of a program are replaced one by one by those of a newer program, whose commands have
-// one more field, while callers write. The field is rejected until all members know it. After that a member of the old
-// program does not come back, and says why. All members agree all the time.
+// TestRollingChange: members are upgraded one by one under write load, to a version whose commands have one more field.
+// Commands with that field are rejected until all members support it. After that the old version fails to start, and
+// reports why. All members stay consistent throughout.
 func TestRollingChange(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	dir, members := t.TempDir(), []balsa.Member(nil)
 	for id := range balsa.NodeID(3) {
@@ -147,8 +146,8 @@ func TestRollingChange(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler),
 		}
 	}
-	var all [3]atomic.Pointer[waitress]
-	begin := func(i int, open func(*testing.T, balsa.Config) (*waitress, error)) {
+	var all [3]atomic.Pointer[tabMember]
+	start := func(i int, open func(*testing.T, balsa.Config) (*tabMember, error)) {
 		w, err := open(t, config(i))
 		if err != nil {
 			t.Fatal(err)
@@ -156,7 +155,7 @@ func TestRollingChange(t *testing.T) {
 		all[i].Store(w)
 	}
 	for i := range all {
-		begin(i, hireOld)
+		start(i, openOld)
 	}
 
 	var served atomic.Int64
@@ -174,7 +173,7 @@ func TestRollingChange(t *testing.T) {
 				switch {
 				case err == nil:
 					served.Add(1)
-				case !errors.Is(err, balsa.ErrNotCommitted): // its member closes, and another one takes the order
+				case !errors.Is(err, balsa.ErrNotCommitted): // its member is closing; retry on another one
 					t.Errorf("an order ends in doubt: %v", err)
 				}
 			}
@@ -185,7 +184,7 @@ func TestRollingChange(t *testing.T) {
 		if err := all[i].Load().close(); err != nil {
 			t.Error(err)
 		}
-		begin(i, hireNew)
+		start(i, openNew)
 		for before := served.Load(); served.Load() < before+50 && ctx.Err() == nil; {
 			time.Sleep(time.Millisecond)
 		}
@@ -202,14 +201,14 @@ func TestRollingChange(t *testing.T) {
 		}
 	}
 
-	// One member goes back to the old program.
+	// One member is rolled back to the old version.
 	if err := all[1].Load().close(); err != nil {
 		t.Error(err)
 	}
 	if err := tip(0); err != nil {
 		t.Errorf("the version is in use, and a member is down: %v", err)
 	}
-	old, err := hireOld(t, config(1))
+	old, err := openOld(t, config(1))
 	if err == nil {
 		select {
 		case <-old.done:
@@ -222,7 +221,7 @@ func TestRollingChange(t *testing.T) {
 	if !strings.Contains(err.Error(), "version 2, and this binary supports version 1") {
 		t.Errorf("the old program stops with: %v", err)
 	}
-	begin(1, hireNew)
+	start(1, openNew)
 	close(over)
 	callers.Wait()
 	for i := range all {
@@ -244,10 +243,10 @@ func (m newestTab) VersionOf(c newOrder) int {
 	return m.newerTab.VersionOf(c)
 }
 
-// TestRefusalIsOfOneVersion: that one version was just rejected says nothing about a lower one.
+// TestRefusalIsOfOneVersion: the cached rejection of one version does not apply to a lower one.
 func TestRefusalIsOfOneVersion(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	members := []balsa.Member{{ID: 1, Address: loopback.Address(t)}, {ID: 2, Address: loopback.Address(t)}}
 	var nodes []*balsa.Node[newOrder, int]

@@ -25,7 +25,7 @@ import (
 
 func unbound(c *balsa.Config) { c.Members, c.Listen = nil, servers(c.ID)[0].Address }
 
-func (g *grown) startWith(id balsa.NodeID, changes ...func(*balsa.Config)) member {
+func (g *soloCluster) startWith(id balsa.NodeID, changes ...func(*balsa.Config)) member {
 	g.t.Helper()
 	c, machine := g.config(id, false), &adder{}
 	for _, change := range changes {
@@ -34,7 +34,7 @@ func (g *grown) startWith(id balsa.NodeID, changes ...func(*balsa.Config)) membe
 	return member{started(balsa.Open(simulatedMinute(g.t), c, machine))(g.t), machine}
 }
 
-func (g *grown) expectUnbound(m member) {
+func (g *soloCluster) expectUnbound(m member) {
 	g.t.Helper()
 	s := m.Status()
 	if names, _ := g.disks[s.ID].List("data"); s.Cluster != 0 || !slices.Equal(names, []string{"lock"}) {
@@ -44,7 +44,7 @@ func (g *grown) expectUnbound(m member) {
 
 // TestWaitingServer: it joins a restored cluster by a snapshot, continues its archive, and resumes after a crash.
 func TestWaitingServer(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		var backup bytes.Buffer
 		first := g.start(1)
 		first.add(t, 5, 5)
@@ -65,7 +65,7 @@ func TestWaitingServer(t *testing.T) {
 		a, b := first.Status(), second.Status()
 		if a.Cluster != b.Cluster || b.Archive.Index != b.LastIndex || b.Archive.Error != "" ||
 			a.Archive.History != b.Archive.History {
-			t.Fatalf("the founder has %+v, the added server %+v", a, b)
+			t.Fatalf("the initial member has %+v, the added server %+v", a, b)
 		}
 		g.disks[2] = g.disks[2].Crash(memfs.CrashConfig{})
 		second.Abort()
@@ -78,7 +78,7 @@ func TestWaitingServer(t *testing.T) {
 
 // TestWaitingCalls: no call hangs or binds the directory, which can then bootstrap a cluster.
 func TestWaitingCalls(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		var log bytes.Buffer
 		m := g.startWith(1, unbound, func(c *balsa.Config) {
 			c.Logger, c.ScrubInterval, c.AutoReplace = slog.New(slog.NewTextHandler(&log, nil)), time.Second, true
@@ -109,7 +109,7 @@ func TestWaitingCalls(t *testing.T) {
 
 // TestWaitingStaysUnbound: a query, another waiting server, a wrong ID and a wrong certificate do not bind it.
 func TestWaitingStaysUnbound(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		var revoked atomic.Bool
 		secure := withTLS(papers.New(t, papers.NewCA(t)))
 		secure.VerifyMember = func(id balsa.NodeID, _ *x509.Certificate) error {
@@ -148,7 +148,7 @@ func TestWaitingStaysUnbound(t *testing.T) {
 
 // TestWaitingTwoClusters: the second cluster dials while the first one's ID is being written, and is rejected.
 func TestWaitingTwoClusters(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, other := g.start(1), g.startWith(3, func(c *balsa.Config) { c.Members = servers(3) })
 		first.add(t, 5, 5)
 		other.add(t, 100, 100)
@@ -172,7 +172,7 @@ func TestWaitingTwoClusters(t *testing.T) {
 // TestWaitingCrash: the disk fails at each operation of the join, and the server restarts with the same Config.
 func TestWaitingCrash(t *testing.T) {
 	for n, fired := 2, true; fired && !t.Failed(); n++ {
-		withGrown(t, func(t *testing.T, g *grown) {
+		withSolo(t, func(t *testing.T, g *soloCluster) {
 			first, second := g.start(1), g.startWith(2, unbound)
 			first.add(t, 5, 5)
 			fault := &memfs.Fault{N: n / 2, Err: syscall.EIO, Final: true}
@@ -215,7 +215,7 @@ func TestWaitingAfterDiskLoss(t *testing.T) {
 
 // TestWaitingHost: no group starts until the host is added.
 func TestWaitingHost(t *testing.T) {
-	withGrown(t, func(t *testing.T, g *grown) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
 		c, group := g.config(2, false), balsa.GroupConfig{ID: 7, Members: servers(2)}
 		unbound(&c)
 		second := started(balsa.OpenHost(t.Context(), c))(t)
