@@ -289,7 +289,7 @@ func (cmd *Command) proposeLateDuplicate() {
 		op.Done = func(op *Operation) {
 			if op.Err != nil && strings.Contains(op.Err.Error(), "too far back") {
 				w.Fail("Session", "%v is number %d of session %d and has completed,"+
-					"changing the voters requires joint consensus", op, cmd.serial, cmd.Session, op.Err)
+					" but a late duplicate is rejected as too far ahead: %v", op, cmd.serial, cmd.Session, op.Err)
 			}
 		}
 		w.Reach(record.LateCopy)
