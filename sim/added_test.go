@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestShrinkAdded: of the faults that are added those stay that are needed.
+// TestShrinkAdded: shrinking keeps only the added faults that the failure needs.
 func TestShrinkAdded(t *testing.T) {
 	long.Test(t)
 	o := Options{Seed: 18, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
@@ -19,7 +19,7 @@ func TestShrinkAdded(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s *shrink.Shrunk
-	for limit := 8 * time.Second; ; limit *= 4 { // a computer that is slow, or looks for races, needs longer
+	for limit := 8 * time.Second; ; limit *= 4 { // a slow host, or the race detector, needs longer
 		if s, err = shrink.Search(o, limit, nil, runPlanted, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestShrinkAdded(t *testing.T) {
 			break
 		}
 		if limit > time.Minute {
-			t.Fatalf("of %v there remains %v: %s", s.Before, s.After, s.Options.Flags("-"))
+			t.Fatalf("shrank %v only to %v: %s", s.Before, s.After, s.Options.Flags("-"))
 		}
 	}
 	if _, _, again := runPlanted(s.Options, plan.Attempt{}); again == nil || again.Error() != s.Violation.Error() {

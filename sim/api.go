@@ -34,7 +34,7 @@ type Decisions = plan.Decisions
 //	a7, a7-9          faults that wait for a rare moment
 //	c2, c2.5, c2.5-8  all turns of client 2, or some
 //	m1/2.append.7-9   what happens to these messages of n1 to n2
-//	calls             calls that no client makes by itself: around elections, deaths and cuts
+//	calls             extra calls around elections, crashes and partitions
 //	bursts, values    simplifications: see SimpleNames; simple is all of them
 func ParseDecisions(text string) (Decisions, error) { return plan.ParseDecisions(text) }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// stage is a cluster of three that only says what a test has it say.
+// stage is a fake cluster of three, whose members do only what a test scripts.
 type stage struct{ *cluster.World }
 
 func newStage() stage {
@@ -42,7 +42,7 @@ func (s stage) sends(from, to raft.NodeID, m raft.Message) {
 	check.Sent(s.Member(from), to, m)
 }
 
-// elects has a candidate win with the vote of another member; before is what its log holds.
+// elects makes a candidate win with the vote of another member; before is the candidate's log.
 func (s stage) elects(id raft.NodeID, term raft.Term, voter raft.NodeID, before ...raft.Entry) {
 	s.saves(id, term, id, before...)
 	s.sends(id, voter, raft.RequestVote{Term: term, CandidateID: id})
@@ -51,7 +51,7 @@ func (s stage) elects(id raft.NodeID, term raft.Term, voter raft.NodeID, before 
 	check.Event(s.Member(id), raft.Event{Kind: raft.EventLeader, Term: term, Node: id})
 }
 
-// appends has the leader of a term send entries that follow prev, which is of the same term or nothing.
+// appends makes the leader of a term send the entries after prev, which is of the same term or 0.
 func (s stage) appends(from, to raft.NodeID, term raft.Term, prev raft.Index, es ...raft.Entry) {
 	m := raft.AppendEntries{Term: term, LeaderID: from, PrevLogIndex: prev, Entries: es}
 	if prev > 0 {
@@ -68,12 +68,12 @@ func (s stage) commits(id raft.NodeID, term raft.Term, to raft.Index) {
 	check.CheckerOf(s).Says(s.Member(id), raft.Status{ID: id, Role: raft.Leader, Term: term, CommitIndex: to})
 }
 
-func (s stage) executes(id raft.NodeID, i, previous raft.Index, t raft.Term, state, value uint64) {
+func (s stage) applies(id raft.NodeID, i, previous raft.Index, t raft.Term, state, value uint64) {
 	r := &cluster.Register{M: s.Member(id), Applied: i, State: state}
 	check.Applied(r, previous, &host.Entry{Index: i, Term: t}, value)
 }
 
-// replicates has n1, elected with n2's vote, commit an entry of term 1.
+// replicates makes n1, elected with n2's vote, commit an entry of term 1.
 func (s stage) replicates() {
 	s.elects(1, 1, 2)
 	s.saves(1, 1, 1, entry(1, 1, "x"))
@@ -81,25 +81,25 @@ func (s stage) replicates() {
 	s.saves(2, 1, 1, entry(1, 1, "x"))
 	s.acknowledges(2, 1, 1, 1)
 	s.commits(1, 1, 1)
-	s.executes(1, 1, 0, 1, 7, 100)
+	s.applies(1, 1, 0, 1, 7, 100)
 }
 
-// leads has n1 say so for some ticks, and send a heartbeat to n2 in each, if it beats.
-func (s stage) leads(ticks int, is raft.Status, beats bool) {
-	is.ID, is.Role, is.Peers = 1, raft.Leader, []raft.PeerStatus{{ID: 2}}
+// leads makes n1 report itself as leader for some ticks. If beats is set, it sends n2 a heartbeat in each.
+func (s stage) leads(ticks int, status raft.Status, beats bool) {
+	status.ID, status.Role, status.Peers = 1, raft.Leader, []raft.PeerStatus{{ID: 2}}
 	for range ticks {
 		m := s.Member(1)
 		m.Ticks++
 		if beats {
 			fault.Beat(m, 2, raft.AppendEntries{})
 		}
-		fault.FollowStall(m, is)
+		fault.FollowStall(m, status)
 	}
 }
 
-// takes has n1, which leads term 1, start saving commands of those sizes, one after the other. Its quota is 150 bytes,
-// to which each entry adds some of its own.
-func (s stage) takes(sizes ...int) {
+// accepts makes n1, the leader of term 1, start saving commands of these sizes in order. Its quota is 150 bytes, and
+// each entry has some overhead.
+func (s stage) accepts(sizes ...int) {
 	s.Knobs.Raft.UncommittedBytesMax = 150
 	m := s.Member(1)
 	if check.CheckerOf(s).Leaders[1].Member == 0 {
@@ -120,8 +120,8 @@ func (s stage) takes(sizes ...int) {
 	check.CheckerOf(s).Saved(s.Member(2), batch)
 }
 
-// answers has a member serve a read that was just asked, as of entry i. n1 has applied entry 1, the others nothing.
-func (s stage) answers(id raft.NodeID, a check.Ask, i raft.Index) {
+// serves makes a member serve a new read as of entry i. n1 has applied entry 1, the others nothing.
+func (s stage) serves(id raft.NodeID, a check.Ask, i raft.Index) {
 	m := s.Member(id)
 	if m.Machine = cluster.NewRegister(m); id == 1 {
 		m.Machine.Applied = 1
@@ -131,11 +131,11 @@ func (s stage) answers(id raft.NodeID, a check.Ask, i raft.Index) {
 	}, a, i)
 }
 
-// TestChecker plants one fault at a time in what correct members say.
+// TestChecker injects one bug at a time into the behavior of correct members.
 func TestChecker(t *testing.T) {
 	tests := []struct {
 		name string
-		want string // the property that does not hold
+		want string // the violated property
 		do   func(s stage)
 	}{
 		{"all is well", "", func(s stage) { s.replicates() }},
@@ -149,7 +149,7 @@ func TestChecker(t *testing.T) {
 			s.saves(1, 1, 1)
 			check.Event(s.Member(1), raft.Event{Kind: raft.EventLeader, Term: 1, Node: 1})
 		}},
-		{"a vote of one that lost its folder", "Vote of a Member", func(s stage) {
+		{"a vote by a member that lost its directory", "Vote of a Member", func(s stage) {
 			first := raft.NewConfiguration(1, 2, 3)
 			first.Members[1].Incarnation = 201
 			s.saves(2, 1, 1, raft.Entry{
@@ -158,12 +158,12 @@ func TestChecker(t *testing.T) {
 			s.Member(2).Commit, s.Member(2).Identity.Incarnation = 1, 202
 			s.sends(2, 1, raft.RequestVoteReply{Term: 1, VoteGranted: true})
 		}},
-		{"a vote of one that is to join", "Vote of a Member", func(s stage) {
+		{"a vote by a server that has yet to join", "Vote of a Member", func(s stage) {
 			s.Member(2).Joins = true
 			s.saves(2, 1, 1)
 			s.sends(2, 1, raft.RequestVoteReply{Term: 1, VoteGranted: true})
 		}},
-		{"a candidacy of one that was removed", "Vote of a Member", func(s stage) {
+		{"a campaign by a removed member", "Vote of a Member", func(s stage) {
 			s.saves(2, 1, 2, raft.Entry{
 				Index: 1, Term: 1, Type: raft.EntryConfiguration,
 				Data: raft.AppendConfiguration(nil, raft.NewConfiguration(1, 3)),
@@ -171,7 +171,7 @@ func TestChecker(t *testing.T) {
 			s.Member(2).Commit = 1
 			s.sends(2, 1, raft.RequestVote{Term: 1, CandidateID: 2})
 		}},
-		{"a candidacy of one whose removal is not committed", "", func(s stage) {
+		{"a campaign by a member whose removal is not committed", "", func(s stage) {
 			s.saves(2, 1, 2, raft.Entry{
 				Index: 1, Term: 1, Type: raft.EntryConfiguration,
 				Data: raft.AppendConfiguration(nil, raft.NewConfiguration(1, 3)),
@@ -186,7 +186,7 @@ func TestChecker(t *testing.T) {
 				Index: 2, Term: 1, Type: raft.EntryConfiguration, Data: raft.AppendConfiguration(nil, joint),
 			})
 		}},
-		{"data folders before the first commit of a term", "", func(s stage) {
+		{"data directories before the first commit of a term", "", func(s stage) {
 			s.elects(1, 1, 2)
 			pinned := raft.NewConfiguration(1, 2, 3)
 			pinned.Members[0].Incarnation = 101
@@ -241,47 +241,47 @@ func TestChecker(t *testing.T) {
 			s.elects(1, 2, 2, entry(1, 1, "x"))
 			s.commits(1, 2, 1)
 		}},
-		{"a commitIndex that falls", "Commit Monotone", func(s stage) {
+		{"a commitIndex that decreases", "Commit Monotone", func(s stage) {
 			s.replicates()
 			s.commits(1, 1, 0)
 		}},
-		{"a leader that lacks what is committed", "Leader Completeness", func(s stage) {
+		{"a leader that is missing committed entries", "Leader Completeness", func(s stage) {
 			s.replicates()
 			s.elects(3, 2, 2)
 		}},
-		{"another entry executed", "State Machine Safety", func(s stage) {
+		{"a different entry applied", "State Machine Safety", func(s stage) {
 			s.replicates()
 			s.saves(3, 2, 0, entry(1, 2, "y"))
-			s.executes(3, 1, 0, 2, 8, 101)
+			s.applies(3, 1, 0, 2, 8, 101)
 		}},
 		{"another state", "State Machine Safety", func(s stage) {
 			s.replicates()
-			s.executes(2, 1, 0, 1, 8, 100)
+			s.applies(2, 1, 0, 1, 8, 100)
 		}},
-		{"executed before it is committed", "State Machine Safety", func(s stage) {
+		{"applied before it is committed", "State Machine Safety", func(s stage) {
 			s.saves(1, 1, 1, entry(1, 1, "x"))
-			s.executes(1, 1, 0, 1, 7, 100)
+			s.applies(1, 1, 0, 1, 7, 100)
 		}},
-		{"executed before it is durable", "Durable First", func(s stage) {
+		{"applied before it is durable", "Durable First", func(s stage) {
 			s.replicates()
-			s.executes(3, 1, 0, 1, 7, 100)
+			s.applies(3, 1, 0, 1, 7, 100)
 		}},
-		{"executed twice by one process", "Applied Once", func(s stage) {
+		{"applied twice by one process", "Applied Once", func(s stage) {
 			s.replicates()
-			s.executes(1, 1, 1, 1, 7, 100)
+			s.applies(1, 1, 1, 1, 7, 100)
 		}},
-		{"one command at two places", "Exactly Once", func(s stage) {
+		{"one command at two indexes", "Exactly Once", func(s stage) {
 			s.replicates()
 			s.saves(1, 1, 1, entry(2, 1, "x"))
 			s.saves(2, 1, 1, entry(2, 1, "x"))
 			s.commits(1, 1, 2)
-			s.executes(1, 2, 1, 1, 9, 100)
+			s.applies(1, 2, 1, 1, 9, 100)
 		}},
-		{"refused and executed", "Outcome", func(s stage) {
+		{"rejected, then applied", "Outcome", func(s stage) {
 			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeRefused}})
 			s.replicates()
 		}},
-		{"executed and refused", "Outcome", func(s stage) {
+		{"applied, then rejected", "Outcome", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeRefused}})
 		}},
@@ -289,31 +289,31 @@ func TestChecker(t *testing.T) {
 			s.replicates()
 			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeApplied, Index: 2}})
 		}},
-		{"two answers to one command", "State Machine Safety", func(s stage) {
+		{"two responses to one command", "State Machine Safety", func(s stage) {
 			check.CheckerOf(s).Replied(100, []byte("a"))
 			check.CheckerOf(s).Replied(100, []byte("b"))
 		}},
-		{"another answer told", "Session", func(s stage) {
+		{"a different response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
 			check.CheckerOf(s).Answered(&record.Call{Operation: Operation{Value: 100, Index: 1}}, 1, []byte("b"), true)
 		}},
-		{"an answer told that was lost", "Session", func(s stage) {
+		{"an evicted response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
 			check.CheckerOf(s).Answered(&record.Call{Operation: Operation{Value: 100, Index: 1}}, 1, nil, false)
 		}},
-		{"an answer lost although there is room", "Session", func(s stage) {
+		{"a response evicted although there is space", "Session", func(s stage) {
 			s.Knobs.Sessions.AnswerBytesMax = 0
 			check.CheckerOf(s).TooMuch(0)
 		}},
-		{"executed when its session had expired", "Session", func(s stage) {
+		{"applied after its session had expired", "Session", func(s stage) {
 			c := &client.Command{Operation: Operation{Value: 100}, Session: 3}
 			check.CheckerOf(s).Opened(c.Value, c.Session)
 			check.CheckerOf(s).Expired(c.Session)
 			check.CheckerOf(s).Replied(100, nil)
 		}},
-		{"refused in its session, and executed", "Outcome", func(s stage) {
+		{"rejected in its session, then applied", "Outcome", func(s stage) {
 			check.CheckerOf(s).Refuse(100)
 			s.replicates()
 		}},
@@ -321,10 +321,10 @@ func TestChecker(t *testing.T) {
 			check.CheckerOf(s).SessionsAt(s.Member(1), 5, []byte("a"))
 			check.CheckerOf(s).SessionsAt(s.Member(2), 5, []byte("b"))
 		}},
-		{"a leader that goes on although its disk is stuck", "Liveness", func(s stage) {
+		{"a leader that stays although its disk is stuck", "Liveness", func(s stage) {
 			s.leads(4*s.Knobs.Raft.ElectionTicks, raft.Status{Term: 1, CommitIndex: 2, DurableIndex: 1}, true)
 		}},
-		{"a leader whose disk moves on", "", func(s stage) {
+		{"a leader whose disk makes progress", "", func(s stage) {
 			for i := raft.Index(1); i < 9; i++ {
 				s.leads(s.Knobs.Raft.ElectionTicks, raft.Status{Term: 1, CommitIndex: i + 1, DurableIndex: i}, true)
 			}
@@ -332,76 +332,76 @@ func TestChecker(t *testing.T) {
 		{"a leader that waits because all disks are stuck", "", func(s stage) {
 			s.leads(40*s.Knobs.Raft.ElectionTicks, raft.Status{Term: 1, CommitIndex: 2, DurableIndex: 2}, true)
 		}},
-		{"a leader that takes more than its quota", "Quota", func(s stage) { s.takes(70, 30) }},
-		{"a leader that takes what is large, and what is small, when nothing waits", "", func(s stage) {
-			s.takes(1000)
+		{"a leader that accepts more than its quota", "Quota", func(s stage) { s.accepts(70, 30) }},
+		{"a leader that accepts large and small commands when none is pending", "", func(s stage) {
+			s.accepts(1000)
 			s.commits(1, 1, 1)
-			s.takes(30, 30)
+			s.accepts(30, 30)
 		}},
 		{"a leader that is silent", "Liveness", func(s stage) {
 			s.leads(s.Knobs.HeartbeatTicks()+4, raft.Status{Term: 1}, false)
 		}},
 		{"a read of the past", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(1, check.Ask{Level: plan.Linearizable}, 0)
+			s.serves(1, check.Ask{Level: plan.Linearizable}, 0)
 		}},
 		{"a read of the future", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(1, check.Ask{Level: plan.Linearizable}, 2)
+			s.serves(1, check.Ask{Level: plan.Linearizable}, 2)
 		}},
 		{"a read under a lease that misses something", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(1, check.Ask{Level: plan.Lease}, 0)
+			s.serves(1, check.Ask{Level: plan.Lease}, 0)
 		}},
-		{"a read of what the machine has not executed", "Read Freshness", func(s stage) {
+		{"a read of an entry that is not applied", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(2, check.Ask{Level: plan.Linearizable}, 1)
+			s.serves(2, check.Ask{Level: plan.Linearizable}, 1)
 		}},
 		{"a read before the index that was asked for", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(1, check.Ask{Level: plan.AtLeast, Index: 2}, 1)
+			s.serves(1, check.Ask{Level: plan.AtLeast, Index: 2}, 1)
 		}},
 		{"a read that is as old as it may be", "", func(s stage) {
 			s.Now = time.Millisecond
 			s.replicates()
 			s.Now = time.Second
-			s.answers(2, check.Ask{Level: plan.AtMostOld, Age: 2 * time.Second}, 0)
+			s.serves(2, check.Ask{Level: plan.AtMostOld, Age: 2 * time.Second}, 0)
 		}},
 		{"a read that is too old", "Read Freshness", func(s stage) {
 			s.Now = time.Millisecond
 			s.replicates()
 			s.Now = time.Second
-			s.answers(1, check.Ask{Level: plan.AtMostOld, Age: time.Second / 2}, 0)
+			s.serves(1, check.Ask{Level: plan.AtMostOld, Age: time.Second / 2}, 0)
 		}},
 		{"a read that is too old by a clock that is slow", "Read Freshness", func(s stage) {
 			s.Now = time.Millisecond
 			s.replicates()
 			s.Now = time.Second
 			s.Member(2).Clocks[0].Rate = 600
-			s.answers(2, check.Ask{Level: plan.AtMostOld, Age: 590 * time.Millisecond}, 0)
+			s.serves(2, check.Ask{Level: plan.AtMostOld, Age: 590 * time.Millisecond}, 0)
 		}},
 		{"a read that is not too old by a clock that is slow", "", func(s stage) {
 			s.Now = time.Millisecond
 			s.replicates()
 			s.Now = time.Second
 			s.Member(2).Clocks[0].Rate = 600
-			s.answers(2, check.Ask{Level: plan.AtMostOld, Age: 610 * time.Millisecond}, 0)
+			s.serves(2, check.Ask{Level: plan.AtMostOld, Age: 610 * time.Millisecond}, 0)
 		}},
-		{"a read that is too old because the machine has slept", "Read Freshness", func(s stage) {
+		{"a read that is too old because the host was suspended", "Read Freshness", func(s stage) {
 			s.replicates()
 			s.Member(2).Suspend(time.Second)
 			s.Now = time.Second
-			s.answers(2, check.Ask{Level: plan.AtMostOld, Age: time.Second / 2}, 0)
+			s.serves(2, check.Ask{Level: plan.AtMostOld, Age: time.Second / 2}, 0)
 		}},
 		{"local reads that miss something", "", func(s stage) {
 			s.replicates()
-			s.answers(2, check.Ask{Level: plan.Local}, 0)
-			s.answers(1, check.Ask{Level: plan.Local}, 1)
+			s.serves(2, check.Ask{Level: plan.Local}, 0)
+			s.serves(1, check.Ask{Level: plan.Local}, 1)
 		}},
 		{"local reads that go back", "Read Freshness", func(s stage) {
 			s.replicates()
-			s.answers(1, check.Ask{Level: plan.Local}, 1)
-			s.answers(1, check.Ask{Level: plan.Local}, 0)
+			s.serves(1, check.Ask{Level: plan.Local}, 1)
+			s.serves(1, check.Ask{Level: plan.Local}, 0)
 		}},
 	}
 	for _, test := range tests {
@@ -410,7 +410,7 @@ func TestChecker(t *testing.T) {
 			test.do(s)
 			switch {
 			case s.Failure == nil && test.want != "":
-				t.Errorf("nothing was found, want %s", test.want)
+				t.Errorf("no violation, want %s", test.want)
 			case s.Failure != nil && s.Failure.Property != test.want:
 				t.Errorf("found %v, want %q", s.Failure, test.want)
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestClock: what a clock shows that goes at half its speed, is suspended, and then goes at twice its speed; and
-// when it showed that last.
+// TestClock: the readings of a clock that runs at half speed, is suspended, and then runs at double speed; and the last
+// time at which it had each reading.
 func TestClock(t *testing.T) {
 	w := whole.New(Options{Seed: 1}, plan.Attempt{}, nil)
 	m := w.Members[0]
@@ -41,8 +41,7 @@ func TestClock(t *testing.T) {
 	}
 }
 
-// TestClockJumps: a clock that jumps shows what it shows after the jump, and what it jumped over it showed last
-// when it did.
+// TestClockJumps: a clock keeps its offset after a jump, and the readings that it skipped map to the time of the jump.
 func TestClockJumps(t *testing.T) {
 	w := whole.New(Options{Seed: 1}, plan.Attempt{}, nil)
 	m := w.Members[0]
@@ -62,8 +61,8 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
-// TestLeaseFloor: a jump lowers what lease reads must reflect to what was committed before it, for as long as a
-// promise lasts.
+// TestLeaseFloor: for as long as a promise lasts after a clock jump, lease reads need only reflect what was committed
+// before the jump.
 func TestLeaseFloor(t *testing.T) {
 	w := whole.New(Options{Seed: 1}, plan.Attempt{}, nil)
 	const s = time.Second

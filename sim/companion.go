@@ -29,12 +29,12 @@ type Companion[C, R any] interface {
 // Cluster is a companion's view from outside the members, for its clients and checkers, in true simulated time.
 // Scheduled functions run one at a time, and at the same moments in every run of a seed.
 type Cluster[C, R any] struct {
-	trial     *trial[C, R]
-	rand      *rand.Rand
-	companion Companion[C, R]
-	processes map[raft.NodeID]*Process[C, R]
-	lacks     string // its last response
-	over      bool
+	trial      *trial[C, R]
+	rand       *rand.Rand
+	companion  Companion[C, R]
+	processes  map[raft.NodeID]*Process[C, R]
+	waitingFor string // the latest result of Lacks
+	over       bool
 }
 
 // Now is the time since the run started.
@@ -65,7 +65,7 @@ func (c *Cluster[C, R]) After(d time.Duration, f func()) {
 // Process returns a member's running process, or nil if it is down. IDs start at 1. To simulate a client's request,
 // pass the handler to the process's After.
 func (c *Cluster[C, R]) Process(id balsa.NodeID) *Process[C, R] {
-	if p := c.processes[id]; p != nil && p.lives() {
+	if p := c.processes[id]; p != nil && p.isRunning() {
 		return p
 	}
 	return nil
@@ -88,7 +88,7 @@ type Process[C, R any] struct {
 	cluster     *Cluster[C, R]
 	m           *cluster.Member
 	incarnation int
-	answer      func(question []byte, reply func(answer []byte))
+	handler     func(question []byte, reply func(answer []byte))
 }
 
 // ID is the member's ID.
@@ -109,20 +109,20 @@ func (p *Process[C, R]) Leader() (balsa.NodeID, balsa.Term) {
 	return s.Leader, s.Term
 }
 
-func (p *Process[C, R]) lives() bool {
-	runs := p.m.Up && p.m.Group != nil && p.m.Incarnation == p.incarnation
-	return runs && !p.cluster.over && p.cluster.trial.w.Failure == nil
+func (p *Process[C, R]) isRunning() bool {
+	up := p.m.Up && p.m.Group != nil && p.m.Incarnation == p.incarnation
+	return up && !p.cluster.over && p.cluster.trial.w.Failure == nil
 }
 
 // After calls f once at least the given duration has passed on the member's clock.
 func (p *Process[C, R]) After(d time.Duration, f func()) { p.at(p.m.Clock()+d, f) }
 
 func (p *Process[C, R]) at(due time.Duration, f func()) {
-	now, goesOn := p.m.W.Now, p.m.Clocks[len(p.m.Clocks)-1].At // later than now if the clock stands still
-	wait := max(0, goesOn-now, p.m.PausedUntil-now) + (due-p.m.Clock())*1000/time.Duration(p.m.Rate) + 1
+	now, resumesAt := p.m.W.Now, p.m.Clocks[len(p.m.Clocks)-1].At // later than now if the clock is stopped
+	wait := max(0, resumesAt-now, p.m.PausedUntil-now) + (due-p.m.Clock())*1000/time.Duration(p.m.Rate) + 1
 	p.cluster.After(wait, func() {
 		switch {
-		case !p.lives():
+		case !p.isRunning():
 		case p.m.Paused() || p.m.Clock() < due:
 			p.at(due, f)
 		default:
@@ -131,10 +131,10 @@ func (p *Process[C, R]) at(due time.Duration, f func()) {
 	})
 }
 
-// then returns a function that has the process go on with f.
-func (p *Process[C, R]) then(f func()) func() {
+// deferred returns a function that schedules f on the process, if it is still running.
+func (p *Process[C, R]) deferred(f func()) func() {
 	return func() {
-		if p.lives() {
+		if p.isRunning() {
 			p.After(0, f)
 		}
 	}
@@ -168,19 +168,19 @@ func (p *Process[C, R]) propose(o *host.Order, command C, then func(R, error)) {
 		op := client.ClientsOf(t.w).WriteInOrder(o, -1, p.m, t.w.Rand.IntN(t.w.Knobs.Keys),
 			func() []byte { return data })
 		op.Done = func(op *client.Operation) {
-			p.then(func() {
-				var answer R
-				if x := t.executed[op.Index]; op.Err == nil && x != nil {
-					answer = x.answer
+			p.deferred(func() {
+				var reply R
+				if x := t.applied[op.Index]; op.Err == nil && x != nil {
+					reply = x.reply
 				}
-				then(answer, op.Err)
+				then(reply, op.Err)
 			})()
 		}
 		client.ClientsOf(t.w).Begin(op)
 	})
 }
 
-var errNotRead = errors.New("the read has not been confirmed")
+var errNotRead = errors.New("the read was not confirmed")
 
 // Read is a Linearizable balsa.Node.Read with a timeout.
 func (p *Process[C, R]) Read(then func(error)) {
@@ -188,7 +188,7 @@ func (p *Process[C, R]) Read(then func(error)) {
 	w.With(p.cluster.rand, func() {
 		op := client.ClientsOf(w).Read(-1, p.m, w.Rand.IntN(w.Knobs.Keys), check.Ask{Level: plan.Linearizable})
 		op.Done = func(op *client.Operation) {
-			p.then(func() {
+			p.deferred(func() {
 				if op.Outcome != OutcomeApplied {
 					then(errNotRead)
 					return
@@ -201,27 +201,27 @@ func (p *Process[C, R]) Read(then func(error)) {
 }
 
 // Answer sets f as the handler of other members' requests to this process.
-func (p *Process[C, R]) Answer(f func(question []byte, reply func(answer []byte))) { p.answer = f }
+func (p *Process[C, R]) Answer(f func(question []byte, reply func(answer []byte))) { p.handler = f }
 
 // Ask sends a request to the companion on another member, over the members' network. If the request or the response is
 // lost, then is never called.
-func (p *Process[C, R]) Ask(to balsa.NodeID, question []byte, then func(answer []byte)) {
+func (p *Process[C, R]) Ask(to balsa.NodeID, request []byte, then func(answer []byte)) {
 	other := p.cluster.trial.w.Member(to)
-	p.cluster.talk(p.m, other, func() {
+	p.cluster.send(p.m, other, func() {
 		o := p.cluster.Process(to)
-		if o == nil || o.answer == nil {
+		if o == nil || o.handler == nil {
 			return
 		}
-		o.then(func() {
-			o.answer(question, func(answer []byte) {
-				p.cluster.talk(other, p.m, p.then(func() { then(answer) }))
+		o.deferred(func() {
+			o.handler(request, func(answer []byte) {
+				p.cluster.send(other, p.m, p.deferred(func() { then(answer) }))
 			})
 		})()
 	})
 }
 
-// talk has something arrive at another member, unless the link is cut when it is sent or when it arrives.
-func (c *Cluster[C, R]) talk(from, to *cluster.Member, arrives func()) {
+// send calls deliver after the link's latency, unless the link is cut at the time of sending or of delivery.
+func (c *Cluster[C, R]) send(from, to *cluster.Member, deliver func()) {
 	w := c.trial.w
 	l := w.Network.Link(from.ID, to.ID)
 	if l.Cut {
@@ -237,13 +237,13 @@ func (c *Cluster[C, R]) talk(from, to *cluster.Member, arrives func()) {
 	}
 	c.After(delay, func() {
 		if !l.Cut {
-			arrives()
+			deliver()
 		}
 	})
 }
 
-// beside starts what runs beside the state machines.
-func (t *trial[C, R]) beside() {
+// startCompanion creates the companion, if the Machine has one.
+func (t *trial[C, R]) startCompanion() {
 	t.cluster = nil
 	if t.Beside != nil {
 		t.cluster = &Cluster[C, R]{
@@ -262,23 +262,23 @@ func (t *trial[C, R]) Started(m *cluster.Member) {
 	}
 }
 
-// Calm implements cluster.Embedder. Companions' clients must end before the run waits for members that lag.
+// Calm implements cluster.Embedder. A companion's clients must finish before the run waits for lagging members.
 func (t *trial[C, R]) Calm() {
-	t.cluster.lacks = t.cluster.companion.Lacks()
+	t.cluster.waitingFor = t.cluster.companion.Lacks()
 	t.cluster.After(companionPoll, t.Calm)
 }
 
 // Settle implements cluster.Embedder.
 func (t *trial[C, R]) Settle() {
 	c := t.cluster
-	t.w.Run(t.w.Now+t.w.Patience(), func() bool { return c.lacks == "" })
-	if c.over = true; c.lacks != "" {
+	t.w.Run(t.w.Now+t.w.Patience(), func() bool { return c.waitingFor == "" })
+	if c.over = true; c.waitingFor != "" {
 		t.w.Fail("Liveness", "all faults have been healed for %v, and a companion still lacks %s",
-			t.w.Patience(), c.lacks)
+			t.w.Patience(), c.waitingFor)
 	}
 }
 
-// companionPoll is how often a companion is asked what it lacks.
+// companionPoll is the interval between calls of Companion.Lacks.
 const companionPoll = 100 * time.Millisecond
 
 // Accompanied implements cluster.Embedder.

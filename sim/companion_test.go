@@ -9,21 +9,21 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// crew is a companion of the ledgers. On each member it sets a value again and again, reads it, and asks another
-// member.
-type crew struct {
+// prober is a companion for the ledgers. On each member it repeatedly sets a value, reads it, and sends a request to
+// another member.
+type prober struct {
 	*Cluster[order, string]
 	calm              bool
-	applied           balsa.Index // what clients have seen of the log
+	applied           balsa.Index // the highest index that clients have seen
 	last              int
-	set, read, talked map[balsa.NodeID]int // by member, since all was mended
+	set, read, talked map[balsa.NodeID]int // by member, since all faults were healed
 	breaks            string               // the rule that it breaks; none by default
 }
 
-func crews(breaks string) Machine[order, string] {
+func probers(breaks string) Machine[order, string] {
 	m := ledgers(nil)
 	m.Beside = func(c *Cluster[order, string]) Companion[order, string] {
-		return &crew{
+		return &prober{
 			Cluster: c, breaks: breaks, set: map[balsa.NodeID]int{}, read: map[balsa.NodeID]int{},
 			talked: map[balsa.NodeID]int{},
 		}
@@ -32,20 +32,20 @@ func crews(breaks string) Machine[order, string] {
 }
 
 // Start implements Companion.
-func (c *crew) Start(p *Process[order, string]) {
+func (c *prober) Start(p *Process[order, string]) {
 	p.Answer(func(question []byte, reply func([]byte)) { reply(append(question, byte(p.ID()))) })
-	began, clock := p.Clock(), time.Duration(0)
+	start, clock := p.Clock(), time.Duration(0)
 	var work func()
 	work = func() {
 		if c.Process(p.ID()) != p {
-			c.Fail("n%d's process has died, and goes on", p.ID())
+			c.Fail("n%d's process has died, but its callback still runs", p.ID())
 		}
-		if p.Clock() < clock || p.Clock() < began {
+		if p.Clock() < clock || p.Clock() < start {
 			c.Fail("n%d's clock has gone back to %v", p.ID(), p.Clock())
 		}
 		clock = p.Clock()
 		if c.calm && c.breaks == "lacks" {
-			return // ten minutes are long
+			return // do not keep working for the whole ten-minute timeout
 		}
 		c.write(p)
 		c.ask(p)
@@ -54,23 +54,23 @@ func (c *crew) Start(p *Process[order, string]) {
 	work()
 }
 
-func (c *crew) write(p *Process[order, string]) {
+func (c *prober) write(p *Process[order, string]) {
 	index := func() balsa.Index { return p.Machine().(*planted).Index }
 	c.last++
 	mine := c.last
-	p.Propose(order{Op: "set", Key: "crew", Value: mine}, func(answer string, err error) {
+	p.Propose(order{Op: "set", Key: "crew", Value: mine}, func(reply string, err error) {
 		if err != nil {
 			return
 		}
-		if answer != fmt.Sprint(mine) {
-			c.Fail("n%d is answered %q, and has set %d", p.ID(), answer, mine)
+		if reply != fmt.Sprint(mine) {
+			c.Fail("n%d gets the reply %q, but has set %d", p.ID(), reply, mine)
 		}
 		c.count(c.set, p)
 		c.applied = max(c.applied, index())
 		before := c.applied
 		p.Read(func(err error) {
 			if err == nil && index() < before {
-				c.Fail("n%d reads the state after entry %d, and somebody was answered after entry %d before", p.ID(),
+				c.Fail("n%d reads the state after entry %d, but an earlier reply reflected entry %d", p.ID(),
 					index(), before)
 			}
 			if err == nil {
@@ -80,7 +80,7 @@ func (c *crew) write(p *Process[order, string]) {
 	})
 }
 
-func (c *crew) ask(p *Process[order, string]) {
+func (c *prober) ask(p *Process[order, string]) {
 	to := balsa.NodeID(1 + c.Rand().IntN(c.Members()))
 	p.Ask(to, []byte("who?"), func(answer []byte) {
 		if string(answer) != "who?"+string(rune(to)) {
@@ -90,7 +90,7 @@ func (c *crew) ask(p *Process[order, string]) {
 	})
 }
 
-func (c *crew) count(what map[balsa.NodeID]int, p *Process[order, string]) {
+func (c *prober) count(what map[balsa.NodeID]int, p *Process[order, string]) {
 	if c.calm {
 		what[p.ID()]++
 	}
@@ -100,7 +100,7 @@ func (c *crew) count(what map[balsa.NodeID]int, p *Process[order, string]) {
 }
 
 // Lacks implements Companion.
-func (c *crew) Lacks() string {
+func (c *prober) Lacks() string {
 	c.calm = true
 	for id := balsa.NodeID(1); int(id) <= c.Members(); id++ {
 		p := c.Process(id)
@@ -118,12 +118,12 @@ func (c *crew) Lacks() string {
 	return ""
 }
 
-// TestCompanion: what runs beside machines is served by its member, and lives no longer than the process.
-func TestCompanion(t *testing.T) { pass(t, crews(""), Options{}) }
+// TestCompanion: a companion is served by its member, and does not outlive the process.
+func TestCompanion(t *testing.T) { pass(t, probers(""), Options{}) }
 
-// TestCompanionPlanted: what it finds, and what it waits for in vain, is a failure.
+// TestCompanionPlanted: a violation that a companion reports fails the run, and so does a wait that never ends.
 func TestCompanionPlanted(t *testing.T) {
 	long.Test(t)
-	expect(t, crews("fails"), "Companion does not hold: it has had enough")
-	expect(t, crews("lacks"), "and a companion still lacks nothing that it could name")
+	expect(t, probers("fails"), "Companion does not hold: it has had enough")
+	expect(t, probers("lacks"), "and a companion still lacks nothing that it could name")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestFlags: what repeats a run can be read again.
+// TestFlags: the flags that reproduce a run can be parsed again.
 func TestFlags(t *testing.T) {
 	without, err := ParseDecisions("loss,c2,f3-4")
 	if err != nil {
@@ -39,7 +39,7 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestWithoutOne: what is left out leaves the rest as it was, as far as its consequences let it.
+// TestWithoutOne: omitting a decision changes nothing but its own consequences.
 func TestWithoutOne(t *testing.T) {
 	run := func(seed uint64, without string) (ds []Decision, r *Report) {
 		set, err := ParseDecisions(without)
@@ -57,7 +57,7 @@ func TestWithoutOne(t *testing.T) {
 	for seed := uint64(4); seed < 9; seed++ {
 		all, first := run(seed, "")
 		if _, again := run(seed, "f999"); again.Trace != first.Trace {
-			t.Errorf("seed %d: the run is another one without what is not there: %x, %x",
+			t.Errorf("seed %d: omitting a nonexistent decision changes the run: %x, %x",
 				seed, again.Trace, first.Trace)
 		}
 		numbers := make(map[Decision]bool)
@@ -69,7 +69,7 @@ func TestWithoutOne(t *testing.T) {
 		of += len(all)
 		for _, d := range fewer {
 			if d == left {
-				t.Errorf("%v happens, and was left out", d)
+				t.Errorf("%v happens, but was omitted", d)
 			}
 			if numbers[d] {
 				same++
@@ -77,16 +77,16 @@ func TestWithoutOne(t *testing.T) {
 		}
 	}
 	if same < of*8/10 {
-		t.Errorf("of %d decisions %d are left without one", of, same)
+		t.Errorf("of %d decisions, only %d remain after omitting one", of, same)
 	}
 	_, r := run(4, "power,kill,blackout,disk-error,read-error,full,rot,wipe,calls,usurp,stall,members")
 	if r.PowerCuts > 0 || r.DiskErrors > 0 || r.Wipes > 0 || r.Usurpations > 0 {
-		t.Errorf("faults happen that are left out: %+v", r.Counts)
+		t.Errorf("omitted faults happen: %+v", r.Counts)
 	}
 }
 
-// TestMessageFaultsHaveNames: if one loss of a message is left out, only its consequences change. So it is if all
-// losses but one are left out.
+// TestMessageFaultsHaveNames: omitting one message loss changes only its consequences. So does omitting all losses but
+// one.
 func TestMessageFaultsHaveNames(t *testing.T) {
 	run := func(o Options) (ds []Decision) {
 		o.Seed, o.Members, o.Faults, o.Duration, o.Workload = 3, 3, FaultLoss, 10*time.Second, "idle"

@@ -20,8 +20,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// logbook is a ledger that keeps its orders in a file, one after the other. The checksum of each goes on from the one
-// before. A restored logbook starts its file with all that it knows. A planted fault changes one of these things.
+// logbook is a ledger that appends its commands to a file, with chained checksums. After a restore, the file starts
+// with the whole state. Each planted bug breaks one of these rules.
 type logbook struct {
 	*ledger
 	// mu guards what follows: Sync is called while commands are applied, and while a snapshot is restored.
@@ -35,20 +35,20 @@ type logbook struct {
 }
 
 type plantedLogbook struct {
-	deaf     bool // it takes no notice when a page finds no space
-	deafSync bool // nor when a Sync does
-	behind   bool // nor then, and writes after the part of a page that there was space for
-	panics   bool // it panics then
-	vague    bool // it says so in words of its own
-	trusting bool // it reads what is there
-	careless bool // it takes no notice of any other error of a Sync
+	ignoresFull     bool // it ignores ENOSPC from a page write
+	ignoresFullSync bool // it ignores ENOSPC from Sync
+	keepsPartial    bool // it ignores ENOSPC, and appends after the partially written page
+	panics          bool // it panics on ENOSPC
+	hidesCause      bool // it reports ENOSPC without wrapping it
+	skipsChecksum   bool // it does not verify checksums
+	ignoresSyncErr  bool // it ignores any other error from Sync
 }
 
-// page is what is written at once.
+// page is one record of the file.
 type page struct {
 	Order       order
 	Index, Term uint64
-	All         *ledger `json:",omitempty"` // in place of an order
+	All         *ledger `json:",omitempty"` // the whole state, instead of a command
 }
 
 const logbookHead = 8 // length u32 | crc32 u32
@@ -71,13 +71,13 @@ func openLogbook(disk vfs.FS, planted plantedLogbook) (balsa.StateMachine[order,
 	if _, err := f.ReadAt(b, 0); err != nil && err != io.EOF {
 		return nil, err
 	}
-	for d.take(b[d.end:]) {
+	for d.readPage(b[d.end:]) {
 	}
 	return d, f.Truncate(d.end)
 }
 
-// take reads the page at the start of b, if there is one.
-func (d *logbook) take(b []byte) bool {
+// readPage reads the page at the start of b, if there is one.
+func (d *logbook) readPage(b []byte) bool {
 	if len(b) < logbookHead {
 		return false
 	}
@@ -87,7 +87,7 @@ func (d *logbook) take(b []byte) bool {
 	}
 	text := b[logbookHead : logbookHead+n]
 	crc := crc32.Update(d.crc, crc32.IEEETable, text)
-	if crc != binary.LittleEndian.Uint32(b[4:]) && !d.trusting {
+	if crc != binary.LittleEndian.Uint32(b[4:]) && !d.skipsChecksum {
 		return false
 	}
 	var p page
@@ -97,17 +97,17 @@ func (d *logbook) take(b []byte) bool {
 	if p.All != nil {
 		*d.ledger = *p.All
 	} else {
-		d.execute(balsa.NewEntry[order, string](balsa.Index(p.Index), balsa.Term(p.Term), p.Order, nil))
+		d.applyOne(balsa.NewEntry[order, string](balsa.Index(p.Index), balsa.Term(p.Term), p.Order, nil))
 	}
 	d.end, d.crc = d.end+logbookHead+int64(n), crc
 	return true
 }
 
-// add writes pages in one piece.
+// add appends pages with one write.
 func (d *logbook) add(pages ...page) (err error) {
 	if d.file == nil {
 		if d.file, err = d.disk.Create("logbook"); err != nil {
-			return d.noRoom(err)
+			return d.diskError(err)
 		}
 	}
 	var b []byte
@@ -122,26 +122,26 @@ func (d *logbook) add(pages ...page) (err error) {
 		b = append(binary.LittleEndian.AppendUint32(b, crc), text...)
 	}
 	n, err := d.file.WriteAt(b, d.end)
-	if errors.Is(err, syscall.ENOSPC) && d.behind {
+	if errors.Is(err, syscall.ENOSPC) && d.keepsPartial {
 		d.end += int64(n)
 		return nil
 	}
 	if err != nil {
-		return d.noRoom(err)
+		return d.diskError(err)
 	}
 	d.end, d.crc = d.end+int64(len(b)), crc
 	return nil
 }
 
-// noRoom is what becomes of an error of the disk.
-func (d *logbook) noRoom(err error) error {
+// diskError handles an error from the disk, according to the planted bug.
+func (d *logbook) diskError(err error) error {
 	switch {
 	case !errors.Is(err, syscall.ENOSPC):
 	case d.panics:
 		panic(err)
-	case d.deaf:
+	case d.ignoresFull:
 		return nil
-	case d.vague:
+	case d.hidesCause:
 		return fmt.Errorf("the logbook is full: %v", err)
 	}
 	return fmt.Errorf("the logbook: %w", err)
@@ -152,7 +152,7 @@ func (d *logbook) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	defer d.mu.Unlock()
 	var pages []page
 	for e := range batch {
-		e.Reply(d.execute(e))
+		e.Reply(d.applyOne(e))
 		pages = append(pages, page{Order: e.Command, Index: uint64(e.Index), Term: uint64(e.Term)})
 	}
 	return d.add(pages...)
@@ -190,7 +190,7 @@ func (d *logbook) Sync() error {
 		return nil
 	}
 	err := errors.Join(d.file.Sync(), d.disk.SyncDir("."))
-	if full := errors.Is(err, syscall.ENOSPC); d.deafSync && full || d.careless && !full {
+	if full := errors.Is(err, syscall.ENOSPC); d.ignoresFullSync && full || d.ignoresSyncErr && !full {
 		return nil
 	}
 	return err
@@ -209,13 +209,13 @@ func logbooks(planted plantedLogbook) Machine[order, string] {
 	}
 }
 
-// TestDiskOfMachine: a machine that says what is wrong with its disk passes, and its disk has been full and had rot.
+// TestDiskOfMachine: a state machine that reports disk errors passes, and its disk has been both full and corrupt.
 func TestDiskOfMachine(t *testing.T) {
 	long.Test(t)
 	balsatest.Durable(t, logbooks(plantedLogbook{}).Disk, randomOrder, balsatest.Options[order, string]{Commands: 50})
 	for name, m := range map[string]Machine[order, string]{
 		"logbook": logbooks(plantedLogbook{}),
-		"ledger":  keptLedgers(func(k *keeper) { k.checks = true }),
+		"ledger":  fileLedgers(func(k *fileLedger) { k.checks = true }),
 	} {
 		m.FindsRot = true
 		pass(t, m, Options{})
@@ -251,12 +251,12 @@ func TestDiskErrorsOfMachine(t *testing.T) {
 	if failed == 0 {
 		t.Error("no disk has failed")
 	}
-	m = logbooks(plantedLogbook{careless: true})
+	m = logbooks(plantedLogbook{ignoresSyncErr: true})
 	m.DiskErrors = true
 	expect(t, m, "Durable does not hold: ")
 }
 
-// TestPlantedOnDisks: each of these takes its disk for another one than it is.
+// TestPlantedOnDisks: each of these state machines mishandles a full or corrupt disk.
 func TestPlantedOnDisks(t *testing.T) {
 	long.Test(t)
 	for _, test := range []struct {
@@ -264,17 +264,17 @@ func TestPlantedOnDisks(t *testing.T) {
 		planted    plantedLogbook
 		seed       uint64
 	}{
-		{"a lack of room that nobody hears of", " does not hold: ", plantedLogbook{deaf: true}, 0},
-		{"a Sync without room that nobody hears of", "Durable does not hold: ", plantedLogbook{deafSync: true}, 5000},
-		{"a panic for lack of room", "No Panic does not hold: ", plantedLogbook{panics: true}, 0},
-		{"pages behind half a page", " does not hold: ", plantedLogbook{behind: true}, 0},
-		{"an error without its cause", "No Error does not hold: ", plantedLogbook{vague: true}, 0},
-		{"no look at the checksums", " does not hold: ", plantedLogbook{trusting: true}, 0},
+		{"ENOSPC ignored in a write", " does not hold: ", plantedLogbook{ignoresFull: true}, 0},
+		{"ENOSPC ignored in Sync", "Durable does not hold: ", plantedLogbook{ignoresFullSync: true}, 5000},
+		{"a panic on ENOSPC", "No Panic does not hold: ", plantedLogbook{panics: true}, 0},
+		{"pages after a partial page", " does not hold: ", plantedLogbook{keepsPartial: true}, 0},
+		{"an error without its cause", "No Error does not hold: ", plantedLogbook{hidesCause: true}, 0},
+		{"checksums not verified", " does not hold: ", plantedLogbook{skipsChecksum: true}, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) { expectFrom(t, logbooks(test.planted), test.seed, test.want) })
 	}
 	t.Run("no checksum", func(t *testing.T) {
-		m := keptLedgers(func(*keeper) {})
+		m := fileLedgers(func(*fileLedger) {})
 		m.FindsRot = true
 		expect(t, m, " does not hold: ")
 	})

@@ -8,13 +8,13 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// diskErrorChances is in how many of a thousand calls the disk is set to fail. Most calls of Apply end before they
-// have come to that operation.
+// diskErrorChances is the probability, per thousand calls, that a disk error is armed. Most calls of Apply return
+// before they reach the failing operation.
 var diskErrorChances = map[string]int{"Apply": 20, "Sync": 100, "Restore": 300}
 
-// withDiskError calls f, which calls the state machine. Perhaps the state machine's disk fails meanwhile, from any of
-// its operations on. Then the member dies when f has returned. So the disk is as after a crash at that operation, and
-// the state machine has promised whatever it has said since.
+// withDiskError calls f, which calls the state machine, and may fail the state machine's disk from a random operation
+// onward. If so, the member crashes when f returns. The disk is then as after a crash at that operation, but the state
+// machine is held to whatever it has acknowledged since.
 func (v *visitor[C, R]) withDiskError(what string, f func() error) error {
 	w := v.w
 	if !v.mayHaveDiskError() {
@@ -49,8 +49,8 @@ func (v *visitor[C, R]) mayHaveDiskError() bool {
 	if !v.DiskErrors || v.m == nil || !v.m.Up || v.disk == nil || v.disk.FailAt == nil || !v.w.Chaos {
 		return false
 	}
-	if asked := v.w.Options.Faults; asked != 0 {
-		return asked.Has(FaultDiskError)
+	if requested := v.w.Options.Faults; requested != 0 {
+		return requested.Has(FaultDiskError)
 	}
 	return v.w.Knobs.Drawn != FaultNone
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/balsa-raft/balsa/sim"
 )
 
-// harbour knows how many planks lie on each pier.
+// harbour tracks the number of planks on each pier.
 type harbour struct {
 	planks map[string]int
 	piers  func(map[string]int) iter.Seq[string]
 }
 
-// cargo is a command. With a pier, so many planks are unloaded there. Without one, so many are loaded from
-// wherever they lie, and the answer says where they were.
+// cargo is a command. With a pier, it unloads that many planks there. Without one, it loads that many from any piers,
+// and the reply says from which.
 type cargo struct {
 	Pier   string
 	Planks int
@@ -54,14 +54,14 @@ func (h *harbour) load(n int) (from string) {
 	return from
 }
 
-// anyOrder is the bug: each member goes through its map in an order of its own, and takes the planks from other piers.
+// anyOrder is the bug: each member iterates over its map in a different order, and takes planks from different piers.
 func anyOrder(m map[string]int) iter.Seq[string] { return maps.Keys(m) }
 
-// sameOrder is right.
+// sameOrder is the fix.
 func sameOrder(m map[string]int) iter.Seq[string] { return slices.Values(slices.Sorted(maps.Keys(m))) }
 
 func (h *harbour) Snapshot() (func(io.Writer) error, error) {
-	b, err := json.Marshal(h.planks) // now: when the function is called there may be others
+	b, err := json.Marshal(h.planks) // capture the state now: it may change before the function is called
 	return func(w io.Writer) error {
 		_, err := w.Write(b)
 		return err
@@ -69,7 +69,7 @@ func (h *harbour) Snapshot() (func(io.Writer) error, error) {
 }
 
 func (h *harbour) Restore(r io.Reader) error {
-	h.planks = map[string]int{} // what is not in the snapshot is not there
+	h.planks = map[string]int{} // discard whatever is not in the snapshot
 	return json.NewDecoder(r).Decode(&h.planks)
 }
 
@@ -83,10 +83,10 @@ func harbours(piers func(map[string]int) iter.Seq[string]) sim.Machine[cargo, st
 	}
 }
 
-// In a program this is a function TestHarbour(t *testing.T) of the machine's package.
+// In an application, this is a function TestHarbour(t *testing.T) in the state machine's package.
 //
-// This machine goes through a map in Apply. So the test fails, on most computers within a few milliseconds. Its message
-// begins with
+// This state machine iterates over a map in Apply. So the test fails, usually within a few milliseconds. Its message
+// starts with
 //
 //	seed 2001: Same Answers does not hold, at 8.259903 s, step 843
 //	  All state machines give the same reply to the same command: they are deterministic. (thesis §2.1)
@@ -94,11 +94,11 @@ func harbours(piers func(map[string]int) iter.Seq[string]) sim.Machine[cargo, st
 //	  n2 replies to entry 9, {Pier: Planks:1}, with "north ", and the state machine that applies all commands one by
 //	  one with "south " (incarnation 1 of the member, after entry 10; it has applied all commands since it started)
 //
-// Then come who led, what went wrong, the events that lead there, and a line that runs the same again:
+// The leaders, the faults and the events that led to the failure follow, and then a command that reproduces it:
 //
 //	again: go test -run '^TestHarbour$' -v -sim.seed=2001 -sim.members=3 ...
 //
-// With sameOrder in the place of anyOrder it passes.
+// With sameOrder instead of anyOrder, it passes.
 func ExampleTest() {
 	_ = func(t *testing.T) {
 		sim.Test(t, sim.Machine[cargo, string]{
@@ -115,14 +115,14 @@ func ExampleTest() {
 	}
 }
 
-// TestHarbour: the machine of the example passes when it is right.
+// TestHarbour: the example's state machine passes without the bug.
 func TestHarbour(t *testing.T) {
 	if err := sim.Find(t, harbours(sameOrder), sim.Options{}, 4); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestHarbourPlanted: and fails when it is not.
+// TestHarbourPlanted: it fails with the bug.
 func TestHarbourPlanted(t *testing.T) {
 	err := sim.Find(t, harbours(anyOrder), sim.Options{}, 0)
 	if err == nil || !strings.Contains(err.Error(), "Same Answers does not hold, at ") {
@@ -131,7 +131,7 @@ func TestHarbourPlanted(t *testing.T) {
 	t.Log(err)
 }
 
-// TestFlags: a failure names the flags that show it again.
+// TestFlags: a failure prints the flags that reproduce it.
 func TestFlags(t *testing.T) {
 	long.Test(t)
 	if os.Getenv("HARBOUR_FAILS") != "" {

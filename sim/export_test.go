@@ -2,7 +2,8 @@ package sim
 
 import "testing"
 
-// Find is Test for so many seeds, or with 0 as many as Test runs. It returns what Test fails t with.
+// Find is Test for the given number of seeds, or Test's default if that is 0. It returns the error that Test would
+// report.
 func Find[C, R any](t *testing.T, m Machine[C, R], o Options, seeds int) error {
-	return find(t, m, o, searched{seeds: seeds})
+	return find(t, m, o, searchFlags{seeds: seeds})
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// FuzzSchedule searches for schedules that reach code which random seeds do not. The bytes decide the seed, the
-// number of members, which decisions of the seed are left out, and which faults are added, when, and on which
-// member.
+// FuzzSchedule searches for schedules that reach code which random seeds do not. The input determines the seed, the
+// number of members, the omitted decisions, and the added faults with their times and members.
 //
 //	go test ./sim -run '^$' -fuzz FuzzSchedule -fuzztime 10m
 func FuzzSchedule(f *testing.F) {
@@ -21,7 +20,7 @@ func FuzzSchedule(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o := schedule(b)
 		if _, err := Run(o); err != nil {
-			// Not made smaller here: this runs many times while Go looks for fewer bytes.
+			// Do not shrink here: this runs many times while the fuzzer minimizes the input.
 			t.Fatalf("%v\nreplay: go test ./sim -run Seeds -seed=%d%s -v\nor:     balsa sim replay %d%s --small",
 				err, o.Seed, o.Flags("-"), o.Seed, o.Flags("--"))
 		}
@@ -30,10 +29,10 @@ func FuzzSchedule(f *testing.F) {
 
 const (
 	scheduleSpan = 15 * time.Second
-	scheduleMax  = 60 // faults that are added, and decisions that are left out
+	scheduleMax  = 60 // the maximum number of added faults and omitted decisions
 )
 
-// schedule makes a run of any bytes.
+// schedule turns arbitrary bytes into the options of a run.
 func schedule(b []byte) Options {
 	o := Options{Seed: 1, Duration: scheduleSpan}
 	if len(b) >= 3 {
@@ -65,7 +64,7 @@ func schedule(b []byte) Options {
 	return o
 }
 
-// TestSchedule: bytes are a run, and always the same one; what they add happens.
+// TestSchedule: the same bytes always give the same run, and the faults that they add take effect.
 func TestSchedule(t *testing.T) {
 	b := []byte{9, 0, 2, 0, 50, 1, 3, 100, 0, 130, 1, 200, 2, 230, 3}
 	o := schedule(b)

@@ -13,30 +13,29 @@ const goldenFile = "testdata/traces.golden"
 
 var updateFlag = flag.Bool("update", false, "write the traces of the seeds that are run to "+goldenFile)
 
-// golden compares the trace of each seed with the one that is stored. A change that is not meant to change
-// behaviour shows here that it does not.
+// golden compares each seed's trace hash with the stored one. It shows that a refactoring does not change behavior.
 type golden struct {
 	mu     sync.Mutex
-	stored map[uint64]ran
-	now    map[uint64]ran
+	stored map[uint64]runDigest
+	now    map[uint64]runDigest
 }
 
-// ran is what a seed came to.
-type ran struct {
+// runDigest identifies a seed's run.
+type runDigest struct {
 	trace uint64
 	steps uint64
 }
 
 func readGolden(t *testing.T) *golden {
 	t.Helper()
-	g := &golden{stored: map[uint64]ran{}, now: map[uint64]ran{}}
+	g := &golden{stored: map[uint64]runDigest{}, now: map[uint64]runDigest{}}
 	text, err := os.ReadFile(goldenFile)
 	if err != nil && !*updateFlag {
 		t.Fatal(err)
 	}
 	for line := range bytes.Lines(text) {
 		var seed uint64
-		var r ran
+		var r runDigest
 		if _, err := fmt.Sscanf(string(line), "%d %x %d", &seed, &r.trace, &r.steps); err != nil {
 			t.Fatalf("%s: %q: %v", goldenFile, line, err)
 		}
@@ -48,10 +47,10 @@ func readGolden(t *testing.T) *golden {
 func (g *golden) add(r *Report) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.now[r.Seed] = ran{r.Trace, r.Steps}
+	g.now[r.Seed] = runDigest{r.Trace, r.Steps}
 }
 
-// check compares, or writes what there is now.
+// check compares the traces, or stores them if -update is set.
 func (g *golden) check(t *testing.T) {
 	t.Helper()
 	if *updateFlag {
@@ -67,13 +66,13 @@ func (g *golden) check(t *testing.T) {
 		}
 	}
 	if differ > 0 {
-		t.Errorf("%d of %d seeds have other traces than in sim/%s; the first is %d, with %x after %d steps."+
+		t.Errorf("%d of %d seeds have traces that differ from sim/%s; the first is %d, with %x after %d steps."+
 			" If behaviour was meant to change: go test ./sim -run Seeds -seeds=1000 -update",
 			differ, len(g.now), goldenFile, first, g.now[first].trace, g.now[first].steps)
 	}
 }
 
-// write stores the seeds from 1 on, in their order.
+// write stores the seeds in order, starting at 1.
 func (g *golden) write(t *testing.T) {
 	t.Helper()
 	var text bytes.Buffer

@@ -11,18 +11,18 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// tail is with how many commands state machines are compared at the end of a run.
-const tail = 40
+// finalCommands is the number of commands with which state machines are compared at the end of a run.
+const finalCommands = 40
 
-// Last implements cluster.Embedder. What a run has left in the state machines shows in how they reply to more commands.
-// One state machine has its snapshot written late, and others are restored from that.
+// Last implements cluster.Embedder. It applies more commands, whose replies reveal any divergence that the run has
+// caused. One state machine writes a snapshot late, and others are restored from it.
 func (t *trial[C, R]) Last(members []*cluster.Member) {
 	if t.w.Failure != nil || len(members) == 0 {
 		return
 	}
 	var es []host.Entry
 	from, term := members[0].Machine.Applied, operator.LatestTerm(t.w)
-	for i := range raft.Index(tail) {
+	for i := range raft.Index(finalCommands) {
 		es = append(es, host.Entry{Index: from + 1 + i, Term: term, Command: t.DrawCommand(t.w.Rand)})
 	}
 	for i, m := range members {
@@ -30,9 +30,9 @@ func (t *trial[C, R]) Last(members []*cluster.Member) {
 		v.name = record.Mention(fmt.Sprintf("n%d, after the faults have ended,", m.ID))
 		switch {
 		case i == 0:
-			v.passOn(es)
+			v.checkSnapshot(es)
 		case v.disk != nil:
-			v.comeBack(es)
+			v.applyWithCrashes(es)
 		default:
 			v.applyAll(es)
 		}
@@ -55,8 +55,8 @@ func (v *visitor[C, R]) applyAll(es []host.Entry) {
 	}
 }
 
-// comeBack applies the entries, and has the state machine die in between.
-func (v *visitor[C, R]) comeBack(es []host.Entry) {
+// applyWithCrashes applies the entries, and crashes and reopens the state machine between batches.
+func (v *visitor[C, R]) applyWithCrashes(es []host.Entry) {
 	for len(es) > 0 && v.w.Failure == nil {
 		n := 1 + v.w.Rand.IntN(len(es))
 		v.applyAll(es[:n])
@@ -64,40 +64,40 @@ func (v *visitor[C, R]) comeBack(es []host.Entry) {
 		if v.w.Failure != nil || v.w.Chance(500) && v.Sync() != nil {
 			return
 		}
-		again := v.reopen()
+		reopened := v.reopen()
 		if v.w.Failure != nil {
 			return
 		}
-		lost := v.log(again.at, v.at)
-		v = again
+		lost := v.log(reopened.lastApplied, v.lastApplied)
+		v = reopened
 		v.applyAll(lost)
 	}
 }
 
-// reopen ends the state machine, and returns the one that is then opened on its disk.
+// reopen crashes the state machine, and returns a new one that is opened on its disk.
 func (v *visitor[C, R]) reopen() *visitor[C, R] {
 	v.Die()
-	again := &visitor[C, R]{trial: v.trial, m: v.m, name: v.name, disk: v.disk}
-	if again.Open(); v.w.Failure == nil {
-		again.Applied()
+	reopened := &visitor[C, R]{trial: v.trial, m: v.m, name: v.name, disk: v.disk}
+	if reopened.Open(); v.w.Failure == nil {
+		reopened.Applied()
 	}
-	return again
+	return reopened
 }
 
-// passOn takes a snapshot, and writes it when half of the entries have been applied. Two state machines are then
-// restored from it: a new one, and one that has applied some of the commands before.
-func (v *visitor[C, R]) passOn(es []host.Entry) {
-	at := v.at
+// checkSnapshot takes a snapshot, and writes it after half of the entries have been applied. It then restores two state
+// machines from it: a new one, and one that has applied some of the earlier commands.
+func (v *visitor[C, R]) checkSnapshot(es []host.Entry) {
+	at := v.lastApplied
 	var b bytes.Buffer
 	write, err := v.Snapshot()
 	if err != nil {
 		return
 	}
-	v.applyAll(es[:tail/2])
+	v.applyAll(es[:finalCommands/2])
 	if v.w.Failure != nil || write(&b) != nil {
 		return
 	}
-	v.applyAll(es[tail/2:])
+	v.applyAll(es[finalCommands/2:])
 	before := v.log(0, at)
 	for _, n := range []int{0, v.w.Rand.IntN(len(before) + 1)} {
 		o := &visitor[C, R]{trial: v.trial, name: "a new state machine"}
@@ -110,24 +110,24 @@ func (v *visitor[C, R]) passOn(es []host.Entry) {
 		if v.w.Failure == nil {
 			o.Open()
 			o.applyAll(before[:n])
-			o.begin(b.Bytes(), at, es)
+			o.restoreAndApply(b.Bytes(), at, es)
 		}
 	}
 }
 
-// log returns what was applied after entry from, up to entry to.
+// log returns the applied entries with an index in (from, to].
 func (t *trial[C, R]) log(from, to raft.Index) (es []host.Entry) {
 	for _, i := range t.order {
-		if x := t.executed[i]; i > from && i <= to {
+		if x := t.applied[i]; i > from && i <= to {
 			es = append(es, host.Entry{Index: i, Term: x.term, Command: x.data})
 		}
 	}
 	return es
 }
 
-// begin restores the state machine from a snapshot, and applies the entries after it. A state machine that keeps its
-// state dies in between.
-func (v *visitor[C, R]) begin(snapshot []byte, at raft.Index, es []host.Entry) {
+// restoreAndApply restores the state machine from a snapshot, and applies the entries after it. A durable state machine
+// crashes in between.
+func (v *visitor[C, R]) restoreAndApply(snapshot []byte, at raft.Index, es []host.Entry) {
 	if v.w.Failure != nil || v.Restore(bytes.NewReader(snapshot), at) != nil {
 		return
 	}

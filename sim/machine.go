@@ -102,17 +102,17 @@ func Test[C, R any](t *testing.T, m Machine[C, R], o Options) {
 	}
 }
 
-// searched says which runs Test makes.
-type searched struct {
-	seed   uint64        // no other than this one; zero: all
-	seeds  int           // how many; zero: as many as the time allows
-	shrink time.Duration // for how long Test looks for a smaller run that fails
-	only   Options       // with seed: what is set here replaces what Test was given
+// searchFlags selects the runs that Test makes.
+type searchFlags struct {
+	seed   uint64        // run only this seed; 0 means all
+	seeds  int           // number of seeds; 0 means as many as the time allows
+	shrink time.Duration // how long Test searches for a smaller failing run
+	only   Options       // with seed: its non-zero fields override Test's options
 }
 
-// flags are the flags of the program, if go test has built it.
-var flags = func() *searched {
-	p := &searched{}
+// flags are the command-line flags. They are registered only in test binaries.
+var flags = func() *searchFlags {
+	p := &searchFlags{}
 	if !testing.Testing() {
 		return p
 	}
@@ -140,17 +140,17 @@ func parseInto[T any](to *T, parse func(string) (T, error)) func(string) error {
 const (
 	seedsMin   = 15
 	seedsMax   = 50
-	timeMax    = 2 * time.Second // of the computer's
+	timeMax    = 2 * time.Second // real time
 	replaysMax = 10
 )
 
 // find runs seeds until one fails, and returns its failure.
-func find[C, R any](t *testing.T, m Machine[C, R], o Options, p searched) error {
+func find[C, R any](t *testing.T, m Machine[C, R], o Options, p searchFlags) error {
 	if err := errors.Join(m.validate(), o.Check()); err != nil {
 		return err
 	}
 	if p.seed != 0 {
-		return m.again(t, p.on(o))
+		return m.rerun(t, p.override(o))
 	}
 	o.Seed = max(1, o.Seed)
 	n, start := seedsMax, time.Now()
@@ -162,15 +162,15 @@ func find[C, R any](t *testing.T, m Machine[C, R], o Options, p searched) error 
 			break
 		}
 		if _, err := m.run(t, o); err != nil {
-			return m.shrunk(t, o, err, p.shrink)
+			return m.shrinkFailure(t, o, err, p.shrink)
 		}
 		o.Seed++
 	}
 	return nil
 }
 
-// on returns o with what the flags say.
-func (p searched) on(o Options) Options {
+// override returns o with the flags applied.
+func (p searchFlags) override(o Options) Options {
 	o.Seed = p.seed
 	if p.only.Members != 0 {
 		o.Members = p.only.Members
@@ -193,8 +193,8 @@ func (p searched) on(o Options) Options {
 	return o
 }
 
-// again runs a seed that has failed before.
-func (m *Machine[C, R]) again(t *testing.T, o Options) error {
+// rerun runs a seed that has failed before.
+func (m *Machine[C, R]) rerun(t *testing.T, o Options) error {
 	switch {
 	case o.Story != nil:
 	case testing.Verbose():
@@ -204,45 +204,45 @@ func (m *Machine[C, R]) again(t *testing.T, o Options) error {
 	}
 	for range replaysMax {
 		if _, err := m.run(t, o); err != nil {
-			return asFailed(err, replay(t, o))
+			return asFailure(err, replay(t, o))
 		}
 	}
 	return nil
 }
 
-// shrunk returns a failure as Test reports it, of a smaller run if there is one.
-func (m *Machine[C, R]) shrunk(t *testing.T, o Options, err error, limit time.Duration) error {
+// shrinkFailure returns a failure as Test reports it, for a smaller run if it finds one.
+func (m *Machine[C, R]) shrinkFailure(t *testing.T, o Options, err error, limit time.Duration) error {
 	first := (*Violation)(nil)
 	if !errors.As(err, &first) {
 		return err
 	}
 	if limit > 0 {
-		trial := m.trial(t) // of one run at a time
-		tries := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, trial) }
-		if s, err := shrink.Search(o, limit, nil, tries, 1); err == nil && s.After.Steps < s.Before.Steps {
-			v := m.summed(t, s.Options, s.Violation)
-			return &failed{v, fmt.Sprintf("%s\n\nThat is a smaller run that violates the same property. The first "+
+		trial := m.trial(t) // supports only one run at a time
+		try := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, trial) }
+		if s, err := shrink.Search(o, limit, nil, try, 1); err == nil && s.After.Steps < s.Before.Steps {
+			v := m.withSummary(t, s.Options, s.Violation)
+			return &testError{v, fmt.Sprintf("%s\n\nThat is a smaller run that violates the same property. The first "+
 				"was\n  %v\n  again: %s\nbefore: %v\nafter:  %v",
-				front(v, replay(t, s.Options)), first, replay(t, o), s.Before, s.After)}
+				formatFailure(v, replay(t, s.Options)), first, replay(t, o), s.Before, s.After)}
 		}
 	}
-	return asFailed(m.summed(t, o, first), replay(t, o))
+	return asFailure(m.withSummary(t, o, first), replay(t, o))
 }
 
-// asFailed returns a failure as Test reports it.
-func asFailed(err error, replay string) error {
+// asFailure returns a failure as Test reports it.
+func asFailure(err error, replay string) error {
 	if v := (*Violation)(nil); errors.As(err, &v) {
-		return &failed{v, front(v, replay)}
+		return &testError{v, formatFailure(v, replay)}
 	}
 	return err
 }
 
-// replay returns the command that runs a run of Test again.
+// replay returns the command that reproduces a run of Test.
 func replay(t *testing.T, o Options) string {
 	return fmt.Sprintf("go test -run '%s' -v -sim.seed=%d%s", pattern(t.Name()), o.Seed, o.Flags("-sim."))
 }
 
-// pattern returns the pattern that chooses a test by its name.
+// pattern returns the -run pattern that selects a test by its name.
 func pattern(name string) string { return "^" + strings.ReplaceAll(name, "/", "$/^") + "$" }
 
 func (m *Machine[C, R]) validate() error {
@@ -257,8 +257,7 @@ func (m *Machine[C, R]) validate() error {
 	return m.checkCommands()
 }
 
-// checkCommands checks that Command depends on its generator alone. Otherwise a seed would not be the same run
-// again.
+// checkCommands checks that Command depends only on its generator. Otherwise seeds would not be reproducible.
 func (m *Machine[C, R]) checkCommands() error {
 	a, b := rand.New(rand.NewPCG(1, 2)), rand.New(rand.NewPCG(1, 2))
 	for range 100 {
@@ -270,7 +269,7 @@ func (m *Machine[C, R]) checkCommands() error {
 	return nil
 }
 
-// show returns a value on one short line.
+// show formats a value on one short line.
 func show(v any) string {
 	text := fmt.Sprintf("%+v", v)
 	switch v := v.(type) {
@@ -285,20 +284,19 @@ func show(v any) string {
 	return text
 }
 
-// failed is what Test says of a failure: first the summary, on one screen, then how to see it again, and then the
-// rest.
-type failed struct {
+// testError is the error that Test reports: the one-screen summary, the replay command, and then the details.
+type testError struct {
 	violation *Violation
 	text      string
 }
 
-func (f *failed) Error() string { return f.text }
+func (f *testError) Error() string { return f.text }
 
-func (f *failed) Unwrap() error { return f.violation }
+func (f *testError) Unwrap() error { return f.violation }
 
-// summed runs a failed run once more for its summary, and returns how it fails. A state machine that depends on
-// something that it is not given may not fail again: then there is no summary.
-func (m *Machine[C, R]) summed(t *testing.T, o Options, v *Violation) *Violation {
+// withSummary repeats a failed run to get its summary, and returns the violation. A nondeterministic state machine may
+// not fail again: then there is no summary.
+func (m *Machine[C, R]) withSummary(t *testing.T, o Options, v *Violation) *Violation {
 	o.Story = io.Discard
 	for range replaysMax {
 		_, err := m.run(t, o)
@@ -309,8 +307,8 @@ func (m *Machine[C, R]) summed(t *testing.T, o Options, v *Violation) *Violation
 	return v
 }
 
-// front is the beginning of what Test says: the summary, and the line that runs the failure again.
-func front(v *Violation, replay string) string {
+// formatFailure returns the start of Test's report: the summary and the replay command.
+func formatFailure(v *Violation, replay string) string {
 	var b strings.Builder
 	if v.Summary == "" {
 		fmt.Fprintf(&b, "%v\n", v)

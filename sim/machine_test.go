@@ -34,7 +34,7 @@ func randomOrder(r *rand.Rand) order {
 	return order{ops[r.IntN(len(ops))], string(rune('a' + r.IntN(6))), r.IntN(50)}
 }
 
-// ledger is a machine that keeps to the contract. The planted ones change one thing about it.
+// ledger is a correct state machine. Each planted variant breaks one rule.
 type ledger struct {
 	Values map[string]int
 	Count  int
@@ -46,12 +46,12 @@ func newLedger() *ledger { return &ledger{Values: map[string]int{}} }
 
 func (l *ledger) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	for e := range batch {
-		e.Reply(l.execute(e))
+		e.Reply(l.applyOne(e))
 	}
 	return nil
 }
 
-func (l *ledger) execute(e balsa.Entry[order, string]) string {
+func (l *ledger) applyOne(e balsa.Entry[order, string]) string {
 	l.Index, l.Term = e.Index, e.Term
 	l.Count++
 	o := e.Command
@@ -62,7 +62,7 @@ func (l *ledger) execute(e balsa.Entry[order, string]) string {
 		l.Values[o.Key] += o.Value
 	case "delete":
 		delete(l.Values, o.Key)
-	case "poorest": // loses something, the first of those that have equally little
+	case "poorest": // halves the smallest value; the first key wins a tie
 		if len(l.Values) > 0 {
 			poorest := slices.MinFunc(slices.Sorted(maps.Keys(l.Values)),
 				func(a, b string) int { return l.Values[a] - l.Values[b] })
@@ -92,10 +92,10 @@ func (l *ledger) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(l)
 }
 
-// planted is a ledger of which parts are replaced.
+// planted is a ledger with some methods replaced.
 type planted struct {
 	*ledger
-	execute  func(l *ledger, e balsa.Entry[order, string]) string
+	applyOne func(l *ledger, e balsa.Entry[order, string]) string
 	apply    func(l *ledger, batch iter.Seq[balsa.Entry[order, string]]) error
 	snapshot func(l *ledger) (func(io.Writer) error, error)
 	restore  func(l *ledger, r io.Reader) error
@@ -105,9 +105,9 @@ func (p *planted) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	switch {
 	case p.apply != nil:
 		return p.apply(p.ledger, batch)
-	case p.execute != nil:
+	case p.applyOne != nil:
 		for e := range batch {
-			e.Reply(p.execute(p.ledger, e))
+			e.Reply(p.applyOne(p.ledger, e))
 		}
 		return nil
 	}
@@ -138,18 +138,18 @@ func ledgers(plant func(p *planted)) Machine[order, string] {
 	}}
 }
 
-// modelLedger is a ledger, too: what it is compared with must be wrong somewhere.
-func modelLedger() func(balsa.Entry[order, string]) string { return newLedger().execute }
+// modelLedger is a correct ledger too, so any difference from it is a bug in the state machine under test.
+func modelLedger() func(balsa.Entry[order, string]) string { return newLedger().applyOne }
 
 // pass runs some seeds, or as many as -sim.seeds says, none of which may fail.
 func pass[C, R any](t *testing.T, m Machine[C, R], o Options) {
 	t.Helper()
-	if err := find(t, m, o, searched{seeds: max(4, flags.seeds)}); err != nil {
+	if err := find(t, m, o, searchFlags{seeds: max(4, flags.seeds)}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestMachine: a sound machine passes, with all that can be asked for.
+// TestMachine: a correct state machine passes, with all checks enabled.
 func TestMachine(t *testing.T) {
 	m := ledgers(nil)
 	pass(t, m, Options{})
@@ -162,20 +162,20 @@ func TestMachine(t *testing.T) {
 	pass(t, m, Options{Seed: 1000})
 }
 
-// entryNumber is what a failure says that another seed would say otherwise.
+// entryNumber matches the part of a failure's message that varies between seeds.
 var entryNumber = regexp.MustCompile(`entry \d+`)
 
-// expect runs seeds until one fails, and demands that it does so for this reason.
+// expect runs seeds until one fails, and checks that it fails for this reason.
 func expect[C, R any](t *testing.T, m Machine[C, R], wants ...string) {
 	t.Helper()
 	expectFrom(t, m, 0, wants...)
 }
 
-// expectFrom starts with another seed than the first. Rare failures are found sooner from there.
+// expectFrom is expect, starting at a seed from which a rare failure is found sooner.
 func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...string) {
 	t.Helper()
 	start := time.Now()
-	err := find(t, m, Options{Seed: seed}, searched{seeds: seedsMax}) // on a slow machine too
+	err := find(t, m, Options{Seed: seed}, searchFlags{seeds: seedsMax}) // a fixed count, even on a slow host
 	if err == nil {
 		t.Fatal("nothing was found")
 	}
@@ -184,34 +184,34 @@ func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...s
 	if !errors.As(err, &v) {
 		t.Fatalf("not a violation: %v", err)
 	}
-	text := v.Error() + v.Stack + err.Error() // the summary breaks lines
+	text := v.Error() + v.Stack + err.Error() // the summary wraps lines
 	for _, want := range append(wants, "again: go test -run '^"+strings.Split(t.Name(), "/")[0]) {
 		if !strings.Contains(text, want) && !strings.Contains(entryNumber.ReplaceAllString(text, "entry N"), want) {
-			t.Errorf("this does not say %q: %v", want, err)
+			t.Errorf("the error does not contain %q: %v", want, err)
 		}
 	}
 	first := fmt.Sprintf("seed %d: %s does not hold, at ", v.Seed, v.Property)
 	if !strings.HasPrefix(err.Error(), first) && !strings.HasPrefix(err.Error(), "sim: seed ") {
-		t.Errorf("this does not begin with the summary: %v", err)
+		t.Errorf("the error does not start with the summary: %v", err)
 	}
 }
 
-// ofReference is how a failure goes on of the state machine that applies all commands one by one.
+// ofReference is the rest of the message for a failure of the reference state machine.
 const ofReference = " does not hold: the state machine that applies all commands one by one: Apply of entry N, {Op:sum"
 
 // TestPlanted: each of these breaks one rule.
 func TestPlanted(t *testing.T) {
 	long.Test(t)
-	// Like the order of a map, it differs between members and between runs of one seed. But the test is repeatable.
+	// Like map order, it differs between members and between runs of one seed. But the test is repeatable.
 	mapOrder := rand.New(rand.NewPCG(1, 2))
 	for _, test := range []struct {
 		name, want string
 		plant      func(p *planted)
 	}{
 		{"a map that Apply iterates", "Same Answers does not hold: ", func(p *planted) {
-			p.execute = func(l *ledger, e balsa.Entry[order, string]) string {
+			p.applyOne = func(l *ledger, e balsa.Entry[order, string]) string {
 				if e.Command.Op != "poorest" || len(l.Values) == 0 {
-					return l.execute(e)
+					return l.applyOne(e)
 				}
 				l.Index, l.Term = e.Index, e.Term
 				l.Count++
@@ -227,12 +227,12 @@ func TestPlanted(t *testing.T) {
 		}},
 		{"a snapshot that shares memory", "Same Answers does not hold: ", func(p *planted) {
 			p.snapshot = func(l *ledger) (func(io.Writer) error, error) {
-				pinned := *l // the map is the same one
+				pinned := *l // shares the map
 				return func(w io.Writer) error { return json.NewEncoder(w).Encode(pinned) }, nil
 			}
 		}},
 		{"a Restore that does not clear", "Same Answers does not hold: ", func(p *planted) {
-			// JSON adds to the map that it finds.
+			// Unmarshal merges into the existing map.
 			p.restore = func(l *ledger, r io.Reader) error { return json.NewDecoder(r).Decode(l) }
 		}},
 		{"a field that is not in the snapshot", "Same Answers does not hold: ", func(p *planted) {
@@ -244,35 +244,35 @@ func TestPlanted(t *testing.T) {
 			}
 		}},
 		{"time.Now in Apply", "Same Answers does not hold: ", func(p *planted) {
-			began := time.Time{}
-			p.execute = func(l *ledger, e balsa.Entry[order, string]) string {
-				if began.IsZero() {
-					began = time.Now()
+			start := time.Time{}
+			p.applyOne = func(l *ledger, e balsa.Entry[order, string]) string {
+				if start.IsZero() {
+					start = time.Now()
 				}
-				// What is kept ends by the member's own clock, in steps so large that the test's own seconds do not
-				// count.
+				// Values expire by the member's own clock, in steps so large that the test's real running time does not
+				// matter.
 				if e.Command.Op == "set" && time.Now().Unix()%2 == 0 {
 					return "too late"
 				}
-				return l.execute(e)
+				return l.applyOne(e)
 			}
 		}},
-		{"an answer that depends on the batch", "Same Answers does not hold: ", func(p *planted) {
+		{"a reply that depends on the batch", "Same Answers does not hold: ", func(p *planted) {
 			p.apply = func(l *ledger, batch iter.Seq[balsa.Entry[order, string]]) error {
 				n := 0
 				for e := range batch {
 					n++
-					e.Reply(fmt.Sprint(l.execute(e), n))
+					e.Reply(fmt.Sprint(l.applyOne(e), n))
 				}
 				return nil
 			}
 		}},
 		{"a panic", "No Panic" + ofReference, func(p *planted) {
-			p.execute = func(l *ledger, e balsa.Entry[order, string]) string {
+			p.applyOne = func(l *ledger, e balsa.Entry[order, string]) string {
 				if l.Count > 30 && e.Command.Op == "sum" {
 					panic("no more")
 				}
-				return l.execute(e)
+				return l.applyOne(e)
 			}
 		}},
 		{"an error of Apply", "No Error" + ofReference, func(p *planted) {
@@ -281,7 +281,7 @@ func TestPlanted(t *testing.T) {
 					if l.Count > 30 && e.Command.Op == "sum" {
 						return errors.New("not that one")
 					}
-					e.Reply(l.execute(e))
+					e.Reply(l.applyOne(e))
 				}
 				return nil
 			}
@@ -289,7 +289,7 @@ func TestPlanted(t *testing.T) {
 		{"a batch that is left", "Apply returned before the end", func(p *planted) {
 			p.apply = func(l *ledger, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
-					e.Reply(l.execute(e))
+					e.Reply(l.applyOne(e))
 					if l.Count%20 == 0 {
 						return nil
 					}
@@ -321,16 +321,16 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// keeper is a ledger that keeps itself in a file, and what is wrong with it.
-type keeper struct {
+// fileLedger is a durable ledger that stores itself in a file, with optional planted bugs.
+type fileLedger struct {
 	*ledger
 	disk vfs.FS
 
-	placeApart bool // the applied index is in a file of its own, which is durable at once
+	indexApart bool // the applied index is in a separate file, which is synced immediately
 	lazy       bool // Sync does nothing
-	stays      bool // Restore leaves the applied index as it was
-	ahead      bool // Applied says more than it was given
-	checks     bool // the file starts with a checksum, which is looked at
+	staleIndex bool // Restore leaves the applied index as it was
+	ahead      bool // Applied reports more than it was given
+	checks     bool // the file starts with a checksum, which is verified
 }
 
 func write(disk vfs.FS, name string, v any, sync bool) error {
@@ -376,95 +376,95 @@ func read(disk vfs.FS, name string, v any) error {
 	return json.NewDecoder(io.NewSectionReader(f, 0, size)).Decode(v)
 }
 
-func (k *keeper) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
+func (k *fileLedger) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	for e := range batch {
-		e.Reply(k.execute(e))
+		e.Reply(k.applyOne(e))
 	}
 	return k.save()
 }
 
-func (k *keeper) save() error {
-	if k.placeApart {
+func (k *fileLedger) save() error {
+	if k.indexApart {
 		if err := write(k.disk, "place", [2]uint64{uint64(k.Index), uint64(k.Term)}, true); err != nil {
 			return err
 		}
 	}
-	return write(k.disk, "ledger", k.summed(), false)
+	return write(k.disk, "ledger", k.contents(), false)
 }
 
-// summed is what the file has.
-func (k *keeper) summed() any {
+// contents returns what is written to the file.
+func (k *fileLedger) contents() any {
 	if !k.checks {
 		return k.ledger
 	}
 	b, _ := json.Marshal(k.ledger)
-	return summed{crc32.ChecksumIEEE(b), b}
+	return checksummed{crc32.ChecksumIEEE(b), b}
 }
 
-// summed is a ledger with its checksum.
-type summed struct {
+// checksummed is a ledger with its checksum.
+type checksummed struct {
 	Sum    uint32
 	Ledger json.RawMessage
 }
 
-func (k *keeper) load() error {
+func (k *fileLedger) load() error {
 	if !k.checks {
 		return read(k.disk, "ledger", k.ledger)
 	}
-	var s summed
+	var s checksummed
 	if err := read(k.disk, "ledger", &s); err != nil || s.Ledger == nil {
 		return err
 	}
 	if crc32.ChecksumIEEE(s.Ledger) != s.Sum {
-		return errors.New("the ledger is damaged")
+		return errors.New("the ledger is corrupt")
 	}
 	return json.Unmarshal(s.Ledger, k.ledger)
 }
 
-func (k *keeper) Restore(r io.Reader) error {
+func (k *fileLedger) Restore(r io.Reader) error {
 	was := *k.ledger
 	if err := k.ledger.Restore(r); err != nil {
 		return err
 	}
-	if k.stays {
+	if k.staleIndex {
 		k.Index, k.Term = was.Index, was.Term
 	}
 	return k.save()
 }
 
-func (k *keeper) Applied() (balsa.Index, balsa.Term, error) {
-	place := [2]uint64{uint64(k.Index), uint64(k.Term)}
-	if k.placeApart {
-		if err := read(k.disk, "place", &place); err != nil {
+func (k *fileLedger) Applied() (balsa.Index, balsa.Term, error) {
+	applied := [2]uint64{uint64(k.Index), uint64(k.Term)}
+	if k.indexApart {
+		if err := read(k.disk, "place", &applied); err != nil {
 			return 0, 0, err
 		}
 	}
 	if k.ahead && k.Index > 0 {
-		place[0] += 1000
+		applied[0] += 1000
 	}
-	return balsa.Index(place[0]), balsa.Term(place[1]), nil
+	return balsa.Index(applied[0]), balsa.Term(applied[1]), nil
 }
 
-func (k *keeper) Sync() error {
+func (k *fileLedger) Sync() error {
 	if k.lazy {
 		return nil
 	}
 	return k.disk.SyncDir(".")
 }
 
-func keptLedgers(plant func(k *keeper)) Machine[order, string] {
+func fileLedgers(plant func(k *fileLedger)) Machine[order, string] {
 	open := func(disk vfs.FS) (balsa.StateMachine[order, string], error) {
-		k := &keeper{ledger: newLedger(), disk: disk}
+		k := &fileLedger{ledger: newLedger(), disk: disk}
 		plant(k)
 		return k, k.load()
 	}
 	return Machine[order, string]{Command: randomOrder, Disk: Memory(open)}
 }
 
-// TestDurableMachine: one that keeps its state passes, too.
+// TestDurableMachine: a durable state machine passes, too.
 func TestDurableMachine(t *testing.T) {
 	long.Test(t)
-	m := keptLedgers(func(*keeper) {})
+	m := fileLedgers(func(*fileLedger) {})
 	m.Model = modelLedger
 	pass(t, m, Options{})
 
@@ -482,24 +482,24 @@ func TestDurableMachine(t *testing.T) {
 	}
 }
 
-// TestPlantedDurable: each of these breaks one rule of those that keep their state.
+// TestPlantedDurable: each of these breaks one rule for durable state machines.
 func TestPlantedDurable(t *testing.T) {
 	long.Test(t)
 	for _, test := range []struct {
 		name, want string
-		plant      func(k *keeper)
+		plant      func(k *fileLedger)
 	}{
-		{"a place that is durable before its state", "Same Answers does not hold: ",
-			func(k *keeper) { k.placeApart = true }},
-		{"a Sync that does nothing", "Durable does not hold: ", func(k *keeper) { k.lazy = true }},
-		{"a place that Restore leaves", "Durable does not hold: ", func(k *keeper) { k.stays = true }},
-		{"a place that was never given", "but was only given entries", func(k *keeper) { k.ahead = true }},
+		{"an applied index that is durable before its state", "Same Answers does not hold: ",
+			func(k *fileLedger) { k.indexApart = true }},
+		{"a Sync that does nothing", "Durable does not hold: ", func(k *fileLedger) { k.lazy = true }},
+		{"an index that Restore leaves", "Durable does not hold: ", func(k *fileLedger) { k.staleIndex = true }},
+		{"an index that was never given", "but was only given entries", func(k *fileLedger) { k.ahead = true }},
 	} {
-		t.Run(test.name, func(t *testing.T) { expect(t, keptLedgers(test.plant), test.want) })
+		t.Run(test.name, func(t *testing.T) { expect(t, fileLedgers(test.plant), test.want) })
 	}
 }
 
-// TestMachineDeterminism: the same seed is the same run, or a failure could not be seen again.
+// TestMachineDeterminism: the same seed gives the same run, or failures could not be reproduced.
 func TestMachineDeterminism(t *testing.T) {
 	long.Test(t)
 	m := ledgers(nil)
@@ -513,7 +513,7 @@ func TestMachineDeterminism(t *testing.T) {
 	}
 }
 
-// TestUnsortedSnapshots: snapshots of equal states may have other bytes, and another size, on each member.
+// TestUnsortedSnapshots: snapshots of equal states may differ in content and size between members.
 func TestUnsortedSnapshots(t *testing.T) {
 	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -526,7 +526,7 @@ func TestUnsortedSnapshots(t *testing.T) {
 	}), Options{})
 }
 
-// TestGoroutines: machines may have some, which end with Close; those that do not are left.
+// TestGoroutines: state machines may have goroutines, which Close ends. Those that it does not end are leaked.
 func TestGoroutines(t *testing.T) {
 	long.Test(t)
 	for _, closes := range []bool{true, false} {
@@ -576,13 +576,13 @@ type hidden struct {
 	balsa.StateMachine[order, string]
 }
 
-// TestPlantedOptions: what replies do not show, or cannot, what a Machine says beside them can.
+// TestPlantedOptions: the optional fields of Machine find bugs that replies do not or cannot reveal.
 func TestPlantedOptions(t *testing.T) {
 	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	table := func(m balsa.StateMachine[order, string]) any { return maps.Clone(m.(*planted).Values) }
 	silent := func(p *planted) {
-		p.execute = func(l *ledger, e balsa.Entry[order, string]) string { l.execute(e); return "done" }
+		p.applyOne = func(l *ledger, e balsa.Entry[order, string]) string { l.applyOne(e); return "done" }
 	}
 	for name, test := range map[string]struct {
 		want  string
@@ -601,11 +601,11 @@ func TestPlantedOptions(t *testing.T) {
 			}
 		}, func(m *Machine[order, string]) { m.SameBytes = true }},
 		"Model": {"Model does not hold: ", func(p *planted) {
-			p.execute = func(l *ledger, e balsa.Entry[order, string]) string {
+			p.applyOne = func(l *ledger, e balsa.Entry[order, string]) string {
 				if e.Command.Value == 49 { // the same on all members, and wrong
 					e.Command.Value++
 				}
-				return l.execute(e)
+				return l.applyOne(e)
 			}
 		}, func(m *Machine[order, string]) { m.Model = modelLedger }},
 		"Equal": {"Same Answers does not hold: ", nil, func(m *Machine[order, string]) {
@@ -620,7 +620,7 @@ func TestPlantedOptions(t *testing.T) {
 	}
 }
 
-// TestMachineRefused: what cannot be run is rejected with a reason.
+// TestMachineRefused: an invalid Machine is rejected with a reason.
 func TestMachineRefused(t *testing.T) {
 	n := 0
 	for want, spoil := range map[string]func(m *Machine[order, string]){
@@ -630,11 +630,11 @@ func TestMachineRefused(t *testing.T) {
 		"it must depend only on the generator": func(m *Machine[order, string]) {
 			m.Command = func(r *rand.Rand) order { n++; return order{Value: n} }
 		},
-		"No Error does not hold": func(m *Machine[order, string]) { m.New, m.Disk = nil, keptLedgers(nil).Disk },
+		"No Error does not hold": func(m *Machine[order, string]) { m.New, m.Disk = nil, fileLedgers(nil).Disk },
 	} {
 		m := ledgers(nil)
 		spoil(&m)
-		if want == "No Error does not hold" { // a machine on a disk that keeps nothing
+		if want == "No Error does not hold" { // a state machine on a disk that is not durable
 			m.Disk = func() balsatest.Disk[order, string] {
 				return balsatest.Disk[order, string]{
 					Open:  func() (balsa.StateMachine[order, string], error) { return newLedger(), nil },
@@ -642,18 +642,18 @@ func TestMachineRefused(t *testing.T) {
 				}
 			}
 		}
-		if err := find(t, m, Options{}, searched{}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := find(t, m, Options{}, searchFlags{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("not %q, but %v", want, err)
 		}
 	}
 }
 
-// TestShrunk: a failing run of a machine is made smaller, and a line repeats it.
+// TestShrunk: a state machine's failing run is shrunk, and the printed command reproduces it.
 func TestShrunk(t *testing.T) {
 	m := ledgers(func(p *planted) {
 		p.restore = func(l *ledger, r io.Reader) error { err := l.Restore(r); l.Count = 0; return err }
 	})
-	err := find(t, m, Options{}, searched{shrink: 10 * time.Second})
+	err := find(t, m, Options{}, searchFlags{shrink: 10 * time.Second})
 	if err == nil || !strings.HasPrefix(err.Error(), "seed ") ||
 		!strings.Contains(err.Error(), "That is a smaller run ") {
 		t.Fatal(err)

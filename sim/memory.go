@@ -27,8 +27,8 @@ func Memory[C, R any](open func(disk vfs.FS) (balsa.StateMachine[C, R], error)) 
 			Open:   func() (balsa.StateMachine[C, R], error) { return open(d.fs) },
 			Crash:  d.crash,
 			FailAt: d.failAt,
-			Room:   d.room,
-			Rot:    d.rot,
+			Room:   d.setFreeSpace,
+			Rot:    d.corrupt,
 		}
 	}
 }
@@ -37,23 +37,23 @@ func Memory[C, R any](open func(disk vfs.FS) (balsa.StateMachine[C, R], error)) 
 type memory struct {
 	fs *memfs.FS
 
-	mu     sync.Mutex // Sync is called while Apply goes on
-	past   uint64     // hash of the operations so far
-	fault  *memfs.Fault
-	noRoom bool
+	mu      sync.Mutex // Sync runs concurrently with Apply
+	opsHash uint64     // hash of the operations so far
+	fault   *memfs.Fault
+	full    bool
 }
 
-// hook sees every operation.
+// hook is called for every operation.
 func (d *memory) hook(op memfs.Op, name string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.past = (d.past ^ uint64(op) ^ uint64(len(name))<<8) * 0x100000001b3
+	d.opsHash = (d.opsHash ^ uint64(op) ^ uint64(len(name))<<8) * 0x100000001b3
 	if d.fault != nil {
 		if err := d.fault.Hook(op, name); err != nil {
 			return err
 		}
 	}
-	if d.noRoom && (op == memfs.OpCreate || op == memfs.OpRename || op == memfs.OpSync || op == memfs.OpSyncDir) {
+	if d.full && (op == memfs.OpCreate || op == memfs.OpRename || op == memfs.OpSync || op == memfs.OpSyncDir) {
 		return syscall.ENOSPC
 	}
 	return nil
@@ -64,7 +64,7 @@ func (d *memory) crash() {
 	before.SetHook(func(memfs.Op, string) error { return memfs.ErrCrashed })
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.fs = before.CrashClone(memfs.CrashConfig{Probability: 0.5, Tear: 0.2, Rand: rand.New(rand.NewPCG(d.past, 0))})
+	d.fs = before.CrashClone(memfs.CrashConfig{Probability: 0.5, Tear: 0.2, Rand: rand.New(rand.NewPCG(d.opsHash, 0))})
 	d.fault = nil
 	d.fs.SetHook(d.hook)
 }
@@ -77,10 +77,10 @@ func (d *memory) failAt(n int) func() bool {
 	return fault.Fired
 }
 
-func (d *memory) room(bytes int64) {
+func (d *memory) setFreeSpace(bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.noRoom = bytes == 0
+	d.full = bytes == 0
 	if bytes < 0 {
 		d.fs.SetCapacity(0)
 	} else {
@@ -88,9 +88,9 @@ func (d *memory) room(bytes int64) {
 	}
 }
 
-// rot corrupts one to some hundred bytes of a file.
-func (d *memory) rot(r *rand.Rand) (what string) {
-	synced := d.fs.CrashClone(memfs.CrashConfig{}) // what a crash would keep: nothing else is corrupt
+// corrupt flips bits in up to 300 consecutive bytes of a file.
+func (d *memory) corrupt(r *rand.Rand) (what string) {
+	synced := d.fs.CrashClone(memfs.CrashConfig{}) // only data that would survive a crash is corrupted
 	names := filesIn(synced, ".")
 	for range 8 {
 		if len(names) == 0 {
@@ -104,7 +104,7 @@ func (d *memory) rot(r *rand.Rand) (what string) {
 		at, n := r.Int64N(size), []int64{1, 1, 1, 2, 300}[r.IntN(5)]
 		n = min(n, size-at)
 		if int64(len(cluster.Contents(d.fs.KillClone(), name))) < at+n {
-			continue // it has another size by now, or is gone
+			continue // the file has since been truncated or deleted
 		}
 		for i := range n {
 			if err := d.fs.Flip(name, at+i, byte(1)<<r.IntN(8)); err != nil {
@@ -116,13 +116,13 @@ func (d *memory) rot(r *rand.Rand) (what string) {
 	return ""
 }
 
-// filesIn returns the files of a directory and of those in it. fs is a copy, without a hook.
+// filesIn returns the files under a directory, recursively. fs is a copy without a hook.
 func filesIn(fs *memfs.FS, dir string) (names []string) {
-	in, err := fs.List(dir)
+	children, err := fs.List(dir)
 	if err != nil {
 		return []string{dir} // it is a file
 	}
-	for _, name := range in {
+	for _, name := range children {
 		names = append(names, filesIn(fs, path.Join(dir, name))...)
 	}
 	return names

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// pinning is a logbook that closes only once each of its snapshots was written, as a database does that has a
-// transaction for each. It fails while there is one that was not.
+// pinning is a logbook whose Close blocks until all its snapshots have been written, like a database that holds a
+// transaction for each. It fails while a snapshot is unwritten.
 type pinning struct {
 	*logbook
 	pinned  sync.WaitGroup
@@ -42,7 +42,8 @@ func (p *pinning) Close() error {
 	return nil
 }
 
-// TestFailureBeforeSnapshotIsWritten: a run that fails says so, and does not wait for machines that cannot be closed.
+// TestFailureBeforeSnapshotIsWritten: a failing run is reported without waiting for state machines that cannot be
+// closed.
 func TestFailureBeforeSnapshotIsWritten(t *testing.T) {
 	m := logbooks(plantedLogbook{})
 	m.State, m.FindsRot = nil, false
@@ -58,7 +59,7 @@ func TestFailureBeforeSnapshotIsWritten(t *testing.T) {
 			return
 		}
 		if seed == 20 {
-			t.Fatal("no machine has executed a command while its snapshot waited")
+			t.Fatal("no state machine applied a command while its snapshot was unwritten")
 		}
 	}
 }

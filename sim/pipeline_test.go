@@ -14,24 +14,24 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// step is the command with which a pipeline goes on from one number to the next. Row zero is nobody's.
+// step is the command that advances a pipeline's row from one number to the next. Row 0 belongs to no pipeline.
 type step struct{ Row, Number int }
 
-// rows know how far each pipeline is.
+// rows is a state machine that tracks each pipeline's progress.
 type rows struct{ last map[int]int }
 
 func (r *rows) Apply(batch iter.Seq[balsa.Entry[step, bool]]) error {
 	for e := range batch {
-		e.Reply(r.take(e.Command))
+		e.Reply(r.advance(e.Command))
 	}
 	return nil
 }
 
-// take reports whether the step is the next of its row.
-func (r *rows) take(s step) bool {
+// advance records a step, and reports whether it is the next of its row.
+func (r *rows) advance(s step) bool {
 	next := s.Number == r.last[s.Row]+1
 	r.last[s.Row] = s.Number
-	delete(r.last, s.Row-100) // long over: else snapshots would grow
+	delete(r.last, s.Row-100) // long finished; snapshots would grow otherwise
 	return next
 }
 
@@ -45,14 +45,14 @@ func (r *rows) Restore(from io.Reader) error {
 	return json.NewDecoder(from).Decode(&r.last)
 }
 
-// writers run on each member, and give it steps one after the other without waiting for their outcomes. When a
-// pipeline has failed they start another.
+// writers run on each member, and propose steps in order without waiting for their outcomes. When a pipeline fails they
+// start another.
 type writers struct {
 	*Cluster[step, bool]
 	unordered bool // they use no pipelines
 	rows      int
 	calm      bool
-	ended     map[balsa.NodeID]int // steps with a result, since all was mended
+	ended     map[balsa.NodeID]int // completed steps, since all faults were healed
 }
 
 func pipelines(unordered bool) Machine[step, bool] {
@@ -61,7 +61,7 @@ func pipelines(unordered bool) Machine[step, bool] {
 		Command: func(r *rand.Rand) step { return step{0, r.IntN(3)} },
 		Model: func() func(balsa.Entry[step, bool]) bool {
 			all := &rows{last: map[int]int{}}
-			return func(e balsa.Entry[step, bool]) bool { return all.take(e.Command) || e.Command.Row != 0 }
+			return func(e balsa.Entry[step, bool]) bool { return all.advance(e.Command) || e.Command.Row != 0 }
 		},
 		Beside: func(c *Cluster[step, bool]) Companion[step, bool] {
 			return &writers{Cluster: c, unordered: unordered, ended: map[balsa.NodeID]int{}}
@@ -70,9 +70,9 @@ func pipelines(unordered bool) Machine[step, bool] {
 }
 
 // Start implements Companion.
-func (w *writers) Start(p *Process[step, bool]) { w.begin(p) }
+func (w *writers) Start(p *Process[step, bool]) { w.startPipeline(p) }
 
-func (w *writers) begin(p *Process[step, bool]) {
+func (w *writers) startPipeline(p *Process[step, bool]) {
 	w.rows++
 	row, number, failed, after := w.rows, 0, 0, 0
 	leader := balsa.Term(0)
@@ -82,7 +82,7 @@ func (w *writers) begin(p *Process[step, bool]) {
 	}
 	var write func()
 	write = func() {
-		// A command can overtake others right after a member has heard of another leader.
+		// A command can overtake others right after a member has learned of a new leader.
 		burst := w.Rand().IntN(20) / 19
 		if id, term := p.Leader(); id != 0 && term != leader {
 			leader, burst = term, 3
@@ -106,7 +106,7 @@ func (w *writers) begin(p *Process[step, bool]) {
 			})
 		}
 		if failed > 0 && w.Rand().IntN(4) == 0 {
-			w.begin(p)
+			w.startPipeline(p)
 			return
 		}
 		pause := 10 * time.Millisecond
@@ -131,8 +131,8 @@ func (w *writers) Lacks() string {
 	return ""
 }
 
-// TestPipelines: whatever becomes of leaders, links and callers, a command of a pipeline takes effect only if all
-// before it have.
+// TestPipelines: whatever happens to leaders, links and callers, a pipelined command takes effect only if all before it
+// have.
 func TestPipelines(t *testing.T) { pass(t, pipelines(false), Options{}) }
 
 // TestPipelinesPlanted: without pipelines, commands of one caller overtake each other.

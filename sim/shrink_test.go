@@ -10,13 +10,13 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// runPlanted is a runner for which a disk that errs counts as a failure.
+// runPlanted is a runner that treats a disk error as a failure.
 func runPlanted(o Options, a plan.Attempt) (*Report, record.Extent, error) {
 	a.Planted = true
 	return run(o, a, nil)
 }
 
-// TestShrink makes a run small that fails because of one fault: a disk that errs counts as a failure here.
+// TestShrink shrinks a run that fails because of one fault: a disk error counts as a failure here.
 func TestShrink(t *testing.T) {
 	o := Options{
 		Members: 3, Duration: 20 * time.Second, Faults: FaultDiskError | FaultKill | FaultLoss | FaultPause, Seed: 1,
@@ -34,19 +34,19 @@ func TestShrink(t *testing.T) {
 			s.After.Time <= s.Before.Time {
 			break
 		}
-		// Of some seeds more is left: without it the disk that errs has nothing to do.
+		// Some seeds shrink less: the faulty disk needs the rest of the run to have any work.
 		if tries++; tries == 4 {
-			t.Fatalf("of %v there remains %v, %v", s.Before, s.After, s.Violation)
+			t.Fatalf("shrank %v only to %v, %v", s.Before, s.After, s.Violation)
 		}
 	}
 	if s.After.Steps > s.Before.Steps/2 || len(plan.PartsNotSimple(s.Options)) == len(plan.PartsNotSimple(o)) {
-		t.Errorf("it is not simpler: of %v there remains %v: %s", s.Before, s.After, s.Options.Flags("-"))
+		t.Errorf("not simplified: shrank %v to %v: %s", s.Before, s.After, s.Options.Flags("-"))
 	}
 	if _, _, again := runPlanted(s.Options, plan.Attempt{}); again == nil || again.Error() != s.Violation.Error() {
 		t.Errorf("%s fails with %v, and then with %v", s.Options.Flags("-"), s.Violation, again)
 	}
 	if _, err := Shrink(o, time.Second, nil); err == nil {
-		t.Error("a run is made smaller that does not fail")
+		t.Error("Shrink accepts a run that does not fail")
 	}
 	t.Logf("%v; %v; %s", s.Before, s.After, s.Options.Flags("-"))
 }

@@ -30,7 +30,7 @@ func Shrink(o Options, limit time.Duration, progress func(Size)) (*Shrunk, error
 	return shrink.Search(o, limit, progress, try, runtime.GOMAXPROCS(0))
 }
 
-// run is Run for an attempt. If e is not nil, the members also have state machines of an embedder.
+// run is Run for one attempt. If e is not nil, the members also run an application's state machines.
 func run(o Options, a plan.Attempt, e cluster.Embedder) (r *Report, extent record.Extent, err error) {
 	if err := o.Check(); err != nil {
 		return nil, extent, err

@@ -19,24 +19,24 @@ import (
 )
 
 var (
-	seedFlag     = flag.Uint64("seed", 0, "run this seed alone; with -v, tell its story")
-	seedsFlag    = flag.Int("seeds", 20, "run so many seeds")
-	firstFlag    = flag.Uint64("first", 1, "the first of them")
-	membersFlag  = flag.Int("members", 0, "with -seed: so many members")
-	durationFlag = flag.Duration("duration", 0, "with -seed: so much time with faults")
-	faultsFlag   = flag.String("faults", "", "with -seed: these faults")
-	workloadFlag = flag.String("workload", "", "this workload")
-	withoutFlag  = flag.String("without", "", "with -seed: without these decisions")
-	allFlag      = flag.Bool("all", false, "with -seed and -v: the story leaves nothing out")
-	onlyFlag     = flag.String("only", "", "with -seed: with these decisions alone")
-	addFlag      = flag.String("add", "", "with -seed: with these faults beside what the seed decides")
-	shrinkFlag   = flag.Duration("shrink", 30*time.Second, "look so long for a smaller run that fails in the same way")
+	seedFlag     = flag.Uint64("seed", 0, "run only this seed; with -v, print its story")
+	seedsFlag    = flag.Int("seeds", 20, "number of seeds to run")
+	firstFlag    = flag.Uint64("first", 1, "the first seed to run")
+	membersFlag  = flag.Int("members", 0, "with -seed: number of members")
+	durationFlag = flag.Duration("duration", 0, "with -seed: simulated time with faults")
+	faultsFlag   = flag.String("faults", "", "with -seed: the faults to inject")
+	workloadFlag = flag.String("workload", "", "the client workload")
+	withoutFlag  = flag.String("without", "", "with -seed: the decisions to omit")
+	allFlag      = flag.Bool("all", false, "with -seed and -v: omit no lines from the story")
+	onlyFlag     = flag.String("only", "", "with -seed: the only decisions to keep")
+	addFlag      = flag.String("add", "", "with -seed: additional faults to inject")
+	shrinkFlag   = flag.Duration("shrink", 30*time.Second, "time to spend shrinking a failing run")
 
 	twiceFlag = flag.Bool("twice", false, "run each twice, and compare the traces")
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(-1) // a run makes much and keeps little
+	debug.SetGCPercent(-1) // a run allocates much and retains little
 	debug.SetMemoryLimit(400 << 20)
 	os.Exit(m.Run())
 }
@@ -71,7 +71,7 @@ func TestSeeds(t *testing.T) {
 	}
 	golden, start := readGolden(t), time.Now()
 	total := runSeeds(t, "", *seedsFlag, golden.add)
-	t.Logf("%d seeds in %v, slowest recovery %v: %+v, events %v; reads answered of those asked:%v",
+	t.Logf("%d seeds in %v, slowest recovery %v: %+v, events %v; reads served/requested:%v",
 		total.runs, time.Since(start), total.recovery, total.counts, total.events, &total.reads)
 	if t.Failed() {
 		return
@@ -80,9 +80,9 @@ func TestSeeds(t *testing.T) {
 	if *firstFlag != 1 {
 		return // other ranges may miss a rare situation by chance
 	}
-	t.Logf("how often each situation came up, and what was going on when each fault struck:\n%v", &total.coverage)
+	t.Logf("coverage of situations, and of faults by activity:\n%v", &total.coverage)
 	for _, name := range total.coverage.Empty(total.runs) {
-		t.Errorf("over %d seeds there was never: %s", total.runs, name)
+		t.Errorf("not reached in %d seeds: %s", total.runs, name)
 	}
 	if total.runs >= 100 {
 		total.checkCoverage(t)
@@ -90,7 +90,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// runSeeds runs seeds from -first on, side by side, and shows each report to seen.
+// runSeeds runs seeds in parallel, starting at -first, and passes each report to seen.
 func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *total {
 	all := &total{events: make(map[raft.EventKind]int)}
 	var next atomic.Uint64
@@ -113,7 +113,7 @@ func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *tot
 	return all
 }
 
-// runSeed runs one, and checks what its clients saw.
+// runSeed runs one seed, and checks its clients' history.
 func runSeed(t *testing.T, o Options) *Report {
 	t.Helper()
 	r, err := Run(o)
@@ -124,10 +124,10 @@ func runSeed(t *testing.T, o Options) *Report {
 	return r
 }
 
-// failing keeps a second failure from being shrunk beside the first.
+// failing keeps two failures from being shrunk concurrently.
 var failing sync.Mutex
 
-// report prints a failure, and how to see it again.
+// report prints a failure, and how to reproduce it.
 func report(t *testing.T, o Options, err error) {
 	t.Helper()
 	failing.Lock()
@@ -150,7 +150,7 @@ func report(t *testing.T, o Options, err error) {
 	}
 }
 
-// total is what all runs have seen.
+// total aggregates the reports of all runs.
 type total struct {
 	mu       sync.Mutex
 	runs     int
@@ -177,7 +177,7 @@ func (s *total) add(r *Report) {
 	}
 }
 
-// checkCoverage demands that everything that can happen did: what never happens is not tested.
+// checkCoverage checks that everything that can happen did: what never happens is not tested.
 func (s *total) checkCoverage(t *testing.T) {
 	t.Helper()
 	v := reflect.ValueOf(s.counts)
@@ -197,21 +197,22 @@ func (s *total) checkCoverage(t *testing.T) {
 	}
 }
 
-// checkReads demands that every level was asked of members in every state, and served by leaders and followers.
+// checkReads checks that every consistency level was requested from members in every condition, and served by leaders
+// and followers.
 func (s *total) checkReads(t *testing.T) {
 	t.Helper()
 	for l := range s.reads {
 		for p, n := range s.reads[l] {
-			answers := record.Condition(p) == record.Leads || record.Condition(p) == record.Follows
-			if n.Asked == 0 && s.runs >= 1000 || n.Answered == 0 && answers {
-				t.Errorf("of reads %v at a member that is %v %d were asked, and %d answered",
+			mustServe := record.Condition(p) == record.Leads || record.Condition(p) == record.Follows
+			if n.Asked == 0 && s.runs >= 1000 || n.Answered == 0 && mustServe {
+				t.Errorf("%v reads on a member that is %v: %d requested, %d served",
 					plan.Level(l), record.Condition(p), n.Asked, n.Answered)
 			}
 		}
 	}
 }
 
-// compareRuns: the same seed is the same run.
+// compareRuns checks that two runs of a seed are identical.
 func compareRuns(t *testing.T, o Options, first, again *Report) {
 	t.Helper()
 	if first.Trace != again.Trace || first.Steps != again.Steps || first.Coverage != again.Coverage {
@@ -222,7 +223,7 @@ func compareRuns(t *testing.T, o Options, first, again *Report) {
 	}
 }
 
-// TestDeterminism runs seeds twice: the same seed must be the same run, or a failure could not be seen again.
+// TestDeterminism runs seeds twice: the same seed must give the same run, or failures could not be reproduced.
 func TestDeterminism(t *testing.T) {
 	for seed := uint64(1); seed <= 2; seed++ {
 		first := runSeed(t, Options{Seed: seed})

@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestSimplest: a run in which all is simple runs, and what is left out does not happen.
+// TestSimplest: a fully simplified run passes, and omitted features do not occur.
 func TestSimplest(t *testing.T) {
 	without, err := ParseDecisions("simple,loss.but.append,duplicate.but.append,delay.but.append,calls")
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// soleLogbook is a logbook that wants no copy of itself, once it has applied some commands.
+// soleLogbook is a logbook that needs no full snapshots once it has applied some commands.
 type soleLogbook struct {
 	*logbook
-	from       int // so many commands
+	from       int // the number of such commands
 	stateBytes int64
 }
 
@@ -38,8 +38,8 @@ func soleLogbooks(planted plantedLogbook, from int, stateBytes int64) Machine[or
 	}
 }
 
-// TestSoleKeeperMachine: state machines that keep the only copy of their state pass, from the beginning or from some
-// moment on. Their disks are full at times, and have rot.
+// TestSoleKeeperMachine: state machines that keep the only copy of their state pass, whether they do so from the start
+// or later. Their disks are sometimes full or corrupt.
 func TestSoleKeeperMachine(t *testing.T) {
 	long.Test(t)
 	balsatest.Durable(t, soleLogbooks(plantedLogbook{}, 0, 0).Disk, randomOrder,

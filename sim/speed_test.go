@@ -6,11 +6,10 @@ import (
 	"time"
 )
 
-// BenchmarkRun says how much time is simulated in a second of CPU time, with five members, the usual clients
-// and all faults.
+// BenchmarkRun measures simulated time per second of CPU time, with five members, the usual clients and all faults.
 func BenchmarkRun(b *testing.B) {
 	var simulated time.Duration
-	began := processorTime(b)
+	start := cpuTime(b)
 	seed := uint64(0)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -21,10 +20,10 @@ func BenchmarkRun(b *testing.B) {
 		}
 		simulated += r.Time
 	}
-	b.ReportMetric(simulated.Seconds()/(processorTime(b)-began).Seconds(), "simulated-s/cpu-s")
+	b.ReportMetric(simulated.Seconds()/(cpuTime(b)-start).Seconds(), "simulated-s/cpu-s")
 }
 
-func processorTime(b *testing.B) time.Duration {
+func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)

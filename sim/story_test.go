@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// TestProperties: every property that a checker names has a sentence, a source and a trail, and no sentence is of a
-// property that none names.
+// TestProperties: every property that a checker names has a description, a source and a trail, and every described
+// property is named by a checker.
 func TestProperties(t *testing.T) {
 	named := map[string]bool{record.Undecided: true, record.PlantedProperty: true}
 	err := filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
@@ -51,7 +51,7 @@ func TestProperties(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(named) < 30 {
-		t.Errorf("there are %d properties only", len(named))
+		t.Errorf("found only %d properties", len(named))
 	}
 	for name := range named {
 		if p := record.Properties[name]; p.Says == "" ||
@@ -66,8 +66,8 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-// TestStory: a story ends with counts of what has happened, option All gives it more lines, and a failure begins
-// with its summary, which fits on one screen.
+// TestStory: a story ends with event counts, option All gives it more lines, and a failure starts with its summary,
+// which fits on one screen.
 func TestStory(t *testing.T) {
 	o := Options{Members: 3, Duration: 20 * time.Second, Faults: FaultDiskError | FaultKill | FaultLoss | FaultPause}
 	for o.Seed = 11; ; o.Seed++ {
@@ -75,7 +75,7 @@ func TestStory(t *testing.T) {
 			break
 		}
 	}
-	tell := func(all bool) (string, *Violation) {
+	runStory := func(all bool) (string, *Violation) {
 		var b strings.Builder
 		o.Story, o.All = &b, all
 		_, _, err := runPlanted(o, plan.Attempt{})
@@ -83,8 +83,8 @@ func TestStory(t *testing.T) {
 		errors.As(err, &v)
 		return b.String(), v
 	}
-	short, v := tell(false)
-	whole, _ := tell(true)
+	short, v := runStory(false)
+	whole, _ := runStory(true)
 	if v.Summary == "" || !strings.HasPrefix(short, v.Summary) || !strings.HasPrefix(whole, v.Summary) {
 		t.Errorf("the summary is %q, and the story begins with %.1000q", v.Summary, short)
 	}
@@ -97,7 +97,7 @@ func TestStory(t *testing.T) {
 		}
 	}
 	if n, of := strings.Count(short, "\n"), strings.Count(whole, "\n"); n > of*9/10 {
-		t.Errorf("of %d lines %d are told", of, n)
+		t.Errorf("of %d lines, %d are printed", of, n)
 	}
 	for _, want := range []string{
 		"Planted does not hold", "found\n", "leaders (of n1 n2 n3)", "\nfaults\n", "trail\n", "at the end\n",

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestTrace: a trace changes nothing, is the same for the same seed, and makes sense.
+// TestTrace: tracing does not affect a run, and the trace is deterministic and consistent.
 func TestTrace(t *testing.T) {
 	kinds := make(map[string]int)
 	wanted := []string{
@@ -35,7 +35,7 @@ func checkTrace(t *testing.T, seed uint64, kinds map[string]int) {
 	plain := runSeed(t, o)
 	o.Trace = &first
 	if r := runSeed(t, o); r.Trace != plain.Trace {
-		t.Errorf("the run is another one when it is traced")
+		t.Errorf("tracing changes the run")
 	}
 	o.Trace = &again
 	runSeed(t, o)

@@ -19,41 +19,40 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// trial is one run with an embedder's state machines. It implements cluster.Embedder.
+// trial is one run with an application's state machines. It implements cluster.Embedder.
 //
-// It has a state machine of its own, the judge, which applies all commands one by one in the order of the log, and is
-// never restarted or restored. The members' state machines must reply as the judge does, or as the model does if there
-// is one.
+// It has a reference state machine, which applies all commands one by one in log order, and is never restarted or
+// restored. The members' state machines must give the same replies as the reference, or as the model if there is one.
 type trial[C, R any] struct {
 	*Machine[C, R]
 	w     *cluster.World
 	codec balsa.Codec[C]
 	t     *testing.T
-	since time.Time // when the run started, by the simulator's clock; zero: state machines see the computer's
+	since time.Time // the run's start on the simulator's clock; zero if state machines see the real clock
 
-	cluster *Cluster[C, R] // as companions see it; nil: there are none
+	cluster *Cluster[C, R] // the companion's view; nil without a companion
 
-	judge    *visitor[C, R]
-	model    func(balsa.Entry[C, R]) R
-	executed map[raft.Index]*executed[R]
-	empty    any // State of a state machine that has applied nothing
+	reference *visitor[C, R]
+	model     func(balsa.Entry[C, R]) R
+	applied   map[raft.Index]*appliedEntry[R]
+	empty     any // State of a state machine that has applied nothing
 
-	order  []raft.Index // the entries that were applied
+	order  []raft.Index // the indexes of the applied entries
 	opened []balsa.StateMachine[C, R]
-	torn   map[balsa.StateMachine[C, R]]bool // state machines that died in the middle of a call
+	torn   map[balsa.StateMachine[C, R]]bool // state machines that crashed in the middle of a call
 
-	diskCalls uint64 // so far, in which a state machine's disk could fail
+	diskCalls uint64 // the number of calls so far in which a state machine's disk could fail
 }
 
-// executed is what is known of a command.
-type executed[R any] struct {
-	digest  balsa.Digest
-	term    raft.Term
-	command string // as a text for people
-	answer  R
-	state   any    // of the judge, after the command
-	written []byte // the bytes of a snapshot taken after it, if all must be the same
-	data    []byte
+// appliedEntry records an applied command and its expected results.
+type appliedEntry[R any] struct {
+	digest   balsa.Digest
+	term     raft.Term
+	command  string // formatted for messages
+	reply    R
+	state    any    // the reference's state after the command
+	snapshot []byte // a snapshot taken after the command, if SameBytes is set
+	data     []byte
 }
 
 // run runs one cluster.
@@ -72,10 +71,10 @@ func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error)
 		return run()
 	}
 	defer func() {
-		// Machines that died in the middle of a call could not be closed, and leave goroutines. That is no
+		// State machines that crashed in the middle of a call could not be closed, and leak goroutines. That is not a
 		// failure.
-		if left := recover(); left != nil && r == nil {
-			panic(left)
+		if leak := recover(); leak != nil && r == nil {
+			panic(leak)
 		}
 	}()
 	synctest.Test(t.t, func(*testing.T) {
@@ -88,23 +87,23 @@ func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error)
 // Begin implements cluster.Embedder.
 func (t *trial[C, R]) Begin(w *cluster.World) {
 	t.w, t.model, t.order, t.opened, t.diskCalls = w, nil, nil, nil, 0
-	t.executed, t.torn = make(map[raft.Index]*executed[R]), make(map[balsa.StateMachine[C, R]]bool)
-	t.judge = &visitor[C, R]{trial: t, name: "the state machine that applies all commands one by one"}
+	t.applied, t.torn = make(map[raft.Index]*appliedEntry[R]), make(map[balsa.StateMachine[C, R]]bool)
+	t.reference = &visitor[C, R]{trial: t, name: "the state machine that applies all commands one by one"}
 	if t.Disk != nil {
-		t.judge.disk = &embeddedDisk[C, R]{Disk: t.Disk()}
+		t.reference.disk = &embeddedDisk[C, R]{Disk: t.Disk()}
 	}
-	t.judge.Open()
-	t.codec, _ = balsa.CodecsFor(t.judge.machine)
+	t.reference.Open()
+	t.codec, _ = balsa.CodecsFor(t.reference.machine)
 	if t.Model != nil {
-		t.judge.call("Model", func() error { t.model = t.Model(); return nil })
+		t.reference.call("Model", func() error { t.model = t.Model(); return nil })
 	}
-	t.empty = t.judge.state()
+	t.empty = t.reference.state()
 	t.adjust(&w.Knobs)
-	t.beside()
+	t.startCompanion()
 }
 
-// adjust has more happen that concerns state machines, and makes room for commands and snapshots that are larger than
-// registers.
+// adjust makes the faults that affect state machines more likely, and raises limits to fit commands and snapshots that
+// are larger than the registers'.
 func (t *trial[C, R]) adjust(k *plan.Knobs) {
 	o := t.w.Options
 	if o.Duration == 0 {
@@ -115,7 +114,7 @@ func (t *trial[C, R]) adjust(k *plan.Knobs) {
 		k.FaultEvery = min(k.FaultEvery, 2*time.Second)
 	}
 	if t.Disk != nil && o.Faults == 0 && k.Drawn != FaultNone {
-		t.harmDisks(k)
+		t.addDiskFaults(k)
 	}
 	size := 0
 	for range 20 {
@@ -129,8 +128,8 @@ func (t *trial[C, R]) adjust(k *plan.Knobs) {
 	}
 }
 
-// harmDisks has the state machines' disks fill up and become corrupt more often. It draws from a source of its own.
-func (t *trial[C, R]) harmDisks(k *plan.Knobs) {
+// addDiskFaults makes the state machines' disks fill up and become corrupt more often. It uses its own random stream.
+func (t *trial[C, R]) addDiskFaults(k *plan.Knobs) {
 	t.w.With(t.w.Stream(plan.OfEmbeddedDisks, 0, 0), func() {
 		more := t.DiskFaults()
 		for _, one := range []Faults{FaultFull, FaultRot} {
@@ -173,47 +172,45 @@ func (t *trial[C, R]) End() {
 		switch {
 		case !ok || t.torn[m]:
 		case t.Disk != nil && t.w.Failure != nil:
-			// The run was broken off. The state machine may wait for the end of a snapshot, which nobody writes any
-			// more.
+			// The run was aborted. Close may block on a snapshot that will never be written.
 			go c.Close()
 		default:
-			c.Close() // its error is a matter for the state machine's own tests
+			c.Close() // the state machine's own tests check this error
 		}
 	}
 }
 
-// judged returns the expected reply to the command of an entry. When the first member applies the entry, the judge
-// does, too.
-func (t *trial[C, R]) judged(e *host.Entry) *executed[R] {
-	if x := t.executed[e.Index]; x != nil {
+// expected returns the expected results of an entry. The reference applies the entry when the first member does.
+func (t *trial[C, R]) expected(e *host.Entry) *appliedEntry[R] {
+	if x := t.applied[e.Index]; x != nil {
 		return x
 	}
-	x := &executed[R]{term: e.Term, data: bytes.Clone(e.Command)}
-	t.executed[e.Index] = x
+	x := &appliedEntry[R]{term: e.Term, data: bytes.Clone(e.Command)}
+	t.applied[e.Index] = x
 	t.order = append(t.order, e.Index)
 	own := []host.Entry{{Index: e.Index, Term: e.Term, Command: bytes.Clone(e.Command)}}
 	if c, err := t.codec.Decode(bytes.Clone(e.Command)); err == nil {
 		x.command = show(c)
 	}
-	answers, err := t.judge.answers(own)
+	replies, err := t.reference.applyBatch(own)
 	if err != nil {
 		return x
 	}
-	x.answer, x.digest, x.state = answers[0], own[0].Digest, t.judge.state()
+	x.reply, x.digest, x.state = replies[0], own[0].Digest, t.reference.state()
 	if t.model == nil {
 		return x
 	}
 	c, err := t.codec.Decode(bytes.Clone(e.Command))
 	if err != nil {
-		return x // the judge has said so
+		return x // the reference has already reported this
 	}
-	t.judge.call("Model", func() error {
+	t.reference.call("Model", func() error {
 		want := t.model(balsa.NewEntry[C, R](e.Index, e.Term, c, nil))
-		if !t.equal(x.answer, want) {
+		if !t.equal(x.reply, want) {
 			t.w.Fail("Model", "%s replies to entry %d, %s, with %s, and the model with %s",
-				t.judge.name, e.Index, x.command, show(x.answer), show(want))
+				t.reference.name, e.Index, x.command, show(x.reply), show(want))
 		}
-		x.answer = want
+		x.reply = want
 		return nil
 	})
 	return x

@@ -18,24 +18,25 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// visitor is the state machine of one process of a member, or the judge's. It implements cluster.Embedded.
+// visitor wraps and checks one instance of the application's state machine: that of a member's process, or the
+// reference. It implements cluster.Embedded.
 type visitor[C, R any] struct {
 	*trial[C, R]
-	m       *cluster.Member // nil: it is the judge's
-	name    record.Mention
-	machine balsa.StateMachine[C, R]
-	disk    *embeddedDisk[C, R]
-	at      raft.Index  // the last command that is part of the state
-	origin  string      // where the state comes from
-	calls   int         // how many calls are in progress
-	doing   *host.Entry // the entry that Apply works on; nil: none
-	refused error       // why it could not be opened
-	spoiled bool        // it has returned an error, so its state is not known
+	m           *cluster.Member // nil for the reference
+	name        record.Mention
+	machine     balsa.StateMachine[C, R]
+	disk        *embeddedDisk[C, R]
+	lastApplied raft.Index  // the index of the last applied command
+	origin      string      // where the state comes from
+	calls       int         // the number of calls in progress
+	applying    *host.Entry // the entry that Apply is processing, or nil
+	openErr     error       // the error from opening it
+	errored     bool        // it has returned an error, so its state is unknown
 }
 
-// Open makes the state machine, or opens the one on its disk.
+// Open creates the state machine, or opens the one on its disk.
 func (v *visitor[C, R]) Open() {
-	v.refused = v.call("New", func() (err error) {
+	v.openErr = v.call("New", func() (err error) {
 		if v.disk == nil {
 			v.machine = v.New()
 		} else if v.machine, err = v.disk.Open(); err == nil {
@@ -45,7 +46,7 @@ func (v *visitor[C, R]) Open() {
 		}
 		return err
 	})
-	if v.refused != nil {
+	if v.openErr != nil {
 		v.machine = nil
 	}
 	if v.machine != nil {
@@ -53,11 +54,11 @@ func (v *visitor[C, R]) Open() {
 	}
 }
 
-// errEnded is what the host is told when the run has failed.
+// errEnded is returned to the host once the run has failed.
 var errEnded = errors.New("the run has ended")
 
-// call calls the state machine. An error or a panic ends the run, except for an error that says what is wrong with the
-// state machine's disk.
+// call calls the state machine. An error or a panic fails the run, except for an error that an injected disk fault
+// explains.
 func (v *visitor[C, R]) call(what string, f func() error) (err error) {
 	if !v.since.IsZero() {
 		time.Sleep(time.Until(v.since.Add(v.w.Now)))
@@ -74,16 +75,16 @@ func (v *visitor[C, R]) call(what string, f func() error) (err error) {
 			v.torn[v.machine] = true
 			panic(r)
 		default:
-			v.w.Fail("No Panic", "%s: %s%s: %v (%s)", v.name, what, v.of(), r, v.history())
+			v.w.Fail("No Panic", "%s: %s%s: %v (%s)", v.name, what, v.ofEntry(), r, v.history())
 			v.w.Failure.Stack = ownStack(string(debug.Stack()))
 			err = errEnded
 		}
 	}()
 	if err := f(); err != nil {
-		if v.excuses(err) {
+		if v.tolerates(err) {
 			return err
 		}
-		v.w.Fail("No Error", "%s: %s%s: %v (%s)", v.name, what, v.of(), err, v.history())
+		v.w.Fail("No Error", "%s: %s%s: %v (%s)", v.name, what, v.ofEntry(), err, v.history())
 		return errEnded
 	}
 	if v.w.Failure != nil {
@@ -92,8 +93,7 @@ func (v *visitor[C, R]) call(what string, f func() error) (err error) {
 	return nil
 }
 
-// ownStack is the state machine's part of a stack: from the panic down to the function here that called the state
-// machine.
+// ownStack returns the state machine's part of a stack trace: from the panic down to its caller in this package.
 func ownStack(stack string) string {
 	if i := strings.Index(stack, "\npanic("); i >= 0 {
 		stack = stack[i+1:]
@@ -104,15 +104,15 @@ func ownStack(stack string) string {
 	return stack
 }
 
-// history says what has happened to the state machine.
+// history describes where the state machine's state came from, for messages.
 func (v *visitor[C, R]) history() string {
 	switch {
 	case v.origin == "":
-		return fmt.Sprintf("after entry %d", v.at)
+		return fmt.Sprintf("after entry %d", v.lastApplied)
 	case v.m == nil:
-		return fmt.Sprintf("after entry %d; it %s", v.at, v.origin)
+		return fmt.Sprintf("after entry %d; it %s", v.lastApplied, v.origin)
 	}
-	return fmt.Sprintf("incarnation %d of the member, after entry %d; it %s", v.m.Incarnation, v.at, v.origin)
+	return fmt.Sprintf("incarnation %d of the member, after entry %d; it %s", v.m.Incarnation, v.lastApplied, v.origin)
 }
 
 // Apply implements cluster.Embedded.
@@ -122,60 +122,60 @@ func (v *visitor[C, R]) Apply(batch []host.Entry) error {
 
 func (v *visitor[C, R]) apply(batch []host.Entry) error {
 	for i := range batch {
-		v.judged(&batch[i])
+		v.expected(&batch[i])
 	}
 	if v.w.Failure != nil {
 		return errEnded
 	}
-	answers, err := v.answers(batch)
+	replies, err := v.applyBatch(batch)
 	if err != nil {
 		return err
 	}
-	for i, a := range answers {
+	for i, a := range replies {
 		e := &batch[i]
-		x := v.executed[e.Index]
+		x := v.applied[e.Index]
 		if v.m != nil && v.w.Story != nil {
 			v.m.Tell("applies entry %d, %s: %s", e.Index, x.command, show(a))
 		}
-		if !v.equal(a, x.answer) {
+		if !v.equal(a, x.reply) {
 			v.w.Fail("Same Answers", "%s replies to entry %d, %s, with %s, and %s with %s (%s)",
-				v.name, e.Index, x.command, show(a), v.rightly(), show(x.answer), v.history())
+				v.name, e.Index, x.command, show(a), v.oracleName(), show(x.reply), v.history())
 			return errEnded
 		}
 		if e.Digest != x.digest {
 			v.w.Fail("Same Answers", "%s reports the digest %+v for entry %d, %s, and %s reports %+v (%s)",
-				v.name, e.Digest, e.Index, x.command, v.judge.name, x.digest, v.history())
+				v.name, e.Digest, e.Index, x.command, v.reference.name, x.digest, v.history())
 			return errEnded
 		}
 	}
-	v.look()
+	v.checkState()
 	return nil
 }
 
-// rightly names what knows the correct reply.
-func (t *trial[C, R]) rightly() record.Mention {
+// oracleName names the source of the expected replies.
+func (t *trial[C, R]) oracleName() record.Mention {
 	if t.model != nil {
 		return "the model"
 	}
-	return t.judge.name
+	return t.reference.name
 }
 
-// answers gives the state machine a batch, and returns its replies.
-func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
-	given := make([]R, len(batch))
+// applyBatch passes a batch to the state machine, and returns its replies.
+func (v *visitor[C, R]) applyBatch(batch []host.Entry) ([]R, error) {
+	replies := make([]R, len(batch))
 	err := v.call("Apply", func() error {
-		var bad error
+		var iterErr error
 		err := v.machine.Apply(func(yield func(balsa.Entry[C, R]) bool) {
 			for i := range batch {
 				e := &batch[i]
 				var c C
-				v.take(e)
-				if c, bad = v.codec.Decode(e.Command); bad != nil {
-					bad = fmt.Errorf("its %d bytes cannot be decoded: %w", len(e.Command), bad)
+				v.startEntry(e)
+				if c, iterErr = v.codec.Decode(e.Command); iterErr != nil {
+					iterErr = fmt.Errorf("its %d bytes cannot be decoded: %w", len(e.Command), iterErr)
 					return
 				}
-				if !yield(balsa.NewEntry(e.Index, e.Term, c, func(r R) { given[i] = r }).CaptureDigest(&e.Digest)) {
-					bad = errors.New("Apply returned before the end of its batch")
+				if !yield(balsa.NewEntry(e.Index, e.Term, c, func(r R) { replies[i] = r }).CaptureDigest(&e.Digest)) {
+					iterErr = errors.New("Apply returned before the end of its batch")
 					return
 				}
 			}
@@ -183,39 +183,39 @@ func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
 		switch {
 		case err != nil:
 			return fmt.Errorf("%w: an error stops the member; to reject a command, reply with a value of R", err)
-		case bad == nil && v.at != batch[len(batch)-1].Index:
+		case iterErr == nil && v.lastApplied != batch[len(batch)-1].Index:
 			return errors.New("it did not iterate over its batch")
 		}
-		return bad
+		return iterErr
 	})
 	if err == nil {
-		v.doing = nil
+		v.applying = nil
 	}
-	return given, err
+	return replies, err
 }
 
-// take records that the state machine is given an entry.
-func (v *visitor[C, R]) take(e *host.Entry) {
-	v.at, v.doing = e.Index, e
+// startEntry records that an entry is passed to the state machine.
+func (v *visitor[C, R]) startEntry(e *host.Entry) {
+	v.lastApplied, v.applying = e.Index, e
 	if v.disk != nil {
-		v.disk.given = max(v.disk.given, e.Index)
+		v.disk.maxIndex = max(v.disk.maxIndex, e.Index)
 	}
 }
 
-// of names the command that the state machine works on.
-func (v *visitor[C, R]) of() record.Mention {
-	if v.doing == nil {
+// ofEntry describes the command that is being applied, for messages.
+func (v *visitor[C, R]) ofEntry() record.Mention {
+	if v.applying == nil {
 		return ""
 	}
-	return record.Mention(fmt.Sprintf(" of entry %d, %s", v.doing.Index, v.executed[v.doing.Index].command))
+	return record.Mention(fmt.Sprintf(" of entry %d, %s", v.applying.Index, v.applied[v.applying.Index].command))
 }
 
-// state returns what readers see of the state machine.
+// state returns the state that readers see.
 func (v *visitor[C, R]) state() (s any) {
 	if v.State != nil && v.machine != nil && v.w.Failure == nil {
 		v.call("State", func() error {
 			s = v.State(v.machine)
-			if err, ok := s.(error); ok && v.disk != nil && v.disk.rotten {
+			if err, ok := s.(error); ok && v.disk != nil && v.disk.corrupt {
 				return err
 			}
 			return nil
@@ -224,30 +224,30 @@ func (v *visitor[C, R]) state() (s any) {
 	return s
 }
 
-// look compares the state with the judge's after the same command.
-func (v *visitor[C, R]) look() {
+// checkState compares the state with the reference's after the same command.
+func (v *visitor[C, R]) checkState() {
 	if v.State == nil || v.w.Failure != nil {
 		return
 	}
 	want := v.empty
-	if v.at > 0 {
-		x := v.executed[v.at]
+	if v.lastApplied > 0 {
+		x := v.applied[v.lastApplied]
 		if x == nil {
 			return
 		}
 		want = x.state
 	}
-	if is := v.state(); v.w.Failure == nil && !v.spoiled && !v.disk.hasFailed() &&
-		!reflect.DeepEqual(is, want) {
+	if got := v.state(); v.w.Failure == nil && !v.errored && !v.disk.hasFailed() &&
+		!reflect.DeepEqual(got, want) {
 		v.w.Fail("Same State", "%s has the state %s, and %s had %s (%s)",
-			v.name, show(is), v.judge.name, show(want), v.history())
+			v.name, show(got), v.reference.name, show(want), v.history())
 	}
 }
 
 // Snapshot implements cluster.Embedded.
 func (v *visitor[C, R]) Snapshot() (func(io.Writer) error, error) {
 	var write func(io.Writer) error
-	at := v.at
+	at := v.lastApplied
 	err := v.call("Snapshot", func() (err error) {
 		write, err = v.machine.Snapshot()
 		if err == nil && write == nil {
@@ -281,15 +281,15 @@ func (v *visitor[C, R]) Snapshot() (func(io.Writer) error, error) {
 
 // compareBytes compares the snapshots that were taken after a command.
 func (v *visitor[C, R]) compareBytes(at raft.Index, b *bytes.Buffer) {
-	x := v.executed[at]
+	x := v.applied[at]
 	if b == nil || x == nil {
 		return
 	}
-	if x.written != nil && !bytes.Equal(x.written, b.Bytes()) {
+	if x.snapshot != nil && !bytes.Equal(x.snapshot, b.Bytes()) {
 		v.w.Fail("Same Bytes", "%s writes the snapshot %s, and another state machine has written %s (%s)",
-			v.name, show(b.Bytes()), show(x.written), v.history())
+			v.name, show(b.Bytes()), show(x.snapshot), v.history())
 	}
-	x.written = append(b.Bytes(), []byte{}...)
+	x.snapshot = append(b.Bytes(), []byte{}...)
 }
 
 // watchedWriter remembers its errors, so that they can be distinguished from the state machine's own.
@@ -312,22 +312,22 @@ func (w *watchedWriter) Write(b []byte) (int, error) {
 
 // Restore implements cluster.Embedded.
 func (v *visitor[C, R]) Restore(r io.Reader, i raft.Index) error {
-	return v.withDiskError("Restore", func() error { return v.restoreAndLook(r, i) })
+	return v.withDiskError("Restore", func() error { return v.restoreAndCheck(r, i) })
 }
 
-func (v *visitor[C, R]) restoreAndLook(r io.Reader, i raft.Index) error {
+func (v *visitor[C, R]) restoreAndCheck(r io.Reader, i raft.Index) error {
 	if v.disk != nil {
-		v.disk.given, v.disk.synced = max(v.disk.given, i), 0 // until it is synced anything may be lost
+		v.disk.maxIndex, v.disk.synced = max(v.disk.maxIndex, i), 0 // anything may be lost until the next sync
 	}
 	v.origin = fmt.Sprintf("was restored from the snapshot after entry %d", i)
-	if v.at > 0 {
-		v.origin += fmt.Sprintf(", when it was after entry %d", v.at)
+	if v.lastApplied > 0 {
+		v.origin += fmt.Sprintf(", when it was after entry %d", v.lastApplied)
 	}
 	if err := v.call("Restore", func() error { return v.restore(r, i) }); err != nil {
 		return err
 	}
-	v.at = i
-	v.look()
+	v.lastApplied = i
+	v.checkState()
 	if v.w.Failure != nil {
 		return errEnded
 	}
@@ -336,7 +336,7 @@ func (v *visitor[C, R]) restoreAndLook(r io.Reader, i raft.Index) error {
 
 func (v *visitor[C, R]) restore(r io.Reader, i raft.Index) error {
 	if m, ok := v.machine.(balsa.RestorerAt); ok && i > 0 {
-		return m.RestoreAt(r, i, v.executed[i].term)
+		return m.RestoreAt(r, i, v.applied[i].term)
 	}
 	return v.machine.Restore(r)
 }
@@ -355,8 +355,8 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 	switch {
 	case v.w.Failure != nil:
 		return 0, 0, errEnded
-	case v.refused != nil:
-		return 0, 0, v.refused
+	case v.openErr != nil:
+		return 0, 0, v.openErr
 	}
 	err = v.call("Applied", func() (err error) {
 		i, term, err = v.machine.(balsa.Durable).Applied()
@@ -365,21 +365,21 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	x := v.executed[i]
+	x := v.applied[i]
 	switch {
-	case i > v.disk.given || i > 0 && (x == nil || x.term != term) || i == 0 && term != 0:
+	case i > v.disk.maxIndex || i > 0 && (x == nil || x.term != term) || i == 0 && term != 0:
 		v.w.Fail("Durable", "%s reports entry %d, term %d as applied, but was only given entries up to %d",
-			v.name, i, term, v.disk.given)
-	case i < v.disk.synced && !v.disk.rotten:
+			v.name, i, term, v.disk.maxIndex)
+	case i < v.disk.synced && !v.disk.corrupt:
 		v.w.Fail("Durable", "%s reports entry %d as applied, but was synced after entry %d",
 			v.name, i, v.disk.synced)
 	}
 	if i < v.disk.synced {
 		v.w.Report.NoticedRot++
 	}
-	v.disk.given, v.disk.synced = i, min(i, v.disk.synced)
-	v.at, v.origin = i, fmt.Sprintf("has recovered the state of entry %d", i)
-	v.look()
+	v.disk.maxIndex, v.disk.synced = i, min(i, v.disk.synced)
+	v.lastApplied, v.origin = i, fmt.Sprintf("has recovered the state of entry %d", i)
+	v.checkState()
 	if v.w.Failure != nil {
 		return 0, 0, errEnded
 	}
@@ -390,9 +390,9 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 func (v *visitor[C, R]) Sync() error { return v.withDiskError("Sync", v.sync) }
 
 func (v *visitor[C, R]) sync() error {
-	at := v.at
+	at := v.lastApplied
 	err := v.call("Sync", v.machine.(balsa.Durable).Sync)
-	if err == nil && !v.spoiled {
+	if err == nil && !v.errored {
 		v.disk.synced = at
 		v.disk.fresh = v.disk.fresh && at == 0
 	}

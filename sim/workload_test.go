@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// TestSleep runs clusters whose group quiesces whenever nobody calls.
+// TestSleep runs clusters whose group quiesces whenever it is idle.
 func TestSleep(t *testing.T) {
 	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }
@@ -23,10 +23,10 @@ func TestRemovals(t *testing.T) {
 // TestGroups runs hosts with many groups.
 func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(6)) }
 
-// TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
+// TestGroupsCoverage: runs with many groups reach all their intended situations, and are deterministic.
 func TestGroupsCoverage(t *testing.T) {
 	long.Test(t)
-	demandStories(t, "groups",
+	requireInStories(t, "groups",
 		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
 		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
 		": version 2 is proposed: <nil>", "with the newer binary", "injected failure", "is paused", "loses power",
@@ -42,21 +42,21 @@ func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(6)) }
 
 func TestArchiveCoverage(t *testing.T) {
 	long.Test(t)
-	demandStories(t, "archive",
+	requireInStories(t, "archive",
 		": unavailable", ": completes late", ": response lost", "store: corrupts log/", "store: delete full/",
 		"crashes after the upload of data/", "the archive has a gap", "was pruned meanwhile",
 		"(forced: true)", "(forced: false)",
 	)
 }
 
-// demandStories runs seeds of a workload until each text has been in a story. It runs the first seed twice.
-func demandStories(t *testing.T, workload string, missing ...string) {
+// requireInStories runs seeds of a workload until each text has appeared in a story. It runs the first seed twice.
+func requireInStories(t *testing.T, workload string, missing ...string) {
 	for seed := uint64(1); seed <= 100 && len(missing) > 0; seed++ {
 		var story strings.Builder
-		told := runSeed(t, Options{Seed: seed, Workload: workload, Story: &story, All: true})
+		report := runSeed(t, Options{Seed: seed, Workload: workload, Story: &story, All: true})
 		if seed == 1 {
 			o := Options{Seed: seed, Workload: workload}
-			compareRuns(t, o, told, runSeed(t, o))
+			compareRuns(t, o, report, runSeed(t, o))
 		}
 		missing = slices.DeleteFunc(missing, func(line string) bool { return strings.Contains(story.String(), line) })
 	}
@@ -80,7 +80,7 @@ func runWorkload(t *testing.T, name string, seeds int, reached ...record.State) 
 	total := runSeeds(t, name, seeds, func(*Report) {})
 	for _, s := range reached {
 		if total.runs >= 50 && total.coverage.States[s] == 0 {
-			t.Errorf("over %d seeds there was never state %d", total.runs, s)
+			t.Errorf("in %d seeds, state %d was not reached", total.runs, s)
 		}
 	}
 	t.Logf("%d seeds, slowest recovery %v, events %v", total.runs, total.recovery, total.events)

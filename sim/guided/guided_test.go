@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/sim"
 )
 
-var seedsFlag = flag.Int("seeds", 6, "how many calm clusters people meddle with")
+var seedsFlag = flag.Int("seeds", 6, "number of calm clusters to run random actions on")
 
-// TestGuided: to look at a run between its steps does not change it.
+// TestGuided: observing a run between its steps does not change it.
 func TestGuided(t *testing.T) {
 	o := sim.Options{Seed: 1}
 	want, err := sim.Run(o)
@@ -33,10 +33,10 @@ func TestGuided(t *testing.T) {
 	}
 }
 
-// TestDeeds does anything at random to calm clusters. Nothing that people can do makes a property fail that holds,
-// and the same deeds after the same steps make the same run.
+// TestDeeds performs random actions on calm clusters. No user action violates a property, and the same actions after
+// the same steps give the same run.
 func TestDeeds(t *testing.T) {
-	refused, done := 0, map[string]int{}
+	rejected, done := 0, map[string]int{}
 	for seed := range uint64(*seedsFlag) {
 		var first, again bytes.Buffer
 		deeds := map[uint64]string{}
@@ -46,9 +46,9 @@ func TestDeeds(t *testing.T) {
 			if r.IntN(60) > 0 {
 				return
 			}
-			d := drawDeed(r, members+2, g.w.Report.Messages)
+			d := drawAction(r, members+2, g.w.Report.Messages)
 			if err := g.Do(d); err != nil {
-				refused++
+				rejected++
 				return
 			}
 			name, _, _ := strings.Cut(d, ".")
@@ -62,10 +62,10 @@ func TestDeeds(t *testing.T) {
 			}
 		})
 		if trace != same || !bytes.Equal(first.Bytes(), again.Bytes()) {
-			t.Errorf("seed %d: the same deeds make another run", seed)
+			t.Errorf("seed %d: the same actions give a different run", seed)
 		}
 	}
-	t.Logf("done %v, refused %d", done, refused)
+	t.Logf("done %v, rejected %d", done, rejected)
 	for _, d := range Deeds() {
 		if done[d.Name] == 0 {
 			t.Errorf("%s was never done", d.Name)
@@ -73,8 +73,7 @@ func TestDeeds(t *testing.T) {
 	}
 }
 
-// TestDeedsBesideFaults does anything at random in runs in which everything goes wrong as it is. It runs one seed for
-// five of -seeds.
+// TestDeedsBesideFaults performs random actions in runs that also have the seed's faults. It runs a fifth of -seeds.
 func TestDeedsBesideFaults(t *testing.T) {
 	done := 0
 	for seed := uint64(1); seed <= uint64(*seedsFlag)/5; seed++ {
@@ -84,7 +83,7 @@ func TestDeedsBesideFaults(t *testing.T) {
 		}
 		r := rand.New(rand.NewPCG(seed, 1))
 		for g.Step() {
-			if r.IntN(300) == 0 && g.Do(drawDeed(r, len(g.w.Members), g.w.Report.Messages)) == nil {
+			if r.IntN(300) == 0 && g.Do(drawAction(r, len(g.w.Members), g.w.Report.Messages)) == nil {
 				done++
 			}
 		}
@@ -98,7 +97,7 @@ func TestDeedsBesideFaults(t *testing.T) {
 	}
 }
 
-func drawDeed(r *rand.Rand, servers, messages int) string {
+func drawAction(r *rand.Rand, servers, messages int) string {
 	name := Deeds()[r.IntN(len(Deeds()))].Name
 	switch a, b := 1+r.IntN(servers), 1+r.IntN(servers); name {
 	case "lose":
@@ -110,7 +109,7 @@ func drawDeed(r *rand.Rand, servers, messages int) string {
 	}
 }
 
-// playCalm lets a calm cluster do 10,000 steps, and returns the trace.
+// playCalm runs a calm cluster for 10,000 steps, and returns the trace hash.
 func playCalm(t *testing.T, o sim.Options, between func(*Run)) uint64 {
 	t.Helper()
 	g, err := BeginCalm(o)

@@ -15,8 +15,8 @@ import (
 
 var recordedSeeds = flag.Uint64("recordings", 3, "how many seeds TestRecordings plays")
 
-// TestRecordings records members under all faults, from random moments on. The replay takes the same decisions, and
-// has the member's whole state wherever a part begins.
+// TestRecordings records members under all faults, starting at random moments. The replay makes the same decisions, and
+// matches the member's whole state at the start of each part.
 func TestRecordings(t *testing.T) {
 	inputs := map[string]int{}
 	for seed := range *recordedSeeds {
@@ -38,7 +38,7 @@ func TestRecordings(t *testing.T) {
 			var b bytes.Buffer
 			tape.End(errors.New("the run is over"))
 			if tape.Copy(t.Context(), &b); b.Len() == 0 {
-				continue // the member died first, or had enough tapes
+				continue // the member crashed first, or was at its limit of recordings
 			}
 			p, err := recording.NewReplay(&b)
 			for err == nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Added is a fault that strikes beside what the seed decides.
+// Added is a fault injected in addition to those that the seed chooses.
 type Added struct {
-	Fault  Faults        // one that strikes a member: see Addable
-	Member raft.NodeID   // from 1 on; a number above that of the last server counts on from the first
-	At     time.Duration // virtual time; once everything is mended it does nothing
+	Fault  Faults        // a fault that targets a member: see Addable
+	Member raft.NodeID   // starts at 1; IDs above the last server's wrap around
+	At     time.Duration // simulated time; no effect once all faults are healed
 }
 
 // String returns the fault as ParseAdded reads it: power.n2@2.5s.
@@ -25,8 +25,8 @@ const (
 	AddedMemberMax = 2 * membersMax // with spares
 )
 
-// Addable returns the names of the faults that can be added. Faults of single messages cannot, and neither can
-// those that only go with others.
+// Addable returns the names of the faults that can be added. That excludes faults of single messages, and faults that
+// only accompany others.
 func Addable() (names []string) {
 	for _, f := range FaultsOfMembers {
 		names = append(names, f.String())

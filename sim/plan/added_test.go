@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestAdded: faults that are added are written as they are read.
+// TestAdded: added faults round-trip through their text form.
 func TestAdded(t *testing.T) {
 	text := "power.n2@2.93s,partition.n1@5.859s,slow-link.n18@0s"
 	all, err := ParseAdded(text)
@@ -14,7 +14,7 @@ func TestAdded(t *testing.T) {
 		t.Errorf("%s is read as %s, %v", text, got, err)
 	}
 	if all, err := ParseAdded(""); err != nil || len(all) != 0 {
-		t.Errorf("nothing is read as %v, %v", all, err)
+		t.Errorf("the empty text parses as %v, %v", all, err)
 	}
 	for _, bad := range []string{
 		"power", "power.n2", "power@1s", "power.n0@1s", "power.n19@1s", "power.n1@-1s", "power.n1@x",
@@ -25,11 +25,11 @@ func TestAdded(t *testing.T) {
 		}
 	}
 	if err := (Options{Add: []Added{{Fault: FaultLoss, Member: 1}}}).Check(); err == nil {
-		t.Error("a lost message is added to a member")
+		t.Error("a message fault is accepted as an added fault")
 	}
 }
 
-// FuzzAdded: whatever is read is written so that it is read again.
+// FuzzAdded: whatever parses also round-trips.
 func FuzzAdded(f *testing.F) {
 	f.Add("power.n2@2.93s,partition.n1@5.859s")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// Decision is something that a run decides: that a fault strikes, or a client's turn, in which the client makes
-// one call or more. A change of the members is a fault, too.
+// Decision is one choice of a run: a fault, or a client's turn, in which the client makes one or more calls. A
+// membership change counts as a fault.
 type Decision struct {
-	Source int // a client's number, from 1000 on for those with sessions; of faults it is negative
-	Number int // from 1 on
+	Source int // a client's number, from 1000 for clients with sessions; negative for faults
+	Number int // starts at 1
 }
 
-// The sources of faults: the nemesis strikes now and then, an ambush waits for a rare moment.
+// The sources of faults: the nemesis injects them at random times, and an ambush waits for a rare moment.
 const (
 	SourceNemesis = -1
 	SourceAmbush  = -2
 )
 
-// String returns the decision's name: f7 is the seventh fault, a7 the seventh chance of an ambush, c2.5 the fifth
-// turn of client 2.
+// String returns the decision's name: f7 is the seventh fault, a7 the seventh opportunity for an ambush, and c2.5 the
+// fifth turn of client 2.
 func (d Decision) String() string {
 	switch d.Source {
 	case SourceNemesis:
@@ -39,13 +39,13 @@ func (d Decision) String() string {
 // Decisions is a set of decisions, or of whole kinds of them.
 type Decisions struct {
 	faults        Faults
-	nothing       bool // the set is not empty, and yet names no decision
-	calls         bool // those that no client makes by itself: around elections, deaths and cuts
+	nothing       bool // the set names no decision, but does not count as empty
+	calls         bool // extra calls around elections, crashes and partitions
 	simple        simple
 	messageFaults messageFaultsLeftOut
 	clients       map[int]bool
 	decisions     map[Decision]bool
-	messages      bool // some of decisions are about single messages
+	messages      bool // decisions includes faults of single messages
 }
 
 // ParseDecisions reads a set as String writes it: names, separated by commas.
@@ -57,8 +57,8 @@ type Decisions struct {
 //	a7, a7-9          faults that wait for a rare moment
 //	c2, c2.5, c2.5-8  all turns of client 2, or some
 //	m1/2.append.7-9   what happens to these messages of n1 to n2
-//	calls             calls that no client makes by itself: around elections, deaths and cuts
-//	bursts, values    what can be simpler than the seed has it: see SimpleNames; simple is all of that
+//	calls             extra calls around elections, crashes and partitions
+//	bursts, values    simplifications: see SimpleNames; simple is all of them
 func ParseDecisions(text string) (Decisions, error) {
 	var o Decisions
 	for _, word := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' }) {
@@ -73,7 +73,7 @@ func ParseDecisions(text string) (Decisions, error) {
 	return o, nil
 }
 
-// rangeMax bounds what one word of a set can name.
+// rangeMax bounds the length of a range such as f7-9. A longer one is rejected.
 const rangeMax = 1 << 20
 
 func (o *Decisions) add(word string) bool {
@@ -85,7 +85,7 @@ func (o *Decisions) add(word string) bool {
 		o.simple |= s
 		return true
 	}
-	if ms, ok := messageFaultsNamed(word); ok {
+	if ms, ok := parseMessageFaults(word); ok {
 		for _, m := range ms {
 			o.addMessageFault(m)
 		}
@@ -106,12 +106,12 @@ func (o *Decisions) add(word string) bool {
 	case 'a':
 		source, numbers = SourceAmbush, word[1:]
 	case 'c':
-		client, rest, some := strings.Cut(word[1:], ".")
+		client, rest, hasTurns := strings.Cut(word[1:], ".")
 		n, err := strconv.ParseUint(client, 10, 16)
 		if err != nil {
 			return false
 		}
-		if source, numbers = int(n), rest; !some {
+		if source, numbers = int(n), rest; !hasTurns {
 			o.addClient(source)
 			return true
 		}
@@ -123,8 +123,8 @@ func (o *Decisions) add(word string) bool {
 	default:
 		return false
 	}
-	from, to, several := strings.Cut(numbers, "-")
-	if !several {
+	from, to, isRange := strings.Cut(numbers, "-")
+	if !isRange {
 		to = from
 	}
 	first, err1 := strconv.ParseUint(from, 10, 31)
@@ -212,7 +212,7 @@ func compareDecisions(a, b Decision) int {
 	return a.Number - b.Number
 }
 
-// IsLeftOut reports whether a decision is left out of a run.
+// IsLeftOut reports whether a decision is omitted from a run.
 func IsLeftOut(o *Options, d Decision) bool {
 	if IsMessageFault(d) {
 		return o.Without.decisions[d] || o.Only.messages && !o.Only.decisions[d]

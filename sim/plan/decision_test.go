@@ -2,7 +2,7 @@ package plan
 
 import "testing"
 
-// TestDecisionsText: a set of decisions is written in one way, however it was given.
+// TestDecisionsText: a set of decisions has one canonical text form.
 func TestDecisionsText(t *testing.T) {
 	for _, test := range []struct{ in, out string }{
 		{"", ""},

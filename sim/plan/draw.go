@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
-// DrawKnobs decides on a run. The order in which it draws is part of every seed's run. embedder says that the
-// state machines are an embedder's.
+// DrawKnobs draws the parameters of a run. Changing the order of its draws changes every seed's run. embedder says that
+// the run uses an application's state machines.
 func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 	k := Knobs{
 		Members:  loop.Pick(r, 1, 3, 3, 3, 3, 5, 5, 5),
@@ -56,14 +56,14 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		k.Faults = o.Faults
 	}
 	k.drawDisks(o, embedder)
-	k.drawSingly(o)
+	k.drawIndependentFaults(o)
 	k.drawMonotonic(o)
-	k.drawAlone(o)
+	k.drawSoleKeeper(o)
 	k.Drawn = k.Faults
 	k.setWorkload(o.Workload)
 	switch o.Workload {
 	case workloadSleep:
-		k.drawSleep(o)
+		k.drawQuiescence(o)
 	case workloadRemovals:
 		k.drawRemovals(o)
 	case workloadGroups:
@@ -82,19 +82,19 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		}
 	}
 	k.simplify(o.Without.simple)
-	k.spare(o.Without.messageFaults)
+	k.omitMessageFaults(o.Without.messageFaults)
 	k.Faults &^= o.Without.faults
 	return k
 }
 
-// drawMonotonic decides how many reads are monotonic, from a source of its own.
+// drawMonotonic draws the share of monotonic reads, from its own random stream.
 func (k *Knobs) drawMonotonic(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfMonotonic)))
 	k.Leases.Monotonic = loop.Pick(r, 0, 0, 100+r.IntN(500))
 }
 
-// drawSleep has the group quiesce whenever it can, from a source of its own.
-func (k *Knobs) drawSleep(o Options) {
+// drawQuiescence makes the group quiesce whenever it can. It uses its own random stream.
+func (k *Knobs) drawQuiescence(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfSleep)))
 	k.Sleep = loop.Pick(r, Tick, Tick, 5*Tick, k.ElectionTimeout())
 	k.Clients, k.SessionClients = 1+r.IntN(3), loop.Pick(r, 0, 0, 1)
@@ -102,9 +102,9 @@ func (k *Knobs) drawSleep(o Options) {
 	k.Raft.FirstLeader = raft.NodeID(loop.Pick(r, 0, 1, k.Members))
 }
 
-// drawRemovals has hosts remove the group, from a source of its own. No data directory is lost or corrupt in such a
-// run: together with what is removed, that would be more than a cluster can lose. Nor does a state machine keep its
-// state itself, because the host does not remove that.
+// drawRemovals makes hosts remove the group. It uses its own random stream. No data directory is lost or corrupted in
+// such a run: together with the removals, that would be more than a cluster tolerates. Nor is any state machine
+// durable, because the host does not remove its files.
 func (k *Knobs) drawRemovals(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfRemovals)))
 	if o.Members == 0 {
@@ -115,10 +115,10 @@ func (k *Knobs) drawRemovals(o Options) {
 	k.Drawn, k.Keeps, k.Alone = k.Faults, false, Alone{}
 }
 
-// drawGroups has the hosts run many groups, from a source of its own. The hosts stay the same and keep their data
-// directories, and no clock jumps further than leases tolerate.
+// drawGroups makes the hosts run many groups. It uses its own random stream. The hosts stay the same and keep their
+// data directories, and no clock jumps further than leases tolerate.
 func (k *Knobs) drawGroups(o Options) {
-	k.drawSleep(o)
+	k.drawQuiescence(o)
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfGroups)))
 	if o.Members == 0 {
 		k.Members = loop.Pick(r, 3, 4, 4, 5)
@@ -134,8 +134,8 @@ func (k *Knobs) drawGroups(o Options) {
 	k.Drawn, k.Ruin = k.Faults, false
 }
 
-// drawAlone decides whether state machines that keep their state want no copy of it, from a source of its own.
-func (k *Knobs) drawAlone(o Options) {
+// drawSoleKeeper draws whether durable state machines act as host.SoleKeeper, from its own random stream.
+func (k *Knobs) drawSoleKeeper(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofSoleKeepers)))
 	if k.Keeps && r.IntN(3) == 0 {
 		k.Alone = Alone{
@@ -145,7 +145,7 @@ func (k *Knobs) drawAlone(o Options) {
 	}
 }
 
-// drawSessions draws limits of sessions, which are tiny in most runs.
+// drawSessions draws the session limits, which are tiny in most runs.
 func drawSessions(r *rand.Rand) (sessionClients int, l host.SessionLimits) {
 	return loop.Pick(r, 0, 1, 2, 4, 6), host.SessionLimits{
 		SessionsMax:    loop.Pick[uint32](r, 1, 3, 6, 0),
@@ -169,7 +169,7 @@ func drawCompaction(r *rand.Rand) host.CompactionOptions {
 	}
 }
 
-// drawDisks decides what concerns disks, from a source of its own.
+// drawDisks draws the disk parameters and disk faults, from its own random stream.
 func (k *Knobs) drawDisks(o Options, embedder bool) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofDisks)))
 	k.Keeps = r.IntN(4) == 0 && !embedder
@@ -180,8 +180,8 @@ func (k *Knobs) drawDisks(o Options, embedder bool) {
 	k.SetBack = r.IntN(4) == 0
 }
 
-// drawSingly includes each fault with a source of its own, or leaves it out.
-func (k *Knobs) drawSingly(o Options) {
+// drawIndependentFaults enables or omits each fault that has its own random stream.
+func (k *Knobs) drawIndependentFaults(o Options) {
 	for i := range KindsOfFaults {
 		r := rand.New(rand.NewPCG(o.Seed, loop.Mix(loop.Mix(0, ofItself), uint64(i))))
 		if KindsOfFaults[i].source == ofItself && r.IntN(100) < 30 && o.Faults == 0 && k.Faults != FaultNone {
@@ -200,8 +200,8 @@ func drawLeases(r *rand.Rand, electionTicks int) Leases {
 	}
 }
 
-// drawMessageFaults treats some kinds of messages worse than others: often the one message that is missing
-// matters.
+// drawMessageFaults gives some kinds of messages higher fault rates than others: a bug often depends on one particular
+// message being lost.
 func drawMessageFaults(r *rand.Rand) (kinds [MessageKinds]messageFaults) {
 	usual := messageFaults{
 		Lost:       loop.Pick(r, 5, 50, 200),
@@ -226,17 +226,17 @@ func drawFaults(r *rand.Rand) Faults {
 	return drawKinds(r, ofKnobs, loop.Pick(r, 20, 40, 60))
 }
 
-// drawKinds takes each kind of fault with this source in part of 100 cases.
-func drawKinds(r *rand.Rand, source uint64, part int) (f Faults) {
+// drawKinds enables each kind of fault of this stream with the given probability in percent.
+func drawKinds(r *rand.Rand, source uint64, percent int) (f Faults) {
 	for i := range KindsOfFaults {
-		if KindsOfFaults[i].source == source && r.IntN(100) < part {
+		if KindsOfFaults[i].source == source && r.IntN(100) < percent {
 			f |= 1 << i
 		}
 	}
 	return f
 }
 
-// Add gives the run more kinds of faults, except for those that are left out.
+// Add enables more kinds of faults, except those that are omitted.
 func (k *Knobs) Add(o Options, more Faults) {
 	k.Drawn |= more
 	k.Faults |= more &^ o.Without.faults

@@ -9,94 +9,90 @@ import (
 type Faults uint64
 
 const (
-	// FaultPower cuts a member's power at any moment. Of what was not synced, each sector, size and name survives
-	// or not.
+	// FaultPower cuts a member's power at any moment. Each unsynced sector, file size and name may or may not survive.
 	FaultPower Faults = 1 << iota
-	// FaultKill ends a member's process at any moment. Its disk keeps everything that was written.
+	// FaultKill kills a member's process at any moment. Its disk keeps everything that was written.
 	FaultKill
-	// FaultBlackout takes the power from all members at once.
+	// FaultBlackout cuts the power of all members at once.
 	FaultBlackout
-	// FaultPartition cuts the members into two sets that do not hear each other.
+	// FaultPartition partitions the members into two sets.
 	FaultPartition
-	// FaultCut cuts single directions of single links.
+	// FaultCut cuts individual links in one direction.
 	FaultCut
-	// FaultPause stops a member's process for a while, as if no time passed; or it suspends the member's host machine,
-	// whose clock then stands still.
+	// FaultPause pauses a member's process for a while, or suspends its host, which also stops its clock.
 	FaultPause
-	// FaultSlowDisk makes a member's writes and reads take long.
+	// FaultSlowDisk slows a member's disk writes and reads.
 	FaultSlowDisk
 	// FaultDiskError fails one operation on a member's disk. The member is restarted later.
 	FaultDiskError
-	// FaultSlowMachine makes a member's state machine take long.
+	// FaultSlowMachine slows a member's state machine.
 	FaultSlowMachine
-	// FaultRumour tells a member that another one cannot be reached, which is not true.
+	// FaultRumour falsely reports to a member that another one is unreachable.
 	FaultRumour
-	// FaultLoss loses messages.
+	// FaultLoss drops messages.
 	FaultLoss
-	// FaultDuplicate delivers messages twice, the second time perhaps much later.
+	// FaultDuplicate delivers messages twice, possibly much later the second time.
 	FaultDuplicate
-	// FaultDelay delivers some messages seconds late, perhaps to a later process of the member.
+	// FaultDelay delays some messages by seconds, possibly until after the receiver has restarted.
 	FaultDelay
-	// FaultReorder lets messages overtake each other. Without it a link keeps their order, except for late
-	// messages.
+	// FaultReorder reorders messages. Without it a link preserves their order, except for delayed messages.
 	FaultReorder
 	// FaultTransfer asks a leader to transfer leadership.
 	FaultTransfer
 	// FaultMembers adds, removes, promotes and demotes members.
 	FaultMembers
-	// FaultWipe takes a member's data directory away. The member must then be replaced.
+	// FaultWipe deletes a member's data directory. The member must then be replaced.
 	FaultWipe
 	// FaultStall blocks a member's writes and syncs for seconds.
 	FaultStall
-	// FaultClock changes how fast members' clocks go, within the bound that the members are told.
+	// FaultClock makes members' clocks drift, within the configured bound.
 	FaultClock
-	// FaultUsurp keeps a leader from learning that it leads no longer.
+	// FaultUsurp keeps a deposed leader from learning that it was replaced.
 	FaultUsurp
-	// FaultBridge cuts the members into two halves that do not hear each other, except for one member that hears
-	// both.
+	// FaultBridge partitions the members into two halves, except for one member that reaches both.
 	FaultBridge
-	// FaultRing arranges the members in a ring in which each hears only those beside it. These are other members
-	// for each, and may be a majority. The ring may be open, or whole in one direction only.
+	// FaultRing arranges the members in a ring in which each reaches only its neighbors. Each member thus sees a
+	// different set, which may be a quorum. The ring may be open, or closed in one direction only.
 	FaultRing
-	// FaultSwizzle cuts the links of some members one after the other, and mends them in another order.
+	// FaultSwizzle cuts the links of some members one after the other, and heals them in a different order.
 	FaultSwizzle
-	// FaultFlap cuts and mends a member's links many times within an election timeout.
+	// FaultFlap cuts and heals a member's links many times within an election timeout.
 	FaultFlap
-	// FaultSlowLink makes a member's links take up to an election timeout for a while, perhaps in one direction
-	// only.
+	// FaultSlowLink raises the latency of a member's links to as much as an election timeout for a while, possibly in
+	// one direction only.
 	FaultSlowLink
-	// FaultJump makes a member's clock jump forward. It may jump farther than leases bear: then lease reads, and
-	// nothing else, may be old (see balsa.Config.ClockDrift).
+	// FaultJump makes a member's clock jump forward. The jump may exceed what leases tolerate: then lease reads, and
+	// nothing else, may be stale (see balsa.Config.ClockDrift).
 	FaultJump
-	// FaultRecycle removes a member and adds it again under its id with an empty directory. Then it starts the old
-	// directory in place of the new one.
+	// FaultRecycle removes a member and adds it again under the same ID with an empty data directory. Then it restarts
+	// the member on its old directory.
 	FaultRecycle
-	// FaultTear lets a loss of power tear sectors that were not synced: one part has what was written, and the
-	// other what was there before.
+	// FaultTear lets a power failure tear unsynced sectors: part of the sector has the new data, and the rest the old.
 	FaultTear
-	// FaultReadError fails one read of a member's disk: of its log, of a snapshot, or of a file with which it
-	// starts. If the member stops, it is restarted later.
+	// FaultReadError fails one read from a member's disk: of its WAL, a snapshot, or a file that it reads at startup.
+	// If the member stops, it is restarted later.
 	FaultReadError
-	// FaultFull leaves a member's disk little free space or none, for a while or until everything is mended. If the
-	// member stops, it is restarted later. The disk of an embedder's state machine fills up too, if it has a Disk.Room.
+	// FaultFull leaves a member's disk little or no free space, for a while or until all faults are healed. If the
+	// member stops, it is restarted later. The disk of an application's state machine fills up too, if it has a
+	// Disk.Room.
 	FaultFull
-	// FaultRot flips bits in a member's files, truncates them or deletes them. The member must repair them. In a
-	// few runs more members are corrupt than a cluster can lose. The disk of an embedder's state machine that has
-	// FindsRot is corrupt too, and the state machine is then given an empty one.
+	// FaultRot flips bits in a member's files, truncates them or deletes them. The member must repair them. A few runs
+	// corrupt more members than the cluster can lose. The disk of an application's state machine that sets FindsRot is
+	// corrupted too, and is then replaced with an empty one.
 	FaultRot
-	// FaultNone lets nothing go wrong.
+	// FaultNone injects no faults.
 	FaultNone
 )
 
 // AllFaults is the set of all kinds of faults.
 const AllFaults = FaultNone - 1
 
-// KindsOfFaults are the faults one by one, in the order of their bits: FaultPower is the first.
+// KindsOfFaults lists the faults in the order of their bits, starting with FaultPower.
 var KindsOfFaults = [...]struct {
 	Name    string
 	meaning string
-	// source decides whether a run has the fault. A new fault has a source of its own, so that the seeds that do
-	// not draw it keep their runs.
+	// source is the random stream that decides whether a run has the fault. A new fault gets its own, so that seeds
+	// that do not draw it keep their runs.
 	source uint64
 }{
 	{"power", "a member loses power at any moment: each unsynced sector, file size and name may or may not survive",
@@ -133,11 +129,11 @@ var KindsOfFaults = [...]struct {
 	{"rot", "synced bytes on a member's disk are corrupted", ofDisks},
 }
 
-// FaultKinds is how many kinds of faults there are.
+// FaultKinds is the number of kinds of faults.
 const FaultKinds = len(KindsOfFaults)
 
-// FaultsOfMembers are the faults that strike a member at some moment. One of them is drawn by its place in the
-// list, so a new one goes to the end.
+// FaultsOfMembers are the faults that hit a member at a point in time. They are drawn by index, so append new ones at
+// the end.
 var FaultsOfMembers = []Faults{
 	FaultPower, FaultKill, FaultBlackout, FaultPartition, FaultCut, FaultPause, FaultSlowDisk,
 	FaultDiskError, FaultSlowMachine, FaultRumour, FaultDuplicate, FaultTransfer, FaultMembers,
@@ -145,7 +141,7 @@ var FaultsOfMembers = []Faults{
 	FaultRing, FaultSwizzle, FaultFlap, FaultSlowLink, FaultJump, FaultRecycle,
 }
 
-// Has reports whether the set has one fault, or any of several.
+// Has reports whether the set contains any of the given faults.
 func (f Faults) Has(one Faults) bool { return f&one != 0 }
 
 // String returns the names of the faults, joined by plus signs.
@@ -198,7 +194,7 @@ func faultOf(name string) (Faults, bool) {
 	return 0, false
 }
 
-// Name is a name that ParseFaults or ParseDecisions takes, and what it means.
+// Name is a name that ParseFaults or ParseDecisions accepts, and its meaning.
 type Name struct{ Name, Meaning string }
 
 // FaultNames are the faults' names and meanings, as ParseFaults and ParseDecisions take them.

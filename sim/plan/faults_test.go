@@ -2,7 +2,7 @@ package plan
 
 import "testing"
 
-// TestNamesShown: each name that is shown is taken, and each that is taken is shown.
+// TestNamesShown: every listed name is accepted, and every accepted name is listed.
 func TestNamesShown(t *testing.T) {
 	if got, want := len(FaultNames()), FaultKinds; got != want {
 		t.Fatalf("%d faults have a meaning, and there are %d", got, want)

@@ -8,23 +8,23 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Knobs are what a seed decides before the run starts. Limits are often tiny, so that what they guard happens all
-// the time.
+// Knobs are the parameters that a seed determines before the run starts. Limits are often tiny, so that they are hit
+// all the time.
 type Knobs struct {
-	Members  int // with which the cluster starts
+	Members  int // initial members
 	Spares   int // other servers, which can become members
 	Duration time.Duration
-	Drawn    Faults // kinds of faults, by the seed or by the options
-	Faults   Faults // Drawn without those that are left out
+	Drawn    Faults // kinds of faults, from the seed or the options
+	Faults   Faults // Drawn, minus the omitted ones
 
-	Groups       int           // that the hosts start with, besides the first; zero: there is only the first
-	OperateEvery time.Duration // on average, an operator does something to one of these
+	Groups       int           // initial groups besides the first
+	OperateEvery time.Duration // mean interval between operations on those groups
 
 	Archive bool // the members back up to an object store
 	Labels  bool // the members have names, and membership changes update their data
 	Fenced  bool // half of the plain writes are only for the leader of the current or previous term
 
-	RemovalEvery  time.Duration // on average, a host removes the group and joins it again; zero: none does
+	RemovalEvery  time.Duration // mean interval at which a host removes and rejoins the group; 0: never
 	Sleep         time.Duration // as in host.Config
 	Raft          raft.Config   // without ID, Epoch and Rand, which the host sets
 	SegmentBytes  int64
@@ -35,15 +35,15 @@ type Knobs struct {
 
 	Clients    int
 	Keys       int
-	Think      time.Duration // between two operations of a client, at most
-	ToLeaders  int           // of 100 operations, so many go to a member that says to lead
-	ReadPart   int           // of 100 operations, so many are reads
-	BurstMax   int           // how many writes a client hands in at once, at most
-	ValueBytes int           // padding of a value, at most
+	Think      time.Duration // maximum pause between two operations of a client
+	ToLeaders  int           // percentage of operations sent to a member that claims to lead
+	ReadPart   int           // percentage of operations that are reads
+	BurstMax   int           // maximum number of writes that a client submits at once
+	ValueBytes int           // maximum padding of a value
 
-	Ruin    bool // corruption may affect more members than the cluster can do without
-	SetBack bool // wall clocks may show less at a start than at the one before
-	Keeps   bool // state machines keep their state on their member's disk themselves
+	Ruin    bool // corruption may affect more members than the cluster tolerates
+	SetBack bool // wall clocks may be set back across a restart
+	Keeps   bool // state machines are durable, on their member's disk
 	Alone   Alone
 
 	SessionClients int // clients with sessions
@@ -51,27 +51,27 @@ type Knobs struct {
 
 	Leases Leases
 
-	FaultEvery time.Duration // on average
-	OnLeader   int           // of 100 faults, so many are aimed at the leader
-	Drift      int64         // how far a member's clock goes too fast or too slow, in thousandths, at most
-	Latency    time.Duration // of the network, at most
-	LateMax    time.Duration // how late a late message is, at most
-	LateCopies int           // of 1000 second copies of messages, so many are late
+	FaultEvery time.Duration // mean interval between faults
+	OnLeader   int           // percentage of faults that target the leader
+	Drift      int64         // maximum clock drift, in thousandths
+	Latency    time.Duration // maximum network latency
+	LateMax    time.Duration // maximum delay of a delayed message
+	LateCopies int           // delayed duplicates, per 1000 duplicates
 	Kinds      [MessageKinds]messageFaults
 }
 
-// Alone says when state machines that keep their state want no copy of it on their member: see host.SoleKeeper.
+// Alone says when durable state machines act as host.SoleKeeper, and so need no full snapshots.
 type Alone struct {
 	Yes        bool
 	From       time.Duration // since the run started
-	StateBytes int64         // what they say to have
+	StateBytes int64         // the state size that they report
 }
 
-// Tick makes election timeouts and heartbeats as long as they are by default. All other times fit it: compared to
-// an election, a disk is as quick here as a slow one is in reality.
+// Tick gives election timeouts and heartbeats their default lengths. All other durations are scaled to it: relative to
+// an election, a simulated disk is as fast as a slow real one.
 const Tick = 100 * time.Millisecond
 
-// setWorkload replaces what the seed has drawn for clients.
+// setWorkload overrides the client parameters that the seed has drawn.
 func (k *Knobs) setWorkload(name string) {
 	switch name {
 	case "writes":
@@ -85,15 +85,15 @@ func (k *Knobs) setWorkload(name string) {
 	}
 }
 
-// messageFaults say to how many of 1000 messages of a kind something happens.
+// messageFaults are the fault rates of one kind of message, per 1000 messages.
 type messageFaults struct{ Lost, Duplicated, Late int }
 
-// ElectionTimeout is the longest time for which a follower waits before it stands for election.
+// ElectionTimeout is the longest time that a follower waits before it campaigns.
 func (k *Knobs) ElectionTimeout() time.Duration {
 	return 2 * time.Duration(k.Raft.ElectionTicks) * Tick
 }
 
-// HeartbeatTicks is the default interval of heartbeats.
+// HeartbeatTicks is the default heartbeat interval.
 func (k *Knobs) HeartbeatTicks() int { return max(1, k.Raft.ElectionTicks/10) }
 
 func (k *Knobs) String() string {
@@ -114,5 +114,5 @@ func (k *Knobs) String() string {
 		k.Latency, k.LateMax, k.Kinds, k.LateCopies)
 }
 
-// Heartbeat is the interval of heartbeats by the leader's clock.
+// Heartbeat is the heartbeat interval on the leader's clock.
 func (k *Knobs) Heartbeat() time.Duration { return time.Duration(k.HeartbeatTicks()) * Tick }

@@ -9,11 +9,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// MessageKinds is how many kinds of messages there are, as KindOf numbers them.
+// MessageKinds is the number of kinds of messages, as KindOf numbers them.
 const (
 	MessageKinds = 11
-	// MessageKindsFrequent is how many of them come all the time, because a cluster lives from them. They come
-	// first. Most others are between followers and leaders on behalf of clients.
+	// MessageKindsFrequent is the number of kinds that every cluster sends constantly. They come first. Most others
+	// pass between followers and leaders on behalf of clients.
 	MessageKindsFrequent = 4
 )
 
@@ -44,16 +44,16 @@ func KindOf(m raft.Message) int {
 	return MessageKinds - 1
 }
 
-// messageFaultsLeftOut says for which kinds of messages one of the three faults is left out.
+// messageFaultsLeftOut is the set of omitted message faults.
 type messageFaultsLeftOut map[messageFaultOf]bool
 
-// messageFaultOf is a fault of single messages together with a kind of messages.
+// messageFaultOf is a message fault for one kind of message.
 type messageFaultOf struct {
 	fault Faults // FaultLoss, FaultDuplicate or FaultDelay
 	kind  int    // of the message
 }
 
-// faultsOfMessages are the faults that happen to single messages.
+// faultsOfMessages are the faults that affect single messages.
 var faultsOfMessages = []Faults{FaultLoss, FaultDuplicate, FaultDelay}
 
 // allMessageFaults are all combinations, in the order in which a set names them.
@@ -66,11 +66,11 @@ func allMessageFaults() (all []messageFaultOf) {
 	return all
 }
 
-// messageFaultsNamed reads a word that messageFaultsLeftOut.words has written.
-func messageFaultsNamed(word string) (ms []messageFaultOf, ok bool) {
+// parseMessageFaults parses a word that messageFaultsLeftOut.words has written.
+func parseMessageFaults(word string) (ms []messageFaultOf, ok bool) {
 	fault, kinds, ok := strings.Cut(word, ".")
 	but := false
-	if f, rest, is := strings.Cut(word, butMark); is {
+	if f, rest, found := strings.Cut(word, butMark); found {
 		fault, kinds, but = f, rest, true
 	}
 	f, known := faultOf(fault)
@@ -115,19 +115,19 @@ func (out messageFaultsLeftOut) words() (words []string) {
 	return words
 }
 
-// spare lets nothing happen to messages for which that is left out.
-func (k *Knobs) spare(out messageFaultsLeftOut) {
+// omitMessageFaults sets the rates of the omitted message faults to zero.
+func (k *Knobs) omitMessageFaults(out messageFaultsLeftOut) {
 	for _, m := range allMessageFaults() {
 		if !out[m] {
 			continue
 		}
-		switch of := &k.Kinds[m.kind]; m.fault {
+		switch rates := &k.Kinds[m.kind]; m.fault {
 		case FaultLoss:
-			of.Lost = 0
+			rates.Lost = 0
 		case FaultDuplicate:
-			of.Duplicated = 0
+			rates.Duplicated = 0
 		case FaultDelay:
-			of.Late = 0
+			rates.Late = 0
 		}
 	}
 }
@@ -141,14 +141,14 @@ var messageNames = [MessageKinds]string{
 // MessageNames are the kinds of messages, as ParseDecisions takes them after loss, duplicate and delay.
 func MessageNames() []string { return messageNames[:] }
 
-// What happens to single messages has names, as other decisions have: m1/2.append.17 is that the 17th
-// AppendEntries of n1 to n2 is lost, doubled or late. Each draws from a source of its own. A run has thousands of
-// them, so they do not count as faults, and Options.Only leaves them alone unless it names one.
+// Faults of single messages have names, like other decisions: m1/2.append.17 means that the 17th AppendEntries from n1
+// to n2 is dropped, duplicated or delayed. Each draws from its own random stream. A run has thousands of them, so they
+// do not count as faults, and Options.Only keeps them all unless it names one.
 
 // sourcesOfMessages is above the sources of all decisions on single messages, and below all other sources.
 const sourcesOfMessages = -1 << 28
 
-// MessageFaultOn is the decision on what happens to a message: the number-th of its kind on its link.
+// MessageFaultOn returns the decision for the number-th message of a kind on a link.
 func MessageFaultOn(from, to raft.NodeID, kind, number int) Decision {
 	return Decision{Source: sourcesOfMessages - (int(from)<<16 | int(to)<<8 | kind + 1), Number: number}
 }
@@ -161,7 +161,7 @@ func (d Decision) messageText() string {
 	return fmt.Sprintf("m%d/%d.%s.%d", n>>16, n>>8&0xff, messageNames[n&0xff-1], d.Number)
 }
 
-// cutMessage reads a name that messageText has written. It returns the text of the numbers as it is.
+// cutMessage parses a name that messageText has written. It returns the range of numbers unparsed.
 func cutMessage(word string) (source int, numbers string, ok bool) {
 	parts := strings.Split(strings.TrimPrefix(word, "m"), ".")
 	if len(parts) != 3 {

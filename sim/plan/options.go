@@ -9,51 +9,51 @@ import (
 	"time"
 )
 
-// Options say which run is wanted. What is zero, the seed decides.
+// Options select a run. The seed chooses the fields that are zero.
 type Options struct {
 	Seed uint64
 	// Members is the initial number of members, up to 9. The seed chooses 1, 3 or 5.
 	Members int
-	// Duration is for how long faults and clients go on, in virtual time. The seed chooses 30 to 90 seconds. After
-	// that everything is mended, and the run goes on for some time.
+	// Duration is how long faults and clients are active, in simulated time. The seed chooses 30 to 90 seconds. After
+	// that all faults are healed, and the run continues for a while.
 	Duration time.Duration
 	// Faults are the kinds of faults that may happen. The seed chooses some of them.
 	Faults Faults
 	// Workload is what clients do: one of Workloads.
 	Workload string
-	// Without is left out of what the seed decides. The rest stays as it is.
+	// Without lists decisions of the seed to omit. The rest are unchanged.
 	Without Decisions
-	// Only, if it is not empty, has the numbered decisions that stay; all others are left out.
+	// Only, if it is not empty, lists the numbered decisions to keep; all others are omitted.
 	Only Decisions
-	// Add has faults that strike beside what the seed decides. Faults, Without and Only do not concern them.
+	// Add lists faults to inject in addition to the seed's. Faults, Without and Only do not apply to them.
 	Add []Added
-	// Story takes the run as a text for people, when it has ended: first the summary of a failure, then a line for
-	// everything that happened. Lines that say nothing new are folded or left out.
+	// Story receives a readable log of the run when it has ended: the summary of a failure, then one line per event.
+	// Repetitive lines are folded or omitted.
 	Story io.Writer
-	// All has the story leave nothing out.
+	// All disables the folding and omission of lines in the story.
 	All bool
-	// Trace takes the run as data: see TraceHeader in package sim.
+	// Trace receives the run as structured data: see TraceHeader in package sim.
 	Trace io.Writer
 }
 
-// Attempt changes a run in ways that no user asks for. The search for smaller runs and tests do.
+// Attempt holds internal overrides of a run, for shrinking and tests.
 type Attempt struct {
-	Decided  func(Decision) // is called with each decision that is not left out; may be nil
-	Hurry    bool           // the run ends when the faults do, and nothing is mended
-	Patience time.Duration  // how long something may take that must happen; zero: cluster.RecoveryMax
-	Planted  bool           // a disk that errs counts as a failure, for tests
-	Until    time.Duration  // the run is broken off then, undecided; zero: never
-	Calm     bool           // nothing goes wrong by itself, and no client asks: see Knobs.Calm
+	Decided  func(Decision) // called for each decision that is not omitted; may be nil
+	Hurry    bool           // end the run with the fault phase, without healing
+	Patience time.Duration  // the timeout of liveness checks; default: cluster.RecoveryMax
+	Planted  bool           // treat a disk error as a failure, for tests
+	Until    time.Duration  // abort the run at this time, without a verdict; 0: never
+	Calm     bool           // no automatic faults or client calls: see Knobs.Calm
 }
 
-// Decides records a decision that the run has.
+// Decides reports a decision of the run to Decided.
 func (a *Attempt) Decides(d Decision) {
 	if a.Decided != nil {
 		a.Decided(d)
 	}
 }
 
-// Check returns an error if there can be no such run.
+// Check returns an error if the options are invalid.
 func (o Options) Check() error {
 	if o.Members < 0 || o.Members > membersMax {
 		return fmt.Errorf("sim: Options.Members is %d: it must be 1 to %d, or zero for the seed to choose",
@@ -63,7 +63,7 @@ func (o Options) Check() error {
 		return fmt.Errorf("sim: Options.Duration is %v: it cannot be negative", o.Duration)
 	}
 	if o.Workload != "" && !slices.Contains(Workloads, o.Workload) {
-		return fmt.Errorf("sim: Options.Workload is %q: there are %s", o.Workload, strings.Join(Workloads, ", "))
+		return fmt.Errorf("sim: Options.Workload is %q: use one of %s", o.Workload, strings.Join(Workloads, ", "))
 	}
 	if o.Workload == workloadArchive && !HasArchive {
 		return fmt.Errorf("sim: the workload %q does not run in a browser: use balsa sim", o.Workload)
@@ -74,8 +74,8 @@ func (o Options) Check() error {
 	return checkAdded(o.Add)
 }
 
-// Flags are the flags that repeat the run, but for its seed. With one dash they are for go test ./sim -run Seeds,
-// with two for balsa sim replay.
+// Flags returns the flags that reproduce the run, except for its seed. With one dash they are for go test ./sim -run
+// Seeds, with two for balsa sim replay.
 func (o Options) Flags(dashes string) string {
 	var b strings.Builder
 	add := func(name, value string) {
@@ -109,10 +109,10 @@ func (o Options) Flags(dashes string) string {
 
 const membersMax = 9
 
-// Workloads are the names of what clients can do: mostly write, mostly read, give commands of sessions, do next to
-// nothing, or come so seldom that the group quiesces. With "removals", clients do as the seed decides, and hosts remove
-// the group and join it again. With "groups", each host runs many groups, which are created, moved and removed.
-// With "archive", the members back up continuously to an object store.
+// Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
+// sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
+// and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
+// members back up continuously to an object store.
 var Workloads = []string{
 	"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups, workloadArchive,
 }
@@ -125,7 +125,7 @@ const HasArchive = runtime.GOOS != "js"
 // workloadGroups has hosts with many groups.
 const workloadGroups = "groups"
 
-// workloadSleep has clients that come seldom, and a group that quiesces when nobody does.
+// workloadSleep has infrequent client calls, and a group that quiesces between them.
 const workloadSleep = "sleep"
 
 // workloadRemovals has hosts that remove the group from time to time, and join it again.

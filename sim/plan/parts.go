@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// The parts of a run that the search for a smaller run leaves out one by one. Each part is a set of decisions.
+// The parts of a run that shrinking omits one by one. Each part is a set of decisions.
 
-// AlsoWithout returns o with more left out.
+// AlsoWithout returns o with these parts omitted, too.
 func AlsoWithout(o Options, parts ...Decisions) Options {
 	o.Without = o.Without.clone()
 	for _, p := range parts {
@@ -16,7 +16,7 @@ func AlsoWithout(o Options, parts ...Decisions) Options {
 	return o
 }
 
-// PartsOfFaults are the single kinds of faults in fs.
+// PartsOfFaults returns a part for each kind of fault in fs.
 func PartsOfFaults(fs Faults) (parts []Decisions) {
 	for i := range KindsOfFaults {
 		if fs.Has(1 << i) {
@@ -26,12 +26,12 @@ func PartsOfFaults(fs Faults) (parts []Decisions) {
 	return parts
 }
 
-// Simplest makes everything simple that can be.
+// Simplest is the set of all simplifications.
 var Simplest = Decisions{simple: allSimple}
 
-// PartsNotSimple is what o does not make simple yet.
+// PartsNotSimple returns a part for each simplification that o does not apply yet.
 func PartsNotSimple(o Options) (parts []Decisions) {
-	for i := range simples {
+	for i := range simplifications {
 		if o.Without.simple&(1<<i) == 0 {
 			parts = append(parts, Decisions{simple: 1 << i})
 		}
@@ -39,8 +39,8 @@ func PartsNotSimple(o Options) (parts []Decisions) {
 	return parts
 }
 
-// PartsOfMessageFaults is what can still happen to messages in o, by kinds of messages, if the run has the faults
-// fs.
+// PartsOfMessageFaults returns a part for each message fault and kind of message that o still allows, if the run has
+// the faults fs.
 func PartsOfMessageFaults(o Options, fs Faults) (parts []Decisions) {
 	for _, m := range allMessageFaults() {
 		if fs.Has(m.fault) && !o.Without.messageFaults[m] {
@@ -50,13 +50,13 @@ func PartsOfMessageFaults(o Options, fs Faults) (parts []Decisions) {
 	return parts
 }
 
-// PartCalls are the calls that no client makes by itself.
+// PartCalls is the extra calls around elections, crashes and partitions.
 var PartCalls = Decisions{calls: true}
 
-// LeavesOutCalls reports whether o leaves out PartCalls.
+// LeavesOutCalls reports whether o omits PartCalls.
 func LeavesOutCalls(o *Options) bool { return o.Without.calls }
 
-// PartsOfClients are the clients that have had these turns.
+// PartsOfClients returns a part for each client that has one of these turns.
 func PartsOfClients(turns []Decision) (parts []Decisions) {
 	clients := make(map[int]bool)
 	for _, d := range turns {
@@ -84,7 +84,7 @@ func SetOf(ds ...Decision) (set Decisions) {
 	return set
 }
 
-// SortDecisions separates the three sorts of decisions.
+// SortDecisions splits decisions into their three categories.
 func SortDecisions(ds []Decision) (faults, turns, messageFaults []Decision) {
 	for _, d := range ds {
 		switch {
@@ -99,20 +99,19 @@ func SortDecisions(ds []Decision) (faults, turns, messageFaults []Decision) {
 	return faults, turns, messageFaults
 }
 
-// WithoutIdle returns o without names of what cannot happen anyway, because the run has no other faults than fs.
+// WithoutIdle returns o without the omissions that have no effect, because the run has only the faults fs.
 func WithoutIdle(o Options, fs Faults) Options {
 	o.Without = o.Without.clone()
 	maps.DeleteFunc(o.Without.messageFaults, func(m messageFaultOf, _ bool) bool { return !fs.Has(m.fault) })
 	return o
 }
 
-// OnlyWith returns o with the names of the decisions that happen, in place of the names of those that are left
-// out.
-func OnlyWith(o Options, happens []Decision) Options {
+// OnlyWith returns o with a list of the decisions that happen, instead of a list of those that are omitted.
+func OnlyWith(o Options, kept []Decision) Options {
 	messages := o.Without.messages
 	o.Without.clients, o.Without.decisions = nil, nil
 	o.Only = o.Only.clone()
-	for _, d := range happens {
+	for _, d := range kept {
 		if !IsMessageFault(d) || messages {
 			o.Only.addDecision(d)
 		}

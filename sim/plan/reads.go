@@ -25,16 +25,16 @@ func (l Level) String() string {
 	return [...]string{"linearizable", "lease", "at most old", "at least", "local", "monotonic"}[l]
 }
 
-// Strict reports whether reads of the level are in one order with all writes.
+// Strict reports whether reads of this level are linearizable.
 func (l Level) Strict() bool { return l <= Lease }
 
-// Leases say what a run makes of leases and read levels.
+// Leases are a run's parameters for leases and read consistency levels.
 type Leases struct {
-	Promise time.Duration // that followers give to leaders; zero: there are no leases
-	Odd     int           // of 1000 starts, so many have another promise than usual
-	Weights [Levels]int   // how often clients ask for each level
+	Promise time.Duration // how long followers promise not to vote for another; 0 disables leases
+	Odd     int           // process starts with a different promise, per 1000
+	Weights [Levels]int   // the relative frequency of each level
 
-	Monotonic int // of 1000 reads, so many are of that level instead
+	Monotonic int // reads that use the monotonic level instead, per 1000
 }
 
 func (l Leases) String() string {
@@ -47,11 +47,11 @@ func (k *Knobs) Promises(r *rand.Rand) (promise, lease time.Duration) {
 	if r.IntN(1000) < k.Leases.Odd {
 		promise = loop.Pick(r, 0, promise/2)
 	}
-	// The lease ends 2 ns earlier, because clocks show whole nanoseconds.
+	// The lease ends 2 ns earlier, because clocks are rounded to nanoseconds.
 	return promise, max(0, promise*time.Duration(1000-k.Drift)/time.Duration(1000+k.Drift)-2)
 }
 
-// PromiseLasts returns how long the longest promise lasts at least, and how long the shortest does.
+// PromiseLasts returns the minimum real duration of the longest promise, and of the shortest.
 func (k *Knobs) PromiseLasts() (longest, shortest time.Duration) {
 	longest = k.Leases.Promise * 1000 / time.Duration(1000+k.Drift)
 	if shortest = longest; k.Leases.Odd > 0 {

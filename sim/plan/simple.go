@@ -6,14 +6,14 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// simple is a set of ways in which a run is made easier to read: Options.Without names them. Everything is drawn
-// as before and then replaced, so the run is otherwise as like that of its seed as can be.
+// simple is a set of simplifications, which make a run easier to read: Options.Without names them. All values are drawn
+// as usual and then overridden, so the run otherwise stays as close to the seed's as possible.
 type simple uint32
 
-// simples are these ways. Each has a name, and puts something simple in place of what the seed has decided.
-var simples = []struct {
+// simplifications lists them. Each has a name, and replaces one of the seed's choices with a simple one.
+var simplifications = []struct {
 	name, meaning string
-	make          func(k *Knobs)
+	apply         func(k *Knobs)
 }{
 	{"bursts", "clients submit one write at a time", func(k *Knobs) { k.BurstMax = 1 }},
 	{"values", "commands are as short as possible", func(k *Knobs) { k.ValueBytes = 0 }},
@@ -47,14 +47,14 @@ var simples = []struct {
 	}},
 }
 
-// Calm leaves next to nothing to the seed, for people who look at a cluster and do with it what they like: nothing
-// goes wrong, nobody writes, and there are two servers to add.
+// Calm configures a run for interactive use, and leaves almost nothing to the seed: no faults, no clients, and two
+// spare servers.
 func (k *Knobs) Calm() {
 	k.simplify(allSimple)
 	k.Drawn, k.Faults = FaultNone, FaultNone
 	k.Clients, k.Spares = 0, 2
 	k.Raft.ElectionTicks = 20
-	k.Raft.AppendBytesMax = 1 // an entry a message
+	k.Raft.AppendBytesMax = 1 // one entry per message
 }
 
 func (k *Knobs) withoutLimits() {
@@ -64,18 +64,18 @@ func (k *Knobs) withoutLimits() {
 	k.Sessions = host.SessionLimits{}
 }
 
-// allSimple are all ways together, which have the name simpleAll.
-var allSimple = simple(1)<<len(simples) - 1
+// allSimple is the set of all simplifications. Its name is simpleAll.
+var allSimple = simple(1)<<len(simplifications) - 1
 
 const simpleAll = "simple"
 
-// simpleOf returns the set with the one way, or all, that has a name.
+// simpleOf returns the set of simplifications with this name.
 func simpleOf(name string) (simple, bool) {
 	if name == simpleAll {
 		return allSimple, true
 	}
-	for i := range simples {
-		if simples[i].name == name {
+	for i := range simplifications {
+		if simplifications[i].name == name {
 			return 1 << i, true
 		}
 	}
@@ -90,27 +90,27 @@ func (s simple) names() (names []string) {
 }
 
 func (s simple) each() (names []string) {
-	for i := range simples {
+	for i := range simplifications {
 		if s&(1<<i) != 0 {
-			names = append(names, simples[i].name)
+			names = append(names, simplifications[i].name)
 		}
 	}
 	return names
 }
 
-// simplify puts something simple in place of what the seed has decided, in each way of the set.
+// simplify applies the simplifications in s.
 func (k *Knobs) simplify(s simple) {
-	for i := range simples {
+	for i := range simplifications {
 		if s&(1<<i) != 0 {
-			simples[i].make(k)
+			simplifications[i].apply(k)
 		}
 	}
 }
 
-// SimpleNames are the names and meanings of what can be simpler than a seed has it, as ParseDecisions takes them.
+// SimpleNames are the names and meanings of the simplifications that ParseDecisions accepts.
 func SimpleNames() (all []Name) {
-	for i := range simples {
-		all = append(all, Name{simples[i].name, simples[i].meaning})
+	for i := range simplifications {
+		all = append(all, Name{simplifications[i].name, simplifications[i].meaning})
 	}
 	return append(all, Name{simpleAll, "all of these"})
 }

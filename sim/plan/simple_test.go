@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestSimple: each thing that can be simpler changes what the seed has decided, that alone, and nothing of what is
-// drawn.
+// TestSimple: each simplification changes its own knobs, and neither other knobs nor the sequence of random draws.
 func TestSimple(t *testing.T) {
 	draw := func(o Options, seed uint64) (Knobs, uint64) {
 		o.Seed = seed
@@ -15,7 +14,7 @@ func TestSimple(t *testing.T) {
 		k := DrawKnobs(o, false, r)
 		return k, r.Uint64()
 	}
-	for _, one := range simples {
+	for _, one := range simplifications {
 		changes := 0
 		for seed := uint64(1); seed <= 30; seed++ {
 			without, err := ParseDecisions(one.name)
@@ -25,12 +24,12 @@ func TestSimple(t *testing.T) {
 			usual, next := draw(Options{}, seed)
 			simpler, again := draw(Options{Without: without}, seed)
 			if next != again {
-				t.Errorf("without %s something else is drawn", one.name)
+				t.Errorf("without %s the random draws differ", one.name)
 			}
 			if !reflect.DeepEqual(usual, simpler) {
 				changes++
 			}
-			if one.make(&usual); !reflect.DeepEqual(usual, simpler) {
+			if one.apply(&usual); !reflect.DeepEqual(usual, simpler) {
 				t.Errorf("without %s the knobs are %v", one.name, &simpler)
 			}
 		}

@@ -1,15 +1,15 @@
 package plan
 
-// Sources of randomness: the purposes for which loop.Stream makes one.
+// Random streams: the purposes for which loop.Stream creates one.
 //
-// Each thing that decides has a source of its own: each fault, each call of each client, each process of a member,
-// each link. A source depends on nothing but the seed, the purpose and the thing's number. So a run in which one
-// thing is left out is otherwise as like the run with it as can be, and a failing run can be made smaller. What is
-// scheduled for later goes on to draw from the source of what scheduled it.
+// Everything that makes decisions has its own stream: each fault, each call of each client, each process of a member,
+// each link. A stream depends only on the seed, the purpose and a number. So omitting one thing changes the rest of a
+// run as little as possible, which lets a failing run be shrunk. A scheduled event keeps drawing from the stream of
+// whatever scheduled it.
 //
-// The numbers are part of every seed's run: a new purpose comes last.
+// Every seed's run depends on these numbers: add a new purpose at the end.
 const (
-	ofKnobs = iota // what the run starts with
+	ofKnobs = iota // the run's initial parameters
 	OfNemesis
 	OfClient
 	OfMember
@@ -36,7 +36,7 @@ const (
 	OfMonotonic
 	OfSurvivors
 	OfCompanions
-	ofItself // a new fault: what it draws changes nothing else, so seeds without it stay the runs that they are
+	ofItself // for new faults: their draws affect nothing else, so seeds without them keep their runs
 	ofSoleKeepers
 	OfBackups
 	OfSleep

@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
-// TestStreams: no two purposes draw the same. Changes of the members would else have the same id.
+// TestStreams: no two purposes share a random stream. Otherwise membership changes would get the same ID.
 func TestStreams(t *testing.T) {
 	w := loop.NewLoop(1)
 	type use struct{ purpose, a, b uint64 }

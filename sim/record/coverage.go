@@ -10,17 +10,17 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Coverage says which situations runs have been in. How long the simulator ran says little: a situation that never
-// came up was not tested.
+// Coverage counts the situations that runs have reached. Running time alone says little: a situation that never
+// occurred was not tested.
 type Coverage struct {
-	// States counts situations that a seed reaches now and then.
+	// States counts named situations that only some seeds reach.
 	States [states]int
-	// Pairs counts, by fault, what was going on when it struck: at its victim, or at any member if it concerns
-	// all. A fault of a message counts at the sender.
+	// Pairs counts, for each fault, the activities in progress when it hit: on its target, or on any member if it
+	// affects all. A message fault counts at the sender.
 	Pairs [plan.FaultKinds][activities]int
 }
 
-// State is a situation with a name.
+// State is a named situation.
 type State uint8
 
 const (
@@ -132,11 +132,11 @@ const (
 	RefusedStays
 	MovedAndListed
 	OlderThanShown
-	// These come up in runs in which the group quiesces.
+	// These occur in runs in which the group quiesces.
 	Sleeps
 	WakesForLeader
 	SleepsWithout
-	// These come up in runs in which hosts remove the group and join it again.
+	// These occur in runs in which hosts remove the group and rejoin it.
 	LacksFormerLog
 	VotesWithoutLog
 	states
@@ -182,7 +182,7 @@ var stateNames = [states]string{
 	StaleMessage:      "a message that arrives at a later incarnation",
 	AllDown:           "all members are down",
 	LeaderStalls:      "a leader whose disk is stalled",
-	TransferToLaggard: "a transfer to one that lacks entries",
+	TransferToLaggard: "a leadership transfer to a lagging member",
 	RetryElsewhere:    "a retry served by a different member than the first attempt",
 	RetryFromSnapshot: "a retry served from a restored session",
 	RetryExpired:      "a retry rejected because its session was evicted",
@@ -209,7 +209,7 @@ var stateNames = [states]string{
 	ReadOfSnapshot:    "a read error in a snapshot being sent",
 	LateRefusal:       "a rejection from an earlier term while the rejected commands are being resubmitted",
 	LateCopy:          "a late duplicate of a session's command whose response is no longer needed",
-	WakesFresh:        "a suspended host that resumes and is asked for what it knew before",
+	WakesFresh:        "a suspended host that resumes and gets a read that its stale state could serve",
 	RotHarmless:       "corruption of unused bytes",
 	RotInLog:          "corruption in a log",
 	RotInSnapshot:     "corruption in a snapshot",
@@ -220,12 +220,12 @@ var stateNames = [states]string{
 	RotRefused:        "a start that fails on corruption",
 	RotStops:          "a member that stops because it reads corrupt data",
 	Ruined:            "corruption in more members than the cluster can lose",
-	LeadsBridge:       "a leader in a network that stays two halves with one between them",
-	LeadsRing:         "a leader in a network that stays a ring",
-	LeadsStar:         "a leader in a network that stays a star",
-	LeadsAnyShape:     "a leader in a network in which directions of links stay cut",
+	LeadsBridge:       "a leader in a lasting partition into two halves with a bridge",
+	LeadsRing:         "a leader in a lasting ring topology",
+	LeadsStar:         "a leader in a lasting star topology",
+	LeadsAnyShape:     "a leader in a lasting partition with random one-way cuts",
 	Resigns:           "a leader that steps down because it has no quorum",
-	LeadsLongest:      "a leader elected that alone has the log for it, and whose messages are delayed",
+	LeadsLongest:      "the only electable member elected although messages to it are delayed",
 	LeadsOverOutdated: "a leader elected while messages of earlier terms arrive again and again",
 	GoesOnChanging:    "a membership change that proceeds with the fewest possible servers",
 	LeadsSlowDisks:    "a leader elected while each write takes almost an election timeout",
@@ -238,29 +238,29 @@ var stateNames = [states]string{
 	ToldLate:          "a member that learns of its removal after it has been added again",
 	OldConnected:      "a member connected to an old directory that learns of the new one from an uninformed leader",
 	OldMajorityGoesOn: "a leader that steps down because it reaches only the new voters of a joint configuration",
-	ReadsAlone:        "a leader that its change leaves alone, and that is read from meanwhile",
+	ReadsAlone:        "a leader that removes all other members while it serves reads",
 	RefusedStays:      "a late duplicate of a change that was rejected, and could start now",
-	MovedAndListed:    "members that have moved are listed where they are",
-	OlderThanShown:    "a member that has less after a start than it had shown before, and is asked for no less",
-	GoesOnAsBefore:    "a member that comes back as it was, after another directory was in its place",
-	LeaseAttacked:     "a leader besieged for its lease",
-	LeaseOutlived:     "a leader that is asked under a lease just when others have committed without it",
+	MovedAndListed:    "members that have moved are listed at their new addresses",
+	OlderThanShown:    "a monotonic read on a restarted member that is behind what it has returned before",
+	GoesOnAsBefore:    "a member that rejoins with its original directory after an abandoned replacement",
+	LeaseAttacked:     "a leader targeted by a lease attack",
+	LeaseOutlived:     "a lease read on a leader just after others have committed without it",
 	Oversleeps:        "a leader whose host resumes just when others have committed without it",
 	StandsLate:        "a TimeoutNow that arrives after its sender has given up",
-	PromisesLess:      "a leader besieged, and voters that have promised less than it counts on",
+	PromisesLess:      "a lease attack with voters that have promised less than the leader counts on",
 	JumpsWithin:       "a clock that jumps as far as leases tolerate",
-	JointLeaseAttacked: "a leader besieged that has begun to replace voters," +
-		" and hears a majority of the new ones alone",
-	HearsOfTheFirst: "a member that hears of an election when the next one is over, and waits to read",
+	JointLeaseAttacked: "a lease attack on a leader that has started to replace voters," +
+		" and reaches a quorum of only the new ones",
+	HearsOfTheFirst: "a member that learns of an election when the next one is over, and waits to read",
 	FollowsAgain:    "a follower that doubts its leader, and comes back to it in the same term",
 	Sleeps:          "a quiescent group that sends nothing",
 	WakesForLeader:  "a quiescent group that loses its leader, and elects another one",
 	SleepsWithout:   "a group that quiesces without a member that is down, and wakes when that member is back",
 	LacksFormerLog:  "a member whose host has removed the group, and that comes back without its log",
-	VotesWithoutLog: "a vote of such a member before it has as much again",
+	VotesWithoutLog: "a vote of such a member before it has caught up",
 }
 
-// Activity is something that can be going on at a member.
+// Activity is something that can be in progress on a member.
 type Activity uint8
 
 const (
@@ -289,25 +289,25 @@ var activityNames = [activities]string{
 }
 
 var activityMeanings = [activities]string{
-	"it stands for election",
+	"it campaigns",
 	"it leads and has committed nothing of its term",
-	"it has truncated, or leads and looks for where a log agrees",
+	"it has truncated, or leads and probes a follower's log",
 	"it sends or receives a snapshot",
-	"a snapshot is to take its state's place",
-	"it writes a snapshot or shortens its log",
+	"it restores a snapshot",
+	"it writes a snapshot or compacts its log",
 	"its configuration has members that catch up",
 	"its configuration is joint",
-	"it hands over",
-	"a session's command is tried again there",
+	"it transfers leadership",
+	"a session's command is retried there",
 	"a read waits there",
 	"a lease read waits there",
 	"a write waits there",
 	"a write waits there and another one leads",
-	"a save is under way",
-	"it began less than an election timeout ago",
+	"a save is in flight",
+	"it started less than an election timeout ago",
 }
 
-// Struck records that a fault strikes. doing is the set of activities that go on, a bit each.
+// Struck records that a fault hits. doing is the bit set of the activities in progress.
 func (r *Recorder) Struck(f plan.Faults, doing uint32) {
 	row := &r.Report.Coverage.Pairs[bits.TrailingZeros64(uint64(f))]
 	for a := range row {
@@ -315,17 +315,17 @@ func (r *Recorder) Struck(f plan.Faults, doing uint32) {
 	}
 }
 
-// Reach records that a situation has come up.
+// Reach records that a situation has occurred.
 func (r *Recorder) Reach(s State) { r.Report.Coverage.States[s]++ }
 
-// ReachIf is Reach if yes holds.
-func (r *Recorder) ReachIf(s State, yes bool) {
-	if yes {
+// ReachIf calls Reach if the condition holds.
+func (r *Recorder) ReachIf(s State, cond bool) {
+	if cond {
 		r.Reach(s)
 	}
 }
 
-// Add adds what other runs have seen.
+// Add adds the counts of other runs.
 func (c *Coverage) Add(o *Coverage) {
 	for s, n := range o.States {
 		c.States[s] += n
@@ -337,18 +337,17 @@ func (c *Coverage) Add(o *Coverage) {
 	}
 }
 
-// Reached returns how many states and pairs have come up, and how many there are. Pairs that cannot be do not
-// count.
-func (c *Coverage) Reached() (reached, of int) {
+// Reached returns how many states and pairs have occurred, and their total. Impossible pairs do not count.
+func (c *Coverage) Reached() (reached, total int) {
 	c.each(func(_ string, n int, _ int) {
-		if of++; n > 0 {
+		if total++; n > 0 {
 			reached++
 		}
 	})
-	return reached, of
+	return reached, total
 }
 
-// Empty returns the names of the states and pairs that have not come up, although so many runs must reach them.
+// Empty returns the names of the states and pairs that have not occurred, although this many runs should reach them.
 func (c *Coverage) Empty(runs int) (names []string) {
 	c.each(func(name string, n, needs int) {
 		if n == 0 && runs >= needs {
@@ -358,13 +357,13 @@ func (c *Coverage) Empty(runs int) (names []string) {
 	return names
 }
 
-// runsElsewhere stands for states that a test of their own demands.
+// runsElsewhere marks states that a dedicated test requires.
 const runsElsewhere = math.MaxInt
 
-// runsUsual is how many runs reach everything that is not rare. So many are tried before each merge.
+// runsUsual is the number of runs that reach everything that is not rare. That many are run before each merge.
 const runsUsual = 800
 
-// each calls f with all states and pairs that can be, and with how many runs must reach them.
+// each calls f with every state and possible pair, its count, and the number of runs that must reach it.
 func (c *Coverage) each(f func(name string, n, needs int)) {
 	for s, n := range c.States {
 		needs := runsUsual
@@ -375,17 +374,17 @@ func (c *Coverage) each(f func(name string, n, needs int)) {
 	}
 	for fault := range c.Pairs {
 		for a, n := range c.Pairs[fault] {
-			if needs := runsFor(1<<fault, Activity(a)); needs != cannotBe {
+			if needs := runsFor(1<<fault, Activity(a)); needs != impossible {
 				f(plan.KindsOfFaults[fault].Name+" x "+activityNames[a], n, needs)
 			}
 		}
 	}
 }
 
-// cannotBe stands in place of a number of runs for a pair that there cannot be.
-const cannotBe = -1
+// impossible replaces the number of runs for a pair that cannot occur.
+const impossible = -1
 
-// runsMany is how many runs reach what is rare: what comes up less than ten times in runsUsual.
+// runsMany is the number of runs that reach a rare situation: one that occurs fewer than ten times in runsUsual.
 const runsMany = 10 * runsUsual
 
 // rareStates says how many runs must reach the states that are rare. For figure 3.7 d there is also a transcript,
@@ -410,7 +409,7 @@ var rareStates = map[State]int{
 	HearsOfTheFirst:    runsMany,
 }
 
-// rareWith has, by fault, the activities during which it is rare that the fault strikes.
+// rareWith lists, for each fault, the activities that it rarely hits.
 var rareWith = map[plan.Faults][]Activity{
 	plan.FaultBlackout:    {DoesTransfer},
 	plan.FaultPartition:   {DoesTransfer},
@@ -439,11 +438,11 @@ var rareWith = map[plan.Faults][]Activity{
 	},
 }
 
-// runsFor returns how many runs must reach a fault that strikes during an activity.
+// runsFor returns the number of runs within which a fault must hit during an activity.
 func runsFor(f plan.Faults, a Activity) int {
 	switch {
 	case f == plan.FaultWipe && (a == DoesCatchUp || a == DoesJoint):
-		return cannotBe // a directory is wiped only while the configuration is at rest
+		return impossible // a directory is wiped only while no membership change is in progress
 	case f == plan.FaultRot && a == DoesJoint:
 		return 5 * runsMany
 	case slices.Contains(rareWith[f], a):
@@ -467,7 +466,7 @@ func (c *Coverage) String() string {
 		fmt.Fprintf(&b, "%-13s", plan.KindsOfFaults[f].Name)
 		for a, n := range c.Pairs[f] {
 			cell := fmt.Sprint(n)
-			if runsFor(1<<f, Activity(a)) == cannotBe {
+			if runsFor(1<<f, Activity(a)) == impossible {
 				cell = "-"
 			}
 			fmt.Fprintf(&b, " %10s", cell)

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestCoverageEmpty: a cell that stays empty is named, if there were enough runs to fill it.
+// TestCoverageEmpty: an empty cell is reported, if there were enough runs to fill it.
 func TestCoverageEmpty(t *testing.T) {
 	var all Coverage
 	for s := range all.States {
@@ -20,11 +20,11 @@ func TestCoverageEmpty(t *testing.T) {
 		}
 	}
 	if names := all.Empty(runsMany); len(names) > 0 {
-		t.Errorf("nothing is empty, and %q are said to be", names)
+		t.Errorf("no cell is empty, but %q are reported", names)
 	}
 	var c Coverage
 	if names := c.Empty(runsUsual - 1); len(names) > 0 {
-		t.Errorf("after few runs %q are demanded", names)
+		t.Errorf("after few runs %q are required", names)
 	}
 	names := c.Empty(runsUsual)
 	for _, want := range []string{stateNames[TruncatesBoth], "power x joint", "usurp x start", "power x election"} {
@@ -34,12 +34,12 @@ func TestCoverageEmpty(t *testing.T) {
 	}
 	for _, rare := range []string{stateNames[FigureD], stateNames[TornHole], "wipe x save", "wipe x joint"} {
 		if slices.Contains(names, rare) {
-			t.Errorf("%q is demanded of %d runs", rare, runsUsual)
+			t.Errorf("%q is required of %d runs", rare, runsUsual)
 		}
 	}
 	names = c.Empty(runsMany)
 	if !slices.Contains(names, stateNames[TornHole]) || slices.Contains(names, "wipe x joint") {
-		t.Errorf("of many runs are demanded %q", names)
+		t.Errorf("after many runs %q are required", names)
 	}
 	if _, of := c.Reached(); of != int(states)+plan.FaultKinds*int(activities)-2 {
 		t.Errorf("there are %d cells", of)
@@ -59,7 +59,7 @@ func TestNames(t *testing.T) {
 	names := slices.Concat(stateNames[:], activityNames[:], activityMeanings[:])
 	for i, name := range names {
 		if name == "" || slices.Index(names, name) != i {
-			t.Errorf("name %d, %q, is empty or there twice", i, name)
+			t.Errorf("name %d, %q, is empty or a duplicate", i, name)
 		}
 	}
 }

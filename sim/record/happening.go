@@ -8,17 +8,17 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Happening is a line of the trace with what a trail needs beside it: the message, what was saved, the call.
+// Happening is an event: a trace line, plus the message, saves or call that a trail needs.
 type Happening struct {
 	TraceLine
-	msg     raft.Message // of a message that is sent, arrives or is lost; without its entries
+	msg     raft.Message // the message that is sent, arrives or is lost, without its entries
 	entries []EntryAt    // of an AppendEntries
 	Event   raft.Event
 	Saves   []saved
 	op      *Call
 }
 
-// saved is a save of the log without the entries' data.
+// saved is a WAL write, without the entries' data.
 type saved struct {
 	raft.HardState
 	first   raft.Index
@@ -26,7 +26,7 @@ type saved struct {
 	entries []EntryAt
 }
 
-func placesOf(es []raft.Entry) (ps []EntryAt) {
+func positionsOf(es []raft.Entry) (ps []EntryAt) {
 	for i := range es {
 		ps = append(ps, EntryAt{es[i].Index, es[i].Term})
 	}
@@ -37,21 +37,21 @@ func placesOf(es []raft.Entry) (ps []EntryAt) {
 func SavedOf(batch []wal.Save) (ss []saved) {
 	for i := range batch {
 		s := &batch[i]
-		ss = append(ss, saved{HardState: s.HardState, first: s.First, reset: s.Reset, entries: placesOf(s.Entries)})
+		ss = append(ss, saved{HardState: s.HardState, first: s.First, reset: s.Reset, entries: positionsOf(s.Entries)})
 	}
 	return ss
 }
 
-// Diary is everything that has happened in a run whose story is wanted.
+// Diary is the list of all events of a run. It is kept only if a story is requested.
 type Diary struct {
 	all   []Happening
-	Sends map[uint64]int // where in all the sending of a message is, by the message's id
+	Sends map[uint64]int // the index in all of each message's send event, by message ID
 }
 
-// add records a line of the trace. It keeps no bytes that members hold.
+// add records an event. It retains no buffers that members own.
 func (d *Diary) add(h Happening) {
 	if m, ok := h.msg.(raft.AppendEntries); ok {
-		h.entries, m.Entries = placesOf(m.Entries), nil
+		h.entries, m.Entries = positionsOf(m.Entries), nil
 		h.msg = m
 	}
 	switch sent, ok := d.Sends[h.ID]; {
@@ -63,7 +63,7 @@ func (d *Diary) add(h Happening) {
 	d.all = append(d.all, h)
 }
 
-// String returns the happening in the words of the story.
+// String formats the event as in the story.
 func (h *Happening) String() string {
 	switch h.Kind {
 	case TraceStart:
@@ -92,22 +92,22 @@ func (h *Happening) String() string {
 	case TraceMended:
 		return "all faults are healed"
 	case TraceBegin:
-		return fmt.Sprintf("%s asks n%d %s", clientName(h.Call.Client), h.Node, demand(h.op))
+		return fmt.Sprintf("%s asks n%d %s", clientName(h.Call.Client), h.Node, describeRequest(h.op))
 	case TraceEnd:
-		return fmt.Sprintf("n%d ends %s's %s: %s", h.Node, clientName(h.Call.Client), h.op.short(), h.op.end())
+		return fmt.Sprintf("n%d ends %s's %s: %s", h.Node, clientName(h.Call.Client), h.op.short(), h.op.result())
 	}
 	return h.Kind
 }
 
-// describeMessage is a message on one short line.
+// describeMessage formats a message on one short line.
 func describeMessage(m raft.Message) string {
 	if a, ok := m.(raft.AppendEntries); ok {
-		return describeSent(m, placesOf(a.Entries))
+		return describeSent(m, positionsOf(a.Entries))
 	}
 	return describeSent(m, nil)
 }
 
-// describeSent is describeMessage for a message whose entries are given by their places.
+// describeSent is describeMessage for a message whose entries are given as log positions.
 func describeSent(m raft.Message, entries []EntryAt) string {
 	switch m := m.(type) {
 	case nil:
@@ -125,7 +125,7 @@ func describeSent(m raft.Message, entries []EntryAt) string {
 			read = fmt.Sprintf(" read %d", m.ReadSeq)
 		}
 		return fmt.Sprintf("AppendEntries t%d after %d:t%d%s commit %d%s",
-			m.Term, m.PrevLogIndex, m.PrevLogTerm, describePlaces(entries), m.LeaderCommit, read)
+			m.Term, m.PrevLogIndex, m.PrevLogTerm, describePositions(entries), m.LeaderCommit, read)
 	case raft.AppendEntriesReply:
 		if m.Success {
 			return fmt.Sprintf("AppendEntriesReply t%d has up to %d", m.Term, m.MatchIndex)
@@ -153,8 +153,8 @@ func either(yes bool, a, b string) string {
 	return a
 }
 
-// describePlaces describes entries that follow one another by the first, the last, and their terms.
-func describePlaces(ps []EntryAt) string {
+// describePositions formats a range of entries by the index and term of the first and the last.
+func describePositions(ps []EntryAt) string {
 	if len(ps) == 0 {
 		return ""
 	}
@@ -165,7 +165,7 @@ func describePlaces(ps []EntryAt) string {
 	return fmt.Sprintf(" [%d:t%d..%d:t%d]", first.Index, first.Term, last.Index, last.Term)
 }
 
-// DescribeSaves says what a batch saves, on one line.
+// DescribeSaves formats a batch of WAL writes on one line.
 func DescribeSaves(batch []wal.Save) string {
 	if len(batch) == 0 {
 		return "nothing"
@@ -174,7 +174,7 @@ func DescribeSaves(batch []wal.Save) string {
 	for i := range batch {
 		h := batch[i].HardState
 		part := fmt.Sprintf("t%d%s, log from %d%s", h.CurrentTerm, describeVote(h.VotedFor), batch[i].First,
-			describePlaces(placesOf(batch[i].Entries)))
+			describePositions(positionsOf(batch[i].Entries)))
 		if batch[i].Reset {
 			part += " (reset)"
 		}
@@ -210,7 +210,7 @@ func describeLinks(links []TraceLink) string {
 	return strings.Join(words, " ")
 }
 
-// clientName names a client. Calls that no client makes by itself have a negative number.
+// clientName names a client. Extra calls that belong to no client have a negative number.
 func clientName(n int) string {
 	if n < 0 {
 		return "a client"

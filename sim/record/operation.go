@@ -19,39 +19,39 @@ const (
 	OutcomeUnknown Outcome = iota
 	// OutcomeApplied says that a write took effect, or that a read returned Value.
 	OutcomeApplied
-	// OutcomeRefused says that a write took no effect and never will.
+	// OutcomeRefused says that a write was rejected: it took no effect and never will.
 	OutcomeRefused
 )
 
 func (o Outcome) String() string { return [...]string{"unknown", "applied", "refused"}[o] }
 
-// Operation is what a client did to a register: a write of a value that no other write of the run has, or a read.
+// Operation is a client's operation on a register: a write of a value that is unique in the run, or a read.
 type Operation struct {
 	Client  int
-	Member  raft.NodeID // the member that was asked
+	Member  raft.NodeID // the member that received the call
 	Key     int
 	Write   bool
-	Value   uint64 // of a read, zero: the register was never written
-	Call    uint64 // Call and Return are numbers of events, and order the operations of a run
+	Value   uint64 // for a read, 0 means that the register was never written
+	Call    uint64 // Call and Return are event numbers, which order the operations of a run
 	Return  uint64 // Never if the outcome is unknown, because the effect may come at any time
 	Outcome Outcome
-	Index   raft.Index // of an applied write, its log index; of a read, the last entry that its response reflects
+	Index   raft.Index // an applied write's log index, or the last entry that a read reflects
 }
 
 // Never is the Return of an operation whose end is not known.
 const Never = ^uint64(0)
 
-// Call is what the record has of a client's call. The client goes on filling it in while the call is in flight. So
-// a story, which is told at the end, knows how each call has ended.
+// Call is the record of a client's call. The client keeps updating it while the call is in flight. So the story, which
+// is written at the end, knows the outcome of each call.
 type Call struct {
 	Operation
 	Ended   bool
-	Err     error      // of a write that has ended
-	Control bool       // it writes nothing: a session starts or ends
-	Leaving bool       // a session ends
-	Level   plan.Level // of a read
-	Floor   raft.Index // of a read: what it must reflect
-	Session raft.Index // the session of its command; zero: none
+	Err     error      // the error of a completed write
+	Control bool       // it starts or ends a session, and writes nothing
+	Leaving bool       // it ends a session
+	Level   plan.Level // a read's consistency level
+	Floor   raft.Index // the minimum index that a read must reflect
+	Session raft.Index // the command's session, or 0
 	Serial  uint64     // the command's number in the session
 }
 
@@ -62,7 +62,7 @@ func (op *Call) String() string {
 	return fmt.Sprintf("a read of %d on n%d", op.Key, op.Member)
 }
 
-// Subject is what a failure is about that names the call.
+// Subject returns the subject of a failure that names the call.
 func (op *Call) Subject() Subject {
 	s := Subject{
 		Members: []raft.NodeID{op.Member}, Entries: []EntryAt{{Index: op.Index}}, Keys: []int{op.Key}, call: op,
@@ -73,8 +73,8 @@ func (op *Call) Subject() Subject {
 	return s
 }
 
-// demand says what a client asks for.
-func demand(op *Call) string {
+// describeRequest describes what a client asks for.
+func describeRequest(op *Call) string {
 	switch {
 	case op.Leaving:
 		return "to end its session"
@@ -99,8 +99,8 @@ func (op *Call) short() string {
 	return fmt.Sprintf("read of %d", op.Key)
 }
 
-// end says how a call has ended.
-func (op *Call) end() string {
+// result describes the outcome of a call.
+func (op *Call) result() string {
 	switch {
 	case op.Outcome == OutcomeApplied && op.Write:
 		return fmt.Sprintf("applied at %d", op.Index)
@@ -112,15 +112,15 @@ func (op *Call) end() string {
 	return op.Outcome.String() + ": " + reason(op.Err)
 }
 
-// reason is the part of an error that the outcome does not say.
+// reason returns the part of an error's text that the outcome does not already convey.
 func reason(err error) string {
 	if err == nil {
 		return "its member has died"
 	}
 	text := err.Error()
-	for _, said := range []error{host.ErrNotCommitted, host.ErrUnknownOutcome} {
-		if errors.Is(err, said) {
-			text = strings.TrimPrefix(strings.TrimPrefix(text, said.Error()), ": ")
+	for _, sentinel := range []error{host.ErrNotCommitted, host.ErrUnknownOutcome} {
+		if errors.Is(err, sentinel) {
+			text = strings.TrimPrefix(strings.TrimPrefix(text, sentinel.Error()), ": ")
 		}
 	}
 	if text == "" {
@@ -129,8 +129,8 @@ func reason(err error) string {
 	return strings.ReplaceAll(text, "balsa: ", "")
 }
 
-// vain reports whether a call has no effect and no response, and never will have one.
-func (op *Call) vain() bool {
+// isNoOp reports whether a call was rejected, or is a read that ended without a response.
+func (op *Call) isNoOp() bool {
 	return op.Outcome == OutcomeRefused || op.Ended && !op.Write && op.Outcome != OutcomeApplied
 }
 
@@ -145,8 +145,8 @@ func (op *Call) kind() string {
 	return "read"
 }
 
-// why says why a call was in vain, without the numbers that differ from one call to the next.
-func (op *Call) why() string {
+// cause says why a call failed, without the numbers that differ between calls.
+func (op *Call) cause() string {
 	if !op.Write {
 		return "it was not waited for any longer"
 	}

@@ -1,16 +1,16 @@
 package record
 
-// property is something that must hold in each run.
+// property is an invariant that must hold in every run.
 type property struct {
 	Says   string // in one sentence
 	Source string // where it is promised
-	Trail  topic  // what the events that bear on it are about
+	Trail  topic  // selects the events that are relevant to it
 }
 
 // Properties are all properties by their names, as failures name them. The thesis is Ongaro's, "Consensus:
 // Bridging Theory and Practice", 2014.
 var Properties = map[string]property{
-	// What figure 3.2 promises, and what it rests on.
+	// The guarantees of figure 3.2, and their preconditions.
 	"Election Safety": {
 		"A term has at most one leader, elected by a quorum.",
 		"thesis figure 3.2, §3.4", aboutElection,
@@ -147,7 +147,7 @@ var Properties = map[string]property{
 		"thesis §6.3", aboutHistory | aboutEntry,
 	},
 
-	// Progress, and the program's own promises.
+	// Liveness, and Balsa's own guarantees.
 	"Liveness": {
 		"Once the faults are healed, or affect only a minority, a stable leader is elected, every call completes, " +
 			"and members catch up.",
@@ -173,7 +173,7 @@ var Properties = map[string]property{
 		"raft/invariant.go, internal/must", aboutMembers,
 	},
 
-	// State machines of an embedder: see Test.
+	// An application's state machines: see Test.
 	"Command": {
 		"A command can be encoded and decoded.",
 		"sim.Machine", aboutMembers,

@@ -9,20 +9,20 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Recorder observes what happens in a run, and keeps what is to be left of it: counts, the first failure, a trace
-// for programs and a story for people.
+// Recorder observes a run and collects its output: counts, the first failure, a machine-readable trace and a
+// human-readable story.
 type Recorder struct {
 	*loop.Loop
 	Options plan.Options
 	Report  Report
 	Extent  Extent
 	Failure *Violation
-	Lines   *TraceWriter // nil: neither a trace nor a story is wanted
-	Story   *story       // nil: no story is wanted
+	Lines   *TraceWriter // nil unless a trace or a story is requested
+	Story   *story       // nil unless a story is requested
 
-	// What the recorder asks of the cluster. These are set before Begin is called.
-	Servers  []raft.NodeID               // all that there can be
-	Describe func(id raft.NodeID) string // what a server says of itself
+	// The recorder's view of the cluster. These are set before Begin is called.
+	Servers  []raft.NodeID               // all servers, including spares
+	Describe func(id raft.NodeID) string // formats a server's status
 	CutLinks func() []TraceLink
 	Terms    func(id raft.NodeID, s raft.Status) []TraceTerm
 }
@@ -32,7 +32,7 @@ func NewRecorder(l *loop.Loop, o plan.Options) *Recorder {
 	return &Recorder{Loop: l, Options: o, Report: Report{Events: make(map[raft.EventKind]int)}}
 }
 
-// Begin writes the head of the trace.
+// Begin writes the trace header.
 func (r *Recorder) Begin(k *plan.Knobs) {
 	if r.Options.Trace != nil || r.Options.Story != nil {
 		r.Lines = newTraceWriter(r.Options, r.Servers, k)
@@ -42,8 +42,8 @@ func (r *Recorder) Begin(k *plan.Knobs) {
 	}
 }
 
-// Fail ends the run because a property does not hold. Only the first failure counts: later ones may be its
-// consequences. The types of args say what the failure is about: see SubjectOf.
+// Fail ends the run because a property is violated. Only the first failure counts: later ones may be its consequences.
+// The types of args determine the failure's subject: see SubjectOf.
 func (r *Recorder) Fail(property, format string, args ...any) {
 	if r.Failure != nil {
 		return
@@ -62,10 +62,10 @@ func (r *Recorder) Fail(property, format string, args ...any) {
 	}
 }
 
-// Extent says how far a run went. The search for a smaller run asks for it.
+// Extent says how far a run went. Shrinking uses it.
 type Extent struct {
-	Mended bool          // the time of faults had ended
-	Faults plan.Faults   // that could happen
-	Busy   uint64        // steps until then
-	Lasted time.Duration // and how long that was
+	Mended bool          // the fault phase had ended
+	Faults plan.Faults   // the enabled faults
+	Busy   uint64        // the steps of the fault phase
+	Lasted time.Duration // the duration of the fault phase
 }

@@ -8,92 +8,91 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Report says what a run has seen.
+// Report is the result of a run.
 type Report struct {
 	Seed     uint64
 	Members  int
-	Steps    uint64        // how many things happened, one after the other
-	Time     time.Duration // virtual
-	Trace    uint64        // hash of everything that happened: the same seed and the same code give the same
-	Recovery time.Duration // how long the mended cluster took until all was well
+	Steps    uint64        // the number of events
+	Time     time.Duration // simulated
+	Trace    uint64        // hash of all events: equal for the same seed and the same code
+	Recovery time.Duration // how long the healed cluster took to recover
 
 	Counts
-	// LackedRoom is how often an embedder's state machines said that their disk is full, and NoticedRot how often they
-	// said that it is corrupt.
+	// LackedRoom counts the out-of-space errors of an application's state machines, and NoticedRot the corruptions that
+	// they detected.
 	LackedRoom, NoticedRot int
-	// DiskErrorsOfMachines is how often the disk of an embedder's state machine has failed in the middle of a call.
+	// DiskErrorsOfMachines counts the disk failures during calls of an application's state machines.
 	DiskErrorsOfMachines int
 
 	Coverage Coverage
 	Events   map[raft.EventKind]int
-	// ReadsBy counts reads by level and by the state of the member that was asked.
+	// ReadsBy counts reads by consistency level and by the condition of the member that received them.
 	ReadsBy ReadCounts
 
-	// History is what the clients did, in the order in which it ended. Reads without a response are left out, and
-	// so are reads that may be old.
+	// History lists the clients' operations in the order of their completion. It omits reads without a response, and
+	// reads that may be stale.
 	History []Operation
 }
 
-// Counts says how often something happened.
+// Counts counts the events of a run.
 type Counts struct {
-	Faults, Turns              int // decisions to make something go wrong, and turns of clients
+	Faults, Turns              int // injected faults; client turns
 	Starts, PowerCuts, Kills   int
-	DeathsInside               int // of them, those in the middle of a step
+	DeathsInside               int // crashes in the middle of a step
 	Partitions, Pauses         int
 	Usurpations                int // leaders that were kept from learning of the next one
-	Suspensions                int // of the pauses, those in which the clock stood still
+	Suspensions                int // pauses that also stopped the clock
 	DiskErrors, Audits         int
-	Stalls, DeathsStuck        int // of disks; and deaths of members whose disk was stuck
-	Handovers                  int // that a leader with a stuck disk had to make
+	Stalls, DeathsStuck        int // disk stalls; crashes during a stall
+	Handovers                  int // leadership transfers forced by a stalled disk
 	Messages, Lost, Duplicated int
 	Saves, Loads               int
 	Committed, Applied         int
 	Forwards, ForwardRefusals  int
 	Writes, Refused, Unknown   int
-	Sessions, SessionsExpired  int // sessions started; and tries of commands whose session was forgotten
-	Tries                      int // of commands of sessions
-	AnsweredAgain              int // of the tries, those of a command that had been applied before
-	AnsweredFromSnapshots      int // of these, those at a member that has the response from a snapshot
-	AnswersLost                int // responses to commands of sessions, lost for lack of space
+	Sessions, SessionsExpired  int // sessions started; attempts of commands whose session had expired
+	Tries                      int // attempts of session commands
+	AnsweredAgain              int // attempts of a command that had already been applied
+	AnsweredFromSnapshots      int // of these, those whose cached response came from a snapshot
+	AnswersLost                int // cached responses evicted for lack of space
 	Reads, ReadsUnanswered     int
-	Snapshots, Compactions     int // snapshots taken; and logs that were made to start later
-	Streams, StreamsResumed    int // of snapshots to members; and those that found a part of it there
+	Snapshots, Compactions     int // snapshots taken; log compactions
+	Streams, StreamsResumed    int // snapshot transfers; those that resumed a partial one
 	Chunks, Restores           int
 	StartsBehind               int // starts with a log that starts after a snapshot
 	ResetsAtStart              int // starts with a snapshot that was newer than the log
-	SnapshotErrors             int // errors of a disk that do not stop the member
-	ReadErrors                 int // of disks
+	SnapshotErrors             int // disk errors that do not stop the member
+	ReadErrors                 int // failed disk reads
 	Full                       int // disks with little free space
-	Rots                       int // corruptions of bytes that were synced
-	ChunksLost                 int // in a mended cluster, on purpose
-	Transfers                  int // asked for
+	Rots                       int // corruptions of synced bytes
+	ChunksLost                 int // dropped on purpose in a healed cluster
+	Transfers                  int // leadership transfers requested
 	TransfersDone              int
 	TransfersFailed            int
-	Changes, ChangesDone       int // of the members
-	Recycled                   int // members that come back with empty directories
+	Changes, ChangesDone       int // membership changes requested; completed
+	Recycled                   int // members that rejoined with an empty directory
 	LostStates                 int // starts of state machines that had lost the only copy of their state
-	Survivors                  int // copies of disks on which a member went on alone
+	Survivors                  int // disaster recoveries from a copy of one member's disk
 	Backups, Restored          int // backups of running members; and clusters that were bootstrapped from one
 	// Removals are members that stopped because they were removed, Wipes are data directories that were lost, and
 	// Refusals are members that stopped because the others reject their directory.
 	Removals, Wipes, Refusals int
 	ReadsUnderLease           int // reads served under a lease
-	ReadsNotOld               int // reads served because an earlier response was not too old
-	ReadsOfDeposed            int // reads started at a member that believed to lead, when a later leader had committed
+	ReadsNotOld               int // bounded-staleness reads served because an earlier confirmation was recent enough
+	ReadsOfDeposed            int // reads started on a deposed leader after a later leader had committed
 }
 
-// Violation says which property did not hold, and how to see it again.
+// Violation says which property was violated, and how to reproduce that.
 type Violation struct {
 	Seed     uint64
 	Property string
 	Detail   string
-	At       time.Duration // virtual
+	At       time.Duration // simulated
 	Step     uint64
-	Stack    string // of a broken assertion
+	Stack    string // the stack trace of a failed assertion or a panic
 
 	About Subject
-	// Summary is what a newcomer needs to know of the run, on one screen. It is empty if no story was wanted: see
-	// Options.Story.
+	// Summary explains the failure on one screen. It is empty unless a story was requested: see Options.Story.
 	Summary string
 }
 
@@ -102,18 +101,18 @@ func (v *Violation) Error() string {
 		v.Seed, v.Property, v.Detail, v.At, v.Step)
 }
 
-// Condition is the state of a member that is asked to read, as only the simulator knows it.
+// Condition is the true state of a member that receives a read, which only the simulator knows.
 type Condition uint8
 
 const (
 	Leads     Condition = iota
-	Deposed             // it believes to lead, and a later term has a leader
+	Deposed             // it considers itself the leader, but a later term has one
 	HandsOver           // it leads, and a transfer is in progress
 	Follows
 	Learns
-	Stands // for election, or it knows no leader
+	Stands // it campaigns, or knows no leader
 	IsPaused
-	IsCutOff // it hears no majority, or is not heard by one
+	IsCutOff // it is not connected to a quorum in both directions
 	IsBroken // it has stopped by itself
 	conditions
 )
@@ -125,7 +124,7 @@ func (p Condition) String() string {
 	}[p]
 }
 
-// ReadCount is what became of the reads of one level at members in one condition.
+// ReadCount counts the outcomes of the reads of one consistency level, at members in one condition.
 type ReadCount struct{ Asked, Answered int }
 
 // ReadCounts are the counts of all levels and conditions.
@@ -151,8 +150,8 @@ func (c *ReadCounts) String() (s string) {
 	return s
 }
 
-// Undecided stands in place of a property when a run was broken off.
+// Undecided is the property name of a run that was aborted.
 const Undecided = "Undecided"
 
-// PlantedProperty is what does not hold in runs that tests make fail.
+// PlantedProperty is the property that tests violate on purpose.
 const PlantedProperty = "Planted"

@@ -10,43 +10,44 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// story is a run's story for people. It is written when the run has ended: only then is it known what must be told
-// first, and which calls were in vain.
+// story is the human-readable log of a run. It is written when the run has ended: only then are the failure's summary
+// and the outcome of each call known.
 type story struct {
-	all   bool // no line is left out
-	lines []told
-	last  map[string][]string // of each member and link, the last few texts that may repeat
+	all   bool // omit no lines
+	lines []storyLine
+	last  map[string][]string // the last few texts of each member and link, to detect repeats
 }
 
-// told is a line of the story.
-type told struct {
+// storyLine is a line of the story.
+type storyLine struct {
 	at     time.Duration
 	text   string
-	op     *Call // the call that starts or ends; nil: another line
+	op     *Call // the call that starts or ends, or nil
 	ends   bool
-	repeat bool // the line says the same as one shortly before it
+	repeat bool // the line repeats a recent one
 }
 
 // Tell adds a line to the story.
 func (r *Recorder) Tell(format string, args ...any) {
 	if r.Story != nil {
-		r.Story.lines = append(r.Story.lines, told{at: r.Now, text: fmt.Sprintf(format, args...)})
+		r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// TellCall adds that a call starts or ends.
+// TellCall adds a line for the start or the end of a call.
 func (r *Recorder) TellCall(op *Call, ends bool) {
 	if r.Story == nil {
 		return
 	}
-	text := fmt.Sprintf("%s asks n%d %s", clientName(op.Client), op.Member, demand(op))
+	text := fmt.Sprintf("%s asks n%d %s", clientName(op.Client), op.Member, describeRequest(op))
 	if ends {
-		text = fmt.Sprintf("n%d ends %s's %s: %s", op.Member, clientName(op.Client), op.short(), op.end())
+		text = fmt.Sprintf("n%d ends %s's %s: %s", op.Member, clientName(op.Client), op.short(), op.result())
 	}
-	r.Story.lines = append(r.Story.lines, told{at: r.Now, text: text, op: op, ends: ends})
+	r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: text, op: op, ends: ends})
 }
 
-// TellMessage adds a message that arrives. If how is not empty, it says what became of the message instead.
+// TellMessage adds a line for a message that arrives. If how is not empty, it says what happened to the message
+// instead.
 func (r *Recorder) TellMessage(how string, from, to raft.NodeID, m raft.Message) {
 	if r.Story == nil {
 		return
@@ -65,10 +66,10 @@ func (r *Recorder) TellMessage(how string, from, to raft.NodeID, m raft.Message)
 	if how != "" {
 		line = fmt.Sprintf("n%d -> n%d %s: %s", from, to, how, text)
 	}
-	r.Story.lines = append(r.Story.lines, told{at: r.Now, text: line, repeat: repeat})
+	r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: line, repeat: repeat})
 }
 
-// TellEvent adds what a core says of itself.
+// TellEvent adds a line for an event of a member's Raft core.
 func (r *Recorder) TellEvent(id raft.NodeID, e raft.Event) {
 	if r.Story == nil {
 		return
@@ -78,14 +79,14 @@ func (r *Recorder) TellEvent(id raft.NodeID, e raft.Event) {
 	case raft.EventProbing, raft.EventReplicating, raft.EventPreCandidate:
 		repeat = r.Story.repeats(fmt.Sprint(id), text)
 	}
-	r.Story.lines = append(r.Story.lines, told{at: r.Now, text: fmt.Sprintf("n%d %s", id, text), repeat: repeat})
+	r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: fmt.Sprintf("n%d %s", id, text), repeat: repeat})
 }
 
-// repeatsMax is how many different texts are remembered, so that each is printed once while they repeat. A cluster
-// that gets nowhere says a few texts in turn.
+// repeatsMax is the number of distinct texts that are remembered, so that each is printed once while they repeat. A
+// stuck cluster cycles through a few texts.
 const repeatsMax = 4
 
-// repeats reports whether a text is one of the last of a stream, and remembers it.
+// repeats reports whether a text is one of the most recent of a stream, and remembers it.
 func (s *story) repeats(stream, text string) bool {
 	if slices.Contains(s.last[stream], text) {
 		return true
@@ -95,7 +96,7 @@ func (s *story) repeats(stream, text string) bool {
 	return false
 }
 
-// notation explains the words of a story, at its front.
+// notation is the legend at the start of a story.
 const notation = "n1 is member 1, t3 is term 3, 36:t3 is entry 36 of term 3, [36:t3..40:t3] are entries.\nn2 <- n1 " +
 	"is a message that arrives. AppendEntries t3 after 35:t1 [36:t3] commit 29 has PrevLogIndex 35 and PrevLogTerm " +
 	"1.\n\"n2 L t3 log 4..36(t3) commit 29 ...\" is a member: Leader, Follower, Candidate or Pre-candidate; its " +
@@ -106,12 +107,12 @@ const notation = "n1 is member 1, t3 is term 3, 36:t3 is entry 36 of term 3, [36
 const notationShort = "Repeated events such as heartbeats are omitted, and rejected calls take one line. --all " +
 	"prints everything; --trace writes it as data.\n"
 
-// storyMax is how many lines are printed. A cluster that gets nowhere for minutes says little in many lines, so those
-// in the middle are left out.
+// storyMax is the maximum number of lines printed. A cluster that is stuck for minutes produces many uninformative
+// lines, so those in the middle are omitted.
 const storyMax = 6000
 
-// TellStory writes the story, with the summary of a failure at its front. replay and dashes say how the run is
-// repeated: see Options.Flags.
+// TellStory writes the story, starting with the summary of a failure. replay and dashes form the command that
+// reproduces the run: see Options.Flags.
 func (r *Recorder) TellStory(replay, dashes string) {
 	if r.Story == nil {
 		return
@@ -127,8 +128,8 @@ func (r *Recorder) TellStory(replay, dashes string) {
 		b.WriteString(notationShort)
 		if lines = fold(lines); len(lines) > storyMax {
 			text := fmt.Sprintf("... %d lines omitted: use --all", len(lines)-storyMax)
-			gap := told{at: lines[storyMax/3].at, text: text}
-			lines = slices.Concat(lines[:storyMax/3], []told{gap}, lines[len(lines)-storyMax*2/3:])
+			gap := storyLine{at: lines[storyMax/3].at, text: text}
+			lines = slices.Concat(lines[:storyMax/3], []storyLine{gap}, lines[len(lines)-storyMax*2/3:])
 		}
 	}
 	b.WriteString("\n")
@@ -138,19 +139,19 @@ func (r *Recorder) TellStory(replay, dashes string) {
 	io.WriteString(r.Options.Story, b.String())
 }
 
-// fold makes one line of calls that are in vain, and leaves out lines that repeat.
-func fold(lines []told) (short []told) {
+// fold merges related calls into one line, and omits repeated lines.
+func fold(lines []storyLine) (short []storyLine) {
 	for i := 0; i < len(lines); {
 		l := &lines[i]
 		switch {
-		case l.repeat || l.ends && l.op.vain():
+		case l.repeat || l.ends && l.op.isNoOp():
 			i++
 		case l.op != nil && !l.ends:
-			var line told
+			var line storyLine
 			line, i = foldCalls(lines, i)
 			short = append(short, line)
 		case l.ends && l.op.Write:
-			var line told
+			var line storyLine
 			line, i = foldEnds(lines, i)
 			short = append(short, line)
 		default:
@@ -161,18 +162,18 @@ func fold(lines []told) (short []told) {
 	return short
 }
 
-// foldCalls makes one line of calls of the same kind to the same member that follow one another: those of any
-// clients that are in vain for one reason, or else those that one client makes at once.
-func foldCalls(lines []told, i int) (told, int) {
+// foldCalls merges consecutive calls of the same kind to the same member into one line: those of any clients that fail
+// for the same reason, or else one client's burst.
+func foldCalls(lines []storyLine, i int) (storyLine, int) {
 	first := lines[i]
 	op := first.op
 	clients, ops, last := []int{op.Client}, []*Call{op}, first.at
 	for i++; i < len(lines); i++ {
 		l := &lines[i]
-		if l.repeat || l.ends && l.op.vain() {
+		if l.repeat || l.ends && l.op.isNoOp() {
 			continue
 		}
-		if l.op == nil || l.ends || !goesWith(*l, first) {
+		if l.op == nil || l.ends || !canFold(*l, first) {
 			break
 		}
 		clients, ops, last = addNew(clients, l.op.Client), append(ops, l.op), l.at
@@ -187,36 +188,36 @@ func foldCalls(lines []told, i int) (told, int) {
 	if len(clients) > 1 {
 		ask = "ask"
 	}
-	text := fmt.Sprintf("%s %s n%d %s", who, ask, op.Member, demands(ops))
-	if op.vain() {
+	text := fmt.Sprintf("%s %s n%d %s", who, ask, op.Member, describeRequests(ops))
+	if op.isNoOp() {
 		text += ","
 		if len(ops) > 1 {
 			text += " all"
 		}
 		if op.Write {
-			text += " refused: " + op.why()
+			text += " refused: " + op.cause()
 		} else {
-			text += " no answer: " + op.why()
+			text += " no answer: " + op.cause()
 		}
 		if last > first.at {
 			text += fmt.Sprintf(" (until %.3f)", last.Seconds())
 		}
 	}
-	return told{at: first.at, text: text}, i
+	return storyLine{at: first.at, text: text}, i
 }
 
-// demands says what calls of the same kind ask for.
-func demands(ops []*Call) string {
+// describeRequests describes what calls of the same kind ask for.
+func describeRequests(ops []*Call) string {
 	if len(ops) == 1 {
-		return demand(ops[0])
+		return describeRequest(ops[0])
 	}
-	if op := ops[0]; op.kind() != "put" || op.vain() {
+	if op := ops[0]; op.kind() != "put" || op.isNoOp() {
 		return fmt.Sprintf("for %d %ss", len(ops), op.kind())
 	}
 	return fmt.Sprintf("for %d puts: %s", len(ops), puts(ops))
 }
 
-// putsShown is how many puts of a burst a line names.
+// putsShown is the maximum number of puts of a burst that a line lists.
 const putsShown = 8
 
 func puts(ops []*Call) string {
@@ -231,22 +232,23 @@ func puts(ops []*Call) string {
 	return strings.Join(words, " ")
 }
 
-// foldEnds makes one line of a client's puts on one member that are applied at the same time, or whose outcome is
-// unknown for one reason.
-func foldEnds(lines []told, i int) (told, int) {
+// foldEnds merges the completions of a client's puts on one member into one line, if they are applied at the same time,
+// or their outcome is unknown for the same reason.
+func foldEnds(lines []storyLine, i int) (storyLine, int) {
 	first, last := lines[i], lines[i].at
 	op := first.op
 	ops := []*Call{op}
 	for i++; i < len(lines); i++ {
 		l := &lines[i]
-		if l.repeat || l.ends && l.op.vain() {
+		if l.repeat || l.ends && l.op.isNoOp() {
 			continue
 		}
 		if !l.ends || !l.op.Write || l.op.Member != op.Member || l.op.Client != op.Client ||
 			l.op.Outcome != op.Outcome || l.op.Control != op.Control {
 			break
 		}
-		if op.Outcome == OutcomeApplied && l.at != first.at || op.Outcome == OutcomeUnknown && l.op.why() != op.why() {
+		if op.Outcome == OutcomeApplied && l.at != first.at ||
+			op.Outcome == OutcomeUnknown && l.op.cause() != op.cause() {
 			break
 		}
 		ops, last = append(ops, l.op), l.at
@@ -258,19 +260,19 @@ func foldEnds(lines []told, i int) (told, int) {
 	if op.Outcome == OutcomeApplied {
 		first.text += fmt.Sprintf(": applied at %d to %d", op.Index, ops[len(ops)-1].Index)
 	} else {
-		first.text += fmt.Sprintf(": unknown: %s (until %.3f)", op.why(), last.Seconds())
+		first.text += fmt.Sprintf(": unknown: %s (until %.3f)", op.cause(), last.Seconds())
 	}
 	return first, i
 }
 
-// goesWith reports whether a call belongs on one line with the first of that line: see foldCalls.
-func goesWith(l, first told) bool {
+// canFold reports whether a call can be merged into the line that starts with first: see foldCalls.
+func canFold(l, first storyLine) bool {
 	op := first.op
-	if l.op.Member != op.Member || l.op.vain() != op.vain() || l.op.kind() != op.kind() {
+	if l.op.Member != op.Member || l.op.isNoOp() != op.isNoOp() || l.op.kind() != op.kind() {
 		return false
 	}
-	if op.vain() {
-		return l.op.why() == op.why()
+	if op.isNoOp() {
+		return l.op.cause() == op.cause()
 	}
 	return l.at == first.at && l.op.Client == op.Client && op.Write
 }

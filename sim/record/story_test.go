@@ -12,9 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// TestFold: what is rejected is one line, what repeats is none, and the rest stays.
+// TestFold: rejected calls are merged into one line, repeats are omitted, and the rest is kept.
 func TestFold(t *testing.T) {
-	var lines []told
+	var lines []storyLine
 	w := NewRecorder(loop.NewLoop(1), plan.Options{})
 	w.Story = &story{last: make(map[string][]string)}
 	at := func(ms int) { w.Now = time.Duration(ms) * time.Millisecond }
@@ -29,17 +29,17 @@ func TestFold(t *testing.T) {
 		op.Ended, op.Outcome, op.Err, op.Index = true, o, err, raft.Index(op.Value)
 		w.TellCall(op, true)
 	}
-	refusal := fmt.Errorf("%w: %w", host.ErrNotCommitted, host.ErrNoLeader)
+	rejection := fmt.Errorf("%w: %w", host.ErrNotCommitted, host.ErrNoLeader)
 	beat := raft.AppendEntries{Term: 1, PrevLogIndex: 3, PrevLogTerm: 1}
 	at(1)
 	a, b := put(8, 2), put(8, 2)
 	at(2)
-	end(a, OutcomeRefused, refusal)
-	end(b, OutcomeRefused, refusal)
+	end(a, OutcomeRefused, rejection)
+	end(b, OutcomeRefused, rejection)
 	at(3)
 	g := put(7, 2)
 	c := put(7, 2)
-	end(c, OutcomeRefused, refusal)
+	end(c, OutcomeRefused, rejection)
 	w.TellMessage("", 1, 2, beat)
 	w.TellMessage("", 1, 3, beat)
 	w.TellMessage("", 1, 2, beat)
@@ -50,7 +50,7 @@ func TestFold(t *testing.T) {
 	end(d, OutcomeApplied, nil)
 	end(e, OutcomeApplied, nil)
 	w.Tell("n1 starts")
-	end(g, OutcomeRefused, refusal)
+	end(g, OutcomeRefused, rejection)
 	end(f, OutcomeUnknown, host.ErrUnknownOutcome)
 	lines = w.Story.lines
 	var got []string
@@ -68,14 +68,14 @@ func TestFold(t *testing.T) {
 		"n1 ends client 8's put 1=7: unknown: it was not waited for any longer",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("%d lines are told as\n%s", len(lines), strings.Join(got, "\n"))
+		t.Errorf("%d lines are folded to\n%s", len(lines), strings.Join(got, "\n"))
 	}
 	if len(lines) != 20 {
 		t.Errorf("all is %d lines", len(lines))
 	}
 }
 
-// TestStoryEnds: a run that gets nowhere is told at its beginning and at its end.
+// TestStoryEnds: the story of a stuck run keeps its start and its end.
 func TestStoryEnds(t *testing.T) {
 	var b strings.Builder
 	w := NewRecorder(loop.NewLoop(1), plan.Options{Story: &b})
@@ -88,11 +88,11 @@ func TestStoryEnds(t *testing.T) {
 	gap := fmt.Sprintf("... %d lines omitted", 2*storyMax)
 	if n := strings.Count(b.String(), "\n"); n > storyMax+20 || !strings.Contains(b.String(), first) ||
 		!strings.Contains(b.String(), last) || !strings.Contains(b.String(), gap) {
-		t.Errorf("%d lines are told", n)
+		t.Errorf("%d lines are printed", n)
 	}
 	b.Reset()
 	w.Story.all = true
 	if w.TellStory("seed ", "-"); strings.Count(b.String(), "\n") < 3*storyMax {
-		t.Error("not all is told")
+		t.Error("lines are omitted despite All")
 	}
 }

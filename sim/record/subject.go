@@ -9,14 +9,13 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Subject is what a failure is about, for people and for the trail that leads there. In each list, what matters
-// most comes first.
+// Subject is what a failure concerns. It selects the events of the failure's trail. Each list is ordered by relevance.
 type Subject struct {
 	Members []raft.NodeID
 	Entries []EntryAt
 	Terms   []raft.Term
-	Keys    []int    // of registers
-	Values  []uint64 // of registers: each value is written once in a run
+	Keys    []int    // register keys
+	Values  []uint64 // register values, each of which is written once in a run
 
 	call *Call
 }
@@ -27,8 +26,8 @@ type EntryAt struct {
 	Term  raft.Term
 }
 
-// SubjectOf finds out what a failure is about by the types of the values in its text. A term that follows an index
-// is that entry's.
+// SubjectOf derives a failure's subject from the types of its format arguments. A term that follows an index is that
+// entry's term.
 func SubjectOf(args []any) (s Subject) {
 	for n := 0; n < len(args); n++ {
 		switch a := args[n].(type) {
@@ -48,8 +47,8 @@ func SubjectOf(args []any) (s Subject) {
 	return s
 }
 
-func (s *Subject) add(of any) {
-	switch a := of.(type) {
+func (s *Subject) add(arg any) {
+	switch a := arg.(type) {
 	case raft.NodeID:
 		if a != 0 {
 			s.Members = addNew(s.Members, a)
@@ -58,19 +57,19 @@ func (s *Subject) add(of any) {
 		if a != 0 {
 			s.Terms = addNew(s.Terms, a)
 		}
-	case topical:
+	case hasSubject:
 		s.join(a.Subject())
 	case error:
-		s.read(a.Error())
+		s.parse(a.Error())
 	case Mention:
-		s.read(string(a))
+		s.parse(string(a))
 	case WriteOf:
 		s.Values = addNew(s.Values, uint64(a))
 	}
 }
 
-// topical is a value that says itself what it is about.
-type topical interface{ Subject() Subject }
+// hasSubject is a value that knows its own subject.
+type hasSubject interface{ Subject() Subject }
 
 func (s *Subject) join(more Subject) {
 	for _, id := range more.Members {
@@ -90,8 +89,8 @@ func (s *Subject) join(more Subject) {
 	}
 }
 
-// read takes what an error's text names. What a member says of itself has no other form.
-func (s *Subject) read(text string) {
+// parse adds the members, terms and entries that an error's text names. Members' errors have no structured form.
+func (s *Subject) parse(text string) {
 	// Not a regular expression: package regexp would add 100 kB to the playground's download.
 	words := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	word := func(i int) string {
@@ -136,8 +135,8 @@ func addNew[T comparable](list []T, one T) []T {
 	return append(list, one)
 }
 
-// Mention is a text in a failure that is searched for members, entries and terms, as errors are.
+// Mention is a string argument of a failure that is searched for members, entries and terms, as errors are.
 type Mention string
 
-// WriteOf is the value of a write in the text of a failure.
+// WriteOf marks an argument of a failure as the value of a write.
 type WriteOf uint64

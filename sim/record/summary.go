@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// summary shows a failure on one screen: which property does not hold, what was found, who led, what had gone
-// wrong, and the trail that leads there.
+// summary shows a failure on one screen: the violated property, the details, the leaders, the faults, and the trail of
+// events that led to it.
 func (r *Recorder) summary() string {
 	v, past := r.Failure, r.Lines.Past
 	p := Properties[v.Property]
@@ -32,7 +32,7 @@ func (r *Recorder) summary() string {
 	return b.String()
 }
 
-// LineMax is about how long a line of the summary may be.
+// LineMax is the approximate maximum length of a summary line.
 const LineMax = 180
 
 func cutAt(s string, n int) string {
@@ -62,47 +62,47 @@ func wrap(s string, width int, indent string) string {
 	return b.String()
 }
 
-// reign is a term that had a leader.
-type reign struct {
+// leadership is a term that had a leader.
+type leadership struct {
 	term     raft.Term
 	leader   raft.NodeID
 	from, to time.Duration
-	end      string // how it ended; empty: the leader still leads
+	end      string // how it ended; empty if the leader still leads
 }
 
-// reigns are all terms that had a leader, in the order of the elections.
-func (d *Diary) reigns() (all []reign) {
-	now := make(map[raft.NodeID]int) // of each member that leads: the number of its reign, from 1 on
-	over := func(h *Happening, how string) {
-		if n := now[h.Node]; n > 0 {
+// leaderships returns all terms that had a leader, in the order of the elections.
+func (d *Diary) leaderships() (all []leadership) {
+	current := make(map[raft.NodeID]int) // for each current leader, its 1-based position in all
+	finish := func(h *Happening, how string) {
+		if n := current[h.Node]; n > 0 {
 			all[n-1].to, all[n-1].end = h.At, how
-			delete(now, h.Node)
+			delete(current, h.Node)
 		}
 	}
 	for i := range d.all {
 		h := &d.all[i]
 		switch {
 		case h.Kind == TraceDeath:
-			over(h, "crashed")
+			finish(h, "crashed")
 		case h.Kind == TraceEvent && h.Event.Kind == raft.EventLeader:
-			over(h, "led a later term")
-			all = append(all, reign{term: h.Term, leader: h.Node, from: h.At})
-			now[h.Node] = len(all)
+			finish(h, "led a later term")
+			all = append(all, leadership{term: h.Term, leader: h.Node, from: h.At})
+			current[h.Node] = len(all)
 		case h.Kind == TraceEvent && h.Event.Kind == raft.EventQuorumLost:
-			over(h, "lost its quorum")
+			finish(h, "lost its quorum")
 		case h.Kind == TraceEvent && isNoLeader(h.Event.Kind):
-			over(h, fmt.Sprintf("term %d started", h.Term))
+			finish(h, fmt.Sprintf("term %d started", h.Term))
 		}
 	}
 	return all
 }
 
-// isNoLeader reports whether an event says that a member has another role than leader.
+// isNoLeader reports whether an event puts a member in a role other than leader.
 func isNoLeader(k raft.EventKind) bool {
 	return k == raft.EventFollower || k == raft.EventCandidate || k == raft.EventPreCandidate
 }
 
-// started are the members that have ever run.
+// started returns the members that have ever run.
 func (d *Diary) started() []raft.NodeID {
 	ids := make(map[raft.NodeID]bool)
 	for i := range d.all {
@@ -113,18 +113,18 @@ func (d *Diary) started() []raft.NodeID {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-const reignsShown = 8
+const leadershipsShown = 8
 
 func (d *Diary) leaders() string {
 	var b strings.Builder
-	all := d.reigns()
+	all := d.leaderships()
 	fmt.Fprintf(&b, "leaders (of%s)\n", nodes(d.started()))
 	if len(all) == 0 {
 		b.WriteString("  none\n")
 	}
-	if len(all) > reignsShown {
-		fmt.Fprintf(&b, "  %d earlier ones\n", len(all)-reignsShown)
-		all = all[len(all)-reignsShown:]
+	if len(all) > leadershipsShown {
+		fmt.Fprintf(&b, "  %d earlier ones\n", len(all)-leadershipsShown)
+		all = all[len(all)-leadershipsShown:]
 	}
 	for _, r := range all {
 		if r.end == "" {
@@ -146,10 +146,10 @@ func nodes(ids []raft.NodeID) (s string) {
 
 const faultsShown = 5
 
-// faults says what went wrong: the last faults by name, and how many messages of each kind were lost.
+// faults lists the last faults by name, and how many messages of each kind were lost.
 func (d *Diary) faults() string {
 	var b strings.Builder
-	var struck []*Happening
+	var injected []*Happening
 	lost, sent, deaths := make(map[string]int), 0, 0
 	for i := range d.all {
 		switch h := &d.all[i]; h.Kind {
@@ -162,15 +162,15 @@ func (d *Diary) faults() string {
 		case TraceDeath:
 			deaths++
 		case TraceFault:
-			struck = append(struck, h)
+			injected = append(injected, h)
 		}
 	}
 	b.WriteString("faults\n")
-	if len(struck) > faultsShown {
-		fmt.Fprintf(&b, "  %d earlier faults\n", len(struck)-faultsShown)
-		struck = struck[len(struck)-faultsShown:]
+	if len(injected) > faultsShown {
+		fmt.Fprintf(&b, "  %d earlier faults\n", len(injected)-faultsShown)
+		injected = injected[len(injected)-faultsShown:]
 	}
-	for _, h := range struck {
+	for _, h := range injected {
 		fmt.Fprintf(&b, "  %10.6f  %v\n", h.At.Seconds(), h)
 	}
 	var words []string

@@ -14,11 +14,10 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// A run as data: lines of JSON. The first is a TraceHeader, each of the others a TraceLine. docs/internals/formats.md
-// describes them.
+// A trace is JSON Lines: a TraceHeader, followed by one TraceLine per event. docs/internals/formats.md describes them.
 
-// TraceVersion is the version of the lines. It rises when a field changes its meaning. New fields and kinds of
-// lines do not change it.
+// TraceVersion is the version of the trace format. It increases when a field changes its meaning, but not for new
+// fields or kinds of lines.
 const TraceVersion = 1
 
 // TraceHeader is the first line of a trace.
@@ -26,17 +25,17 @@ type TraceHeader struct {
 	Format  string        `json:"format"` // "balsa-trace"
 	Version int           `json:"version"`
 	Seed    uint64        `json:"seed"`
-	Flags   string        `json:"flags,omitempty"` // of balsa sim replay, but for the seed
-	Servers []raft.NodeID `json:"servers"`         // all servers that there can be
-	Members []raft.NodeID `json:"members"`         // with which the cluster starts
-	Knobs   string        `json:"knobs"`           // what the seed has decided, for people
+	Flags   string        `json:"flags,omitempty"` // for balsa sim replay, except the seed
+	Servers []raft.NodeID `json:"servers"`         // all servers, including spares
+	Members []raft.NodeID `json:"members"`         // the initial members
+	Knobs   string        `json:"knobs"`           // the seed's parameters, human-readable
 }
 
 const traceFormat = "balsa-trace"
 
-// TraceLine is one thing that happened. Its kind says which fields it has. A number that is left out is zero.
+// TraceLine is one event. Its kind determines which fields it has. An omitted number is zero.
 type TraceLine struct {
-	At   time.Duration `json:"t"` // virtual, in nanoseconds
+	At   time.Duration `json:"t"` // simulated, in nanoseconds
 	Kind string        `json:"kind"`
 	Node raft.NodeID   `json:"node,omitempty"`
 	To   raft.NodeID   `json:"to,omitempty"`
@@ -45,20 +44,20 @@ type TraceLine struct {
 	ID uint64 `json:"id,omitempty"`
 	// What is the type of a message, the name of an event, the kind of a fault, or how a process died.
 	What        string      `json:"what,omitempty"`
-	Text        string      `json:"text,omitempty"`        // for people
-	Incarnation int         `json:"incarnation,omitempty"` // of a start
+	Text        string      `json:"text,omitempty"`        // human-readable
+	Incarnation int         `json:"incarnation,omitempty"` // set for a start
 	Term        raft.Term   `json:"term,omitempty"`
 	Index       raft.Index  `json:"index,omitempty"`
 	Peer        raft.NodeID `json:"peer,omitempty"` // the other member that an event is about
 
 	Status *TraceStatus `json:"status,omitempty"`
-	Links  []TraceLink  `json:"links,omitempty"` // those that are cut
+	Links  []TraceLink  `json:"links,omitempty"` // the links that are cut
 	Call   *TraceCall   `json:"call,omitempty"`
 
 	Until time.Duration `json:"until,omitempty"` // when a message will arrive
 }
 
-// TraceStatus is what a member says of itself.
+// TraceStatus is a member's status.
 type TraceStatus struct {
 	Role     string        `json:"role"`
 	Term     raft.Term     `json:"term"`
@@ -76,7 +75,7 @@ type TraceStatus struct {
 	Terms    []TraceTerm   `json:"terms,omitempty"` // of the entries First to Last
 }
 
-// TraceTerm says that entries have a term, from From up to where the next TraceTerm starts.
+// TraceTerm gives the term of the entries from From up to the start of the next TraceTerm.
 type TraceTerm struct {
 	From raft.Index `json:"from"`
 	Term raft.Term  `json:"term"`
@@ -94,38 +93,38 @@ type TraceCall struct {
 	Write   bool   `json:"write,omitempty"`
 	Key     int    `json:"key"`
 	Value   uint64 `json:"value,omitempty"`
-	Outcome string `json:"outcome,omitempty"` // of a call that has ended
+	Outcome string `json:"outcome,omitempty"` // set once the call has ended
 }
 
 // The kinds of lines.
 const (
 	TraceStart  = "start"  // a process starts
-	TraceDeath  = "death"  // a process ends
-	TraceEvent  = "event"  // something that a core says of itself; What is the name of a raft.EventKind
-	TraceState  = "status" // what a member says of itself has changed
+	TraceDeath  = "death"  // a process exits or crashes
+	TraceEvent  = "event"  // an event of the Raft core; What is the name of a raft.EventKind
+	TraceState  = "status" // a member's status has changed
 	TraceSend   = "send"
-	TraceWay    = "way"     // it, or a copy of it, is on its way
-	TraceLost   = "lost"    // it will not arrive
+	TraceWay    = "way"     // the message, or a duplicate, is in flight
+	TraceLost   = "lost"    // the message was dropped
 	TraceArrive = "arrive"  // a message may arrive more than once
-	TraceSaved  = "saved"   // something is durable
+	TraceSaved  = "saved"   // a write is durable
 	TraceFault  = "fault"   // one of the run's decisions; Text has its name
-	TraceLinks  = "links"   // which links are cut has changed
+	TraceLinks  = "links"   // the set of cut links has changed
 	TraceBegin  = "call"    // a client's call starts
 	TraceEnd    = "answer"  // a client's call ends
-	TraceRest   = "restore" // a state machine continues from a snapshot
-	TraceMended = "mended"  // nothing goes wrong from now on
-	TraceFailed = "failed"  // a property does not hold; What names it. The last line of such a run
-	TraceDone   = "done"    // the last line of a run in which all held
+	TraceRest   = "restore" // a state machine is restored from a snapshot
+	TraceMended = "mended"  // all faults are healed
+	TraceFailed = "failed"  // a property is violated; What names it. The last line of such a run
+	TraceDone   = "done"    // the last line of a run that passed
 )
 
-// TraceWriter writes a run's trace. It never draws a random number, and changes nothing.
+// TraceWriter writes a run's trace. It never draws a random number, and does not affect the run.
 type TraceWriter struct {
 	to   io.Writer
-	Last map[raft.NodeID]string // the status of each member as it was written last
-	cut  []TraceLink            // the cut links as they were written last
-	IDs  map[*Call]uint64       // of calls that have not ended
+	Last map[raft.NodeID]string // each member's last written status
+	cut  []TraceLink            // the last written set of cut links
+	IDs  map[*Call]uint64       // the IDs of calls in flight
 	id   uint64
-	Past *Diary // nil: no story is wanted
+	Past *Diary // nil unless a story is requested
 }
 
 func newTraceWriter(o plan.Options, servers []raft.NodeID, k *plan.Knobs) *TraceWriter {
@@ -149,13 +148,13 @@ func (t *TraceWriter) write(v any) {
 	if err != nil {
 		panic(fmt.Sprintf("a line of the trace cannot be encoded: %v", err))
 	}
-	t.to.Write(append(b, '\n')) // the run goes on if its trace cannot be written
+	t.to.Write(append(b, '\n')) // a write error must not affect the run
 }
 
-// Record adds a line to the trace, if one is wanted.
+// Record adds a line to the trace, if one is requested.
 func (r *Recorder) Record(l TraceLine) { r.RecordAll(Happening{TraceLine: l}) }
 
-// RecordAll adds a line to the trace, together with what a trail needs beside it.
+// RecordAll adds a line to the trace, together with the details that a trail needs.
 func (r *Recorder) RecordAll(h Happening) {
 	if r.Lines == nil {
 		return
@@ -164,7 +163,7 @@ func (r *Recorder) RecordAll(h Happening) {
 	r.Lines.add(r.Now, h)
 }
 
-// RecordLinks adds which links are cut, if that has changed. Each line does so before it is added.
+// RecordLinks records the set of cut links, if it has changed. It is called before each line is added.
 func (r *Recorder) RecordLinks() {
 	if r.Lines == nil {
 		return
@@ -183,12 +182,12 @@ func (t *TraceWriter) add(at time.Duration, h Happening) {
 	}
 }
 
-// RecordStatus adds what a member says of itself, if that has changed.
+// RecordStatus records a member's status, if it has changed.
 func (r *Recorder) RecordStatus(id raft.NodeID, incarnation int, s raft.Status) {
 	if r.Lines == nil {
 		return
 	}
-	is := &TraceStatus{
+	status := &TraceStatus{
 		Role: strings.ToLower(s.Role.String()), Term: s.Term, Vote: s.VotedFor, Leader: s.Leader,
 		First: s.FirstIndex, Last: s.LastIndex, LastTerm: s.LastTerm,
 		Commit: s.CommitIndex, Durable: s.DurableIndex, Applied: s.AppliedIndex, Terms: r.Terms(id, s),
@@ -196,21 +195,21 @@ func (r *Recorder) RecordStatus(id raft.NodeID, incarnation int, s raft.Status) 
 	for _, known := range s.Configuration.Members {
 		switch known.Suffrage {
 		case raft.Voter:
-			is.Voters = append(is.Voters, known.ID)
+			status.Voters = append(status.Voters, known.ID)
 		case raft.Learner:
-			is.Learners = append(is.Learners, known.ID)
+			status.Learners = append(status.Learners, known.ID)
 		}
 		if known.Old == raft.Voter {
-			is.Old = append(is.Old, known.ID)
+			status.Old = append(status.Old, known.ID)
 		}
 	}
-	if text := fmt.Sprintf("%d %v", incarnation, *is); text != r.Lines.Last[id] {
+	if text := fmt.Sprintf("%d %v", incarnation, *status); text != r.Lines.Last[id] {
 		r.Lines.Last[id] = text
-		r.Record(TraceLine{Kind: TraceState, Node: id, Status: is})
+		r.Record(TraceLine{Kind: TraceState, Node: id, Status: status})
 	}
 }
 
-// RecordCall adds that a client's call starts or has ended.
+// RecordCall records the start or the end of a client's call.
 func (r *Recorder) RecordCall(op *Call, ended bool) {
 	if r.Lines == nil {
 		return
@@ -231,7 +230,7 @@ func (r *Recorder) RecordCall(op *Call, ended bool) {
 	r.RecordAll(Happening{TraceLine: l, op: op})
 }
 
-// RecordMessage adds that a message is sent, arrives or is lost.
+// RecordMessage records that a message is sent, arrives or is lost.
 func (r *Recorder) RecordMessage(kind string, from, to raft.NodeID, id uint64, msg raft.Message) {
 	if r.Lines == nil {
 		return
@@ -247,8 +246,8 @@ func (r *Recorder) RecordMessage(kind string, from, to raft.NodeID, id uint64, m
 	r.RecordAll(Happening{TraceLine: l, msg: msg})
 }
 
-// RecordWay adds when a message, or a copy of it, will arrive, unless it is lost on its way. A trail needs none of
-// this, so it is in the trace alone.
+// RecordWay records when a message, or a duplicate, will arrive unless it is dropped in flight. Trails do not need
+// this, so it goes only to the trace.
 func (r *Recorder) RecordWay(from, to raft.NodeID, id uint64, until time.Duration) {
 	if r.Lines != nil {
 		r.Lines.write(TraceLine{At: r.Now, Kind: TraceWay, Node: from, To: to, ID: id, Until: until})
@@ -281,8 +280,8 @@ var EventNames = map[raft.EventKind]string{
 	raft.EventLostLog:        "lost-log",
 }
 
-// ReadTrace reads a trace and calls f with each line. It checks the header first, and ends with the first error. A
-// line may have a megabyte.
+// ReadTrace reads a trace and calls f with each line. It checks the header first, and stops at the first error. A line
+// may be up to a megabyte long.
 func ReadTrace(from io.Reader, f func(TraceLine) error) (TraceHeader, error) {
 	lines := bufio.NewScanner(from)
 	lines.Buffer(nil, traceLineMax)

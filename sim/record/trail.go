@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// The trail of a failure: of everything that has happened, the few events that bear on it. Each happening is
-// weighed by what the failure is about (see topics.go). What weighs most is shown, in the order of time.
+// A failure's trail is the few events of the run that are relevant to it. Each event is weighed against the failure's
+// subject (see topics.go). The heaviest are shown in chronological order.
 
 // step is a line of a trail.
 type step struct {
@@ -22,52 +22,51 @@ type step struct {
 
 // The weights of steps.
 const (
-	aside   = 1 + iota // shown if there is little else
-	bearing            // shown if there is room
-	central            // shown
+	minor    = 1 + iota // shown if there is little else
+	relevant            // shown if there is space
+	central             // always shown
 )
 
 const (
 	trailMax   = 22 // steps
-	TrailLeast = 10 // so many are shown if there are so many
+	TrailLeast = 10 // the minimum, if there are that many
 )
 
-// trails picks the steps. It goes through the diary once, and knows at each happening what was durable where.
-type trails struct {
-	topic   topic
-	members bool // the failure is about configurations, too
-	about   Subject
-	diary   *Diary
-	now     time.Duration
-	at      EntryAt                                  // the entry that matters most; zero: none
-	keys    map[int]bool                             // registers that the failure is about
-	logs    map[raft.NodeID]map[raft.Index]raft.Term // terms of the entries that are durable, by member
-	last    map[raft.NodeID]raft.Index               // the last durable entry of each member
-	votes   map[raft.NodeID]saved                    // the last save of each member
-	commit  map[raft.NodeID]raft.Index
-	seen    map[string]bool // what has been shown once: it matters less the next time
-	until   map[string]int  // where in the diary the last happening of a member and a kind is
-	cuts    map[int]bool    // positions in the diary at which a message truncates the entry that matters
-	// before has, for each term of the entry that matters, the term of the entry before it where it was first
-	// saved.
+// trailBuilder selects the steps. It scans the diary once, and tracks what was durable where at each event.
+type trailBuilder struct {
+	topic     topic
+	members   bool // the failure is about configurations, too
+	about     Subject
+	diary     *Diary
+	now       time.Duration
+	at        EntryAt                                  // the most relevant entry; zero if there is none
+	keys      map[int]bool                             // registers that the failure is about
+	logs      map[raft.NodeID]map[raft.Index]raft.Term // terms of the entries that are durable, by member
+	last      map[raft.NodeID]raft.Index               // the last durable entry of each member
+	votes     map[raft.NodeID]saved                    // the last save of each member
+	commit    map[raft.NodeID]raft.Index
+	seen      map[string]bool // keys of events already shown, whose repeats weigh less
+	lastEvent map[string]int  // the diary index of the last event of each member and kind
+	cuts      map[int]bool    // diary indexes at which a message truncates the relevant entry
+	// before maps each term of the relevant entry to the term of its predecessor, in the log where it was first saved.
 	before map[raft.Term]raft.Term
 }
 
 // Trail picks the steps that lead to the failure.
 func (r *Recorder) Trail(about topic) []step {
-	t := &trails{
+	t := &trailBuilder{
 		topic: about, about: r.Failure.About, diary: r.Lines.Past, now: r.Failure.At,
 		members: strings.Contains(r.Failure.Detail, "configuration"),
 
-		keys:   make(map[int]bool),
-		logs:   make(map[raft.NodeID]map[raft.Index]raft.Term),
-		last:   make(map[raft.NodeID]raft.Index),
-		votes:  make(map[raft.NodeID]saved),
-		commit: make(map[raft.NodeID]raft.Index),
-		seen:   make(map[string]bool),
-		until:  make(map[string]int),
-		cuts:   make(map[int]bool),
-		before: make(map[raft.Term]raft.Term),
+		keys:      make(map[int]bool),
+		logs:      make(map[raft.NodeID]map[raft.Index]raft.Term),
+		last:      make(map[raft.NodeID]raft.Index),
+		votes:     make(map[raft.NodeID]saved),
+		commit:    make(map[raft.NodeID]raft.Index),
+		seen:      make(map[string]bool),
+		lastEvent: make(map[string]int),
+		cuts:      make(map[int]bool),
+		before:    make(map[raft.Term]raft.Term),
 	}
 	for n, at := range t.about.Entries {
 		// What a read misses is newer than what it has.
@@ -83,10 +82,10 @@ func (r *Recorder) Trail(about topic) []step {
 	for _, key := range t.about.Keys {
 		t.keys[key] = true
 	}
-	appended := make(map[raft.NodeID]int) // where the last message with entries is, which may have truncated
+	appended := make(map[raft.NodeID]int) // the diary index of the last message with entries, which may have truncated
 	for i := range t.diary.all {
 		h := &t.diary.all[i]
-		t.until[fmt.Sprint(h.Node, h.Kind)] = i
+		t.lastEvent[fmt.Sprint(h.Node, h.Kind)] = i
 		if h.Kind == TraceArrive && len(h.entries) > 0 {
 			appended[h.Node] = i
 		}
@@ -108,38 +107,38 @@ func (r *Recorder) Trail(about topic) []step {
 			}
 			steps = append(steps, step{at: h.At, Text: text, weight: weight})
 		}
-		t.follow(h)
+		t.track(h)
 	}
 	return append(choose(steps), step{at: r.Failure.At, Text: r.Failure.Property + " does not hold", weight: central})
 }
 
-// choose takes the heaviest steps. Of steps that weigh the same, it takes the first few and the last.
+// choose selects the heaviest steps. Among steps of equal weight, it takes the first few and the last ones.
 func choose(steps []step) []step {
 	var taken []int
 	left := 0
-	for weight := central; weight >= aside; weight-- {
+	for weight := central; weight >= minor; weight-- {
 		limit := trailMax
 		if weight < central {
 			limit = TrailLeast
 		}
-		var of []int
+		var matching []int
 		for i := range steps {
 			if steps[i].weight == weight {
-				of = append(of, i)
+				matching = append(matching, i)
 			}
 		}
-		room := max(0, limit-len(taken))
-		if len(of) > room {
+		free := max(0, limit-len(taken))
+		if len(matching) > free {
 			if weight == central {
-				left = len(of) - room
+				left = len(matching) - free
 			}
 			early := 0
 			if weight == central {
-				early = room / 3
+				early = free / 3
 			}
-			of = append(slices.Clone(of[:early]), of[len(of)-(room-early):]...)
+			matching = append(slices.Clone(matching[:early]), matching[len(matching)-(free-early):]...)
 		}
-		taken = append(taken, of...)
+		taken = append(taken, matching...)
 	}
 	slices.Sort(taken)
 	var chosen []step
@@ -157,62 +156,62 @@ func hidesCentral(steps []step) bool {
 	return slices.ContainsFunc(steps, func(s step) bool { return s.weight == central })
 }
 
-// weigh says how much a happening bears on the failure, and what is odd about it. Each topic has its say.
-func (t *trails) weigh(i int, h *Happening) (weight int, note string) {
-	say := func(n int, why string) {
+// weigh returns an event's relevance to the failure, and a note on what is odd about it. The heaviest topic wins.
+func (t *trailBuilder) weigh(i int, h *Happening) (weight int, note string) {
+	consider := func(n int, why string) {
 		if n > weight || n == weight && note == "" {
 			weight, note = n, cmp.Or(why, note)
 		}
 	}
 	if t.topic&aboutEntry != 0 && t.at.Index != 0 {
-		say(t.entry(h))
+		consider(t.entry(h))
 		if t.cuts[i] {
-			say(central, "")
+			consider(central, "")
 		}
 	}
 	if t.topic&aboutElection != 0 {
-		say(t.election(h))
+		consider(t.election(h))
 	}
 	if t.topic&aboutHistory != 0 {
-		say(t.history(h))
+		consider(t.history(h))
 	}
 	if t.topic&aboutDisk != 0 {
-		say(t.disk(h))
+		consider(t.disk(h))
 	}
 	if t.topic&(aboutMembers|aboutWaiting) != 0 || weight == 0 && t.topic == aboutEntry && t.at.Index == 0 {
-		say(t.lasts(i, h))
+		consider(t.latest(i, h))
 	}
 	if weight == 0 {
-		say(t.anyway(h))
+		consider(t.baseline(h))
 	}
 	return weight, note
 }
 
-// anyway weighs what bears a little on every failure.
-func (t *trails) anyway(h *Happening) (int, string) {
+// baseline weighs the events that are slightly relevant to every failure.
+func (t *trailBuilder) baseline(h *Happening) (int, string) {
 	switch {
 	case h.Kind == TraceEvent && h.Event.Kind == raft.EventLeader:
-		return bearing, ""
+		return relevant, ""
 	case h.Kind == TraceDeath || h.Kind == TraceMended || h.Kind == TraceStart && h.Incarnation > 1,
 		h.Kind == TraceFault && t.involves(h.Node):
-		return aside, ""
+		return minor, ""
 	}
 	return 0, ""
 }
 
-func (t *trails) involves(id raft.NodeID) bool { return slices.Contains(t.about.Members, id) }
+func (t *trailBuilder) involves(id raft.NodeID) bool { return slices.Contains(t.about.Members, id) }
 
-// once lowers a weight if something with this key was shown before.
-func (t *trails) once(weight int, key string) int {
+// once lowers a weight if an event with this key was shown before.
+func (t *trailBuilder) once(weight int, key string) int {
 	if t.seen[key] {
-		return min(weight, aside)
+		return min(weight, minor)
 	}
 	t.seen[key] = true
 	return weight
 }
 
-// follow keeps up what is durable on each member.
-func (t *trails) follow(h *Happening) {
+// track updates what is durable and committed on each member.
+func (t *trailBuilder) track(h *Happening) {
 	for _, s := range h.Saves {
 		log := t.logs[h.Node]
 		if log == nil || s.reset {
@@ -239,8 +238,8 @@ func (t *trails) follow(h *Happening) {
 	}
 }
 
-// text is a happening in the words of the trail.
-func (t *trails) text(h *Happening) string {
+// text formats an event for the trail.
+func (t *trailBuilder) text(h *Happening) string {
 	if h.Kind == TraceState {
 		return fmt.Sprintf("n%d (%s, t%d) knows that entries up to %d are committed",
 			h.Node, h.Status.Role, h.Status.Term, h.Status.Commit)

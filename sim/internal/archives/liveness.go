@@ -34,13 +34,13 @@ func Finish(w *cluster.World) {
 		return
 	}
 	r.checkRanges(loop.Pick(r.rand, 20, 20, 20, 300)) // each restore reads the log again, so the cost is quadratic
-	r.checkRot()
+	r.checkCorruption()
 	if err := r.playSuccessors(); err != nil {
 		w.Fail("Archive", "%v", err)
 	}
 }
 
-// lag says what the archive still lacks, or nothing.
+// lag describes what the archive is still missing, or returns "".
 func (r *run) lag() string {
 	last := r.truth.checker.CommittedTo()
 	if leader := r.w.Leader(); leader == nil || leader.Timeline.(*archive.Timeline).Archived() != last {
@@ -73,8 +73,8 @@ func (r *run) hasReplacedAllMembers() bool {
 	})
 }
 
-// hasMovedTooSoon reports whether the cluster has started a history at new addresses, and an object of the old one can
-// have appeared after that. It then looks like a clone whose original has returned.
+// hasMovedTooSoon reports whether the cluster has started a history at new addresses, and an object of the old history
+// may have appeared after that. The cluster then looks like a clone whose original has returned.
 func (r *run) hasMovedTooSoon() bool {
 	s := r.store
 	replaces := func(name string) bool { return bytes.Contains(s.bucket[name].data, []byte(`"replaces"`)) }

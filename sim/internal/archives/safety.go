@@ -17,7 +17,7 @@ import (
 
 // checkStatus restores the index that a member reports as restorable.
 func (r *run) checkStatus(m *cluster.Member, s archive.Status) {
-	p := place{s.History, s.Index}
+	p := position{s.History, s.Index}
 	if s.Index == 0 || r.claimed[p] {
 		return
 	}
@@ -29,16 +29,16 @@ func (r *run) checkStatus(m *cluster.Member, s archive.Status) {
 }
 
 // hasExpired reports whether the full backup before an index is beyond the retention.
-func (r *run) hasExpired(p place) bool {
+func (r *run) hasExpired(p position) bool {
 	for _, name := range slices.Backward(r.store.bucket.names("full/" + p.history)) {
-		if full := placeOf(name); full.index <= p.index && !r.store.bucket[name].corrupt {
+		if full := positionOf(name); full.index <= p.index && !r.store.bucket[name].corrupt {
 			return r.store.overtaken[full]
 		}
 	}
 	return r.store.pruned[p.history]
 }
 
-// checkRanges restores the ends of each range, the indexes around its full backups, and about so many others.
+// checkRanges restores the ends of each range, the indexes around its full backups, and about samples other indexes.
 func (r *run) checkRanges(samples int) {
 	ranges, err := archiveIn(r.store.bucket).Ranges(context.Background())
 	isIntact := func(name string) bool { return !r.store.bucket[name].corrupt }
@@ -54,7 +54,7 @@ func (r *run) checkRanges(samples int) {
 		for i := in.From.Index; i <= in.To.Index; i++ {
 			atFull := slices.ContainsFunc(in.Full, func(p archive.Point) bool { return p.Index == i || p.Index == i+1 })
 			if atFull || i == in.To.Index || r.rand.IntN(int(in.To.Index-in.From.Index)) < samples {
-				r.demand(in, archive.Target{Index: i})
+				r.checkRestorable(in, archive.Target{Index: i})
 			}
 		}
 		if k+1 < len(ranges) && ranges[k+1].From.Time.Before(in.To.Time) { // a lagging member has uploaded its end
@@ -70,21 +70,21 @@ func (r *run) checkRanges(samples int) {
 func (r *run) checkOtherTargets(in archive.Range) {
 	i := in.From.Index + raft.Index(r.rand.IntN(int(in.To.Index-in.From.Index)+1))
 	if command, _ := r.truth.checker.StateAt(i); revisionAfter(command) <= in.To.Revision {
-		r.demand(in, archive.Target{Revision: revisionAfter(command)})
+		r.checkRestorable(in, archive.Target{Revision: revisionAfter(command)})
 	}
 	if span := in.To.Time.Sub(in.From.Time); r.clockJump == 0 && span >= 0 {
-		r.demand(in, archive.Target{Time: in.From.Time.Add(loop.Between(r.rand, 0, span))})
+		r.checkRestorable(in, archive.Target{Time: in.From.Time.Add(loop.Between(r.rand, 0, span))})
 	}
 }
 
-// demand requires that a target in a range is restorable.
-func (r *run) demand(in archive.Range, t archive.Target) {
+// checkRestorable checks that a target in a range can be restored.
+func (r *run) checkRestorable(in archive.Range, t archive.Target) {
 	t.History = in.History
 	_, err := r.restore(context.Background(), r.store.bucket, t)
 	if errors.Is(err, archive.ErrTimeUnknown) {
 		return
 	}
-	if err != nil && !r.hasExpired(place{in.History, max(t.Index, in.From.Index)}) {
+	if err != nil && !r.hasExpired(position{in.History, max(t.Index, in.From.Index)}) {
 		r.w.Fail("Archive", "entries %d to %d are listed as restorable, and a restore of %+v fails: %v",
 			in.From.Index, in.To.Index, t, err)
 	}
@@ -105,10 +105,10 @@ type reset struct{ archived, snapshot raft.Index }
 
 // checkGap requires a cause for the gap between two ranges.
 func (r *run) checkGap(before, after archive.Range) {
-	end := r.gapStart(place{before.History, before.To.Index})
+	end := r.gapStart(position{before.History, before.To.Index})
 	switch {
-	case r.logBytesMax != unbounded, r.store.misled, r.hasExpired(place{before.History, before.To.Index}):
-	case r.isFirstBackup(place{after.History, after.From.Index}): // an earlier attempt has only seemed to fail
+	case r.logBytesMax != unbounded, r.store.misled, r.hasExpired(position{before.History, before.To.Index}):
+	case r.isFirstBackup(position{after.History, after.From.Index}): // an earlier attempt only appeared to fail
 	case r.w.Chaos && r.store.logged <= after.From.Index: // the log may yet catch up with the full backup
 	case slices.ContainsFunc(r.resets, func(s reset) bool { return s.archived <= end && end <= s.snapshot }):
 	case slices.ContainsFunc(r.w.Members, func(m *cluster.Member) bool { return m.Disk.MayReport }): // repairs compact
@@ -118,10 +118,10 @@ func (r *run) checkGap(before, after archive.Range) {
 	}
 }
 
-// gapStart returns after which entry a leader has skipped. Its deposed predecessor may have uploaded more since.
-func (r *run) gapStart(end place) raft.Index {
+// gapStart returns the entry after which a leader left a gap. Its deposed predecessor may have uploaded more since.
+func (r *run) gapStart(end position) raft.Index {
 	for _, name := range r.store.bucket.names("log/" + end.history) {
-		if rest, ok := strings.CutSuffix(name, "-gap"); ok && placeOf(name).index > end.index {
+		if rest, ok := strings.CutSuffix(name, "-gap"); ok && positionOf(name).index > end.index {
 			first, _ := strconv.ParseUint(rest[len(rest)-16:], 16, 64)
 			end.index = min(end.index, raft.Index(first-1))
 		}
@@ -129,13 +129,13 @@ func (r *run) gapStart(end place) raft.Index {
 	return end.index
 }
 
-func (r *run) isFirstBackup(p place) bool {
+func (r *run) isFirstBackup(p position) bool {
 	return slices.ContainsFunc(r.store.bucket.names("full/"), func(name string) bool {
-		return placeOf(name) == p && bytes.Contains(r.store.bucket[name].data, []byte(`"reason":"first"`))
+		return positionOf(name) == p && bytes.Contains(r.store.bucket[name].data, []byte(`"reason":"first"`))
 	})
 }
 
-// restoreUnderFaults runs beside uploads and pruning. It may fail, but must not be wrong.
+// restoreUnderFaults runs concurrently with uploads and pruning. It may fail, but must not restore a wrong state.
 func (r *run) restoreUnderFaults(ctx context.Context) {
 	if r.w.Chaos {
 		i, err := r.restore(ctx, r.store, r.drawTarget())
@@ -149,8 +149,9 @@ func (r *run) drawTarget() archive.Target {
 		archive.Target{Time: wallTime(loop.Between(r.rand, 0, r.w.Now))})
 }
 
-// checkRot corrupts, deletes and swaps objects in a copy of the store. Restores may fail, but must not be wrong.
-func (r *run) checkRot() {
+// checkCorruption corrupts, deletes and swaps objects in a copy of the store. Restores may fail, but must not restore a
+// wrong state.
+func (r *run) checkCorruption() {
 	b := maps.Clone(r.store.bucket)
 	names := b.names("")
 	for range 10 {

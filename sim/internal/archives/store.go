@@ -56,19 +56,19 @@ func (b bucket) names(prefix string) (names []string) {
 	return names
 }
 
-// place is an index in a history.
-type place struct {
+// position is an index in a history.
+type position struct {
 	history string
 	index   raft.Index
 }
 
 func isRecord(name string) bool { return strings.HasPrefix(name, "owner/") }
 
-// placeOf returns the last index of an object that is no ownership record.
-func placeOf(name string) place {
+// positionOf returns the history and last index of an object. It must not be an ownership record.
+func positionOf(name string) position {
 	_, rest, _ := strings.Cut(name, "/")
 	i, _ := strconv.ParseUint(rest[17:33], 16, 64)
-	return place{rest[:16], raft.Index(i)}
+	return position{rest[:16], raft.Index(i)}
 }
 
 // uncompressed replaces gzip, which would take most of a run's CPU time.
@@ -87,16 +87,16 @@ type store struct {
 	rand   *rand.Rand
 	bucket bucket
 
-	latency, listLag                   time.Duration // at most
-	lost, late, corruptGet, corruptPut int           // of 1000 requests
-	crashes                            int           // of 1000 uploads, after which the uploader's process is killed
+	latency, listLag                   time.Duration // upper bounds
+	lost, late, corruptGet, corruptPut int           // per 1000 requests
+	crashes                            int           // per 1000 uploads; the uploader's process is killed afterwards
 	downUntil                          time.Duration
 
 	// What the checks need to know.
-	logged    raft.Index      // the highest index in an intact segment
-	misled    bool            // an uploader could not see an intact object
-	pruned    map[string]bool // histories that have lost a manifest
-	overtaken map[place]bool  // manifests that appeared after two newer ones, so their parts may be pruned already
+	logged    raft.Index        // the highest index in an intact segment
+	misled    bool              // an uploader could not see an intact object
+	pruned    map[string]bool   // histories that have lost a manifest
+	overtaken map[position]bool // manifests that appeared after two newer ones, so their parts may be pruned already
 }
 
 // lateMax is how long after its timeout a request can take effect.
@@ -106,7 +106,7 @@ var errTimeout = errors.New("the request timed out")
 
 func (s *store) chance(n int) bool { return s.w.Chaos && s.rand.IntN(1000) < n }
 
-// request calls effect at most once. After an error that may have happened, or may happen later.
+// request calls effect at most once. If it returns an error, the effect may have happened, or may happen later.
 func (s *store) request(ctx context.Context, verb, name string, effect func(*task)) error {
 	t, err, outcome := ctx.Value(taskKey{}).(*task), errTimeout, "ok"
 	t.sleep(loop.Between(s.rand, 0, s.latency))
@@ -141,20 +141,20 @@ func (s *store) request(ctx context.Context, verb, name string, effect func(*tas
 func (s *store) Put(ctx context.Context, name string, data []byte) error {
 	o := object{data: slices.Clone(data)}
 	return s.request(ctx, "put", name, func(*task) {
-		if old, ok := s.bucket[name]; ok && !old.corrupt { // no uploader could notice its corruption: see checkRot
+		if old, ok := s.bucket[name]; ok && !old.corrupt { // its corruption would go unnoticed: see checkCorruption
 			return
 		}
 		if o.corrupt = s.chance(s.corruptPut); o.corrupt {
 			s.w.Tell("store: corrupts %s", name)
 			o.data = corrupted(s.rand, o.data)
 		} else if strings.HasPrefix(name, "log/") && !strings.HasSuffix(name, "-gap") {
-			s.logged = max(s.logged, placeOf(name).index)
+			s.logged = max(s.logged, positionOf(name).index)
 		}
 		if o.listedAt = s.w.Now; s.chance(500) {
 			o.listedAt += loop.Between(s.rand, 0, s.listLag)
 		}
 		if s.bucket[name] = o; strings.HasPrefix(name, "full/") {
-			s.noteOvertaken(placeOf(name).history)
+			s.noteOvertaken(positionOf(name).history)
 		}
 	})
 }
@@ -163,7 +163,7 @@ func (s *store) noteOvertaken(history string) {
 	names := s.bucket.names("full/" + history)
 	for _, name := range names[:max(0, len(names)-2)] {
 		if s.bucket[name].listedAt >= s.w.Now {
-			s.overtaken[placeOf(name)] = true
+			s.overtaken[positionOf(name)] = true
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (s *store) List(ctx context.Context, prefix, _ string) ([]string, error) {
 func (s *store) Delete(ctx context.Context, name string) error {
 	return s.request(ctx, "delete", name, func(*task) {
 		if delete(s.bucket, name); strings.HasPrefix(name, "full/") {
-			s.pruned[placeOf(name).history] = true
+			s.pruned[positionOf(name).history] = true
 		}
 	})
 }

@@ -43,7 +43,7 @@ type successor struct {
 }
 
 // playSuccessors recovers the cluster from the leader's disk, or bootstraps an empty one with the same cluster ID. Then
-// it restarts, reverts and clones that.
+// it restarts, reverts and clones the new cluster.
 func (r *run) playSuccessors() error {
 	leader, disk, old := r.w.Leader(), memfs.New(), r.store.bucket.names("")
 	all := &successors{run: r, now: r.w.Now, hashes: map[uint64]bool{}}
@@ -75,7 +75,7 @@ func (r *run) playSuccessors() error {
 		}
 		step = loop.Pick(r.rand, "restart", "revert", "clone", "clone")
 		r.w.Tell("the new cluster has a %s", step)
-		s, err = s.undergo(step)
+		s, err = s.runStep(step)
 	}
 	if err != nil {
 		return fmt.Errorf("after the %s of a new cluster (forced: %v): %w", step, forced, err)
@@ -83,8 +83,8 @@ func (r *run) playSuccessors() error {
 	return nil
 }
 
-// undergo returns the process whose history must be current after a step.
-func (s *successor) undergo(step string) (*successor, error) {
+// runStep restarts, reverts or clones the process, and returns the one whose history must be current afterwards.
+func (s *successor) runStep(step string) (*successor, error) {
 	disk := s.disk.KillClone()
 	switch step {
 	case "revert": // other commands will get the same indexes and terms
@@ -106,9 +106,9 @@ func (s *successor) undergo(step string) (*successor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if own, its := s.uploader.Status(), clone.uploader.Status(); own.History != history || its.History == history ||
-		!own.Conflict || !its.Conflict || !its.Newest.IsZero() {
-		return nil, fmt.Errorf("the original reports %+v, and its clone %+v", own, its)
+	if own, other := s.uploader.Status(), clone.uploader.Status(); own.History != history || other.History == history ||
+		!own.Conflict || !other.Conflict || !other.Newest.IsZero() {
+		return nil, fmt.Errorf("the original reports %+v, and its clone %+v", own, other)
 	}
 	if err := clone.stop(); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (s *successor) undergo(step string) (*successor, error) {
 	return s, s.work(s.rand.IntN(2))
 }
 
-// start runs a process until it has had the time to acquire a history.
+// start starts a process, and runs it long enough to acquire a history.
 func (all *successors) start(id raft.NodeID, disk *memfs.FS) (_ *successor, err error) {
 	s := &successor{successors: all, id: id, disk: disk, started: all.now}
 	s.host, err = host.Open(host.Config{
@@ -235,9 +235,9 @@ func (s *successors) checkHistories(old []string) error {
 	ctx, isOld := context.Background(), map[string]bool{}
 	old = slices.DeleteFunc(slices.Clone(old), isRecord)
 	for _, name := range old {
-		isOld[placeOf(name).history] = true
+		isOld[positionOf(name).history] = true
 	}
-	isNew := func(name string) bool { return isRecord(name) || !isOld[placeOf(name).history] }
+	isNew := func(name string) bool { return isRecord(name) || !isOld[positionOf(name).history] }
 	if !slices.Equal(old, slices.DeleteFunc(s.store.bucket.names(""), isNew)) {
 		return errors.New("the history of the old cluster has changed")
 	}
@@ -248,7 +248,7 @@ func (s *successors) checkHistories(old []string) error {
 			into := newReplica()
 			_, err := a.Replay(ctx, archive.Target{History: in.History, Index: i}, into)
 			if err != nil || !s.hashes[into.register.State] {
-				return fmt.Errorf("entry %d of history %s restores no state that it has had: %v", i, in.History, err)
+				return fmt.Errorf("entry %d of history %s restores a state that never existed: %v", i, in.History, err)
 			}
 		}
 	}

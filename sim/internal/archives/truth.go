@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// revisionAfter is the revision of a register with this last command. Zero would mean that it has none.
+// revisionAfter returns the revision of a register with this last command. It is never 0, which would mean no revision.
 func revisionAfter(command raft.Index) int64 { return int64(command) + 1 }
 
 // replica is a register with sessions, outside of the cluster.
@@ -40,7 +40,7 @@ func (r replica) state() state {
 	return state{sessions, b.Bytes()}
 }
 
-// truth applies the committed log from its start, as the members have written it to their WALs.
+// truth is the ground truth: it applies the committed log from its start, as the members wrote it to their WALs.
 type truth struct {
 	checker *check.Checker
 	saved   map[entryID]savedEntry
@@ -113,14 +113,14 @@ func (r *run) compare(t archive.Target, at archive.Point, got replica) (problem 
 		return "that is not committed"
 	}
 	command, hash := c.StateAt(at.Index)
-	switch is, want := got.state(), r.truth.stateAt(at.Index); {
+	switch have, want := got.state(), r.truth.stateAt(at.Index); {
 	case t.Index != 0 && t.Index != at.Index, t.Revision != 0 && t.Revision != revisionAfter(command):
 		return "that is not the target"
 	case !t.Time.IsZero() && wallTime(r.truth.entry(at.Index).at-r.clockJump).After(t.Time):
 		return "that was written later"
-	case got.register.State != hash || !bytes.Equal(is.register, want.register):
+	case got.register.State != hash || !bytes.Equal(have.register, want.register):
 		return "has the wrong state"
-	case !c.SameSessions(is.sessions, want.sessions) || !c.MatchesSnapshots(at.Index, is.sessions):
+	case !c.SameSessions(have.sessions, want.sessions) || !c.MatchesSnapshots(at.Index, have.sessions):
 		return "has the wrong sessions"
 	}
 	return ""

@@ -19,11 +19,11 @@ type run struct {
 	truth truth
 	stops []func() // of all tasks
 
-	options     archive.Options // that all uploaders share
+	options     archive.Options // shared by all uploaders
 	logBytesMax int64
-	clockJump   time.Duration // at most
+	clockJump   time.Duration // upper bound
 
-	claimed map[place]bool // by a Status, and checked
+	claimed map[position]bool // positions that a Status has reported as restorable; each is checked once
 	resets  []reset
 }
 
@@ -48,9 +48,9 @@ func Created(w *cluster.World) {
 	}
 	r, rand := runs.Of(w), w.Stream(plan.OfArchive, 0, 0)
 	*r = run{
-		w: w, rand: rand, truth: newTruth(w), claimed: map[place]bool{},
+		w: w, rand: rand, truth: newTruth(w), claimed: map[position]bool{},
 		store: &store{
-			w: w, rand: rand, bucket: bucket{}, pruned: map[string]bool{}, overtaken: map[place]bool{},
+			w: w, rand: rand, bucket: bucket{}, pruned: map[string]bool{}, overtaken: map[position]bool{},
 			latency: loop.Pick[time.Duration](rand, 2, 20, 150) * time.Millisecond,
 		},
 		options: archive.Options{

@@ -40,7 +40,7 @@ type pending struct {
 	then func(died bool)
 }
 
-// inFlight has the calls of each host.
+// inFlight holds each host's pending calls.
 var inFlight = cluster.NewNote[[]*pending]()
 
 // await calls then once done is closed, or the host's process has died. It may do so within a step of the host.
@@ -50,7 +50,7 @@ func (p *replica) await(done <-chan struct{}, then func(died bool)) {
 	p.m.Wake()
 }
 
-// Poll completes the calls that have ended on a host.
+// Poll runs the callbacks of a host's completed calls.
 func Poll(m *cluster.Member) {
 	calls := inFlight.Of(m)
 	for i := 0; i < len(*calls); {
@@ -63,8 +63,8 @@ func Poll(m *cluster.Member) {
 	}
 }
 
-// within calls giveUp if a call has not ended after a timeout.
-func (p *replica) within(timeout time.Duration, done <-chan struct{}, giveUp func()) {
+// onTimeout calls giveUp if a call has not completed within the timeout.
+func (p *replica) onTimeout(timeout time.Duration, done <-chan struct{}, giveUp func()) {
 	live := p.live
 	p.w.After(timeout, func() {
 		if p.live == live && !cluster.IsClosed(done) {
@@ -80,12 +80,12 @@ func (g *group) timeout() time.Duration {
 	return loop.Between(g.w.Rand, 0, loop.Pick(g.w.Rand, long/20, long, 10*long))
 }
 
-// call is one turn of a client. It calls any replica that runs, member or not, or one that believes that it leads.
+// call is one turn of a client. It calls any running replica, member or not, or one that considers itself the leader.
 func (r *run) call() {
 	g := r.pick()
-	p := g.any(func(p *replica) bool { return p.runs() && p.live.Status().Role == raft.Leader })
+	p := g.any(func(p *replica) bool { return p.running() && p.live.Status().Role == raft.Leader })
 	if p == nil || r.w.Chance(500) {
-		p = g.any((*replica).runs)
+		p = g.any((*replica).running)
 	}
 	if p != nil {
 		loop.Pick(r.w.Rand, p.write, p.write, p.pipeline, p.session, p.raiseVersion, p.read, p.read, p.read)()
@@ -108,8 +108,8 @@ func (p *replica) propose(proposal *host.Proposal, submit func(*host.Proposal) e
 		return
 	}
 	live := p.live
-	if p.w.Chance(800) { // the others show that every call ends
-		p.within(p.timeout(), proposal.Done(), func() { live.Abandon(proposal) })
+	if p.w.Chance(800) { // the rest check that every call completes without a timeout
+		p.onTimeout(p.timeout(), proposal.Done(), func() { live.Abandon(proposal) })
 	}
 	p.await(proposal.Done(), func(died bool) {
 		if died {
@@ -125,7 +125,7 @@ func (p *replica) write() { p.writeThen(p.newCommand(), p.live.Propose, func(err
 func (p *replica) writeThen(c command, submit func(*host.Proposal) error, then func(error)) {
 	proposal := c.proposal(host.HeaderBytes, p.padding())
 	p.propose(proposal, submit, func(_ raft.Index, err error) {
-		p.tell("command %d ends: %v", c.id, err)
+		p.logf("command %d ends: %v", c.id, err)
 		p.checkOutcome(c, *proposal.Owner.(*int), err)
 		then(err)
 	})
@@ -163,7 +163,7 @@ func (p *replica) session() {
 
 func (g *group) retry(c command, in host.SessionCommand, tries int) {
 	g.w.After(g.timeout()/4, func() {
-		p := g.any((*replica).runs)
+		p := g.any((*replica).running)
 		if p == nil || tries == 0 {
 			return
 		}
@@ -175,7 +175,7 @@ func (g *group) retry(c command, in host.SessionCommand, tries int) {
 				n, _ := binary.Uvarint(answer)
 				position = int(n)
 			}
-			if err == nil { // a rejection says nothing of the other tries
+			if err == nil { // a rejection says nothing about the other attempts
 				p.checkOutcome(c, position, nil)
 			}
 			g.retry(c, in, tries-1)
@@ -183,22 +183,22 @@ func (g *group) retry(c command, in host.SessionCommand, tries int) {
 	})
 }
 
-// raiseVersion enables commands of version 2 if all members know it, as balsa.Node.Propose does.
+// raiseVersion enables commands of version 2 if all members support it, as balsa.Node.Propose does.
 func (p *replica) raiseVersion() {
-	if len(p.where(func(o *replica) bool { return (o == p || o.wanted()) && o.knows < 2 })) > 0 {
+	if len(p.where(func(o *replica) bool { return (o == p || o.wanted()) && o.maxVersion < 2 })) > 0 {
 		return
 	}
 	p.version = 2
 	proposal := &host.Proposal{}
 	proposal.SetCommandVersion(2)
-	p.propose(proposal, p.live.Propose, func(_ raft.Index, err error) { p.tell("version 2 is proposed: %v", err) })
+	p.propose(proposal, p.live.Propose, func(_ raft.Index, err error) { p.logf("version 2 is proposed: %v", err) })
 }
 
 func (p *replica) read() { p.readThen(func(error) {}) }
 
 // readThen checks that a read sees every command that was applied anywhere before it started.
 func (p *replica) readThen(then func(error)) {
-	level, least, machine := loop.Pick(p.w.Rand, host.Linearizable, host.Lease), len(p.applied), p.machine
+	level, minCount, machine := loop.Pick(p.w.Rand, host.Linearizable, host.Lease), len(p.applied), p.machine
 	read, err := p.live.Read(level)
 	if err != nil {
 		then(err)
@@ -209,8 +209,8 @@ func (p *replica) readThen(then func(error)) {
 		if !died {
 			_, err = read.Index()
 		}
-		if err == nil && machine.count < least {
-			p.violates("Read Freshness", "a %v read sees %d of %d commands", level, machine.count, least)
+		if err == nil && machine.count < minCount {
+			p.violates("Read Freshness", "a %v read sees %d of %d commands", level, machine.count, minCount)
 		}
 		then(err)
 	})

@@ -1,8 +1,8 @@
-// Package groups runs further Raft groups on the hosts of a simulated cluster, in the workload "groups".
+// Package groups runs additional Raft groups on the hosts of a simulated cluster, in the workload "groups".
 //
-// The first group, cluster.Group, then has all hosts as its members, as with balsa.OpenHost. The further groups share
-// each host's process, WAL, clock and links with it, and so suffer every fault that package fault injects. This package
-// adds what an application does with its groups, and checks each group by itself:
+// The first group, cluster.Group, then has all hosts as its members, as with balsa.OpenHost. The additional groups
+// share each host's process, WAL, clock and links with it, and so suffer every fault that package fault injects. This
+// package adds what an application does with its groups, and checks each group separately:
 //
 //	group.go      the groups, and a host's replica of one
 //	machine.go    the state machines: in memory, Durable and SoleKeeper

@@ -14,57 +14,58 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// run is the further groups of one run.
+// run holds the additional groups of one run.
 type run struct {
 	w        *cluster.World
 	groups   []*group // by ID, from cluster.Group + 1
-	commands uint64   // the ID of the last command that a client has made
+	commands uint64   // the ID of the latest client command
 
-	// operated are the only groups that may hold an election, while Exercise operates on them; nil at other times.
+	// operated are the groups that Exercise is operating on, and the only ones that may hold an election. It is nil at
+	// other times.
 	operated     []*group
 	operateUntil time.Duration // when those operations end
 }
 
 var runs = cluster.NewNote[run]()
 
-// group is one Raft group: what its operator wants, and what the checks know of it.
+// group is one Raft group: its desired state, and the history that the checks track.
 type group struct {
-	w        *cluster.World
-	id       raft.GroupID
-	kind     machineKind
-	founders raft.Configuration
-	replicas []*replica // one for each host, member or not
+	w             *cluster.World
+	id            raft.GroupID
+	kind          machineKind
+	initialConfig raft.Configuration
+	replicas      []*replica // one for each host, member or not
 
 	members   []raft.Member // committed, and known to the operator; nil once the group has been deleted
-	target    []raft.Member // what the members are being changed to; nil: no change is in progress
+	target    []raft.Member // the goal of the membership change in progress, or nil
 	moveStart int           // the length of the history when that change started
-	asking    bool          // a call of ChangeMembers is in flight
+	changing  bool          // a call of ChangeMembers is in flight
 	version   uint32        // the highest command version that was proposed
 
 	history
 }
 
-// replica is one host's part in a group, over all processes of the host.
+// replica is one host's replica of a group. It outlives the host's processes.
 type replica struct {
 	*group
 	m *cluster.Member
 
-	live    *host.Group // nil while it is not joined
-	machine *machine
-	leaving bool
-	disk    machineDisk
-	knows   uint32 // the command version of its binary
+	live       *host.Group // nil while it is not joined
+	machine    *machine
+	leaving    bool
+	disk       machineDisk
+	maxVersion uint32 // the highest command version that its binary supports
 
-	// What the operator is to do with it.
+	// Pending operator actions.
 	stoppedUntil     time.Duration
 	remove           bool // delete its data
 	wipe             bool // delete its state machine's files
 	upgrade          bool
 	removeAfterSaves int // remove it again after that many writes to its WAL
 
-	stored  bool // the host may have data of the group
-	founder bool // it is an initial member, and has never been left out of the members
-	wasOut  bool // a change has left it out, so it may stop with host.ErrRemoved
+	stored     bool // the host may have data of the group
+	isInitial  bool // it is an initial member, and has never been removed
+	wasRemoved bool // a membership change has removed it, so it may stop with host.ErrRemoved
 
 	replicaFacts
 }
@@ -88,14 +89,14 @@ func Start(w *cluster.World) {
 	r.turn(operator, 1, w.Knobs.OperateEvery, r.operate)
 }
 
-// The numbers by which a run's decisions name the operator and the clients of groups.
+// The numbers that identify the operator and the groups' clients in a run's decisions.
 const (
 	operator    = 2000
 	firstClient = 2001
 	clients     = 2
 )
 
-// turn has a client or the operator act again and again until faults end. Each turn is a decision that can be left out.
+// turn schedules the turns of a client or the operator until faults end. Each turn is a decision that can be omitted.
 func (r *run) turn(who, n int, every time.Duration, act func()) {
 	w := r.w
 	w.With(w.Stream(plan.OfGroups, uint64(who), uint64(n)), func() {
@@ -119,17 +120,17 @@ func (r *run) create() *group {
 		kind: loop.Pick(w.Rand, inMemory, inMemory, durable, soleKeeper, soleKeeper, soleKeeperAt),
 	}
 	for _, m := range w.Members {
-		g.replicas = append(g.replicas, &replica{group: g, m: m, knows: loop.Pick[uint32](w.Rand, 1, 2, 2)})
+		g.replicas = append(g.replicas, &replica{group: g, m: m, maxVersion: loop.Pick[uint32](w.Rand, 1, 2, 2)})
 	}
 	size := min(max(loop.Pick(w.Rand, 1, 2, 3, 3, 3, 3, 3, 5), votersMin(w)), len(w.Members))
 	for _, i := range w.Rand.Perm(len(w.Members))[:size] {
 		g.members = append(g.members, newMember(w, w.Members[i].ID, raft.Voter))
-		g.replicas[i].founder = true
+		g.replicas[i].isInitial = true
 	}
 	slices.SortFunc(g.members, func(a, b raft.Member) int { return cmp.Compare(a.ID, b.ID) })
-	g.founders = raft.Configuration{Members: slices.Clone(g.members)}
+	g.initialConfig = raft.Configuration{Members: slices.Clone(g.members)}
 	r.groups = append(r.groups, g)
-	w.Tell("in group %d: created with %v state machines and the members %v", g.id, g.kind, g.founders)
+	w.Tell("in group %d: created with %v state machines and the members %v", g.id, g.kind, g.initialConfig)
 	return g
 }
 
@@ -137,7 +138,7 @@ func newMember(w *cluster.World, id raft.NodeID, s raft.Suffrage) raft.Member {
 	return raft.Member{ID: id, Suffrage: s, Target: s, Priority: loop.Pick[uint8](w.Rand, 0, 0, 1, 2)}
 }
 
-// group returns a further group by its ID, or nil.
+// group returns the additional group with this ID, or nil.
 func (r *run) group(id raft.GroupID) *group {
 	if id <= cluster.Group || id > cluster.Group+raft.GroupID(len(r.groups)) {
 		return nil
@@ -161,9 +162,9 @@ func (r *run) pick() *group {
 func (g *group) on(id raft.NodeID) *replica { return g.replicas[id-1] }
 
 // where returns the replicas that satisfy a condition.
-func (g *group) where(is func(*replica) bool) (found []*replica) {
+func (g *group) where(match func(*replica) bool) (found []*replica) {
 	for _, p := range g.replicas {
-		if is(p) {
+		if match(p) {
 			found = append(found, p)
 		}
 	}
@@ -171,8 +172,8 @@ func (g *group) where(is func(*replica) bool) (found []*replica) {
 }
 
 // any returns a random replica that satisfies a condition, or nil.
-func (g *group) any(is func(*replica) bool) *replica {
-	if found := g.where(is); len(found) > 0 {
+func (g *group) any(match func(*replica) bool) *replica {
+	if found := g.where(match); len(found) > 0 {
 		return loop.Pick(g.w.Rand, found...)
 	}
 	return nil
@@ -181,7 +182,7 @@ func (g *group) any(is func(*replica) bool) *replica {
 // leader returns the running replica that leads the latest term, or nil.
 func (g *group) leader() (leader *replica) {
 	var term raft.Term
-	for _, p := range g.where((*replica).runs) {
+	for _, p := range g.where((*replica).running) {
 		if s := p.live.Status(); s.Role == raft.Leader && s.Term >= term {
 			leader, term = p, s.Term
 		}
@@ -197,10 +198,10 @@ func (g *group) String() string {
 	return fmt.Sprintf("group %d (%v, %d commands): %s", g.id, g.kind, len(g.applied), strings.Join(each, "; "))
 }
 
-// runs reports whether the replica is joined and has not stopped.
-func (p *replica) runs() bool { return p.live != nil && p.live.Err() == nil }
+// running reports whether the replica has joined and has not stopped.
+func (p *replica) running() bool { return p.live != nil && p.live.Err() == nil }
 
-// suffrageIn returns what the replica is in a list of members.
+// suffrageIn returns the replica's suffrage in a list of members.
 func (p *replica) suffrageIn(members []raft.Member) raft.Suffrage {
 	if i := slices.IndexFunc(members, func(m raft.Member) bool { return m.ID == p.m.ID }); i >= 0 {
 		return members[i].Suffrage
@@ -213,13 +214,13 @@ func (p *replica) wanted() bool {
 	return p.suffrageIn(p.members) != raft.NonMember || p.suffrageIn(p.target) != raft.NonMember
 }
 
-// votes reports whether the replica is a voter, and stays one.
-func (p *replica) votes() bool {
+// isVoter reports whether the replica is a voter, and remains one after the change in progress.
+func (p *replica) isVoter() bool {
 	return p.suffrageIn(p.members) == raft.Voter && (p.target == nil || p.suffrageIn(p.target) == raft.Voter)
 }
 
 func (p *replica) String() string {
-	if !p.runs() {
+	if !p.running() {
 		return fmt.Sprintf("n%d does not run it", p.m.ID)
 	}
 	s := p.live.Status()
@@ -227,14 +228,14 @@ func (p *replica) String() string {
 		s.Status, s.Configuration.Configuration, p.machine.count, s.LacksState, s.ChangeWaits)
 }
 
-// tell adds a line about the replica to the run's story.
-func (p *replica) tell(format string, args ...any) {
+// logf adds a line about the replica to the run's story.
+func (p *replica) logf(format string, args ...any) {
 	if p.w.Story != nil {
 		p.m.Tell("in group %d: %s", p.id, fmt.Sprintf(format, args...))
 	}
 }
 
-// violates ends the run because the replica has broken a property.
+// violates fails the run because the replica has violated a property.
 func (p *replica) violates(property, format string, args ...any) {
 	p.w.Fail(property, "n%d in group %d: %s", p.m.ID, p.id, fmt.Sprintf(format, args...))
 }

@@ -14,7 +14,7 @@ import (
 // Bounds without faults, in election timeouts.
 const (
 	// electionBound is how long a group may be without a leader, even if no client calls it. A quiescent group first
-	// has to notice, and votes may split several times.
+	// has to detect the loss, and votes may split several times.
 	electionBound = 20
 	// statelessBound is how long a member without state may lead while a voter with state runs.
 	statelessBound = 10
@@ -22,26 +22,26 @@ const (
 	reportBound = 1
 )
 
-// rounds is how often Exercise does something to a group or a host.
+// rounds is the number of times that Exercise disturbs some groups or a host.
 const rounds = 8
 
-// Exercise checks liveness, once all faults have ended. First all groups must recover. Then, again and again, it
-// operates on some groups, or stops or corrupts one host. Each group that still has a quorum and a copy of its state
-// must elect a leader without being called, and serve. No other group may hold an election.
+// Exercise checks liveness after all faults have ended. First all groups must recover. Then it repeatedly operates on
+// some groups, or stops or corrupts one host. Each group that still has a quorum and a copy of its state must elect a
+// leader without a client call, and serve. No other group may hold an election.
 func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
 	r := runs.Of(w)
 	w.With(w.Stream(plan.OfGroups, 1, 0), func() {
 		w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message may start an election
-		// Such a host has lost its WAL together with the summary. It needs a replacement, which this workload lacks.
+		// Such a host has lost both its WAL and the summary. It must be replaced, which this workload does not do.
 		if slices.ContainsFunc(w.Members, func(m *cluster.Member) bool { return m.Disk.Refuses }) {
 			return
 		}
 		r.recover()
 		for _, g := range r.groups {
-			g.demandService()
+			g.requireService()
 		}
 		for i := 0; i < rounds && w.Failure == nil; i++ {
-			if r.demandQuiescence(); w.Chance(250) {
+			if r.requireQuiescence(); w.Chance(250) {
 				r.stopHost()
 			} else if w.Knobs.Faults.Has(plan.FaultRot) && w.Chance(400) {
 				r.corruptHost(corrupt)
@@ -52,22 +52,22 @@ func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
 	})
 }
 
-// demand fails the run unless a condition comes to hold within a time. problem returns "" when it does.
-func demand(w *cluster.World, within time.Duration, problem func() string) {
-	for end := w.Now + within; w.Failure == nil; w.Run(w.Now+plan.Tick, nil) {
+// eventually fails the run unless a condition holds within the timeout. problem returns "" once it holds.
+func eventually(w *cluster.World, timeout time.Duration, problem func() string) {
+	for end := w.Now + timeout; w.Failure == nil; w.Run(w.Now+plan.Tick, nil) {
 		why := problem()
 		if why == "" {
 			return
 		}
 		if w.Now >= end {
-			w.Fail("Liveness", "after %v without a fault, %s", within, why)
+			w.Fail("Liveness", "after %v without a fault, %s", timeout, why)
 		}
 	}
 }
 
-// demandOfAll is demand for a condition on each group.
-func (r *run) demandOfAll(within time.Duration, what string, holds func(*group) bool) {
-	demand(r.w, within, func() string {
+// eventuallyAll is eventually for a condition on every group.
+func (r *run) eventuallyAll(timeout time.Duration, what string, holds func(*group) bool) {
+	eventually(r.w, timeout, func() string {
 		if i := slices.IndexFunc(r.groups, func(g *group) bool { return !holds(g) }); i >= 0 {
 			return fmt.Sprintf("this group %s: %v", what, r.groups[i])
 		}
@@ -75,11 +75,11 @@ func (r *run) demandOfAll(within time.Duration, what string, holds func(*group) 
 	})
 }
 
-// recover starts all replicas, and demands that they catch up although no client calls.
+// recover starts all replicas, and requires that they catch up without client calls.
 func (r *run) recover() {
-	r.demandOfAll(r.w.Patience(), "has not recovered", func(g *group) bool {
+	r.eventuallyAll(r.w.Patience(), "has not recovered", func(g *group) bool {
 		for _, p := range g.replicas {
-			if p.stoppedUntil = 0; p.runs() {
+			if p.stoppedUntil = 0; p.running() {
 				p.machine.fails = false
 			}
 		}
@@ -98,43 +98,43 @@ func (g *group) hasRecovered() bool {
 			return p.stored
 		}
 		hasCalls := slices.ContainsFunc(*inFlight.Of(p.m), func(c *pending) bool { return c.on == p })
-		if !p.runs() || p.leaving || hasCalls {
+		if !p.running() || p.leaving || hasCalls {
 			return true
 		}
-		s, of := p.live.Status(), leader.live.Status()
+		s, ls := p.live.Status(), leader.live.Status()
 		if s.Repair != nil {
 			return true
 		}
-		return s.LacksState || s.Term != of.Term || s.AppliedIndex != of.LastIndex || p.machine.count != len(g.applied)
+		return s.LacksState || s.Term != ls.Term || s.AppliedIndex != ls.LastIndex || p.machine.count != len(g.applied)
 	})
 }
 
-// demandQuiescence demands that all groups quiesce.
-func (r *run) demandQuiescence() {
-	r.demandOfAll(r.w.Patience(), "does not quiesce", func(g *group) bool {
-		return len(g.where(func(p *replica) bool { return p.runs() && !p.live.Status().Asleep })) == 0
+// requireQuiescence requires that all groups quiesce.
+func (r *run) requireQuiescence() {
+	r.eventuallyAll(r.w.Patience(), "does not quiesce", func(g *group) bool {
+		return len(g.where(func(p *replica) bool { return p.running() && !p.live.Status().Asleep })) == 0
 	})
 }
 
 // operateOnSome operates on some groups, while the others are quiescent or have a client.
 func (r *run) operateOnSome() {
-	w, takes := r.w, time.Duration(0)
+	w, duration := r.w, time.Duration(0)
 	for range 1 + w.Rand.IntN(w.Knobs.Groups) {
 		if g := r.pick(); !slices.Contains(r.operated, g) {
 			w.Tell("in group %d: operations start", g.id)
 			r.operated = append(r.operated, g)
-			takes = max(takes, r.operateOn(g))
+			duration = max(duration, r.operateOn(g))
 		}
 	}
-	if p := r.pick().any((*replica).runs); p != nil && w.Chance(300) {
+	if p := r.pick().any((*replica).running); p != nil && w.Chance(300) {
 		p.pipeline()
 	}
-	r.operateUntil = w.Now + takes + w.Knobs.ElectionTimeout()
+	r.operateUntil = w.Now + duration + w.Knobs.ElectionTimeout()
 	w.Run(r.operateUntil, nil)
-	r.demandLeaders()
+	r.requireLeaders()
 	for _, g := range r.operated {
 		if w.Chance(500) { // a call wakes the group, and would hide a replica that fails to do so
-			g.demandService()
+			g.requireService()
 		}
 	}
 	r.recover()
@@ -142,7 +142,7 @@ func (r *run) operateOnSome() {
 	r.operated = nil
 }
 
-// stopHost kills, restarts or isolates a host, or keeps the others from hearing it.
+// stopHost kills, restarts or isolates a host, or cuts its outgoing links.
 func (r *run) stopHost() {
 	w := r.w
 	m := loop.Pick(w.Rand, w.Members...)
@@ -164,13 +164,13 @@ func (r *run) stopHost() {
 			w.Network.Link(m.ID, o.ID).Cut = o != m
 		}
 	}
-	r.demandLeaders()
-	r.demandOfAll(electionBound*w.Knobs.ElectionTimeout(), "has a leader without a quorum", func(g *group) bool {
+	r.requireLeaders()
+	r.eventuallyAll(electionBound*w.Knobs.ElectionTimeout(), "has a leader without a quorum", func(g *group) bool {
 		p := g.on(m.ID)
-		alone := len(g.where((*replica).votes)) == 1
-		return alone || !p.runs() || p.available() || p.live.Status().Role != raft.Leader
+		alone := len(g.where((*replica).isVoter)) == 1
+		return alone || !p.running() || p.available() || p.live.Status().Role != raft.Leader
 	})
-	r.pick().demandService()
+	r.pick().requireService()
 	w.Network.Mend()
 	m.Restart()
 	r.recover()
@@ -180,7 +180,7 @@ func (r *run) stopHost() {
 // available reports whether the replica runs, on a host that is not isolated.
 func (p *replica) available() bool {
 	reaches := func(o *cluster.Member) bool { return o != p.m && p.w.Network.HearEachOther(p.m, o) }
-	return p.runs() && !p.leaving && slices.ContainsFunc(p.w.Members, reaches)
+	return p.running() && !p.leaving && slices.ContainsFunc(p.w.Members, reaches)
 }
 
 // mustServe reports whether the available replicas have a copy of the state, and one of them can win an election.
@@ -188,31 +188,31 @@ func (g *group) mustServe() bool {
 	if g.target != nil { // a change may need all members
 		return false
 	}
-	voters := g.where((*replica).votes)
+	voters := g.where((*replica).isVoter)
 	available := slices.DeleteFunc(slices.Clone(voters), func(p *replica) bool { return !p.available() })
 	return g.hasCopy((*replica).available) && slices.ContainsFunc(available, func(candidate *replica) bool {
 		end, votes := candidate.logEnd(), 0
 		for _, p := range available {
-			if !end.before(p.logEnd()) && !(p.lacksLog() && end.before(p.former)) {
+			if !end.before(p.logEnd()) && !(p.mayMissLog() && end.before(p.removedEnd)) {
 				votes++
 			}
 		}
-		return 2*votes > len(voters) && !(candidate.lacksLog() && end.before(candidate.former))
+		return 2*votes > len(voters) && !(candidate.mayMissLog() && end.before(candidate.removedEnd))
 	})
 }
 
-func (r *run) demandLeaders() {
-	r.demandOfAll(electionBound*r.w.Knobs.ElectionTimeout(), "has a quorum and no leader", func(g *group) bool {
+func (r *run) requireLeaders() {
+	r.eventuallyAll(electionBound*r.w.Knobs.ElectionTimeout(), "has a quorum and no leader", func(g *group) bool {
 		leads := func(p *replica) bool { return p.available() && p.live.Status().Role == raft.Leader }
 		return len(g.where(leads)) > 0 || !g.mustServe()
 	})
 }
 
-// demandService demands that each available member serves a read, and then a write.
-func (g *group) demandService() {
+// requireService requires that each available member serves a read, and then a write.
+func (g *group) requireService() {
 	for _, p := range g.where((*replica).wanted) {
 		served, busy := false, false
-		demand(g.w, g.w.Patience(), func() string {
+		eventually(g.w, g.w.Patience(), func() string {
 			if served || !p.wanted() || !p.available() || !g.mustServe() {
 				return ""
 			}
@@ -227,7 +227,7 @@ func (g *group) demandService() {
 
 func (p *replica) probe(then func(error)) {
 	p.readThen(func(err error) {
-		if err != nil || !p.runs() {
+		if err != nil || !p.running() {
 			then(errDied)
 			return
 		}
@@ -235,11 +235,11 @@ func (p *replica) probe(then func(error)) {
 	})
 }
 
-// checkElection checks that operations on some groups depose the leader of no other.
+// checkElection checks that operations on some groups do not depose the leader of another group.
 func (r *run) checkElection(candidate *cluster.Member, id raft.GroupID, term raft.Term) {
 	g := r.group(id)
 	if g != nil && g.leaders[term] != nil {
-		return // a late candidate deposes nobody
+		return // the term already has a leader, so this candidate deposes nobody
 	}
 	if r.operated != nil && (g == nil || !g.isOperated() && len(g.leaders) > 0) {
 		r.w.Fail("Liveness", "n%d starts an election for term %d in group %d, whose leader is healthy, "+
@@ -255,9 +255,9 @@ func (g *group) checkStateless() {
 	if !g.isOperated() || g.kind < soleKeeper {
 		return
 	}
-	for _, p := range g.where((*replica).runs) {
+	for _, p := range g.where((*replica).running) {
 		s := p.live.Status()
-		p.lacksSince = since(w, p.lacksSince, s.LacksState)
+		p.statelessSince = since(w, p.statelessSince, s.LacksState)
 		p.leadsSince = since(w, p.leadsSince, s.LacksState && s.Role == raft.Leader && g.mustServe())
 		if p.leadsSince > 0 && w.Now-p.leadsSince > statelessBound*w.Knobs.ElectionTimeout() {
 			p.violates("Liveness", "it has led without state for %v: %v", w.Now-p.leadsSince, g)
@@ -265,7 +265,7 @@ func (g *group) checkStateless() {
 	}
 }
 
-// since returns from when on a condition has held, or zero.
+// since returns the time from which a condition has held, or 0 if it does not hold.
 func since(w *cluster.World, from time.Duration, holds bool) time.Duration {
 	switch {
 	case !holds:
@@ -279,10 +279,10 @@ func since(w *cluster.World, from time.Duration, holds bool) time.Duration {
 // checkTransfer checks that a leader with state does not transfer leadership to a member without.
 func (p *replica) checkTransfer(to *replica) {
 	w := p.w
-	if !p.isOperated() || !to.runs() || to.lacksSince == 0 || p.live.Status().LacksState {
+	if !p.isOperated() || !to.running() || to.statelessSince == 0 || p.live.Status().LacksState {
 		return
 	}
-	if lacks := w.Now - to.lacksSince; to.live.Status().LacksState && lacks > reportBound*w.Knobs.ElectionTimeout() {
-		p.violates("Transfer", "it transfers leadership to n%d, which has had no state for %v", to.m.ID, lacks)
+	if d := w.Now - to.statelessSince; to.live.Status().LacksState && d > reportBound*w.Knobs.ElectionTimeout() {
+		p.violates("Transfer", "it transfers leadership to n%d, which has had no state for %v", to.m.ID, d)
 	}
 }

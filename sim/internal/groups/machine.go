@@ -31,7 +31,7 @@ type state struct {
 	term  raft.Term
 }
 
-// machineDisk is where a state machine that is not in memory stores its state.
+// machineDisk is the storage of a durable state machine.
 type machineDisk struct {
 	synced   state
 	unsynced []state // oldest first; a power cut keeps a prefix
@@ -99,7 +99,7 @@ func (m *machine) store() {
 	if m.kind != inMemory {
 		m.disk.unsynced = append(m.disk.unsynced, m.state)
 	}
-	m.hasReached(m.count)
+	m.recordCount(m.count)
 }
 
 // Snapshot implements host.Machine.
@@ -122,22 +122,22 @@ func (m *machine) restore(r io.Reader, i raft.Index, t raft.Term) error {
 	if err != nil {
 		return err
 	}
-	of, count := raft.GroupID(binary.LittleEndian.Uint64(b)), int(binary.LittleEndian.Uint64(b[8:]))
-	if of != m.id || count < m.count {
-		m.violates("Snapshot State", "it has %d commands, and is restored to %d of group %d", m.count, count, of)
+	groupID, count := raft.GroupID(binary.LittleEndian.Uint64(b)), int(binary.LittleEndian.Uint64(b[8:]))
+	if groupID != m.id || count < m.count {
+		m.violates("Snapshot State", "it has %d commands, and is restored to %d of group %d", m.count, count, groupID)
 		return nil
 	}
 	m.state = m.after(count)
 	if i > 0 {
 		m.index, m.term = i, t
 	}
-	m.tell("restored to %d commands", count)
+	m.logf("restored to %d commands", count)
 	m.store()
 	return nil
 }
 
 // CommandVersion implements host.Versioned.
-func (m *machine) CommandVersion() uint32 { return m.knows }
+func (m *machine) CommandVersion() uint32 { return m.maxVersion }
 
 type durableMachine struct{ *machine }
 

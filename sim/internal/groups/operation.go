@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
-// operation is something that an application or its operator does to a replica that runs.
+// operation is something that an application or its operator does to a running replica.
 type operation struct {
 	name   string
 	weight int
@@ -40,12 +40,12 @@ func (r *run) pickOperation() operation {
 // groupsMax bounds the groups of a run, deleted ones included.
 const groupsMax = 32
 
-// operate is one turn of the operator while faults happen.
+// operate is one turn of the operator during the fault phase.
 func (r *run) operate() { r.operateOn(r.pick()) }
 
-// operateOn deletes a group and creates another, or does a few operations on it in quick succession. It returns how
-// long that takes.
-func (r *run) operateOn(g *group) (takes time.Duration) {
+// operateOn deletes a group and creates another, or schedules a few operations on it in quick succession. It returns
+// their duration.
+func (r *run) operateOn(g *group) (duration time.Duration) {
 	w := r.w
 	if w.Chance(80) && len(r.groups) < groupsMax {
 		w.Tell("in group %d: deleted", g.id)
@@ -53,20 +53,20 @@ func (r *run) operateOn(g *group) (takes time.Duration) {
 		r.create()
 		return 0
 	}
-	if p := g.any((*replica).runs); p != nil && w.Chance(500) { // so that there is a log to compact, and to lose
+	if p := g.any((*replica).running); p != nil && w.Chance(500) { // so that there is a log to compact, and to lose
 		p.pipeline()
-		takes = w.Knobs.ElectionTimeout()
+		duration = w.Knobs.ElectionTimeout()
 	}
 	o, on := r.pickOperation(), g.pickTargets()
 	for range 1 + w.Rand.IntN(5) {
-		if w.Chance(600) { // else the same once more: a retry finds what the first try has left half done
+		if w.Chance(600) { // otherwise repeat it, so that a retry meets the first attempt's partial work
 			o, on = r.pickOperation(), g.pickTargets()
 		}
-		w.After(takes, g.step(o, on))
-		takes += loop.Between(w.Rand, 0, loop.Pick(w.Rand, w.Knobs.Heartbeat(), 4*w.Knobs.Heartbeat(),
+		w.After(duration, g.step(o, on))
+		duration += loop.Between(w.Rand, 0, loop.Pick(w.Rand, w.Knobs.Heartbeat(), 4*w.Knobs.Heartbeat(),
 			2*w.Knobs.ElectionTimeout()))
 	}
-	return takes
+	return duration
 }
 
 // pickTargets returns the leader, one member, or several.
@@ -81,11 +81,11 @@ func (g *group) pickTargets() []*replica {
 }
 
 func (g *group) step(o operation, on []*replica) func() {
-	chaos := g.w.Chaos // an operation that was drawn while faults happened must not disturb the checks after them
+	chaos := g.w.Chaos // an operation from the fault phase must not disturb the checks after that phase
 	return func() {
 		for _, p := range on {
-			if p.runs() && p.wanted() && g.w.Chaos == chaos && g.mayDisturb() {
-				p.tell("operation: %s", o.name)
+			if p.running() && p.wanted() && g.w.Chaos == chaos && g.mayDisturb() {
+				p.logf("operation: %s", o.name)
 				o.do(p)
 			}
 		}
@@ -98,8 +98,8 @@ func (g *group) mayDisturb() bool {
 }
 
 func (p *replica) compact() {
-	taking := p.live.Compact()
-	p.await(taking.Done(), func(bool) {})
+	compaction := p.live.Compact()
+	p.await(compaction.Done(), func(bool) {})
 }
 
 func (p *replica) transfer() {
@@ -131,9 +131,10 @@ func (p *replica) removeAndRejoin() {
 	p.stopFor(0)
 }
 
-// countSave removes the replica again when removeAfterSaves says so. It is called within a step.
+// countSave counts a write to the WAL, and removes the replica again when removeAfterSaves reaches zero. It is called
+// within a step.
 func (p *replica) countSave() {
-	if p.removeAfterSaves--; p.removeAfterSaves == 0 && p.lacksLog() {
+	if p.removeAfterSaves--; p.removeAfterSaves == 0 && p.mayMissLog() {
 		p.w.After(0, p.step(operation{name: "remove again", do: (*replica).removeAndRejoin}, []*replica{p}))
 	}
 }
@@ -145,7 +146,7 @@ func (p *replica) fail() {
 	p.write()
 }
 
-// downtime draws for how long a replica stays stopped. Without faults that may be until the checks are done.
+// downtime draws how long a replica stays stopped. Without faults it may stay stopped until the checks are done.
 func (p *replica) downtime() time.Duration {
 	if !p.w.Chaos && p.w.Chance(400) {
 		return untilChecked
@@ -155,11 +156,11 @@ func (p *replica) downtime() time.Duration {
 
 const untilChecked = 1000 * time.Hour
 
-// move starts a change of the members: it adds, removes, replaces, promotes and demotes some.
+// move starts a membership change that adds, removes, replaces, promotes and demotes random members.
 func (p *replica) move() {
 	g, w := p.group, p.w
 	// A member that has lost its log cannot lead, and may block an election in a smaller configuration.
-	if g.target != nil || len(g.where(func(o *replica) bool { return o.wanted() && o.lacksLog() })) > 0 {
+	if g.target != nil || len(g.where(func(o *replica) bool { return o.wanted() && o.mayMissLog() })) > 0 {
 		return
 	}
 	var target []raft.Member
@@ -168,8 +169,8 @@ func (p *replica) move() {
 		if w.Chance(350) {
 			s = loop.Pick(w.Rand, raft.NonMember, raft.NonMember, raft.Voter, raft.Voter, raft.Voter, raft.Learner)
 		}
-		// Nothing makes an old binary reject a version that is proposed and not committed yet.
-		if s != raft.NonMember && (o.wanted() || !o.stored && (o.knows >= g.version || g.versionIsUsed)) {
+		// An old binary cannot reject a version that is proposed but not yet committed.
+		if s != raft.NonMember && (o.wanted() || !o.stored && (o.maxVersion >= g.version || g.versionIsUsed)) {
 			target = append(target, newMember(w, o.m.ID, s))
 		}
 	}
@@ -183,24 +184,25 @@ func (p *replica) move() {
 	}
 	g.target, g.moveStart = target, len(g.applied)
 	for _, o := range g.where(func(o *replica) bool { return o.suffrageIn(target) == raft.NonMember && o.wanted() }) {
-		o.wasOut = true
+		o.wasRemoved = true
 	}
-	p.tell("the members are to become %v", raft.Configuration{Members: target})
+	p.logf("the members are to become %v", raft.Configuration{Members: target})
 }
 
 // hasCopy reports whether one of the voters that satisfy a condition has the state.
 func (g *group) hasCopy(among func(*replica) bool) bool {
-	return len(g.where(func(p *replica) bool { return p.votes() && among(p) && p.hasState() })) > 0
+	return len(g.where(func(p *replica) bool { return p.isVoter() && among(p) && p.hasState() })) > 0
 }
 
 // mayWipe reports whether the group survives the loss of the replica's state machine files.
 func (p *replica) mayWipe() bool { return p.kind < soleKeeper || p.hasCopy(p.isNot) }
 
-// mayRemove reports whether the group survives the removal of a member's data: the other voters are a quorum, and
-// have all that they have acknowledged. One that has never applied an entry may join without the members, and not vote.
+// mayRemove reports whether the group survives the removal of a member's data: the other voters are a quorum, and still
+// have everything that they acknowledged. A voter that has never applied an entry may rejoin without a configuration,
+// and then not vote.
 func (p *replica) mayRemove() bool {
-	voters := p.where(func(o *replica) bool { return o != p && o.votes() })
-	unable := func(o *replica) bool { return o.lacksLog() || o.reached == 0 }
+	voters := p.where(func(o *replica) bool { return o != p && o.isVoter() })
+	unable := func(o *replica) bool { return o.mayMissLog() || o.appliedIndex == 0 }
 	return p.target == nil && len(voters) >= 2 && !slices.ContainsFunc(voters, unable) && p.mayWipe()
 }
 

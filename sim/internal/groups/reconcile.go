@@ -13,14 +13,14 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// tick reconciles all groups at intervals, until the run ends. It makes no call on a group that is as it should be, so
+// tick reconciles all groups periodically until the run ends. It does not call a group that is in its desired state, so
 // it does not wake quiescent groups.
 func (r *run) tick() {
 	for _, g := range r.groups {
 		for _, p := range g.replicas {
 			p.reconcile()
 		}
-		g.askForTarget()
+		g.proposeTarget()
 		g.checkStateless()
 	}
 	r.w.After(2*plan.Tick, r.tick)
@@ -44,25 +44,25 @@ func (p *replica) reconcile() {
 	case !p.wanted():
 		p.close()
 	default:
-		p.reached = max(p.reached, p.live.Executed())
+		p.appliedIndex = max(p.appliedIndex, p.live.Executed())
 	}
 }
 
-// stopFor has the replica leave its host for a while.
+// stopFor stops the replica for the given duration.
 func (p *replica) stopFor(d time.Duration) {
 	p.leaving, p.stoppedUntil = true, p.w.Now+d
 	live := p.live
 	leaving := live.Leave()
 	p.await(leaving.Done(), func(died bool) {
 		if !died && leaving.Err() == nil && p.live == live {
-			p.tell("has left")
+			p.logf("has left")
 			p.live, p.leaving = nil, false
 			p.w.After(0, p.reconcile)
 		}
 	})
 }
 
-// maintain does what can only be done while the replica is stopped, and then starts it if it should run.
+// maintain performs the actions that need a stopped replica, and then starts the replica if it should run.
 func (p *replica) maintain() {
 	remove, wipe := p.remove, p.wipe
 	p.remove, p.wipe = false, false
@@ -70,11 +70,11 @@ func (p *replica) maintain() {
 		return
 	}
 	if wipe && p.kind != inMemory && p.mayWipe() {
-		p.tell("has lost its state machine's files")
-		p.disk, p.reached = machineDisk{}, 0
+		p.logf("has lost its state machine's files")
+		p.disk, p.appliedIndex = machineDisk{}, 0
 	}
 	if p.upgrade {
-		p.knows = 2
+		p.maxVersion = 2
 	}
 	if p.wanted() && p.w.Now >= p.stoppedUntil {
 		p.join()
@@ -83,7 +83,7 @@ func (p *replica) maintain() {
 
 // removeData reports whether the host has removed the group.
 func (p *replica) removeData() bool {
-	p.tell("removes its data")
+	p.logf("removes its data")
 	p.beforeRemoval()
 	if err := p.m.Host.Remove(p.id); err != nil {
 		p.checkStopped(err)
@@ -92,7 +92,7 @@ func (p *replica) removeData() bool {
 	p.disk, p.stored, p.removing = machineDisk{}, false, false
 	p.checkRemoved()
 	if leader := p.leader(); leader != nil && p.wanted() && p.mayDisturb() && p.w.Chance(300) {
-		leader.tell("operation: abort") // the others must then elect a leader with the vote of a member without a log
+		leader.logf("operation: abort") // the others must then elect a leader with the vote of a member without a log
 		leader.abort()
 	}
 	return true
@@ -101,15 +101,15 @@ func (p *replica) removeData() bool {
 func (p *replica) join() {
 	config := p.w.Knobs.Raft
 	config.Configuration, config.FirstLeader = raft.Configuration{}, 0
-	// An application joins by the ID alone what the host has stored, and a group that is serving by its number.
+	// An application passes no initial members for a group that the host has stored, or that is already serving.
 	stored := slices.Contains(p.m.Host.Stored(), p.id)
 	if p.joined && !stored && p.m.Host.Err() == nil && !p.m.DiskFailed {
 		p.violates("Recovery", "it was joined, and the host does not list it")
 	}
 	known := stored || !p.stored && len(p.applied) > 0
-	if p.founder && (!known || p.w.Chance(500)) {
-		config.Configuration = p.founders
-		config.FirstLeader = slices.MaxFunc(p.founders.Members, func(a, b raft.Member) int {
+	if p.isInitial && (!known || p.w.Chance(500)) {
+		config.Configuration = p.initialConfig
+		config.FirstLeader = slices.MaxFunc(p.initialConfig.Members, func(a, b raft.Member) int {
 			return int(a.Priority) - int(b.Priority)
 		}).ID
 	}
@@ -120,19 +120,19 @@ func (p *replica) join() {
 		return
 	}
 	p.live = live
-	p.tell("joins: %v", live.Status().Status)
+	p.logf("joins: %v", live.Status().Status)
 	p.checkJoined()
 	p.m.Wake()
 }
 
 // checkStopped checks the reason why the replica has stopped, or cannot be joined or removed.
 func (p *replica) checkStopped(err error) {
-	p.tell("fails: %v", err)
+	p.logf("fails: %v", err)
 	switch {
 	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
 	case errors.Is(err, host.ErrCorrupt) && p.m.Disk.Rotten: // it must heal when it is joined again
-	case errors.Is(err, host.ErrRemoved) && (p.wasOut || p.additionUncommitted()):
-	case p.knows < p.version && strings.Contains(err.Error(), "with the newer binary"):
+	case errors.Is(err, host.ErrRemoved) && (p.wasRemoved || p.additionUncommitted()):
+	case p.maxVersion < p.version && strings.Contains(err.Error(), "with the newer binary"):
 		p.upgrade = p.w.Chance(300) // an operator needs a while to notice
 	default:
 		p.violates("Fail Stop", "it fails without a cause: %v", err)
@@ -148,31 +148,31 @@ func (p *replica) additionUncommitted() bool {
 	return s.Configuration.Index > s.CommitIndex
 }
 
-// askForTarget asks for the change of the members that is in progress, again and again until a call succeeds.
-func (g *group) askForTarget() {
-	if g.target == nil || g.asking {
+// proposeTarget proposes the pending membership change. Each tick retries it until a call succeeds.
+func (g *group) proposeTarget() {
+	if g.target == nil || g.changing {
 		return
 	}
-	p := g.any(func(p *replica) bool { return p.runs() && p.wanted() && p.live.Status().Leader != 0 })
+	p := g.any(func(p *replica) bool { return p.running() && p.wanted() && p.live.Status().Leader != 0 })
 	if p == nil {
-		p = g.any(func(p *replica) bool { return p.runs() && p.wanted() })
+		p = g.any(func(p *replica) bool { return p.running() && p.wanted() })
 	}
 	if p == nil {
 		return
 	}
 	live := p.live
 	change := live.ChangeMembers(raft.Change{Members: slices.Clone(g.target)})
-	g.asking = true
-	p.within(10*g.w.Knobs.ElectionTimeout(), change.Done(), func() { live.AbandonChange(change) })
+	g.changing = true
+	p.onTimeout(10*g.w.Knobs.ElectionTimeout(), change.Done(), func() { live.AbandonChange(change) })
 	p.await(change.Done(), func(died bool) {
-		g.asking = false
+		g.changing = false
 		if died || g.target == nil {
 			return
 		}
-		if p.tell("the change of the members ends: %v", change.Err()); change.Err() == nil {
+		if p.logf("the change of the members ends: %v", change.Err()); change.Err() == nil {
 			g.members, g.target = g.target, nil
 			for _, o := range g.replicas {
-				o.founder = o.founder && o.wanted()
+				o.isInitial = o.isInitial && o.wanted()
 			}
 		}
 	})
@@ -186,7 +186,7 @@ func Dies(m *cluster.Member, d cluster.Death) {
 			p.disk.keep(int(d.Keep * float64(len(p.disk.unsynced))))
 		}
 		p.live, p.leaving = nil, false
-		// The application may forget that it was removing the group. Then the host has all of it, or nothing.
+		// The application may forget that it was removing the group. The host must then have all of it or none.
 		p.removing = p.removing && (p.kind != inMemory || m.W.Chance(500))
 	}
 	calls := *inFlight.Of(m)

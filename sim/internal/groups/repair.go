@@ -9,7 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// votersMin is the size of the smallest group. No host of a group with fewer than three voters could be corrupted.
+// votersMin returns the minimum number of voters in a group. A host cannot be corrupted if one of its groups has fewer
+// than three.
 func votersMin(w *cluster.World) int {
 	if w.Knobs.Drawn.Has(plan.FaultRot) {
 		return 3
@@ -17,7 +18,7 @@ func votersMin(w *cluster.World) int {
 	return 1
 }
 
-// Tolerate reports whether all groups can do without what a host has stored.
+// Tolerate reports whether all groups tolerate the loss of a host's data.
 func Tolerate(m *cluster.Member) bool {
 	return !slices.ContainsFunc(runs.Of(m.W).groups, func(g *group) bool {
 		p := g.on(m.ID)
@@ -25,7 +26,7 @@ func Tolerate(m *cluster.Member) bool {
 	})
 }
 
-// corruptHost corrupts a host while its groups are quiescent, and demands that it heals although no client calls.
+// corruptHost corrupts a host while its groups are quiescent, and requires that it heals without client calls.
 func (r *run) corruptHost(corrupt func(*cluster.Member)) {
 	w := r.w
 	m := loop.Pick(w.Rand, w.Members...)

@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// history is what all replicas of a group have done. It outlives every crash: if a command is lost that was applied
-// anywhere, the next one takes its position, and checkApplied notices.
+// history records what all replicas of a group have done. It outlives every crash: if a command that was applied
+// anywhere is lost, the next one takes its position, which checkApplied detects.
 type history struct {
 	applied   []appliedCommand
 	position  map[uint64]int  // in applied, from 1, by the command's ID
@@ -70,36 +70,36 @@ func later(a, b logEnd) logEnd {
 	return a
 }
 
-// replicaFacts is what the checks know of one replica.
+// replicaFacts is the state that the checks track for one replica.
 type replicaFacts struct {
-	reached   raft.Index // what it has applied since it last lost its state
-	mostCount int        // the most commands that its state machine has had since it was last removed
-	saved     logEnd     // durable in its WAL
-	saving    *logEnd    // given to the WAL, and not known to be durable; nil: nothing is
-	owed      logEnd     // what it has lost to corruption, until its log has caught up
-	offered   logEnd     // the most that it may have acknowledged, ever
+	appliedIndex raft.Index // the highest since it last lost its state
+	maxCount     int        // the most commands that its state machine has had since it was last removed
+	saved        logEnd     // durable in its WAL
+	saving       *logEnd    // passed to the WAL but not known to be durable, or nil
+	lostEnd      logEnd     // the end of the log that it lost to corruption, until it has caught up
+	maxAcked     logEnd     // an upper bound on what it has ever acknowledged
 
-	joined      bool   // Host.Join has succeeded since the last removal
-	removing    bool   // Host.Remove has been called, and has not returned nil
-	removedAt   uint64 // run.commands at its last removal, plus one; zero: it has applied a later command since
-	former      logEnd // the value of offered at its last removal
-	lacksSince  time.Duration
-	leadsSince  time.Duration // without state
-	mustBeEmpty bool          // it was removed, and has not been joined since
+	joined         bool   // Host.Join has succeeded since the last removal
+	removing       bool   // Host.Remove has been called, and has not returned nil
+	removedAt      uint64 // run.commands + 1 at its last removal; 0 once it has applied a later command
+	removedEnd     logEnd // maxAcked at its last removal
+	statelessSince time.Duration
+	leadsSince     time.Duration // without state
+	mustBeEmpty    bool          // it was removed, and has not been joined since
 }
 
 // hasState reports whether the replica can reach the group's state without a snapshot from another one.
 func (p *replica) hasState() bool {
-	return p.kind < soleKeeper || p.reached >= p.compacted && !p.m.Disk.Rotten
+	return p.kind < soleKeeper || p.appliedIndex >= p.compacted && !p.m.Disk.Rotten
 }
 
-// lacksLog reports whether the replica may have less than before it was removed or corrupted.
-func (p *replica) lacksLog() bool { return p.removedAt > 0 || p.m.Disk.Rotten }
+// mayMissLog reports whether the replica may be missing entries that it had before it was removed or corrupted.
+func (p *replica) mayMissLog() bool { return p.removedAt > 0 || p.m.Disk.Rotten }
 
-// hasReached records that the state machine has a number of commands.
-func (p *replica) hasReached(count int) {
-	p.mostCount = max(p.mostCount, count)
-	// A command that was made after the removal is later in the log than anything that was acknowledged before.
+// recordCount records that the state machine has applied count commands.
+func (p *replica) recordCount(count int) {
+	p.maxCount = max(p.maxCount, count)
+	// A command that was created after the removal is later in the log than anything acknowledged before it.
 	if count > 0 && count <= len(p.applied) && p.applied[count-1].id >= p.removedAt {
 		p.removedAt = 0
 	}
@@ -107,13 +107,13 @@ func (p *replica) hasReached(count int) {
 
 // checkApplied checks that a command leads to the same state on all replicas, and may be applied at all.
 func (p *replica) checkApplied(s state, c command) {
-	is := appliedCommand{s, c.id}
-	if c.version > p.knows {
-		p.violates("State Machine Safety", "it knows version %d, and applies one of version %d", p.knows, c.version)
+	got := appliedCommand{s, c.id}
+	if c.version > p.maxVersion {
+		p.violates("State Machine Safety", "it supports version %d, but applies version %d", p.maxVersion, c.version)
 	}
 	if s.count <= len(p.applied) {
-		if was := p.applied[s.count-1]; was != is {
-			p.violates("State Machine Safety", "it applies %+v, and another replica has applied %+v", is, was)
+		if want := p.applied[s.count-1]; want != got {
+			p.violates("State Machine Safety", "it applies %+v, and another replica has applied %+v", got, want)
 		}
 		return
 	}
@@ -125,17 +125,17 @@ func (p *replica) checkApplied(s state, c command) {
 	case c.after != 0 && p.position[c.after] == 0:
 		p.violates("Outcome", "it applies command %d of a pipeline before command %d", c.id, c.after)
 	}
-	p.applied, p.position[c.id] = append(p.applied, is), s.count
+	p.applied, p.position[c.id] = append(p.applied, got), s.count
 	p.versionIsUsed = p.versionIsUsed || c.version > 1
 }
 
-// checkOutcome checks what a client is told of a command.
+// checkOutcome checks the outcome of a command that is returned to a client.
 func (p *replica) checkOutcome(c command, position int, err error) {
-	switch is := p.position[c.id]; {
-	case err == nil && (is == 0 || position != is):
-		p.violates("Outcome", "command %d has position %d, and its result is %d", c.id, is, position)
+	switch applied := p.position[c.id]; {
+	case err == nil && (applied == 0 || position != applied):
+		p.violates("Outcome", "command %d has position %d, and its result is %d", c.id, applied, position)
 	case errors.Is(err, host.ErrNotCommitted):
-		if p.rejected[c.id] = true; is > 0 {
+		if p.rejected[c.id] = true; applied > 0 {
 			p.violates("Outcome", "command %d was applied, and is rejected: %v", c.id, err)
 		}
 	case err != nil && !errors.Is(err, host.ErrUnknownOutcome):
@@ -143,13 +143,13 @@ func (p *replica) checkOutcome(c command, position int, err error) {
 	}
 }
 
-// Event checks an event of a further group's core.
+// Event checks an event from the Raft core of an additional group.
 func Event(m *cluster.Member, id raft.GroupID, e raft.Event) {
 	p := runs.Of(m.W).group(id).on(m.ID)
-	p.tell("%v", e)
+	p.logf("%v", e)
 	switch e.Kind {
 	case raft.EventLeader:
-		if was := p.leaders[e.Term]; was != nil && was != p.live {
+		if other := p.leaders[e.Term]; other != nil && other != p.live {
 			p.violates("Election Safety", "it is the second leader of term %d", e.Term)
 		}
 		p.leaders[e.Term] = p.live
@@ -201,17 +201,17 @@ func Sent(from *cluster.Member, to raft.NodeID, id raft.GroupID, msg raft.Messag
 		}
 	case raft.InstallSnapshot:
 		o := g.on(to)
-		o.offered = later(o.offered, logEnd{m.LastIncludedTerm, m.LastIncludedIndex})
+		o.maxAcked = later(o.maxAcked, logEnd{m.LastIncludedTerm, m.LastIncludedIndex})
 	}
 }
 
 func (p *replica) checkVote(term raft.Term, candidate raft.NodeID) {
 	b := ballot{p.m.ID, term}
-	if was, voted := p.ballots[b]; voted && was != candidate {
-		p.violates("Vote Once", "it votes for n%d and for n%d in term %d", was, candidate, term)
+	if previous, voted := p.ballots[b]; voted && previous != candidate {
+		p.violates("Vote Once", "it votes for n%d and for n%d in term %d", previous, candidate, term)
 	}
-	if end := p.campaigns[ballot{candidate, term}]; end.before(p.owed) {
-		p.violates("Leader Completeness", "it had a log up to %+v, and votes for one up to %+v", p.owed, end)
+	if end := p.campaigns[ballot{candidate, term}]; end.before(p.lostEnd) {
+		p.violates("Leader Completeness", "it had a log up to %+v, and votes for one up to %+v", p.lostEnd, end)
 	}
 	p.ballots[b] = candidate
 }
@@ -219,7 +219,7 @@ func (p *replica) checkVote(term raft.Term, candidate raft.NodeID) {
 // Saving checks what a host is about to write to its WAL, and records what it has written.
 func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 	g := runs.Of(m.W).group(s.Group)
-	if g == nil { // a record of the host's own
+	if g == nil { // a host-level record
 		return
 	}
 	p := g.on(m.ID)
@@ -235,10 +235,10 @@ func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 		p.countSave()
 		return
 	}
-	if !end.before(p.owed) {
-		p.owed = logEnd{}
+	if !end.before(p.lostEnd) {
+		p.lostEnd = logEnd{}
 	}
-	p.saving, p.offered = &end, later(p.offered, end)
+	p.saving, p.maxAcked = &end, later(p.maxAcked, end)
 	for i := range s.Entries {
 		if e := &s.Entries[i]; e.Type == raft.EntryConfiguration && g.leaders[e.Term] == p.live {
 			p.checkPromotions(e)
@@ -258,20 +258,20 @@ func (p *replica) checkPromotions(e *raft.Entry) {
 		if !promoted || o.suffrageIn(p.target) != raft.Voter || o.suffrageIn(p.members) == raft.Voter {
 			continue
 		}
-		if o.mostCount < p.moveStart || o.knows < p.version {
+		if o.maxCount < p.moveStart || o.maxVersion < p.version {
 			p.violates("Members", "it promotes n%d, which has applied %d of %d commands and knows version %d of %d",
-				m.ID, o.mostCount, p.moveStart, o.knows, p.version)
+				m.ID, o.maxCount, p.moveStart, o.maxVersion, p.version)
 		}
 	}
 }
 
 // beforeRemoval records that the replica's data is about to be deleted.
 func (p *replica) beforeRemoval() {
-	p.joined, p.removing, p.removedAt, p.former = false, true, runs.Of(p.w).commands+1, p.offered
-	p.reached, p.mostCount, p.saved, p.saving = 0, 0, logEnd{}, nil
+	p.joined, p.removing, p.removedAt, p.removedEnd = false, true, runs.Of(p.w).commands+1, p.maxAcked
+	p.appliedIndex, p.maxCount, p.saved, p.saving = 0, 0, logEnd{}, nil
 }
 
-// checkRemoved checks that nothing of the group's data is left on the host.
+// checkRemoved checks that none of the group's data is left on the host.
 func (p *replica) checkRemoved() {
 	p.mustBeEmpty = true
 	if slices.Contains(p.m.Host.Stored(), p.id) {
@@ -292,9 +292,9 @@ func (p *replica) checkJoined() {
 	case p.mustBeEmpty && end.index > 0:
 		p.violates("Recovery", "it was removed, and starts with a log up to %+v", end)
 	case end.before(p.saved) && p.saving == nil && p.m.Disk.Rotten && p.live.Status().Repair != nil:
-		p.owed = later(p.owed, p.saved)
+		p.lostEnd = later(p.lostEnd, p.saved)
 	case end.before(p.saved) && p.saving == nil:
 		p.violates("Recovery", "it starts with a log up to %+v, and had synced up to %+v", end, p.saved)
 	}
-	p.joined, p.mustBeEmpty, p.saved, p.saving, p.lacksSince, p.leadsSince = true, false, end, nil, 0, 0
+	p.joined, p.mustBeEmpty, p.saved, p.saving, p.statelessSince, p.leadsSince = true, false, end, nil, 0, 0
 }

@@ -14,37 +14,37 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// operator is what the operator of a run remembers.
+// operator is the operator's state in one run.
 type operator struct {
-	Moves       bool          // servers come back at other addresses: see moves.go
-	changesFrom time.Duration // requests to change the members that were sent until then do not arrive any more
+	Moves            bool          // servers restart with new addresses: see moves.go
+	dropChangesUntil time.Duration // membership change requests sent up to this time are dropped
 }
 
 var Operators = cluster.NewNote[operator]()
 
-// requested is what the operator has asked of a process, and what has not ended.
-type requested struct {
-	Handovers []*handover
-	Wishes    []*wish
-	Takings   []*taking
+// pendingRequests are the operator's outstanding requests to a process.
+type pendingRequests struct {
+	Handovers []*transferRequest
+	Wishes    []*changeRequest
+	Takings   []*snapshotRequest
 }
 
-var Requests = cluster.NewProcessNote[requested]()
+var Requests = cluster.NewProcessNote[pendingRequests]()
 
-// ForgetRequests records that a process has died.
-func ForgetRequests(m *cluster.Member) { *Requests.Of(m) = requested{} }
+// ForgetRequests drops the pending requests of a process that has died.
+func ForgetRequests(m *cluster.Member) { *Requests.Of(m) = pendingRequests{} }
 
-// wish is a request to change the members.
-type wish struct {
+// changeRequest is a membership change request.
+type changeRequest struct {
 	*host.MembersChange
 	ID   uint64
 	Want []raft.Member
 }
 
-// Wish asks m for a change to the members in want. In half of the cases the change is made one member at a time.
+// Wish requests a membership change to want from m. Half of the time, the members are changed one at a time.
 func Wish(m *cluster.Member, want []raft.Member, force bool) { WishFor(m, want, force, 500) }
 
-// WishFor does what Wish does, but the change is made one member at a time in apart of 1000 cases.
+// WishFor is like Wish, but changes the members one at a time with a probability of apart in 1000.
 func WishFor(m *cluster.Member, want []raft.Member, force bool, apart int) {
 	id, base := m.W.Rand.Uint64()|1, m.Group.Status().Configuration.Change
 	check.CheckerOf(m.W).Configurations.Bases[id] = base
@@ -55,7 +55,7 @@ func WishFor(m *cluster.Member, want []raft.Member, force bool, apart int) {
 		ID: id, Base: base, Members: want, Force: force,
 		Apart: m.W.Chance(apart), Ready: m.W.Chaos && m.W.Chance(100),
 	}
-	ch := &wish{ID: id, Want: want, MembersChange: m.Group.ChangeMembers(change)}
+	ch := &changeRequest{ID: id, Want: want, MembersChange: m.Group.ChangeMembers(change)}
 	m.W.Report.Changes++
 	m.W.Strikes(plan.FaultMembers, m)
 	m.Tell("is asked for the members %v", check.DescribeMembers(want))
@@ -73,7 +73,7 @@ func WishFor(m *cluster.Member, want []raft.Member, force bool, apart int) {
 	})
 }
 
-// Wants returns the members that there are to be, as far as m knows.
+// Wants returns the target membership, as far as m knows it.
 func Wants(m *cluster.Member) (want []raft.Member) {
 	for _, known := range m.Group.Status().Configuration.Members {
 		if known.Target != raft.NonMember {
@@ -83,8 +83,8 @@ func Wants(m *cluster.Member) (want []raft.Member) {
 	return want
 }
 
-// DrawMembers draws the members that an operator could ask m for: those that m knows, with a few changes. Lost servers
-// are replaced first.
+// DrawMembers draws a membership to request from m: the members that m knows, with a few changes. Lost servers are
+// replaced first.
 func DrawMembers(w *cluster.World, m *cluster.Member) []raft.Member {
 	want := Wants(m)
 	lost := Lost(w)
@@ -101,9 +101,9 @@ func DrawMembers(w *cluster.World, m *cluster.Member) []raft.Member {
 				want = slices.Delete(want, i, i+1)
 			}
 		case 3:
-			of := &want[w.Rand.IntN(len(want))]
-			of.Suffrage = loop.Pick(w.Rand, raft.Learner, raft.Voter)
-			of.Priority = loop.Pick[uint8](w.Rand, 0, of.Priority, 1)
+			member := &want[w.Rand.IntN(len(want))]
+			member.Suffrage = loop.Pick(w.Rand, raft.Learner, raft.Voter)
+			member.Priority = loop.Pick[uint8](w.Rand, 0, member.Priority, 1)
 		}
 	}
 	if !slices.ContainsFunc(want, func(m raft.Member) bool { return m.Suffrage == raft.Voter }) {
@@ -115,7 +115,7 @@ func DrawMembers(w *cluster.World, m *cluster.Member) []raft.Member {
 	return want
 }
 
-// WithAnother adds a server that is not among the members, if there is one, and starts it soon.
+// WithAnother adds a server that is not in want, if there is one, and schedules its start.
 func WithAnother(w *cluster.World, want []raft.Member) []raft.Member {
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		m := w.Members[i]
@@ -133,7 +133,7 @@ func LeftOut(m *cluster.Member, want []raft.Member) []raft.Member {
 	return slices.DeleteFunc(want, func(o raft.Member) bool { return o.ID == m.ID })
 }
 
-// Install starts a spare server, which is to be a member.
+// Install starts a spare server that is to become a member.
 func Install(m *cluster.Member) {
 	if m.Standing == cluster.IsSpare && m.W.Failure == nil {
 		m.Standing = cluster.IsMember
@@ -141,9 +141,9 @@ func Install(m *cluster.Member) {
 	}
 }
 
-// FollowWishes looks for requests that have ended, and tells the Checker what the operator was told.
+// FollowWishes polls a member's membership change requests, and reports the outcomes to the Checker.
 func FollowWishes(m *cluster.Member) {
-	Requests.Of(m).Wishes = slices.DeleteFunc(Requests.Of(m).Wishes, func(c *wish) bool {
+	Requests.Of(m).Wishes = slices.DeleteFunc(Requests.Of(m).Wishes, func(c *changeRequest) bool {
 		if !cluster.IsClosed(c.Done()) {
 			return false
 		}
@@ -152,23 +152,23 @@ func FollowWishes(m *cluster.Member) {
 			m.W.Report.ChangesDone++
 			check.CheckerOf(m.W).Changed(m, c.ID, c.Want)
 		}
-		refused := (*raft.ChangeError)(nil)
-		if errors.As(c.Err(), &refused) && !errors.Is(c.Err(), host.ErrUnknownOutcome) {
+		rejected := (*raft.ChangeError)(nil)
+		if errors.As(c.Err(), &rejected) && !errors.Is(c.Err(), host.ErrUnknownOutcome) {
 			check.CheckerOf(m.W).RefusedChange(c.ID)
 		}
 		return true
 	})
 }
 
-// IsGivenUp reports whether a message asks for a change that the operator has given up. Such a message is lost.
+// IsGivenUp reports whether a message forwards a change that the operator has abandoned. Such a message is dropped.
 func IsGivenUp(m *cluster.Member, sent cluster.Packet, msg raft.Message) bool {
 	_, change := msg.(raft.ForwardChange)
-	return change && sent.At <= Operators.Of(m.W).changesFrom
+	return change && sent.At <= Operators.Of(m.W).dropChangesUntil
 }
 
-// EndWishes gives up all requests. Those that were sent before that time, and are still on their way, are lost.
+// EndWishes abandons all membership change requests. Those sent up to the given time and still in flight are dropped.
 func EndWishes(w *cluster.World, before time.Duration) {
-	Operators.Of(w).changesFrom = before
+	Operators.Of(w).dropChangesUntil = before
 	for _, m := range w.Members {
 		for _, ch := range Requests.Of(m).Wishes {
 			m.Group.AbandonChange(ch.MembersChange)
@@ -180,7 +180,7 @@ func EndWishes(w *cluster.World, before time.Duration) {
 	}
 }
 
-// Changing reports whether a change of the members is in progress, or an old data directory is in use.
+// Changing reports whether a membership change is in progress, or an old data directory is in use.
 func Changing(w *cluster.World) bool {
 	return slices.ContainsFunc(w.Members, func(m *cluster.Member) bool {
 		return len(Requests.Of(m).Wishes) > 0 || m.Shelf != nil

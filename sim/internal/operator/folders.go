@@ -11,16 +11,16 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Servers that come back. A member that was removed may become one again under its id, with an empty data directory:
-// host.ErrRemoved tells its operator to do that. Its old directory may still be there, and be started by mistake in
-// place of the new one. Then this must hold: the old directory's votes and acknowledgements do not count any more, it
-// is rejected, and it leads nobody. The new directory counts as one that knows nothing.
+// Rejoining servers. A removed member may be added again under the same ID with an empty data directory, as
+// host.ErrRemoved advises. Its old directory may still exist, and be started by mistake instead of the new one. The old
+// directory's votes and acknowledgements must then not count: it must be rejected, and must never lead. The new
+// directory counts as a member with an empty log.
 //
-// One mistake is not tried: two processes with copies of one directory. To everybody they are the same member, but
-// each votes and acknowledges for itself, so what a majority has said may have been said by fewer servers. No
-// algorithm that rests on what its members remember can bear that. balsa.Config.Dir says so.
+// One mistake is not simulated: two processes that run on copies of one directory. Their peers see one member, but each
+// votes and acknowledges independently, so an apparent quorum may be too small. No algorithm that relies on its
+// members' persistent state can tolerate that. balsa.Config.Dir documents this.
 
-// Lose takes a member's data directory away.
+// Lose wipes a member's data directory.
 func Lose(m *cluster.Member) {
 	w, c := m.W, check.CheckerOf(m.W)
 	w.Report.Wipes++
@@ -28,7 +28,7 @@ func Lose(m *cluster.Member) {
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
-	m.Tell("loses its data folder")
+	m.Tell("loses its data directory")
 	m.Wiped = true
 	m.Had = cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable.Clone()}
 	m.Identity = host.Identity{}
@@ -39,24 +39,24 @@ func Lose(m *cluster.Member) {
 // data directory.
 //
 // An empty directory cannot be distinguished from that of a member that has not started yet, unless a configuration
-// records which directory m had. Suppose that m and those first members that have no such record are a majority of the
-// first configuration. Then they can elect a leader and bootstrap again. What m had committed together with some of
-// them is in the lost directory alone.
+// records which directory m had. If m and the initial members without such a record are a quorum of the initial
+// configuration, they can elect a leader and bootstrap again. Entries that m had committed together with some of them
+// then exist only in the lost directory.
 func WouldBeginAnew(w *cluster.World, m *cluster.Member) bool {
-	ignorant := 0
+	unaware := 0
 	for _, o := range w.Members[:w.Knobs.Members] {
 		if o == m || !check.CheckerOf(w).KnowsFolder(o, m) {
-			ignorant++
+			unaware++
 		}
 	}
-	return int(m.ID) <= w.Knobs.Members && ignorant > w.Knobs.Members/2
+	return int(m.ID) <= w.Knobs.Members && unaware > w.Knobs.Members/2
 }
 
-// Empty gives a server that is no member an empty data directory, to join with.
+// Empty gives a non-member an empty data directory to join with.
 func Empty(m *cluster.Member) {
-	m.Tell("is given an empty data folder, to join with")
+	m.Tell("gets an empty data directory to join with")
 	if !m.Wiped {
-		m.Old = putAway(m)
+		m.Old = detachDir(m)
 	}
 	m.W.Report.Recycled++
 	m.Joins, m.Wiped, m.Had, m.Recycled, m.Standing = true, false, cluster.Folder{}, true, cluster.IsSpare
@@ -68,7 +68,7 @@ func Empty(m *cluster.Member) {
 	m.Disk = cluster.NewDisk()
 }
 
-// Recycle makes a server that was removed a new one, but for its id.
+// Recycle turns a removed server into a new one with the same ID.
 func Recycle(m *cluster.Member) {
 	m.Standing = cluster.IsSpare
 	if m.Up {
@@ -77,16 +77,15 @@ func Recycle(m *cluster.Member) {
 	Empty(m)
 }
 
-// MayComeBack reports whether a server can be made a member again. If its data directory must be emptied first,
-// MayComeBack does that, and sometimes in other cases too. While faults happen nobody knows whether a directory must
-// be emptied: repairMembers finds out later.
+// MayComeBack reports whether a server can be added again. It empties the server's data directory if that is required,
+// and sometimes otherwise. During the fault phase it is unknown whether it is required: repairMembers finds out later.
 func MayComeBack(m *cluster.Member) bool {
 	switch {
 	case m.Up:
 	case m.Standing == cluster.IsRefused && Replaced(m):
 		Empty(m)
 	case m.Standing == cluster.IsSpare:
-		if m.Incarnation > 0 && Replaced(m) && (m.W.Chance(500) || !m.W.Chaos && knowsNobody(m)) {
+		if m.Incarnation > 0 && Replaced(m) && (m.W.Chance(500) || !m.W.Chaos && knowsNoVoter(m)) {
 			Empty(m)
 		}
 		return true
@@ -94,18 +93,18 @@ func MayComeBack(m *cluster.Member) bool {
 	return m.Standing == cluster.IsSpare
 }
 
-// knowsNobody reports whether every voter that a server's data directory knows has left the cluster, or has another
-// directory. The server would reject all members, and has to be replaced.
-func knowsNobody(m *cluster.Member) bool {
+// knowsNoVoter reports whether every voter that a server's data directory lists has left the cluster, or has a
+// different directory. The server would reject all members, and has to be replaced.
+func knowsNoVoter(m *cluster.Member) bool {
 	c := check.CheckerOf(m.W)
 	_, own := c.ConfigurationOnDisk(m)
-	_, now := c.CommittedConfiguration(c.CommittedTo())
+	_, current := c.CommittedConfiguration(c.CommittedTo())
 	return !slices.ContainsFunc(own.Members, func(o raft.Member) bool {
-		return o.ID != m.ID && own.IsVoter(o.ID) && c.IsMember(now, o.ID) && check.MayBe(m.W.Member(o.ID), o)
+		return o.ID != m.ID && own.IsVoter(o.ID) && c.IsMember(current, o.ID) && check.MayBe(m.W.Member(o.ID), o)
 	})
 }
 
-// CanStartOld reports whether a server has an old data directory, and the cluster knows it with the new one.
+// CanStartOld reports whether a server has an old data directory, and the cluster has recorded its new one.
 func CanStartOld(m *cluster.Member) bool {
 	if m.Old == nil || m.Old.Disk.Rotten || m.Old.Identity.Incarnation == 0 || m.Shelf != nil {
 		return false
@@ -114,7 +113,7 @@ func CanStartOld(m *cluster.Member) bool {
 		return false
 	}
 	if m.W.Knobs.Drawn.Has(plan.FaultMembers) || Changing(m.W) {
-		// it could be removed once more and added with the old directory, which would then be the right one
+		// It could be removed again and added with the old directory, which would then be the valid one.
 		return false
 	}
 	c := check.CheckerOf(m.W)
@@ -135,13 +134,13 @@ func UseOld(m *cluster.Member) {
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
-	m.Shelf = putAway(m)
-	takeOut(m, m.Old)
-	m.Tell("is started in the folder that it had before it was removed")
+	m.Shelf = detachDir(m)
+	attachDir(m, m.Old)
+	m.Tell("is started in the data directory that it had before its removal")
 	m.Restart()
 }
 
-// EndOld starts a server in its own data directory again, if it runs in the old one.
+// EndOld restarts a server in its current data directory, if it is running in the old one.
 func EndOld(m *cluster.Member) {
 	if m.Shelf == nil {
 		return
@@ -149,29 +148,29 @@ func EndOld(m *cluster.Member) {
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
-	m.Old = putAway(m)
-	takeOut(m, m.Shelf)
+	m.Old = detachDir(m)
+	attachDir(m, m.Shelf)
 	m.Shelf, m.Standing = nil, cluster.IsMember
-	m.Tell("is started in its own folder again")
+	m.Tell("is started in its current data directory again")
 	m.Restart()
 }
 
-// putAway returns a server's data directory as one that is not used.
-func putAway(m *cluster.Member) *cluster.OldFolder {
-	MakeRoom(m) // nobody would give it any later
-	has := cluster.Folder{Snapshot: check.CheckerOf(m.W).SnapshotOf(m), Log: m.Disk.Durable.Clone()}
-	return &cluster.OldFolder{Disk: m.Disk, Identity: m.Identity, Joins: m.Joins, Has: has}
+// detachDir returns a server's data directory, to be set aside for later use.
+func detachDir(m *cluster.Member) *cluster.OldFolder {
+	MakeRoom(m) // nothing would free its space later
+	contents := cluster.Folder{Snapshot: check.CheckerOf(m.W).SnapshotOf(m), Log: m.Disk.Durable.Clone()}
+	return &cluster.OldFolder{Disk: m.Disk, Identity: m.Identity, Joins: m.Joins, Has: contents}
 }
 
-// takeOut gives a server a data directory that was put away.
-func takeOut(m *cluster.Member, f *cluster.OldFolder) {
+// attachDir gives a server a data directory that detachDir returned.
+func attachDir(m *cluster.Member, f *cluster.OldFolder) {
 	m.Disk, m.Identity, m.Joins = f.Disk, f.Identity, f.Joins
 }
 
-// CheckOld checks that a member does not lead with the data directory with which it was removed.
+// CheckOld checks that a member does not lead with the data directory that it had before its removal.
 func CheckOld(m *cluster.Member, s raft.Status) {
 	if m.Shelf != nil && s.Role == raft.Leader {
-		m.W.Fail("Identity", "n%d was removed and has come back with another folder, and leads with the old one: %v",
+		m.W.Fail("Identity", "n%d was removed and rejoined with a new directory, but leads with the old one: %v",
 			m.ID, s)
 	}
 }

@@ -9,43 +9,42 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// In some runs every server has another address each time that it starts, as containers do. Its packets arrive all
-// the same, because the transport is not simulated. But as a balsa.Node does, each member has the cluster list it
-// at its new address. That takes changes of the members in the middle of elections, of other changes, and of
-// crashes.
+// In some runs every server gets a new address each time it starts, as containers do. Its packets still arrive, because
+// the transport is not simulated. But like a balsa.Node, each member updates its address in the configuration. That
+// causes membership changes in the middle of elections, other changes and crashes.
 
-// BeginMoves draws whether this is such a run. It draws from a source of its own, so that the other runs stay what
-// they are.
+// BeginMoves draws whether addresses change in this run. It uses its own random stream, so that other runs are
+// unaffected.
 func BeginMoves(w *cluster.World) { Operators.Of(w).Moves = w.Stream(plan.OfMoves, 0, 0).IntN(5) == 0 }
 
-// Move gives a server that starts another address, as long as faults happen.
+// Move gives a starting server a new address during the fault phase.
 func Move(m *cluster.Member) {
 	if Operators.Of(m.W).Moves && m.W.Chaos {
 		m.Address = fmt.Sprintf("n%d-%d:1", m.ID, m.Incarnation)
 	}
 }
 
-// ListSelf lets a server that has started ask for its new address to be listed, again and again until it is.
+// ListSelf makes a started server request the update of its address, and retry until that is committed.
 func ListSelf(m *cluster.Member) {
 	if !Operators.Of(m.W).Moves {
 		return
 	}
-	m.W.With(m.W.Stream(plan.OfMoves, uint64(m.ID), uint64(m.Incarnation)), func() { listLater(m, m.Incarnation) })
+	m.W.With(m.W.Stream(plan.OfMoves, uint64(m.ID), uint64(m.Incarnation)), func() { updateAddress(m, m.Incarnation) })
 }
 
-func listLater(m *cluster.Member, incarnation int) {
+func updateAddress(m *cluster.Member, incarnation int) {
 	w := m.W
 	w.After(loop.Between(w.Rand, 10*time.Millisecond, 2*w.Knobs.ElectionTimeout()), func() {
 		if !m.Up || m.Incarnation != incarnation || m.Group == nil {
 			return
 		}
 		s := m.Group.Status()
-		now := s.Configuration
-		self, _ := now.Member(m.ID)
-		switch committed := now.Index <= s.CommitIndex; {
+		current := s.Configuration
+		self, _ := current.Member(m.ID)
+		switch committed := current.Index <= s.CommitIndex; {
 		case self.Address == m.Address && committed:
 			return
-		case self.ID != 0 && self.Address != m.Address && now.AtRest():
+		case self.ID != 0 && self.Address != m.Address && current.AtRest():
 			want := Wants(m)
 			for i := range want {
 				if want[i].ID == m.ID {
@@ -54,6 +53,6 @@ func listLater(m *cluster.Member, incarnation int) {
 			}
 			WishFor(m, want, false, 0)
 		}
-		listLater(m, incarnation)
+		updateAddress(m, incarnation)
 	})
 }

@@ -11,38 +11,38 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Hosts that remove the group, with all that they have of it, and join it again. The members do not always know of it:
-// the host may have been taken out of them before, or not.
+// Hosts that remove the group with all its data, and join it again. The other members do not always know: the host may
+// or may not have been removed from the configuration first.
 
-// RemoveGroups has a host remove the group now and then, until everything is mended.
+// RemoveGroups makes a random host remove the group from time to time, until all faults are healed.
 func RemoveGroups(w *cluster.World) {
 	if w.Knobs.RemovalEvery > 0 {
-		w.With(w.Stream(plan.OfRemovals, 1, 0), func() { removeNext(w) })
+		w.With(w.Stream(plan.OfRemovals, 1, 0), func() { scheduleRemoval(w) })
 	}
 }
 
-func removeNext(w *cluster.World) {
+func scheduleRemoval(w *cluster.World) {
 	w.After(loop.Between(w.Rand, 0, 2*w.Knobs.RemovalEvery), func() {
 		if !w.Chaos || w.Failure != nil {
 			return
 		}
 		if m := w.Members[w.Rand.IntN(len(w.Members))]; mayRemove(m) {
 			m.Tell("is to remove the group, and to join it again")
-			begun := m.Disk.Durable.Last() > 0 // otherwise nobody might be left who knows the first members
-			m.Removes, m.Joins = true, m.Joins || w.Chance(500) && begun
+			bootstrapped := m.Disk.Durable.Last() > 0 // otherwise no host might be left that knows the initial members
+			m.Removes, m.Joins = true, m.Joins || w.Chance(500) && bootstrapped
 			if m.Up {
 				m.Die(cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
 			}
 			if l := w.Leader(); l != nil && w.Chance(400) {
-				l.Die(cluster.Death{}) // perhaps it alone still has what m has acknowledged
+				l.Die(cluster.Death{}) // it may have the only other copy of what m has acknowledged
 			}
 		}
-		removeNext(w)
+		scheduleRemoval(w)
 	})
 }
 
-// mayRemove reports whether the others can go on without what a member has. They must be a majority by each
-// configuration that may be in force or was asked for, and none of them may lack what it had before.
+// mayRemove reports whether the others can continue without a member's data. They must be a quorum in every
+// configuration that may be in effect or was requested, and none of them may be missing entries that it once had.
 func mayRemove(m *cluster.Member) bool {
 	w, c := m.W, check.CheckerOf(m.W)
 	if m.Identity == (host.Identity{}) || m.Standing == cluster.IsRefused || m.Shelf != nil || m.Wiped {
@@ -51,7 +51,7 @@ func mayRemove(m *cluster.Member) bool {
 	others := func(id raft.NodeID) bool { return id != m.ID }
 	for _, o := range w.Members {
 		at, _ := c.ConfigurationOnDisk(o)
-		cannotCampaign := o.Joins && at == 0 && o.Disk.Durable.Last() > 0 // and rejects candidates with less
+		cannotCampaign := o.Joins && at == 0 && o.Disk.Durable.Last() > 0 // and rejects candidates with shorter logs
 		if o != m && (o.Removes || c.LacksFormer(o) || cannotCampaign) {
 			return false
 		}
@@ -67,7 +67,7 @@ func mayRemove(m *cluster.Member) bool {
 	})
 }
 
-// StrikeRemoval lets many processes die in the middle of removing the group, or of joining it again.
+// StrikeRemoval often crashes a process while it removes the group or rejoins it.
 func StrikeRemoval(m *cluster.Member) {
 	w := m.W
 	if !m.Removes || !w.Chaos {
@@ -75,7 +75,7 @@ func StrikeRemoval(m *cluster.Member) {
 	}
 	w.With(w.Stream(plan.OfRemovals, uint64(m.ID)+1, uint64(m.Incarnation)), func() {
 		if w.Chance(600) {
-			const operations = 30 // of a whole start, about
+			const operations = 30 // roughly the disk operations of one startup
 			death := cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()}
 			m.Strike = &cluster.Strike{In: 1 + w.Rand.IntN(operations), Death: &death}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// Mend ends whatever is wrong with a member and its disk.
+// Mend heals all faults of a member and its disk.
 func Mend(m *cluster.Member) {
 	m.Strike = nil
 	for _, f := range m.W.Hooks.Mended {
@@ -19,38 +19,38 @@ func Mend(m *cluster.Member) {
 	m.Disk.SlowUntil, m.SlowMachine, m.StuckUntil = 0, 0, 0
 	m.Resume()
 	EndOld(m)
-	mendEmbedded(m)
+	replaceEmbeddedDisk(m)
 	m.Restart()
 }
 
-// MakeRoom ends the lack of space on a member's disk.
+// MakeRoom frees space on a member's full disk.
 func MakeRoom(m *cluster.Member) {
 	if m.Disk.IsFull {
 		m.Disk.IsFull, m.Disk.NoNames, m.Disk.WasFull = false, false, m.Incarnation
 		m.Disk.FS.SetCapacity(0)
 		freeEmbeddedSpace(m)
-		m.Tell("has room on its disk")
+		m.Tell("has free space on its disk again")
 	}
 }
 
-// freeEmbeddedSpace frees space on the disk of an embedder's state machine.
+// freeEmbeddedSpace frees space on the disk of an application's state machine.
 func freeEmbeddedSpace(m *cluster.Member) {
 	if m.W.Embedder != nil {
 		m.W.Embedder.Limit(m, -1)
 	}
 }
 
-// mendEmbedded takes a corrupt disk away from an embedder's state machine.
-func mendEmbedded(m *cluster.Member) {
+// replaceEmbeddedDisk replaces the disk of an application's state machine, if it is corrupt.
+func replaceEmbeddedDisk(m *cluster.Member) {
 	if m.W.Embedder != nil && m.W.Failure == nil {
 		m.W.Embedder.Replace(m)
 	}
 }
 
-// LeaveDown records that a member's data directory cannot be repaired. Its operator does not start it any more.
+// LeaveDown records that a member's data directory cannot be repaired. The operator never restarts the member.
 func LeaveDown(m *cluster.Member) {
 	m.Standing, m.Disk.Refuses = cluster.IsRefused, true
-	m.Tell("is left down, because its folder is damaged")
+	m.Tell("is left down, because its data directory is corrupt")
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
@@ -91,7 +91,7 @@ func failUnhealed(w *cluster.World) {
 	}
 }
 
-// Replaced reports whether the cluster has gone on without m, by its last configuration.
+// Replaced reports whether m is absent from the last committed configuration, and that configuration is settled.
 func Replaced(m *cluster.Member) bool {
 	c := check.CheckerOf(m.W)
 	at, cfg := c.CommittedConfiguration(c.CommittedTo())
@@ -99,13 +99,13 @@ func Replaced(m *cluster.Member) bool {
 	return !in && c.ConfigurationsSettled(at)
 }
 
-// SettleMembers repairs what is left of changes and losses, once everything else is mended.
+// SettleMembers finishes pending membership changes and replaces lost members, once all other faults are healed.
 func SettleMembers(w *cluster.World) {
 	settled := func() bool { return areSettled(w) }
 	for end := w.Now + w.Patience(); w.Failure == nil && !settled(); {
 		if w.Now >= end {
 			failUnhealed(w)
-			w.Fail("Liveness", "everything is mended for %v, and the members are not settled: %v, lost %v",
+			w.Fail("Liveness", "all faults ended %v ago, and the membership has not settled: %v, lost %v",
 				cluster.RecoveryMax, w.Leader(), Lost(w))
 			return
 		}
@@ -117,14 +117,14 @@ func SettleMembers(w *cluster.World) {
 			LeaveDown(m)
 		}
 	}
-	EndWishes(w, w.Now) // they may wait at a leader that has handed over since
+	EndWishes(w, w.Now) // they may be queued at a leader that has since transferred leadership
 }
 
-// areSettled reports whether no change of the members is left, and all of them are well.
+// areSettled reports whether no membership change is pending, and all members are healthy.
 func areSettled(w *cluster.World) bool {
 	leader := w.Leader()
 	if leader == nil || leader.Group.Err() != nil {
-		return false // a leader that has stopped leads nobody, and the next one may have a change in its log
+		return false // the leader has stopped, and the next one may have a change in its log
 	}
 	s := leader.Group.Status()
 	if !s.Configuration.AtRest() || s.Configuration.Index > s.CommitIndex {
@@ -132,12 +132,13 @@ func areSettled(w *cluster.World) bool {
 	}
 	return !slices.ContainsFunc(s.Configuration.Members, func(known raft.Member) bool {
 		m := w.Member(known.ID)
-		return m.Standing != cluster.IsMember || IsOutdated(m, leader) || m.Wiped || mistaken(m, known) || m.Disk.Rotten
+		return m.Standing != cluster.IsMember || IsOutdated(m, leader) ||
+			m.Wiped || hasWrongDir(m, known) || m.Disk.Rotten
 	})
 }
 
-// repairMembers does what an operator does when all else is mended. It starts the servers that are to be members,
-// and asks for lost ones to be removed.
+// repairMembers starts the servers that should be members, and requests the removal of lost ones. It is called once all
+// other faults are healed.
 func repairMembers(w *cluster.World) {
 	leader := w.Leader()
 	if leader == nil {
@@ -153,16 +154,16 @@ func repairMembers(w *cluster.World) {
 			Install(m)
 		}
 		if IsOutdated(m, leader) {
-			Lose(m) // its operator gives it up, and then replaces it
+			Lose(m) // the operator wipes it, and then replaces it
 			lost = Lost(w)
 		}
-		if (slices.Contains(lost, known.ID) || mistaken(m, known)) && known.Target != raft.NonMember {
+		if (slices.Contains(lost, known.ID) || hasWrongDir(m, known)) && known.Target != raft.NonMember {
 			missing = true
 		} else if known.Target != raft.NonMember {
 			want = append(want, raft.Member{ID: known.ID, Suffrage: known.Target, Priority: known.Priority})
 		}
 	}
-	if !slices.ContainsFunc(want, isVoter) { // the change in progress was to leave only lost voters
+	if !slices.ContainsFunc(want, isVoter) { // the change in progress would leave only lost voters
 		want = remaining(w, cfg.Configuration, lost)
 	}
 	if missing && len(Requests.Of(leader).Wishes) == 0 {
@@ -182,28 +183,28 @@ func remaining(w *cluster.World, cfg raft.Configuration, lost []raft.NodeID) (wa
 	return want
 }
 
-// IsOutdated reports whether a member can never follow the leader again. Its own configuration is old and records
-// another data directory of the leader, so it rejects the leader. And no voter that it can ask for a vote is still a
-// member, so nobody can tell it better.
+// IsOutdated reports whether a member can never follow the leader again. Its configuration is stale and records a
+// different data directory for the leader, so it rejects the leader. And no voter that it can ask for a vote is still a
+// member, so none can correct it.
 func IsOutdated(m *cluster.Member, leader *cluster.Member) bool {
 	if !m.Up || m == leader || m.Host.Admit(leader.ID, leader.Identity.Incarnation) == nil {
 		return false
 	}
-	own, now := m.Group.Configuration(), leader.Group.Configuration()
+	own, current := m.Group.Configuration(), leader.Group.Configuration()
 	return !slices.ContainsFunc(own.Members, func(o raft.Member) bool {
 		other := m.W.Member(o.ID)
 		if other == m || other == leader || !other.Up {
 			return false
 		}
-		hears := m.W.Network.HearEachOther(m, other) && m.W.Network.HearEachOther(other, leader)
-		isMember := check.CheckerOf(m.W).IsMember(now.Configuration, o.ID)
-		return hears && own.IsVoter(o.ID) && isMember && m.Host.Admit(o.ID, other.Identity.Incarnation) == nil
+		connected := m.W.Network.HearEachOther(m, other) && m.W.Network.HearEachOther(other, leader)
+		isMember := check.CheckerOf(m.W).IsMember(current.Configuration, o.ID)
+		return connected && own.IsVoter(o.ID) && isMember && m.Host.Admit(o.ID, other.Identity.Incarnation) == nil
 	})
 }
 
-// mistaken reports whether the cluster takes another data directory for the server's own. It records the directory that
-// shows itself first after the server was added, and that can be the old one. Then the operator has to remove the
-// server once more.
-func mistaken(m *cluster.Member, known raft.Member) bool {
+// hasWrongDir reports whether the cluster has recorded the wrong data directory for a server. It records the first
+// directory that it sees after the server was added, which can be the old one. The operator then has to remove the
+// server again.
+func hasWrongDir(m *cluster.Member, known raft.Member) bool {
 	return m.Recycled && m.Up && !check.MayBe(m, known)
 }

@@ -18,32 +18,33 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// survivor is a copy of one member, the only member of a new cluster.
+// survivor is a copy of one member, which becomes the only member of a new cluster.
 type survivor struct {
-	m    *cluster.Member // of which it is a copy
-	fs   *memfs.FS
-	rand *rand.Rand
-	had  cluster.Image // its log when the others were lost
-	data host.Folder   // what its directory said then
+	m      *cluster.Member // the original
+	fs     *memfs.FS
+	rand   *rand.Rand
+	oldLog cluster.Image // its log when the others were lost
+	data   host.Folder   // the description of its data directory at that time
 
 	plan *recovery.Plan
 
 	applied raft.Index // the last command that its state machine has applied
 	clock   uint64     // the epoch of its last start
 
-	// If the newest snapshot is small, its state machine has kept the state of this entry: 0 before the first command.
+	// If the newest snapshot is small, the state machine itself stores the state as of this entry, which is 0 before
+	// the first command.
 	keeps    bool
 	kept     raft.Index
 	keptTerm raft.Term
 }
 
-// LoseMajority asks for one member: what if all others were lost now, with their disks?
+// LoseMajority simulates disaster recovery from one member, as if all others were lost now with their disks.
 //
-// The member's disk is copied as a power failure would leave it. The copy becomes a new cluster, in spite of
-// further crashes. A host on it has to lead alone, and to apply everything that was in the log. The run itself
-// does not notice: nothing is drawn from its own sources, and no other member hears of the copy.
+// The member's disk is copied as a power failure would leave it. The copy becomes a new cluster, despite further
+// crashes. A host on it must lead alone, and apply everything that was in the log. The run itself is unaffected: its
+// random streams are not used, and no other member sees the copy.
 //
-// A member whose disk is corrupt is not asked: what such a disk says is checked in package fault.
+// A member whose disk is corrupt is skipped: package fault checks such disks.
 func LoseMajority(w *cluster.World) {
 	r := w.Stream(plan.OfSurvivors, 0, 0)
 	m := w.Members[r.IntN(len(w.Members))]
@@ -56,30 +57,30 @@ func LoseMajority(w *cluster.World) {
 		return
 	}
 	s := &survivor{m: m, rand: r, fs: d.FS.CrashClone(memfs.CrashConfig{Probability: r.Float64(), Rand: r})}
-	if err := s.goOn(); err != nil {
-		w.Fail("Recovery", "n%d has survived alone, with %v on disk: %v", m.ID, &s.had, err)
+	if err := s.recoverCluster(); err != nil {
+		w.Fail("Recovery", "n%d has survived alone, with %v on disk: %v", m.ID, &s.oldLog, err)
 		return
 	}
 	w.Report.Survivors++
 }
 
-// goOn bootstraps the new cluster, and compares what it has in the end with what the member had.
-func (s *survivor) goOn() (err error) {
+// recoverCluster forces a new cluster, and compares its final log with the member's original one.
+func (s *survivor) recoverCluster() (err error) {
 	if s.data, err = host.ReadFolder(s.fs, cluster.DataDir); err != nil {
-		return fmt.Errorf("its folder cannot be read: %w", err)
+		return fmt.Errorf("its data directory cannot be read: %w", err)
 	}
-	if err := s.findKept(); err != nil {
+	if err := s.readKeptIndex(); err != nil {
 		return err
 	}
 	log := wal.Options{ID: s.data.Incarnation}
-	if s.had, err = cluster.ReadImage(s.fs.KillClone(), log); err != nil {
+	if s.oldLog, err = cluster.ReadImage(s.fs.KillClone(), log); err != nil {
 		return err
 	}
 	if err := s.makePlan(); err != nil {
-		return fmt.Errorf("there is no plan: %w", err)
+		return fmt.Errorf("the recovery plan cannot be made: %w", err)
 	}
 	if s.rand.IntN(8) == 0 {
-		if err := s.returnOldCluster(); err != nil {
+		if err := s.runOldCluster(); err != nil {
 			return err
 		}
 	}
@@ -87,20 +88,20 @@ func (s *survivor) goOn() (err error) {
 		s.crash()
 	}
 	if err := s.forceNewCluster(); err != nil {
-		return fmt.Errorf("it does not become a new cluster: %w", err)
+		return fmt.Errorf("forcing a new cluster fails: %w", err)
 	}
 	if err := s.lead(); err != nil {
 		return err
 	}
-	has, err := cluster.ReadImage(s.fs.CrashClone(memfs.CrashConfig{}), log)
+	newLog, err := cluster.ReadImage(s.fs.CrashClone(memfs.CrashConfig{}), log)
 	if err != nil {
 		return err
 	}
-	return s.compare(&has)
+	return s.compare(&newLog)
 }
 
-// findKept finds out which state the state machine must have kept.
-func (s *survivor) findKept() error {
+// readKeptIndex reads from a small snapshot which state the state machine must have stored itself.
+func (s *survivor) readKeptIndex() error {
 	for _, g := range s.data.Groups {
 		if !g.Snapshot.Small {
 			continue
@@ -128,7 +129,7 @@ func (s *survivor) forceNewCluster() error {
 	return s.plan.Apply(recovery.Locked{FS: s.fs}, cluster.DataDir)
 }
 
-// crash lets the copy become a new cluster, or start, up to some operation of its disk.
+// crash forces a new cluster or starts the host, and crashes at a random disk operation.
 func (s *survivor) crash() {
 	fault := &memfs.Fault{N: 1 + s.rand.IntN(80), Err: memfs.ErrCrashed, Final: true}
 	s.fs.SetHook(fault.Hook)
@@ -160,13 +161,13 @@ func (s *survivor) lead() error {
 	}
 	defer h.Close()
 	if id := h.Identity().ClusterID; id != uint64(s.plan.NewCluster) {
-		return fmt.Errorf("it is of cluster %x", id)
+		return fmt.Errorf("its cluster ID is %x", id)
 	}
 	g, err := h.Join(cluster.Group, s.m.W.Knobs.Raft, s.machine())
 	if err != nil {
 		return fmt.Errorf("it does not start: %w", err)
 	}
-	h.Connect(nobody{})
+	h.Connect(nullTransport{})
 	now := 0 * plan.Tick
 	for ; now < cluster.RecoveryMax; now += plan.Tick {
 		cluster.StepUntilIdle(h, now)
@@ -185,20 +186,20 @@ func (s *survivor) lead() error {
 
 func (s *survivor) machine() host.Machine {
 	if s.keeps {
-		return keptSurvivor{s}
+		return durableSurvivor{s}
 	}
 	return s
 }
 
 // compare returns an error if the log has lost something. Entries that a newer snapshot has replaced are not lost.
-func (s *survivor) compare(has *cluster.Image) error {
+func (s *survivor) compare(newLog *cluster.Image) error {
 	for _, g := range s.data.Groups {
-		if g.Log.Last+1 >= has.Last() {
-			return fmt.Errorf("its log ended with entry %d, and ends with %d now", g.Log.Last, has.Last())
+		if g.Log.Last+1 >= newLog.Last() {
+			return fmt.Errorf("its log ended with entry %d, and ends with %d now", g.Log.Last, newLog.Last())
 		}
-		for i := max(has.First, g.Log.First); i <= g.Log.Last; i++ {
-			if has.At(i) != s.had.At(i) {
-				return fmt.Errorf("it has another entry %d than before", i)
+		for i := max(newLog.First, g.Log.First); i <= g.Log.Last; i++ {
+			if newLog.At(i) != s.oldLog.At(i) {
+				return fmt.Errorf("its entry %d has changed", i)
 			}
 		}
 	}
@@ -209,7 +210,7 @@ func (s *survivor) compare(has *cluster.Image) error {
 func (s *survivor) Apply(batch []host.Entry) error {
 	for i := range batch {
 		if batch[i].Index <= s.applied {
-			return fmt.Errorf("entry %d is executed after %d", batch[i].Index, s.applied)
+			return fmt.Errorf("entry %d is applied after %d", batch[i].Index, s.applied)
 		}
 		s.applied = batch[i].Index
 	}
@@ -218,7 +219,7 @@ func (s *survivor) Apply(batch []host.Entry) error {
 
 // Snapshot implements host.Machine.
 func (s *survivor) Snapshot() (func(io.Writer) error, error) {
-	return nil, errors.New("nobody needs one")
+	return nil, errors.New("unexpected snapshot request")
 }
 
 // Restore implements host.Machine.
@@ -227,18 +228,18 @@ func (s *survivor) Restore(from io.Reader) error {
 	return err
 }
 
-// keptSurvivor is a survivor whose state machine has kept its state.
-type keptSurvivor struct{ *survivor }
+// durableSurvivor is a survivor whose state machine has stored its own state.
+type durableSurvivor struct{ *survivor }
 
 // Applied implements host.Durable.
-func (s keptSurvivor) Applied() (raft.Index, raft.Term, error) { return s.kept, s.keptTerm, nil }
+func (s durableSurvivor) Applied() (raft.Index, raft.Term, error) { return s.kept, s.keptTerm, nil }
 
 // Sync implements host.Durable.
-func (s keptSurvivor) Sync() error { return nil }
+func (s durableSurvivor) Sync() error { return nil }
 
-// nobody is a transport to members that are lost.
-type nobody struct{}
+// nullTransport drops all packets: the other members are lost.
+type nullTransport struct{}
 
-func (nobody) Send(raft.NodeID, wire.Packet) {}
-func (nobody) SetPeer(raft.NodeID, string)   {}
-func (nobody) Recheck()                      {}
+func (nullTransport) Send(raft.NodeID, wire.Packet) {}
+func (nullTransport) SetPeer(raft.NodeID, string)   {}
+func (nullTransport) Recheck()                      {}

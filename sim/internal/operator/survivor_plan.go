@@ -31,7 +31,7 @@ func (s *survivor) makePlan() error {
 
 // oldMember is a running copy of a member of the old cluster, and its transport to the other copies.
 type oldMember struct {
-	nobody
+	nullTransport
 	*survivor
 	host  *host.Host
 	group *host.Group
@@ -44,9 +44,9 @@ func (o *oldMember) Send(to raft.NodeID, p wire.Packet) {
 	}
 }
 
-// returnOldCluster runs copies of all members after the plan was made: those declared dead were only partitioned. If
+// runOldCluster runs copies of all members after the plan was made, as if those declared dead were only partitioned. If
 // the survivor's log grows, the plan must be rejected. When the copies meet the new cluster, they must be fenced.
-func (s *survivor) returnOldCluster() error {
+func (s *survivor) runOldCluster() error {
 	old := s.startOldCluster()
 	now := 0 * plan.Tick
 	for range 4 * s.m.W.Knobs.Raft.ElectionTicks {
@@ -70,7 +70,7 @@ func (s *survivor) returnOldCluster() error {
 	return errors.Join(errs...)
 }
 
-// startOldCluster leaves out members that cannot start from their disk alone.
+// startOldCluster starts a copy of each member, except those that cannot start from their disk alone.
 func (s *survivor) startOldCluster() (old []*oldMember) {
 	peers := map[raft.NodeID]*host.Host{}
 	for _, m := range s.m.W.Members {
@@ -80,7 +80,7 @@ func (s *survivor) startOldCluster() (old []*oldMember) {
 		}
 		o := &oldMember{survivor: &survivor{m: m, rand: s.rand, fs: disk.KillClone()}, peers: peers}
 		var err error
-		if o.data, err = host.ReadFolder(o.fs, cluster.DataDir); err != nil || m.Wiped || o.findKept() != nil {
+		if o.data, err = host.ReadFolder(o.fs, cluster.DataDir); err != nil || m.Wiped || o.readKeptIndex() != nil {
 			continue
 		}
 		if o.host, err = host.Open(o.config()); err != nil {
@@ -97,8 +97,8 @@ func (s *survivor) startOldCluster() (old []*oldMember) {
 }
 
 func (s *survivor) checkStale(disk *memfs.FS) error {
-	now, err := host.ReadFolder(disk, cluster.DataDir)
-	if err != nil || now.Groups[0].Log.Last == s.data.Groups[0].Log.Last {
+	current, err := host.ReadFolder(disk, cluster.DataDir)
+	if err != nil || current.Groups[0].Log.Last == s.data.Groups[0].Log.Last {
 		return err
 	}
 	if err := s.plan.Apply(recovery.Locked{FS: disk}, cluster.DataDir); !errors.Is(err, recovery.ErrStale) {

@@ -9,32 +9,33 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// handover is a request to transfer leadership.
-type handover struct {
+// transferRequest is a request to transfer leadership.
+type transferRequest struct {
 	*host.Transfer
-	to    raft.NodeID
-	leads bool   // the member said that it led when it was asked
-	began uint64 // Member.Ticks when it was asked
+	to        raft.NodeID
+	wasLeader bool   // the member considered itself the leader at the time of the request
+	startTick uint64 // Member.Ticks at the time of the request
 }
 
 // Transfer asks a member to transfer leadership to another one.
-func Transfer(m *cluster.Member, to raft.NodeID) *handover {
-	h := &handover{Transfer: m.Group.Transfer(to), to: to, began: m.Ticks, leads: m.Group.Status().Role == raft.Leader}
+func Transfer(m *cluster.Member, to raft.NodeID) *transferRequest {
+	h := &transferRequest{Transfer: m.Group.Transfer(to), to: to, startTick: m.Ticks,
+		wasLeader: m.Group.Status().Role == raft.Leader}
 	m.W.Report.Transfers++
 	m.W.Strikes(plan.FaultTransfer, m)
-	m.Tell("is asked to hand over to n%d", to)
+	m.Tell("is asked to transfer leadership to n%d", to)
 	Requests.Of(m).Handovers = append(Requests.Of(m).Handovers, h)
 	m.Wake()
 	return h
 }
 
-// FollowTransfers looks for requests that have ended, and for those that should have.
+// FollowTransfers polls a member's transfer requests. It checks those that have completed, and fails on overdue ones.
 func FollowTransfers(m *cluster.Member) {
-	Requests.Of(m).Handovers = slices.DeleteFunc(Requests.Of(m).Handovers, func(h *handover) bool {
+	Requests.Of(m).Handovers = slices.DeleteFunc(Requests.Of(m).Handovers, func(h *transferRequest) bool {
 		if !cluster.IsClosed(h.Done()) {
-			if limit := uint64(2*m.W.Knobs.Raft.ElectionTicks + 10); m.Ticks-h.began > limit {
-				m.W.Fail("Liveness", "n%d was asked to hand over to n%d %d ticks ago, and that has not ended: %v",
-					m.ID, h.to, m.Ticks-h.began, m)
+			if limit := uint64(2*m.W.Knobs.Raft.ElectionTicks + 10); m.Ticks-h.startTick > limit {
+				m.W.Fail("Liveness", "n%d began a leadership transfer to n%d %d ticks ago, which is still pending: %v",
+					m.ID, h.to, m.Ticks-h.startTick, m)
 			}
 			return false
 		}
@@ -43,10 +44,10 @@ func FollowTransfers(m *cluster.Member) {
 		case err == nil:
 			m.W.Report.TransfersDone++
 			if h.to == m.ID || int(h.to) > len(m.W.Members) {
-				m.W.Fail("Transfer", "n%d says to have handed over to n%d", m.ID, h.to)
+				m.W.Fail("Transfer", "n%d reports a leadership transfer to n%d, which is impossible", m.ID, h.to)
 			}
 			if m.Group.Status().Role == raft.Leader && m.Group.Status().Term == LatestTerm(m.W) {
-				m.W.Fail("Transfer", "n%d says to have handed over to n%d, and leads: %v", m.ID, h.to, m)
+				m.W.Fail("Transfer", "n%d reports a leadership transfer to n%d, but still leads: %v", m.ID, h.to, m)
 			}
 		default:
 			m.W.Report.TransfersFailed++
@@ -55,7 +56,7 @@ func FollowTransfers(m *cluster.Member) {
 	})
 }
 
-// LatestTerm returns the latest term of all members that run.
+// LatestTerm returns the highest term of all running members.
 func LatestTerm(w *cluster.World) (term raft.Term) {
 	for _, m := range w.Members {
 		if m.Up {

@@ -15,14 +15,14 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Changes of the members that something interrupts.
+// Scenes with interrupted membership changes.
 
-// demandChanging checks that a cluster goes on when servers are lost in the middle of a change.
+// demandChanging checks that a cluster makes progress when servers are lost in the middle of a membership change.
 //
-// The leader is cut off while the change is in progress, and as many servers as possible are gone for good. The
-// servers that are left are a majority by each configuration that may be in force. So they must be able to elect a
-// leader by any of these, serve clients, and end the change. The member that has the last configuration may have
-// left by it (figure 4.6), and a member that is a voter by it may not know that yet.
+// The leader is isolated during the change, and as many servers as possible are lost permanently. The remaining servers
+// are a quorum in every configuration that may be in effect. So they must be able to elect a leader under any of these,
+// serve clients, and finish the change. The member that has the latest configuration may not be in it (figure 4.6), and
+// a voter in it may not know yet that it is one.
 func demandChanging(w *cluster.World) {
 	leader := w.Leader()
 	at, cfg := committedConfiguration(w)
@@ -42,19 +42,19 @@ func demandChanging(w *cluster.World) {
 	if !slices.ContainsFunc(want, func(m raft.Member) bool { return m.Suffrage == raft.Voter }) {
 		return
 	}
-	// All in one change, not a member at a time. With one at a time, a server that comes late would leave the
-	// wanted members fewer for a while, and the servers that are left might be no majority of them.
+	// Change all members at once. One at a time, a server that starts late would shrink the configuration for a while,
+	// and the remaining servers might not be a quorum of it.
 	operator.WishFor(leader, want, false, 0)
-	w.Run(w.Now+w.Patience()/10, momentOf(w, leader, at))
+	w.Run(w.Now+w.Patience()/10, drawChangePhase(w, leader, at))
 	if w.Failure == nil {
-		loseAmidChange(w, leader)
+		loseDuringChange(w, leader)
 	}
 	endChange(w)
 }
 
-// momentOf draws at which step of a change something is to happen: when the leader has an uncommitted
-// configuration that is joint, or the last one, or any. The change starts after the configuration at index at.
-func momentOf(w *cluster.World, leader *cluster.Member, at raft.Index) func() bool {
+// drawChangePhase returns a condition for a random phase of a change: the leader has an uncommitted configuration that
+// is joint, or the final one, or any. The change starts after the configuration at index at.
+func drawChangePhase(w *cluster.World, leader *cluster.Member, at raft.Index) func() bool {
 	step := w.Rand.IntN(4)
 	return func() bool {
 		if !leader.Up {
@@ -75,12 +75,13 @@ func momentOf(w *cluster.World, leader *cluster.Member, at raft.Index) func() bo
 	}
 }
 
-// loseAmidChange ends some servers for good, cuts the leader off for a while, and checks that the rest goes on.
-func loseAmidChange(w *cluster.World, leader *cluster.Member) {
+// loseDuringChange stops some servers permanently, isolates the leader for a while, and checks that the rest make
+// progress.
+func loseDuringChange(w *cluster.World, leader *cluster.Member) {
 	if !leader.Up {
 		return // it has been removed
 	}
-	gone := drawGone(w, leader)
+	gone := drawLost(w, leader)
 	if len(gone) == 0 {
 		return
 	}
@@ -90,7 +91,7 @@ func loseAmidChange(w *cluster.World, leader *cluster.Member) {
 			m.Die(cluster.Death{})
 		}
 	}
-	w.Tell("n%d is cut off, and for good are gone: %v", leader.ID, gone)
+	w.Tell("n%d is cut off, and these servers are lost: %v", leader.ID, gone)
 	if w.Chance(300) {
 		leader.Die(cluster.Death{})
 	}
@@ -110,15 +111,14 @@ func loseAmidChange(w *cluster.World, leader *cluster.Member) {
 	w.Run(w.Now+w.Patience(), func() bool { return served && ended() })
 	if w.Failure == nil && !(served && ended()) {
 		served = true
-		w.Fail("Liveness", "without %v the servers are a majority by each configuration,"+
-			" and for %v served: %v, change ended: %v; %v; %v",
+		w.Fail("Liveness", "without %v the servers are a quorum in every configuration,"+
+			" but after %v clients served: %v, change ended: %v; %v; %v",
 			gone, cluster.RecoveryMax, served, ended(), w.Leader(), w.Members)
 	}
 	w.ReachIf(record.GoesOnChanging, w.Failure == nil)
 }
 
-// changeEnded reports whether a change has ended, or can only wait for a learner that is gone and was to become a
-// voter.
+// changeEnded reports whether a change has finished, or is blocked on promoting a learner that is lost.
 func changeEnded(w *cluster.World, gone map[raft.NodeID]bool) bool {
 	l := w.Leader()
 	if l == nil {
@@ -132,44 +132,43 @@ func changeEnded(w *cluster.World, gone map[raft.NodeID]bool) bool {
 	return c.AtRest() && c.Index <= l.Group.Status().CommitIndex || waits
 }
 
-// drawGone draws which servers are lost. The leader is not among them. They are so many that one more would be too
-// many by some configuration that may be in force.
-func drawGone(w *cluster.World, leader *cluster.Member) map[raft.NodeID]bool {
-	var of []*cluster.Member
+// drawLost draws a maximal set of servers to lose, without the leader: one more would break the quorum of some
+// configuration that may be in effect.
+func drawLost(w *cluster.World, leader *cluster.Member) map[raft.NodeID]bool {
+	var candidates []*cluster.Member
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if m := w.Members[i]; m != leader {
-			of = append(of, m)
+			candidates = append(candidates, m)
 		}
 	}
-	return mayGo(w, of)
+	return maxLosable(w, candidates)
 }
 
-// mayGo returns as many of these members as can be lost, the first ones first. What is left is a majority by each
-// configuration that may be in force.
-func mayGo(w *cluster.World, of []*cluster.Member) map[raft.NodeID]bool {
+// maxLosable returns as many of the candidates as can be lost, preferring the first. The rest are a quorum in every
+// configuration that may be in effect.
+func maxLosable(w *cluster.World, candidates []*cluster.Member) map[raft.NodeID]bool {
 	c := check.CheckerOf(w)
 	gone, cfgs := make(map[raft.NodeID]bool), c.MayBeInForce()
-	for _, m := range of {
+	for _, m := range candidates {
 		isIn := func(cfg raft.Configuration) bool { return c.IsMember(cfg, m.ID) }
 		if m.Standing != cluster.IsMember || !slices.ContainsFunc(cfgs, isIn) {
 			continue
 		}
 		gone[m.ID] = true
-		here := func(id raft.NodeID) bool { return !gone[id] && w.Member(id).Standing == cluster.IsMember }
-		if slices.ContainsFunc(cfgs, func(cfg raft.Configuration) bool { return !cluster.Enough(cfg, here) }) {
+		remains := func(id raft.NodeID) bool { return !gone[id] && w.Member(id).Standing == cluster.IsMember }
+		if slices.ContainsFunc(cfgs, func(cfg raft.Configuration) bool { return !cluster.Enough(cfg, remains) }) {
 			delete(gone, m.ID)
 		}
 	}
 	return gone
 }
 
-// demandLateVoter checks that a server votes that does not know yet that it is a voter.
+// demandLateVoter checks that a server votes even if it does not know yet that it is a voter.
 //
-// A learner is made a voter. Before it hears of that, the leader is gone for good, with as many others as
-// possible. The servers that know of the change cannot elect anybody without its vote, and only an elected leader
-// can tell it.
+// A learner is promoted. Before it learns of that, the leader is lost permanently, with as many others as possible. The
+// servers that know of the change cannot elect a leader without its vote, and only a leader can send it the change.
 func demandLateVoter(w *cluster.World) {
-	late := aLearner(w)
+	late := makeLearner(w)
 	if w.Failure != nil || late == nil {
 		return
 	}
@@ -179,7 +178,7 @@ func demandLateVoter(w *cluster.World) {
 		return
 	}
 	votes := func(cfg raft.Configuration) bool { return cfg.IsVoter(late.ID) }
-	withholding(w, func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
+	dropOnArrival(w, func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 		sent, ok := m.(raft.AppendEntries)
 		return ok && p.From == leader.ID && to == late.ID && slices.ContainsFunc(sent.Entries, func(e raft.Entry) bool {
 			cfg, err := raft.DecodeConfiguration(e.Data)
@@ -203,7 +202,7 @@ func demandLateVoter(w *cluster.World) {
 	if w.Failure == nil && leader.Up && slices.ContainsFunc(others, knows) {
 		electWith(w, late, leader, others)
 	}
-	letThrough(w)
+	clearFilters(w)
 	for _, m := range w.Members {
 		m.Restart()
 	}
@@ -213,9 +212,9 @@ func demandLateVoter(w *cluster.World) {
 	}
 }
 
-// aLearner makes a server a learner and returns it: a spare server if there is one, or else a member. It returns
-// nil if there is neither.
-func aLearner(w *cluster.World) (late *cluster.Member) {
+// makeLearner makes a server a learner and returns it: a spare server if there is one, or else a member. It returns nil
+// if there is neither.
+func makeLearner(w *cluster.World) (late *cluster.Member) {
 	leader, c := w.Leader(), check.CheckerOf(w)
 	_, cfg := committedConfiguration(w)
 	for _, i := range w.Rand.Perm(len(w.Members)) {
@@ -242,12 +241,12 @@ func aLearner(w *cluster.World) (late *cluster.Member) {
 	return late
 }
 
-// electWith ends the leader and as many of the others as possible for good, and checks that clients are served.
+// electWith permanently stops the leader and as many of the others as possible, and checks that clients are served.
 func electWith(w *cluster.World, late, leader *cluster.Member, others []*cluster.Member) {
 	slices.SortStableFunc(others, func(a, b *cluster.Member) int {
 		return int(b.Disk.Durable.Last()) - int(a.Disk.Durable.Last())
 	})
-	gone := mayGo(w, append([]*cluster.Member{leader}, others[1:]...)) // the one with the longest log stays
+	gone := maxLosable(w, append([]*cluster.Member{leader}, others[1:]...)) // the one with the longest log stays
 	if !gone[leader.ID] {
 		return
 	}
@@ -259,90 +258,90 @@ func electWith(w *cluster.World, late, leader *cluster.Member, others []*cluster
 			rest = append(rest, m)
 		}
 	}
-	_, knows := check.CheckerOf(w).ConfigurationOnDisk(others[0])
+	_, latest := check.CheckerOf(w).ConfigurationOnDisk(others[0])
 	_, own := check.CheckerOf(w).ConfigurationOnDisk(late)
 	withoutLate := func(id raft.NodeID) bool { return id != late.ID && !gone[id] }
-	needed := !own.IsVoter(late.ID) && !cluster.Enough(knows, withoutLate)
-	w.Tell("for good are gone: %v; n%d is a voter, and knows it: %v", gone, late.ID, own.IsVoter(late.ID))
+	needed := !own.IsVoter(late.ID) && !cluster.Enough(latest, withoutLate)
+	w.Tell("these servers are lost: %v; n%d is a voter, and knows it: %v", gone, late.ID, own.IsVoter(late.ID))
 	if served := serveClients(w, rest, w.Patience()); w.Failure == nil && !served {
-		w.Fail("Liveness", "without %v the servers are a majority by each configuration, and serve no clients for %v;"+
+		w.Fail("Liveness", "without %v the servers are a quorum in every configuration, but serve no clients for %v;"+
 			" n%d was made a voter, and knows it: %v; %v",
 			gone, cluster.RecoveryMax, late.ID, own.IsVoter(late.ID), rest)
 	}
 	w.ReachIf(record.LateVoterVotes, w.Failure == nil && needed)
 }
 
-// demandRefusedStays checks that a change that was rejected never starts.
+// demandRejectionIsFinal checks that a rejected membership change never starts.
 //
-// A follower passes on a change, and is told that it is rejected, because a voter that the change needs is not
-// heard. A copy of the request is late on the network, and arrives when that voter is heard again. The copy must
-// start nothing: the operator was told that nothing has changed.
-func demandRefusedStays(w *cluster.World) {
+// A follower forwards a change, which is rejected because a voter that it needs is unreachable. A delayed duplicate of
+// the request arrives when that voter is reachable again. The duplicate must have no effect: the operator was told that
+// nothing has changed.
+func demandRejectionIsFinal(w *cluster.World) {
 	leader := w.Leader()
 	others := slices.DeleteFunc(check.Voters(w), func(m *cluster.Member) bool { return m == leader })
 	w.Rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	asked, silent := others[0], others[1]
+	follower, silent := others[0], others[1]
 	w.Network.LeaveAlone(silent)
 	w.Run(w.Now+2*w.Knobs.ElectionTimeout(), nil)
-	if w.Failure != nil || !asked.Up {
+	if w.Failure != nil || !follower.Up {
 		return
 	}
 	want := []raft.Member{{ID: leader.ID, Suffrage: raft.Voter}, {ID: silent.ID, Suffrage: raft.Voter}}
-	operator.WishFor(asked, want, false, 0)
-	change := operator.Requests.Of(asked).Wishes[len(operator.Requests.Of(asked).Wishes)-1].ID
-	refused := func() bool { return check.CheckerOf(w).Configurations.Refused[change] }
-	w.Run(w.Now+w.Patience()/10, refused)
-	copied, term := requestFor(w.Network, leader, change), leader.Group.Status().Term
+	operator.WishFor(follower, want, false, 0)
+	change := operator.Requests.Of(follower).Wishes[len(operator.Requests.Of(follower).Wishes)-1].ID
+	rejected := func() bool { return check.CheckerOf(w).Configurations.Refused[change] }
+	w.Run(w.Now+w.Patience()/10, rejected)
+	duplicate, term := requestFor(w.Network, leader, change), leader.Group.Status().Term
 	w.Network.Mend()
 	awaitConverged(w)
-	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the leader hears the silent voter, too
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the leader hears from the silent voter, too
 	s := leader.Group.Status()
-	if w.Failure == nil && refused() && copied != nil && s.Role == raft.Leader && s.Term == term {
-		w.Tell("a copy of the refused change comes to n%d, which hears n%d again", leader.ID, silent.ID)
-		w.Network.Arrive(*copied, leader.ID)
+	if w.Failure == nil && rejected() && duplicate != nil && s.Role == raft.Leader && s.Term == term {
+		w.Tell("a duplicate of the rejected change arrives at n%d, which reaches n%d again", leader.ID, silent.ID)
+		w.Network.Arrive(*duplicate, leader.ID)
 		w.Run(w.Now+3*w.Knobs.ElectionTimeout(), nil)
 		w.ReachIf(record.RefusedStays, w.Failure == nil)
 	}
 	endChange(w)
 }
 
-// requestFor returns the last packet that asked the leader for a change; nil if that was too long ago.
+// requestFor returns the last packet that forwarded a change to the leader, or nil if it is no longer recorded.
 func requestFor(n *cluster.Network, leader *cluster.Member, change uint64) *cluster.Packet {
 	for _, p := range slices.Backward(n.Sent[leader.ID-1]) {
-		of, err := wire.DecodePacket(slices.Clone(p.Bytes))
-		if asks, ok := of.Message.(raft.ForwardChange); err == nil && ok && asks.Change.ID == change {
+		packet, err := wire.DecodePacket(slices.Clone(p.Bytes))
+		if fwd, ok := packet.Message.(raft.ForwardChange); err == nil && ok && fwd.Change.ID == change {
 			return &p
 		}
 	}
 	return nil
 }
 
-// demandOldMajority checks that a leader resigns that has started to remove a majority of the voters and does not
-// hear them before that is committed. The old voters have not heard of the change, and go on with another leader.
+// demandOldMajority checks that a leader steps down if it starts to remove a majority of the voters, and loses contact
+// with them before that is committed. The old voters never learn of the change, and elect another leader.
 func demandOldMajority(w *cluster.World) {
 	leader, voters := w.Leader(), check.Voters(w)
 	cfg := leader.Group.Configuration().Configuration
 	term := leader.Group.Status().Term
-	begins := func(c raft.ConfigurationAt) bool {
+	started := func(c raft.ConfigurationAt) bool {
 		s := leader.Group.Status()
-		// In a later term, another leader may have told the others of the change in between.
+		// In a later term, another leader may have replicated the change in between.
 		return c.Joint() && c.Index > s.CommitIndex && s.Term == term
 	}
-	if shrinks(w, leader, begins) {
+	if shrinkToLeader(w, leader, started) {
 		w.Network.LeaveAlone(leader)
-		w.Network.SeveredAt = w.Now // the change is on its way to voters that must not hear of it
+		w.Network.SeveredAt = w.Now // drop the change, which is in flight to voters that must not receive it
 		w.Tell("n%d is a majority of the new voters, and hears none of the old ones; %v", leader.ID, w.Network)
-		expectResigned(w, leader)
+		expectStepDown(w, leader)
 		if w.Failure == nil {
 			w.Reach(record.OldMajorityGoesOn)
-			demandNext(w, leader, voters, cfg)
+			demandNextLeader(w, leader, voters, cfg)
 		}
 	}
 	endChange(w)
 }
 
-// demandAlone checks that a leader serves all reads when its own change leaves it alone, and the others are
-// switched off at once. Clients read there all the time.
+// demandAlone checks that a leader completes all reads when its own change makes it the only member, and the others are
+// shut down immediately. Clients read on it throughout.
 func demandAlone(w *cluster.World) {
 	leader, reading := w.Leader(), true
 	var read func()
@@ -353,24 +352,24 @@ func demandAlone(w *cluster.World) {
 		}
 	}
 	read()
-	if alone := shrinks(w, leader, func(c raft.ConfigurationAt) bool { return len(c.Members) == 1 }); alone {
+	if alone := shrinkToLeader(w, leader, func(c raft.ConfigurationAt) bool { return len(c.Members) == 1 }); alone {
 		w.Network.LeaveAlone(leader)
-		w.Network.SeveredAt = w.Now // nobody responds any more
+		w.Network.SeveredAt = w.Now // no more responses arrive
 		w.Tell("n%d is all that is left", leader.ID)
 		w.Reach(record.ReadsAlone)
 	}
 	reading = false
 	w.Run(w.Now+w.Patience(), func() bool { return len(client.Calls.Of(leader).Waits) == 0 })
 	if w.Failure == nil && leader.Up && len(client.Calls.Of(leader).Waits) > 0 {
-		w.Fail("Liveness", "n%d was left alone by a change, and for %v %v is not answered: %v",
+		w.Fail("Liveness", "a change made n%d the only member, and after %v, %v still has no response: %v",
 			leader.ID, cluster.RecoveryMax, client.Calls.Of(leader).Waits[0], leader)
 	}
 	endChange(w)
 }
 
-// shrinks asks the leader to go on alone, and waits until it has a configuration of that change for which ready
-// holds. It reports whether that came about.
-func shrinks(w *cluster.World, leader *cluster.Member, ready func(raft.ConfigurationAt) bool) bool {
+// shrinkToLeader asks the leader to remove all other members, and waits until it has a configuration of that change for
+// which ready holds. It reports whether that happened.
+func shrinkToLeader(w *cluster.World, leader *cluster.Member, ready func(raft.ConfigurationAt) bool) bool {
 	at, cfg := committedConfiguration(w)
 	if !cfg.AtRest() || !check.CheckerOf(w).ConfigurationsSettled(at) || !cfg.IsVoter(leader.ID) {
 		return false
@@ -378,7 +377,7 @@ func shrinks(w *cluster.World, leader *cluster.Member, ready func(raft.Configura
 	operator.WishFor(leader, []raft.Member{{ID: leader.ID, Suffrage: raft.Voter}}, false, 0)
 	shrunk := func() bool {
 		c := leader.Group.Configuration()
-		// If it has handed over meanwhile, the others have the configuration, too.
+		// If it has transferred leadership meanwhile, the others have the configuration, too.
 		return leader.Group.Status().Role == raft.Leader && c.Index > at && ready(c)
 	}
 	w.Run(w.Now+w.Patience()/10, func() bool { return !leader.Up || shrunk() })

@@ -10,12 +10,12 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
-// divergence names the member that has applied a command wrongly.
+// divergence names the member that has misapplied a command.
 type divergence struct{ member *cluster.Member }
 
 var divergenceOf = cluster.NewNote[divergence]()
 
-// StopsDiverged ends the process of a member that stops as diverged, and fails the run unless it really has.
+// StopsDiverged handles a member that stops with host.ErrDiverged. It fails the run unless the member has diverged.
 func StopsDiverged(m *cluster.Member, err error) bool {
 	if !errors.Is(err, host.ErrDiverged) {
 		return false
@@ -27,8 +27,8 @@ func StopsDiverged(m *cluster.Member, err error) bool {
 	return true
 }
 
-// demandDivergence lets one voter apply one command wrongly, after which the cluster is idle. That member must stop
-// within a minute, and stay stopped. The others must be able to replace it.
+// demandDivergence makes one voter misapply one command, after which the cluster is idle. That member must stop within
+// a minute, and stay stopped. The others must be able to replace it.
 func demandDivergence(w *cluster.World) {
 	w.Run(w.MendedAt+w.Knobs.LateMax, nil)
 	if awaitConverged(w); w.Failure != nil {

@@ -12,12 +12,12 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Elections that must succeed although something makes them slow.
+// Scenes with elections that must succeed although something slows them down.
 
-// demandOverOutdated checks that the others elect a leader when theirs is gone, although each of them gets
-// messages of earlier terms all the time. Such a message is no sign of life, so no timer may restart because of
-// it.
-func demandOverOutdated(w *cluster.World) {
+// demandElectionDespiteStale checks that the others elect a leader when theirs is down, although each of them keeps
+// receiving messages from earlier terms. Such a message is no sign of a live leader, so it must not reset the election
+// timer.
+func demandElectionDespiteStale(w *cluster.World) {
 	old, over, served := fault.OutlastLate(w), false, false
 	if old == nil {
 		return
@@ -59,37 +59,36 @@ func votersBut(w *cluster.World, m *cluster.Member) (rest []*cluster.Member) {
 	return rest
 }
 
-// slowTimeouts and slowerTimeouts are within how many election timeouts clients must be served by slow disks. An
-// election takes two writes, a command takes two more, and promises last two timeouts. Where a write takes longer
-// than the shortest timeout, not each election succeeds: one of the timeouts that are drawn must be long enough
-// for the others' votes.
+// slowTimeouts and slowerTimeouts bound, in election timeouts, the time until clients are served with slow disks. An
+// election takes two writes, a command takes two more, and a follower's promise not to vote lasts two timeouts. If a
+// write takes longer than the shortest timeout, not every election succeeds: a randomized timeout must be long enough
+// for the others' votes to arrive.
 const (
 	slowTimeouts   = 12
 	slowerTimeouts = 100
 )
 
-// demandSlowDisks checks that an election succeeds when a write to a disk takes almost the shortest election
-// timeout. A candidate asks for votes only when its own vote is durable, so its timer must restart at that
-// moment.
+// demandSlowDisks checks that an election succeeds when a disk write takes almost the shortest election timeout. A
+// candidate requests votes only once its own vote is durable, so its timer must restart at that moment.
 func demandSlowDisks(w *cluster.World) { electWithSlowDisks(w, 18, slowTimeouts) }
 
-// demandSlowerDisks checks the same when a write takes longer than the shortest election timeout. A new leader
-// repeats its first entry until the followers have saved it. They must respond to each repetition, or the leader hears
-// nobody and resigns, again and again.
+// demandSlowerDisks checks the same when a write takes longer than the shortest election timeout. A new leader resends
+// its first entry until the followers have saved it. They must respond to each retransmission, or every leader loses
+// contact with its quorum and steps down.
 func demandSlowerDisks(w *cluster.World) { electWithSlowDisks(w, 24, slowerTimeouts) }
 
-// electWithSlowDisks ends the leader and checks that the others elect another one, and that it serves clients. On
-// each of their disks it takes so many twentieths of the shortest election timeout to write and sync.
+// electWithSlowDisks stops the leader, and checks that the others elect a new one that serves clients. On each of their
+// disks, a write and sync take the given twentieths of the shortest election timeout.
 func electWithSlowDisks(w *cluster.World, twentieths, timeouts time.Duration) {
 	old := fault.OutlastLate(w)
 	if old == nil {
 		return
 	}
 	rest := votersBut(w, old)
-	both := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * twentieths / 20
+	writeAndSync := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * twentieths / 20
 	for _, m := range rest {
 		m.SetRate(1000)
-		m.Disk.Takes = both / 2 // to write takes so long, and to sync does again
+		m.Disk.Takes = writeAndSync / 2 // the write and the sync each take this long
 	}
 	w.Tell("n%d is down, and each write to a disk takes %v", old.ID, rest[0].Disk.Takes)
 	old.Die(cluster.Death{})
@@ -106,45 +105,45 @@ func electWithSlowDisks(w *cluster.World, twentieths, timeouts time.Duration) {
 }
 
 const (
-	// longestDrift is how far clocks must differ for demandLongest, in thousandths.
+	// longestDrift is the minimum clock drift for demandLongest, in thousandths.
 	longestDrift = 400
-	// longestTimeouts is within how many election timeouts the one member leads: its own timeout is up to 5/3 of
-	// one by its clock, it needs two round trips, and promises last two.
+	// longestTimeouts bounds, in election timeouts, the time until that member leads: its slow clock stretches its
+	// timeout by up to 5/3, it needs two round trips, and promises not to vote last two timeouts.
 	longestTimeouts = 20
 )
 
-// demandLongest checks that a member comes to lead that alone has the log to be elected, although the others are
-// more impatient.
+// demandLongest checks that the only member whose log can win an election is elected, although the others time out
+// sooner.
 //
-// The others' messages reach the member late, its clock is slow and theirs are fast. So each of its candidacies
-// takes longer than the others wait. If a server that cannot win raised the term meanwhile, no candidacy would
-// ever succeed. Pre-votes that are as strict as votes keep it from that. The links stay slow for good, so waiting
-// does not help.
+// The others' messages reach the member late, its clock is slow and theirs are fast. So each of its campaigns takes
+// longer than their election timeouts. If a server that cannot win raised the term meanwhile, no campaign would ever
+// succeed. Pre-votes that are as strict as votes prevent that. The links stay slow permanently, so waiting does not
+// help.
 //
-// Nothing less shows this. A server that cannot win does not get beyond pre-votes, so a vote is seldom rejected
-// because of a short log. And another server's pre-votes hinder the one that can win only if its candidacy
-// outlasts their patience.
+// No simpler scenario shows this. A server that cannot win does not get past the pre-vote, so a vote is rarely rejected
+// because of a short log. And another server's pre-votes can hinder the one that can win only if its campaign outlasts
+// their election timeout.
 func demandLongest(w *cluster.World) {
 	leader, voters := w.Leader(), check.Voters(w)
 	if w.Knobs.Drift < longestDrift || len(voters)%2 == 0 {
 		return
 	}
-	w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a pre-vote that was granted long ago may still elect another leader
-	know, lag := []*cluster.Member{leader}, []*cluster.Member(nil)
+	w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a delayed pre-vote grant may still elect another leader
+	ahead, lag := []*cluster.Member{leader}, []*cluster.Member(nil)
 	for _, i := range w.Rand.Perm(len(voters)) {
 		switch m := voters[i]; {
 		case m == leader:
-		case len(know) <= len(voters)/2:
-			know = append(know, m)
+		case len(ahead) <= len(voters)/2:
+			ahead = append(ahead, m)
 		default:
 			lag = append(lag, m)
 		}
 	}
-	if !leaveBehind(w, leader, know, lag) {
+	if !leaveBehind(w, leader, ahead, lag) {
 		return
 	}
-	longest := know[w.Rand.IntN(len(know))]
-	for _, m := range know {
+	longest := ahead[w.Rand.IntN(len(ahead))]
+	for _, m := range ahead {
 		if m != longest {
 			m.Die(cluster.Death{})
 		}
@@ -152,30 +151,30 @@ func demandLongest(w *cluster.World) {
 	// In shortest election timeouts: the others wait for at most 2/1.4 = 1.43 by their fast clocks, and longest
 	// waits for at least 1/0.6 = 1.67 by its slow one. A delay of 1.45 is too long for them, and short enough for
 	// it.
-	late := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * 29 / 20
+	delay := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * 29 / 20
 	longest.SetRate(1000 - w.Knobs.Drift)
 	w.Network.Mend()
 	for _, m := range lag {
 		m.SetRate(1000 + w.Knobs.Drift)
-		fault.Slow(w.Network.Link(m.ID, longest.ID), late, fault.Never64)
+		fault.Slow(w.Network.Link(m.ID, longest.ID), delay, fault.Never64)
 	}
-	w.Tell("n%d alone can be elected, and is heard by n%v at once, and hears them after %v", longest.ID, lag, late)
+	w.Tell("only n%d can be elected; it reaches n%v at once, and their messages take %v", longest.ID, lag, delay)
 	served := serveClients(w, []*cluster.Member{longest}, longestTimeouts*w.Knobs.ElectionTimeout())
 	if w.Failure == nil && !served {
-		w.Fail("Liveness", "n%d alone has the log to be elected, hears the others late, and serves no clients: %v; %v",
+		w.Fail("Liveness", "only n%d can be elected, its incoming messages are slow, and it serves no clients: %v; %v",
 			longest.ID, longest, lag)
 	}
 	w.ReachIf(record.LeadsLongest, w.Failure == nil)
 	w.Network.Mend()
-	for _, m := range know {
+	for _, m := range ahead {
 		m.Restart()
 	}
 	awaitLeader(w)
 }
 
-// leaveBehind has the members of know commit an entry that those of lag do not hear of. It reports false if the
-// lead changed.
-func leaveBehind(w *cluster.World, leader *cluster.Member, know, lag []*cluster.Member) bool {
+// leaveBehind makes the members in ahead commit an entry that those in lag do not receive. It reports false if the
+// leader changed.
+func leaveBehind(w *cluster.World, leader *cluster.Member, ahead, lag []*cluster.Member) bool {
 	cut := make(map[raft.NodeID]bool)
 	for _, m := range lag {
 		cut[m.ID] = true
@@ -188,16 +187,16 @@ func leaveBehind(w *cluster.World, leader *cluster.Member, know, lag []*cluster.
 	}
 	served, over := false, false
 	client.Probe(w, leader, false, func() bool { return served || over }, func() { served = true })
-	have := func() bool {
+	replicated := func() bool {
 		last := leader.Disk.Durable.Last()
-		for _, m := range know {
+		for _, m := range ahead {
 			if m.Disk.Durable.Last() != last {
 				return false
 			}
 		}
 		return served
 	}
-	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), have)
+	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), replicated)
 	over = true
-	return w.Failure == nil && have() && w.Leader() == leader
+	return w.Failure == nil && replicated() && w.Leader() == leader
 }

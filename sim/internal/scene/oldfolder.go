@@ -11,22 +11,22 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Old disks that were replaced and not thrown away. Such a disk is started in place of the new one, and what its
-// directory says must count for nothing.
+// Scenes with old disks that were replaced but kept. Such a disk is started instead of the new one, and its votes and
+// acknowledgements must not count.
 
 // demandLeaving checks that the old directory's vote does not elect a member that is leaving.
 //
-// A member is removed, and does not know yet that this is committed when the leader is gone. It stands for
-// election, because it may be the only one that knows of the change (§4.2.2, figure 4.6). Another member's disk
-// was replaced some time ago, and its old disk is started at that moment. Without the old directory's vote, the
-// voters that are left are one too few.
+// A member is removed, and the leader fails before the member knows that this is committed. It campaigns, because it
+// may be the only one that knows of the change (§4.2.2, figure 4.6). Another member's disk was replaced earlier, and
+// its old disk is started at that moment. Without the old directory's vote, the remaining voters are one short of a
+// quorum.
 func demandLeaving(w *cluster.World) {
 	leaves, back := drawLeaving(w)
 	if back == nil {
 		return
 	}
 	back.Die(cluster.Death{})
-	back.Standing = cluster.IsSpare // nobody starts it until it is a member again
+	back.Standing = cluster.IsSpare // it stays down until it is added again
 	if replaceDisk(w, back); w.Failure != nil {
 		return
 	}
@@ -43,7 +43,7 @@ func demandLeaving(w *cluster.World) {
 	}
 	w.Run(w.Now+10*w.Knobs.ElectionTimeout(), func() bool { return !leaves.Up || !leader.Up || isLeaving() })
 	if w.Failure == nil && leaves.Up && leader.Up && isLeaving() {
-		startOldAmid(w, leader, leaves, back)
+		startOldDir(w, leader, leaves, back)
 		w.Run(w.Now+10*w.Knobs.ElectionTimeout(), nil)
 		w.ReachIf(record.OldWhileLeaving, w.Failure == nil && leaves.Up && isLeaving())
 	}
@@ -51,7 +51,7 @@ func demandLeaving(w *cluster.World) {
 	endChange(w)
 }
 
-// drawLeaving draws which member is to leave, and which one's disk is replaced before; nil if there are too few
+// drawLeaving draws the member that leaves, and the one whose disk is replaced first. Both are nil if there are too few
 // voters.
 func drawLeaving(w *cluster.World) (leaves, back *cluster.Member) {
 	voters := votersOfAtLeast(w, 4)
@@ -70,22 +70,23 @@ func drawLeaving(w *cluster.World) (leaves, back *cluster.Member) {
 	return leaves, back
 }
 
-// votersOfAtLeast returns the voters if there are so many of them. If one is lacking, it adds a spare server
-// first. It returns nil if they are still too few, or if nobody leads.
-func votersOfAtLeast(w *cluster.World, least int) []*cluster.Member {
-	if m := newcomer(w); m != nil && len(check.Voters(w)) < least {
+// votersOfAtLeast returns the voters if there are at least n. If there are too few, it first adds one spare server. It
+// returns nil if they are still too few, or if there is no leader.
+func votersOfAtLeast(w *cluster.World, n int) []*cluster.Member {
+	if m := newcomer(w); m != nil && len(check.Voters(w)) < n {
 		demandMembers(w, func(want []raft.Member) []raft.Member {
 			return append(without(m, want), raft.Member{ID: m.ID, Suffrage: raft.Voter})
 		})
 	}
-	if w.Failure != nil || w.Leader() == nil || len(check.Voters(w)) < least {
+	if w.Failure != nil || w.Leader() == nil || len(check.Voters(w)) < n {
 		return nil
 	}
 	return check.Voters(w)
 }
 
-// startOldAmid ends the leader and starts the old directory. So many of the others go on that they lack one vote.
-func startOldAmid(w *cluster.World, leader, leaves, back *cluster.Member) {
+// startOldDir stops the leader and starts the old directory. The other voters that keep running are one vote short of a
+// quorum.
+func startOldDir(w *cluster.World, leader, leaves, back *cluster.Member) {
 	w.Network.LeaveAlone(leader)
 	leader.Die(cluster.Death{})
 	cfg := leaves.Group.Status().Configuration
@@ -100,30 +101,30 @@ func startOldAmid(w *cluster.World, leader, leaves, back *cluster.Member) {
 		}
 	}
 	operator.UseOld(back)
-	w.Tell("n%d leaves and does not know that this is committed, n%d runs in its old folder,"+
-		" and without it a majority of %v is one too few", leaves.ID, back.ID, cfg.Configuration)
+	w.Tell("n%d leaves and does not know that this is committed, n%d runs in its old data directory,"+
+		" and without it the rest are one short of a quorum of %v", leaves.ID, back.ID, cfg.Configuration)
 }
 
-// oldConnection is the situation of demandOldConnected.
+// oldConnection is the state of demandOldConnected.
 type oldConnection struct {
 	w    *cluster.World
-	away *cluster.Member // it does not hear that back's disk is replaced
-	back *cluster.Member // it comes back in its old directory
+	away *cluster.Member // it misses the replacement of back's disk
+	back *cluster.Member // it restarts in its old directory
 	rest []*cluster.Member
 }
 
-// demandOldConnected checks that an old directory elects nobody over a connection that was made before the other end
-// knew better.
+// demandOldConnected checks that an old directory cannot vote over a connection that was established before the peer
+// learned of its replacement.
 //
 //  1. Member away is cut off while the disk of member back is replaced (replace).
 //  2. The old disk is started in place of the new one. Neither away nor the old directory knows of the replacement,
 //     so they connect (connect).
 //  3. A leader that has just started tells away of the replacement. It does not know yet that this is committed;
 //     soon after it is (inform).
-//  4. The rest loses so many members that it lacks one vote (elect).
+//  4. The rest loses members until it is one vote short of a quorum (elect).
 //
-// What the connection was made by is outdated after step 3. So the connection must end at once, and not by chance:
-// otherwise what the old directory says would count in step 4.
+// After step 3 the connection's handshake is outdated. So the connection must be closed at once, and not by chance:
+// otherwise the old directory's vote would count in step 4.
 func demandOldConnected(w *cluster.World) {
 	c := drawOldConnection(w)
 	if c == nil {
@@ -134,7 +135,7 @@ func demandOldConnected(w *cluster.World) {
 	if c.replace() && c.connect() && c.inform() {
 		c.elect()
 	}
-	letThrough(w)
+	clearFilters(w)
 	c.holdSnapshots(false)
 	operator.EndOld(c.back)
 	for _, m := range w.Members {
@@ -147,8 +148,8 @@ func demandOldConnected(w *cluster.World) {
 	}
 }
 
-// drawOldConnection draws the members' parts. It returns nil if the rest is no majority, or if each member has
-// lost a disk before.
+// drawOldConnection draws the members' roles. It returns nil if the rest is not a quorum, or if every member has lost a
+// disk before.
 func drawOldConnection(w *cluster.World) *oldConnection {
 	voters := votersOfAtLeast(w, 5)
 	if voters == nil {
@@ -173,14 +174,14 @@ func drawOldConnection(w *cluster.World) *oldConnection {
 	return c
 }
 
-// holdSnapshots keeps the rest from taking snapshots, or lets it. A member that starts with a snapshot knows that
-// all up to there is committed. Members without whole snapshots have to take one for back, so they are let.
-func (c *oldConnection) holdSnapshots(yes bool) {
+// holdSnapshots blocks or unblocks the snapshots of the rest. A member that starts from a snapshot knows that
+// everything up to it is committed. Members without full snapshots must take one for back, so they are never blocked.
+func (c *oldConnection) holdSnapshots(held bool) {
 	if cluster.KeepAlone(c.w) {
 		return
 	}
 	for _, m := range c.rest {
-		hold(m, host.PartSnapshotter, yes)
+		hold(m, host.PartSnapshotter, held)
 	}
 }
 
@@ -192,26 +193,26 @@ func (c *oldConnection) isolate(m *cluster.Member, with ...*cluster.Member) {
 	}
 }
 
-// replace has back's disk replaced, perhaps twice. In that case back leads with the first new disk, and away is
-// told of that one, and of nothing else.
+// replace replaces back's disk, sometimes twice. In that case back leads with the first new disk, and away learns of
+// that disk but of nothing else.
 func (c *oldConnection) replace() bool {
 	w := c.w
 	lose := func() {
 		c.back.Die(cluster.Death{})
-		c.back.Standing = cluster.IsSpare // nobody starts it until it is a member again
+		c.back.Standing = cluster.IsSpare // it stays down until it is added again
 		replaceDisk(w, c.back)
 	}
-	losing(w, logReplies(c.away))
+	dropOnSend(w, appendReplies(c.away))
 	c.isolate(c.away)
 	lose()
 	if w.Failure == nil && w.Chance(700) {
-		if !handLead(w, c.back) {
+		if !transferTo(w, c.back) {
 			return false
 		}
 		w.Network.Mend()
 		w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return c.away.Group.Status().Leader == c.back.ID })
 		c.isolate(c.away)
-		if !handLead(w, c.rest[0]) {
+		if !transferTo(w, c.rest[0]) {
 			return false
 		}
 		lose()
@@ -232,22 +233,22 @@ func (c *oldConnection) connect() bool {
 	return w.Failure == nil && both()
 }
 
-// inform starts the rest again, and has its next leader tell away of the replacement before that leader has
-// committed anything: until then what the members of the rest say of their logs is lost.
+// inform restarts the rest, and makes its next leader tell away of the replacement before that leader has committed
+// anything: until then the AppendEntries replies of the rest are dropped.
 func (c *oldConnection) inform() bool {
 	w := c.w
 	for _, m := range c.rest {
 		m.Die(cluster.Death{})
 	}
-	letThrough(w)
-	losing(w, logReplies(c.rest...))
+	clearFilters(w)
+	dropOnSend(w, appendReplies(c.rest...))
 	for _, m := range c.rest {
 		m.Restart()
 	}
 	c.holdSnapshots(true)
 	knows := func() bool {
-		is, _ := c.away.Group.Configuration().Member(c.back.ID)
-		return is.Incarnation == c.back.Shelf.Identity.Incarnation
+		member, _ := c.away.Group.Configuration().Member(c.back.ID)
+		return member.Incarnation == c.back.Shelf.Identity.Incarnation
 	}
 	for end := w.Now + 20*w.Knobs.ElectionTimeout(); w.Failure == nil && !knows() && w.Now < end; {
 		w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return slices.Contains(c.rest, w.Leader()) })
@@ -256,7 +257,7 @@ func (c *oldConnection) inform() bool {
 			w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return knows() || w.Leader() != leader })
 		}
 	}
-	letThrough(w)
+	clearFilters(w)
 	if w.Failure != nil || !knows() {
 		return false
 	}
@@ -270,7 +271,7 @@ func (c *oldConnection) inform() bool {
 	return w.Failure == nil && committed()
 }
 
-// elect leaves away and the old directory with so few of the rest that one vote is lacking, and gives them time to
+// elect leaves away and the old directory with part of the rest, one vote short of a quorum, and gives them time to
 // elect a leader.
 func (c *oldConnection) elect() {
 	w := c.w

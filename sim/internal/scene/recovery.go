@@ -14,39 +14,38 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// The end of each run: everything is mended, and the cluster must recover.
+// The end of each run: all faults are healed, and the cluster must recover.
 
-// DemandService checks that a majority whose members hear each other is enough. Some of the other members are
-// down, and links from and to them are cut in any direction. The majority must settle on a leader and serve
-// clients.
+// DemandService checks that a connected quorum is enough. Some of the other members are down, and their links are cut
+// in any direction. The quorum must elect a stable leader and serve clients.
 func DemandService(w *cluster.World) {
 	core := make(map[raft.NodeID]bool)
 	at, cfg := committedConfiguration(w)
 	has := func(id raft.NodeID) bool { return core[id] }
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		m := w.Members[i]
-		isWell := m.Standing == cluster.IsMember && !m.Wiped && !m.Disk.Rotten
-		if cfg.IsVoter(m.ID) && isWell && !cluster.Enough(cfg, has) {
+		healthy := m.Standing == cluster.IsMember && !m.Wiped && !m.Disk.Rotten
+		if cfg.IsVoter(m.ID) && healthy && !cluster.Enough(cfg, has) {
 			core[m.ID] = true
 		}
 	}
 	if len(core) == len(w.Members) || !cluster.Enough(cfg, has) {
 		return
 	}
-	// A change that is in progress may need more than a majority, or make another majority count.
+	// A change in progress may need more than this quorum, or a different one.
 	if !cfg.AtRest() || !check.CheckerOf(w).ConfigurationsSettled(at) {
 		return
 	}
 	w.EndFaults()
 	client.ClientsOf(w).Stopped = true
-	operator.EndWishes(w, math.MaxInt64) // another change could make those count that the majority does without
+	operator.EndWishes(w, math.MaxInt64) // another change could make the excluded members necessary
 	if !check.CheckerOf(w).ConfigurationsSettled(at) {
-		return // a member that was paused has started a change that it was asked for before
+		return // a paused member has resumed, and started a change that was requested earlier
 	}
 	if isolateMajority(w, core); w.Failure != nil {
 		return
 	}
-	w.Tell("a majority is mended: %v; %v", core, w.Network)
+	w.Tell("a quorum is healed: %v; %v", core, w.Network)
 	end, settled := w.Now+w.Patience(), false
 	for !settled && w.Now < end && w.Failure == nil {
 		before := termsOf(w, core)
@@ -60,13 +59,13 @@ func DemandService(w *cluster.World) {
 		}
 	}
 	w.Run(w.Now+w.Patience(), func() bool { return served })
-	if (!settled || !served) && !lacksVouching(w, core) {
-		w.Fail("Liveness", "a majority is mended for %v, settled: %v, clients served: %v; %v",
+	if (!settled || !served) && !blockedOnIncarnation(w, core) {
+		w.Fail("Liveness", "a quorum has been healed for %v, stable term: %v, clients served: %v; %v",
 			cluster.RecoveryMax, settled, served, w.Network)
 	}
 }
 
-// isolateMajority mends the members of core, cuts links of the others, and ends some of these.
+// isolateMajority heals the members of core, cuts links of the others, and stops some of those.
 func isolateMajority(w *cluster.World, core map[raft.NodeID]bool) {
 	w.Network.CutBeyond(core)
 	for _, m := range w.Members {
@@ -79,16 +78,16 @@ func isolateMajority(w *cluster.World, core map[raft.NodeID]bool) {
 	}
 }
 
-// lacksVouching reports whether the members of core, all of whom are needed, rightly elect nobody.
+// blockedOnIncarnation reports whether the members of core, all of whom are needed, legitimately elect no leader.
 //
-// Suppose that A was away while B was removed and added again with an empty directory. A takes B for a server that
-// has lost its disk, and rejects it. If B alone has a log that is long enough to be elected, B needs A's vote and
-// does not get it. Others can tell A only of a leader's new directory (raft/vouch.go), and nobody leads. So the
-// members wait for a server outside of core.
-func lacksVouching(w *cluster.World, core map[raft.NodeID]bool) bool {
+// Suppose that A was down while B was removed and added again with an empty directory. A takes B for a server that has
+// lost its disk, and rejects it. If only B's log can win an election, B needs A's vote and does not get it. Peers
+// confirm only a leader's new incarnation (raft/vouch.go), and there is no leader. So the members wait for a server
+// outside of core.
+func blockedOnIncarnation(w *cluster.World, core map[raft.NodeID]bool) bool {
 	found := false
 	for _, m := range w.Members {
-		refused, longest := false, core[m.ID] && m.Up
+		rejected, longest := false, core[m.ID] && m.Up
 		for _, o := range w.Members {
 			if o == m || !core[o.ID] || !longest {
 				continue
@@ -96,30 +95,30 @@ func lacksVouching(w *cluster.World, core map[raft.NodeID]bool) bool {
 			mine, theirs := &m.Disk.Durable, &o.Disk.Durable
 			end, other := mine.At(mine.Last()).Term, theirs.At(theirs.Last()).Term
 			longest = o.Up && (end > other || end == other && mine.Last() >= theirs.Last())
-			refused = refused || longest && m.Recycled && o.Host.Admit(m.ID, m.Identity.Incarnation) != nil
+			rejected = rejected || longest && m.Recycled && o.Host.Admit(m.ID, m.Identity.Incarnation) != nil
 		}
-		if longest && !refused {
+		if longest && !rejected {
 			return false // it can be elected
 		}
 		found = found || longest
 	}
 	if found {
-		w.Tell("who alone can be elected is not known yet by one whose vote it needs: %v", core)
+		w.Tell("the only electable member is rejected by a voter that it needs: %v", core)
 	}
 	return found
 }
 
-// termsOf is a text with the terms of these members.
-func termsOf(w *cluster.World, of map[raft.NodeID]bool) (s string) {
+// termsOf formats the terms of these members.
+func termsOf(w *cluster.World, members map[raft.NodeID]bool) (s string) {
 	for _, m := range w.Members {
-		if of[m.ID] && m.Up {
+		if members[m.ID] && m.Up {
 			s += fmt.Sprintf("n%d t%d ", m.ID, m.Group.Status().Term)
 		}
 	}
 	return s
 }
 
-// Mend ends everything that goes wrong and starts all members.
+// Mend heals all faults and starts all members.
 func Mend(w *cluster.World) {
 	w.EndFaults()
 	client.ClientsOf(w).Stopped, client.ClientsOf(w).Calm = true, true
@@ -135,41 +134,41 @@ func Mend(w *cluster.World) {
 	operator.EndWishes(w, w.Now)
 }
 
-// DemandListed checks that the configuration has the members' current addresses soon after everything was mended.
+// DemandListed checks that the configuration has the members' current addresses soon after all faults are healed.
 func DemandListed(w *cluster.World) {
 	if !operator.Operators.Of(w).Moves || w.Failure != nil {
 		return
 	}
-	astray := func() string {
+	problem := func() string {
 		leader := w.Leader()
 		if leader == nil {
-			return "nobody leads"
+			return "there is no leader"
 		}
 		s := leader.Group.Status()
-		for _, of := range s.Configuration.Members {
-			if m := w.Member(of.ID); of.Address != m.Address && len(s.Configuration.Members) > 1 {
-				return fmt.Sprintf("n%d is at %s, and the members know it at %q", m.ID, m.Address, of.Address)
+		for _, listed := range s.Configuration.Members {
+			if m := w.Member(listed.ID); listed.Address != m.Address && len(s.Configuration.Members) > 1 {
+				return fmt.Sprintf("n%d is at %s, but is listed at %q", m.ID, m.Address, listed.Address)
 			}
 		}
 		if !s.Configuration.AtRest() || s.Configuration.Index > s.CommitIndex {
-			return "the members are being changed"
+			return "a membership change is in progress"
 		}
 		return ""
 	}
-	w.Run(w.Now+w.Patience(), func() bool { return astray() == "" })
-	if why := astray(); why != "" && w.Failure == nil {
-		w.Fail("Liveness", "everything is mended, and %s", why)
+	w.Run(w.Now+w.Patience(), func() bool { return problem() == "" })
+	if why := problem(); why != "" && w.Failure == nil {
+		w.Fail("Liveness", "all faults are healed, and %s", why)
 	}
 	w.ReachIf(record.MovedAndListed, w.Failure == nil)
 }
 
-// DemandGone checks that servers that were removed and do not know it are told so, and stop. Once everything is
-// repaired they ask the others for votes, and hear it in the response.
+// DemandGone checks that removed servers learn of their removal, and stop. Once all faults are healed they request
+// votes, and the responses tell them.
 func DemandGone(w *cluster.World) {
 	unaware := func() *cluster.Member {
 		_, cfg := committedConfiguration(w)
 		for _, m := range w.Members {
-			if mustHearOfRemoval(w, m, cfg) {
+			if mustLearnOfRemoval(w, m, cfg) {
 				return m
 			}
 		}
@@ -180,14 +179,14 @@ func DemandGone(w *cluster.World) {
 		return unaware() == nil
 	})
 	if m := unaware(); w.Failure == nil && m != nil {
-		w.Fail("Liveness", "everything is mended for %v, and n%d is no member and does not know it: %v",
+		w.Fail("Liveness", "all faults ended %v ago, and n%d has not learned of its removal: %v",
 			cluster.RecoveryMax, m.ID, m)
 	}
 }
 
-// mustHearOfRemoval reports whether m runs, is no member by the committed configuration cfg, and can ask servers that
-// know it.
-func mustHearOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configuration) bool {
+// mustLearnOfRemoval reports whether m is running, is not in the committed configuration cfg, and can ask servers that
+// know that.
+func mustLearnOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configuration) bool {
 	c := check.CheckerOf(w)
 	at, own := c.ConfigurationOnDisk(m)
 	// Without a configuration in its log a server waits to become a member, as a new one does.
@@ -198,16 +197,16 @@ func mustHearOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configurati
 	responds := func(id raft.NodeID) bool {
 		return own.IsVoter(id) && c.IsMember(cfg, id) && m.Host.Admit(id, w.Member(id).Identity.Incarnation) == nil
 	}
-	if is, ok := own.Member(m.ID); ok && (is.Incarnation == m.Identity.Incarnation || is.Incarnation == 0 && !m.Joins) {
+	if me, ok := own.Member(m.ID); ok && (me.Incarnation == m.Identity.Incarnation || me.Incarnation == 0 && !m.Joins) {
 		return slices.ContainsFunc(own.Voters(), responds)
 	}
 	return m.Disk.Durable.Last() > 0 && len(own.Members) > 0 && cluster.Enough(own, responds)
 }
 
-// DemandProgress checks that a mended cluster goes on: clients are served on each member, calls that waited have
-// ended, all members reach the same state, and a voter of the highest priority leads.
+// DemandProgress checks that a healed cluster makes progress: clients are served on each member, pending calls
+// complete, all members converge, and a voter of the highest priority leads.
 func DemandProgress(w *cluster.World) {
-	awaitLeader(w) // the leader says which servers are members
+	awaitLeader(w) // the leader's configuration determines the members
 	all := check.Cluster(w)
 	unserved := make([]bool, len(all))
 	for i, m := range all {
@@ -222,17 +221,17 @@ func DemandProgress(w *cluster.World) {
 	w.Report.Recovery = w.Now - start
 	for i, m := range all {
 		if unserved[i] {
-			w.Fail("Liveness", "everything is mended for %v, and a client of n%d is not served: %v",
+			w.Fail("Liveness", "all faults ended %v ago, and a client of n%d is not served: %v",
 				cluster.RecoveryMax, m.ID, m)
 		}
 	}
 	if problem := client.Converged(w); problem != "" {
-		w.Fail("Liveness", "everything is mended for %v, and %s", cluster.RecoveryMax, problem)
+		w.Fail("Liveness", "all faults ended %v ago, and %s", cluster.RecoveryMax, problem)
 	}
 	demandPreferred(w)
 }
 
-// demandPreferred checks that a voter of the highest priority comes to lead.
+// demandPreferred checks that a voter of the highest priority becomes the leader.
 func demandPreferred(w *cluster.World) {
 	preferred := func() bool {
 		leader := w.Leader()
@@ -248,32 +247,32 @@ func demandPreferred(w *cluster.World) {
 		}
 		return true
 	}
-	// The pauses between two attempts grow to 96 election timeouts, and the leader's clock may be slow.
+	// The backoff between transfer attempts grows to 96 election timeouts, and the leader's clock may be slow.
 	w.Run(w.Now+100*w.Knobs.ElectionTimeout(), preferred)
 	if w.Failure == nil && !preferred() {
-		w.Fail("Liveness", "nothing is wrong, and no voter of the highest priority leads: %v", w.Leader())
+		w.Fail("Liveness", "without faults, no voter of the highest priority leads: %v", w.Leader())
 	}
 }
 
-// DemandPeace checks that nothing changes when nothing is wrong. A message that is late may still bring a later
-// term, of a server that is gone. After the last such message nothing may change.
+// DemandPeace checks that the cluster is stable without faults. A delayed message from a server that is gone may still
+// carry a higher term. After the last such message nothing may change.
 func DemandPeace(w *cluster.World) {
 	late := w.Now < w.MendedAt+w.Knobs.LateMax
-	why := unrest(w)
+	why := instability(w)
 	if why != "" && late && w.Failure == nil && fault.OutlastLate(w) != nil {
 		awaitConverged(w)
-		why = unrest(w)
+		why = instability(w)
 	}
 	if why != "" && w.Failure == nil {
-		w.Fail("Liveness", "nothing is wrong, and %s", why)
+		w.Fail("Liveness", "without faults, %s", why)
 	}
 }
 
-// unrest waits for three election timeouts, and says what has changed meanwhile.
-func unrest(w *cluster.World) string {
+// instability waits for three election timeouts, and describes what has changed meanwhile.
+func instability(w *cluster.World) string {
 	leader := w.Leader()
 	if leader == nil {
-		return "nobody leads"
+		return "there is no leader"
 	}
 	before, first := leader.Group.Status(), leader.Machine
 	w.Run(w.Now+3*w.Knobs.ElectionTimeout(), nil)
@@ -283,14 +282,14 @@ func unrest(w *cluster.World) string {
 	for _, m := range check.Cluster(w) {
 		s := m.Group.Status()
 		if s.Term != before.Term || s.Leader != before.Leader {
-			return fmt.Sprintf("n%d gives up n%d as leader of term %d: %v", m.ID, before.Leader, before.Term, m)
+			return fmt.Sprintf("n%d no longer follows n%d in term %d: %v", m.ID, before.Leader, before.Term, m)
 		}
 		if s.Pending > 0 || s.Reads != 0 {
-			return fmt.Sprintf("n%d counts %d proposals and %d reads that wait, and nobody does:"+
-				" it would refuse others sooner or later: %v", m.ID, s.Pending, s.Reads, m)
+			return fmt.Sprintf("n%d counts %d pending proposals and %d pending reads, but no client waits:"+
+				" it would eventually reject new ones: %v", m.ID, s.Pending, s.Reads, m)
 		}
-		if hoard := check.Hoards(m); hoard != "" {
-			return hoard
+		if leak := check.Hoards(m); leak != "" {
+			return leak
 		}
 		if m.Machine.State != first.State || m.Machine.Applied != first.Applied {
 			w.Fail("State Machine Safety", "n%d and n%d end in different states", m.ID, before.ID)

@@ -10,31 +10,31 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Members that are removed while they are cut off, and have to hear of it.
+// Scenes with members that are removed while they are isolated, and must learn of it.
 
-// demandStranger checks that a leader hears that it was removed, and stops, although its log is longer than the
-// logs of those who removed it.
+// demandRemovedLeaderStops checks that a leader learns that it was removed, and stops, although its log is longer than
+// the logs of those who removed it.
 //
-// The leader is cut off with many entries that nobody else has. All of them end in an earlier term than what is
-// committed. So the leader is no member, however long its log is.
-func demandStranger(w *cluster.World) {
-	stranger, before := w.Leader(), w.Leader().Group.Status()
+// The leader is isolated with many entries that nobody else has. They are all from an earlier term than the last
+// committed entry. So the leader is not a member, however long its log is.
+func demandRemovedLeaderStops(w *cluster.World) {
+	removed, before := w.Leader(), w.Leader().Group.Status()
 	if !before.Configuration.AtRest() || before.Configuration.Index > before.CommitIndex {
 		return
 	}
-	w.Network.LeaveAlone(stranger)
-	w.Tell("n%d is cut off, and will be removed", stranger.ID)
+	w.Network.LeaveAlone(removed)
+	w.Tell("n%d is cut off, and will be removed", removed.ID)
 	const many = 30
-	was := w.Knobs.ValueBytes
-	w.Knobs.ValueBytes = 0 // small commands, or the leader would soon take no more
+	saved := w.Knobs.ValueBytes
+	w.Knobs.ValueBytes = 0 // small commands, or the leader would soon reject them
 	for range many {
-		write(w, stranger, 0)
+		write(w, removed, 0)
 	}
-	w.Knobs.ValueBytes = was
-	if removeCutOff(w, stranger); w.Failure != nil {
+	w.Knobs.ValueBytes = saved
+	if removeIsolated(w, removed); w.Failure != nil {
 		return
 	}
-	// For five election timeouts the next leader goes on to tell it, if the link is whole.
+	// The next leader keeps notifying it for five election timeouts, which works if the link is intact.
 	if w.Chance(700) {
 		w.Run(w.Now+5*w.Knobs.ElectionTimeout(), nil)
 	}
@@ -45,51 +45,51 @@ func demandStranger(w *cluster.World) {
 	if l := w.Leader(); l != nil {
 		configured = l.Group.Status().Configuration.Index
 	}
-	long := stranger.Up && stranger.Group.Status().LastIndex >= configured
+	long := removed.Up && removed.Group.Status().LastIndex >= configured
 	w.Network.Mend()
 	DemandGone(w)
 	w.ReachIf(record.StrangerIsTold, w.Failure == nil && long)
 	operator.EndWishes(w, w.Now)
 }
 
-// removeCutOff checks that the others can remove a leader that is cut off.
-func removeCutOff(w *cluster.World, stranger *cluster.Member) {
-	for end := w.Now + w.Patience(); w.Failure == nil && !operator.Replaced(stranger); {
+// removeIsolated checks that the others can remove an isolated leader.
+func removeIsolated(w *cluster.World, isolated *cluster.Member) {
+	for end := w.Now + w.Patience(); w.Failure == nil && !operator.Replaced(isolated); {
 		if w.Now >= end {
 			w.Fail("Liveness", "n%d is cut off for %v, and the others do not remove it: %v",
-				stranger.ID, cluster.RecoveryMax, w.Leader())
+				isolated.ID, cluster.RecoveryMax, w.Leader())
 			return
 		}
-		if l := w.Leader(); l != nil && l != stranger && len(operator.Requests.Of(l).Wishes) == 0 {
-			isStranger := func(m raft.Member) bool { return m.ID == stranger.ID }
-			operator.Wish(l, slices.DeleteFunc(operator.Wants(l), isStranger), false)
+		if l := w.Leader(); l != nil && l != isolated && len(operator.Requests.Of(l).Wishes) == 0 {
+			isIsolated := func(m raft.Member) bool { return m.ID == isolated.ID }
+			operator.Wish(l, slices.DeleteFunc(operator.Wants(l), isIsolated), false)
 		}
-		w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return operator.Replaced(stranger) })
+		w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return operator.Replaced(isolated) })
 	}
 }
 
-// demandLateWord checks that a member does not stop because it hears late that it was removed.
+// demandStaleRemovalIgnored checks that a member does not stop because of a delayed notice of its removal.
 //
-// The member is removed while it is cut off, and asks for votes. The responses say that it is no member any more,
-// and are kept back. Meanwhile it is added again with the directory that it has. The responses arrive when the member
-// knows that and hears no leader. It has heard of its removal and of more, so it must go on.
-func demandLateWord(w *cluster.World) {
+// The member is removed while it is isolated, and requests votes. The responses say that it is no longer a member, and
+// are delayed. Meanwhile it is added again with the same directory. The responses arrive when the member knows that,
+// and has no leader. Its log has both the removal and the later addition, so it must keep running.
+func demandStaleRemovalIgnored(w *cluster.World) {
 	m := anotherVoter(w)
-	l := &lateWord{to: m}
-	losing(w, l.keeps)
-	defer letThrough(w)
+	l := &removalDelayer{to: m}
+	dropOnSend(w, l.intercept)
+	defer clearFilters(w)
 	w.Network.LeaveAlone(m)
-	m.Tell("is cut off, will be removed, and hears late of that")
+	m.Tell("is cut off, will be removed, and learns of that late")
 	if demandMembers(w, func(want []raft.Member) []raft.Member { return without(m, want) }); w.Failure != nil {
 		return
 	}
-	// Those that do not lead may respond to it. The leader would bring it the log.
+	// Only followers may respond to it. The leader would replicate the log to it.
 	for _, o := range check.Voters(w) {
 		if o != w.Leader() {
 			w.Network.Link(m.ID, o.ID).Cut, w.Network.Link(o.ID, m.ID).Cut = false, false
 		}
 	}
-	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), func() bool { return len(l.words) > 0 })
+	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), func() bool { return len(l.held) > 0 })
 	w.Network.Mend()
 	demandMembers(w, func(want []raft.Member) []raft.Member {
 		return append(without(m, want), raft.Member{ID: m.ID, Suffrage: raft.Voter})
@@ -103,28 +103,28 @@ func demandLateWord(w *cluster.World) {
 			o.Die(cluster.Death{})
 		}
 	}
-	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the member hears no leader any more
-	m.Tell("hears now that it was removed, and is a member again")
-	letThrough(w)
-	for _, p := range l.words {
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the member has lost its leader
+	m.Tell("gets the delayed notice of its removal, but is a member again")
+	clearFilters(w)
+	for _, p := range l.held {
 		w.Network.Arrive(p, m.ID)
 	}
 	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), nil)
-	w.ReachIf(record.ToldLate, w.Failure == nil && len(l.words) > 0)
+	w.ReachIf(record.ToldLate, w.Failure == nil && len(l.held) > 0)
 	for _, o := range w.Members {
 		o.Restart()
 	}
 	awaitLeader(w)
 }
 
-// lateWord keeps back what tells a member that it was removed.
-type lateWord struct {
-	to    *cluster.Member
-	words []cluster.Packet
+// removalDelayer holds back the messages that tell a member that it was removed.
+type removalDelayer struct {
+	to   *cluster.Member
+	held []cluster.Packet
 }
 
-// keeps is a filter for these messages. It remembers them.
-func (l *lateWord) keeps(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
+// intercept is a filter that matches these messages, and saves them.
+func (l *removalDelayer) intercept(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 	if to != l.to.ID {
 		return false
 	}
@@ -132,6 +132,6 @@ func (l *lateWord) keeps(p cluster.Packet, to raft.NodeID, m raft.Message) bool 
 	if !ok || reply.Stranger == 0 {
 		return false
 	}
-	l.words = append(l.words, p)
+	l.held = append(l.held, p)
 	return true
 }

@@ -72,7 +72,7 @@ func newTrio(w *cluster.World) (t trio, ok bool) {
 
 func (t trio) all() []*cluster.Member { return []*cluster.Member{t.a, t.b, t.c} }
 
-// await lets some election timeouts pass, or fewer if done returns true.
+// await runs for the given number of election timeouts, or until done returns true.
 func (t trio) await(timeouts time.Duration, done func() bool) {
 	t.Run(t.Now+timeouts*t.Knobs.ElectionTimeout(), done)
 }
@@ -91,7 +91,7 @@ func (t trio) death() cluster.Death {
 	return cluster.Death{Power: t.Chance(700), Keep: loop.Pick(t.Rand, 0, t.Rand.Float64())}
 }
 
-// crash ends the processes of members, and restarts them.
+// crash crashes members and restarts them.
 func (t trio) crash(ms ...*cluster.Member) {
 	for _, m := range ms {
 		m.Die(t.death())
@@ -116,11 +116,11 @@ func (t trio) diverge() raft.Index {
 	return first
 }
 
-// demandLostVote corrupts the frame with a vote. Then the candidate is cut off, so that another one asks.
+// demandLostVote corrupts the frame with a vote. Then it isolates the candidate, so that another one requests the vote.
 func demandLostVote(t trio) {
-	term, is := t.b.Disk.Durable.HardState.CurrentTerm, &t.b.Disk.Durable.HardState
+	term, hard := t.b.Disk.Durable.HardState.CurrentTerm, &t.b.Disk.Durable.HardState
 	operator.Transfer(t.a, t.c.ID)
-	t.await(2, func() bool { return is.CurrentTerm > term && is.VotedFor != 0 })
+	t.await(2, func() bool { return hard.CurrentTerm > term && hard.VotedFor != 0 })
 	t.Network.LeaveAlone(t.c)
 	t.loseLastFrame(t.b)
 	t.await(3, nil)
@@ -173,7 +173,7 @@ func demandLastCopyAway(t trio) {
 	t.await(5, nil)
 }
 
-// demandDifferentHoles corrupts another entry on each member.
+// demandDifferentHoles corrupts a different entry on each member.
 func demandDifferentHoles(t trio) {
 	holes := []raft.Index{t.commit(t.all()...), t.commit(t.all()...), t.commit(t.all()...)}
 	for i, m := range t.all() {
@@ -202,7 +202,7 @@ func demandLostSnapshots(t trio) {
 	t.crash(t.a, t.b)
 }
 
-// demandLostTails takes the ends of both followers' logs. Only a knows how long they can have been, also after it has
+// demandLostTails truncates the logs of both followers. Only a knows how long they may have been, even after it has
 // stepped down.
 func demandLostTails(t trio) {
 	t.commit(t.all()...)
@@ -213,7 +213,7 @@ func demandLostTails(t trio) {
 	t.await(loop.Pick[time.Duration](t.Rand, 0, 3), nil)
 }
 
-// demandInterruptedRepair crashes a member again and again, each time later in its repair.
+// demandInterruptedRepair crashes a member repeatedly, each time later in its repair.
 func demandInterruptedRepair(t trio) {
 	i := t.commit(t.all()...)
 	t.commit(t.all()...)

@@ -12,19 +12,19 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// absence is the situation of demandReplaced: a member is away while the disks of others are replaced.
+// absence is the state of demandReplaced: a member is away while the disks of others are replaced.
 type absence struct {
 	w        *cluster.World
 	away     *cluster.Member
-	learner  bool              // away is one
+	learner  bool              // away is a learner
 	replaced []*cluster.Member // they lead, one after the other
 }
 
 // demandReplaced checks that a member follows leaders whose disks were replaced while it was away.
 //
-// While member A is away, member B is removed and comes back under its id with an empty directory. When A is back, B
-// leads, and A still knows it with the directory that is lost. By chance all that seldom comes together, and then
-// another leader soon follows.
+// While member A is away, member B is removed and rejoins under the same ID with an empty directory. When A returns, B
+// leads, and A still has B's lost directory on record. Random faults rarely produce this, and if they do, another
+// leader soon takes over.
 func demandReplaced(w *cluster.World) {
 	a := drawAbsence(w)
 	if a == nil {
@@ -41,12 +41,12 @@ func demandReplaced(w *cluster.World) {
 			replaceDisk(w, m)
 		}
 	}
-	if w.Failure != nil || !handLead(w, a.replaced[0]) {
+	if w.Failure != nil || !transferTo(w, a.replaced[0]) {
 		return
 	}
 	inTurn := w.Chance(500)
 	if inTurn {
-		losing(w, logReplies(a.away))
+		dropOnSend(w, appendReplies(a.away))
 	}
 	w.Network.Mend()
 	a.away.Restart()
@@ -55,11 +55,11 @@ func demandReplaced(w *cluster.World) {
 	if w.Failure == nil && inTurn {
 		a.demandInTurn()
 	}
-	letThrough(w)
+	clearFilters(w)
 }
 
-// drawAbsence draws which member is away and whose disks are replaced. The rest is a majority, also when one of
-// these has just been removed. It returns nil if there are too few members.
+// drawAbsence draws which member is away and whose disks are replaced. The rest is a quorum, even when one of these has
+// just been removed. It returns nil if there are too few members.
 func drawAbsence(w *cluster.World) *absence {
 	leader, voters := w.Leader(), check.Voters(w)
 	a := &absence{w: w, learner: w.Chance(400)}
@@ -88,19 +88,18 @@ func drawAbsence(w *cluster.World) *absence {
 	return a
 }
 
-// withAway returns the members with the one that is to be away.
+// withAway returns want plus the member that will be away.
 func (a *absence) withAway(want []raft.Member) []raft.Member {
-	is := raft.Member{ID: a.away.ID, Suffrage: raft.Voter}
+	member := raft.Member{ID: a.away.ID, Suffrage: raft.Voter}
 	if a.learner {
-		is.Suffrage = raft.Learner
+		member.Suffrage = raft.Learner
 	}
-	return append(without(a.away, want), is)
+	return append(without(a.away, want), member)
 }
 
-// isInformed reports whether the member that is to be away knows enough to be found again. It must know that it is
-// a member: otherwise it would stop while it is away. It must know the others with their present directories. And it
-// must know a voter whose disk is not replaced, because such a voter has to tell it with which directory the others
-// lead.
+// isInformed reports whether the member that will be away knows enough to follow a leader afterwards. It must know that
+// it is a member: otherwise it would stop while it is away. It must know the others' current directories. And it must
+// know a voter whose disk is not replaced, because such a voter has to confirm the new leaders' incarnations.
 func (a *absence) isInformed() bool {
 	if !a.away.Up {
 		return false
@@ -110,38 +109,38 @@ func (a *absence) isInformed() bool {
 		return false
 	}
 	staysAndIsKnown := func(m *cluster.Member) bool {
-		is, _ := own.Member(m.ID)
-		return m != a.away && !slices.Contains(a.replaced, m) && own.IsVoter(m.ID) && check.MayBe(m, is)
+		member, _ := own.Member(m.ID)
+		return m != a.away && !slices.Contains(a.replaced, m) && own.IsVoter(m.ID) && check.MayBe(m, member)
 	}
 	return slices.ContainsFunc(check.Voters(a.w), staysAndIsKnown) &&
 		!slices.ContainsFunc(a.replaced, func(m *cluster.Member) bool {
-			is, _ := own.Member(m.ID)
-			return is.Incarnation != m.Identity.Incarnation
+			member, _ := own.Member(m.ID)
+			return member.Incarnation != m.Identity.Incarnation
 		})
 }
 
-// follows checks that the member that was away follows a leader within some time. It reports false if it does not,
-// or if that leader does not lead for so long.
-func (a *absence) follows(leader *cluster.Member, within time.Duration) bool {
+// follows checks that the returned member follows the leader within the timeout. It reports false if it does not, or if
+// the leader changes first.
+func (a *absence) follows(leader *cluster.Member, timeout time.Duration) bool {
 	w := a.w
-	hears := func() bool {
-		s, is := a.away.Group.Status(), leader.Group.Status()
-		return s.Leader == leader.ID && s.Term == is.Term
+	following := func() bool {
+		s, ls := a.away.Group.Status(), leader.Group.Status()
+		return s.Leader == leader.ID && s.Term == ls.Term
 	}
-	w.Run(w.Now+within, func() bool { return w.Leader() != leader || a.away.Up && hears() })
+	w.Run(w.Now+timeout, func() bool { return w.Leader() != leader || a.away.Up && following() })
 	if w.Failure != nil || w.Leader() != leader {
 		return false
 	}
-	if !a.away.Up || !hears() {
-		w.Fail("Liveness", "n%d leads with another disk than before, and n%d, which was away meanwhile,"+
-			" does not follow it for %v: %v; %v", leader.ID, a.away.ID, within, a.away, leader)
+	if !a.away.Up || !following() {
+		w.Fail("Liveness", "n%d leads with a replaced disk, and n%d, which was away meanwhile,"+
+			" does not follow it for %v: %v; %v", leader.ID, a.away.ID, timeout, a.away, leader)
 	}
 	return w.Failure == nil
 }
 
-// demandInTurn checks that the member that was away follows the first leader at once when that one leads again
-// after another: it has been told of the first leader's directory before. What the member says of its log is lost, so
-// its log stays as it is all the time.
+// demandInTurn checks that the returned member follows the first leader immediately when that one leads again after
+// another: its incarnation has been confirmed before. The member's AppendEntries replies are dropped, so its log never
+// changes.
 func (a *absence) demandInTurn() {
 	w, first, second := a.w, a.replaced[0], a.replaced[len(a.replaced)-1]
 	if first == second {
@@ -152,9 +151,9 @@ func (a *absence) demandInTurn() {
 			}
 		}
 	}
-	if !handLead(w, second) || !a.follows(second, 20*w.Knobs.ElectionTimeout()) || !handLead(w, first) {
+	if !transferTo(w, second) || !a.follows(second, 20*w.Knobs.ElectionTimeout()) || !transferTo(w, first) {
 		return
 	}
-	soon := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * 2 / 5 // before the member's own timer can run out
+	soon := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * 2 / 5 // before its election timer can fire
 	w.ReachIf(record.LedInTurn, a.follows(first, soon) && len(a.replaced) > 1)
 }

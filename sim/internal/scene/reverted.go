@@ -20,7 +20,7 @@ type reverted struct {
 
 var revertedOf = cluster.NewNote[reverted]()
 
-// copiesDisks reports whether the disks of this run can be copied. An embedder's cannot.
+// copiesDisks reports whether the disks of this run can be copied. An application's cannot.
 func copiesDisks(w *cluster.World) bool { return w.Embedder == nil }
 
 // demandReverted starts a member on an old copy of its disk. It must stop before any peer has received a message from
@@ -52,8 +52,8 @@ func demandReverted(w *cluster.World) {
 	}
 }
 
-// informPeers gives all running members the latest stamp of m, and restarts some after they have stored it. It reports
-// false if a disk is in no state for that.
+// informPeers sends the latest stamp of m to all running members, and restarts some after they have stored it. It
+// reports false if a member is down or its disk has failed.
 func informPeers(w *cluster.World, m *cluster.Member) bool {
 	for _, peer := range w.Members {
 		if peer.Up && peer.DiskFailed || !peer.Up && peer.Standing == cluster.IsMember {
@@ -65,7 +65,7 @@ func informPeers(w *cluster.World, m *cluster.Member) bool {
 		w.Network.Keepalive(m, peer)
 		if w.Chance(300) {
 			peer.Step(host.PartRest)
-			peer.Step(host.PartRest) // the WAL was idle since the first
+			peer.Step(host.PartRest) // the WAL has been idle since the first step
 			peer.Die(cluster.Death{Power: true})
 			peer.Restart()
 		}
@@ -76,11 +76,11 @@ func informPeers(w *cluster.World, m *cluster.Member) bool {
 func demandStopped(w *cluster.World, m *cluster.Member) {
 	r, since := revertedOf.Of(w), w.Now
 	*r = reverted{member: m}
-	withholding(w, func(p cluster.Packet, to raft.NodeID, msg raft.Message) bool {
+	dropOnArrival(w, func(p cluster.Packet, to raft.NodeID, msg raft.Message) bool {
 		if p.From == m.ID && p.At >= since && m.Up {
 			w.Fail("Identity", "n%d runs on an old copy of its disk, and n%d receives its %T", m.ID, to, msg)
 		}
-		return p.From == m.ID // a process that has ended makes no handshake
+		return p.From == m.ID // a dead process cannot complete a handshake
 	})
 	m.Restart()
 	for n := w.Rand.IntN(3); n > 0 && m.Up; n-- {
@@ -92,13 +92,13 @@ func demandStopped(w *cluster.World, m *cluster.Member) {
 		w.Fail("Identity", "n%d runs on an old copy of its disk, and does not stop permanently: %v", m.ID, m)
 	}
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil)
-	letThrough(w)
+	clearFilters(w)
 	*r = reverted{}
 }
 
-// StopsReverted handles a member that takes its data directory for a reverted one, which must be true.
+// StopsReverted handles a member that reports its data directory as reverted. It fails the run unless that is true.
 func StopsReverted(m *cluster.Member, err error) bool {
-	if errors.Is(err, host.ErrLostWrite) { // no fault of its disk excuses that
+	if errors.Is(err, host.ErrLostWrite) { // no disk fault justifies that
 		m.W.Fail("Leader Completeness", "n%d stops: %v", m.ID, err)
 		return true
 	}

@@ -6,62 +6,62 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// scene is a short play on a mended cluster. It fails the run if its demand does not hold.
+// scene is a short scripted scenario on a healed cluster. It fails the run if its check does not hold.
 type scene struct {
 	name    string
-	chance  int                                      // of 1000 runs that can play it
-	among   func(w *cluster.World) []*cluster.Member // the members that atLeast counts; nil: the voters
-	atLeast int                                      // the scene needs so many of them
-	when    func(w *cluster.World) bool              // whether this run can play it; nil: each can
+	chance  int                                      // per 1000 eligible runs
+	among   func(w *cluster.World) []*cluster.Member // the members that atLeast counts; default: the voters
+	atLeast int                                      // the minimum number of such members
+	when    func(w *cluster.World) bool              // whether the run is eligible; nil means always
 	play    func(w *cluster.World)
 	quiet   bool // the scene changes nothing, so DemandProgress is not called after it
 }
 
-// act is a list of scenes that draw from one source of randomness, one after the other.
+// act is a sequence of scenes that share one random stream.
 type act struct {
-	// purpose and number choose the source: see plan/streams.go. With purpose zero it is the run's own.
+	// purpose and number select the stream: see plan/streams.go. Purpose 0 is the run's main stream.
 	purpose, number uint64
 	scenes          []scene
 }
 
-// acts are all scenes, in the order in which they are played. A new scene comes last, in an act with a source of
-// its own: then it changes no run that does not play it.
+// acts are all scenes, in the order in which they are played. Add a new scene last, in an act with its own random
+// stream: then it changes no run that does not play it.
 var acts = []act{
 	{scenes: []scene{
 		{name: "transfer", chance: 500, atLeast: 2, play: demandTransfer},
 		{name: "forwarding", chance: 500, atLeast: 2, among: check.Cluster, play: demandForwarding},
 		{name: "reads", chance: 500, among: check.Cluster, play: demandReads, quiet: true},
 		{name: "handover", chance: 300, atLeast: 3, play: demandHandover},
-		{name: "quiet", chance: 200, atLeast: 3, play: demandQuiet},
+		{name: "quiet", chance: 200, atLeast: 3, play: demandNoElectionStorm},
 		{name: "compaction", chance: 150, atLeast: 1, when: compacts, play: demandCompaction},
 		{name: "stream", chance: 150, atLeast: 3, when: compacts, play: demandStream},
 		{name: "overtaken", chance: 300, atLeast: 3, when: compacts, play: demandOvertaken},
 		{name: "slow-read", chance: 100, atLeast: 3, play: demandSlowRead},
 		{name: "comeback", chance: 200, atLeast: 3, play: demandComeback},
-		{name: "stays", chance: 400, atLeast: 2, play: demandStays},
-		{name: "resigns", chance: 200, atLeast: 2, play: demandResigns},
+		{name: "stays", chance: 400, atLeast: 2, play: demandLeaderStays},
+		{name: "resigns", chance: 200, atLeast: 2, play: demandStepDown},
 	}},
 	{purpose: plan.OfLasting, scenes: []scene{
-		{name: "over-outdated", chance: 200, atLeast: 3, play: demandOverOutdated},
+		{name: "over-outdated", chance: 200, atLeast: 3, play: demandElectionDespiteStale},
 		{name: "longest", chance: 300, atLeast: 3, play: demandLongest},
 		{name: "changing", chance: 250, atLeast: 3, play: demandChanging},
 		{name: "slow-disks", chance: 150, atLeast: 3, play: demandSlowDisks},
-		{name: "stranger", chance: 150, atLeast: 3, play: demandStranger},
+		{name: "stranger", chance: 150, atLeast: 3, play: demandRemovedLeaderStops},
 		{name: "late-voter", chance: 150, atLeast: 3, play: demandLateVoter},
 		{name: "comeback-twice", chance: 150, atLeast: 3, play: demandComebackTwice},
-		{name: "other-between", chance: 100, atLeast: 3, play: demandOtherBetween},
-		{name: "first-word", chance: 100, atLeast: 3, when: compacts, play: demandFirstWord},
-		{name: "sent-later", chance: 100, atLeast: 3, when: compacts, play: demandSentLater},
+		{name: "other-between", chance: 100, atLeast: 3, play: demandAbandonedReplacement},
+		{name: "first-word", chance: 100, atLeast: 3, when: compacts, play: demandTermFromSnapshot},
+		{name: "sent-later", chance: 100, atLeast: 3, when: compacts, play: demandStaleSnapshot},
 		{name: "slower-disks", chance: 100, atLeast: 3, play: demandSlowerDisks},
 	}},
 	{purpose: plan.OfReplaced, scenes: []scene{
 		{name: "replaced", chance: 150, atLeast: 3, play: demandReplaced},
 		{name: "leaving", chance: 100, atLeast: 3, play: demandLeaving},
-		{name: "late-word", chance: 100, atLeast: 3, play: demandLateWord},
+		{name: "late-word", chance: 100, atLeast: 3, play: demandStaleRemovalIgnored},
 		{name: "old-connected", chance: 150, atLeast: 4, play: demandOldConnected},
 	}},
 	{purpose: plan.OfRefused, scenes: []scene{
-		{name: "refused-stays", chance: 100, atLeast: 3, play: demandRefusedStays},
+		{name: "refused-stays", chance: 100, atLeast: 3, play: demandRejectionIsFinal},
 	}},
 	{purpose: plan.OfLasting, number: 1, scenes: []scene{ // these leave fewer servers
 		{name: "old-majority", chance: 100, atLeast: 3, play: demandOldMajority},
@@ -72,11 +72,11 @@ var acts = []act{
 		{name: "long-move", chance: 100, atLeast: 1, when: compacts, play: demandLongMove},
 	}},
 	{purpose: plan.OfSleep, scenes: []scene{
-		{name: "asleep", chance: 500, atLeast: 1, when: sleeps, play: demandNothing},
-		{name: "call-wakes", chance: 500, atLeast: 1, when: sleeps, play: demandCallWakes},
-		{name: "wakes", chance: 500, atLeast: 3, when: sleeps, play: demandWakes},
-		{name: "return", chance: 500, atLeast: 3, when: sleeps, play: demandReturn},
-		{name: "wakes-again", chance: 500, atLeast: 3, when: sleeps, play: demandWakes},
+		{name: "asleep", chance: 500, atLeast: 1, when: quiesces, play: demandSilence},
+		{name: "call-wakes", chance: 500, atLeast: 1, when: quiesces, play: demandCallWakes},
+		{name: "wakes", chance: 500, atLeast: 3, when: quiesces, play: demandWakes},
+		{name: "return", chance: 500, atLeast: 3, when: quiesces, play: demandReturn},
+		{name: "wakes-again", chance: 500, atLeast: 3, when: quiesces, play: demandWakes},
 	}},
 	{purpose: plan.OfLasting, number: 2, scenes: []scene{
 		{name: "next-target", chance: 300, atLeast: 3, play: demandNextTarget},
@@ -109,8 +109,8 @@ var acts = []act{
 // compacts reports whether members of this run take snapshots.
 func compacts(w *cluster.World) bool { return w.Knobs.Compaction.LogBytes > 0 }
 
-// readsBack reports whether a leader of this run has to read from its log what members lack, because its cache is
-// small.
+// readsBack reports whether this run's entry cache is so small that a leader must read from its log the entries that
+// followers are missing.
 func readsBack(w *cluster.World) bool {
 	const small = 500
 	cache := w.Knobs.Raft.CacheBytesMax
@@ -136,8 +136,8 @@ func playAct(w *cluster.World, a act) {
 	}
 }
 
-// playScene plays a scene if there are enough members and chance wants it, and then demands that the cluster goes
-// on.
+// playScene plays a scene with its probability, if there are enough members, and then checks that the cluster makes
+// progress.
 func playScene(w *cluster.World, s scene) {
 	among := check.Voters
 	if s.among != nil {

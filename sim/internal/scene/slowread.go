@@ -12,13 +12,13 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Reads of the log that take so long that what they read is outdated when they end. In all other runs, what is
-// read comes to the core with the next step of the shard.
+// Scenes with log reads that take so long that their result is stale. Otherwise the result of a read reaches the core
+// in the shard's next step.
 
-// slowReading is what happens on a member during the next read of its log.
+// slowReading is a hook for a member's next log read.
 type slowReading struct {
-	during func()    // nil: nothing does
-	by     host.Part // the part that reads: PartSender for other members, PartPreparer for entries that it moves
+	during func()    // runs during the read; may be nil
+	by     host.Part // the part that reads: PartSender for replication, PartPreparer for entries that it relocates
 }
 
 var slowReads = cluster.NewNote[slowReading]()
@@ -28,14 +28,14 @@ func Reads(m *cluster.Member, op memfs.Op, name string) error {
 	slow := slowReads.Of(m)
 	if during := slow.during; during != nil && op == memfs.OpReadAt && m.Part == slow.by && !cluster.OfSnapshots(name) {
 		slow.during = nil
-		m.Tell("reads from its log, and that takes long")
+		m.Tell("starts a slow read from its log")
 		during()
 	}
 	return nil
 }
 
-// whileReading lets f play while a member's part waits for its read, and the member's other parts go on. If the
-// process has ended meanwhile, the read ends with it.
+// whileReading runs f while one part of a member is blocked in its read, and the other parts keep running. If the
+// process has died meanwhile, the read is aborted.
 func whileReading(m *cluster.Member, by host.Part, f func()) {
 	part, nested, incarnation := m.Part, m.Nested, m.Incarnation
 	hold(m, by, true)
@@ -47,21 +47,20 @@ func whileReading(m *cluster.Member, by host.Part, f func()) {
 	hold(m, by, false)
 }
 
-// slowRead is a read by a leader that loses its office meanwhile and leads again when the read ends. See
-// demandSlowRead.
+// slowRead is the state of demandSlowRead: a leader is deposed and reelected during one read.
 type slowRead struct {
 	w            *cluster.World
 	leader       *cluster.Member
-	late, others []*cluster.Member // together with the leader, others are a majority
-	from         raft.Index        // the first of the entries that are read, and that the late members lack
+	late, others []*cluster.Member // others and the leader form a quorum
+	from         raft.Index        // the first entry that is read, and that the late members are missing
 }
 
-// demandSlowRead checks that a leader goes on well when a read for members that lag ends in a later term of its
-// own. The read is of entries that were never committed and have been superseded meanwhile.
+// demandSlowRead checks that a leader behaves correctly when a read for lagging members completes after it has been
+// reelected in a later term. The entries that it read were never committed, and have been overwritten meanwhile.
 func demandSlowRead(w *cluster.World) {
 	voters, old := check.Voters(w), w.Leader()
 	if len(voters)%2 == 0 || len(voters) != len(check.Cluster(w)) {
-		return // one half of the others must lag, and the other half be a majority with the leader
+		return // half of the followers must lag, and the other half must form a quorum with the leader
 	}
 	r := &slowRead{w: w, leader: old, from: old.Group.Status().LastIndex + 1}
 	for _, i := range w.Rand.Perm(len(voters)) {
@@ -73,8 +72,8 @@ func demandSlowRead(w *cluster.World) {
 			r.others = append(r.others, m)
 		}
 	}
-	was := w.Knobs.Raft.CacheBytesMax
-	w.Knobs.Raft.CacheBytesMax = 1 // a member that starts now reads all that is committed back from its log
+	saved := w.Knobs.Raft.CacheBytesMax
+	w.Knobs.Raft.CacheBytesMax = 1 // a member that starts now reads all committed entries from its log
 	for _, m := range voters {
 		if m != old {
 			m.Die(cluster.Death{})
@@ -86,25 +85,25 @@ func demandSlowRead(w *cluster.World) {
 	w.Run(w.Now+w.Knobs.ElectionTimeout()/4, func() bool { return old.Disk.Durable.Last() >= r.from })
 	old.Die(cluster.Death{})
 	old.Restart()
-	withholding(w, r.loses)
+	dropOnArrival(w, r.drops)
 	for _, m := range r.late { // among these, only the old leader can be elected
 		m.Restart()
 	}
 	slow := slowReads.Of(old)
 	slow.during, slow.by = r.during, host.PartSender
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return slow.during == nil })
-	letThrough(w)
-	slow.during, w.Knobs.Raft.CacheBytesMax = nil, was
+	clearFilters(w)
+	slow.during, w.Knobs.Raft.CacheBytesMax = nil, saved
 	w.Network.Mend()
 	for _, m := range voters {
 		m.Restart()
 	}
 }
 
-// loses is a filter: the late members get no entries, and nobody hears that they stand for election.
-func (r *slowRead) loses(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
+// drops is a filter: the late members get no entries, and their vote requests are dropped.
+func (r *slowRead) drops(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 	switch m := m.(type) {
-	case raft.AppendEntries: // a member rejects entries after those that it lacks, so these may pass
+	case raft.AppendEntries: // a member rejects entries after a gap, so those may pass
 		hasNew := len(m.Entries) > 0 && m.Entries[len(m.Entries)-1].Index >= r.from
 		return slices.Contains(r.late, r.w.Member(to)) && m.PrevLogIndex < r.from && hasNew
 	case raft.RequestVote:
@@ -113,8 +112,8 @@ func (r *slowRead) loses(p cluster.Packet, to raft.NodeID, m raft.Message) bool 
 	return false
 }
 
-// during plays while the read is in flight: another member leads, the old leader gets its entries, and leads
-// again.
+// during runs while the read is in flight: another member leads, and the old leader receives its entries and is
+// reelected.
 func (r *slowRead) during() { whileReading(r.leader, host.PartSender, r.changeLeaders) }
 
 func (r *slowRead) changeLeaders() {
@@ -146,49 +145,49 @@ func (r *slowRead) leadsAgain() bool {
 		return true
 	}
 	s := r.leader.Group.Status()
-	asked := func(p raft.PeerStatus) bool {
+	needsRead := func(p raft.PeerStatus) bool {
 		return p.NextIndex == r.from && !p.Probing && slices.Contains(r.late, r.w.Member(p.ID))
 	}
-	return s.Role == raft.Leader && !r.leader.Host.Idle(host.PartSender) && slices.ContainsFunc(s.Peers, asked)
+	return s.Role == raft.Leader && !r.leader.Host.Idle(host.PartSender) && slices.ContainsFunc(s.Peers, needsRead)
 }
 
-// demandLongRead checks that the leader goes on well when the log forgets entries while they are read for a member
-// that lags. What is read stays where it is for as long as that takes, or the leader does without it.
+// demandLongRead checks that the leader behaves correctly when entries are compacted while they are read for a lagging
+// member. Either the data stays in place until the read completes, or the leader does without it.
 func demandLongRead(w *cluster.World) {
 	late := anotherVoter(w)
 	late.Die(cluster.Death{})
-	forgetWhileReading(w, host.PartSender, late.Restart)
+	compactWhileReading(w, host.PartSender, late.Restart)
 }
 
-// demandLongMove checks the same for entries that are read to be moved to the log's end, so that their segment can
-// be given back.
-func demandLongMove(w *cluster.World) { forgetWhileReading(w, host.PartPreparer, func() {}) }
+// demandLongMove checks the same for entries that are being relocated to the end of the log, so that their segment can
+// be freed.
+func demandLongMove(w *cluster.World) { compactWhileReading(w, host.PartPreparer, func() {}) }
 
-// forgetWhileReading has the leader's log forget all that the part by reads during its next read. Function begin
-// is called when there is something to be read.
-func forgetWhileReading(w *cluster.World, by host.Part, begin func()) {
+// compactWhileReading compacts the leader's log past everything that the part by reads, during its next read. It calls
+// start once there is something to read.
+func compactWhileReading(w *cluster.World, by host.Part, start func()) {
 	m := w.Leader()
 	writeUntil(w, m, 1, func() bool { return false })
 	if !m.Up || w.Failure != nil {
 		return
 	}
 	slow := slowReads.Of(m)
-	slow.during, slow.by = func() { whileReading(m, by, func() { forget(w, m, by) }) }, by
-	begin()
+	slow.during, slow.by = func() { whileReading(m, by, func() { compactAll(w, m, by) }) }, by
+	start()
 	writeUntil(w, m, logMax(w), func() bool { return slow.during == nil })
 	slow.during = nil
 }
 
-// forget writes on m until its log has forgotten all that it has, and that space may have been used again.
-func forget(w *cluster.World, m *cluster.Member, by host.Part) {
+// compactAll writes on m until all its current entries are compacted, and their space may have been reused.
+func compactAll(w *cluster.World, m *cluster.Member, by host.Part) {
 	last := m.Disk.Durable.Last()
 	if by == host.PartSender {
 		check.Pasts.Of(m).SendsLate = last
 	}
-	forgotten := func() bool { return m.Disk.Durable.First > last }
-	writeUntil(w, m, logMax(w), forgotten)
+	compacted := func() bool { return m.Disk.Durable.First > last }
+	writeUntil(w, m, logMax(w), compacted)
 	segments := int64(w.Knobs.SpareSegments+2) * w.Knobs.SegmentBytes
 	writeUntil(w, m, min(segments, 50_000), func() bool { return false })
-	w.ReachIf(record.ReadForgotten, forgotten() && by == host.PartSender)
-	w.ReachIf(record.MoveForgotten, forgotten() && by == host.PartPreparer)
+	w.ReachIf(record.ReadForgotten, compacted() && by == host.PartSender)
+	w.ReachIf(record.MoveForgotten, compacted() && by == host.PartPreparer)
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Snapshots that come at the wrong moment. By chance alone the disk is faster than a snapshot, and a snapshot is
-// faster than an election.
+// Scenes with snapshots that arrive at awkward moments. In random runs the disk is faster than a snapshot, and a
+// snapshot is faster than an election.
 
-// demandOvertaken checks that a member goes on well after a snapshot that has come while the member was in the
-// middle of something.
+// demandOvertaken checks that a member behaves correctly when a snapshot overtakes an operation in progress.
 func demandOvertaken(w *cluster.World) {
 	switch w.Rand.IntN(4) {
 	case 0:
@@ -30,21 +29,20 @@ func demandOvertaken(w *cluster.World) {
 	}
 }
 
-// overtakeSaves cuts off a leader that is given more commands, and keeps its disk from finishing with these
-// entries until a snapshot of the next leader has replaced them. Either the disk has not yet written them, or it
-// has and the member has not yet heard so.
+// overtakeSaves isolates a leader, gives it more commands, and blocks their write until a snapshot from the next leader
+// has replaced them. Either the entries are not on disk yet, or they are but the completion has not been reported.
 func overtakeSaves(w *cluster.World) {
 	old := w.Leader()
 	last := old.Group.Status().LastIndex
 	w.Network.LeaveAlone(old)
 	written := w.Chance(500)
 	hold(old, host.PartWriter, !written)
-	was := w.Knobs.ValueBytes
-	w.Knobs.ValueBytes = 0 // small commands, so that the leader takes many
+	saved := w.Knobs.ValueBytes
+	w.Knobs.ValueBytes = 0 // small commands, so that the leader accepts many
 	for range 60 {
 		write(w, old, w.Rand.IntN(w.Knobs.Keys))
 	}
-	w.Knobs.ValueBytes = was
+	w.Knobs.ValueBytes = saved
 	if written {
 		w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return old.Disk.Durable.Last() > last })
 		hold(old, host.PartWriter, true)
@@ -53,38 +51,36 @@ func overtakeSaves(w *cluster.World) {
 	if next := w.Leader(); w.Failure == nil && next != nil && next != old {
 		compactBeyond(w, next, last)
 	}
-	goOnAfterSnapshot(w, old, last, host.PartWriter)
+	releaseAfterSnapshot(w, old, last, host.PartWriter)
 }
 
-// overtakeLoad has a member read entries from its log in order to apply them, and keeps it waiting until it has
-// a snapshot that holds more.
+// overtakeLoad makes a member read entries from its log to apply them, and blocks that read until the member has a
+// newer snapshot.
 func overtakeLoad(w *cluster.World) {
-	leader, at := w.Leader(), anotherVoter(w)
-	at.Die(cluster.Death{})
-	at.Restart() // so that the core remembers no entries
-	hold(at, host.PartReader, true)
-	w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return !at.Up || !at.Host.Idle(host.PartReader) })
-	if w.Failure != nil || !at.Up {
+	leader, follower := w.Leader(), anotherVoter(w)
+	follower.Die(cluster.Death{})
+	follower.Restart() // to empty the core's entry cache
+	hold(follower, host.PartReader, true)
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return !follower.Up || !follower.Host.Idle(host.PartReader) })
+	if w.Failure != nil || !follower.Up {
 		return
 	}
-	last := at.Disk.Durable.Last()
-	w.Network.LeaveAlone(at)
+	last := follower.Disk.Durable.Last()
+	w.Network.LeaveAlone(follower)
 	compactBeyond(w, leader, last)
-	goOnAfterSnapshot(w, at, last, host.PartReader)
+	releaseAfterSnapshot(w, follower, last, host.PartReader)
 }
 
-// goOnAfterSnapshot lets a member hear the others again. Soon after the member has a snapshot of more than last,
-// the part that was held goes on.
-func goOnAfterSnapshot(w *cluster.World, m *cluster.Member, last raft.Index, held host.Part) {
+// releaseAfterSnapshot reconnects a member. Soon after it has a snapshot beyond last, the held part is released.
+func releaseAfterSnapshot(w *cluster.World, m *cluster.Member, last raft.Index, held host.Part) {
 	w.Network.Mend()
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !m.Up || m.Group.Status().FirstIndex > last+1 })
 	w.Run(w.Now+loop.Between(w.Rand, 0, 500*time.Millisecond), nil)
 	hold(m, held, false)
 }
 
-// LoadsFirst records that a member's part is about to work. If that is the receiver, which has the last chunk of
-// a snapshot, and the reader is held, then the entries that are being read arrive right before the snapshot that
-// replaces them.
+// LoadsFirst is called before a member's part is stepped. If that is the receiver, it has the last chunk of a snapshot,
+// and the reader is held, then the pending read completes right before the snapshot that replaces its entries.
 func LoadsFirst(m *cluster.Member, p host.Part) {
 	if p == host.PartReceiver && m.Held[host.PartReader] && check.Progresses.Of(m).LastChunk {
 		m.Held[host.PartReader] = false
@@ -92,34 +88,34 @@ func LoadsFirst(m *cluster.Member, p host.Part) {
 	}
 }
 
-// overtakeTerm has a member receive the last chunk of a snapshot and hear of another leader before it has written
-// the chunk.
+// overtakeTerm makes a member receive the last chunk of a snapshot, and learn of a new leader before it has written the
+// chunk.
 func overtakeTerm(w *cluster.World) {
-	leader, at := w.Leader(), anotherVoter(w)
-	last := at.Disk.Durable.Last()
-	at.Die(cluster.Death{})
+	leader, follower := w.Leader(), anotherVoter(w)
+	last := follower.Disk.Durable.Last()
+	follower.Die(cluster.Death{})
 	compactBeyond(w, leader, last)
-	at.Restart()
-	check.Progresses.Of(at).HoldsLast = true
+	follower.Restart()
+	check.Progresses.Of(follower).HoldsLast = true
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool {
-		return at.Held[host.PartReceiver] || !at.Up || at.Group.Status().FirstIndex > last+1
+		return follower.Held[host.PartReceiver] || !follower.Up || follower.Group.Status().FirstIndex > last+1
 	})
-	if at.Held[host.PartReceiver] && leader.Up {
+	if follower.Held[host.PartReceiver] && leader.Up {
 		leader.Die(cluster.Death{})
-		w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !at.Held[host.PartReceiver] })
+		w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !follower.Held[host.PartReceiver] })
 		leader.Restart()
 	}
-	check.Progresses.Of(at).HoldsLast = false
-	hold(at, host.PartReceiver, false)
+	check.Progresses.Of(follower).HoldsLast = false
+	hold(follower, host.PartReceiver, false)
 }
 
-// ReceivesLate records that a member is given a message. For overtakeTerm it holds the last chunk of a snapshot
-// until a message of a later term arrives.
+// ReceivesLate is called when a message is delivered to a member. For overtakeTerm it holds the last chunk of a
+// snapshot until a message of a later term arrives.
 func ReceivesLate(m *cluster.Member, msg raft.Message) {
 	switch msg := msg.(type) {
 	case raft.InstallSnapshot:
-		of := check.Progresses.Of(m)
-		m.Held[host.PartReceiver] = m.Held[host.PartReceiver] || of.HoldsLast && of.LastChunk
+		p := check.Progresses.Of(m)
+		m.Held[host.PartReceiver] = m.Held[host.PartReceiver] || p.HoldsLast && p.LastChunk
 	case raft.AppendEntries:
 		receiveBefore(m, msg.Term)
 	case raft.RequestVote:
@@ -129,7 +125,7 @@ func ReceivesLate(m *cluster.Member, msg raft.Message) {
 	}
 }
 
-// receiveBefore writes the chunk that is held right before the core hears of a later term.
+// receiveBefore writes the held chunk right before the core sees a later term.
 func receiveBefore(m *cluster.Member, term raft.Term) {
 	if m.Held[host.PartReceiver] && check.Progresses.Of(m).HoldsLast && term > m.Group.Status().Term {
 		m.Held[host.PartReceiver], check.Progresses.Of(m).HoldsLast = false, false
@@ -138,32 +134,31 @@ func receiveBefore(m *cluster.Member, term raft.Term) {
 	}
 }
 
-// overtakeChange has a member ask for a change, and hear of its end by a snapshot alone. DemandProgress then
-// checks that the member's wait ends.
+// overtakeChange makes a member request a membership change, and learn of its completion only from a snapshot.
+// DemandProgress then checks that the request completes.
 func overtakeChange(w *cluster.World) {
-	leader, at := w.Leader(), anotherVoter(w)
-	was := leader.Group.Status().Configuration.Change
-	operator.Wish(at, operator.Wants(at), false)
+	leader, follower := w.Leader(), anotherVoter(w)
+	before := leader.Group.Status().Configuration.Change
+	operator.Wish(follower, operator.Wants(follower), false)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool {
-		return leader.Up && leader.Group.Status().Configuration.Change != was
+		return leader.Up && leader.Group.Status().Configuration.Change != before
 	})
-	w.Network.LeaveAlone(at)
+	w.Network.LeaveAlone(follower)
 	last := leader.Group.Status().LastIndex
 	compactBeyond(w, leader, last)
 	w.ReachIf(record.ChangeInSnapshot,
-		len(operator.Requests.Of(at).Wishes) > 0 && leader.Disk.Durable.First > last+1)
+		len(operator.Requests.Of(follower).Wishes) > 0 && leader.Disk.Durable.First > last+1)
 	w.Network.Mend()
 }
 
-// demandFirstWord checks that a member goes on well that hears of a later term, and of its leader, by a snapshot
-// alone.
+// demandTermFromSnapshot checks that a member behaves correctly when it learns of a later term and its leader only from
+// a snapshot.
 //
-// Snapshots go to a member on a connection of their own. After the member was cut off, that connection may be up
-// again before the other.
-func demandFirstWord(w *cluster.World) {
-	old, at := w.Leader(), anotherVoter(w)
-	w.Network.LeaveAlone(at)
-	term := at.Group.Status().Term
+// Snapshots use a separate connection. After a partition, that connection may be up again before the main one.
+func demandTermFromSnapshot(w *cluster.World) {
+	old, m := w.Leader(), anotherVoter(w)
+	w.Network.LeaveAlone(m)
+	term := m.Group.Status().Term
 	old.Die(cluster.Death{})
 	old.Restart()
 	leads := func() bool { l := w.Leader(); return l != nil && l.Group.Status().Term > term }
@@ -174,34 +169,34 @@ func demandFirstWord(w *cluster.World) {
 	next := w.Leader()
 	last := next.Group.Status().LastIndex
 	compactBeyond(w, next, last)
-	w.Tell("n%d is sent snapshots, and nothing else", at.ID)
-	withholding(w, exceptSnapshots(at))
+	w.Tell("n%d is sent snapshots, and nothing else", m.ID)
+	dropOnArrival(w, exceptSnapshots(m))
 	w.Network.Mend()
-	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !at.Up || at.Group.Status().FirstIndex > last+1 })
-	letThrough(w)
+	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !m.Up || m.Group.Status().FirstIndex > last+1 })
+	clearFilters(w)
 }
 
-// demandSentLater checks that a member goes on well that gets a snapshot of less than it has.
+// demandStaleSnapshot checks that a member behaves correctly when it receives a snapshot that is behind its log.
 //
-// A leader has a slow disk, and comes to send the snapshot only when it leads a later term. Others have brought
-// the member forward meanwhile, and the member has led. Its log has entries after the snapshot's that nobody else
-// has, and the snapshot says nothing of these.
-func demandSentLater(w *cluster.World) {
+// A leader has a slow disk, and sends the snapshot only when it leads a later term. Meanwhile another leader has caught
+// the member up, and the member has led. Its log has entries after the snapshot that nobody else has, and the snapshot
+// says nothing about those.
+func demandStaleSnapshot(w *cluster.World) {
 	leader, voters := w.Leader(), check.Voters(w)
 	if len(voters) != 3 {
-		return // only of three voters are two a majority, whichever is cut off
+		return // with three voters, any two are a quorum
 	}
-	at := anotherVoter(w)
+	follower := anotherVoter(w)
 	var next *cluster.Member
 	for _, m := range voters {
-		if m != leader && m != at {
+		if m != leader && m != follower {
 			next = m
 		}
 	}
-	w.Tell("n%d is to be sent a snapshot by n%d, and that takes until n%d has brought it forward",
-		at.ID, leader.ID, next.ID)
-	sendLater(w, leader, at, next)
-	letThrough(w)
+	w.Tell("n%d needs a snapshot from n%d, which is delayed until n%d has caught it up",
+		follower.ID, leader.ID, next.ID)
+	sendStaleSnapshot(w, leader, follower, next)
+	clearFilters(w)
 	w.Network.Mend()
 	for _, m := range voters {
 		m.Restart()
@@ -210,44 +205,44 @@ func demandSentLater(w *cluster.World) {
 	}
 }
 
-// sendLater plays demandSentLater: leader begins to send the snapshot to at, next brings at forward, at leads, and
-// then leader leads again and sends the snapshot.
-func sendLater(w *cluster.World, leader, at, next *cluster.Member) {
+// sendStaleSnapshot runs demandStaleSnapshot: leader starts to send the snapshot to lagging, next catches lagging up,
+// lagging leads, and then leader leads again and sends the snapshot.
+func sendStaleSnapshot(w *cluster.World, leader, lagging, next *cluster.Member) {
 	limit := 20 * w.Knobs.ElectionTimeout()
-	last := at.Disk.Durable.Last()
-	at.Die(cluster.Death{})
-	hold(next, host.PartSnapshotter, true) // so that its log keeps what at lacks
+	last := lagging.Disk.Durable.Last()
+	lagging.Die(cluster.Death{})
+	hold(next, host.PartSnapshotter, true) // so that its log keeps the entries that lagging is missing
 	compactBeyond(w, leader, last)
 	hold(leader, host.PartSnapshotter, true)
 	hold(leader, host.PartSender, true)
-	at.Restart()
-	hold(at, host.PartSnapshotter, true)
+	lagging.Restart()
+	hold(lagging, host.PartSnapshotter, true)
 	w.Run(w.Now+limit, func() bool { return !leader.Up || !leader.Host.Idle(host.PartSender) })
-	if !handsTo(w, leader, next) || !handsTo(w, next, at) {
+	if !catchUpAndTransfer(w, leader, next) || !catchUpAndTransfer(w, next, lagging) {
 		return
 	}
-	w.Network.LeaveAlone(at)
+	w.Network.LeaveAlone(lagging)
 	for range 10 {
-		write(w, at, 0)
+		write(w, lagging, 0)
 	}
 	w.Run(w.Now+limit, func() bool { return w.Leader() == leader || w.Leader() == next })
-	if w.Leader() == next && !handsTo(w, next, leader) || w.Leader() != leader || w.Failure != nil {
+	if w.Leader() == next && !catchUpAndTransfer(w, next, leader) || w.Leader() != leader || w.Failure != nil {
 		return
 	}
-	withholding(w, exceptSnapshots(at)) // any other message would take away the entries that at alone has
+	dropOnArrival(w, exceptSnapshots(lagging)) // any other message would truncate the entries that only lagging has
 	w.Network.Mend()
 	hold(leader, host.PartSender, false)
-	w.Run(w.Now+limit, func() bool { return !at.Up || at.Group.Status().Term >= leader.Group.Status().Term })
+	w.Run(w.Now+limit, func() bool { return !lagging.Up || lagging.Group.Status().Term >= leader.Group.Status().Term })
 	w.Run(w.Now+time.Second, nil)
 }
 
-// handsTo waits until to has all entries, and has the leader transfer leadership to it. It reports whether to leads
-// then.
-func handsTo(w *cluster.World, leader, to *cluster.Member) bool {
+// catchUpAndTransfer waits until to has all entries, and then transfers leadership to it. It reports whether that
+// succeeded.
+func catchUpAndTransfer(w *cluster.World, leader, to *cluster.Member) bool {
 	limit := 20 * w.Knobs.ElectionTimeout()
-	has := func() bool { return leader.Up && to.Up && to.Disk.Durable.Last() == leader.Disk.Durable.Last() }
-	w.Run(w.Now+limit, has)
-	if w.Failure != nil || !has() || w.Leader() != leader {
+	caughtUp := func() bool { return leader.Up && to.Up && to.Disk.Durable.Last() == leader.Disk.Durable.Last() }
+	w.Run(w.Now+limit, caughtUp)
+	if w.Failure != nil || !caughtUp() || w.Leader() != leader {
 		return false
 	}
 	operator.Transfer(leader, to.ID)

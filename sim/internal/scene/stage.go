@@ -15,19 +15,19 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// What several scenes need: waiting, writing, losing chosen messages, and changing the members.
+// Helpers for scenes: waiting, writing, dropping selected messages, and changing the membership.
 
-// awaitLeader lets time pass until a member leads.
+// awaitLeader runs until there is a leader.
 func awaitLeader(w *cluster.World) {
 	w.Run(w.Now+w.Patience(), func() bool { return w.Leader() != nil })
 }
 
-// awaitConverged lets time pass until all members are in the same state.
+// awaitConverged runs until all members have the same state.
 func awaitConverged(w *cluster.World) {
 	w.Run(w.Now+w.Patience(), func() bool { return client.Converged(w) == "" })
 }
 
-// anotherVoter draws a voter that does not lead.
+// anotherVoter draws a voter other than the leader.
 func anotherVoter(w *cluster.World) (m *cluster.Member) {
 	leader, voters := w.Leader(), check.Voters(w)
 	for _, i := range w.Rand.Perm(len(voters)) {
@@ -44,83 +44,82 @@ func committedConfiguration(w *cluster.World) (raft.Index, raft.Configuration) {
 	return c.CommittedConfiguration(c.CommittedTo())
 }
 
-// hold keeps a part of a member from its work, or lets it go on.
-func hold(m *cluster.Member, p host.Part, yes bool) {
-	m.Held[p] = yes
-	if m.Up && yes {
+// hold blocks or releases one part of a member.
+func hold(m *cluster.Member, p host.Part, held bool) {
+	m.Held[p] = held
+	if m.Up && held {
 		m.Tell("waits for its %v", p)
 	}
 }
 
 // Writing.
 
-// write starts a client's write on m, and waits for nothing.
+// write starts a client's write on m, and does not wait for it.
 func write(w *cluster.World, m *cluster.Member, key int) {
 	client.ClientsOf(w).Begin(client.ClientsOf(w).Write(-1, m, key))
 }
 
-// serveClients writes on each of these members until one write is applied. It reports whether that comes about in
-// time.
-func serveClients(w *cluster.World, on []*cluster.Member, within time.Duration) bool {
+// serveClients writes on each of these members until one write is applied. It reports whether that happens within the
+// timeout.
+func serveClients(w *cluster.World, on []*cluster.Member, timeout time.Duration) bool {
 	served, over := false, false
 	for _, m := range on {
 		client.Probe(w, m, false, func() bool { return served || over }, func() { served = true })
 	}
-	w.Run(w.Now+within, func() bool { return served })
+	w.Run(w.Now+timeout, func() bool { return served })
 	over = true
 	return served
 }
 
-// Losing messages.
+// Dropping messages.
 
-// filter says whether a message is one that a scene keeps from its receiver.
+// filter reports whether a scene drops a message.
 type filter func(p cluster.Packet, to raft.NodeID, m raft.Message) bool
 
-// filters are the filters of the scene that is being played.
+// filters are the filters of the current scene.
 type filters struct {
-	leaving  []filter // for messages that are sent from now on
-	arriving []filter // for messages that arrive from now on, even if they were sent before
+	onSend    []filter // for messages that are sent from now on
+	onArrival []filter // for messages that arrive from now on, even if they were sent before
 }
 
 var filtersOf = cluster.NewNote[filters]()
 
-// losing loses messages when they are sent, until letThrough.
-func losing(w *cluster.World, f filter) {
-	filtersOf.Of(w).leaving = append(filtersOf.Of(w).leaving, f)
+// dropOnSend drops matching messages when they are sent, until clearFilters.
+func dropOnSend(w *cluster.World, f filter) {
+	filtersOf.Of(w).onSend = append(filtersOf.Of(w).onSend, f)
 }
 
-// withholding loses messages when they arrive, until letThrough.
-func withholding(w *cluster.World, f filter) {
-	filtersOf.Of(w).arriving = append(filtersOf.Of(w).arriving, f)
+// dropOnArrival drops matching messages when they arrive, until clearFilters.
+func dropOnArrival(w *cluster.World, f filter) {
+	filtersOf.Of(w).onArrival = append(filtersOf.Of(w).onArrival, f)
 }
 
-// letThrough ends all filters.
-func letThrough(w *cluster.World) { *filtersOf.Of(w) = filters{} }
+// clearFilters removes all filters.
+func clearFilters(w *cluster.World) { *filtersOf.Of(w) = filters{} }
 
-// IsFiltered reports whether the scene loses a message that is being sent.
+// IsFiltered reports whether the scene drops a message that is being sent.
 func IsFiltered(w *cluster.World, p cluster.Packet, to raft.NodeID, m raft.Message) bool {
-	return matchesAny(filtersOf.Of(w).leaving, p, to, m)
+	return matchesAny(filtersOf.Of(w).onSend, p, to, m)
 }
 
-// IsWithheld reports whether the scene loses a message that is about to arrive at member m.
+// IsWithheld reports whether the scene drops a message that is about to arrive at member m.
 func IsWithheld(m *cluster.Member, p cluster.Packet, msg raft.Message) bool {
-	return matchesAny(filtersOf.Of(m.W).arriving, p, m.ID, msg)
+	return matchesAny(filtersOf.Of(m.W).onArrival, p, m.ID, msg)
 }
 
-func matchesAny(of []filter, p cluster.Packet, to raft.NodeID, m raft.Message) bool {
-	return slices.ContainsFunc(of, func(f filter) bool { return f(p, to, m) })
+func matchesAny(all []filter, p cluster.Packet, to raft.NodeID, m raft.Message) bool {
+	return slices.ContainsFunc(all, func(f filter) bool { return f(p, to, m) })
 }
 
-// logReplies is a filter for what these members say of their logs.
-func logReplies(from ...*cluster.Member) filter {
+// appendReplies is a filter for the AppendEntries replies of these members.
+func appendReplies(from ...*cluster.Member) filter {
 	return func(p cluster.Packet, _ raft.NodeID, m raft.Message) bool {
-		_, yes := m.(raft.AppendEntriesReply)
-		return yes && slices.ContainsFunc(from, func(o *cluster.Member) bool { return o.ID == p.From })
+		_, ok := m.(raft.AppendEntriesReply)
+		return ok && slices.ContainsFunc(from, func(o *cluster.Member) bool { return o.ID == p.From })
 	}
 }
 
-// halfOfForwards is a filter for half of the messages by which followers pass on requests of clients, and of the
-// answers.
+// halfOfForwards is a filter for half of the forwarded proposals and of the replies to them.
 func halfOfForwards(w *cluster.World) filter {
 	return func(_ cluster.Packet, _ raft.NodeID, m raft.Message) bool {
 		switch m.(type) {
@@ -131,22 +130,21 @@ func halfOfForwards(w *cluster.World) filter {
 	}
 }
 
-// exceptSnapshots is a filter for everything from and to a member but snapshots.
-func exceptSnapshots(at *cluster.Member) filter {
+// exceptSnapshots is a filter for all messages from and to a member, except snapshots.
+func exceptSnapshots(member *cluster.Member) filter {
 	return func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 		switch m.(type) {
 		case raft.InstallSnapshot, raft.InstallSnapshotReply:
 			return false
 		}
-		return p.From == at.ID || to == at.ID
+		return p.From == member.ID || to == member.ID
 	}
 }
 
-// Changing the members.
+// Changing the membership.
 
-// demandMembers asks the leader for other members, again and again, and checks that the cluster comes to have
-// them. The function want is given the members as the leader knows that they are to be, and returns those to ask
-// for.
+// demandMembers requests a membership change from the leader, retries it, and checks that it completes. The function
+// want receives the leader's target membership, and returns the one to request.
 func demandMembers(w *cluster.World, want func([]raft.Member) []raft.Member) {
 	var wanted string
 	done := func() bool {
@@ -155,9 +153,8 @@ func demandMembers(w *cluster.World, want func([]raft.Member) []raft.Member) {
 			return false
 		}
 		s := leader.Group.Status()
-		// The leader must have reported the end of the change, too. It may have much to apply before that, and
-		// is asked for nothing else until then: a server that waited so long to be added would hear that it was
-		// removed, and stop.
+		// The leader must also have reported the completion. It may have much to apply before that, and gets no other
+		// request until then: a server that waited that long to be added would be told that it was removed, and stop.
 		return s.Configuration.AtRest() && s.Configuration.Index <= s.CommitIndex &&
 			check.DescribeMembers(s.Configuration.Members) == wanted && len(operator.Requests.Of(leader).Wishes) == 0
 	}
@@ -173,14 +170,14 @@ func demandMembers(w *cluster.World, want func([]raft.Member) []raft.Member) {
 			break
 		}
 		if w.Now >= end {
-			w.Fail("Liveness", "nothing is wrong for %v, and the members do not become %s: %v",
+			w.Fail("Liveness", "after %v without a fault, the membership is still not %s: %v",
 				cluster.RecoveryMax, wanted, w.Leader())
 		}
 	}
 }
 
-// without returns the members without m. No member is preferred as leader any more, so that the leader that a
-// scene has chosen goes on to lead.
+// without returns the members without m. It resets all priorities, so that the leader that a scene has chosen stays in
+// office.
 func without(m *cluster.Member, want []raft.Member) []raft.Member {
 	for i := range want {
 		want[i].Priority = 0
@@ -188,7 +185,7 @@ func without(m *cluster.Member, want []raft.Member) []raft.Member {
 	return operator.LeftOut(m, want)
 }
 
-// newcomer starts a server that can become a member, and returns it; nil if there is none.
+// newcomer starts a server that can become a member and returns it, or returns nil if there is none.
 func newcomer(w *cluster.World) *cluster.Member {
 	for _, i := range w.Rand.Perm(len(w.Members)) {
 		if m := w.Members[i]; m.Standing == cluster.IsSpare && operator.MayComeBack(m) {
@@ -204,7 +201,7 @@ func installSoon(w *cluster.World, m *cluster.Member) {
 	w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { operator.Install(m) })
 }
 
-// replaceDisk removes a member, and adds it again under its id with an empty directory.
+// replaceDisk removes a member, and adds it again under the same ID with an empty directory.
 func replaceDisk(w *cluster.World, m *cluster.Member) {
 	demandMembers(w, func(want []raft.Member) []raft.Member { return without(m, want) })
 	if w.Failure != nil {
@@ -217,9 +214,8 @@ func replaceDisk(w *cluster.World, m *cluster.Member) {
 	})
 }
 
-// handLead has the leader transfer leadership to a member, again and again. It reports whether that member leads in the
-// end.
-func handLead(w *cluster.World, to *cluster.Member) bool {
+// transferTo transfers leadership to a member, with retries. It reports whether that member leads in the end.
+func transferTo(w *cluster.World, to *cluster.Member) bool {
 	for end := w.Now + 20*w.Knobs.ElectionTimeout(); w.Failure == nil && w.Leader() != to && w.Now < end; {
 		if l := w.Leader(); l != nil && len(operator.Requests.Of(l).Handovers) == 0 {
 			operator.Transfer(l, to.ID)
@@ -229,8 +225,8 @@ func handLead(w *cluster.World, to *cluster.Member) bool {
 	return w.Failure == nil && w.Leader() == to
 }
 
-// endChange starts all servers again after a change of the members that was disturbed. It checks that the change
-// comes to an end, and that servers that are no members any more know it.
+// endChange restarts all servers after an interrupted membership change. It checks that the change completes, and that
+// removed servers learn of their removal.
 func endChange(w *cluster.World) {
 	for _, m := range w.Members {
 		m.Restart()

@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/operator"
 )
 
-// Members that lose their disks and replace themselves. The scenes stand in for the query by which package balsa
-// reaches the leader.
+// Scenes with members that lose their disks and replace themselves. The scenes stand in for the query with which
+// package balsa reaches the leader.
 
 // demandWiped wipes all voters, one after another or, if the rest is a quorum, two at once.
 func demandWiped(w *cluster.World) {
@@ -39,7 +39,7 @@ func allRecorded(w *cluster.World) bool {
 			return false
 		}
 		for _, o := range all {
-			if is, _ := m.Group.Configuration().Member(o.ID); is.Incarnation != o.Identity.Incarnation {
+			if member, _ := m.Group.Configuration().Member(o.ID); member.Incarnation != o.Identity.Incarnation {
 				return false
 			}
 		}
@@ -47,14 +47,14 @@ func allRecorded(w *cluster.World) bool {
 	return w.Leader() != nil
 }
 
-// delayVotes causes an election, and withholds the votes and acknowledgements of some members. The result delivers
-// them.
-func delayVotes(w *cluster.World, of []*cluster.Member) (late []func()) {
+// delayVotes causes an election, and withholds the votes and acknowledgements of some members. Each returned function
+// delivers one of them.
+func delayVotes(w *cluster.World, members []*cluster.Member) (late []func()) {
 	const lateMax = 32
-	withholding(w, func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
+	dropOnArrival(w, func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
 		switch m.(type) {
 		case raft.RequestVoteReply, raft.AppendEntriesReply:
-			if slices.Contains(of, w.Member(p.From)) && len(late) < lateMax {
+			if slices.Contains(members, w.Member(p.From)) && len(late) < lateMax {
 				late = append(late, func() { w.Network.Arrive(p, to) })
 				return true
 			}
@@ -62,9 +62,9 @@ func delayVotes(w *cluster.World, of []*cluster.Member) (late []func()) {
 		return false
 	})
 	if next := anotherVoter(w); next != nil {
-		handLead(w, next)
+		transferTo(w, next)
 	}
-	letThrough(w)
+	clearFilters(w)
 	return late
 }
 
@@ -86,9 +86,9 @@ func demandReturned(w *cluster.World, wiped []*cluster.Member, late []func()) {
 			}
 			leader.Wake()
 		}
-		began := func() bool { return crashes && leader != nil && leader.Up && !leader.Group.Configuration().AtRest() }
-		w.Run(w.Now+loop.Between(w.Rand, w.Knobs.ElectionTimeout()/4, w.Knobs.ElectionTimeout()), began)
-		if began() {
+		due := func() bool { return crashes && leader != nil && leader.Up && !leader.Group.Configuration().AtRest() }
+		w.Run(w.Now+loop.Between(w.Rand, w.Knobs.ElectionTimeout()/4, w.Knobs.ElectionTimeout()), due)
+		if due() {
 			w.Run(w.Now+loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()/20), nil)
 			crashes = false
 			leader.Die(cluster.Death{Power: true, Keep: 0.5})
@@ -105,7 +105,7 @@ func demandReturned(w *cluster.World, wiped []*cluster.Member, late []func()) {
 	for _, m := range wiped {
 		m.Wiped, m.Had, m.Recycled = false, cluster.Folder{}, true
 		if w.Failure == nil && !slices.Contains(check.Voters(w), m) {
-			w.Fail("Members", "n%d was a voter before it was replaced, and is none now", m.ID)
+			w.Fail("Members", "n%d was a voter before it was replaced, but is not one now", m.ID)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func demandNotEvicted(w *cluster.World) {
 		w.Run(w.Now+w.Knobs.ElectionTimeout(), nil)
 	}
 	_, c := committedConfiguration(w)
-	if is, _ := c.Member(m.ID); is.Incarnation != m.Identity.Incarnation {
-		w.Fail("Identity", "n%d runs, and was replaced: %v", m.ID, c)
+	if member, _ := c.Member(m.ID); member.Incarnation != m.Identity.Incarnation {
+		w.Fail("Identity", "n%d was replaced while it was running: %v", m.ID, c)
 	}
 }

@@ -1,14 +1,14 @@
-// Package shrink looks for smaller runs that fail in the same way.
+// Package shrink searches for smaller runs that fail in the same way.
 //
 // Search tries, in this order:
 //
-//  1. other seeds of ten seconds, some with three members, some of five seconds with all that can be simple (leap)
-//  2. an end right after the failure (shorten)
-//  3. no faults of some kinds, simpler values, fewer members
-//  4. other seeds of half the time (sooner), and then step 3 again
-//  5. no calls but those that clients make by themselves, fewer clients
-//  6. fewer single faults, turns of clients, and faults of messages
+//  1. other seeds for ten seconds, some with three members, some for five seconds and fully simplified (tryShortSeeds)
+//  2. ending the run right after the failure (shorten)
+//  3. fewer kinds of faults, simpler values, fewer members
+//  4. other seeds for half the time (tryFasterSeeds), and then step 3 again
+//  5. no extra calls besides the clients' own, fewer clients
+//  6. fewer individual faults, client turns and message faults
 //
-// It repeats steps 2 to 6 as long as something gets smaller. What is left out goes in halves first, then in
-// smaller parts, at last one by one (drop). This is delta debugging: Zeller and Hildebrandt, 2002.
+// It repeats steps 2 to 6 as long as the run gets smaller. Items are removed in halves first, then in smaller parts,
+// and finally one by one (drop). This is delta debugging: Zeller and Hildebrandt, 2002.
 package shrink

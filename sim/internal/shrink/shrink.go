@@ -13,29 +13,29 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Shrunk is a failing run that was made smaller.
+// Shrunk is a minimized failing run.
 type Shrunk struct {
-	// Options repeat the small run.
+	// Options reproduce the minimized run.
 	Options plan.Options
-	// Violation is how the small run fails: the same property does not hold as before.
+	// Violation is the minimized run's failure. It violates the same property as the original.
 	Violation  *record.Violation
 	Before     Size
 	After      Size
-	Runs       int  // how many were tried
-	Unfinished bool // the time was over before everything was tried
+	Runs       int  // the number of runs tried
+	Unfinished bool // the time limit expired before the search finished
 }
 
-// Size says how large a run is up to where it fails.
+// Size is the size of a run up to its failure.
 type Size struct {
-	Members int // all servers, also those that are not members yet
-	Faults  int // decisions to make something go wrong
-	Turns   int // of clients
-	Kinds   int // of faults that can happen
+	Members int // all servers, including spares
+	Faults  int // injected faults
+	Turns   int // client turns
+	Kinds   int // enabled kinds of faults
 	Steps   uint64
-	Busy    uint64        // of the steps, those before everything was mended; zero: it was not
-	Time    time.Duration // virtual
+	Busy    uint64        // steps before all faults were healed; 0 if they never were
+	Time    time.Duration // simulated
 
-	Messages int // that are lost, doubled or late
+	Messages int // dropped, duplicated or delayed messages
 }
 
 func (s Size) String() string {
@@ -51,29 +51,30 @@ func (s Size) String() string {
 // runner runs an attempt.
 type runner func(o plan.Options, a plan.Attempt) (*record.Report, record.Extent, error)
 
-// Search is sim.Shrink with a runner. It calls the runner from so many goroutines at once.
-func Search(o plan.Options, limit time.Duration, progress func(Size), run runner, atOnce int) (*Shrunk, error) {
+// Search is sim.Shrink with a runner, which it calls from up to workers goroutines.
+func Search(o plan.Options, limit time.Duration, progress func(Size), run runner, workers int) (*Shrunk, error) {
 	o.Story, o.Trace = nil, nil
-	s := &shrinker{runner: run, atOnce: atOnce, deadline: time.Now().Add(limit), limit: limit, progress: func(Size) {}}
+	s := &shrinker{runner: run, workers: workers, deadline: time.Now().Add(limit), limit: limit,
+		progress: func(Size) {}}
 	t := s.run(o)
 	if t.violation == nil {
 		return nil, fmt.Errorf("sim: seed %d does not fail", o.Seed)
 	}
 	s.property, s.inFaults = t.violation.Property, !t.extent.Mended
-	s.take(t)
+	s.setBest(t)
 	before := s.size
-	s.hasten(t)
+	s.tryShortWait(t)
 	if progress != nil {
 		s.progress = progress
 	}
-	s.leap()
-	for round := 0; round == 0 || s.better && !s.over(); round++ {
-		s.better = false
+	s.tryShortSeeds()
+	for round := 0; round == 0 || s.improved && !s.expired(); round++ {
+		s.improved = false
 		s.shorten()
 		s.withoutKinds()
 		s.simplify()
 		s.fewerMembers()
-		if round == 0 && s.sooner() {
+		if round == 0 && s.tryFasterSeeds() {
 			s.withoutKinds()
 			s.simplify()
 			s.fewerMembers()
@@ -82,61 +83,61 @@ func Search(o plan.Options, limit time.Duration, progress func(Size), run runner
 		s.withoutDecisions()
 		s.confirm()
 	}
-	s.name()
-	if s.confirm() && s.impatient {
-		s.take(s.sure)
+	s.shortenFlags()
+	if s.confirm() && s.shortWait {
+		s.setBest(s.confirmed)
 	}
 	return &Shrunk{
 		Options: s.best, Violation: s.violation, Before: before, After: s.size,
-		Runs: int(s.runs.Load()), Unfinished: s.over(),
+		Runs: int(s.runs.Load()), Unfinished: s.expired(),
 	}, nil
 }
 
-// shrinker is a search: what it looks for, and the best run so far.
+// shrinker is the state of a search: the failure to reproduce, and the best run so far.
 type shrinker struct {
 	runner   runner
-	atOnce   int // how many runs the runner can be given at once
+	workers  int // the maximum number of concurrent runs
 	deadline time.Time
 	limit    time.Duration
 	progress func(Size)
-	property string // that must not hold in the smaller run either
-	inFaults bool   // the best run fails before anything is mended, so the rest of a run need not be played
+	property string // the smaller run must violate it, too
+	inFaults bool   // the best run fails in the fault phase, so runs can skip the rest
 	runs     atomic.Int64
-	better   bool // this round has found something
-	hurry    bool // runs end when their faults do
+	improved bool // this round has found a smaller run
+	hurry    bool // runs end with the fault phase
 
-	impatient bool  // runs wait for a short time only: see shrinkPatience
-	sure      tried // the last run that is known to fail also with full patience
+	shortWait bool   // runs use shrinkTimeout for liveness checks
+	confirmed result // the last run that is known to fail with the full timeout, too
 
 	best      plan.Options
 	violation *record.Violation
 	decisions []plan.Decision // of the best run
-	faults    plan.Faults     // that can happen in it
+	faults    plan.Faults     // enabled in the best run
 	size      Size
 	weight    uint64        // of the best run: see weigh
-	lasted    time.Duration // for how long faults happen in it
+	lasted    time.Duration // the duration of its fault phase
 }
 
-func (s *shrinker) over() bool { return !time.Now().Before(s.deadline) }
+func (s *shrinker) expired() bool { return !time.Now().Before(s.deadline) }
 
-// tried is a run that was tried.
-type tried struct {
+// result is the result of one run of the search.
+type result struct {
 	options   plan.Options
 	report    *record.Report
 	extent    record.Extent
-	violation *record.Violation // nil: the run does not fail
+	violation *record.Violation // nil if the run passes
 	decisions []plan.Decision
 }
 
-func (s *shrinker) run(o plan.Options) tried {
-	t := tried{options: o}
+func (s *shrinker) run(o plan.Options) result {
+	t := result{options: o}
 	a := plan.Attempt{Decided: func(d plan.Decision) { t.decisions = append(t.decisions, d) }}
 	if a.Hurry = s.inFaults || s.hurry; !a.Hurry && s.violation != nil && s.property != "Liveness" {
-		// A run that fails after its faults fails about as soon as the best one.
+		// A run that fails after its fault phase does so at about the same time as the best one.
 		a.Until = s.size.Time + s.size.Time/4 + 10*time.Second
 	}
-	if s.impatient {
-		a.Patience = shrinkPatience
+	if s.shortWait {
+		a.Patience = shrinkTimeout
 	}
 	s.runs.Add(1)
 	var err error
@@ -145,28 +146,28 @@ func (s *shrinker) run(o plan.Options) tried {
 	return t
 }
 
-// try runs o, and takes it over if it still fails for the same reason.
+// try runs o, and makes it the best run if it still fails for the same reason.
 func (s *shrinker) try(o plan.Options) bool {
-	return !s.over() && s.accept(s.run(o))
+	return !s.expired() && s.accept(s.run(o))
 }
 
-// accept takes a run over if it fails for the same reason and is not much larger than the best.
-func (s *shrinker) accept(t tried) bool {
+// accept makes a run the best if it fails for the same reason and is not much larger than the current best.
+func (s *shrinker) accept(t result) bool {
 	if t.violation == nil || t.violation.Property != s.property || s.inFaults && t.extent.Mended {
 		return false
 	}
 	if weight := s.weigh(t); weight > s.weight+s.weight/8 {
-		return false // although less goes wrong, more happens before the run fails
+		return false // it has fewer faults, but takes more steps to fail
 	}
 	s.inFaults = !t.extent.Mended
-	s.take(t)
-	s.better = true
+	s.setBest(t)
+	s.improved = true
 	s.progress(s.size)
 	return true
 }
 
-// take makes a run the best.
-func (s *shrinker) take(t tried) {
+// setBest makes a run the best.
+func (s *shrinker) setBest(t result) {
 	o, r, e, v, ds := t.options, t.report, t.extent, t.violation, t.decisions
 	if s.inFaults {
 		o.Duration = v.At + 1
@@ -182,7 +183,7 @@ func (s *shrinker) take(t tried) {
 	s.size.Turns, s.size.Messages, s.size.Kinds = len(turns), len(messageFaults), len(plan.PartsOfFaults(e.Faults))
 }
 
-// shorten tries less time with faults. A run that fails during its faults ends there already.
+// shorten tries a shorter fault phase. A run that fails in its fault phase already ends there.
 func (s *shrinker) shorten() {
 	if s.inFaults {
 		return
@@ -196,77 +197,77 @@ func (s *shrinker) shorten() {
 
 func (s *shrinker) withoutKinds() { s.leaveOut(plan.PartsOfFaults(s.faults)) }
 
-// leaveOut leaves out as many of the parts as it can.
+// leaveOut omits as many of the parts as it can.
 func (s *shrinker) leaveOut(parts []plan.Decisions) {
 	drop(parts, func(some []plan.Decisions) bool { return s.try(plan.AlsoWithout(s.best, some...)) })
 }
 
 // When and how other seeds are tried.
 const (
-	stepsFew   = 300              // a run of so few steps needs no other seed
-	stepsMany  = 1000             // in the time of a run of so many steps, many short runs can be tried
-	othersPart = 3                // one part in three of the time goes to other seeds, twice
-	othersStep = 1000             // from one seed to the next: a search of many seeds may have run those between
-	leapTime   = 10 * time.Second // how long such a run lasts
+	stepsFew     = 300              // a run this short needs no other seed
+	stepsMany    = 1000             // a run this long takes as much time as many short ones
+	othersPart   = 3                // each of the two searches for other seeds gets a third of the time
+	othersStep   = 1000             // stride between seeds: a sweep may already have run those in between
+	shortRunTime = 10 * time.Second // the duration of a short run
 )
 
-// leap tries other seeds for a short time, before anything is taken from a long run. A fault that shows once in
-// some hundred runs also shows in short and simple ones.
-func (s *shrinker) leap() {
+// tryShortSeeds tries short runs of other seeds before it minimizes a long run. A bug that shows once in a few hundred
+// runs also shows in short, simple ones.
+func (s *shrinker) tryShortSeeds() {
 	first := s.best
-	s.others(stepsMany, func(n uint64) plan.Options {
+	s.trySeeds(stepsMany, func(n uint64) plan.Options {
 		o := first
-		o.Duration = leapTime
+		o.Duration = shortRunTime
 		if n%3 > 0 {
 			o.Members = min(3, s.firstMembers())
 		}
 		if n%3 > 1 {
 			o = plan.AlsoWithout(o, plan.Simplest)
-			o.Duration = leapTime / 2 // elections come soon in a simple run
+			o.Duration = shortRunTime / 2 // elections happen early in a simplified run
 		}
 		return o
 	})
 }
 
-// sooner tries other seeds of what is left, for less time than the best run has. Where an accident leads to a
-// failure after a minute, there is often a seed in which it happens soon. It reports whether it found one.
-func (s *shrinker) sooner() (found bool) {
-	return s.others(stepsFew, func(uint64) plan.Options {
+// tryFasterSeeds tries other seeds with the current options, for less time than the best run takes. If one seed hits
+// the failure after a minute, another often hits it early. It reports whether it found one.
+func (s *shrinker) tryFasterSeeds() (found bool) {
+	return s.trySeeds(stepsFew, func(uint64) plan.Options {
 		o := s.best
 		o.Duration = s.size.Time / 2
-		if s.isLate() {
+		if s.isLiveness() {
 			o.Duration = s.lasted / 2
 		}
 		return o
 	})
 }
 
-// others tries other seeds as long as the best run has more than so many steps. The function of returns the
-// options of the n-th.
-func (s *shrinker) others(steps uint64, of func(n uint64) plan.Options) (found bool) {
+// trySeeds tries other seeds while the best run has more than the given number of steps. The function options returns
+// the options of the n-th attempt.
+func (s *shrinker) trySeeds(steps uint64, options func(n uint64) plan.Options) (found bool) {
 	first, end := s.best.Seed, time.Now().Add(s.limit/othersPart)
-	s.hurry = !s.isLate()
+	s.hurry = !s.isLiveness()
 	defer func() { s.hurry = false }()
-	several := make([]tried, s.atOnce)
+	batch := make([]result, s.workers)
 	for n := uint64(1); s.weight > steps && time.Now().Before(end); {
-		var all sync.WaitGroup
-		for i := range several {
-			o := of(n)
+		var wg sync.WaitGroup
+		for i := range batch {
+			o := options(n)
 			if o.Seed = first + n*othersStep; o.Duration == 0 {
 				return found
 			}
 			n++
-			all.Go(func() { several[i] = s.run(o) })
+			wg.Go(func() { batch[i] = s.run(o) })
 		}
-		all.Wait()
-		for _, t := range several {
+		wg.Wait()
+		for _, t := range batch {
 			found = s.weigh(t) < s.weight/2 && s.isAlike(t) && s.accept(t) || found
 		}
 	}
 	return found
 }
 
-// simplify puts simple things in place of what the seed has decided.
+// simplify replaces the seed's choices with simple ones.
 func (s *shrinker) simplify() {
 	s.leaveOut(plan.PartsNotSimple(s.best))
 	s.leaveOut(plan.PartsOfMessageFaults(s.best, s.faults))
@@ -280,7 +281,7 @@ func (s *shrinker) withoutClients() {
 	s.leaveOut(plan.PartsOfClients(turns))
 }
 
-// fewerMembers tries the seed with fewer members. That is quite another run, which may fail for the same reason.
+// fewerMembers tries the seed with fewer members. That is a very different run, but may fail for the same reason.
 func (s *shrinker) fewerMembers() {
 	for _, n := range []int{1, 2, 3} {
 		if o := s.best; n < s.firstMembers() {
@@ -312,8 +313,8 @@ func (s *shrinker) withoutDecisions() {
 	s.leaveOut(plan.PartsOf(messageFaults))
 }
 
-// name names what is left in place of what is left out, if that is shorter and gives the same run.
-func (s *shrinker) name() {
+// shortenFlags lists the remaining decisions instead of the omitted ones, if that is shorter and gives the same run.
+func (s *shrinker) shortenFlags() {
 	s.best = plan.WithoutIdle(s.best, s.faults)
 	o := plan.OnlyWith(s.best, s.decisions)
 	if len(o.Flags("-")) >= len(s.best.Flags("-")) {
@@ -324,8 +325,8 @@ func (s *shrinker) name() {
 	}
 }
 
-// drop leaves out as many items as it can: halves first, then smaller parts, at last single ones. The function
-// without reports whether some items are not needed; then they stay out.
+// drop omits as many items as it can: halves first, then smaller parts, and finally single items. The function without
+// reports whether some items are unnecessary; if so, they stay omitted.
 func drop[T any](items []T, without func(some []T) bool) {
 	for part := max(1, len(items)); part > 0 && len(items) > 0; part /= 2 {
 		for at := 0; at < len(items); {
@@ -339,69 +340,68 @@ func drop[T any](items []T, without func(some []T) bool) {
 	}
 }
 
-// Waiting for what does not come.
+// Liveness failures.
 //
-// Some failures show only after everything was mended: something does not go on. Most steps of such a run are
-// spent on waiting. So the search compares only the steps before that, and has the runs that it tries wait for a
-// shorter time.
+// Some failures show only after all faults are healed, as a lack of progress. Most steps of such a run are spent
+// waiting. So the search compares only the steps before that, and gives its candidate runs a shorter timeout.
 
-// shrinkPatience replaces cluster.RecoveryMax in runs that are tried.
-const shrinkPatience = time.Minute
+// shrinkTimeout replaces cluster.RecoveryMax in candidate runs.
+const shrinkTimeout = time.Minute
 
-// shortestPart is the least by which the time with faults is shortened.
+// shortestPart is the minimum by which the fault phase is shortened.
 const shortestPart = 50 * time.Millisecond
 
-// isLate reports whether the failure shows only after everything was mended, because something does not go on.
-func (s *shrinker) isLate() bool { return s.property == "Liveness" && !s.inFaults }
+// isLiveness reports whether the failure is a lack of progress after all faults were healed.
+func (s *shrinker) isLiveness() bool { return s.property == "Liveness" && !s.inFaults }
 
-// weigh says how large a run is: its steps, without those in which it only waits.
-func (s *shrinker) weigh(t tried) uint64 {
-	if s.isLate() && t.extent.Mended {
+// weigh returns the size of a run: its steps, except those in which it only waits.
+func (s *shrinker) weigh(t result) uint64 {
+	if s.isLiveness() && t.extent.Mended {
 		return t.extent.Busy
 	}
 	return t.report.Steps
 }
 
-// hasten has the search wait less, if the run also fails then.
-func (s *shrinker) hasten(full tried) {
-	if !s.isLate() {
+// tryShortWait switches the search to the short timeout, if the run still fails with it.
+func (s *shrinker) tryShortWait(full result) {
+	if !s.isLiveness() {
 		return
 	}
-	s.impatient = true
+	s.shortWait = true
 	t := s.run(s.best)
 	if t.violation == nil || !s.accept(t) {
-		s.impatient = false
+		s.shortWait = false
 		return
 	}
-	s.sure = full
+	s.confirmed = full
 }
 
-// confirm runs the best run with full patience. If it does not fail then, the search goes back to the last run
-// that does.
+// confirm repeats the best run with the full timeout. If it does not fail then, the search reverts to the last run that
+// did.
 func (s *shrinker) confirm() bool {
-	if !s.impatient {
+	if !s.shortWait {
 		return true
 	}
-	s.impatient = false
+	s.shortWait = false
 	t := s.run(s.best)
 	if t.violation == nil || t.violation.Property != s.property || !t.extent.Mended {
-		s.take(s.sure)
+		s.setBest(s.confirmed)
 		return false
 	}
-	s.impatient, s.sure = true, t
+	s.shortWait, s.confirmed = true, t
 	return true
 }
 
-var inDetail = regexp.MustCompile(`[0-9]+`)
+var digits = regexp.MustCompile(`[0-9]+`)
 
-// isAlike reports whether a run of another seed fails in a similar way, by the first words of what was found.
-// There are many ways in which something does not go on.
-func (s *shrinker) isAlike(t tried) bool {
-	if !s.isLate() || t.violation == nil {
+// isAlike reports whether a run of another seed fails similarly, judging by the first words of the message. Liveness
+// can fail for many unrelated reasons.
+func (s *shrinker) isAlike(t result) bool {
+	if !s.isLiveness() || t.violation == nil {
 		return true
 	}
 	first := func(v *record.Violation) string {
-		text := inDetail.ReplaceAllString(v.Detail, "")
+		text := digits.ReplaceAllString(v.Detail, "")
 		return text[:min(len(text), 45)]
 	}
 	return first(t.violation) == first(s.violation)

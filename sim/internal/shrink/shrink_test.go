@@ -2,7 +2,7 @@ package shrink
 
 import "testing"
 
-// TestDrop: what is needed stays, and nothing else.
+// TestDrop: drop keeps the needed items, and nothing else.
 func TestDrop(t *testing.T) {
 	for _, needed := range [][]int{{}, {0}, {99}, {3, 50}, {3, 4, 5, 98}} {
 		left := make(map[int]bool)
