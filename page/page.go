@@ -2,11 +2,11 @@
 // This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
 // extended.
 //
-// All that the pages need is in this package, so they work without a network. They are plain files: static/play.html is
-// the page, main.js the entry point, style.css what other pages share. The simulator is static/play.wasm.gz, which
-// "bash page/build" builds of package page/play/wasm; docs/internals/playground.md says when that is needed.
+// This package embeds everything that the pages need, so they work offline. They are plain files: static/play.html is
+// the page, main.js is the entry point, and style.css is shared with other pages. The simulator is static/play.wasm.gz,
+// which "bash page/build" builds from package page/play/wasm; docs/internals/playground.md says when to rebuild it.
 //
-// Embedders do not get this into their programs: only cmd/balsa imports it.
+// Only cmd/balsa imports this package, so applications that embed the library do not link it.
 package page
 
 import (
@@ -17,7 +17,7 @@ import (
 //go:embed static
 var files embed.FS
 
-// policy lets a page load nothing that is not in this package.
+// policy is the Content-Security-Policy: a page may load only this package's files.
 const policy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 

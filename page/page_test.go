@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// TestHandler: all that the page names is served, with a type that browsers take, and nothing comes from elsewhere.
+// TestHandler: every file that the page references is served with a type that browsers accept, and none is external.
 func TestHandler(t *testing.T) {
 	s := httptest.NewServer(Handler())
 	defer s.Close()
@@ -55,12 +55,12 @@ func TestHandler(t *testing.T) {
 			seen++
 		}
 		if elsewhere.MatchString(text) {
-			t.Errorf("%s names something that is not in this package", name)
+			t.Errorf("%s references an external resource", name)
 		}
 		return nil
 	})
 	if err != nil || seen < 10 {
-		t.Errorf("%d files are named, %v", seen, err)
+		t.Errorf("%d files are referenced, %v", seen, err)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestSize: the playground's program stays small. One import of the root package makes it a sixth larger.
+// TestSize: the playground's WebAssembly binary stays small. One import of the root package makes it a sixth larger.
 func TestSize(t *testing.T) {
 	const bytesMax = 2_700_000
 	program, err := files.ReadFile("static/play.wasm.gz")
@@ -98,6 +98,6 @@ func TestSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(program) > bytesMax {
-		t.Errorf("the playground's program has %d bytes, and may have %d", len(program), bytesMax)
+		t.Errorf("the playground's binary is %d bytes; the limit is %d", len(program), bytesMax)
 	}
 }

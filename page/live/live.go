@@ -1,13 +1,13 @@
-// Package live serves the web console of a running cluster: its health, its last day, and its keys, leases and users.
-// This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
-// extended.
+// Package live serves the web console of a running cluster: its health, the last day's history, and its keys, leases
+// and users. This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is
+// not extended.
 //
-// The page makes the calls of etcd's API in JSON, and Balsa's own below /v3/balsa/. They go to the member as all calls
-// do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can make at
-// all, and that no other site's page can make them.
+// The page calls etcd's JSON API, and Balsa's own under /v3/balsa/. The member serves these calls like any others, so
+// its authentication, permissions, limits and audit log apply. This package restricts which calls the page can make,
+// and rejects cross-site requests.
 //
-// static/live.html is the page, and main.js is the entry point. There is no build step. Whatever bytes users have
-// stored reach the page through text() and element() of page/static/dom.js, as text.
+// static/live.html is the page, and main.js is the entry point. There is no build step. Stored user data reaches the
+// page only as text, through text() and element() in page/static/dom.js.
 package live
 
 import (
@@ -28,21 +28,21 @@ var files embed.FS
 
 // Options say what the page may do, and at which addresses.
 type Options struct {
-	// Edit lets people change keys, as far as they have the right.
+	// Edit lets users change keys, subject to their permissions.
 	Edit bool
-	// Hosts are the names of the server, as in a browser's address. IP addresses and localhost need not be there, nor
-	// any name with TLS. With "*" all are.
+	// Hosts are the host names under which the page is served. IP addresses, localhost and any name over TLS are always
+	// allowed. "*" allows all names.
 	Hosts []string
-	// Secret, unless it is empty, is demanded with each call. People open the page as /#secret=SECRET. It lets them in
-	// where a client's certificate would, and makes them no user.
+	// Secret, if set, is required with every call. Users open the page as /#secret=SECRET. It grants access in place of
+	// a client certificate, but does not authenticate them as a user.
 	Secret string
 }
 
-// policy lets the page load nothing but its own files, and talk to nobody but its own server.
+// policy is the Content-Security-Policy: the page may load only its own files, and connect only to its own server.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// reads are the calls that the page makes, and changes those that it makes with Options.Edit, too.
+// reads are the calls that the page may always make. It may make those in changes only with Options.Edit.
 var (
 	reads = []string{
 		"/v3/balsa/members", "/v3/balsa/diagnosis", "/v3/balsa/history", "/v3/balsa/space",
@@ -52,11 +52,11 @@ var (
 	changes = []string{"/v3/kv/txn"}
 )
 
-// prefix is where the calls are below, so that those of programs stay as they are.
+// prefix precedes the paths of the page's calls, so that the paths that other clients use are unaffected.
 const prefix = "/live"
 
-// Handler serves the page at /, its files below /live/, and below /live/v3/ the calls that it makes. It passes these on
-// to calls, which serves them below /v3/. The other pages are beside it: see package page.
+// Handler serves the page at /, its files under /live/, and its API calls under /live/v3/. It forwards these to calls,
+// which serves them under /v3/. It also serves the pages of package page.
 func Handler(calls http.Handler, o Options) http.Handler {
 	mux, others := http.NewServeMux(), page.Handler()
 	mux.Handle("/play", others)
@@ -84,7 +84,7 @@ func Handler(calls http.Handler, o Options) http.Handler {
 	return o.guard(mux)
 }
 
-// onlyJSON rejects what a page of another site can send without asking the server first.
+// onlyJSON rejects other content types, which another site's page can send without a CORS preflight.
 func onlyJSON(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
@@ -95,7 +95,8 @@ func onlyJSON(h http.Handler) http.Handler {
 	})
 }
 
-// withSecret rejects calls that lack Options.Secret. That is in no cookie, which browsers send to all ports of a host.
+// withSecret rejects calls without Options.Secret. The secret is sent in a header, because browsers send cookies to all
+// ports of a host.
 func (o Options) withSecret(h http.Handler) http.Handler {
 	if o.Secret == "" {
 		return h
@@ -109,18 +110,18 @@ func (o Options) withSecret(h http.Handler) http.Handler {
 	})
 }
 
-// guard rejects requests that browsers make for other sites.
+// guard rejects cross-site requests.
 func (o Options) guard(h http.Handler) http.Handler {
-	foreign := http.NewCrossOriginProtection()
+	crossOrigin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// A site can have its own name lead to this server. To the browser both are one site then, but the request
-		// still has the name.
+		// DNS rebinding: another site can point its own name at this server. The browser then sees a single origin, but
+		// the Host header still has that name.
 		if r.TLS == nil && !o.isHost(r.Host) {
 			http.Error(w, fmt.Sprintf("This page is not served for the host %q: use an IP address or https, or "+
 				"add the name to --host-whitelist.", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
-		if err := foreign.Check(r); err != nil {
+		if err := crossOrigin.Check(r); err != nil {
 			http.Error(w, "Cross-site requests are not allowed.", http.StatusForbidden)
 			return
 		}

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// calls responds with the path that it is called by.
+// calls responds with the request's path.
 var calls = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "call "+r.URL.Path) })
 
-// ask makes a request as a browser does for a page of the site, and returns the status and the response.
-func ask(o Options, method, url, site, kind string) (int, string, http.Header) {
+// request makes a request as a browser does for a page of the given origin, and returns the status and the response.
+func request(o Options, method, url, site, kind string) (int, string, http.Header) {
 	r := httptest.NewRequest(method, url, strings.NewReader("{}"))
 	if site != "" {
 		r.Header.Set("Origin", site)
@@ -55,24 +55,24 @@ func TestGuards(t *testing.T) {
 		{false, "GET", "http://evil.example:2379/", "", "", 421},
 		{false, "POST", "http://evil.example:2379/live/v3/kv/range", "http://evil.example:2379", json, 421},
 		{false, "GET", "http://localhost.evil.example/", "", "", 421},
-		{false, "GET", "https://evil.example:2379/", "", "", 200}, // no certificate is good for that name
+		{false, "GET", "https://evil.example:2379/", "", "", 200}, // no certificate is valid for that name
 		{false, "GET", "http://localhost:2379/", "", "", 200},
 		{false, "GET", "http://[::1]:2379/", "", "", 200},
 		{false, "GET", "http://BALSA.example:2379/", "", "", 200},
 	} {
-		code, answer, _ := ask(Options{Edit: test.edit, Hosts: []string{"balsa.example"}}, test.method, test.url,
+		code, body, _ := request(Options{Edit: test.edit, Hosts: []string{"balsa.example"}}, test.method, test.url,
 			test.site, test.kind)
 		if code != test.code {
 			t.Errorf("%s %s by a page of %q with %q: %d, want %d: %s", test.method, test.url, test.site, test.kind,
-				code, test.code, answer)
+				code, test.code, body)
 		}
-		if path, isCall := strings.CutPrefix(test.url, own+"/live"); isCall && code == 200 && answer != "call "+path {
-			t.Errorf("%s: %s", test.url, answer)
+		if path, isCall := strings.CutPrefix(test.url, own+"/live"); isCall && code == 200 && body != "call "+path {
+			t.Errorf("%s: %s", test.url, body)
 		}
 	}
 }
 
-// TestFiles: all that the page names is there, nothing comes from elsewhere, and nothing makes HTML of a string.
+// TestFiles: every file that the page references exists, none is external, and no script turns a string into HTML.
 func TestFiles(t *testing.T) {
 	named := regexp.MustCompile(`"(/live/(?:[a-z]+|[\w/.-]+\.[a-z]+))"`)
 	html := regexp.MustCompile(`(?i)innerHTML|outerHTML|insertAdjacent|document\.write|createContextualFragment|` +
@@ -86,14 +86,14 @@ func TestFiles(t *testing.T) {
 			return err
 		}
 		path := "http://localhost/live/" + strings.TrimPrefix(name, "static/")
-		code, text, header := ask(Options{}, "GET", path, "", "")
+		code, text, header := request(Options{}, "GET", path, "", "")
 		if code != http.StatusOK || header.Get("X-Content-Type-Options") != "nosniff" ||
 			!strings.Contains(header.Get("Content-Security-Policy"), "default-src 'none'") {
 			t.Errorf("%s: %d, %v", path, code, header)
 		}
 		for _, m := range named.FindAllStringSubmatch(text, -1) {
 			seen++
-			if code, _, _ := ask(Options{}, "GET", "http://localhost"+m[1], "", ""); code != http.StatusOK {
+			if code, _, _ := request(Options{}, "GET", "http://localhost"+m[1], "", ""); code != http.StatusOK {
 				t.Errorf("%s names %s: %d", path, m[1], code)
 			}
 		}
@@ -104,6 +104,6 @@ func TestFiles(t *testing.T) {
 		return nil
 	})
 	if seen < 10 {
-		t.Errorf("only %d files are named", seen)
+		t.Errorf("only %d files are referenced", seen)
 	}
 }

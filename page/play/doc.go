@@ -1,12 +1,12 @@
 // Package play runs a simulation of package sim step by step, for display in a web page. This package is an
 // implementation detail: it serves the playground. Its API is kept compatible, but is not extended.
 //
-// A page opens a Run, takes Moments from its Player with On, and acts with Do. Moments have the lines of the run's
-// trace, which docs/internals/formats.md describes, and nothing else is needed to draw them. To go back, a page shows
-// what it has again. To act there, it opens the same Run once more, with the deeds until then: the same run comes of
-// it.
+// A page opens a Run, gets Moments from its Player with On, and performs actions with Do. Moments carry the lines of
+// the run's trace, which docs/internals/formats.md describes; nothing else is needed to draw them. To rewind, a page
+// shows the Moments that it already has. To act at an earlier step, it reopens the same Run with the actions up to that
+// step, which reproduces the run.
 //
-// A Story is a run of its own, with words that come when something happens.
+// A Story is a scripted run, with narration that is triggered by events.
 //
-// The package knows nothing of browsers. Package page/play/wasm gives it to one.
+// The package does not depend on a browser. Package page/play/wasm exposes it to one.
 package play

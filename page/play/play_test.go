@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Stories reads the page's stories.
+// stories reads the page's stories.
 func stories(t *testing.T) (all []Story) {
 	t.Helper()
 	read(t, "../static/stories.json", &all)
@@ -33,8 +33,8 @@ func read(t *testing.T, name string, v any) {
 // storyMax is how long a story may take, in simulated time.
 const storyMax = 30 * time.Second
 
-// tell plays a story to its end. It returns the moments, and how many of its beats have not come.
-func tell(t *testing.T, s Story) (ms []Moment, left int) {
+// playStory plays a story to its end. It returns the moments, and the number of beats that never started.
+func playStory(t *testing.T, s Story) (ms []Moment, left int) {
 	t.Helper()
 	p := open(t, Run{Seed: s.Seed, Calm: true, Members: s.Members, Story: &s})
 	for !p.Told() && p.run.Now() < storyMax {
@@ -53,11 +53,11 @@ func open(t *testing.T, r Run) *Player {
 	return p
 }
 
-// TestStories: each story comes to its end, everything in it can be done, and no name is left in its words. When the
-// code makes other runs of the seeds, a story may need another seed: the test finds one.
+// TestStories: each story reaches its end, all its actions succeed, and its narration has no unbound name. When a code
+// change alters the seeds' runs, a story may need another seed: the test finds one.
 func TestStories(t *testing.T) {
 	for _, s := range stories(t) {
-		ms, left := tell(t, s)
+		ms, left := playStory(t, s)
 		next := 'A' // the letter of the next write
 		for _, m := range ms {
 			if strings.HasPrefix(m.Deed, "write.") {
@@ -69,19 +69,19 @@ func TestStories(t *testing.T) {
 				}
 			}
 			if m.Wrong != "" {
-				t.Errorf("%s: %s cannot be done: %s", s.Name, m.Deed, m.Wrong)
+				t.Errorf("%s: action %s failed: %s", s.Name, m.Deed, m.Wrong)
 			}
 			if strings.ContainsAny(m.Say, "{}") {
-				t.Errorf("%s: nobody has this name: %s", s.Name, m.Say)
+				t.Errorf("%s: unbound name: %s", s.Name, m.Say)
 			}
 		}
 		if left == 0 {
 			continue
 		}
-		t.Errorf("%s: %d beats do not come, the first is %q", s.Name, left, s.Beats[len(s.Beats)-left].Say)
+		t.Errorf("%s: %d beats never start; the first is %q", s.Name, left, s.Beats[len(s.Beats)-left].Say)
 		for was := s.Seed; s.Seed < was+200; s.Seed++ {
-			if _, left := tell(t, s); left == 0 {
-				t.Errorf("%s: seed %d tells it", s.Name, s.Seed)
+			if _, left := playStory(t, s); left == 0 {
+				t.Errorf("%s: it works with seed %d", s.Name, s.Seed)
 				break
 			}
 		}
@@ -117,10 +117,10 @@ func TestEntries(t *testing.T) {
 	}
 }
 
-// TestAgain: the same run, with what was done in it, is the same again. This is how a page goes back.
+// TestAgain: the same run with the same actions is reproducible. Rewinding in the page depends on that.
 func TestAgain(t *testing.T) {
 	for _, s := range stories(t) {
-		first, _ := tell(t, s)
+		first, _ := playStory(t, s)
 		r := Run{Seed: s.Seed, Calm: true, Members: s.Members}
 		for _, m := range first {
 			if m.Deed != "" {
@@ -133,7 +133,7 @@ func TestAgain(t *testing.T) {
 			again = append(again, p.On(storyMax, 1)...)
 		}
 		if !slices.Equal(lines(first), lines(again)) {
-			t.Errorf("%s: the same deeds after the same steps make another run", s.Name)
+			t.Errorf("%s: the same actions after the same steps give a different run", s.Name)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func lines(ms []Moment) (all []string) {
 	return all
 }
 
-// TestActing: whoever acts ends the story, and a run that was skipped to a step goes on from there.
+// TestActing: a user's action ends the story, and a run that was skipped to a step continues from there.
 func TestActing(t *testing.T) {
 	s := stories(t)[0]
 	p := open(t, Run{Seed: s.Seed, Calm: true, Members: s.Members, Story: &s})
@@ -156,7 +156,7 @@ func TestActing(t *testing.T) {
 		t.Errorf("it is at step %d", at)
 	}
 	if m := p.Do("kill.n1"); m.Wrong != "" || m.Step != 20 || len(m.Lines) == 0 || !p.Told() {
-		t.Errorf("%+v; the story is told: %v", m, p.Told())
+		t.Errorf("%+v; the story has ended: %v", m, p.Told())
 	}
 	if m := p.Do("kill.n1"); m.Wrong != "n1 is down" || len(m.Lines) > 0 {
 		t.Errorf("%+v", m)
@@ -170,7 +170,7 @@ func TestActing(t *testing.T) {
 	}
 }
 
-// TestParse: what a failure prints is the run that has failed.
+// TestParse: the replay command that a failure prints parses to the failed run.
 func TestParse(t *testing.T) {
 	for text, want := range map[string]Run{
 		"go test ./sim -run Seeds -seed=6 -members=3 -v": {Seed: 6, Flags: "members=3"},
@@ -194,8 +194,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestWords: the page has a sentence for each event of the core, and its lamps are properties that runs are checked
-// for.
+// TestWords: the page has a sentence for each event of the core, and its indicators are properties that runs are
+// checked for.
 func TestWords(t *testing.T) {
 	var rules struct {
 		Events, Lamps map[string]any

@@ -12,16 +12,16 @@ import (
 type Moment struct {
 	Step  uint64            `json:"step"`
 	At    time.Duration     `json:"t"`
-	Deed  string            `json:"deed,omitempty"`  // what was done by hand
-	Wrong string            `json:"wrong,omitempty"` // why that could not be
-	Say   string            `json:"say,omitempty"`   // what the story says from here on
+	Deed  string            `json:"deed,omitempty"`  // the user's action
+	Wrong string            `json:"wrong,omitempty"` // why the action failed
+	Say   string            `json:"say,omitempty"`   // the story's narration from here on
 	Lines []json.RawMessage `json:"lines,omitempty"`
 }
 
-// source is a run that a Player plays. It writes the lines of its trace while it steps. A run of another kind, such as
-// one of a real member's recorded inputs, needs these methods and a case in Run.open.
+// source is a run that a Player plays. It writes its trace lines as it steps. Another kind of run, such as the replay
+// of a real member's recorded inputs, needs these methods and a case in Run.open.
 type source interface {
-	Step() bool // false: it is over
+	Step() bool // false once the run is over
 	Do(deed string) error
 	Now() time.Duration
 	Steps() uint64
@@ -37,26 +37,26 @@ type Player struct {
 
 	run   source
 	lines bytes.Buffer // written since the last Moment
-	deeds []Deed       // of the Run, and not done yet
-	story *telling     // nil: there is none, or somebody has acted
+	deeds []Deed       // the Run's remaining actions
+	story *activeStory // nil if there is no story, or the user has acted
 	over  bool
 }
 
-// Open starts a run. Nothing has happened yet.
+// Open creates a run, which is paused before its first step.
 func Open(r Run) (p *Player, err error) {
 	p = &Player{deeds: r.Deeds}
 	if p.run, err = r.open(&p.lines); err != nil {
 		return nil, err
 	}
-	p.Header = p.taken()[0]
+	p.Header = p.takeLines()[0]
 	if r.Story != nil {
-		p.story = &telling{Story: *r.Story, names: make(map[string]string)}
+		p.story = &activeStory{Story: *r.Story, names: make(map[string]string)}
 	}
 	return p, nil
 }
 
-// taken returns the lines that were written since it was called last.
-func (p *Player) taken() (lines []json.RawMessage) {
+// takeLines returns the lines written since the previous call.
+func (p *Player) takeLines() (lines []json.RawMessage) {
 	for line := range bytes.Lines(bytes.Clone(p.lines.Bytes())) {
 		lines = append(lines, json.RawMessage(bytes.TrimSpace(line)))
 	}
@@ -64,11 +64,11 @@ func (p *Player) taken() (lines []json.RawMessage) {
 	return lines
 }
 
-// On lets the run go on until a virtual time, for so many steps at most, and returns what has happened.
+// On advances the run until the given simulated time, by at most the given number of steps, and returns what happened.
 func (p *Player) On(until time.Duration, steps int) (ms []Moment) {
 	for ; steps > 0 && !p.over && p.run.Now() < until; steps-- {
 		p.over = !p.run.Step()
-		m := Moment{Step: p.run.Steps(), At: p.run.Now(), Lines: p.taken()}
+		m := Moment{Step: p.run.Steps(), At: p.run.Now(), Lines: p.takeLines()}
 		if len(m.Lines) > 0 {
 			ms = append(ms, m)
 		}
@@ -76,16 +76,16 @@ func (p *Player) On(until time.Duration, steps int) (ms []Moment) {
 			ms = append(ms, p.act(p.deeds[0].Do))
 			p.deeds = p.deeds[1:]
 		}
-		ms = append(ms, p.tell(m.Lines)...)
+		ms = append(ms, p.advanceStory(m.Lines)...)
 	}
 	return ms
 }
 
-// tell starts the story's beats that wait for these lines, or for the time that it is.
-func (p *Player) tell(lines []json.RawMessage) (ms []Moment) {
+// advanceStory starts the beats that these lines or the current time trigger.
+func (p *Player) advanceStory(lines []json.RawMessage) (ms []Moment) {
 	for p.story != nil {
-		deeds, say, begins := p.story.next(&lines, p.run.Now(), p.Header)
-		if !begins {
+		deeds, say, started := p.story.next(&lines, p.run.Now(), p.Header)
+		if !started {
 			break
 		}
 		for _, d := range deeds {
@@ -98,33 +98,33 @@ func (p *Player) tell(lines []json.RawMessage) (ms []Moment) {
 	return ms
 }
 
-// Skip lets the run go on up to a step, and forgets what happens until then.
+// Skip advances the run to the given step, and discards the Moments up to it.
 func (p *Player) Skip(step uint64) {
 	for !p.over && p.run.Steps() < step {
 		p.On(1<<63-1, 1)
 	}
 }
 
-// Do does something to the run, as guided.Deeds has it. The story, if there is one, is over then.
+// Do performs one of the actions that guided.Deeds lists. This ends the story, if there is one.
 func (p *Player) Do(deed string) Moment {
 	p.story = nil
 	return p.act(deed)
 }
 
-func (p *Player) act(deed string) Moment {
-	m := Moment{Step: p.run.Steps(), Deed: deed}
-	if err := p.run.Do(deed); err != nil {
+func (p *Player) act(action string) Moment {
+	m := Moment{Step: p.run.Steps(), Deed: action}
+	if err := p.run.Do(action); err != nil {
 		m.Wrong = err.Error()
 	}
-	m.At, m.Lines = p.run.Now(), p.taken()
+	m.At, m.Lines = p.run.Now(), p.takeLines()
 	return m
 }
 
-// Over reports whether the run has ended, and Told whether its story has.
+// Over reports whether the run has ended, and Told whether its story has ended.
 func (p *Player) Over() bool { return p.over }
 func (p *Player) Told() bool { return p.story == nil || len(p.story.Beats) == 0 }
 
-// Trace returns a hash of all that has happened.
+// Trace returns the hash of all events so far.
 func (p *Player) Trace() uint64 { return p.run.Trace() }
 
 // Close ends the run.

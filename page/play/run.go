@@ -12,22 +12,22 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Run says what is played. It is what a link to a run has, and nothing else decides on the run.
+// Run fully determines a run. A link to a run encodes it.
 type Run struct {
 	Seed uint64 `json:"seed"`
-	// Calm has nothing go wrong by itself, and no client ask.
+	// Calm disables automatic faults and client calls.
 	Calm bool `json:"calm,omitempty"`
-	// Members is how many there are in a calm run.
+	// Members is the number of members in a calm run.
 	Members int `json:"members,omitempty"`
-	// Flags are those of the simulator, in any other run, as a failure prints them.
+	// Flags are the simulator's flags for any other run, as a failure prints them.
 	Flags string `json:"flags,omitempty"`
-	// Deeds are done by hand, in the order of their steps.
+	// Deeds are the user's actions, ordered by step.
 	Deeds []Deed `json:"deeds,omitempty"`
-	// Story is told, and acts by itself. It is of a calm run.
+	// Story is the script that narrates and drives a calm run.
 	Story *Story `json:"story,omitempty"`
 }
 
-// Deed is something that is done after a step.
+// Deed is an action that is performed after a step.
 type Deed struct {
 	Step uint64 `json:"step"`
 	Do   string `json:"do"`
@@ -49,8 +49,8 @@ func (r Run) open(trace io.Writer) (source, error) {
 	return guided.Begin(o)
 }
 
-// Parse finds the run in what a failure has printed: go test ./sim -run Seeds -seed=6 -members=3 -v, or balsa sim
-// replay 6 --members=3, or what is left of these.
+// Parse extracts the run from the replay command that a failure prints, or from a part of it: go test ./sim -run Seeds
+// -seed=6 -members=3 -v, or balsa sim replay 6 --members=3.
 func Parse(text string) (r Run, err error) {
 	var flags []string
 	found := false
@@ -61,7 +61,7 @@ func Parse(text string) (r Run, err error) {
 		isFlag := word != words[i]
 		switch {
 		case isFlag && name == "run":
-			i++ // go test's own, with its value
+			i++ // go test's own flag: skip its value
 		case isFlag && (name == "v" || name == "all"):
 		case isFlag && name != "seed":
 			flags = append(flags, word)
@@ -90,7 +90,7 @@ func isNumber(word string) bool {
 	return err == nil
 }
 
-// options reads the flags that both go test ./sim and balsa sim replay have, with any dashes or none.
+// options parses the flags that go test ./sim and balsa sim replay share. Leading dashes are optional.
 func options(flags []string) (o plan.Options, err error) {
 	for _, flag := range flags {
 		name, value, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")

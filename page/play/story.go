@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Story is a run that explains itself. It does not say who is elected or when: its beats wait for what is to happen,
-// and give names to whom it happens. So a story stays true when the code makes other runs of its seed.
+// Story is a narrated run. It does not hard-code who is elected or when: its beats wait for events, and bind names to
+// the members involved. So a story stays correct when a code change alters its seed's run.
 type Story struct {
 	Name    string `json:"name"`
 	Title   string `json:"title"`
@@ -17,37 +17,37 @@ type Story struct {
 	Seed    uint64 `json:"seed"`
 	Members int    `json:"members"`
 	Beats   []Beat `json:"beats"`
-	Try     string `json:"try"` // what readers can do afterwards
+	Try     string `json:"try"` // suggestions for the reader to try afterwards
 }
 
-// Beat is something that the story says, and perhaps does. A name in braces stands for a member, as {A}.
+// Beat is one step of a story: narration and optional actions. A name in braces, such as {A}, stands for a member.
 type Beat struct {
-	// When has fields of a line of the trace: the beat starts with the first such line after the beat before. Text
-	// matches if it is a part of the line's, and * matches any value.
+	// When is a pattern for a trace line: the beat starts at the first matching line after the previous beat. The text
+	// field matches by substring, and * matches any value.
 	When map[string]any `json:"when,omitempty"`
-	// After is how many milliseconds of virtual time pass first, if there is no When.
+	// After is the delay in milliseconds of simulated time. It applies if When is nil.
 	After time.Duration `json:"after,omitempty"`
-	// As gives names to members, or to messages, that the line has: the name, and the line's field.
+	// As binds names to the members or messages in the matched line. It maps each name to a field of the line.
 	As map[string]string `json:"as,omitempty"`
-	// Forget takes names away.
+	// Forget unbinds names.
 	Forget []string `json:"forget,omitempty"`
-	// Others gives names to the members that have none, in the order of their ids.
+	// Others binds names to the members that are still unnamed, in the order of their IDs.
 	Others []string `json:"others,omitempty"`
 	Do     []string `json:"do,omitempty"`
 	Say    string   `json:"say"`
 }
 
-// telling is a story that is being told.
-type telling struct {
-	Story                   // Beats are those that have not started
-	names map[string]string // of members: the number by the name
+// activeStory is a story in progress.
+type activeStory struct {
+	Story                   // Beats has only those that have not started
+	names map[string]string // member IDs by name
 	since time.Duration     // when the last beat started
 }
 
-// next starts the next beat if its moment has come, and returns what the beat does and says. It takes the lines up to
-// the one that the beat has waited for.
-func (t *telling) next(lines *[]json.RawMessage, now time.Duration, header json.RawMessage) (
-	deeds []string, say string, begins bool,
+// next starts the next beat if it is due, and returns the beat's actions and narration. It consumes the lines up to the
+// one that triggered the beat.
+func (t *activeStory) next(lines *[]json.RawMessage, now time.Duration, header json.RawMessage) (
+	actions []string, say string, started bool,
 ) {
 	if len(t.Beats) == 0 {
 		return nil, "", false
@@ -70,47 +70,47 @@ func (t *telling) next(lines *[]json.RawMessage, now time.Duration, header json.
 	t.nameOthers(b.Others, header)
 	t.Beats, t.since = t.Beats[1:], now
 	for _, d := range b.Do {
-		deeds = append(deeds, t.filled(d))
+		actions = append(actions, t.expand(d))
 	}
-	return deeds, t.filled(b.Say), true
+	return actions, t.expand(b.Say), true
 }
 
-// find takes lines up to the first that has these fields, and returns that.
-func (t *telling) find(lines *[]json.RawMessage, fields map[string]any) map[string]any {
+// find consumes lines up to the first that matches the fields, and returns that line.
+func (t *activeStory) find(lines *[]json.RawMessage, fields map[string]any) map[string]any {
 	for len(*lines) > 0 {
 		line := (*lines)[0]
 		*lines = (*lines)[1:]
-		var has map[string]any
+		var decoded map[string]any
 		d := json.NewDecoder(bytes.NewReader(line))
 		d.UseNumber()
-		if d.Decode(&has) == nil && t.matches(has, fields) {
-			return has
+		if d.Decode(&decoded) == nil && t.matches(decoded, fields) {
+			return decoded
 		}
 	}
 	return nil
 }
 
-func (t *telling) matches(line, fields map[string]any) bool {
+func (t *activeStory) matches(line, fields map[string]any) bool {
 	for name, want := range fields {
-		is := line[name]
+		got := line[name]
 		if inner, ok := want.(map[string]any); ok {
-			if of, ok := is.(map[string]any); !ok || !t.matches(of, inner) {
+			if nested, ok := got.(map[string]any); !ok || !t.matches(nested, inner) {
 				return false
 			}
 			continue
 		}
-		text := t.filled(fmt.Sprint(want))
-		if is != nil && (text == "*" || name == "text" && strings.Contains(fmt.Sprint(is), text)) {
+		text := t.expand(fmt.Sprint(want))
+		if got != nil && (text == "*" || name == "text" && strings.Contains(fmt.Sprint(got), text)) {
 			continue
 		}
-		if is == nil || fmt.Sprint(is) != text {
+		if got == nil || fmt.Sprint(got) != text {
 			return false
 		}
 	}
 	return true
 }
 
-func (t *telling) nameOthers(names []string, header json.RawMessage) {
+func (t *activeStory) nameOthers(names []string, header json.RawMessage) {
 	var h struct{ Members []int }
 	json.Unmarshal(header, &h)
 	taken := make(map[string]bool)
@@ -124,8 +124,8 @@ func (t *telling) nameOthers(names []string, header json.RawMessage) {
 	}
 }
 
-// filled puts the members' numbers in place of their names.
-func (t *telling) filled(text string) string {
+// expand replaces the names in text with the members' IDs.
+func (t *activeStory) expand(text string) string {
 	for name, id := range t.names {
 		text = strings.ReplaceAll(text, "{"+name+"}", id)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestWasm: the program that browsers get plays the runs that today's code plays. It is stored, and need not be built
-// anew for each change, but for those that change the runs.
+// TestWasm: the WebAssembly binary produces the same runs as the current code. It is committed, and must be rebuilt
+// only for changes that alter the runs.
 func TestWasm(t *testing.T) {
 	runs := []Run{
 		{Seed: 2, Flags: "members=3 duration=2s faults=all"},
@@ -29,13 +29,13 @@ func TestWasm(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want := fmt.Sprintf("%x", sha256.Sum256(b)); played[i] != want {
-			t.Fatalf("the playground's program is outdated: it plays seed %d (%s) in another way than today's code."+
+			t.Fatalf("the playground's program is outdated: it plays seed %d (%s) differently from the current code."+
 				" Build it: bash page/build", r.Seed, r.Flags)
 		}
 	}
 }
 
-// BenchmarkWasm measures the program that browsers get, with all that it sends to the page. The start of node counts.
+// BenchmarkWasm measures the WebAssembly binary, including its output to the page and the startup of node.
 func BenchmarkWasm(b *testing.B) {
 	for name, run := range map[string]Run{"calm": {Calm: true, Members: 3}, "faults": {Flags: "members=3"}} {
 		b.Run(name, func(b *testing.B) {
@@ -51,15 +51,15 @@ func BenchmarkWasm(b *testing.B) {
 	}
 }
 
-// playInNode has the program that browsers get play runs, and returns a hash of each one's moments.
+// playInNode plays runs in the WebAssembly binary, and returns a hash of each one's moments.
 func playInNode(t testing.TB, runs []Run) []string {
 	t.Helper()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		if os.Getenv("PLAYGROUND_REQUIRED") != "" {
-			t.Fatal("there is no node, which runs the playground's program")
+			t.Fatal("node is not installed: it is needed to run the playground's binary")
 		}
-		t.Skip("there is no node, so nothing looks whether the playground's program is outdated")
+		t.Skip("node is not installed: cannot check whether the playground's binary is outdated")
 	}
 	in, err := json.Marshal(runs)
 	if err != nil {
@@ -78,5 +78,5 @@ func playInNode(t testing.TB, runs []Run) []string {
 	return played
 }
 
-// wasmPlays is up to when runs are compared. testdata/run.mjs has it, too.
+// wasmPlays is the simulated time up to which runs are compared. testdata/run.mjs has the same value.
 const wasmPlays = 10 * time.Second

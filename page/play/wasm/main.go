@@ -1,7 +1,7 @@
 //go:build js && wasm
 
-// Command wasm is package play for a browser. The page calls the functions of the global object balsa, and gives and
-// takes JSON. An error comes back as {"error": "..."}.
+// Command wasm exposes package play to a browser. The page calls the functions of the global object balsa, which take
+// and return JSON. An error is returned as {"error": "..."}.
 package main
 
 import (
@@ -34,12 +34,12 @@ func main() {
 			player = p
 			return p.Header, nil
 		}),
-		// on lets it go on until a virtual time in milliseconds, for so many steps at most.
+		// on advances the run until a simulated time in milliseconds, by at most the given number of steps.
 		"on": function(func(args []js.Value) (any, error) {
 			ms := player.On(time.Duration(args[0].Float()*1e6), args[1].Int())
 			return map[string]any{"moments": ms, "over": player.Over(), "told": player.Told()}, nil
 		}),
-		// skip lets it go on up to a step that the page has seen.
+		// skip advances the run to a step that the page has already seen.
 		"skip": function(func(args []js.Value) (any, error) {
 			player.Skip(uint64(args[0].Float()))
 			return nil, nil
@@ -47,7 +47,7 @@ func main() {
 		"act":   function(func(args []js.Value) (any, error) { return player.Do(args[0].String()), nil }),
 		"parse": function(func(args []js.Value) (any, error) { return play.Parse(args[0].String()) }),
 		"deeds": function(func([]js.Value) (any, error) { return guided.Deeds(), nil }),
-		// trace is a hash of all that has happened: tests compare it.
+		// trace returns the hash of all events so far, which tests compare.
 		"trace": function(func([]js.Value) (any, error) { return fmt.Sprintf("%x", player.Trace()), nil }),
 	})
 	select {}
