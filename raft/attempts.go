@@ -1,20 +1,20 @@
 package raft
 
-// attempts counts how often a leader has tried to transfer leadership for one reason, over all its leaderships. Each
-// attempt makes it wait longer before the next: what did not last must not be tried again and again.
+// attempts is an exponential backoff for leadership transfers that have the same cause. It spans terms, so that a
+// transfer whose result did not last is not retried in a tight loop.
 type attempts struct {
 	count int
-	last  uint64 // Raft.ticks of the last
+	last  uint64 // Raft.ticks at the last attempt
 }
 
-// forgetTimeouts is after how many election timeouts an attempt no longer counts.
-const forgetTimeouts = 400
+// backoffResetTimeouts is the number of election timeouts without an attempt after which the backoff resets.
+const backoffResetTimeouts = 400
 
-func (a *attempts) note(now uint64) { a.count, a.last = a.count+1, now }
+func (a *attempts) record(now uint64) { a.count, a.last = a.count+1, now }
 
-// wait returns base, doubled for each attempt, but at most doublingsMax times.
-func (a *attempts) wait(r *Raft, base uint64, doublingsMax int) uint64 {
-	if r.ticks-a.last >= uint64(forgetTimeouts*r.config.ElectionTicks) {
+// backoff returns base, doubled for each attempt, but at most doublingsMax times.
+func (a *attempts) backoff(r *Raft, base uint64, doublingsMax int) uint64 {
+	if r.ticks-a.last >= uint64(backoffResetTimeouts*r.config.ElectionTicks) {
 		a.count = 0
 	}
 	return base << min(a.count, doublingsMax)

@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-// benchTrio is three cores. Their disks, state machines and network do everything at once.
+// benchTrio is a cluster of three cores. Their disks, state machines and network have no latency.
 type benchTrio struct {
 	b       *testing.B
 	servers []*Raft // by id, from 1
-	network []benchLetter
-	reads   int // answered
+	network []benchMessage
+	reads   int // the number of reads served
 }
 
-type benchLetter struct {
+type benchMessage struct {
 	from NodeID
 	Envelope
 }
@@ -43,7 +43,7 @@ func newBenchTrio(b *testing.B) *benchTrio {
 	return c
 }
 
-// settle carries out all effects, and what comes of them.
+// settle carries out effects until there are no more.
 func (c *benchTrio) settle() {
 	for again := true; again; {
 		again = false
@@ -64,7 +64,7 @@ func (c *benchTrio) settle() {
 func (c *benchTrio) carryOut(r *Raft) bool {
 	e := r.Effects()
 	for _, m := range e.Messages {
-		c.network = append(c.network, benchLetter{r.config.ID, m})
+		c.network = append(c.network, benchMessage{r.config.ID, m})
 	}
 	if e.Save != nil {
 		r.Persisted(e.Save.Seq)
@@ -81,8 +81,8 @@ func (c *benchTrio) carryOut(r *Raft) bool {
 	return e.Save != nil || len(e.Messages) > 0 || len(e.Apply) > 0 || len(e.Reads) > 0
 }
 
-// BenchmarkPropose measures what the algorithm costs: a batch of commands of 128 bytes, from Propose until all
-// three members have applied it.
+// BenchmarkPropose measures the cost of the algorithm: a batch of 128-byte commands, from Propose until all three
+// members have applied it.
 func BenchmarkPropose(b *testing.B) {
 	for _, n := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -109,7 +109,7 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex is a round of reads that come together.
+// BenchmarkReadIndex measures one round with a batch of reads.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, n := range []int{1, 256} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -127,7 +127,7 @@ func BenchmarkReadIndex(b *testing.B) {
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/read")
 			if c.reads != b.N*n {
-				b.Fatalf("%d of %d were answered", c.reads, b.N*n)
+				b.Fatalf("%d of %d reads were served", c.reads, b.N*n)
 			}
 		})
 	}

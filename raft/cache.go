@@ -13,11 +13,11 @@ const (
 	blockEntriesMin = 16
 )
 
-// cache has the newest entries of a log, in blocks. In a single array all of them would be copied each time that
-// it is full: entries are dropped at the front, and their slots cannot be used again, because saves and messages
-// in flight share them.
+// cache holds the newest entries of a log, in blocks. A single array would have to be copied whenever it fills up:
+// entries are evicted from the front, but their slots cannot be reused, because in-flight saves and messages share
+// them.
 //
-// Invariant: the entries are those from first on, without gaps, and no block is empty.
+// Invariant: the entries are contiguous and start at first, and no block is empty.
 type cache struct {
 	first  Index
 	blocks [][]Entry
@@ -34,7 +34,7 @@ func (c *cache) next() Index {
 	return last[0].Index + Index(len(last))
 }
 
-// append adds entries. Those that come together stay in one block.
+// append adds entries. The entries of one call go into the same block.
 func (c *cache) append(es []Entry) {
 	if len(es) == 0 {
 		return
@@ -54,7 +54,7 @@ func (c *cache) append(es []Entry) {
 	c.bytes += size
 }
 
-// block returns the position of the block with entry i, which must be here.
+// block returns the position of the block that holds entry i, which must be cached.
 func (c *cache) block(i Index) int {
 	if n := len(c.blocks) - 1; c.blocks[n][0].Index <= i {
 		return n
@@ -62,9 +62,9 @@ func (c *cache) block(i Index) int {
 	return sort.Search(len(c.blocks), func(k int) bool { return c.blocks[k][0].Index > i }) - 1
 }
 
-// between returns the entries from..to, as many as fit in bytesMax but at least one. They must be here, and the
-// result must not be changed.
-func (c *cache) between(from, to Index, bytesMax uint64) []Entry {
+// slice returns the entries from..to, as many as fit in bytesMax but at least one. They must be cached, and the result
+// must not be modified.
+func (c *cache) slice(from, to Index, bytesMax uint64) []Entry {
 	var joined []Entry
 	for k, size := c.block(from), uint64(0); ; k++ {
 		es := c.blocks[k]
@@ -93,7 +93,7 @@ func (c *cache) between(from, to Index, bytesMax uint64) []Entry {
 	}
 }
 
-// truncateFrom removes entry i, which must be here or be the next one, and all after it.
+// truncateFrom removes entry i and all later entries. i must be cached, or be the next index.
 func (c *cache) truncateFrom(i Index) {
 	for n := len(c.blocks) - 1; n >= 0 && c.next() > i; n-- {
 		es := c.blocks[n]
@@ -124,16 +124,16 @@ func (c *cache) evict(limit Index, bytesMax uint64) {
 			c.blocks[0] = es[n:]
 			return
 		}
-		c.blocks[0] = nil // otherwise the array would keep it
+		c.blocks[0] = nil // otherwise the backing array would keep the block alive
 		c.blocks = c.blocks[1:]
 	}
 }
 
-// forget drops the entries up to i. The cache then starts after i, or later.
-func (c *cache) forget(i Index) {
+// compact drops the entries up to i. The cache then starts after i, or later.
+func (c *cache) compact(i Index) {
 	c.evict(i, 0)
 	c.first = max(c.first, i+1)
 }
 
-// void drops all entries, and starts with i.
-func (c *cache) void(i Index) { *c = cache{first: i} }
+// reset drops all entries. The next entry has index i.
+func (c *cache) reset(i Index) { *c = cache{first: i} }

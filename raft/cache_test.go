@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestCache: a cache has what a plain list of entries has, whatever is done to it, and what was taken from it
-// stays as it was.
+// TestCache: a cache behaves like a plain list of entries under random operations, and slices that it has returned
+// never change.
 func TestCache(t *testing.T) {
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -37,7 +37,7 @@ func TestCache(t *testing.T) {
 				}
 			case 5:
 				if i := first + Index(r.IntN(20)); r.IntN(4) == 0 {
-					c.forget(i)
+					c.compact(i)
 					list, first = list[min(int(i+1-first), len(list)):], i+1
 				}
 			case 6:
@@ -50,7 +50,7 @@ func TestCache(t *testing.T) {
 				if len(list) > 0 {
 					from := r.IntN(len(list))
 					to, bytes := from+r.IntN(len(list)-from), uint64(r.IntN(4000))
-					es := c.between(first+Index(from), first+Index(to), bytes)
+					es := c.slice(first+Index(from), first+Index(to), bytes)
 					want := list[from : from+1]
 					for k := from + 1; k <= to && sizeOf(list[from:k+1]) <= bytes; k++ {
 						want = list[from : k+1]
@@ -69,13 +69,13 @@ func TestCache(t *testing.T) {
 		}
 		for _, o := range out {
 			if !sameEntries(o.es, o.as) {
-				t.Fatalf("seed %d: entries from %d on have changed while somebody else had them", seed, o.as[0].Index)
+				t.Fatalf("seed %d: entries from %d on changed after the cache returned them", seed, o.as[0].Index)
 			}
 		}
 	}
 }
 
-// TestCacheForgets: what was evicted stays in memory only as long as a block does, however large entries become.
+// TestCacheForgets: evicted entries stay in memory only as long as their block, however large entries become.
 func TestCacheForgets(t *testing.T) {
 	c := cache{first: 1}
 	put := func(n, bytes int) {

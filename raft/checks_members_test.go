@@ -2,16 +2,16 @@ package raft
 
 import "slices"
 
-// What the checks know of membership. They have their own idea of a majority, and do not use the core's.
+// Membership checks. They compute quorums independently of the core.
 
-// agree reports whether the servers for which yes is true decide in a configuration: a majority of the voters, and
-// of the old ones while it is joint.
-func agree(c Configuration, yes func(NodeID) bool) bool {
+// isQuorum reports whether the servers for which yes is true are a quorum of c: a majority of the voters and, while c
+// is joint, of the old voters.
+func isQuorum(c Configuration, yes func(NodeID) bool) bool {
 	voters, old := halves(c)
-	return most(voters, yes) && (len(old) == 0 || most(old, yes))
+	return isMajority(voters, yes) && (len(old) == 0 || isMajority(old, yes))
 }
 
-func most(voters []NodeID, yes func(NodeID) bool) bool {
+func isMajority(voters []NodeID, yes func(NodeID) bool) bool {
 	n := 0
 	for _, id := range voters {
 		if yes(id) {
@@ -34,8 +34,7 @@ func halves(c Configuration) (voters, old []NodeID) {
 	return voters, old
 }
 
-// elected checks that a server that has become leader has the votes, by the configuration that was in force when
-// it stood.
+// elected checks that a new leader has the votes of a quorum of the configuration in which it campaigned.
 func (k *checks) elected(c *cluster, s *server, t Term) {
 	n := len(s.log)
 	for n > 0 && s.log[n-1].Term == t {
@@ -48,13 +47,13 @@ func (k *checks) elected(c *cluster, s *server, t Term) {
 		}
 		return k.ballots[ballot{voter: id, candidate: s.id, term: t}]
 	}
-	if !agree(at.Configuration, voted) {
+	if !isQuorum(at.Configuration, voted) {
 		violate("Election Safety", "n%d leads term %d without the votes of a majority in %v", s.id, t, at)
 	}
 }
 
-// tally takes in what is committed in term t. That depends on how far servers have stored the log of its leader,
-// and on the configuration in force at the leader: only the leader can say that something is committed.
+// tally computes what is committed in term t, from how much of its leader's log each server has persisted. It uses the
+// leader's configuration, because only the leader can commit.
 func (k *checks) tally(c *cluster, t Term, log []Entry) {
 	if l := k.leaders[t]; l != nil {
 		log = l.log
@@ -64,16 +63,16 @@ func (k *checks) tally(c *cluster, t Term, log []Entry) {
 	var reached Index
 	for _, n := range stored {
 		enough := func(id NodeID) bool { return stored[id] >= n }
-		if n > reached && int(n) <= len(log) && agree(configuration, enough) {
+		if n > reached && int(n) <= len(log) && isQuorum(configuration, enough) {
 			reached = n
 		}
 	}
 	k.commit(t, log[:reached])
 }
 
-// grows takes in what a leader has appended and not yet handed out. Perhaps it never hands that out, but it has
-// counted by the configuration in it.
-func (k *checks) grows(c *cluster, s *server) {
+// onLeaderAppend records entries that a leader has appended but not yet issued in a save. It may never save them, but
+// it has already counted quorums with a configuration among them.
+func (k *checks) onLeaderAppend(c *cluster, s *server) {
 	l := k.leaders[k.termOf(s)]
 	if l == nil || s.raft.role != Leader || int(s.raft.log.last) <= len(l.log) {
 		return
@@ -85,28 +84,28 @@ func (k *checks) grows(c *cluster, s *server) {
 	k.tally(c, k.termOf(s), nil)
 }
 
-// configured keeps the configurations in a server's log, which now ends with es. It checks those that a leader
-// appends.
-func (k *checks) configured(c *cluster, s *server, es []Entry) {
+// trackConfigurations records the configurations in a server's log, which now ends with es. It checks those that a
+// leader appends.
+func (k *checks) trackConfigurations(c *cluster, s *server, es []Entry) {
 	if len(es) == 0 {
 		return
 	}
-	for n := len(s.named); n > 0 && s.named[n-1].Index >= es[0].Index; n-- {
+	for n := len(s.configs); n > 0 && s.configs[n-1].Index >= es[0].Index; n-- {
 		c.seen["configurations undone"]++
-		s.named = s.named[: n-1 : n-1]
+		s.configs = s.configs[: n-1 : n-1]
 	}
 	for _, at := range configurationsOf(es) {
 		if s.raft.role == Leader {
-			k.follows(c, s, at)
+			k.checkTransition(c, s, at)
 		}
-		s.named = append(s.named, at)
+		s.configs = append(s.configs, at)
 	}
 }
 
-// follows checks that a configuration that a leader appends may follow the one before it (§4.3). The voters change
-// only by way of a joint configuration. It begins and ends when what is before it is committed, and new voters
-// have the log that they vote on.
-func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
+// checkTransition checks that a configuration that a leader appends may follow the previous one (§4.3). The voters
+// change only through a joint configuration. That is entered and left only when its predecessor is committed, and new
+// voters must have caught up.
+func (k *checks) checkTransition(c *cluster, s *server, at ConfigurationAt) {
 	t := k.termOf(s)
 	was := c.configurationOf(s.log[:at.Index-1])
 	voters, old := halves(at.Configuration)
@@ -114,7 +113,7 @@ func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
 	fail := func(why string) {
 		violate("Configurations", "n%d puts %v after %v at %d: %s", s.id, at, was, was.Index, why)
 	}
-	// What the leader of this term has committed, with everything before it.
+	// The highest index that the leader of this term has committed.
 	committed := Index(0)
 	for i := len(k.committed); i > 0 && committed == 0; i-- {
 		if k.committed[i-1].term == t && k.committed[i-1].entry.Term == t {
@@ -139,10 +138,10 @@ func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
 	case len(wasOld) == 0:
 		c.seen["joint configurations"]++
 		if !slices.Equal(old, wasVoters) {
-			fail("its old half is not what was")
+			fail("its old half is not the previous configuration")
 		}
 		if committed == 0 || committed < was.Index {
-			fail("what was is not committed in this term")
+			fail("the previous configuration is not committed in this term")
 		}
 		for _, id := range voters {
 			if !slices.Contains(wasVoters, id) {
@@ -150,61 +149,61 @@ func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
 			}
 		}
 	case len(old) > 0:
-		fail("a joint configuration can only be left, or taken back")
+		fail("a joint configuration can only be left, or rolled back")
 	case slices.Equal(voters, wasVoters):
 		c.seen["changes made"]++
 		if !at.IsVoter(s.id) {
 			c.seen["leaders removed"]++
 		}
 		if committed == 0 || committed < was.Index {
-			fail("what was is not committed in this term")
+			fail("the previous configuration is not committed in this term")
 		}
 	case slices.Equal(voters, wasOld):
 		c.seen["joint configurations cancelled"]++
 		if committed == 0 {
-			fail("nothing is committed in this term: another leader may have gone on from it")
+			fail("nothing is committed in this term: another leader may have advanced from it")
 		}
 	default:
-		fail("it is neither half of what was")
+		fail("it is neither half of the joint configuration")
 	}
 }
 
-// mayVote checks that a new voter is known by its data directory, and has caught up by its own log.
+// mayVote checks that a new voter's incarnation is recorded, and that its own log shows that it has caught up.
 func (k *checks) mayVote(c *cluster, id NodeID, was ConfigurationAt, fail func(string)) {
 	s := c.server(id)
 	m, _ := was.Member(id)
 	log := s.disk.recovered()
 	switch {
-	case m.Incarnation == 0 || m.Incarnation != s.folder:
-		fail("a new voter's data folder is not the one that it has")
-	case len(configurationsOf(log)) == 0 && s.disk.former.LastIndex == 0: // else it had, and votes as if it still did
+	case m.Incarnation == 0 || m.Incarnation != s.incarnation:
+		fail("a new voter's recorded incarnation is not its current one")
+	case len(configurationsOf(log)) == 0 && s.disk.former.LastIndex == 0: // with a lost log, it votes as if it had one
 		fail("a new voter has not caught up")
 	case m.Incarnation%100 > 1:
 		c.seen["voters that had lost their disk"]++
 	}
 }
 
-// inForce checks that a server goes by the last configuration in its log, or by the one before its log.
-func (k *checks) inForce(c *cluster, s *server) {
+// checkInForce checks that a server uses the last configuration in its log, or else the one that precedes its log.
+func (k *checks) checkInForce(c *cluster, s *server) {
 	at := s.raft.Configuration()
-	want := c.first(s)
-	if len(s.named) > 0 {
-		want = s.named[len(s.named)-1].Configuration
+	want := c.initialConfig(s)
+	if len(s.configs) > 0 {
+		want = s.configs[len(s.configs)-1].Configuration
 	} else if s.joins && len(at.Members) > 0 {
 		want = c.config.Configuration // it came with a snapshot
 	}
 	if !at.Configuration.equal(want) {
-		violate("in force on append", "n%d goes by %v at %d, the last in its log is %v", s.id, at, at.Index, want)
+		violate("in force on append", "n%d uses %v at %d, the last in its log is %v", s.id, at, at.Index, want)
 	}
 	if h := s.raft.members.history; len(h) > 1 && h[1].Index < s.raft.log.first {
-		violate("bounds", "n%d keeps a configuration at %d that can come back no more", s.id, h[0].Index)
+		violate("bounds", "n%d keeps a configuration at %d that can never take effect again", s.id, h[0].Index)
 	}
 	if q := s.raft.members.quorum; !slices.Equal(q.voters, at.Voters()) {
-		violate("in force on append", "n%d counts %v, in force is %v", s.id, q, at)
+		violate("in force on append", "n%d counts %v, but the configuration is %v", s.id, q, at)
 	}
 }
 
-// wiped takes in that what a server had stored is gone.
+// wiped records that a server has lost its disk.
 func (k *checks) wiped(s *server) {
 	for _, stored := range k.stored {
 		delete(stored, s.id)

@@ -6,23 +6,22 @@ import (
 	"slices"
 )
 
-// checks knows everything that has ever happened in a cluster, over all crashes. It holds every step against the
-// properties of Figure 3.2, and against what Raft promises of its effects. It believes only what is on disks,
-// never what a server says.
+// checks is the test oracle. It records the whole history of a cluster, across crashes, and checks every step against
+// the properties of Figure 3.2 and the contract of effects. It trusts only what is on disk, never what a server
+// reports.
 type checks struct {
-	// Log Matching: an index and a term name one entry, and one log before it.
-	entries map[place]uint64 // hash of the entry
-	chains  map[place]uint64 // hash of the log that ends in it
+	// Log Matching: an index and a term identify one entry, and one log before it.
+	entries map[entryID]uint64 // hash of the entry
+	chains  map[entryID]uint64 // hash of the log that ends in it
 
-	// Election Safety: the leader of each term, over all starts.
+	// Election Safety: the leader of each term, across restarts.
 	leaders map[Term]*leadership
 	terms   []Term // the keys of leaders, ascending
 	votes   map[vote]NodeID
 	ballots map[ballot]bool // the votes that have been sent
 
-	// stored is how far each server held the log of a term's leader on disk while it was in that term. What a
-	// majority has stored is committed, whether any server knows it or not: no later leader can be elected without
-	// it.
+	// stored is how much of a term's leader's log each server had on disk while it was in that term. What a majority
+	// has stored is committed, whether or not any server knows it: no later leader can be elected without it.
 	stored     map[Term]map[NodeID]Index
 	committed  []commitment // by index-1
 	commitSeen Index        // the largest commitIndex of any server ever
@@ -33,15 +32,15 @@ type checks struct {
 	forwards  map[[2]uint64]bool
 }
 
-type place struct {
+type entryID struct {
 	index Index
 	term  Term
 }
 
 type vote struct {
-	voter  NodeID
-	folder uint64
-	term   Term
+	voter       NodeID
+	incarnation uint64
+	term        Term
 }
 
 type ballot struct {
@@ -49,29 +48,29 @@ type ballot struct {
 	term             Term
 }
 
-// leadership is one election and what came of it.
+// leadership is a term's leader and its log.
 type leadership struct {
 	server NodeID
 	start  uint64
-	log    []Entry // as far as it grew
+	log    []Entry // at its longest
 	chain  []uint64
 }
 
-// commitment is an entry that is committed for ever, and the term in which it became so.
+// commitment is a committed entry, and the term in which it was committed.
 type commitment struct {
 	entry Entry
 	chain uint64
 	term  Term
 }
 
-// proposed is what became of a command.
+// proposed tracks the outcome of a proposal.
 type proposed struct {
 	id       uint64
 	term     Term
 	by       *server
-	start    uint64 // by's starts at that time
-	refused  bool   // it must never be in any log
-	appended place  // the only one that it may have
+	start    uint64  // by.starts at the time of the proposal
+	rejected bool    // it must never be in any log
+	appended entryID // the only index and term that it may have
 	commits  int
 }
 
@@ -81,7 +80,7 @@ type readKey struct {
 	id     ReadID
 }
 
-// violation is a broken property.
+// violation is the panic value for a violated property.
 type violation string
 
 func violate(property, format string, args ...any) {
@@ -90,7 +89,7 @@ func violate(property, format string, args ...any) {
 
 func newChecks() *checks {
 	return &checks{
-		entries: map[place]uint64{}, chains: map[place]uint64{},
+		entries: map[entryID]uint64{}, chains: map[entryID]uint64{},
 		leaders: map[Term]*leadership{}, votes: map[vote]NodeID{}, ballots: map[ballot]bool{},
 		stored:    map[Term]map[NodeID]Index{},
 		proposals: map[string]*proposed{}, byID: map[uint64]*proposed{}, reads: map[readKey]Index{},
@@ -120,7 +119,7 @@ func (k *checks) extend(chain []uint64, es []Entry) []uint64 {
 			before = chain[len(chain)-1]
 		}
 		h := hashEntry(before, e)
-		p := place{e.Index, e.Term}
+		p := entryID{e.Index, e.Term}
 		if known, ok := k.chains[p]; ok && known != h {
 			violate("Log Matching",
 				"two logs have an entry %d of term %d, and are not identical up to it", e.Index, e.Term)
@@ -131,7 +130,7 @@ func (k *checks) extend(chain []uint64, es []Entry) []uint64 {
 	return chain
 }
 
-// appended takes in that a server's log now ends with es.
+// appended records that a server's log now ends with es.
 func (k *checks) appended(s *server, es []Entry) {
 	if len(es) == 0 {
 		return
@@ -143,14 +142,14 @@ func (k *checks) appended(s *server, es []Entry) {
 	s.chain = k.extend(s.chain[:keep:keep], es)
 	for _, e := range es {
 		p := k.proposals[string(e.Data)]
-		here := place{e.Index, e.Term}
+		here := entryID{e.Index, e.Term}
 		switch {
 		case p == nil:
-		case p.refused:
+		case p.rejected:
 			violate("refused", "%v is in the log of n%d", e, s.id)
 		case p.term != e.Term:
-			violate("term of a proposal", "%v was given in term %d", e, p.term)
-		case p.appended != place{} && p.appended != here:
+			violate("term of a proposal", "%v was proposed in term %d", e, p.term)
+		case p.appended != entryID{} && p.appended != here:
 			violate("appended once", "%v is also entry %d of term %d", e, p.appended.index, p.appended.term)
 		default:
 			p.appended = here
@@ -160,7 +159,7 @@ func (k *checks) appended(s *server, es []Entry) {
 
 func (k *checks) termOf(s *server) Term { return s.raft.Term() }
 
-// sent checks that nothing leaves a server that a crash could make it forget.
+// sent checks that a message depends on no state that a crash could lose.
 func (k *checks) sent(s *server, e Envelope) {
 	durable := s.disk.hardState
 	switch m := e.Message.(type) {
@@ -173,7 +172,7 @@ func (k *checks) sent(s *server, e Envelope) {
 			k.voted(s, m.Term, e.To)
 		} else if !m.VoteGranted && durable.CurrentTerm < m.Term {
 			violate("durable before sent",
-				"n%d answers in term %d, on its disk is %d", s.id, m.Term, durable.CurrentTerm)
+				"n%d responds in term %d, but its durable term is %d", s.id, m.Term, durable.CurrentTerm)
 		}
 	case AppendEntries:
 		l := k.leaders[m.Term]
@@ -181,13 +180,13 @@ func (k *checks) sent(s *server, e Envelope) {
 			violate("Election Safety", "n%d sends AppendEntries of term %d, which it does not lead", s.id, m.Term)
 		}
 		if durable != (HardState{m.Term, s.id}) {
-			violate("durable before sent", "n%d leads term %d, on its disk is %v", s.id, m.Term, durable)
+			violate("durable before sent", "n%d leads term %d, but its durable state is %v", s.id, m.Term, durable)
 		}
 		k.checkEntries(m.Entries)
 	case AppendEntriesReply:
 		if durable.CurrentTerm < m.Term {
 			violate("durable before sent",
-				"n%d answers in term %d, on its disk is %d", s.id, m.Term, durable.CurrentTerm)
+				"n%d responds in term %d, but its durable term is %d", s.id, m.Term, durable.CurrentTerm)
 		}
 		if m.Success {
 			k.acknowledged(s, m)
@@ -195,13 +194,13 @@ func (k *checks) sent(s *server, e Envelope) {
 	}
 }
 
-// voted checks a vote that a message speaks of.
+// voted checks a vote that a message carries or implies.
 func (k *checks) voted(s *server, t Term, candidate NodeID) {
 	if s.disk.hardState != (HardState{t, candidate}) {
 		violate("durable before sent",
-			"n%d tells of its vote for n%d in term %d, on its disk is %v", s.id, candidate, t, s.disk.hardState)
+			"n%d sends its vote for n%d in term %d, but has persisted %v", s.id, candidate, t, s.disk.hardState)
 	}
-	v := vote{voter: s.id, folder: s.folder, term: t}
+	v := vote{voter: s.id, incarnation: s.incarnation, term: t}
 	if other, ok := k.votes[v]; ok && other != candidate {
 		violate("one vote a term", "n%d votes for n%d and for n%d in term %d", s.id, other, candidate, t)
 	}
@@ -221,12 +220,12 @@ func (k *checks) acknowledged(s *server, m AppendEntriesReply) {
 	log := s.disk.recovered()
 	if m.MatchIndex > Index(len(log)) {
 		violate("durable before sent",
-			"n%d acknowledges entry %d, its log on disk ends in %d", s.id, m.MatchIndex, len(log))
+			"n%d acknowledges entry %d, but its durable log ends at %d", s.id, m.MatchIndex, len(log))
 	}
 	last := log[m.MatchIndex-1]
-	if k.chains[place{last.Index, last.Term}] != l.chain[m.MatchIndex-1] {
+	if k.chains[entryID{last.Index, last.Term}] != l.chain[m.MatchIndex-1] {
 		violate("durable before sent",
-			"n%d acknowledges entry %d, on its disk is %v, which is not the leader's", s.id, m.MatchIndex, last)
+			"n%d acknowledges entry %d, but has persisted %v, which is not the leader's", s.id, m.MatchIndex, last)
 	}
 }
 
@@ -240,14 +239,14 @@ func (k *checks) received(p *packet) {
 // checkEntries finds entries whose bytes have changed since they were appended.
 func (k *checks) checkEntries(es []Entry) {
 	for _, e := range es {
-		if h, ok := k.entries[place{e.Index, e.Term}]; ok && h != hashEntry(0, e) {
+		if h, ok := k.entries[entryID{e.Index, e.Term}]; ok && h != hashEntry(0, e) {
 			violate("immutable entries", "%v is not what was appended", e)
 		}
 	}
 }
 
-// leads takes in a server's election. It is called when the server's log is known, and before its messages leave.
-func (k *checks) leads(c *cluster, s *server) {
+// onElected records a server's election. It is called once the server's log is known, before its messages are sent.
+func (k *checks) onElected(c *cluster, s *server) {
 	if s.raft.role != Leader {
 		return
 	}
@@ -292,7 +291,7 @@ func (k *checks) step(c *cluster, s *server) {
 	r := s.raft
 	if r.log.last != Index(len(s.log)) {
 		violate("saves",
-			"the log of n%d ends in %d, what it handed out to be saved in %d", s.id, r.log.last, len(s.log))
+			"the log of n%d ends at %d, but its saves end at %d", s.id, r.log.last, len(s.log))
 	}
 	k.store(c, s)
 	i := r.commitIndex
@@ -305,17 +304,17 @@ func (k *checks) step(c *cluster, s *server) {
 			"n%d says that its entry %v is committed, it is %v", s.id, s.log[i-1], k.committed[i-1].entry)
 	}
 	k.commitSeen = max(k.commitSeen, i)
-	k.inForce(c, s)
+	k.checkInForce(c, s)
 	k.checkLimits(s)
 }
 
-// store takes in how far a server's disk holds the log of its term's leader, and what is committed by that.
+// store records how much of its term's leader's log a server has on disk, and what that commits.
 func (k *checks) store(c *cluster, s *server) {
 	log := s.disk.recovered()
 	n := Index(len(log))
 	t := k.termOf(s)
 	if n == 0 || log[n-1].Term != t {
-		return // the last entries are an earlier leader's, or the leader's have not come yet
+		return // the last entries are from an earlier leader, or this leader's have not arrived yet
 	}
 	stored := k.stored[t]
 	if stored == nil {
@@ -329,10 +328,10 @@ func (k *checks) store(c *cluster, s *server) {
 	k.tally(c, t, log)
 }
 
-// commit takes in that a prefix of a log is committed in term t.
+// commit records that a prefix of a log is committed in term t.
 func (k *checks) commit(t Term, log []Entry) {
 	for i, e := range log {
-		chain := k.chains[place{e.Index, e.Term}]
+		chain := k.chains[entryID{e.Index, e.Term}]
 		if i < len(k.committed) {
 			if k.committed[i].chain != chain {
 				violate("State Machine Safety", "%v is committed in term %d, and so is %v in term %d",
@@ -359,7 +358,7 @@ func (k *checks) checkLimits(s *server) {
 	r := s.raft
 	for _, p := range r.peers {
 		if n := len(p.inflight); n > 0 && p.inflightBytes-p.inflight[n-1].bytes >= r.config.InflightBytesMax {
-			violate("InflightBytesMax", "n%d has %d bytes under way to n%d", s.id, p.inflightBytes, p.id)
+			violate("InflightBytesMax", "n%d has %d bytes in flight to n%d", s.id, p.inflightBytes, p.id)
 		}
 	}
 	if len(r.disk.withheld) > withheldMax {
@@ -388,27 +387,27 @@ func (k *checks) checkLimits(s *server) {
 	}
 }
 
-// asked checks that what a core wants to read is on the disk.
-func (k *checks) asked(s *server, l Load) {
+// checkLoad checks that the entries that a core requests are on disk.
+func (k *checks) checkLoad(s *server, l Load) {
 	if l.From < s.raft.log.first {
-		violate("loads", "n%d wants %s, and its log begins with entry %d", s.id, describeLoad(l), s.raft.log.first)
+		violate("loads", "n%d requests %s, but its first index is %d", s.id, describeLoad(l), s.raft.log.first)
 	}
 	for i := l.From; i <= l.To; i++ {
 		if i > Index(len(s.disk.log)) || s.disk.log[i-1].Term != s.log[i-1].Term {
-			violate("loads", "n%d wants %s, and entry %d is not on its disk", s.id, describeLoad(l), i)
+			violate("loads", "n%d requests %s, but entry %d is not on its disk", s.id, describeLoad(l), i)
 		}
 	}
 }
 
-// handedToApply checks what a core hands out to its state machine.
-func (k *checks) handedToApply(s *server, es []Entry) {
+// checkApply checks the entries that a core passes to its state machine.
+func (k *checks) checkApply(s *server, es []Entry) {
 	for i, e := range es {
-		if e.Index != s.given+1+Index(i) {
-			violate("applied in order", "n%d hands out entry %d after %d", s.id, e.Index, s.given+Index(i))
+		if e.Index != s.lastIssued+1+Index(i) {
+			violate("applied in order", "n%d applies entry %d after %d", s.id, e.Index, s.lastIssued+Index(i))
 		}
 		log := s.disk.recovered()
 		if e.Index > Index(len(log)) || hashEntry(0, log[e.Index-1]) != hashEntry(0, e) {
-			violate("applied when durable", "n%d hands out %v, which is not on its disk", s.id, e)
+			violate("applied when durable", "n%d applies %v, which is not on its disk", s.id, e)
 		}
 	}
 }
@@ -420,7 +419,7 @@ func (k *checks) applied(s *server, es []Entry) {
 			violate("State Machine Safety", "n%d applies %v, which is not committed", s.id, e)
 		}
 		if c := k.committed[e.Index-1].entry; hashEntry(0, c) != hashEntry(0, e) {
-			violate("State Machine Safety", "n%d applies %v, committed is %v", s.id, e, c)
+			violate("State Machine Safety", "n%d applies %v, but the committed entry is %v", s.id, e, c)
 		}
 	}
 }
@@ -439,11 +438,11 @@ func (k *checks) newProposal(command string) uint64 {
 func (k *checks) proposed(s *server, ps []Proposal, t Term, err error) {
 	for _, p := range ps {
 		known := k.byID[p.ID]
-		known.term, known.refused, known.by, known.start = t, err != nil, s, s.starts
+		known.term, known.rejected, known.by, known.start = t, err != nil, s, s.starts
 	}
 }
 
-// forwarded counts the messages that are sent again.
+// forwarded counts retransmitted messages.
 func (k *checks) forwarded(c *cluster, m ForwardProposals) {
 	key := [2]uint64{m.Stream, m.Seq}
 	if k.forwards[key] {
@@ -452,22 +451,22 @@ func (k *checks) forwarded(c *cluster, m ForwardProposals) {
 	k.forwards[key] = true
 }
 
-func (k *checks) refused(r Refused) {
+func (k *checks) rejected(r Refused) {
 	for _, id := range r.IDs {
 		p := k.byID[id]
-		if p.appended != (place{}) {
+		if p.appended != (entryID{}) {
 			violate("refused",
-				"proposal %d is said to be refused, it is entry %d of term %d", id, p.appended.index, p.appended.term)
+				"proposal %d was rejected, but is entry %d of term %d", id, p.appended.index, p.appended.term)
 		}
 		if p.term != r.Term {
-			violate("refused", "proposal %d was given in term %d, and is said to be refused in %d", id, p.term, r.Term)
+			violate("refused", "proposal %d was made in term %d, but rejected in term %d", id, p.term, r.Term)
 		}
-		p.refused = true
+		p.rejected = true
 	}
 }
 
-// askRead notes what a read must reflect: everything that any server knows to be committed by now.
-func (k *checks) askRead(s *server, id ReadID) {
+// startRead records what a read must reflect: everything that any server knows to be committed by now.
+func (k *checks) startRead(s *server, id ReadID) {
 	if _, ok := s.outcomes[id]; ok {
 		panic(fmt.Sprintf("n%d was asked read %d before", s.id, id))
 	}
@@ -479,7 +478,7 @@ func (k *checks) confirmRead(s *server, id ReadID, i Index) {
 	k.endRead(s, id, "confirmed")
 	if need := k.reads[readKey{s.id, s.starts, id}]; i < need {
 		violate("fresh reads",
-			"n%d may answer read %d from the state at %d; when it was asked, %d was committed", s.id, id, i, need)
+			"n%d may serve read %d at index %d, but when it started, %d was committed", s.id, id, i, need)
 	}
 }
 

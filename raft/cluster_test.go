@@ -6,25 +6,24 @@ import (
 	"strings"
 )
 
-// cluster is a whole cluster in memory: servers, what is on their disks, and the messages in flight. Nothing
-// happens in it by itself. A transcript or a seed decides on every step, and after every step the properties of
-// Figure 3.2 are checked.
+// cluster is an in-memory cluster: servers, their disks, and the messages in flight. It has no goroutines or timers. A
+// transcript or a seed drives every step, and the properties of Figure 3.2 are checked after each.
 type cluster struct {
-	config  Config // of every server, but for ID, Epoch and Rand
+	config  Config // shared by all servers, except ID, Epoch and Rand
 	servers []*server
 	network []*packet // in the order in which they were sent
 	cut     map[link]bool
 	checks  *checks
 
-	epochStep uint64           // how far the epochs of two starts are apart
-	story     *strings.Builder // nil: nobody reads it
-	indent    string
-	showSends bool // say what is sent, and not only what is delivered
-	seen      map[string]int
-	clock     func(*server) Nanos  // nil: the server's own, which goes on by its ticks
-	observe   func(*server, Event) // may be nil
-	sleep     uint64               // after so many ticks a quiet group falls asleep; zero: never
-	busy      func() bool          // may be nil; if true, a host takes in more before it looks at the effects
+	epochStep  uint64           // the difference between the epochs of two consecutive starts
+	transcript *strings.Builder // nil disables logging
+	indent     string
+	showSends  bool // log sends as well as deliveries
+	seen       map[string]int
+	clock      func(*server) Nanos  // if nil, each server's clock advances with its ticks
+	observe    func(*server, Event) // may be nil
+	sleep      uint64               // idle ticks before the group quiesces; zero disables that
+	busy       func() bool          // may be nil; if true, a host batches more inputs before Effects
 }
 
 // link is one direction of a connection.
@@ -34,44 +33,44 @@ type link struct{ from, to NodeID }
 type packet struct {
 	from NodeID
 	Envelope
-	held    string    // not empty: delivered only on demand, under this name
-	folders [2]uint64 // of its sender and its addressee when it was sent
-	life    uint64    // disk.lives of its sender
+	held         string    // if not empty, it is delivered only on demand, under this name
+	incarnations [2]uint64 // of its sender and its receiver when it was sent
+	life         uint64    // disk.lives of its sender
 }
 
-// server is a core with the host around it. The core is nil while the server is down.
+// server is a core and its simulated host. The core is nil while the server is down.
 type server struct {
-	id     NodeID
-	raft   *Raft
-	starts uint64
-	clock  Nanos
-	rand   Rand
-	disk   disk
-	folder uint64 // the number of its data directory, Config.Incarnation; zero: it has none
-	joins  bool   // it starts with the empty configuration, and waits for a leader
-	old    bool   // like 0.2.0, it does not report on its state machine
+	id          NodeID
+	raft        *Raft
+	starts      uint64
+	clock       Nanos
+	rand        Rand
+	disk        disk
+	incarnation uint64 // Config.Incarnation; zero if it has none
+	joins       bool   // it starts with the empty configuration, and waits for a leader
+	old         bool   // like 0.2.0, it does not report on its state machine
 
-	// log is the log as the core has it: the one on disk with all saves in flight laid over it.
-	log   []Entry
-	chain []uint64          // of log, see checks.chainOf
-	named []ConfigurationAt // the configurations in log
+	// log is the core's view of the log: the one on disk, with all in-flight saves applied.
+	log     []Entry
+	chain   []uint64          // of log, see checks.chainOf
+	configs []ConfigurationAt // the configurations in log
 
-	// What the host does by itself, unless it was told to wait with it.
+	// If set, the host performs the action only on command, not automatically.
 	manualPersist, manualApply, manualLoad, manualSend, manualIntroduce bool
 
-	given    Index // entries up to here were handed out to be applied
-	handed   []handed
-	applied  Index
-	loads    []load
-	streams  []stream // of snapshots to others
-	waiting  []waitingRead
-	outcomes map[ReadID]string
-	met      []NodeID          // servers that have shown their data directory, which the core has not heard of yet
-	lives    map[NodeID]uint64 // on leaders, of peers that were found to have lost their log: disk.lives since then
+	lastIssued   Index // the last index that the core has issued to be applied
+	applyQueue   []applyItem
+	applied      Index
+	loads        []load
+	streams      []stream // outgoing snapshots
+	waiting      []waitingRead
+	outcomes     map[ReadID]string
+	unintroduced []NodeID          // connected servers whose incarnation the core has not been given yet
+	lives        map[NodeID]uint64 // on leaders: disk.lives of each peer when its log loss was detected
 }
 
-// handed is an entry that the state machine is to apply, or a snapshot that it is to continue from.
-type handed struct {
+// applyItem is an entry to apply, or a snapshot to restore.
+type applyItem struct {
 	Entry
 	restore bool // from the snapshot that ends with the entry
 }
@@ -87,15 +86,15 @@ type waitingRead struct {
 	index Index
 }
 
-// disk is what survives a crash, and the saves that do not yet.
+// disk is a server's durable state, and its in-flight saves.
 type disk struct {
 	hardState HardState
-	log       []Entry         // from entry 1 on: what is before first is there for the checks alone
-	first     Index           // the oldest entry that the log has; 0 is 1
-	snapshot  []Entry         // the newest snapshot: the entries that it stands for
+	log       []Entry         // from entry 1 on: entries before first are kept only for the checks
+	first     Index           // the log's first index; 0 means 1
+	snapshot  []Entry         // the newest snapshot, as the entries that it covers
 	base      ConfigurationAt // in the snapshot
 	former    Former          // kept by the host when it has removed the group
-	lives     uint64          // how often that was
+	lives     uint64          // how often the host has removed the group
 	saves     []*Save         // in flight, oldest first
 }
 
@@ -114,12 +113,12 @@ func supersede(log, es []Entry) []Entry {
 	}
 	keep := es[0].Index - 1
 	if keep > Index(len(log)) {
-		panic(fmt.Sprintf("a save begins at entry %d, the log before it ends in %d", es[0].Index, len(log)))
+		panic(fmt.Sprintf("a save starts at entry %d, but the log ends at %d", es[0].Index, len(log)))
 	}
 	return append(log[:keep:keep], es...)
 }
 
-// state is what New is given after a restart.
+// state returns the LogState for New after a restart.
 func (d *disk) state() LogState {
 	d.recover()
 	s := LogState{
@@ -133,15 +132,15 @@ func (d *disk) state() LogState {
 			s.Runs = append(s.Runs, TermRun{Term: e.Term, First: e.Index})
 		}
 	}
-	if !d.lacksFormer() {
-		d.former = Former{} // hosts keep it no longer
+	if !d.isBehindFormer() {
+		d.former = Former{} // hosts drop it once the log has caught up
 	}
 	s.Former = d.former
 	return s
 }
 
-// lacksFormer reports whether a restart would find less than there was before the host removed the group.
-func (d *disk) lacksFormer() bool {
+// isBehindFormer reports whether the log after a restart would end before the lost log position.
+func (d *disk) isBehindFormer() bool {
 	log := d.recovered()
 	if len(log) == 0 {
 		return d.former.LastIndex > 0
@@ -149,12 +148,12 @@ func (d *disk) lacksFormer() bool {
 	return d.former.isAhead(log[len(log)-1].Term, Index(len(log)))
 }
 
-// forget does what a host does that removes a server's group, and joins it again: the log and the snapshot go, and what
-// the server has promised stays.
-func (d *disk) forget() {
+// removeGroup simulates a host that removes a server's group and rejoins it: the log and the snapshot are deleted, and
+// the hard state and the lost log position are kept.
+func (d *disk) removeGroup() {
 	former := d.former
 	log := d.recovered()
-	if !d.lacksFormer() && len(log) > 0 {
+	if !d.isBehindFormer() && len(log) > 0 {
 		former.LastIndex, former.LastTerm = Index(len(log)), log[len(log)-1].Term
 	}
 	if at := configurationsOf(log); len(at) > 0 {
@@ -163,7 +162,7 @@ func (d *disk) forget() {
 	*d = disk{hardState: d.state().HardState, former: former, lives: d.lives + 1}
 }
 
-// fixedRand is the randomness of transcripts: always the same number, or the largest that is allowed.
+// fixedRand is the Rand of transcripts: it always returns the same number, capped at the largest allowed.
 type fixedRand struct{ value int }
 
 func (f *fixedRand) IntN(n int) int { return min(f.value, n-1) }
@@ -182,13 +181,13 @@ func newCluster(n int, config Config) *cluster {
 
 func (c *cluster) server(id NodeID) *server { return c.servers[id-1] }
 
-func (c *cluster) say(format string, args ...any) {
-	if c.story != nil {
-		fmt.Fprintf(c.story, c.indent+format+"\n", args...)
+func (c *cluster) logf(format string, args ...any) {
+	if c.transcript != nil {
+		fmt.Fprintf(c.transcript, c.indent+format+"\n", args...)
 	}
 }
 
-// indented runs f with its part of the story set in.
+// indented runs f with its transcript output indented.
 func (c *cluster) indented(f func()) {
 	was := c.indent
 	c.indent += "  "
@@ -199,8 +198,8 @@ func (c *cluster) indented(f func()) {
 // tickNanos is how long a tick takes by a server's clock, unless the test says otherwise.
 const tickNanos = 10
 
-// tellTime tells a server what its clock shows.
-func (c *cluster) tellTime(s *server) {
+// reportClock calls Clock with the server's current time.
+func (c *cluster) reportClock(s *server) {
 	if c.clock != nil {
 		s.clock = c.clock(s)
 	}
@@ -209,17 +208,17 @@ func (c *cluster) tellTime(s *server) {
 	}
 }
 
-// tick lets a tick pass at a server.
+// tick advances a server by one tick.
 func (c *cluster) tick(s *server) {
 	s.clock += tickNanos
-	c.tellTime(s)
+	c.reportClock(s)
 	s.raft.Tick()
 	if c.sleep > 0 {
 		s.raft.MaySleep(c.sleep, c.silence(s))
 	}
 }
 
-// silence is what a server's host knows of the others: whether the two hear each other now.
+// silence returns the Silence of a server's host, based on which hosts it is connected to now.
 func (c *cluster) silence(s *server) Silence {
 	return func(id NodeID) uint64 {
 		if c.server(id).raft == nil || c.cut[link{s.id, id}] || c.cut[link{id, s.id}] {
@@ -229,8 +228,8 @@ func (c *cluster) silence(s *server) Silence {
 	}
 }
 
-// look has a server's host look at the others for a server that sleeps.
-func (c *cluster) look(s *server) {
+// checkQuiescence wakes a quiesced server if it may not stay quiesced.
+func (c *cluster) checkQuiescence(s *server) {
 	if s.raft.Asleep() && !s.raft.SleepsWell(c.silence(s)) {
 		s.raft.Wake(c.silence(s))
 	}
@@ -242,7 +241,7 @@ func (c *cluster) start(s *server) {
 	s.starts++
 	config := c.config
 	config.ID, config.Rand, config.Epoch = s.id, s.rand, s.starts*c.epochStep
-	config.Configuration, config.Incarnation = c.first(s), s.folder
+	config.Configuration, config.Incarnation = c.initialConfig(s), s.incarnation
 	state := s.disk.state()
 	state.Base = s.disk.base
 	state.Configurations = configurationsOf(s.disk.log[len(s.disk.snapshot):])
@@ -251,21 +250,21 @@ func (c *cluster) start(s *server) {
 		panic(fmt.Sprintf("n%d does not start: %v", s.id, err))
 	}
 	s.raft = r
-	c.tellTime(s)
+	c.reportClock(s)
 	s.log = slices.Clone(s.disk.log)
 	s.chain = c.checks.chainOf(s.log)
-	s.named = configurationsOf(s.log)
-	s.handed, s.loads, s.waiting, s.streams = nil, nil, nil, nil
+	s.configs = configurationsOf(s.log)
+	s.applyQueue, s.loads, s.waiting, s.streams = nil, nil, nil, nil
 	s.applied = Index(len(s.disk.snapshot))
-	s.given = s.applied
+	s.lastIssued = s.applied
 	s.outcomes, s.lives = map[ReadID]string{}, map[NodeID]uint64{}
 	c.connect(s)
 	c.checks.store(c, s)
 	c.settle(s)
 }
 
-// crash ends a server. Of the saves in flight, the first keep have reached the disk, and torn entries of the next
-// one.
+// crash stops a server. The first keep in-flight saves have reached the disk, and so have the first torn entries of the
+// next one.
 func (c *cluster) crash(s *server, keep, torn int) {
 	for i, save := range s.disk.saves {
 		if i < keep {
@@ -278,31 +277,31 @@ func (c *cluster) crash(s *server, keep, torn int) {
 	s.raft = nil
 }
 
-// settle carries out the effects of a server, and all that its host does by itself, until it is quiet.
+// settle carries out a server's effects and its host's automatic actions, until there are no more.
 func (c *cluster) settle(s *server) {
 	if c.busy != nil && c.busy() {
-		c.checks.grows(c, s)
+		c.checks.onLeaderAppend(c, s)
 		return
 	}
 	for s.raft != nil {
 		c.carryOut(s, s.raft.Effects())
 		c.checks.step(c, s)
-		if !c.hostActs(s) {
+		if !c.stepHost(s) {
 			return
 		}
 	}
 }
 
-// hostActs does one thing that the host was not told to wait with. It reports whether there was one.
-func (c *cluster) hostActs(s *server) bool {
+// stepHost performs one automatic action of the host, and reports whether there was one.
+func (c *cluster) stepHost(s *server) bool {
 	switch {
 	case len(s.disk.saves) > 0 && !s.manualPersist:
 		c.persist(s, len(s.disk.saves))
 	case len(s.loads) > 0 && !s.manualLoad:
 		c.load(s, ^uint64(0))
-	case len(s.handed) > 0 && !s.manualApply:
-		c.apply(s, len(s.handed))
-	case len(s.met) > 0 && !s.manualIntroduce:
+	case len(s.applyQueue) > 0 && !s.manualApply:
+		c.apply(s, len(s.applyQueue))
+	case len(s.unintroduced) > 0 && !s.manualIntroduce:
 		c.introduce(s)
 	case !s.manualSend && c.sendNext(s):
 	default:
@@ -311,10 +310,10 @@ func (c *cluster) hostActs(s *server) bool {
 	return true
 }
 
-// carryOut carries out what a core wants done.
+// carryOut carries out a core's effects.
 func (c *cluster) carryOut(s *server, e Effects) {
 	for _, event := range e.Events {
-		c.say("n%d %v", s.id, event)
+		c.logf("n%d %v", s.id, event)
 		c.count(event)
 		if event.Kind == EventTransfer && s.raft.stalled() {
 			c.seen["transfers because of a stuck disk"]++
@@ -324,19 +323,19 @@ func (c *cluster) carryOut(s *server, e Effects) {
 		}
 	}
 	for _, r := range e.Refused {
-		c.checks.refused(r)
-		c.say("n%d learns that proposals %d of t%d are refused: %v", s.id, r.IDs, r.Term, r.Reason)
+		c.checks.rejected(r)
+		c.logf("n%d learns that proposals %d of t%d are refused: %v", s.id, r.IDs, r.Term, r.Reason)
 	}
 	for _, id := range e.Aborted {
 		c.checks.endRead(s, id, "aborted")
-		c.say("n%d aborts read %d", s.id, id)
+		c.logf("n%d aborts read %d", s.id, id)
 	}
 	if e.Save != nil {
-		c.beginSave(s, e.Save)
+		c.startSave(s, e.Save)
 	}
-	c.checks.leads(c, s)
+	c.checks.onElected(c, s)
 	for _, id := range e.AskVersion {
-		c.say("n%d asks n%d for its command version", s.id, id)
+		c.logf("n%d asks n%d for its command version", s.id, id)
 	}
 	for _, m := range e.Messages {
 		if reply, ok := m.Message.(AppendEntriesReply); ok && s.old {
@@ -351,29 +350,29 @@ func (c *cluster) carryOut(s *server, e Effects) {
 			c.checks.forwarded(c, f)
 		}
 		if c.showSends {
-			c.say("n%d sends n%d %s", s.id, m.To, describe(m.Message))
+			c.logf("n%d sends n%d %s", s.id, m.To, describe(m.Message))
 		}
 		c.post(s, m)
 	}
 	c.membersChanged(s, e)
 	if e.Restore != nil {
-		c.beginRestore(s, *e.Restore)
+		c.startRestore(s, *e.Restore)
 	}
 	if len(e.Apply) > 0 {
-		c.checks.handedToApply(s, e.Apply)
+		c.checks.checkApply(s, e.Apply)
 		for _, entry := range e.Apply {
-			s.handed = append(s.handed, handed{Entry: entry})
+			s.applyQueue = append(s.applyQueue, applyItem{Entry: entry})
 		}
-		s.given = e.Apply[len(e.Apply)-1].Index
+		s.lastIssued = e.Apply[len(e.Apply)-1].Index
 	}
 	for _, to := range e.Send {
-		c.beginStream(s, to)
+		c.startStream(s, to)
 	}
 	for _, l := range e.Load {
-		c.checks.asked(s, l)
+		c.checks.checkLoad(s, l)
 		s.loads = append(s.loads, load{Load: l})
 		if s.manualLoad {
-			c.say("n%d wants %s", s.id, describeLoad(l))
+			c.logf("n%d wants %s", s.id, describeLoad(l))
 		}
 	}
 	for _, r := range e.Reads {
@@ -381,14 +380,14 @@ func (c *cluster) carryOut(s *server, e Effects) {
 			c.checks.confirmRead(s, id, r.Index)
 			s.waiting = append(s.waiting, waitingRead{id, r.Index})
 			if r.Index > s.applied {
-				c.say("n%d read %d waits until %d is applied", s.id, id, r.Index)
+				c.logf("n%d read %d waits until %d is applied", s.id, id, r.Index)
 			}
 		}
 	}
-	c.answerReads(s)
+	c.serveReads(s)
 }
 
-// count counts the situations that a random run must meet.
+// count counts the events that a random run must cover.
 func (c *cluster) count(e Event) {
 	switch e.Kind {
 	case EventTruncated:
@@ -408,23 +407,23 @@ func (c *cluster) count(e Event) {
 	}
 }
 
-// post puts a message on its way.
+// post puts a message on the network.
 func (c *cluster) post(s *server, e Envelope) {
-	folders := [2]uint64{s.folder, c.server(e.To).folder}
-	c.network = append(c.network, &packet{from: s.id, Envelope: e, folders: folders, life: s.disk.lives})
+	folders := [2]uint64{s.incarnation, c.server(e.To).incarnation}
+	c.network = append(c.network, &packet{from: s.id, Envelope: e, incarnations: folders, life: s.disk.lives})
 }
 
-func (c *cluster) answerReads(s *server) {
+func (c *cluster) serveReads(s *server) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(w waitingRead) bool {
 		if w.index > s.applied {
 			return false
 		}
-		c.say("n%d answers read %d from the state at %d", s.id, w.id, s.applied)
+		c.logf("n%d answers read %d from the state at %d", s.id, w.id, s.applied)
 		return true
 	})
 }
 
-func (c *cluster) beginSave(s *server, save *Save) {
+func (c *cluster) startSave(s *server, save *Save) {
 	was := s.disk.hardState
 	if n := len(s.disk.saves); n > 0 {
 		was = s.disk.saves[n-1].HardState
@@ -443,22 +442,22 @@ func (c *cluster) beginSave(s *server, save *Save) {
 	}
 	what := strings.Join(parts, " and ")
 	if s.manualPersist {
-		c.say("n%d begins save %d: %s", s.id, save.Seq, what)
+		c.logf("n%d begins save %d: %s", s.id, save.Seq, what)
 	} else {
-		c.say("n%d saves %s", s.id, what)
+		c.logf("n%d saves %s", s.id, what)
 	}
 	s.disk.saves = append(s.disk.saves, save)
 	if save.Reset {
 		s.log = s.disk.replaced(save.First)
-		s.chain, s.named = c.checks.chainOf(s.log), configurationsOf(s.log)
+		s.chain, s.configs = c.checks.chainOf(s.log), configurationsOf(s.log)
 	}
 	c.checks.compacted(s, save)
 	s.log = supersede(s.log, save.Entries)
 	c.checks.appended(s, save.Entries)
-	c.checks.configured(c, s, save.Entries)
+	c.checks.trackConfigurations(c, s, save.Entries)
 }
 
-// persist tells a core that the oldest n of its saves are durable.
+// persist completes a server's oldest n saves, and reports them to its core.
 func (c *cluster) persist(s *server, n int) {
 	for _, save := range s.disk.saves[:n] {
 		s.disk.write(save, len(save.Entries))
@@ -467,15 +466,15 @@ func (c *cluster) persist(s *server, n int) {
 	s.disk.saves = s.disk.saves[n:]
 	c.checks.store(c, s)
 	if s.manualPersist {
-		c.say("n%d save %d is durable", s.id, seq)
+		c.logf("n%d save %d is durable", s.id, seq)
 	}
 	s.raft.Persisted(seq)
 }
 
-// apply applies the next n entries that were handed out, and restores the snapshots among them.
+// apply applies the next n queued entries, and restores the snapshots among them.
 func (c *cluster) apply(s *server, n int) {
 	var es []Entry
-	for _, h := range s.handed[:n] {
+	for _, h := range s.applyQueue[:n] {
 		if h.restore {
 			c.applied(s, es)
 			c.restore(s, h.Entry)
@@ -484,7 +483,7 @@ func (c *cluster) apply(s *server, n int) {
 		}
 		es = append(es, h.Entry)
 	}
-	s.handed = s.handed[n:]
+	s.applyQueue = s.applyQueue[n:]
 	c.applied(s, es)
 }
 
@@ -494,13 +493,13 @@ func (c *cluster) applied(s *server, es []Entry) {
 	}
 	c.checks.applied(s, es)
 	s.applied = es[len(es)-1].Index
-	c.say("n%d applies %s", s.id, describeEntries(es))
-	c.answerReads(s)
+	c.logf("n%d applies %s", s.id, describeEntries(es))
+	c.serveReads(s)
 	s.raft.Applied(s.applied)
 }
 
-// fetch reads what a Load asks for: as far as it allows and as fits in bytesMax, but at least one entry, and none
-// if the log has forgotten it.
+// fetch reads the entries of a Load, within its limits and bytesMax but at least one. It reads none if they are
+// compacted.
 func (s *server) fetch(l *load, bytesMax uint64) {
 	if l.From < s.disk.first {
 		return
@@ -515,14 +514,14 @@ func (s *server) fetch(l *load, bytesMax uint64) {
 	}
 }
 
-// load hands in what the oldest Load asked for. It reads it now if that has not been done before.
+// load completes the oldest Load. It reads the entries now unless they were read before.
 func (c *cluster) load(s *server, bytesMax uint64) {
 	l := s.loads[0]
 	s.loads = s.loads[1:]
 	if l.entries == nil {
 		s.fetch(&l, bytesMax)
 	}
-	c.say("n%d loads %s", s.id, describeLoad(l.Load))
+	c.logf("n%d loads %s", s.id, describeLoad(l.Load))
 	if l.For == 0 {
 		c.seen["loads to apply"]++
 	} else {
@@ -531,7 +530,7 @@ func (c *cluster) load(s *server, bytesMax uint64) {
 	s.raft.Loaded(l.Load, l.entries)
 }
 
-// deliver takes a packet off the network and gives it to its addressee.
+// deliver removes a packet from the network and passes it to its receiver.
 func (c *cluster) deliver(p *packet) {
 	c.remove(p)
 	c.receive(p)
@@ -539,13 +538,13 @@ func (c *cluster) deliver(p *packet) {
 
 func (c *cluster) receive(p *packet) {
 	s := c.server(p.To)
-	if c.cut[link{p.from, p.To}] || s.raft == nil || c.refused(p) {
-		c.say("n%d -x n%d %s", p.from, p.To, describe(p.Message))
+	if c.cut[link{p.from, p.To}] || s.raft == nil || c.isRejected(p) {
+		c.logf("n%d -x n%d %s", p.from, p.To, describe(p.Message))
 		return
 	}
-	c.say("n%d -> n%d %s", p.from, p.To, describe(p.Message))
+	c.logf("n%d -> n%d %s", p.from, p.To, describe(p.Message))
 	c.checks.received(p)
-	c.tellTime(s)
+	c.reportClock(s)
 	c.countLease(s, p)
 	if c.receiveForHost(s, p) {
 		return
@@ -554,22 +553,22 @@ func (c *cluster) receive(p *packet) {
 		return
 	}
 	s.raft.Wake(c.silence(s))
-	err := s.hear(p)
+	err := s.receive(p)
 	c.indented(func() {
 		if err != nil {
-			c.say("n%d: %v", s.id, err)
+			c.logf("n%d: %v", s.id, err)
 		}
 		if _, broken := err.(*SafetyError); broken {
-			s.raft = nil // its host must end it
+			s.raft = nil // its host must stop it
 			return
 		}
 		c.settle(s)
 	})
 }
 
-// hear gives a core a message. A leader that has found out that a peer has lost its log must not count what the peer
-// had acknowledged before.
-func (s *server) hear(p *packet) error {
+// receive passes a message to the core. A leader that has detected a peer's log loss must not count the peer's earlier
+// acknowledgements.
+func (s *server) receive(p *packet) error {
 	peer := s.raft.peer(p.from)
 	if peer == nil {
 		return s.raft.Receive(p.from, p.Message)
@@ -599,22 +598,22 @@ func (c *cluster) remove(p *packet) {
 	c.network = slices.DeleteFunc(c.network, func(q *packet) bool { return q == p })
 }
 
-// propose gives a server commands. Its effects are not carried out yet.
+// propose proposes commands on a server, without carrying out its effects.
 func (c *cluster) propose(s *server, commands ...string) error {
 	ps := make([]Proposal, len(commands))
 	for i, command := range commands {
 		ps[i] = Proposal{ID: c.checks.newProposal(command), Data: []byte(command)}
 	}
-	c.tellTime(s)
+	c.reportClock(s)
 	term, err := s.raft.Propose(ps...)
 	c.checks.proposed(s, ps, term, err)
 	return err
 }
 
-// read gives a server a read. Its effects are not carried out yet: several reads may come at once.
+// read starts a read on a server, without carrying out its effects, so that several reads can be batched.
 func (c *cluster) read(s *server, id ReadID, lease bool) error {
-	c.checks.askRead(s, id)
-	c.tellTime(s)
+	c.checks.startRead(s, id)
+	c.reportClock(s)
 	read := s.raft.ReadIndex
 	if lease {
 		read = s.raft.ReadLease

@@ -14,16 +14,16 @@ func (r *Raft) advanceCommitIndex() {
 	//mutant:true 2 commit-old-term-by-counting
 	if n > r.commitIndex && r.log.has(r.currentTerm, n) {
 		if c := r.members.inForce(); c.Index > r.commitIndex && c.Index <= n {
-			r.commitDue = n // a server that is leaving may not hear of a later commit
+			r.commitDue = n // announce it now: a departing server may never learn of a later commit
 		}
 		r.commitIndex = n
-		r.registerEarlyReads()
+		r.releaseEarlyReads()
 	}
 	r.proposals.release(&r.log, min(r.commitIndex, r.disk.index))
 }
 
-// reached is matchIndex[id]. The leader's own is what is on its disk, because it writes in parallel with the
-// followers (§10.2.1).
+// reached returns matchIndex[id]. For the leader itself that is its last durable index, because it writes to disk in
+// parallel with the followers (§10.2.1).
 func (r *Raft) reached(id NodeID) Index {
 	if id == r.config.ID {
 		return r.disk.index

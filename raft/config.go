@@ -5,39 +5,39 @@ import (
 	"fmt"
 )
 
-// Rand is the randomness of election timeouts. *rand.Rand of math/rand/v2 satisfies it.
+// Rand randomizes election timeouts. *rand.Rand of math/rand/v2 implements it.
 type Rand interface {
 	IntN(n int) int // in [0, n)
 }
 
-// Config is what a server is started with. The first group of fields is required.
+// Config configures a server. The first group of fields is required.
 type Config struct {
-	// ID is this server.
+	// ID is this server's ID.
 	ID NodeID
-	// Configuration is the set of servers with which the group first started. It counts as long as the log has
-	// none. A server that is to join an existing group has the empty one: it waits for a leader.
+	// Configuration is the group's initial configuration. It applies until the log contains one. It is empty for a
+	// server that joins an existing group, which then waits for a leader.
 	Configuration Configuration
 	// Labels has a Name and Data for members that have neither. A leader records them once all members can read them.
 	Labels []Member
-	// Incarnation is the number of this server's data directory; see Member.Incarnation. Zero is none: such a server
-	// cannot be added to a group as a voter.
+	// Incarnation is the ID of this server's data directory; see Member.Incarnation. If it is zero, the server cannot
+	// be added to a group as a voter.
 	Incarnation uint64
-	// Epoch is the number after which this start of the server numbers its requests to leaders. It must be larger
-	// than all numbers that earlier starts have used. A start uses its Epoch, and one number more for each request
-	// for reads and each stream of commands. The time in nanoseconds will do. A count of starts will do only if it
-	// is shifted far to the left.
+	// Epoch is the base from which this run of the server numbers its requests to leaders. It must be larger than every
+	// number that earlier runs have used. A run uses Epoch, plus one number for each ReadIndex request and each stream
+	// of forwarded commands. The current time in nanoseconds works. A restart counter works only if it is shifted far
+	// to the left.
 	//
-	// If numbers repeat, a late response to an earlier start can make a read stale. If they fall, the leader takes
-	// this server's commands for copies and drops them until the term ends.
+	// If numbers repeat, a late response to an earlier run can cause a stale read. If they decrease, the leader treats
+	// this server's commands as duplicates and drops them until the term ends.
 	Epoch uint64
-	// Rand spreads election timeouts.
+	// Rand randomizes election timeouts.
 	Rand Rand
 
-	// ElectionTicks is the election timeout: a follower that hears from no leader for a random number of ticks
-	// in [ElectionTicks, 2 x ElectionTicks) stands for election, and a leader that hears from no majority for
-	// ElectionTicks steps down. 100 by default.
+	// ElectionTicks is the election timeout: a follower campaigns after it has not heard from a leader for a random
+	// number of ticks in [ElectionTicks, 2 x ElectionTicks), and a leader steps down after it has not heard from a
+	// quorum for ElectionTicks. 100 by default.
 	ElectionTicks int
-	// HeartbeatTicks is the interval of heartbeats; ElectionTicks/10 by default.
+	// HeartbeatTicks is the heartbeat interval; ElectionTicks/10 by default.
 	HeartbeatTicks int
 	// StepDownTicks, if set, replaces ElectionTicks as the time after which a leader without a majority steps down.
 	StepDownTicks int
@@ -45,20 +45,19 @@ type Config struct {
 	// its host has admitted. Committed entries can then be lost.
 	UnsafeRejoin bool
 
-	// FirstLeader is the initial member that is to lead first, the same on all of them. At the group's very first start
-	// it stands for election at once. Zero, the default, is nobody: the first leader comes after an election timeout.
+	// FirstLeader designates the initial member that leads first, and must be the same on all of them. It campaigns
+	// immediately when the group is bootstrapped. If zero, the first leader is elected after an election timeout.
 	FirstLeader NodeID
 
-	// Promise is for how long a server that hears a leader votes for no other, by its own clock. Leases rest on
-	// promises (§6.4.1). Zero, the default, means no promises and no leases. An election timeout is a good choice:
-	// until then no server stands for election anyway.
+	// Promise is how long a server withholds its vote from other servers after it has heard from the leader, by its own
+	// clock. Leader leases depend on it (§6.4.1). Zero, the default, disables promises and leases. An election timeout
+	// is a good choice, because no server campaigns sooner anyway.
 	Promise Nanos
-	// Lease is for how long a leader counts on a promise, by its own clock. It is less than Promise, by as much as
-	// the clocks of two servers can differ in speed. Promises that are shorter than the leader's own Promise do
-	// not count. Zero means no leases.
+	// Lease is how long a leader relies on a promise, by its own clock. It must be less than Promise by the maximum
+	// clock drift between two servers. Promises that are shorter than the leader's own Promise are ignored. Zero
+	// disables leases.
 	Lease Nanos
-	// Promised is the longest Promise of this start and all before: a server that starts may still be bound by
-	// one.
+	// Promised is the longest Promise of this and all earlier runs: a restarted server may still be bound by one.
 	Promised Nanos
 
 	// AppendBytesMax bounds the entries of one AppendEntries, except that one entry is always sent; 1 MiB by default.
@@ -66,13 +65,13 @@ type Config struct {
 	// InflightBytesMax bounds the entries sent to one peer and not yet acknowledged, and the commands forwarded to
 	// a leader and not yet acknowledged, up to one message more; 4 MiB by default.
 	InflightBytesMax uint64
-	// UncommittedBytesMax bounds what a leader accepts and has not committed; 64 MiB by default.
+	// UncommittedBytesMax bounds a leader's accepted but uncommitted entries; 64 MiB by default.
 	UncommittedBytesMax uint64
-	// ApplyBytesMax bounds the entries handed out in Effects.Apply and not yet reported Applied, up to one entry more;
-	// 16 MiB by default.
+	// ApplyBytesMax bounds the entries returned in Effects.Apply and not yet reported as Applied. One entry may exceed
+	// it. 16 MiB by default.
 	ApplyBytesMax uint64
-	// CacheBytesMax bounds the committed and durable entries that are kept in memory for peers. Those that all
-	// peers have may take an eighth of it. 16 MiB by default.
+	// CacheBytesMax bounds the committed, durable entries that are kept in memory for peers. Entries that all peers
+	// already have are limited to an eighth of it. 16 MiB by default.
 	CacheBytesMax uint64
 }
 
@@ -94,7 +93,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Validate reports the first field that cannot work.
+// Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {

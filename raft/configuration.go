@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// Suffrage is what part a server has in a configuration.
+// Suffrage is a server's role in a configuration: voter, learner or non-member.
 type Suffrage uint8
 
 const (
-	// NonMember: the server takes no part.
+	// NonMember is a server that is not in the configuration.
 	NonMember Suffrage = iota
-	// Learner receives the log, and counts for nothing (§4.2.1 calls it a non-voting member).
+	// Learner receives the log, but does not count toward a quorum (§4.2.1 calls it a non-voting member).
 	Learner
-	// Voter counts in elections and commitment.
+	// Voter counts toward the quorum for elections and commits.
 	Voter
 )
 
@@ -28,37 +28,37 @@ func (s Suffrage) String() string {
 	return [...]string{"non-member", "learner", "voter"}[s]
 }
 
-// Member is a server as the configuration knows it.
+// Member is a server's record in a configuration.
 type Member struct {
 	ID NodeID
-	// Address is where the server is reached, host:port. It can change; the core has no use for it.
+	// Address is the server's host:port. It can change. The core does not use it.
 	Address string
-	// Incarnation is the number of the server's data directory. It is zero until a leader has recorded it. A server
-	// with the same id and another incarnation has lost what it acknowledged, and must not take part.
+	// Incarnation is the ID of the server's data directory. It is zero until a leader has recorded it. A server with
+	// the same ID but another incarnation has lost acknowledged state, and must not participate.
 	Incarnation uint64
 	Suffrage    Suffrage // in the configuration; in its new half while it is joint
 	Old         Suffrage // in the old half of a joint configuration, else NonMember
-	Target      Suffrage // what the change in progress makes of the server; the same as Suffrage if there is none
+	Target      Suffrage // after the change in progress; equal to Suffrage if there is none
 	// Priority: a leader transfers leadership to a voter of a higher priority.
 	Priority uint8
-	// Name and Data are the application's: see labels.go.
+	// Name and Data are defined by the application: see labels.go.
 	Name, Data string
 }
 
-// Configuration is the set of servers that take part (ch. 4). A change goes through up to three of them:
+// Configuration is the membership of a group (ch. 4). A change goes through up to three configurations:
 //
 //	at rest   voters, learners
 //	pending   new servers are learners, and catch up; Target says what is to come
 //	joint     the old and the new voters; a majority of each set has to agree (§4.3)
 //	at rest   the new set
 //
-// With Apart, a change enters and leaves a joint configuration with the servers that are ready, as often as it
-// takes. The others stay pending meanwhile.
+// With Apart, a change goes through a joint configuration with the servers that are ready, and repeats that as often as
+// needed. The other servers stay pending meanwhile.
 //
 // A Configuration is never changed in place.
 type Configuration struct {
 	Members []Member // ascending by ID, without duplicates
-	Change  uint64   // Change.ID of the change that led here; zero for the first configuration
+	Change  uint64   // Change.ID of the change that produced it; zero for the initial configuration
 	Forced  bool     // Change.Force of that change
 	Apart   bool     // Change.Apart of that change
 }
@@ -81,7 +81,7 @@ func NewConfiguration(voters ...NodeID) Configuration {
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
 
-// isPromoting reports whether m is to become a voter, and is not yet one.
+// isPromoting reports whether m is a learner that is waiting for promotion.
 func (m Member) isPromoting() bool { return m.Suffrage == Learner && m.Target == Voter }
 
 // Member returns the member with this id, or false.
@@ -105,7 +105,7 @@ func (c Configuration) Joint() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Old == Voter })
 }
 
-// Pending reports whether members wait to become what the change wants of them.
+// Pending reports whether any member has not yet reached its target role.
 func (c Configuration) Pending() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Target != m.Suffrage })
 }
@@ -127,32 +127,32 @@ func (c Configuration) ids(which func(Member) bool) (ids []NodeID) {
 	return ids
 }
 
-// String is the form that transcripts show: the voters (1 2 3), then the learners. A pending configuration is (1 2
-// 3) learners 4, to be (1 2 4), and a joint one is (1 2 3)->(1 2 4).
+// String returns the format of transcripts: the voters (1 2 3), then the learners. A pending configuration is (1 2 3)
+// learners 4, to be (1 2 4), and a joint one is (1 2 3)->(1 2 4).
 func (c Configuration) String() string {
-	s := c.half(func(m Member) Suffrage { return m.Suffrage })
+	s := c.formatRoles(func(m Member) Suffrage { return m.Suffrage })
 	if c.Joint() {
-		s = fmt.Sprintf("(%s)->%s", joined(c.ids(func(m Member) bool { return m.Old == Voter })), s)
+		s = fmt.Sprintf("(%s)->%s", joinIDs(c.ids(func(m Member) bool { return m.Old == Voter })), s)
 	}
 	if c.Pending() {
-		s += ", to be " + c.half(func(m Member) Suffrage { return m.Target })
+		s += ", to be " + c.formatRoles(func(m Member) Suffrage { return m.Target })
 	}
 	return s
 }
 
-// half describes the members by one of their suffrages.
-func (c Configuration) half(of func(Member) Suffrage) string {
-	s := fmt.Sprintf("(%s)", joined(c.ids(func(m Member) bool { return of(m) == Voter })))
+// formatRoles formats the voters and learners, according to the role that of returns for each member.
+func (c Configuration) formatRoles(of func(Member) Suffrage) string {
+	s := fmt.Sprintf("(%s)", joinIDs(c.ids(func(m Member) bool { return of(m) == Voter })))
 	if learners := c.ids(func(m Member) bool { return of(m) == Learner }); len(learners) > 0 {
-		s += " learners " + joined(learners)
+		s += " learners " + joinIDs(learners)
 	}
 	return s
 }
 
-func joined(ids []NodeID) string { return strings.Trim(fmt.Sprint(ids), "[]") }
+func joinIDs(ids []NodeID) string { return strings.Trim(fmt.Sprint(ids), "[]") }
 
-// names is for messages: member 1, member 2.
-func names(ids []NodeID) string {
+// idList formats ids for messages: "member 1, member 2".
+func idList(ids []NodeID) string {
 	var all []string
 	for _, id := range ids {
 		all = append(all, "member "+id.Hex())
@@ -160,13 +160,13 @@ func names(ids []NodeID) string {
 	return strings.Join(all, ", ")
 }
 
-// validate says what is wrong with c, if no correct server has such a configuration.
+// validate returns an error if no correct server can have configuration c.
 func (c Configuration) validate() error {
 	if len(c.Members) > MembersMax {
-		return fmt.Errorf("%d members, at most %d", len(c.Members), MembersMax)
+		return fmt.Errorf("%d members; the limit is %d", len(c.Members), MembersMax)
 	}
 	if len(c.Members) == 0 {
-		return nil // of a server that has not heard of its group yet
+		return nil // a joining server that has not heard from its group yet
 	}
 	joint, newVoters := c.Joint(), 0
 	for i, m := range c.Members {
@@ -177,7 +177,7 @@ func (c Configuration) validate() error {
 		case i > 0 && m.ID <= c.Members[i-1].ID:
 			return fmt.Errorf("member %x does not follow member %x in ascending order", m.ID, c.Members[i-1].ID)
 		case len(m.Address) > AddressBytesMax:
-			return fmt.Errorf("the address of member %x has %d bytes, at most %d",
+			return fmt.Errorf("the address of member %x is %d bytes long; the limit is %d",
 				m.ID, len(m.Address), AddressBytesMax)
 		case m.Suffrage > Voter || m.Old > Voter || m.Target > Voter:
 			return fmt.Errorf("member %x has suffrage %d, %d, %d", m.ID, m.Suffrage, m.Old, m.Target)
@@ -195,7 +195,7 @@ func (c Configuration) validate() error {
 	return c.checkLabelSizes()
 }
 
-// The bytes of a configuration:
+// The encoding of a configuration:
 //
 //	version u8 = 1 | flags u8 (1: forced, 2: apart) | change u64 | count u8, and for each member
 //	id u64 | incarnation u64 | suffrage, old, target 2 bits each | priority u8 | address length u8 | address
@@ -211,7 +211,7 @@ const (
 	flagForced, flagApart = 1, 2
 )
 
-// AppendConfiguration appends the bytes of c, the Data of its entry, to b.
+// AppendConfiguration appends the encoding of c to b. The encoding is the Data of a configuration entry.
 func AppendConfiguration(b []byte, c Configuration) []byte {
 	var flags byte
 	if c.Forced {
@@ -237,8 +237,7 @@ func AppendConfiguration(b []byte, c Configuration) []byte {
 	return b
 }
 
-// DecodeConfiguration is the inverse of AppendConfiguration. It fails unless b is one whole configuration and
-// nothing else.
+// DecodeConfiguration is the inverse of AppendConfiguration. It fails unless b is exactly one configuration.
 func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	const head, member = configurationHeadBytes, memberFixedBytes
 	if len(b) < head {
@@ -246,7 +245,7 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	}
 	labeled := b[0] == labeledVersion
 	if b[0] != configurationVersion && !labeled || b[1] > flagForced|flagApart {
-		return c, fmt.Errorf("raft: a configuration of version %d, flags %d: this is version %d",
+		return c, fmt.Errorf("raft: unsupported configuration version %d or flags %d; the latest version is %d",
 			b[0], b[1], labeledVersion)
 	}
 	c.Forced, c.Apart = b[1]&flagForced != 0, b[1]&flagApart != 0
@@ -264,11 +263,11 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	}
 	if labeled {
 		if b, labeled = decodeLabels(b, c.Members); !labeled {
-			return c, errors.New("raft: a configuration of version 2 lacks its names and data")
+			return c, errors.New("raft: a configuration of version 2 is missing its names and data")
 		}
 	}
 	if len(b) > 0 {
-		return c, fmt.Errorf("raft: %d bytes follow a configuration", len(b))
+		return c, fmt.Errorf("raft: %d trailing bytes after a configuration", len(b))
 	}
 	if err := c.validate(); err != nil {
 		return c, fmt.Errorf("raft: not a configuration: %w", err)
@@ -281,8 +280,7 @@ func (c Configuration) equal(o Configuration) bool {
 	return c.Change == o.Change && c.Forced == o.Forced && c.Apart == o.Apart && slices.Equal(c.Members, o.Members)
 }
 
-// ConfigurationAt is a configuration and its index in the log. Index is zero for the one with which a server was
-// first started.
+// ConfigurationAt is a configuration and its log index. Index is zero for the initial configuration.
 type ConfigurationAt struct {
 	Index Index
 	Configuration

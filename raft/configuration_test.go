@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// configurations are one of each step of a change, with their bytes and how they are printed.
+// configurations has an example of each phase of a change, with its encoding and its printed form.
 var configurations = []struct {
 	name, bytes, printed string
 	c                    Configuration
 }{
 	{"none yet", "01 00 0000000000000000 00", "()", Configuration{}},
-	{"of founders", `01 00 0000000000000000 03
+	{"initial", `01 00 0000000000000000 03
 		0100000000000000 0000000000000000 22 00 00
 		0200000000000000 0000000000000000 22 00 00
 		0300000000000000 0000000000000000 22 00 00`, "(1 2 3)", NewConfiguration(3, 1, 2)},
-	{"with all that there is to say", `01 01 0807060504030201 02
+	{"all fields set", `01 01 0807060504030201 02
 		0100000000000000 8877665544332211 22 07 06 686f73743a31
 		ffffffffffffffff 0000000000000000 11 00 00`, "(1) learners 18446744073709551615",
 		Configuration{Change: 0x0102030405060708, Forced: true, Members: []Member{
@@ -59,7 +59,7 @@ var configurations = []struct {
 		}}},
 }
 
-// TestConfigurationBytes pins the bytes that are in logs, in snapshots and on the wire.
+// TestConfigurationBytes pins the encoding that is used in logs, in snapshots and on the wire.
 func TestConfigurationBytes(t *testing.T) {
 	for _, test := range configurations {
 		want := unhex(t, test.bytes)
@@ -85,8 +85,7 @@ func unhex(t *testing.T, s string) []byte {
 	return b
 }
 
-// TestConfigurationsThatCannotBe: bytes that no correct server has written are an error, which names what is
-// wrong.
+// TestConfigurationsThatCannotBe: an invalid encoding is rejected, with an error that names the problem.
 func TestConfigurationsThatCannotBe(t *testing.T) {
 	const (
 		head  = "01 00 0000000000000000 "
@@ -104,8 +103,8 @@ func TestConfigurationsThatCannotBe(t *testing.T) {
 		{head + "01", "is truncated"},
 		{head + "01" + one + zero + "22 00", "is truncated"},
 		{head + "01" + one + zero + "22 00 02 61", "is truncated"},
-		{head + "01" + one + zero + "22 00 00 61", "1 bytes follow"},
-		{head + "00 00", "1 bytes follow"},
+		{head + "01" + one + zero + "22 00 00 61", "1 trailing bytes"},
+		{head + "00 00", "1 trailing bytes"},
 		{head + "01" + zero + zero + "22 00 00", "id zero"},
 		{head + "02" + one + zero + "22 00 00" + one + zero + "22 00 00", "member 1 does not follow member 1"},
 		{head + "02" + two + zero + "22 00 00" + one + zero + "22 00 00", "member 1 does not follow member 2"},
@@ -147,7 +146,7 @@ func TestConfigurationsThatCannotBe(t *testing.T) {
 	}
 }
 
-// FuzzDecodeConfiguration: no bytes cause a panic, and what is read has one form.
+// FuzzDecodeConfiguration: no input causes a panic, and only the canonical encoding is accepted.
 func FuzzDecodeConfiguration(f *testing.F) {
 	for _, test := range configurations {
 		f.Add(AppendConfiguration(nil, test.c))

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// nameOf returns how transcripts call a message's kind. Pre-votes have names of their own.
+// nameOf returns a message's type name in transcripts. Pre-votes have their own names.
 func nameOf(m Message) string {
 	switch m := m.(type) {
 	case RequestVote:
@@ -20,7 +20,7 @@ func nameOf(m Message) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T", m), "raft.")
 }
 
-// describe is a message in one line.
+// describe formats a message on one line.
 func describe(m Message) string {
 	return nameOf(m) + " " + describeFields(m)
 }
@@ -147,7 +147,7 @@ func describeLoad(l Load) string {
 	return fmt.Sprintf("%d..%d for n%d", l.From, l.To, l.For)
 }
 
-// describeLog is a log from an entry on, as its runs of terms: 1..3:t1 4:t2.
+// describeLog formats a log from index first on, as runs of terms: 1..3:t1 4:t2.
 func describeLog(es []Entry, first Index) string {
 	var parts []string
 	if first > 1 {

@@ -11,27 +11,27 @@
 //
 // # Inputs and effects
 //
-//	New            a server in the state that it left on disk
+//	New            creates a server from its persistent state
 //	Receive        a message from another server has arrived
 //	Tick           a unit of time has passed
-//	Clock, Slept   for leases: what the host's clock shows; that it may have been paused
+//	Clock, Slept   for leases: the host's current time; the clock may have been paused
 //	Propose        commands for the log, appended here or forwarded to the leader
 //	ReadIndex      a read that must reflect everything that is committed by now
 //	ReadLease      the same, but a lease may serve it
-//	ChangeMembers  what the members are to be
-//	Introduce      which data directory a member has
+//	ChangeMembers  starts a membership change
+//	Introduce      reports a member's incarnation (the ID of its data directory)
 //	TransferLeadership
-//	               the leader is to transfer leadership to another server
+//	               starts a leadership transfer
 //	Compact        the log up to this entry can be discarded
-//	SnapshotSent   no more of a snapshot will be sent
+//	SnapshotSent   a snapshot transfer has finished or failed
 //	Persisted      the saves up to this one are durable
 //	Applied        the state machine has applied the entries up to this one
 //	ReportMachine  whether the state machine has lost its state, and which command version it supports
 //	Loaded         the entries that a Load asked for
 //	Unreachable    the connection to this server broke
 //	MaySleep, Wake, SleepsWell
-//	               no call is pending here; how long ago the other hosts were last heard from
-//	Effects        returns what is to be done since the last call
+//	               for quiescence: no call is pending; when the other hosts were last heard from
+//	Effects        returns the work that has accumulated since the last call
 //	Leader, Term, Status
 //
 // The owner of a [Raft] calls one method at a time. It calls Effects when it has no more input ready:
@@ -46,13 +46,13 @@
 //			term, err = r.Propose(p)
 //		case seq := <-saved:
 //			r.Persisted(seq)
-//		case i := <-executed:
+//		case i := <-applied:
 //			r.Applied(i)
 //		}
 //		e := r.Effects()
-//		disk <- e.Save         // one writer, so that saves keep their order; then it says saved <- Save.Seq
-//		send(e.Messages)       // at once, whatever becomes of Save
-//		machine <- e.Apply     // one executor; then it says executed <- the last index
+//		disk <- e.Save         // one writer, so that saves keep their order; it then sends saved <- Save.Seq
+//		send(e.Messages)       // immediately, without waiting for Save
+//		machine <- e.Apply     // one applier; it then sends applied <- the last index
 //		// and Restore, Load, Send, Reads, Aborted, Refused, Changes, Configuration, AskVersion, Events
 //	}
 //
@@ -79,28 +79,28 @@
 //
 //	election.go     §3.4 elections, §3.6.1 their restriction, §4.2.3 disruptive servers,
 //	                §6.2 leaders without a majority, §9.6 Pre-Vote
-//	replication.go  §3.5 log replication, §10.2.2 pipelining; peer.go: what a leader knows of another server
+//	replication.go  §3.5 log replication, §10.2.2 pipelining; peer.go: a follower's progress
 //	commit.go       §3.6.2 committing entries of earlier terms; quorum.go: majorities, also joint ones (§4.3)
 //	membership.go   ch. 4 membership changes, step by step
-//	members.go      which configuration is in effect, and which servers vote and may be elected by it
+//	members.go      which configuration is in effect, and which servers may vote and campaign
 //	configuration.go
-//	                what a configuration is, and its bytes
-//	firstleader.go  how a new group gets its first leader at once; sleep.go: groups that have nothing to do
-//	founded.go      what a voter tells a candidate that waits in vain; vouch.go: the leader's new directory
-//	former.go       servers whose host has removed the group, and that come back; lostlog.go: how leaders notice
+//	                the Configuration type and its encoding
+//	firstleader.go  a designated first leader for a new group; sleep.go: quiescence of idle groups
+//	founded.go      detecting a duplicate bootstrap or a removal; vouch.go: the leader's new incarnation
+//	former.go       servers that rejoin without their log; lostlog.go: how the leader detects that
 //	durable.go      §3.8 persisted state, §10.2.1 the leader's disk in parallel
 //	read.go         §6.4 linearizable reads
 //	lease.go        §6.4.1 promises and leases
 //	transfer.go     §3.10 leadership transfer; stall.go, priority.go: two reasons for one
 //	machine.go      what promotions and transfers need to know about state machines
 //	snapshot.go     ch. 5 log compaction and snapshots
-//	proposal.go     §6.2 commands on their way to the log
-//	forward.go      §6.2 commands on their way to the leader
+//	proposal.go     §6.2 proposals
+//	forward.go      §6.2 forwarding proposals to the leader
 //	log.go          the log: terms of all entries, the newest entries themselves
 //	raft.go         the state, Figure 3.1's rules for all servers, and the inputs
 //	message.go      the RPCs of Figure 3.1, and those beyond it
-//	invariant.go    Figure 3.2 as far as one server can see it, checked in production whenever effects are drained
-//	validate.go     what no correct server sends, and no log on disk looks like
+//	invariant.go    Figure 3.2 as local invariants, checked in production whenever effects are drained
+//	validate.go     validation of messages and of the persistent state
 //
 // # Finding where logs agree
 //
@@ -194,7 +194,7 @@
 //   - it does not hear from a quorum for an election timeout (tickLeader, §6.2).
 //   - its disk is stalled, and another voter can do better (tickStall).
 //   - a configuration in which it is not a voter is committed (tendMembers, §4.2.2).
-//   - a voter of a higher priority has shown that it can lead (tickPreference).
+//   - a voter of a higher priority has kept up for long enough (tickPreference).
 //   - its state machine has no state, and another voter's may have state (tickStateless).
 //   - its host asks for it ([Raft.TransferLeadership], §3.10).
 //
@@ -278,26 +278,25 @@
 // then stops it, unless a leader is in contact with it. So the leader's notice needs no acknowledgement.
 //
 // A leader that is not among the new voters leads until their configuration is committed, and does not count itself
-// (§4.2.2). Then it transfers leadership to the best placed of them (§3.10).
+// (§4.2.2). Then it transfers leadership to the best candidate among them (§3.10).
 //
 // Until a server knows that the configuration without it is committed, it still campaigns, although its own vote does
 // not count. It may be the only server that has that configuration (figure 4.6).
 //
 // # Disks that are lost
 //
-// A server whose disk was lost has forgotten its votes, and entries that it acknowledged. It must not pass for the
-// server that it was. So every data directory has a number, its incarnation. Hosts report the incarnation that a member
-// presents ([Raft.Introduce]), and the leader records it in the configuration. From then on hosts reject that member
-// with any other data directory.
+// A server that has lost its disk has forgotten its votes and the entries that it acknowledged, so it must not resume
+// its old identity. Every data directory therefore has an ID, its incarnation. Hosts report the incarnation that a
+// member presents ([Raft.Introduce]), and the leader records it in the configuration. From then on hosts reject that
+// member if it presents any other incarnation.
 //
 // Such a member can rejoin under its ID like a new server, after [Raft.Replace] or after a removal. The leader then
 // discards what it knew of the member. While the member catches up, its log has configurations in which it was a voter,
 // but with another data directory. So it neither votes nor campaigns until its log has the configuration that names its
 // current directory. It becomes a voter only when its log has that one.
 //
-// This differs from §4.2.1. There a server votes whatever its configuration says, so that a new voter that does
-// not know yet that it is one can be counted on. It can be counted on here, too: learners vote, and it knows
-// itself to be a learner.
+// This differs from §4.2.1, where a server votes regardless of its configuration, so that a new voter can vote before
+// it learns of its promotion. That works here too: learners vote, and a new voter knows at least that it is a learner.
 //
 // A server can be down while another member is removed and added again. It knows that member by its old data directory,
 // and its host rejects the new one, even if that member is the leader. So a server that denies its vote to a candidate
@@ -306,9 +305,9 @@
 // configuration has it. One case remains: if none of the voters that the server knows is still a voter, it has no
 // server to ask, and has to be replaced.
 //
-// A server that starts with the initial configuration and an empty log knows of no data directories. Several such
-// servers, which may have lost their disks at different times, must not bootstrap the cluster a second time. So servers
-// that know of a commit tell them (RequestVoteReply.Founded, AppendEntries.LeaderCommit). From then on they neither
+// A server that starts with the initial configuration and an empty log knows no incarnations. Several such servers,
+// which may have lost their disks at different times, must not bootstrap the cluster a second time. So servers that
+// know of a commit notify them (RequestVoteReply.Founded, AppendEntries.LeaderCommit). From then on they neither
 // campaign nor vote for each other. One risk remains: a majority of the initial members runs with lost disks, and none
 // of them has reached a server that knows of a commit since it started.
 //
@@ -334,8 +333,8 @@
 // majority has promised since the round that started at t. Then the leader has a lease until t + Config.Lease, by its
 // own clock:
 //
-//	leader     t notes the time, sends ...................... t+Lease stops serving reads
-//	follower      receives, answers ................................. Promise may vote again
+//	leader     t records the time, sends .................... t+Lease stops serving reads
+//	follower      receives, responds ................................ Promise may vote again
 //
 // Suppose that another server is elected in a later term. Its majority and the majority that has promised have a server
 // in common. That server voted after it had received the round: otherwise it would already have been in the later term,
@@ -364,10 +363,10 @@
 // read arrived before that reading. So the process may pause between reading the clock and responding: the response is
 // correct for the moment of the reading.
 //
-// For this, [Raft.Clock] requires an order: the host takes the inputs, then reads the clock, then carries out the
-// effects. If it read the clock before it took the inputs, a pause between the two would grant a read that arrived
-// after the lease, and would start a promise before the request arrived. A pause between reading the clock and carrying
-// out effects is harmless: it shortens a lease, and denies a vote that could be granted.
+// For this, [Raft.Clock] requires an order: the host collects the inputs, then reads the clock, then carries out the
+// effects. If it read the clock before it collected the inputs, a pause between the two would serve a read that arrived
+// after the lease expired, and would start a promise before the request arrived. A pause between reading the clock and
+// carrying out effects is harmless: it shortens a lease, and denies a vote that could be granted.
 //
 // Ticks are not good enough for this. They arrive late and in bursts, and after a long pause there is only one. A
 // follower that counts too few ticks waits longer, which is safe, but a leader would keep a lease across the pause. So
@@ -383,12 +382,12 @@
 // A leader whose group is idle quiesces it (Sleep in the API): no server sends anything or needs a Tick until there
 // is new input. This is off unless the host calls [Raft.MaySleep] after each Tick at which it has no pending calls.
 //
-//	leader     quiet for long   heartbeat, may sleep ...............  asleep, when all are
-//	followers                        asleep, if all is applied: say so
+//	leader     idle long enough   heartbeat with Sleep ...............  quiesces when all followers have
+//	followers                          quiesce if all is applied; respond
 //
-// Failure detection then runs between hosts instead of servers. When a server wakes, its host says for how long it has
-// not heard from the other servers' hosts ([Silence]). The server treats that as what it would know if heartbeats had
-// continued. So a follower whose leader's host is down soon campaigns, and votes for others. A leader without a quorum
+// Failure detection then runs between hosts instead of servers. When a server wakes, its host reports how long it has
+// not heard from the other servers' hosts ([Silence]). The server treats that as the time since their last heartbeat or
+// response. So a follower whose leader's host is down soon campaigns, and votes for others. A leader without a quorum
 // steps down.
 //
 // A server must not be the only one that is quiesced. A follower that wakes notifies the leader (Awake) repeatedly,

@@ -2,22 +2,22 @@ package raft
 
 import "github.com/balsa-raft/balsa/internal/must"
 
-// durability knows which part of the persistent state has been handed out to be saved, and which part is on disk.
-// Because of it the host may do everything at once: what depends on the disk is withheld here until Persisted.
+// durability tracks which persistent state has been passed to the host in a Save, and which is on disk. Messages that
+// depend on a save are withheld until Persisted, so the host may carry out all effects concurrently.
 type durability struct {
-	seq         uint64    // of the last Save handed out
+	seq         uint64    // Seq of the last Save issued
 	handedState HardState // in the last Save
-	lastHanded  Index     // the log's entries up to here have been handed out; falls when they are replaced
+	lastHanded  Index     // the last index issued in a Save; decreases on truncation
 
-	// Invariant: index <= lastHanded <= log.last. Both fall when the log is truncated: that an older version of an
-	// entry became durable says nothing of the entry that replaced it.
-	index Index     // the log's entries up to here are on disk
+	// Invariant: index <= lastHanded <= log.last. Both decrease when the log is truncated: a replaced entry that became
+	// durable does not make its replacement durable.
+	index Index     // the last durable index
 	term  HardState // the term and vote on disk
 
 	first Index // LogState.First in the last Save
 	reset bool  // the next Save replaces the log
 
-	saves    []pendingSave // handed out and not yet Persisted, oldest first
+	saves    []pendingSave // issued and not yet Persisted, oldest first
 	withheld []withheld    // waiting for a save, oldest first
 
 	stallReported bool // the disk stall has been reported: see stall.go
@@ -26,8 +26,8 @@ type durability struct {
 type pendingSave struct {
 	seq       uint64
 	hardState HardState
-	last      Index  // the entries up to here are durable when this save is
-	since     uint64 // Raft.ticks when it was handed out
+	last      Index  // the last index that this save makes durable
+	since     uint64 // Raft.ticks when it was issued
 }
 
 // withheldMax bounds the messages that wait for the disk.
@@ -44,7 +44,7 @@ func (r *Raft) hardState() HardState {
 	return HardState{CurrentTerm: r.currentTerm, VotedFor: r.votedFor}
 }
 
-// save hands out what has changed since the last one.
+// save issues a Save with the changes since the last one.
 func (r *Raft) save() {
 	d := &r.disk
 	//mutant:true 2 hard-state-not-saved
@@ -55,7 +55,7 @@ func (r *Raft) save() {
 	d.first, d.reset = r.log.first, false
 	if d.lastHanded < r.log.last {
 		es, ok := r.log.cached(d.lastHanded+1, r.log.last, ^uint64(0))
-		must.Be1(ok, "entries from %d on, not yet saved, are in memory", d.lastHanded+1)
+		must.Be1(ok, "unsaved entries from index %d are in memory", d.lastHanded+1)
 		s.Entries = es
 	}
 	d.seq++
@@ -65,8 +65,8 @@ func (r *Raft) save() {
 	r.effects.Save = s
 }
 
-// truncate removes entry i and all after it from the log. They no longer count as durable either, nor will they
-// when the saves in flight end: these hold versions that are void.
+// truncate removes entry i and all later entries from the log. Those indexes no longer count as durable, even after the
+// in-flight saves complete, because these saves hold the replaced entries.
 func (r *Raft) truncate(i Index) {
 	must.Be2(i > r.commitIndex, "truncation at %d keeps the committed entries up to %d", i, r.commitIndex)
 	r.log.truncateFrom(i)
@@ -88,7 +88,7 @@ func (r *Raft) truncate(i Index) {
 // Persisted reports that every Save up to seq is durable.
 func (r *Raft) Persisted(seq uint64) {
 	d := &r.disk
-	must.Be2(seq <= d.seq, "save %d was handed out, the last is %d", seq, d.seq)
+	must.Be2(seq <= d.seq, "persisted save %d <= last issued save %d", seq, d.seq)
 	n := 0
 	//mutant:true 2 pending-save-counts-as-durable
 	for n < len(d.saves) && d.saves[n].seq <= seq {
@@ -108,7 +108,7 @@ func (r *Raft) Persisted(seq uint64) {
 	}
 }
 
-// release sends what waited for the saves up to seq.
+// release sends the messages that were waiting for the saves up to seq.
 func (r *Raft) release(seq uint64) {
 	d := &r.disk
 	n := 0
@@ -120,11 +120,11 @@ func (r *Raft) release(seq uint64) {
 	d.withheld = d.withheld[:copy(d.withheld, d.withheld[n:])]
 }
 
-// termIsDurable reports whether a crash now would keep currentTerm and the vote in it.
+// termIsDurable reports whether currentTerm and votedFor are on disk.
 func (r *Raft) termIsDurable() bool { return r.disk.term == r.hardState() }
 
-// sendWhenTermDurable sends m once currentTerm and votedFor are on disk (§3.8). Suppose that a server responded in
-// a term, crashed, and had forgotten the term or its vote: it could vote twice in that term.
+// sendWhenTermDurable sends m once currentTerm and votedFor are on disk (§3.8). Otherwise a server could respond,
+// crash, forget its term or vote, and vote twice in the same term.
 func (r *Raft) sendWhenTermDurable(to NodeID, m Message) {
 	d := &r.disk
 	//mutant:true vote-sent-before-sync
@@ -134,10 +134,10 @@ func (r *Raft) sendWhenTermDurable(to NodeID, m Message) {
 	}
 	seq := d.seq
 	if d.handedState != r.hardState() {
-		seq++ // the save that Effects will hand out next
+		seq++ // the save that the next Effects will issue
 	}
 	if len(d.withheld) == withheldMax {
-		return // the disk has stalled for long; any message may be lost, and its sender will ask again
+		return // the disk is stalled; dropping is safe, because the peer retries its request
 	}
 	d.withheld = append(d.withheld, withheld{seq: seq, Envelope: Envelope{To: to, Message: m}})
 }

@@ -2,94 +2,92 @@ package raft
 
 import "fmt"
 
-// Effects is what the host is to do after it has given the core one or more inputs. All of it may be started at
-// once and in any order, with three exceptions: Saves of one group must become durable in the order of their Seq,
-// messages to one peer should keep their order, and Apply must keep its order.
+// Effects is the core's output, like etcd's Ready: the work that the host must do after one or more inputs. All of it
+// may be started immediately and in any order, with three exceptions: the Saves of a group must become durable in Seq
+// order, messages to one peer should stay in order, and Apply must stay in order.
 type Effects struct {
 	Save     *Save      // to make durable; then call Persisted(Save.Seq)
-	Messages []Envelope // to send, whatever becomes of Save
+	Messages []Envelope // to send, without waiting for Save
 	Restore  *Restore   // to replace the state machine's state, before Apply; then call Applied
 	Apply    []Entry    // committed: to apply in order; then call Applied
 	Load     []Load     // entries to read from the log; then call Loaded
 	Reads    []ReadReady
-	Aborted  []ReadID  // reads whose leadership ended: ask again, or give up
+	Aborted  []ReadID  // reads aborted by a leader change: retry or give up
 	Send     []NodeID  // peers that need a snapshot; then call SnapshotSent
 	Refused  []Refused // proposals that were certainly not appended
 	Events   []Event
-	// Configuration is the one in force, if that has changed.
+	// Configuration is the configuration in force, or nil if it has not changed.
 	Configuration *ConfigurationAt
-	Changes       []ChangeAnswer // to ChangeMembers
-	// Stranger reports removal: it is a member that says that this server is no member, by a committed configuration
-	// that is not in this server's log. It is zero if there is none. Either this server was removed, and may have been
-	// added again since, or its log is empty because it has lost its disk. If no leader speaks to it, it waits in vain.
+	Changes       []ChangeAnswer // responses to ChangeMembers
+	// Stranger reports removal: it is the ID of a member that has a committed configuration without this server, which
+	// is not in this server's log. It is zero otherwise. Either this server was removed, and may have been added again
+	// since, or its log is empty because it has lost its disk. Unless a leader contacts it, it would wait forever.
 	Stranger NodeID
-	// Vouch confirms the leader's incarnation as a voter knows it, by a committed configuration that is not in this
-	// server's log. Its ID is zero if there is none.
+	// Vouch is the leader's incarnation as reported by a voter, from a committed configuration that is not in this
+	// server's log. Its ID is zero if there is no report.
 	Vouch Vouch
 	// AskVersion names learners that do not report their command version. They are not promoted until the host has
 	// asked them in another way, and has called ReportMachine.
 	AskVersion []NodeID
 }
 
-// ChangeAnswer is the response to a change. It says that a change has started, or with Err, a *ChangeError, that it has
-// not. The same response may come twice.
+// ChangeAnswer is the response to a membership change. Err is nil if the change has started, and a *ChangeError if it
+// was rejected. The same response may be delivered twice.
 type ChangeAnswer struct {
 	ID  uint64
 	Err error
 }
 
-// Save is what must be durable before Persisted(Seq) is called. Entries may start at or below the log's
-// end: the first one then replaces the entry at its index and everything after it. A crash before that call may
-// keep the hard state without the entries, or with some of the first of them, but not entries without the hard
-// state.
+// Save is the state that must be durable before Persisted(Seq) is called. Entries may overlap the log: the first one
+// then replaces the entry at its index and all later entries. A crash before that call may keep the hard state alone or
+// with a prefix of the entries, but must not keep entries without the hard state.
 type Save struct {
 	Seq       uint64
 	HardState HardState // always the current one, changed or not
 	Entries   []Entry
 
-	// The log starts with entry First, and the entry before it is of BaseTerm. What is before First may be
-	// forgotten. With Reset, everything that was in the log before this save is void.
+	// First is the first index of the log, and BaseTerm the term of the entry before it. Earlier entries may be
+	// discarded. With Reset, all entries of earlier saves are discarded.
 	First    Index
 	BaseTerm Term
 	Reset    bool
 }
 
-// Restore names the snapshot that the state machine is to continue from.
+// Restore identifies the snapshot from which to restore the state machine.
 type Restore struct {
 	Index Index
 	Term  Term
 }
 
-// Envelope is a message with its addressee.
+// Envelope is a message and its destination.
 type Envelope struct {
 	To      NodeID
 	Message Message
 }
 
-// Load asks for the entries from From on: at most to To and about MaxBytes of them, but at least one. All of them
-// are on disk. For names the peer that lacks them, or is zero if the state machine here does.
+// Load requests the entries From..To from disk, limited to about MaxBytes but at least one entry. For is the peer that
+// needs them, or zero for the local state machine.
 type Load struct {
 	For      NodeID
 	From, To Index
 	MaxBytes uint64
 }
 
-// ReadReady says that the reads of IDs may be served once the state machine has applied Index.
+// ReadReady reports that the reads in IDs may be served once the state machine has applied Index.
 type ReadReady struct {
 	IDs   []ReadID
 	Index Index
 }
 
-// RefuseReason is the reason for a rejection: why a proposal was not appended.
+// RefuseReason is the reason why a proposal was rejected.
 type RefuseReason uint8
 
 const (
-	// RefusedNotLeader means that the server that was asked does not lead the proposal's term.
+	// RefusedNotLeader means that the receiver is not the leader of the proposal's term.
 	RefusedNotLeader RefuseReason = iota + 1
-	// RefusedOverloaded means that the leader holds as many uncommitted bytes as its limit allows.
+	// RefusedOverloaded means that the leader has reached its limit of uncommitted bytes.
 	RefusedOverloaded
-	// RefusedTransferring means that the leader is transferring leadership: soon there will be a new one, or it goes
-	// on.
+	// RefusedTransferring means that a leadership transfer is in progress. It will soon complete or be aborted.
 	RefusedTransferring
 )
 
@@ -107,7 +105,7 @@ func (r RefuseReason) String() string {
 	return fmt.Sprintf("RefuseReason(%d)", uint8(r))
 }
 
-// Refused names rejected proposals that were given in Term and are certainly in no log. With RefusedNotLeader, Term has
+// Refused lists proposals of Term that were rejected, and so are certainly in no log. With RefusedNotLeader, Term has
 // lost its leader, and they can be proposed again in a later term.
 type Refused struct {
 	Term   Term

@@ -6,16 +6,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// Leader election: §3.4, the election restriction §3.6.1, and Pre-Vote §9.6. §4.2.3 and §6.2 belong together: a
-// server that hears a leader does not help to depose it, and a leader that hears no majority steps down.
+// Leader election: §3.4, the election restriction §3.6.1, and Pre-Vote §9.6. Leader stickiness (§4.2.3) and CheckQuorum
+// (§6.2) belong together: a server that hears from a leader does not help to depose it, and a leader that does not hear
+// from a quorum steps down.
 
 func (r *Raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	r.electionTimeout = r.config.ElectionTicks + r.config.Rand.IntN(r.config.ElectionTicks)
 }
 
-// firstElectionTimeout is shorter than the others: a server that has just started asks soon, by pre-vote, which
-// disturbs nobody if there is a leader. A group of one server has nothing to wait for.
+// firstElectionTimeout returns the election timeout after a start. It is shorter than usual, because a pre-vote does
+// not disrupt an existing leader. A sole voter campaigns on the first tick.
 func (r *Raft) firstElectionTimeout() int {
 	if voters := r.members.quorum.voters; len(voters) == 1 && voters[0] == r.config.ID {
 		return 1
@@ -23,34 +24,34 @@ func (r *Raft) firstElectionTimeout() int {
 	return r.config.HeartbeatTicks + r.config.Rand.IntN(r.config.ElectionTicks/2)
 }
 
-// hearsLeader reports whether a current leader was heard within the minimum election timeout (§4.2.3). Without
-// this rule, a server that cannot hear the leader could depose it again and again although all others can.
+// hearsLeader reports whether this server has heard from the current leader within the minimum election timeout (leader
+// stickiness, §4.2.3). Otherwise a server that is partitioned only from the leader could depose it repeatedly.
 func (r *Raft) hearsLeader() bool {
 	if r.role == Leader {
-		return true // it would have stepped down if it heard no majority
+		return true // without a quorum it would have stepped down
 	}
 	return r.leader != 0 && !r.leaderUnreachable && r.electionElapsed < r.config.ElectionTicks
 }
 
-// timeOut is the figure's rule for followers and candidates: if the election timeout elapses without hearing from
-// a leader or granting a vote, start an election (§3.4).
-func (r *Raft) timeOut() {
+// onElectionTimeout is the figure's rule for followers and candidates: if the election timeout elapses without hearing
+// from a leader or granting a vote, start an election (§3.4).
+func (r *Raft) onElectionTimeout() {
 	switch {
-	case r.lateToBootstrap(r.log.last), !r.mayStand() && (r.mayVote() || r.log.last > 0):
-		r.askWhetherMember()
+	case r.missedBootstrap(r.log.last), !r.mayStand() && (r.mayVote() || r.log.last > 0):
+		r.queryMembership()
 	case !r.mayStand() && r.wasMember():
-		r.askWhetherMember() // a group that is quiesced does not know that this server lacks its log
+		r.queryMembership() // a quiesced group does not know that this server has lost its log
 	case !r.mayStand():
 		if r.leader != 0 {
-			r.becomeFollower(0) // what waits here for the leader must not wait for ever
+			r.becomeFollower(0) // otherwise pending requests would wait for the leader forever
 		}
-	case !r.stalled(): // otherwise our own vote could not become durable, and each try would cost the others a term
+	case !r.stalled(): // a stalled disk cannot persist our vote, so each attempt would waste a term
 		r.startPreVote()
 	}
 }
 
-// startPreVote asks the others whether this server could win an election. Only then does it raise the term, which
-// all must follow (§9.6).
+// startPreVote asks the other voters whether this server could win an election. It increments its term, which disrupts
+// all others, only if it could (§9.6).
 func (r *Raft) startPreVote() {
 	r.becomeCandidate(PreCandidate)
 	r.eventIn(r.currentTerm+1, EventPreCandidate, 0, 0)
@@ -61,7 +62,7 @@ func (r *Raft) startPreVote() {
 	}
 	r.requestVotes(RequestVote{Term: r.currentTerm + 1, PreVote: true})
 	if r.leadsFirst() {
-		r.electionTimeout = r.config.HeartbeatTicks // perhaps the others have only just started
+		r.electionTimeout = r.config.HeartbeatTicks // retry soon: the others may still be starting
 	}
 }
 
@@ -89,7 +90,7 @@ func (r *Raft) becomeCandidate(role Role) {
 func (r *Raft) requestVotes(m RequestVote) {
 	m.CandidateID = r.config.ID
 	m.LastLogIndex, m.LastLogTerm = r.log.last, r.log.lastTerm()
-	c := r.lastKnown()
+	c := r.lastKnownConfiguration()
 	for _, id := range c.ids(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter }) {
 		switch {
 		case id == r.config.ID:
@@ -108,8 +109,8 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 		// Not in the figure: a server that hears a current leader, or has made it a promise, neither votes nor
 		// adopts the term (§4.2.3, §6.4.1).
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
-		if reply := r.refusal(from, m); reply.Founded || reply.Stranger != 0 || reply.Leader.ID != 0 {
-			r.sendWhenTermDurable(from, reply) // otherwise the candidate waits in vain, or for a leader that it rejects
+		if reply := r.voteRejection(from, m); reply.Founded || reply.Stranger != 0 || reply.Leader.ID != 0 {
+			r.sendWhenTermDurable(from, reply) // otherwise the candidate waits forever, or for a leader that it rejects
 		}
 		return
 	}
@@ -131,11 +132,11 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 		(r.votedFor == 0 || r.votedFor == from) &&
 		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) &&
 		r.log.upToDate(m.LastLogTerm, m.LastLogIndex) &&
-		!r.lateToBootstrap(m.LastLogIndex) &&
+		!r.missedBootstrap(m.LastLogIndex) &&
 		r.mayVote()
 	if !grant {
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
-		r.sendWhenTermDurable(from, r.refusal(from, m))
+		r.sendWhenTermDurable(from, r.voteRejection(from, m))
 		return
 	}
 	//mutant:skip vote-not-recorded
@@ -145,38 +146,38 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	r.sendWhenTermDurable(from, RequestVoteReply{Term: r.currentTerm, VoteGranted: true})
 }
 
-// onPreVote reports whether the sender of m could win our vote in m.Term. It changes nothing here: the response is
-// no promise, and must not hold back our own election.
+// onPreVote responds whether the sender of m would get our vote in m.Term. It changes no state: a pre-vote is not
+// binding, and must not delay our own election.
 func (r *Raft) onPreVote(from NodeID, m RequestVote) {
-	// While the disk is stuck our vote could not leave this server, and a candidate that counts on it would raise
-	// the term in vain.
-	if m.Term > r.currentTerm && r.log.upToDate(m.LastLogTerm, m.LastLogIndex) && !r.lateToBootstrap(m.LastLogIndex) &&
+	// While the disk is stalled our vote could not be persisted and sent, so a candidate that relied on it would
+	// increment the term for nothing.
+	if m.Term > r.currentTerm && r.log.upToDate(m.LastLogTerm, m.LastLogIndex) && !r.missedBootstrap(m.LastLogIndex) &&
 		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) && r.mayVote() && !r.stalled() {
-		// The response has the term that was asked for. Ours may be older, and a response of an older term is dropped
-		// as a late one.
+		// The response carries the requested term. Ours may be older, and a response with an older term is dropped as
+		// stale.
 		r.send(from, RequestVoteReply{Term: m.Term, VoteGranted: true, PreVote: true})
 		return
 	}
-	// The rejection has our term, so that a candidate with the better log but the older term can catch up and ask
-	// again. Otherwise a long log in an old term and a short log in a new one would reject each other for ever.
+	// The rejection carries our term, so that a candidate with the better log but an older term can catch up and retry.
+	// Otherwise a long log in an old term and a short log in a new one would reject each other forever.
 	r.eventIn(m.Term, EventVoteRefused, from, 0)
-	r.sendWhenTermDurable(from, r.refusal(from, m))
+	r.sendWhenTermDurable(from, r.voteRejection(from, m))
 }
 
 func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
-	asked := r.currentTerm
+	requestedTerm := r.currentTerm
 	if m.PreVote && m.VoteGranted {
-		asked++
+		requestedTerm++
 	} else {
 		r.updateTerm(m.Term)
 	}
-	r.hearOfCluster(from, m)
-	r.hearVouch(from, m.Leader)
-	wanted := r.role == Candidate && !m.PreVote || r.role == PreCandidate && m.PreVote
-	// A rejected pre-vote carries the voter's own term, which does not say to which candidacy it belongs.
-	late := m.Term != asked && (m.VoteGranted || !m.PreVote)
+	r.onMembershipHints(from, m)
+	r.onVouch(from, m.Leader)
+	expected := r.role == Candidate && !m.PreVote || r.role == PreCandidate && m.PreVote
+	// A rejected pre-vote carries the voter's own term, which does not identify the campaign that it belongs to.
+	stale := m.Term != requestedTerm && (m.VoteGranted || !m.PreVote)
 	//mutant:false 2 stale-vote-counted
-	if !wanted || late {
+	if !expected || stale {
 		return
 	}
 	if m.VoteGranted {
@@ -202,7 +203,7 @@ func (r *Raft) countOwnVote() {
 		return
 	}
 	r.votesGranted[r.config.ID] = true
-	r.resetElectionTimer() // the others are asked only now: on slow disks they would otherwise have no time to respond
+	r.resetElectionTimer() // the vote requests go out only now: after a slow fsync, no time would be left
 	if r.electionWon() {
 		r.becomeLeader()
 	}
@@ -213,27 +214,27 @@ func (r *Raft) electionWon() bool {
 	return r.members.quorum.has(func(id NodeID) bool { return r.votesGranted[id] })
 }
 
-// electionLost reports whether the voters that are left could not elect this server.
+// electionLost reports whether so many voters have rejected this server that it cannot win.
 func (r *Raft) electionLost() bool {
 	return r.members.quorum.isBlocked(func(id NodeID) bool { return r.votesRefused[id] })
 }
 
-// becomeLeader takes office: initialise nextIndex to the last log index + 1 and matchIndex to 0, and append a
-// blank entry, whose commitment commits everything before it (§6.4).
+// becomeLeader converts to leader: initialize nextIndex to the last log index + 1 and matchIndex to 0, and append a
+// no-op entry, whose commit also commits all earlier entries (§6.4).
 func (r *Raft) becomeLeader() {
 	r.role, r.leader = Leader, r.config.ID
 	r.votesGranted, r.votesRefused = nil, nil
 	r.heartbeatElapsed, r.ledSince, r.ledTerm = 0, r.ticks, r.currentTerm
-	r.followMembers()
+	r.syncPeers()
 	r.event(EventLeader, r.config.ID, 0)
-	r.proposals.beginTerm(r.log.last + 1)
-	r.inflow.beginTerm(r.currentTerm)
-	r.forwards = forwards{lastStream: r.forwards.lastStream} // of an earlier term
+	r.proposals.startTerm(r.log.last + 1)
+	r.inflow.startTerm(r.currentTerm)
+	r.forwards = forwards{lastStream: r.forwards.lastStream} // drops the stream of an earlier term
 	r.append(Entry{Term: r.currentTerm, Index: r.log.last + 1, Type: EntryNoop})
-	r.beginLeaseRound()
+	r.startLeaseRound()
 }
 
-// tickLeader sends heartbeats, and makes a leader without a majority step down (§6.2).
+// tickLeader sends heartbeats, and makes the leader step down if it has lost its quorum (CheckQuorum, §6.2).
 func (r *Raft) tickLeader() {
 	heard := func(id NodeID) bool {
 		p := r.peer(id)
@@ -255,7 +256,7 @@ func (r *Raft) tickLeader() {
 	r.askVersions()
 	if r.heartbeatElapsed++; r.heartbeatElapsed >= r.config.HeartbeatTicks {
 		r.heartbeatElapsed = 0
-		r.beginLeaseRound()
+		r.startLeaseRound()
 		for _, p := range r.peers {
 			if !p.isBusy(r.ticks, r.config.HeartbeatTicks/2) {
 				p.heartbeat()

@@ -2,13 +2,13 @@ package raft
 
 import "fmt"
 
-// EventKind says what happened.
+// EventKind is the type of an Event.
 type EventKind uint8
 
 const (
 	// EventFollower: the server became a follower in Term. Node is the leader, zero while none is known.
 	EventFollower EventKind = iota + 1
-	// EventPreCandidate: the election timeout ran out; the server asks whether it could win Term.
+	// EventPreCandidate: the election timeout elapsed, and the server started a pre-vote for Term.
 	EventPreCandidate
 	// EventCandidate: the server started an election for Term.
 	EventCandidate
@@ -22,34 +22,33 @@ const (
 	EventQuorumLost
 	// EventTruncated: entries from Index on were replaced by those of the leader of Term.
 	EventTruncated
-	// EventProbing: the leader no longer knows where Node's log agrees with its own; Index is where it will look.
+	// EventProbing: the leader probes for the point where Node's log matches its own; Index is Node's nextIndex.
 	EventProbing
 	// EventTransfer: the leader starts to transfer leadership to Node.
 	EventTransfer
-	// EventTransferEnded: Node did not take over in time; the leader goes on.
+	// EventTransferEnded: the transfer to Node was aborted, and the leader stays in place.
 	EventTransferEnded
-	// EventSnapshotNeeded: Node lacks entries that the leader no longer has.
+	// EventSnapshotNeeded: Node needs entries that the leader has compacted.
 	EventSnapshotNeeded
 	// EventInstalled: the snapshot at Index replaced the log.
 	EventInstalled
-	// EventConfiguration: the configuration at Index is in force now: appended, or again after a truncation.
+	// EventConfiguration: the configuration at Index took effect, by an append or after a truncation.
 	EventConfiguration
-	// EventStalled: the disk has been busy with one save for an election timeout. Entries up to Index are durable here.
+	// EventStalled: one save has been in progress for an election timeout. Entries up to Index are durable.
 	EventStalled
-	// EventStallEnded: the disk goes on. Entries up to Index are durable.
+	// EventStallEnded: the disk has recovered. Entries up to Index are durable.
 	EventStallEnded
-	// EventReplicating: the leader has found where Node's log agrees with its own; Index is the next entry to
-	// send.
+	// EventReplicating: the leader has found where Node's log matches its own; Index is the next entry to send.
 	EventReplicating
-	// EventAsleep: the server is quiesced, with the group of leader Node. Its log ends with entry Index.
+	// EventAsleep: the server has quiesced. Node is the leader, and Index the last log index.
 	EventAsleep
-	// EventAwake: the server is awake again. Node is the leader.
+	// EventAwake: the server is no longer quiesced. Node is the leader.
 	EventAwake
-	// EventLostLog: Node lacks entries up to Index, which it has acknowledged to this leader. They are sent again.
+	// EventLostLog: Node has lost entries up to Index that it had acknowledged to this leader. They are resent.
 	EventLostLog
 )
 
-// Event is something that happened inside the core and that people want to see. A host may ignore events.
+// Event is a notable state change in the core, for logs and metrics. A host may ignore events.
 type Event struct {
 	Kind  EventKind
 	Term  Term
@@ -57,10 +56,10 @@ type Event struct {
 	Index Index
 }
 
-// String names members as transcripts do: n2.
+// String formats the event for transcripts, which write members as n2.
 func (e Event) String() string { return e.text(fmt.Sprintf("n%d", e.Node)) }
 
-// Text is String for logs, which name members by NodeID.Hex.
+// Text formats the event for logs, which write members with NodeID.Hex.
 func (e Event) Text() string { return e.text(e.Node.Hex()) }
 
 func (e Event) text(node string) string {

@@ -1,17 +1,17 @@
 package raft
 
-// The first leader of a new group. Without Config.FirstLeader it comes after an election timeout or so. With it the
-// group serves as soon as a quorum of its initial members has started.
+// The first leader of a new group. Without Config.FirstLeader it is elected after about an election timeout. With it,
+// the group is available as soon as a quorum of its initial members has started.
 
 // isNew reports whether this server has never heard from its group or started an election.
-func (r *Raft) isNew() bool { return r.currentTerm == 0 && r.log.last == 0 && !r.isFounded() }
+func (r *Raft) isNew() bool { return r.currentTerm == 0 && r.log.last == 0 && !r.isBootstrapped() }
 
-// leadsFirst reports whether this server is to lead a group that has not started yet.
+// leadsFirst reports whether this server is the designated first leader of a new group.
 func (r *Raft) leadsFirst() bool { return r.config.FirstLeader == r.config.ID && r.isNew() }
 
-// begin is called with each Effects, and does something with the first. The first leader asks the others at once
-// whether it can win an election. Those that start later have missed the question, so they respond unasked.
-func (r *Raft) begin() {
+// startFirstElection runs once, on the first call of Effects. The designated first leader starts a pre-vote
+// immediately. Members that start later have missed its request, so they send an unsolicited pre-vote.
+func (r *Raft) startFirstElection() {
 	if r.begun {
 		return
 	}

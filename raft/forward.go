@@ -2,35 +2,35 @@ package raft
 
 import "slices"
 
-// Forwarding: proposals on their way from a follower to the leader (§6.2). None is lost while the two are
-// connected, and none is appended twice, whatever the network does.
+// Forwarding proposals from a follower to the leader (§6.2). No proposal is lost while the two are connected, and none
+// is appended twice, whatever the network does.
 //
-// What a follower forwards in a term is a stream: messages numbered 1, 2, 3, ... under the stream's own number.
-// The leader takes only the next message, and reports how far it has taken the stream. The follower keeps the
-// messages that have no response, and sends them again.
+// A follower forwards proposals as a stream: messages numbered 1, 2, 3, ... under a stream number. The leader accepts
+// only the next message in sequence, and responds with a cumulative acknowledgement. The follower keeps unacknowledged
+// messages and retransmits them.
 //
-// If the leader cannot take the next message, it ends the stream. It rejects this message and all after it, for
-// ever, so that the rejection can be repeated until it arrives. The follower then starts another stream.
+// If the leader cannot accept the next message, it closes the stream. It permanently rejects that message and all later
+// ones, so that the rejection can be repeated until it arrives. The follower then opens another stream.
 //
-// A stream belongs to one term. What the leader of another term has done with it is not known here before entries
-// of that term are applied.
+// A stream belongs to one term. After a term change, the follower learns the outcome of its proposals only when it
+// applies entries of the new term.
 
 // forwards is the follower's end of its stream.
 type forwards struct {
-	lastStream uint64 // the last stream's number; never used again, not even after a restart
+	lastStream uint64 // the last stream number; never reused, even after a restart
 
-	term       Term      // the stream's; it is of use only while this is currentTerm
-	stream     uint64    // its number; zero: none is open
+	term       Term      // the stream's term; the stream is valid only while this is currentTerm
+	stream     uint64    // the stream number, or zero if no stream is open
 	lastSeq    uint64    // of its last message
-	unanswered []forward // its messages without a response, oldest first
+	unanswered []forward // unacknowledged messages, oldest first
 	bytes      uint64    // of unanswered
 
 	sent int // how many of unanswered are in flight, as far as this server knows
-	// probing: some messages were lost, and the oldest goes alone until there is a response. Otherwise a slow
-	// leader would be sent all of them again and again.
+	// probing is set after a loss: only the oldest message is sent until there is a response. Otherwise all of them
+	// would be retransmitted to a slow leader repeatedly.
 	probing bool
 	askedAt uint64 // Raft.ticks when the oldest was sent, or the last response came
-	wait    uint64 // ticks from askedAt until the oldest is sent again
+	wait    uint64 // retransmission timeout, in ticks from askedAt
 }
 
 // forward is one message of the stream.
@@ -40,7 +40,7 @@ type forward struct {
 	bytes uint64
 }
 
-// forward passes proposals on to the leader.
+// forward sends proposals to the leader.
 func (r *Raft) forward(ps []Proposal) error {
 	f := &r.forwards
 	if f.stream == 0 || f.term != r.currentTerm {
@@ -81,7 +81,7 @@ func (r *Raft) sendForwards() {
 	}
 }
 
-// resendForwards sends the oldest message without a response again.
+// resendForwards retransmits the oldest unacknowledged message.
 func (r *Raft) resendForwards() {
 	f := &r.forwards
 	if len(f.unanswered) > 0 {
@@ -94,8 +94,7 @@ func (f *forwards) restartTimer(r *Raft) {
 	f.askedAt, f.wait = r.ticks, uint64(2*r.config.HeartbeatTicks)
 }
 
-// tickForwards sends again what got no response, less and less often: a leader that cannot be reached has no use for
-// it.
+// tickForwards retransmits with exponential backoff, because the leader may be unreachable.
 func (r *Raft) tickForwards() {
 	f := &r.forwards
 	if len(f.unanswered) > 0 && r.ticks-f.askedAt >= f.wait {
@@ -107,7 +106,7 @@ func (r *Raft) tickForwards() {
 func (r *Raft) onForwardReply(m ForwardReply) {
 	f := &r.forwards
 	if f.stream == 0 || m.Stream != f.stream || m.Term != f.term || m.Seq > f.lastSeq {
-		return // it responds to an earlier stream
+		return // a response to an earlier stream
 	}
 	n := 0
 	for n < len(f.unanswered) && f.unanswered[n].Seq <= m.Seq {
@@ -121,13 +120,13 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 		f.restartTimer(r)
 	}
 	if m.Reason != 0 {
-		r.refusedForwards(m.Reason)
+		r.onForwardsRejected(m.Reason)
 	}
 	r.sendForwards()
 }
 
-// refusedForwards ends the stream. Its messages without a response are in no log.
-func (r *Raft) refusedForwards(reason RefuseReason) {
+// onForwardsRejected closes the stream, and reports its unacknowledged proposals as rejected. They are in no log.
+func (r *Raft) onForwardsRejected(reason RefuseReason) {
 	f := &r.forwards
 	refused := Refused{Term: f.term, Reason: reason}
 	for i := range f.unanswered {
@@ -139,33 +138,33 @@ func (r *Raft) refusedForwards(reason RefuseReason) {
 	*f = forwards{lastStream: f.lastStream}
 }
 
-// inflow is what a server knows of the streams that others send it.
+// inflow is the receiver's state for the streams that other servers forward to it.
 type inflow struct {
-	// forgotten: messages of terms up to this one are dropped. This server may have taken them before its last
-	// start, or in an earlier leadership, and does not know it any more.
+	// Messages of terms up to forgotten are dropped. This server may have accepted them before a restart, or as the
+	// leader of an earlier term, and has no record of that.
 	forgotten Term
-	// streams has the latest stream of each sender and data directory. Only members get a slot, so there are never
-	// more streams than data directories that members have had.
+	// streams holds the latest stream for each sender and incarnation. Only members get a slot, so its length is
+	// bounded by the number of incarnations that members have had.
 	streams []inStream
 }
 
 // inStream is the receiver's end of a stream.
 type inStream struct {
 	from        NodeID
-	incarnation uint64 // the sender's data directory; zero: not known yet
+	incarnation uint64 // the sender's incarnation, or zero if not known yet
 	term        Term
 	stream      uint64
 	takenSeq    uint64       // the messages up to this one are in the log
-	refusal     RefuseReason // not zero: the messages after takenSeq never will be
+	refusal     RefuseReason // if not zero, the messages after takenSeq are rejected permanently
 	answerDue   bool
 }
 
-// beginTerm starts a term as leader. No stream reaches from an earlier term into it.
-func (f *inflow) beginTerm(t Term) { *f = inflow{forgotten: t - 1} }
+// startTerm resets the streams for a new term as leader. No stream spans terms.
+func (f *inflow) startTerm(t Term) { *f = inflow{forgotten: t - 1} }
 
-// of returns the stream of a sender with this data directory. If either directory is not known, it returns the sender's
-// last stream.
-func (f *inflow) of(from NodeID, incarnation uint64) (last *inStream) {
+// find returns the stream of the sender with this incarnation. If either incarnation is unknown, it returns the
+// sender's last stream.
+func (f *inflow) find(from NodeID, incarnation uint64) (last *inStream) {
 	for i := range f.streams {
 		s := &f.streams[i]
 		if s.from == from && (s.incarnation == incarnation || s.incarnation == 0 || incarnation == 0) {
@@ -179,62 +178,62 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	r.updateTerm(m.Term)
 	//mutant:boundary forwarded-proposal-rejected-after-restart
 	if m.Term <= r.inflow.forgotten {
-		return // it may be in the log: appended again it would be applied twice, and a rejection could be a lie
+		return // it may be in the log already: appending could apply it twice, and a rejection could be wrong
 	}
-	is, member := r.members.inForce().Member(from)
-	s := r.inflow.of(from, is.Incarnation)
+	sender, member := r.members.inForce().Member(from)
+	s := r.inflow.find(from, sender.Incarnation)
 	if s == nil {
 		if !member {
-			return // otherwise any server could fill the memory
+			return // otherwise non-members could exhaust the memory
 		}
-		r.inflow.streams = append(r.inflow.streams, inStream{from: from, incarnation: is.Incarnation})
+		r.inflow.streams = append(r.inflow.streams, inStream{from: from, incarnation: sender.Incarnation})
 		s = &r.inflow.streams[len(r.inflow.streams)-1]
 	}
-	if s.incarnation != 0 && is.Incarnation == 0 && (member || m.Stream != s.stream) {
-		// The sender was removed, or added again, and its present data directory is not recorded yet. When it is, the
-		// directory's stream starts with nothing taken. A message that is taken now would then be taken a second
-		// time, and the messages after it never.
+	if s.incarnation != 0 && sender.Incarnation == 0 && (member || m.Stream != s.stream) {
+		// The sender was removed or re-added, and its current incarnation is not recorded yet. Once it is, that
+		// incarnation's stream starts from scratch. A message accepted now would then be accepted a second time, and
+		// the messages after it never.
 		return
 	}
 	switch {
 	case m.Term < s.term || m.Term == s.term && m.Stream < s.stream:
-		return // its stream has ended
+		return // the stream is closed
 	case m.Term > s.term || m.Stream > s.stream:
 		*s = inStream{from: from, incarnation: s.incarnation, term: m.Term, stream: m.Stream}
 	}
 	if r.role != Leader || m.Term != r.currentTerm {
-		s.refusal = RefusedNotLeader // it does not lead that term, and never will again
+		s.refusal = RefusedNotLeader // this server is not the leader of that term, and never will be
 	}
 	switch {
 	case s.refusal != 0:
 	//mutant:boundary forwarded-proposal-duplicated
-	case m.Seq <= s.takenSeq: // a copy: the response may have been lost
+	case m.Seq <= s.takenSeq: // a duplicate: the response may have been lost
 	//mutant:false forwarded-proposals-reordered
 	case m.Seq > s.takenSeq+1:
-		return // a message before it is missing, and will be sent again
+		return // an earlier message is missing, and will be retransmitted
 	default:
-		s.take(r, m.Commands)
+		s.accept(r, m.Commands)
 	}
 	s.answerDue = true
 }
 
-// learnIncarnations records which data directories the members have by the configuration that is in force now.
+// learnIncarnations assigns the incarnations in c, the configuration in force, to the streams that have none.
 //
-// A member that comes back with an empty directory has forgotten how it numbered its streams, and may start with a
-// smaller number. All its messages would be taken for copies until the term ends. So a stream belongs to a data
-// directory. If it came before the sender's directory was recorded, it belongs to the first that is. What is known of
-// the old directory's stream is kept, because the configuration with the new directory may yet be undone.
+// A member that rejoins with an empty data directory has forgotten its stream numbers, and may start with a smaller
+// one. All its messages would be treated as duplicates until the term ends. So a stream belongs to an incarnation. A
+// stream that predates the sender's first recorded incarnation belongs to that one. The old incarnation's stream is
+// kept, because the configuration with the new incarnation may still be truncated.
 func (f *inflow) learnIncarnations(c Configuration) {
 	for i := range f.streams {
 		if s := &f.streams[i]; s.incarnation == 0 {
-			is, _ := c.Member(s.from)
-			s.incarnation = is.Incarnation
+			sender, _ := c.Member(s.from)
+			s.incarnation = sender.Incarnation
 		}
 	}
 }
 
-// take appends the commands of the stream's next message, or ends the stream.
-func (s *inStream) take(r *Raft, commands [][]byte) {
+// accept appends the commands of the stream's next message, or closes the stream.
+func (s *inStream) accept(r *Raft, commands [][]byte) {
 	es := make([]Entry, len(commands))
 	for i := range es {
 		es[i].Data = commands[i]
@@ -252,8 +251,8 @@ func (s *inStream) take(r *Raft, commands [][]byte) {
 	}
 }
 
-// answerForwards reports how far streams are taken, once for all messages that have come.
-func (r *Raft) answerForwards() {
+// replyToForwards sends one cumulative acknowledgement for each stream that has received messages.
+func (r *Raft) replyToForwards() {
 	for i := range r.inflow.streams {
 		if s := &r.inflow.streams[i]; s.answerDue {
 			s.answerDue = false

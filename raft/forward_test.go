@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestT15_ForwardsToADeafLeader: for 1,000 ticks a follower hears its leader, but the leader does not hear it. The
-// follower sends its commands again less and less often. When it is heard again, each command is appended once.
+// TestT15_ForwardsToADeafLeader: for 1,000 ticks a follower's messages to its leader are dropped, but not the reverse.
+// The follower retransmits its commands with backoff. When the link heals, each command is appended once.
 func TestT15_ForwardsToADeafLeader(t *testing.T) {
 	const commands, ticks = 100, 1000
 	w := &world{cluster: newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})}
@@ -55,7 +55,7 @@ func TestT15_ForwardsToADeafLeader(t *testing.T) {
 	}
 }
 
-// TestForwardsOfStrangers: servers that are no members leave nothing behind, and get no response.
+// TestForwardsOfStrangers: proposals from non-members leave no state behind, and get no response.
 func TestForwardsOfStrangers(t *testing.T) {
 	r := follower(t, Config{})
 	for id := NodeID(4); id < 1000; id++ {
@@ -68,20 +68,20 @@ func TestForwardsOfStrangers(t *testing.T) {
 		t.Errorf("it remembers %d streams", n)
 	}
 	if e := r.Effects(); len(e.Messages) > 0 {
-		t.Errorf("it answers: %v", e.Messages[0])
+		t.Errorf("unexpected response: %v", e.Messages[0])
 	}
 }
 
-// TestForwardsFromAnotherFolder: a member that comes back with an empty disk has forgotten how it numbered its
-// streams. What it sends under a smaller number is taken, but not what the same directory has sent before. Its first
-// stream may have come before its directory was known. What it sends before it is a member again is not taken.
+// TestForwardsFromAnotherFolder: a member that rejoins with an empty disk has forgotten its stream numbers. The leader
+// accepts a smaller number from the new incarnation, but no duplicates from the same one. The member's first stream may
+// predate its recorded incarnation. What it sends before it is a member again is not accepted.
 func TestForwardsFromAnotherFolder(t *testing.T) {
 	for _, known := range []bool{true, false} {
-		forwardsFromAnotherFolder(t, known)
+		forwardsFromAnotherIncarnation(t, known)
 	}
 }
 
-func forwardsFromAnotherFolder(t *testing.T, known bool) {
+func forwardsFromAnotherIncarnation(t *testing.T, known bool) {
 	r := follower(t, Config{})
 	receive := func(from NodeID, m Message) {
 		t.Helper()
@@ -89,7 +89,7 @@ func forwardsFromAnotherFolder(t *testing.T, known bool) {
 			t.Fatal(err)
 		}
 	}
-	settle := func() { // n2 has everything at once
+	settle := func() { // n2 acknowledges everything immediately
 		for range 8 {
 			if e := r.Effects(); e.Save != nil {
 				r.Persisted(e.Save.Seq)
@@ -144,9 +144,9 @@ func forwardsFromAnotherFolder(t *testing.T, known bool) {
 	forward(2000, "z", true)
 }
 
-// TestForwardsOfAnUndoneFolder: a member was removed and has come back with another directory, by configurations that
-// are undone. The leader must not forget what it took from the first directory. Otherwise the member would be told
-// that it was never taken, and would forward it again.
+// TestForwardsOfAnUndoneFolder: a member was removed and re-added with another incarnation, by configurations that are
+// then truncated. The leader must remember what it accepted from the first incarnation. Otherwise it would report that
+// as never accepted, and the member would forward it again.
 func TestForwardsOfAnUndoneFolder(t *testing.T) {
 	r := follower(t, Config{})
 	receive := func(from NodeID, m Message) {
@@ -155,7 +155,7 @@ func TestForwardsOfAnUndoneFolder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	settle := func(to Index) (sent []Envelope) { // n2 has the entries up to there
+	settle := func(to Index) (sent []Envelope) { // n2 acknowledges the entries up to index to
 		for range 8 {
 			e := r.Effects()
 			sent = append(sent, e.Messages...)
@@ -206,13 +206,13 @@ func TestForwardsOfAnUndoneFolder(t *testing.T) {
 	receive(3, x)
 	for _, m := range settle(0) {
 		if reply, ok := m.Message.(ForwardReply); ok && reply.Seq < 1 && reply.Reason != 0 {
-			t.Errorf("x is committed, and the answer is that it was never taken: %+v", reply)
+			t.Errorf("x is committed, but the reply says that it was never accepted: %+v", reply)
 		}
 	}
 }
 
-// TestForwardsWaitForAnswers: a follower keeps the commands that its leader has not acknowledged, and accepts no
-// more than the window has space for. Otherwise commands would fill its memory while the leader does not respond.
+// TestForwardsWaitForAnswers: a follower keeps the commands that its leader has not acknowledged, and accepts no more
+// than fit in the window. Otherwise commands would fill its memory while the leader does not respond.
 func TestForwardsWaitForAnswers(t *testing.T) {
 	r := follower(t, Config{InflightBytesMax: 100})
 	received(t, r, 2, AppendEntries{Term: 1, LeaderID: 2})
@@ -226,5 +226,5 @@ func TestForwardsWaitForAnswers(t *testing.T) {
 	propose("the second", nil)
 	propose("over the limit", ErrWindowFull)
 	received(t, r, 2, ForwardReply{Term: 1, Stream: r.forwards.stream, Seq: 1})
-	propose("when the first is answered for", nil)
+	propose("when the first is acknowledged", nil)
 }

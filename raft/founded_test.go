@@ -2,10 +2,10 @@ package raft
 
 import "testing"
 
-// TestTooLateForAVote: a server that knows that the cluster has begun gives no vote to a server with an empty log.
-// To reject the pre-vote is not enough: other servers that had not heard of it yet may have granted theirs. With
-// one vote more, servers that have lost their disks would bootstrap the cluster anew. The rejection says why, even when
-// the voter hears a leader and responds to no other candidate.
+// TestTooLateForAVote: a server that knows that the cluster is bootstrapped denies its vote to a candidate with an
+// empty log. Rejecting the pre-vote is not enough, because servers that do not know yet may have granted theirs. With
+// one more vote, servers that have lost their disks would bootstrap the cluster again. The rejection gives the reason,
+// even when the voter hears from a leader and ignores other candidates.
 func TestTooLateForAVote(t *testing.T) {
 	for _, test := range []struct{ pre, led bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
 		r := follower(t, Config{})
@@ -13,21 +13,21 @@ func TestTooLateForAVote(t *testing.T) {
 		if !test.led {
 			r.Unreachable(2)
 		}
-		told := false
+		reported := false
 		for _, m := range received(t, r, 3, RequestVote{Term: 2, CandidateID: 3, PreVote: test.pre}) {
 			if reply, ok := m.Message.(RequestVoteReply); ok {
-				told = reply.Founded && !reply.VoteGranted
+				reported = reply.Founded && !reply.VoteGranted
 			}
 		}
-		if !told {
-			t.Errorf("pre-vote %v, while it hears a leader %v: it does not say that the cluster has begun",
+		if !reported {
+			t.Errorf("pre-vote %v, while it hears a leader %v: the reply does not report the bootstrap",
 				test.pre, test.led)
 		}
 	}
 }
 
-// TestFoundedEndsACandidacy: a candidate with an empty log hears that the cluster has begun. It ends its candidacy
-// and never stands again. Votes that are still in flight would make it the leader of a second cluster.
+// TestFoundedEndsACandidacy: a candidate with an empty log learns that the cluster is bootstrapped. It becomes a
+// follower and never campaigns again. Otherwise votes in flight would make it the leader of a second cluster.
 func TestFoundedEndsACandidacy(t *testing.T) {
 	for _, pre := range []bool{true, false} {
 		r := follower(t, Config{})

@@ -2,10 +2,10 @@ package raft
 
 import "testing"
 
-// TestWhoHasAnotherDataFolder: a server takes part if the configuration has its data directory. Before a directory is
-// recorded, only a server that began with the cluster is sure to be meant.
+// TestWhoHasAnotherDataFolder: a server participates if the configuration records its incarnation. Until one is
+// recorded, only an initial member can be sure that the configuration refers to it.
 func TestWhoHasAnotherDataFolder(t *testing.T) {
-	began, joins := NewConfiguration(1, 2, 3), Configuration{}
+	initial, joins := NewConfiguration(1, 2, 3), Configuration{}
 	for _, test := range []struct {
 		name    string
 		first   Configuration
@@ -13,13 +13,13 @@ func TestWhoHasAnotherDataFolder(t *testing.T) {
 		written uint64
 		want    bool
 	}{
-		{"began, the same folder", began, 301, 301, true},
-		{"began, another folder", began, 302, 301, false},
-		{"began, none written down", began, 301, 0, true},
-		{"joins, the same folder", joins, 301, 301, true},
-		{"joins, another folder", joins, 302, 301, false},
+		{"initial, same incarnation", initial, 301, 301, true},
+		{"initial, other incarnation", initial, 302, 301, false},
+		{"initial, none recorded", initial, 301, 0, true},
+		{"joins, same incarnation", joins, 301, 301, true},
+		{"joins, other incarnation", joins, 302, 301, false},
 		{"joins, none written down", joins, 301, 0, false},
-		{"no host that knows of folders", began, 0, 301, true},
+		{"host without incarnations", initial, 0, 301, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			base := ConfigurationAt{Index: 5, Configuration: NewConfiguration(1, 2, 3)}

@@ -10,26 +10,26 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
-// TestTranscripts runs the stories of testdata. Commands, each with what it does:
+// TestTranscripts runs the transcripts in testdata. The commands:
 //
 //	cluster n=3 election=10 heartbeat=1          n initial members start
-//	        [joiners=2]                          servers after them that wait for a leader; they have data directories
-//	        [folders=true]                       the initial members have data directories, too
+//	        [joiners=2]                          further servers, with incarnations, that wait for a leader
+//	        [folders=true]                       the initial members have incarnations, too
 //	        [priorities=0,0,9] [down=true]       of the initial members; no server starts yet
 //	        [append-bytes=] [inflight-bytes=] [uncommitted-bytes=] [apply-bytes=] [cache-bytes=] [promise=] [lease=]
-//	        [sleep=20] [first=1]                 a quiet group falls asleep after so many ticks; 1 leads first
-//	disk 1 [terms=1x3,4,5x2] [term=5] [vote=2]   what a server that is down has on its disk; alone it shows that
+//	        [sleep=20] [first=1]                 an idle group quiesces after that many ticks; 1 leads first
+//	disk 1 [terms=1x3,4,5x2] [term=5] [vote=2]   sets the disk of a stopped server; without options, prints it
 //	       [snapshot=3] [first=4]                a snapshot up to entry 3, which is committed; the log from 4 on
 //	manual persist|apply|load|send|introduce [1 2]
-//	                                             the host waits for the commands below; auto ends it
+//	                                             the host acts only on the commands below; auto reverts that
 //	persist 1 [n=] [again=seq] | applied 1 [n=] | load 1 [bytes=] [fail=true | ahead=true]
-//	compact 1 [to=3]                             1 takes a snapshot of what it has applied, and forgets its log:
+//	compact 1 [to=3]                             1 takes a snapshot of what it has applied, and compacts its log:
 //	                                             up to an entry, or all that is in the snapshot
-//	send 1 | sent 1 2                            1 sends the next snapshot that was asked for; it gives up 2's
+//	send 1 | sent 1 2                            1 sends the next snapshot that was requested; it aborts the one to 2
 //	change 1 voters=1,2,4 [learners=5] [base=] [force=true] [apart=true] [ready=true] [id=] [addresses=4@a:1]
-//	                                             1 is told what the members are to be; id is the next number
+//	                                             1 starts a membership change; id defaults to the next number
 //	members [1 2] [all=true]                     the configuration in force, and what a change waits for
-//	introduce 1 4 [folder=402]                   4 shows 1 its data directory; hosts do that by themselves
+//	introduce 1 4 [folder=402]                   4 reports its incarnation to 1; normally automatic
 //	replace 1 4 [folder=402] [lost=true]         1 is asked to replace the data directory of 4
 //	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data directory
 //	forget 4 [joins=false]                       the host of 4, which is down, removes the group and joins it again
@@ -37,21 +37,21 @@ import (
 //	          [of=4]                             or on the version of 4's
 //	old 4 5                                      they do not report on their state machines, like 0.2.0
 //	transfer 1 [2]                               1 transfers leadership to 2, or to the server that it chooses
-//	rand 1 3                                     1's election timeout is the shortest and 3 ticks; 5 otherwise
+//	rand 1 3                                     1's election timeout is the minimum plus 3 ticks; the default is 5
 //	tick [1 2] [n=]; campaign 1; unreachable 1 2 (at 1, of 2)
-//	clock 1 n=35; slept 1                        1's clock goes on without a tick, which is 10; it stood still
-//	look 1                                       1's host looks whether it hears the others; 1 wakes if it must
+//	clock 1 n=35; slept 1                        1's clock advances without a tick (a tick is 10); it was paused
+//	look 1                                       1's host checks which hosts it can reach; 1 wakes if it must
 //	propose 1 x y [read=7]; read 1 7 8 [lease=true]; crash 1 [keep=] [torn=]; restart 1
 //	deliver|drop|duplicate 1->2 [Type] [n=]      of the messages in flight; * is any server
-//	delay 1->2 [Type] [n=] as=name [copy=true]   keeps messages, or copies, back until deliver name
+//	delay 1->2 [Type] [n=] as=name [copy=true]   holds messages, or copies, until deliver name
 //	cut 1->2; cut 1--2; isolate 1; heal
 //	stabilize [1 2] [keep=true]                  delivers, saves and applies everything (between these) until all
-//	                                             is quiet; with keep, hosts that were told to wait go on waiting
-//	settle [1 2]                                 the same without a word
-//	elect 1                                      time passes for all but leaders, 1 stands for election, all settle
-//	pass n=40                                    so many ticks pass everywhere, and messages arrive at once; the
-//	                                             story has elections, transfers and stuck disks
-//	inject 1->2 Type fields...                   a message that no server has sent
+//	                                             is idle; with keep, manual host actions stay pending
+//	settle [1 2]                                 the same without output
+//	elect 1                                      time passes for all but leaders, 1 campaigns, all settle
+//	pass n=40                                    n ticks pass everywhere, and messages arrive immediately; the
+//	                                             output shows elections, transfers and stalled disks
+//	inject 1->2 Type fields...                   delivers a forged message
 //	status; log; messages
 //
 // Crossed-out arrows (-x) are messages that were lost, because of a cut or because the other server is down.
@@ -63,14 +63,14 @@ func TestTranscripts(t *testing.T) {
 }
 
 type interpreter struct {
-	t     *testing.T
-	c     *cluster
-	story *strings.Builder // of the command that runs
+	t      *testing.T
+	c      *cluster
+	output *strings.Builder // of the current command
 
-	changes uint64 // the id of the last change of the members
+	changes uint64 // the ID of the last membership change
 }
 
-// run executes a command and returns the story that it makes.
+// run executes a command and returns its output.
 func (i *interpreter) run(cmd script.Command) string {
 	var story strings.Builder
 	if cmd.Name == "cluster" {
@@ -79,7 +79,7 @@ func (i *interpreter) run(cmd script.Command) string {
 	if i.c == nil {
 		cmd.Fatalf("there is no cluster yet")
 	}
-	i.story, i.c.story = &story, &story
+	i.output, i.c.transcript = &story, &story
 	defer func() {
 		if v := recover(); v != nil {
 			i.t.Log("the story so far:\n" + story.String())
@@ -127,7 +127,7 @@ func (i *interpreter) newCluster(cmd script.Command) {
 	i.c.addJoiners(cmd.Int("joiners", 0))
 	for _, s := range i.c.servers {
 		if cmd.Bool("folders", false) {
-			s.folder = folderOf(s.id, 1)
+			s.incarnation = nthIncarnation(s.id, 1)
 		}
 	}
 	for k, priority := range cmd.List("priorities") {
@@ -161,12 +161,12 @@ func (i *interpreter) server(cmd script.Command) {
 	case "clock", "slept":
 		s := i.up(cmd)
 		s.clock += Nanos(cmd.Uint("n", 0))
-		c.tellTime(s)
+		c.reportClock(s)
 		if cmd.Name == "slept" {
 			s.raft.Slept()
 		}
 	case "look":
-		c.look(i.up(cmd))
+		c.checkQuiescence(i.up(cmd))
 	case "campaign":
 		i.campaign(cmd)
 	case "elect":
@@ -181,15 +181,15 @@ func (i *interpreter) server(cmd script.Command) {
 		}
 	case "propose":
 		s := i.up(cmd)
-		i.answer(s, c.propose(s, cmd.Args[1:]...))
+		i.logError(s, c.propose(s, cmd.Args[1:]...))
 		if cmd.Has("read") {
-			i.answer(s, c.read(s, ReadID(cmd.Uint("read", 0)), false))
+			i.logError(s, c.read(s, ReadID(cmd.Uint("read", 0)), false))
 		}
 		c.settle(s)
 	case "read":
 		s := i.up(cmd)
 		for k := range cmd.Args[1:] {
-			i.answer(s, c.read(s, ReadID(cmd.ArgUint(k+1)), cmd.Bool("lease", false)))
+			i.logError(s, c.read(s, ReadID(cmd.ArgUint(k+1)), cmd.Bool("lease", false)))
 		}
 		c.settle(s)
 	case "transfer":
@@ -198,7 +198,7 @@ func (i *interpreter) server(cmd script.Command) {
 		if len(cmd.Args) > 1 {
 			to = NodeID(cmd.ArgUint(1))
 		}
-		i.answer(s, s.raft.TransferLeadership(to))
+		i.logError(s, s.raft.TransferLeadership(to))
 		c.settle(s)
 	case "machine":
 		s := i.up(cmd)
@@ -223,19 +223,19 @@ func (i *interpreter) server(cmd script.Command) {
 			cmd.Fatalf("n%d is not down", s.id)
 		}
 		c.start(s)
-		c.say("%v", s.raft.Status())
+		c.logf("%v", s.raft.Status())
 	default:
 		cmd.Fatalf("unknown command")
 	}
 }
 
-func (i *interpreter) answer(s *server, err error) {
+func (i *interpreter) logError(s *server, err error) {
 	if err != nil {
-		i.c.say("n%d: %v", s.id, err)
+		i.c.logf("n%d: %v", s.id, err)
 	}
 }
 
-// campaign lets time pass at a server until it stands for election.
+// campaign ticks a server until it campaigns.
 func (i *interpreter) campaign(cmd script.Command) {
 	s := i.up(cmd)
 	for range 2 * s.raft.config.ElectionTicks {
@@ -249,7 +249,7 @@ func (i *interpreter) campaign(cmd script.Command) {
 	cmd.Fatalf("n%d does not stand for election", s.id)
 }
 
-// elect makes a server stand for election at a time when nobody hears a leader.
+// elect makes a server campaign once no follower hears from a leader any more.
 func (i *interpreter) elect(cmd script.Command) {
 	s := i.up(cmd)
 	i.silently(func() {
@@ -262,11 +262,10 @@ func (i *interpreter) elect(cmd script.Command) {
 		i.campaign(cmd)
 		i.stabilize(cmd, i.c.servers)
 	})
-	i.c.say("n%d is %v in term %d", s.id, s.raft.role, s.raft.currentTerm)
+	i.c.logf("n%d is %v in term %d", s.id, s.raft.role, s.raft.currentTerm)
 }
 
-// pass lets time pass everywhere, with messages that arrive at once. It tells which servers stood for election,
-// won, and stepped down.
+// pass ticks all servers, and delivers messages immediately. It logs which servers campaigned, won, and stepped down.
 func (i *interpreter) pass(cmd script.Command) {
 	c := i.c
 	for n := range cmd.Int("n", 1) {
@@ -274,7 +273,7 @@ func (i *interpreter) pass(cmd script.Command) {
 			switch e.Kind {
 			case EventCandidate, EventLeader, EventQuorumLost, EventStalled, EventStallEnded, EventTransfer,
 				EventTransferEnded:
-				fmt.Fprintf(i.story, "tick %d: n%d %v\n", n+1, s.id, e)
+				fmt.Fprintf(i.output, "tick %d: n%d %v\n", n+1, s.id, e)
 			}
 		}
 		i.silently(func() {
@@ -290,11 +289,11 @@ func (i *interpreter) pass(cmd script.Command) {
 	c.observe = nil
 }
 
-// silently runs f without its part of the story.
+// silently runs f without transcript output.
 func (i *interpreter) silently(f func()) {
-	story := i.c.story
-	i.c.story = nil
-	defer func() { i.c.story = story }()
+	story := i.c.transcript
+	i.c.transcript = nil
+	defer func() { i.c.transcript = story }()
 	f()
 }
 
@@ -304,15 +303,15 @@ func (i *interpreter) crash(cmd script.Command) {
 	i.c.crash(s, keep, torn)
 	switch {
 	case torn > 0:
-		i.c.say("n%d crashes; of %d saves under way it keeps %d, and of the next %d entries", s.id, under, keep, torn)
+		i.c.logf("n%d crashes; of %d saves under way it keeps %d, and of the next %d entries", s.id, under, keep, torn)
 	case under > 0:
-		i.c.say("n%d crashes; of %d saves under way it keeps %d", s.id, under, keep)
+		i.c.logf("n%d crashes; of %d saves under way it keeps %d", s.id, under, keep)
 	default:
-		i.c.say("n%d crashes", s.id)
+		i.c.logf("n%d crashes", s.id)
 	}
 }
 
-// host executes the commands for what a host otherwise does by itself.
+// host executes the commands for actions that a host otherwise performs automatically.
 func (i *interpreter) host(cmd script.Command) {
 	c := i.c
 	switch cmd.Name {
@@ -327,20 +326,20 @@ func (i *interpreter) host(cmd script.Command) {
 	case "persist":
 		s := i.up(cmd)
 		if seq := cmd.Uint("again", 0); seq > 0 {
-			c.say("n%d is told again that save %d is durable", s.id, seq)
+			c.logf("n%d is told again that save %d is durable", s.id, seq)
 			s.raft.Persisted(seq)
 			break
 		}
 		if len(s.disk.saves) == 0 {
-			cmd.Fatalf("n%d has no save under way", s.id)
+			cmd.Fatalf("n%d has no save in flight", s.id)
 		}
 		c.persist(s, cmd.Int("n", len(s.disk.saves)))
 	case "applied":
 		s := i.up(cmd)
-		if len(s.handed) == 0 {
+		if len(s.applyQueue) == 0 {
 			cmd.Fatalf("n%d has nothing to apply", s.id)
 		}
-		c.apply(s, cmd.Int("n", len(s.handed)))
+		c.apply(s, cmd.Int("n", len(s.applyQueue)))
 	case "load":
 		s := i.up(cmd)
 		if len(s.loads) == 0 {
@@ -349,9 +348,9 @@ func (i *interpreter) host(cmd script.Command) {
 		switch l := &s.loads[0]; {
 		case cmd.Bool("ahead", false):
 			s.fetch(l, ^uint64(0))
-			c.say("n%d reads %s: %s", s.id, describeLoad(l.Load), describeEntries(l.entries))
+			c.logf("n%d reads %s: %s", s.id, describeLoad(l.Load), describeEntries(l.entries))
 		case cmd.Bool("fail", false):
-			c.say("n%d fails to load %s", s.id, describeLoad(l.Load))
+			c.logf("n%d fails to load %s", s.id, describeLoad(l.Load))
 			s.loads = s.loads[1:]
 			s.raft.Loaded(l.Load, nil)
 		default:
@@ -419,7 +418,7 @@ func (i *interpreter) links(cmd script.Command) {
 	}
 }
 
-// show executes the commands that only look.
+// show executes the commands that only print state.
 func (i *interpreter) show(cmd script.Command) {
 	c := i.c
 	if cmd.Name == "messages" {
@@ -428,7 +427,7 @@ func (i *interpreter) show(cmd script.Command) {
 			if p.held != "" {
 				held = " (held as " + p.held + ")"
 			}
-			c.say("n%d .. n%d %s%s", p.from, p.To, describe(p.Message), held)
+			c.logf("n%d .. n%d %s%s", p.from, p.To, describe(p.Message), held)
 		}
 		return
 	}
@@ -443,19 +442,19 @@ func (i *interpreter) show(cmd script.Command) {
 			if n := len(s.disk.snapshot); n > 0 {
 				snapshot = fmt.Sprintf(", a snapshot at %s", at(Index(n), s.disk.snapshot[n-1].Term))
 			}
-			c.say("n%d has on its disk %s%s, log %s",
+			c.logf("n%d has on its disk %s%s, log %s",
 				s.id, describeHardState(s.disk.hardState), snapshot, describeLog(s.disk.log, s.disk.first))
 		case s.raft == nil:
-			c.say("n%d is down", s.id)
+			c.logf("n%d is down", s.id)
 		case cmd.Name == "log":
-			c.say("n%d log %s", s.id, describeLog(s.log, s.raft.log.first))
+			c.logf("n%d log %s", s.id, describeLog(s.log, s.raft.log.first))
 		default:
-			c.say("%v", s.raft.Status())
+			c.logf("%v", s.raft.Status())
 		}
 	}
 }
 
-// setDisk gives a server that is down a past. Entry i of term t is the same on all servers.
+// setDisk sets the persistent state of a stopped server. Entry i of term t is the same on all servers.
 func (i *interpreter) setDisk(cmd script.Command) {
 	s := i.one(cmd)
 	if s.raft != nil {
@@ -481,10 +480,10 @@ func (i *interpreter) setDisk(cmd script.Command) {
 	s.disk.hardState.VotedFor = NodeID(cmd.Uint("vote", 0))
 }
 
-// parse returns text as a number, or otherwise if it is empty.
-func parse(cmd script.Command, text string, otherwise uint64) uint64 {
+// parse returns text as a number, or fallback if it is empty.
+func parse(cmd script.Command, text string, fallback uint64) uint64 {
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
@@ -493,7 +492,7 @@ func parse(cmd script.Command, text string, otherwise uint64) uint64 {
 	return n
 }
 
-// one is the server that the first argument names.
+// one returns the server that the first argument names.
 func (i *interpreter) one(cmd script.Command) *server {
 	id := cmd.ArgUint(0)
 	if id == 0 || id > uint64(len(i.c.servers)) {
@@ -510,8 +509,8 @@ func (i *interpreter) up(cmd script.Command) *server {
 	return s
 }
 
-// named returns the servers that the arguments name, beginning with the argument at from. Without arguments it
-// returns all.
+// named returns the servers that the arguments name, starting at argument from. Without arguments it returns all
+// servers.
 func (i *interpreter) named(cmd script.Command, from int) []*server {
 	if len(cmd.Args) <= from {
 		return i.c.servers
@@ -523,7 +522,7 @@ func (i *interpreter) named(cmd script.Command, from int) []*server {
 	return all
 }
 
-// ends reads 1->2 or 1--2, where * is any server.
+// ends parses the endpoints of a link: 1->2 or 1--2, where * is any server.
 func (i *interpreter) ends(cmd script.Command, arg string) (from, to []NodeID, both bool) {
 	a, b, ok := strings.Cut(arg, "->")
 	if !ok {

@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// lab is a cluster that is driven through the public methods of package raft alone, as any host would. A step is a
-// millisecond. Messages and saves take time, and a server that crashes loses the saves that are in flight.
-// Everything follows from a seed.
+// lab is a cluster that is driven only through the public methods of package raft, as by any host. A step is a
+// millisecond. Messages and saves take time, and a server that crashes loses its in-flight saves. A run is determined
+// by its seed.
 type lab struct {
 	t       *testing.T
 	seed    uint64
@@ -21,7 +21,7 @@ type lab struct {
 	now     int // milliseconds
 	mail    map[int][]labPacket
 
-	rough      bool // messages are small and overtake each other, and disks are sometimes slow
+	rough      bool // messages are small and reordered, and disks are sometimes slow
 	unreliable bool // messages are delayed, and some are lost
 	reordering bool // most responses take long
 	snapshots  bool // servers compact their logs
@@ -29,16 +29,16 @@ type lab struct {
 	requests int // that were sent, not counting responses
 	bytes    int // of these requests
 
-	log     []string                    // by index-1: what the first server that got there has applied
+	log     []string                    // by index-1: the command that was first applied at that index
 	leaders map[raft.Term]labLeadership // over all restarts
 	nextID  uint64
 }
 
 const (
-	labTick          = 10  // milliseconds
-	labElection      = 400 // what an election timeout is at most
+	labTick          = 10  // in milliseconds
+	labElection      = 400 // the maximum election timeout
 	labSnapshotEvery = 10  // entries
-	labStreamTimeout = 300 // until a snapshot without a response is given up
+	labStreamTimeout = 300 // until an unacknowledged snapshot transfer is aborted
 )
 
 type labLeadership struct {
@@ -52,7 +52,7 @@ type labPacket struct {
 	state    []string // of the snapshot that the message brings
 }
 
-// labServer is a server over all its starts.
+// labServer is a server, across restarts.
 type labServer struct {
 	lab       *lab
 	id        raft.NodeID
@@ -70,13 +70,13 @@ type labServer struct {
 // labDisk is what survives a crash.
 type labDisk struct {
 	hardState raft.HardState
-	base      labPlace // the log begins after it
+	base      labEntryID // the entry before the log's first
 	entries   []raft.Entry
-	snapshot  labPlace
+	snapshot  labEntryID
 	state     []string // of snapshot
 }
 
-type labPlace struct {
+type labEntryID struct {
 	index raft.Index
 	term  raft.Term
 }
@@ -109,13 +109,13 @@ func newLab(t *testing.T, seed uint64, n int, rough bool) *lab {
 	return l
 }
 
-// fatalf ends the test, and says how to see it again.
+// fatalf fails the test, and prints how to reproduce the failure.
 func (l *lab) fatalf(format string, args ...any) {
 	l.t.Helper()
 	l.t.Fatalf("seed %d, at %d ms: "+format, append([]any{l.seed, l.now}, args...)...)
 }
 
-// at returns the server i places after server s, around the circle.
+// at returns the i-th server after s, wrapping around.
 func (l *lab) at(s *labServer, i int) *labServer { return l.servers[(int(s.id)-1+i)%len(l.servers)] }
 
 // start starts a server, connected to the others.
@@ -129,7 +129,7 @@ func (s *labServer) start() {
 		ElectionTicks: labElection / 2 / labTick, HeartbeatTicks: 5, CacheBytesMax: 1 << 10,
 	}
 	if s.lab.rough {
-		config.AppendBytesMax, config.InflightBytesMax = 1, 1 // an entry a round trip
+		config.AppendBytesMax, config.InflightBytesMax = 1, 1 // one entry per round trip
 		config.ElectionTicks, config.HeartbeatTicks = config.ElectionTicks/4, 1
 	}
 	r, err := raft.New(config, state)
@@ -180,13 +180,13 @@ func (d *labDisk) write(s *raft.Save, n int) {
 	} else if drop := int(s.First - 1 - d.base.index); drop > 0 {
 		d.entries = slices.Clone(d.entries[drop:])
 	}
-	d.base = labPlace{s.First - 1, s.BaseTerm}
+	d.base = labEntryID{s.First - 1, s.BaseTerm}
 	for _, e := range s.Entries[:n] {
 		d.entries = append(d.entries[:e.Index-s.First], e)
 	}
 }
 
-// crash ends a server. Of the saves in flight only a prefix is kept.
+// crash stops a server. Only a prefix of its in-flight saves survives.
 func (s *labServer) crash() {
 	if s.raft == nil {
 		return
@@ -201,14 +201,14 @@ func (s *labServer) crash() {
 	s.raft, s.connected = nil, false
 }
 
-// wait lets milliseconds pass.
+// wait advances the simulation by ms milliseconds.
 func (l *lab) wait(ms int) {
 	for range ms {
 		l.step()
 	}
 }
 
-// waitFor lets time pass until done is true. It reports whether that took no longer than so many milliseconds.
+// waitFor advances the simulation until holds returns true, and reports whether it did within ms milliseconds.
 func (l *lab) waitFor(ms int, holds func() bool) bool {
 	for range ms {
 		if holds() {
@@ -230,7 +230,7 @@ func (l *lab) step() {
 		if s.raft == nil {
 			continue
 		}
-		s.saved()
+		s.reportSaves()
 		s.endStreams()
 		if l.now%labTick == 0 {
 			s.raft.Tick()
@@ -247,17 +247,17 @@ func (l *lab) step() {
 
 // send posts a message. If the network is unreliable, requests and responses may be late or lost.
 func (l *lab) send(p labPacket) {
-	answer := false
+	isReply := false
 	switch m := p.message.(type) {
 	case raft.RequestVoteReply, raft.AppendEntriesReply, raft.InstallSnapshotReply, raft.ForwardReply,
 		raft.ReadIndexReply:
-		answer = true
+		isReply = true
 	case raft.AppendEntries:
 		for i := range m.Entries {
 			l.bytes += len(m.Entries[i].Data)
 		}
 	}
-	if !answer {
+	if !isReply {
 		l.requests++
 		l.bytes += 64
 	}
@@ -271,7 +271,7 @@ func (l *lab) send(p labPacket) {
 			return
 		}
 	}
-	if l.reordering && answer && l.rand.IntN(3) > 0 {
+	if l.reordering && isReply && l.rand.IntN(3) > 0 {
 		delay += 200 + l.rand.IntN(1+l.rand.IntN(2000))
 	}
 	l.mail[l.now+delay] = append(l.mail[l.now+delay], p)
@@ -288,12 +288,12 @@ func (l *lab) deliver(p labPacket) {
 			return
 		}
 		if d := &p.to.disk; m.LastIncludedIndex > d.snapshot.index {
-			d.snapshot, d.state = labPlace{m.LastIncludedIndex, m.LastIncludedTerm}, p.state
+			d.snapshot, d.state = labEntryID{m.LastIncludedIndex, m.LastIncludedTerm}, p.state
 		}
 		reply := raft.InstallSnapshotReply{Term: m.Term, LastIncludedIndex: m.LastIncludedIndex}
 		l.send(labPacket{from: p.to, to: p.from, message: reply})
 	case raft.InstallSnapshotReply:
-		p.to.answered(p.from, m.LastIncludedIndex)
+		p.to.onAcknowledged(p.from, m.LastIncludedIndex)
 		return
 	}
 	if err := p.to.raft.Receive(p.from.id, p.message); err != nil {
@@ -301,8 +301,8 @@ func (l *lab) deliver(p labPacket) {
 	}
 }
 
-// saved tells the core of the saves that have become durable.
-func (s *labServer) saved() {
+// reportSaves reports completed saves to the core.
+func (s *labServer) reportSaves() {
 	for len(s.saves) > 0 && s.saves[0].due <= s.lab.now {
 		save := s.saves[0]
 		s.saves = s.saves[1:]
@@ -316,7 +316,7 @@ func (s *labServer) carryOut(e raft.Effects) {
 	l := s.lab
 	for _, event := range e.Events {
 		if event.Kind == raft.EventLeader {
-			l.leads(s, event.Term)
+			l.checkLeader(s, event.Term)
 		}
 	}
 	if e.Save != nil {
@@ -330,7 +330,7 @@ func (s *labServer) carryOut(e raft.Effects) {
 		s.saves = append(s.saves, labSave{e.Save, due})
 		s.busy = s.busy || due == l.now
 		if due == l.now {
-			s.saved()
+			s.reportSaves()
 		}
 	}
 	for _, m := range e.Messages {
@@ -351,8 +351,8 @@ func (s *labServer) carryOut(e raft.Effects) {
 	}
 }
 
-// leads checks that a term has one leader, over all restarts.
-func (l *lab) leads(s *labServer, t raft.Term) {
+// checkLeader checks that a term has only one leader, across restarts.
+func (l *lab) checkLeader(s *labServer, t raft.Term) {
 	was, ok := l.leaders[t]
 	if ok {
 		l.fatalf("n%d leads term %d in its life %d, after n%d in its life %d",
@@ -361,7 +361,7 @@ func (l *lab) leads(s *labServer, t raft.Term) {
 	l.leaders[t] = labLeadership{s, s.starts}
 }
 
-// read returns the entries that a Load asks for, or none if they are forgotten.
+// read returns the entries that a Load requests, or none if they are compacted.
 func (d *labDisk) read(load raft.Load) (es []raft.Entry) {
 	if load.From <= d.base.index {
 		return nil
@@ -394,7 +394,7 @@ func (s *labServer) apply(es []raft.Entry) {
 		s.raft.Applied(e.Index)
 		s.busy = true
 		if l.snapshots && e.Index%labSnapshotEvery == 0 {
-			s.disk.snapshot, s.disk.state = labPlace{e.Index, e.Term}, slices.Clone(s.applied)
+			s.disk.snapshot, s.disk.state = labEntryID{e.Index, e.Term}, slices.Clone(s.applied)
 			s.raft.Compact(e.Index - raft.Index(l.rand.IntN(4))) // with a tail, or without
 		}
 	}
@@ -402,7 +402,7 @@ func (s *labServer) apply(es []raft.Entry) {
 
 func (s *labServer) restore(r raft.Restore) {
 	l := s.lab
-	if s.disk.snapshot != (labPlace{r.Index, r.Term}) || len(s.applied) >= int(r.Index) {
+	if s.disk.snapshot != (labEntryID{r.Index, r.Term}) || len(s.applied) >= int(r.Index) {
 		l.fatalf("n%d is to restore the snapshot at %d: it has one at %d, and has applied %d",
 			s.id, r.Index, s.disk.snapshot.index, len(s.applied))
 	}
@@ -426,11 +426,11 @@ func (s *labServer) stream(to *labServer) {
 	}
 }
 
-func (s *labServer) answered(by *labServer, at raft.Index) {
+func (s *labServer) onAcknowledged(by *labServer, at raft.Index) {
 	s.endStreamsIf(func(st labStream) bool { return st.to == by && st.at == at })
 }
 
-// endStreams gives up the snapshots that no server acknowledges.
+// endStreams aborts the snapshot transfers that have timed out.
 func (s *labServer) endStreams() {
 	s.endStreamsIf(func(st labStream) bool { return st.until <= s.lab.now })
 }
@@ -445,7 +445,7 @@ func (s *labServer) endStreamsIf(ended func(labStream) bool) {
 	})
 }
 
-// propose gives a leader a command, and returns where it appended it; zero if it does not lead.
+// propose proposes a command and returns its index, or zero if the server is not the leader.
 func (s *labServer) propose(command string) raft.Index {
 	if s.raft == nil || s.raft.Status().Role != raft.Leader {
 		return 0
@@ -468,7 +468,7 @@ func (l *lab) reached(i raft.Index, command string) (n int) {
 	return n
 }
 
-// agree waits until so many servers have applied a command, whichever server leads, and returns its index.
+// agree waits until the given number of servers have applied a command, under any leader, and returns its index.
 func (l *lab) agree(command string, servers int) raft.Index {
 	for until := l.now + 10_000; l.now < until; l.wait(50) {
 		for _, s := range l.servers {
@@ -485,8 +485,8 @@ func (l *lab) agree(command string, servers int) raft.Index {
 	return 0
 }
 
-// leader waits for a leader among the connected servers. No two may lead in one term, and of several the latest
-// counts.
+// leader waits for a leader among the connected servers, and returns the one with the highest term. No two may lead in
+// the same term.
 func (l *lab) leader() *labServer {
 	var last *labServer
 	l.waitFor(5000, func() bool {
@@ -500,13 +500,13 @@ func (l *lab) leader() *labServer {
 		return last != nil && l.now%50 == 0
 	})
 	if last == nil {
-		l.fatalf("nobody leads: %s", l.describe())
+		l.fatalf("no leader: %s", l.describe())
 	}
 	return last
 }
 
-// nobodyLeads expects that no connected server believes to lead.
-func (l *lab) nobodyLeads() {
+// expectNoLeader checks that no connected server considers itself leader.
+func (l *lab) expectNoLeader() {
 	for _, s := range l.servers {
 		if s.raft != nil && s.connected && s.raft.Status().Role == raft.Leader {
 			l.fatalf("n%d believes to lead without a majority: %s", s.id, l.describe())
@@ -529,7 +529,7 @@ func (l *lab) term() raft.Term {
 	return term
 }
 
-// logsAgree reports whether a leader knows that the other server's log ends like its own.
+// logsAgree reports whether a leader knows that the other server has its whole log.
 func (l *lab) logsAgree(leader, other *labServer) bool {
 	status := leader.raft.Status()
 	for _, p := range status.Peers {

@@ -9,10 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestLab has the scenarios by which students of distributed systems have long been taught what their Raft lacks,
-// as the Raft lab of MIT's 6.5840 describes them. Here servers lose what they were saving when they crash, and
-// milliseconds are counted and not waited for. It drives raft as a host does, so it is also the shortest example
-// of a host.
+// TestLab runs the scenarios of the Raft lab of MIT's 6.5840. Here a crash loses the saves in flight, and time is
+// simulated. The test drives raft as a host does, so it is also the shortest example of a host.
 func TestLab(t *testing.T) {
 	const seeds = 3
 	for _, test := range []struct {
@@ -87,7 +85,7 @@ func reElection(l *lab) {
 	}
 	l.disconnect(second, l.at(second, 1))
 	l.wait(2 * labElection)
-	l.nobodyLeads()
+	l.expectNoLeader()
 	l.connect(l.at(second, 1))
 	l.leader()
 	l.connect(second)
@@ -125,7 +123,7 @@ func basicAgreement(l *lab) {
 	}
 }
 
-// bytesSent: a leader does not send again what is in flight.
+// bytesSent: a leader does not resend entries that are in flight.
 func bytesSent(l *lab) {
 	l.agree("first", 3)
 	before, sent := l.bytes, 0
@@ -226,7 +224,7 @@ func concurrentStarts(l *lab) {
 		}
 		for i := range at {
 			if at[i] == 0 || i > 0 && at[i] != at[i-1]+1 {
-				l.fatalf("concurrent commands were given the places %v", at)
+				l.fatalf("concurrent commands got the indexes %v", at)
 			}
 			if !l.waitFor(2000, func() bool { return l.reached(at[i], commands[i]) == 3 }) {
 				l.fatalf("%q at %d is not applied everywhere: %s", commands[i], at[i], l.describe())
@@ -306,7 +304,7 @@ func backup(l *lab) {
 	}
 }
 
-// countRequests: neither an election nor agreement nor idling takes many requests.
+// countRequests: elections, agreement and idling each need only a few requests.
 func countRequests(l *lab) {
 	leader := l.leader()
 	if l.requests < 1 || l.requests > 30 {
@@ -386,7 +384,7 @@ func persist2(l *lab) {
 		l.at(leader, 1).start()
 		l.at(leader, 2).start()
 		l.wait(labElection)
-		l.nobodyLeads()
+		l.expectNoLeader()
 		l.at(leader, 3).start()
 		l.agree(fmt.Sprint(i, " c"), 3)
 
@@ -443,17 +441,17 @@ func figure8(l *lab, unreliable bool) {
 			leader.crash()
 		}
 		if away() >= 3 {
-			l.bringBack(l.servers[l.rand.IntN(5)])
+			l.reconnect(l.servers[l.rand.IntN(5)])
 		}
 	}
 	for _, s := range l.servers {
-		l.bringBack(s)
+		l.reconnect(s)
 	}
 	l.reordering = false
 	l.agree("last", 5)
 }
 
-func (l *lab) bringBack(s *labServer) {
+func (l *lab) reconnect(s *labServer) {
 	if s.raft == nil {
 		s.start()
 	}
@@ -513,7 +511,7 @@ func (c *labClient) act(l *lab) {
 	}
 }
 
-// churn: clients propose, servers come and go, and what a client has seen applied stays.
+// churn: clients propose while servers come and go, and no command that a client has seen applied is lost.
 func churn(l *lab, unreliable bool) {
 	l.unreliable = unreliable
 	clients := []*labClient{{name: "a"}, {name: "b"}, {name: "c"}}
@@ -522,7 +520,7 @@ func churn(l *lab, unreliable bool) {
 			l.disconnect(l.servers[l.rand.IntN(5)])
 		}
 		if s := l.servers[l.rand.IntN(5)]; l.rand.IntN(2) == 0 {
-			l.bringBack(s)
+			l.reconnect(s)
 		}
 		if l.rand.IntN(5) == 0 {
 			l.servers[l.rand.IntN(5)].crash()
@@ -536,7 +534,7 @@ func churn(l *lab, unreliable bool) {
 	}
 	l.unreliable = false
 	for _, s := range l.servers {
-		l.bringBack(s)
+		l.reconnect(s)
 	}
 	l.agree("last", 5)
 	n, log := 0, map[string]bool{}
@@ -551,12 +549,12 @@ func churn(l *lab, unreliable bool) {
 			}
 		}
 	}
-	if n < 3 && !l.rough { // rough ones may have no majority for most of the time
+	if n < 3 && !l.rough { // rough runs may have no quorum for most of the time
 		l.fatalf("the clients saw %d commands applied", n)
 	}
 }
 
-// snapshots: servers compact their logs, and one after the other is away for longer than the others keep them.
+// snapshots: servers compact their logs, and each in turn is away until the entries that it needs are compacted.
 func snapshots(l *lab, disconnect, unreliable, crash bool) {
 	l.snapshots, l.unreliable = true, unreliable
 	l.agree("first", 3)
@@ -587,7 +585,7 @@ func snapshots(l *lab, disconnect, unreliable, crash bool) {
 				l.fatalf("n%d keeps %d entries on its disk", s.id, n)
 			}
 		}
-		l.bringBack(victim)
+		l.reconnect(victim)
 		l.agree(fmt.Sprint(i, " again"), 3)
 		leader = l.leader()
 	}
@@ -614,7 +612,7 @@ func snapshotAllCrash(l *lab) {
 	}
 }
 
-// snapshotInit: a few entries after a snapshot are not forgotten, however often the servers restart.
+// snapshotInit: a few entries after a snapshot survive any number of restarts.
 func snapshotInit(l *lab) {
 	l.snapshots = true
 	l.agree("first", 3)
@@ -633,7 +631,7 @@ func snapshotInit(l *lab) {
 	}
 }
 
-// TestLabRepeats: what happens follows from the seed.
+// TestLabRepeats: a run is determined by its seed.
 func TestLabRepeats(t *testing.T) {
 	var first string
 	for range 2 {
@@ -642,7 +640,7 @@ func TestLabRepeats(t *testing.T) {
 		churn(l, true)
 		story := fmt.Sprint(l.now, l.requests, l.bytes, l.log, l.describe())
 		if first != "" && story != first {
-			t.Error("a seed tells two stories")
+			t.Error("two runs with the same seed differ")
 		}
 		first = story
 	}

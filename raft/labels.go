@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Labels are Member.Name and Member.Data. 0.1.0 and 0.2.0 cannot decode a configuration that has any, so a leader
-// appends the first only when every member with data has shown a later release, by reporting on its state machine. An
-// old server that is added afterwards rejects the entry, so it never catches up and is never promoted.
+// Labels are Member.Name and Member.Data. 0.1.0 and 0.2.0 cannot decode a configuration with labels, so a leader
+// appends the first one only when every member with data is known to run a later release, because it reports on its
+// state machine. An old server that is added afterwards rejects the entry, so it never catches up and is never
+// promoted.
 
 // LabelBytesMax bounds Member.Name and Member.Data, each.
 const LabelBytesMax = 255
@@ -47,19 +48,19 @@ func (c Configuration) checkNames() error {
 	return nil
 }
 
-// configurationBytesMax is what a snapshot header can store. Only labels can exceed it.
+// configurationBytesMax is the largest configuration that a snapshot header can store. Only labels can exceed it.
 const configurationBytesMax = 32 << 10
 
 func (c Configuration) checkLabelSizes() error {
 	size := configurationHeadBytes
 	for _, m := range c.Members {
 		if n := max(len(m.Name), len(m.Data)); n > LabelBytesMax {
-			return fmt.Errorf("the name or data of member %x has %d bytes, at most %d", m.ID, n, LabelBytesMax)
+			return fmt.Errorf("the name or data of member %x is %d bytes long; the limit is %d", m.ID, n, LabelBytesMax)
 		}
 		size += memberFixedBytes + len(m.Address) + 1 + len(m.Name) + 1 + len(m.Data)
 	}
 	if size > configurationBytesMax {
-		return fmt.Errorf("the members take %d bytes, at most %d: shorten their names or data",
+		return fmt.Errorf("the members take %d bytes; the limit is %d: shorten their names or data",
 			size, configurationBytesMax)
 	}
 	return nil
@@ -87,7 +88,7 @@ func decodeLabels(b []byte, members []Member) (rest []byte, ok bool) {
 	return b, slices.ContainsFunc(members, Member.Labeled)
 }
 
-// mayNotReadLabels returns the members that keep this leader from appending the first labels.
+// mayNotReadLabels returns the members whose support for labels is unconfirmed. They block the first labels.
 func (r *Raft) mayNotReadLabels() []NodeID {
 	c := r.members.inForce()
 	if c.labeled() {
@@ -102,7 +103,7 @@ func (r *Raft) mayNotReadLabels() []NodeID {
 	})
 }
 
-// rejectLabels says why the change with this ID cannot have labels, or returns nil.
+// rejectLabels returns the error for a change with labels, or nil if all members support labels.
 func (r *Raft) rejectLabels(change uint64) *ChangeError {
 	unconfirmed := r.mayNotReadLabels()
 	if len(unconfirmed) == 0 {
@@ -116,11 +117,11 @@ func (r *Raft) rejectLabels(change uint64) *ChangeError {
 			silent = append(silent, id)
 		}
 	}
-	e := &ChangeError{ID: change, Reason: ChangeBusy, Detail: "waiting for " + names(unconfirmed)}
+	e := &ChangeError{ID: change, Reason: ChangeBusy, Detail: "waiting for " + idList(unconfirmed)}
 	if len(old) > 0 {
-		e.Reason, e.Detail = ChangeInvalid, "upgrade "+names(old)
+		e.Reason, e.Detail = ChangeInvalid, "upgrade "+idList(old)
 	} else if len(silent) > 0 {
-		e.Reason, e.Detail, e.Unreachable = ChangeUnreachable, "start or remove "+names(silent), silent
+		e.Reason, e.Detail, e.Unreachable = ChangeUnreachable, "start or remove "+idList(silent), silent
 	}
 	e.Detail = "member names and data need a release after 0.2.0 on every member: " + e.Detail
 	return e
@@ -133,7 +134,8 @@ func (r *Raft) hasUnrecordedLabels() bool {
 }
 
 // recordLabels writes Config.Labels into the configuration. Like recordIncarnations it keeps Configuration.Change, so
-// that no caller's change becomes stale. Before the first commit of the term, too few members may have been heard.
+// that no caller's change becomes stale. It waits for the term's first commit: until then too few members may have
+// responded.
 func (r *Raft) recordLabels() {
 	c := r.members.inForce()
 	if len(r.config.Labels) == 0 || c.Joint() || r.commitIndex < r.proposals.termFirst {

@@ -2,38 +2,37 @@ package raft
 
 import "github.com/balsa-raft/balsa/internal/must"
 
-// Leases: §6.4.1. A server that hears a leader promises to vote for no other server for a while. A leader with the
-// promises of a majority knows that no other server can be elected, and serves reads without asking. "Leases" in
-// the package documentation says why that is safe.
+// Leader leases: §6.4.1. A server that hears from a leader promises not to vote for another server for a while. A
+// leader with promises from a quorum knows that no other server can be elected, and serves reads without a round trip.
+// "Leases" in the package documentation has the safety argument.
 
-// Nanos is a time in nanoseconds by this server's own clock: since some fixed moment, or between two.
+// Nanos is a time or a duration on this server's own clock, in nanoseconds. Times have an arbitrary, fixed origin.
 type Nanos uint64
 
-// lease is a server's part in leases: the promise that it makes, and on leaders what the others have promised.
+// lease is a server's lease state: its own promise and, on a leader, the recent heartbeat rounds.
 type lease struct {
 	now        Nanos // the last time that Clock reported
 	clockKnown bool  // Clock has been called
 
-	promised Nanos // until then this server votes for no other; outlives terms and roles
+	promised Nanos // this server grants no votes until then; survives term and role changes
 
 	// On leaders.
 	rounds       []roundBegun // younger than Config.Lease, oldest first
-	timeoutNowAt Index        // where the log ended when the last TimeoutNow of this term was sent
+	timeoutNowAt Index        // the last log index when the last TimeoutNow of this term was sent
 }
 
-// roundBegun says when the first request of round seq was about to be sent.
+// roundBegun is the start time of round seq, taken before its first request was sent.
 type roundBegun struct {
 	seq uint64
 	at  Nanos
 }
 
-// Clock reports what the host's clock shows, which never falls. The host reads its clock when it has all the inputs
-// that it is about to give, and before it carries out any of their effects. It calls Clock before it gives the
-// inputs. So the inputs came before that time, and the effects go out after it. Without Config.Promise no call is
-// needed.
+// Clock reports the host's current time, which must be monotonic. The host collects a batch of inputs, reads its clock,
+// calls Clock, and then passes in the inputs and carries out their effects. So the inputs arrived before that time, and
+// the effects go out after it. Without Config.Promise no call is needed.
 func (r *Raft) Clock(now Nanos) {
 	l := &r.lease
-	must.Be2(now >= l.now, "the clock does not fall from %d to %d", uint64(l.now), uint64(now))
+	must.Be2(now >= l.now, "the clock is monotonic: %d <= %d", uint64(l.now), uint64(now))
 	if !l.clockKnown {
 		// The last promise before the restart was made before now.
 		l.clockKnown, l.promised = true, now+r.config.Promised
@@ -41,26 +40,26 @@ func (r *Raft) Clock(now Nanos) {
 	l.now = now
 }
 
-// Slept reports that the clock may have stood still for a time of unknown length, as it does while a host is
-// suspended. It is called after Clock.
-func (r *Raft) Slept() { r.voidLease() }
+// Slept reports that the clock may have been paused for an unknown time, as it is while a host is suspended. Call it
+// after Clock.
+func (r *Raft) Slept() { r.revokeLease() }
 
-// hasPromised reports whether a promise binds this server to vote for no other. It binds its vote for itself, too.
+// hasPromised reports whether an unexpired promise forbids this server to vote, even for itself.
 func (r *Raft) hasPromised() bool {
 	l := &r.lease
 	return l.now < l.promised || !l.clockKnown && r.config.Promised > 0
 }
 
-// promise makes a promise to the leader that this server hears: to vote for no other.
+// promise extends this server's promise to the current leader not to vote for another server.
 func (r *Raft) promise() {
 	if r.config.Promise > 0 {
-		must.Be(r.lease.clockKnown, "the host tells the time, since promises are made")
+		must.Be(r.lease.clockKnown, "the host has called Clock, which Config.Promise requires")
 		r.lease.promised = max(r.lease.promised, r.lease.now+r.config.Promise)
 	}
 }
 
-// awaitPromise postpones this server's own election while a promise binds it. Afterwards the election is due soon,
-// but not on all servers at once.
+// awaitPromise postpones this server's election while a promise binds it, and reports whether it did. The delay is
+// short and randomized, so that servers do not all campaign at once when their promises expire.
 func (r *Raft) awaitPromise() bool {
 	if !r.hasPromised() {
 		return false
@@ -77,18 +76,18 @@ func (r *Raft) holdsLease() bool {
 	case r.config.Lease == 0 || r.transfer.to != 0:
 		return false
 	case r.commitIndex < r.proposals.termFirst:
-		return false // earlier leaders may have committed more than is known here
+		return false // earlier leaders may have committed more than this one knows
 	//mutant:boundary lease-survives-a-transfer
 	case r.commitIndex <= l.timeoutNowAt:
-		// A server that was told to stand for election may do so late, and promises do not bind its voters. It is
-		// certain to lose once an entry is committed that was not in the log when it was told.
+		// A transfer target may campaign late, and promises do not bind its voters. It is certain to lose only once an
+		// entry is committed that was not in the log when TimeoutNow was sent.
 		return false
 	}
 	return r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || l.now < r.peer(id).promised })
 }
 
-// beginLeaseRound starts a round whose responses extend the lease.
-func (r *Raft) beginLeaseRound() {
+// startLeaseRound starts a round whose responses extend the lease.
+func (r *Raft) startLeaseRound() {
 	if r.config.Lease == 0 {
 		return
 	}
@@ -101,22 +100,22 @@ func (r *Raft) beginLeaseRound() {
 	l.rounds = append(l.rounds[:copy(l.rounds, l.rounds[old:])], roundBegun{r.reads.round, l.now})
 }
 
-// countPromise records that p keeps a promise since it received the round that its response names. p received the
-// round after it was sent, and the time of sending is all that this server's clock can tell.
+// countPromise records p's promise, which started when p received the round that its response echoes. The leader
+// measures it from the start of the round, the only earlier moment that its own clock knows.
 func (r *Raft) countPromise(p *peer, m AppendEntriesReply) {
 	if r.config.Lease == 0 || m.Promise < r.config.Promise {
 		return
 	}
-	for _, begun := range r.lease.rounds {
+	for _, round := range r.lease.rounds {
 		//mutant:true lease-extended-by-an-earlier-round
-		if begun.seq <= m.ReadSeq {
-			p.promised = max(p.promised, begun.at+r.config.Lease)
+		if round.seq <= m.ReadSeq {
+			p.promised = max(p.promised, round.at+r.config.Lease)
 		}
 	}
 }
 
-// voidLease gives up everything that was promised to this leader so far.
-func (r *Raft) voidLease() {
+// revokeLease discards all promises that this leader has received so far.
+func (r *Raft) revokeLease() {
 	r.lease.rounds = nil
 	for _, p := range r.peers {
 		p.promised = 0

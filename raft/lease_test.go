@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// clocks are the servers' clocks in a random run with leases. Each goes at its own speed, and its ticks are late
-// accordingly.
+// clocks are the servers' clocks in a random run with leases. Each has its own drift, which also affects its ticks.
 type clocks struct {
 	now    uint64 // true time, in thousandths of Nanos
 	speeds map[NodeID]uint64
@@ -15,8 +14,8 @@ type clocks struct {
 
 const trueTick = 1000 * tickNanos
 
-// newClocks gives servers clocks that go too fast or too slow by up to drift in 1000. It sets what the
-// configuration says of that.
+// newClocks gives each server a clock that runs fast or slow by up to drift parts per thousand, and sets the lease
+// fields of config accordingly.
 func newClocks(r *rand.Rand, config *Config) *clocks {
 	drift := []uint64{0, 50, 300}[r.IntN(3)]
 	c := &clocks{speeds: map[NodeID]uint64{}, ticked: map[NodeID]Nanos{}}
@@ -26,22 +25,21 @@ func newClocks(r *rand.Rand, config *Config) *clocks {
 	}
 	config.Promise = Nanos(config.ElectionTicks * tickNanos)
 	config.Promised = config.Promise
-	// Beside the drift, clocks only show whole numbers: that is what 2 is for.
+	// The 2 allows for rounding: clocks show only whole numbers.
 	config.Lease = max(1, config.Promise*Nanos(1000-drift)/Nanos(1000+drift)-2)
 	return c
 }
 
 func (c *clocks) read(s *server) Nanos { return Nanos(c.now * c.speeds[s.id] / 1_000_000) }
 
-// pass lets time pass everywhere.
+// pass advances the true time.
 func (c *clocks) pass(thousandths uint64) {
 	if c != nil {
 		c.now += thousandths
 	}
 }
 
-// due reports whether a server's host is to tell it of a tick. Like package host, it makes one tick of a long
-// pause.
+// due reports whether a server is due for a tick. As in package host, a long pause yields only one tick.
 func (c *clocks) due(s *server) bool {
 	if c == nil {
 		return true
@@ -68,7 +66,7 @@ func newLeader(t *testing.T, c Configuration) *Raft {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It is not committed: a joint one stays.
+	// It is not committed, so a joint configuration stays in force.
 	r.members.history = append(r.members.history, ConfigurationAt{Index: 1000, Configuration: c})
 	step := func() {
 		if e := r.Effects(); e.Save != nil {
@@ -103,8 +101,8 @@ func newLeader(t *testing.T, c Configuration) *Raft {
 	return r
 }
 
-// TestQ8LeaseOfAJointConfiguration: while two sets of voters decide, a lease takes a majority of both. Servers
-// that are no voters do not count.
+// TestQ8LeaseOfAJointConfiguration: in a joint configuration, a lease needs a majority of both sets of voters.
+// Non-voters do not count.
 func TestQ8LeaseOfAJointConfiguration(t *testing.T) {
 	joint := Configuration{Members: []Member{
 		{ID: 1, Suffrage: Voter, Old: Voter, Target: Voter},
@@ -133,12 +131,12 @@ func TestQ8LeaseOfAJointConfiguration(t *testing.T) {
 	}
 }
 
-// TestLeaseRoundsAreFew: what a leader remembers of rounds does not grow while it gets no responses.
+// TestLeaseRoundsAreFew: a leader's list of rounds stays bounded while it gets no responses.
 func TestLeaseRoundsAreFew(t *testing.T) {
 	r := newLeader(t, NewConfiguration(1, 2, 3))
 	for now := Nanos(1); now < 10_000; now++ {
 		r.Clock(now)
-		r.beginLeaseRound()
+		r.startLeaseRound()
 		if n := len(r.lease.rounds); n > 80 {
 			t.Fatalf("%d rounds", n)
 		}

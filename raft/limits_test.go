@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestTermLeap: a forged term would use up the group's numbers for good.
+// TestTermLeap: a forged term is rejected, because it could exhaust the group's term numbers.
 func TestTermLeap(t *testing.T) {
 	r := follower(t, Config{})
 	var bad *BadMessageError
@@ -34,8 +34,8 @@ func TestTermLeap(t *testing.T) {
 	}
 }
 
-// TestStuckDiskIsOverload: the followers commit without the leader's disk, but what the leader cannot save still
-// counts.
+// TestStuckDiskIsOverload: the followers commit without the leader's disk, but entries that the leader cannot save
+// still count toward its limit.
 func TestStuckDiskIsOverload(t *testing.T) {
 	r := follower(t, Config{UncommittedBytesMax: 1000})
 	for r.Status().Role != PreCandidate {
@@ -88,8 +88,8 @@ func follower(t *testing.T, c Config) *Raft {
 	return r
 }
 
-// TestInstallVoidsWhatWasNotBegun: a snapshot comes before the host has looked at the entries that were to be
-// applied. They are part of the snapshot.
+// TestInstallVoidsWhatWasNotBegun: a snapshot arrives before the host has drained the entries to apply. They are
+// dropped, because the snapshot covers them.
 func TestInstallVoidsWhatWasNotBegun(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10})
 	r, err := New(Config{ID: 1, Configuration: c.config.Configuration, Rand: &fixedRand{}},

@@ -13,7 +13,7 @@ import (
 type log struct {
 	first    Index // the oldest entry that exists; 1 until the log is compacted
 	last     Index // the newest; first-1 when empty
-	baseTerm Term  // of the entry before first, which a snapshot replaces; 0 if first is 1
+	baseTerm Term  // the term of entry first-1, which a snapshot replaces; 0 if first is 1
 	runs     []TermRun
 
 	cache cache
@@ -24,8 +24,8 @@ func newLog(s LogState) log {
 	return log{first: s.First, last: s.Last, baseTerm: s.BaseTerm, runs: runs, cache: cache{first: s.Last + 1}}
 }
 
-// term returns the term of entry i. It is false for an entry that the log does not have. A missing entry has no
-// term, not even zero, or two logs would seem to agree where both have nothing. Index 0 has term 0 in every log.
+// term returns the term of entry i, or false if the log does not have it. A missing entry has no term, not even zero,
+// or two logs would seem to match where both have nothing. Index 0 has term 0 in every log.
 func (l *log) term(i Index) (Term, bool) {
 	switch i {
 	case 0:
@@ -72,7 +72,7 @@ func (l *log) append(es ...Entry) {
 		e := &es[i]
 		must.Be2(e.Index == l.last+1, "entry %d follows %d", e.Index, l.last)
 		if n := len(l.runs); n == 0 || l.runs[n-1].Term != e.Term {
-			must.Be2(n == 0 || l.runs[n-1].Term < e.Term, "terms do not fall along the log: %d at %d", e.Term, e.Index)
+			must.Be2(n == 0 || l.runs[n-1].Term < e.Term, "terms in the log do not decrease: %d at %d", e.Term, e.Index)
 			l.runs = append(l.runs, TermRun{Term: e.Term, First: e.Index})
 		}
 		l.last = e.Index
@@ -88,23 +88,23 @@ func (l *log) truncateFrom(i Index) {
 		l.runs = l.runs[:n-1]
 	}
 	if i <= l.cache.first {
-		l.cache.void(i)
+		l.cache.reset(i)
 		return
 	}
 	l.cache.truncateFrom(i)
 }
 
-// compact forgets the entries up to i.
+// compact discards the entries up to i.
 func (l *log) compact(i Index) {
 	term, ok := l.term(i)
-	must.Be1(ok && i >= l.first, "entry %d is there to be forgotten", i)
+	must.Be1(ok && i >= l.first, "entry %d to be compacted is in the log", i)
 	l.runs = l.runs[l.run(i):]
 	if l.runs[0].First = i + 1; i == l.last || len(l.runs) > 1 && l.runs[1].First == i+1 {
 		l.runs = l.runs[1:]
 	}
-	l.runs = append([]TermRun(nil), l.runs...) // otherwise the array would keep what was forgotten
+	l.runs = append([]TermRun(nil), l.runs...) // otherwise the backing array would keep the discarded runs alive
 	l.first, l.baseTerm = i+1, term
-	l.cache.forget(i)
+	l.cache.compact(i)
 }
 
 // reset makes the log an empty one that starts after entry i of term t.
@@ -112,16 +112,16 @@ func (l *log) reset(i Index, t Term) {
 	*l = log{first: i + 1, last: i, baseTerm: t, cache: cache{first: i + 1}}
 }
 
-// cached returns the entries from..to, as many as fit in bytesMax but at least one. It is false if they are not in
-// memory. The result may share the cache's slots and must not be changed.
+// cached returns the entries from..to, as many as fit in bytesMax but at least one, or false if they are not in memory.
+// The result may alias the cache and must not be modified.
 func (l *log) cached(from, to Index, bytesMax uint64) ([]Entry, bool) {
 	if from < l.cache.first || from > l.last {
 		return nil, false
 	}
-	return l.cache.between(from, min(to, l.last), bytesMax), true
+	return l.cache.slice(from, min(to, l.last), bytesMax), true
 }
 
-// matches reports whether es are the log's own entries of these indexes, by term.
+// matches reports whether the log has all of es, with the same indexes and terms.
 func (l *log) matches(es []Entry) bool {
 	for i := range es {
 		if !l.has(es[i].Term, es[i].Index) {
@@ -131,8 +131,8 @@ func (l *log) matches(es []Entry) bool {
 	return true
 }
 
-// conflict returns the hint of a follower that does not have the leader's entry at index: the term of its own
-// entry there, and where that term starts. If its log is shorter, it returns term 0 and the index after its log.
+// conflict returns the conflict hint of a follower whose log does not match the leader's at index: the term of its own
+// entry there, and the first index of that term. If its log is shorter, it returns term 0 and its last index + 1.
 func (l *log) conflict(index Index) (Term, Index) {
 	if index > l.last {
 		return 0, l.last + 1
@@ -142,12 +142,12 @@ func (l *log) conflict(index Index) (Term, Index) {
 	return t, l.runs[l.run(index)].First
 }
 
-// lastOf returns the last entry of term t. It is false if the log has none, and does not start right after one.
+// lastOf returns the last index of term t, or false if neither the log nor the entry just before it has that term.
 func (l *log) lastOf(t Term) (Index, bool) {
 	k := sort.Search(len(l.runs), func(k int) bool { return l.runs[k].Term >= t })
 	if k == len(l.runs) || l.runs[k].Term != t {
-		// Without the entry before the log, a peer that agrees with us up to there, and has more of that term,
-		// would be sent the whole snapshot.
+		// The entry before the log counts. Otherwise a peer that matches up to it, and has more entries of that term,
+		// would be sent a whole snapshot.
 		return l.first - 1, t == l.baseTerm
 	}
 	if k+1 == len(l.runs) {

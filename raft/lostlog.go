@@ -2,29 +2,29 @@ package raft
 
 import "slices"
 
-// Peers that have lost their log in the term of a leader that knows them: their host has removed the group, and has
-// joined it again (former.go). The leader believes that such a peer has what it acknowledged. It must find out, and
-// send that again.
+// Detecting a peer that has lost its log during the leader's term, because its host has removed the group and rejoined
+// it (former.go). The leader assumes that the peer still has the entries that it acknowledged. It must detect the loss
+// and resend them.
 //
-// The peer rejects entries after one that it has acknowledged. But a rejection from before the acknowledgement can come
-// late. So the leader starts a round, as for reads. If the peer rejects once more, and has seen that round, it has done
-// so after the acknowledgement.
+// Such a peer rejects a request whose PrevLogIndex it has acknowledged. But that could also be a delayed rejection from
+// before the acknowledgement. So the leader starts a round, as for reads. A second rejection that echoes this round was
+// certainly sent after the acknowledgement.
 //
-// What the leader has counted meanwhile is no mistake: the peer still votes as if it had the entries. From then on the
-// leader counts only what the peer says after it has seen that round. What it said before may still be on its way.
+// Commits that counted the peer stay valid, because it still votes as if it had the entries. From then on the leader
+// ignores the peer's responses to earlier rounds, which may still be in flight.
 
-// doubt is what a leader remembers when it doubts that a peer still has its log.
+// doubt is a leader's suspicion that a peer has lost its log.
 type doubt struct {
-	round uint64 // that has started because of it; zero: there was no doubt
+	round uint64 // the round started to confirm it, or zero if there is no suspicion
 	match Index  // the peer's matchIndex then
 }
 
-// hasLostLog reports whether it is certain that p has lost entries that it has acknowledged. m rejects entries after
-// one of them.
+// hasLostLog reports whether p has certainly lost acknowledged entries. m is a rejection whose PrevLogIndex is one of
+// them.
 func (r *Raft) hasLostLog(p *peer, m AppendEntriesReply) bool {
 	switch {
 	case m.PrevLogIndex == 0 || p.doubt.round > m.ReadSeq:
-		return false // it rejects a leader of an earlier term; or the round has not got there yet
+		return false // the rejection is for an earlier term's request, or predates the round
 	case p.doubt.round > 0 && m.PrevLogIndex <= p.doubt.match:
 		return true
 	}
@@ -33,20 +33,20 @@ func (r *Raft) hasLostLog(p *peer, m AppendEntriesReply) bool {
 	return false
 }
 
-// startOver forgets what a peer had before it lost its log.
-func (r *Raft) startOver(p *peer) {
+// resetPeer discards the progress of a peer that has lost its log.
+func (r *Raft) resetPeer(p *peer) {
 	r.event(EventLostLog, p.id, p.matchIndex)
-	if p.removedBy != 0 { // there is nobody any more who would have to be notified
+	if p.removedBy != 0 { // a removed member without a log needs no notification
 		r.peers = slices.DeleteFunc(r.peers, func(o *peer) bool { return o == p })
 		return
 	}
-	anew := newPeer(p.id, r.log.last+1, r.ticks)
-	anew.heard, anew.since = true, p.doubt.round
-	*p = *anew
+	fresh := newPeer(p.id, r.log.last+1, r.ticks)
+	fresh.heard, fresh.since = true, p.doubt.round
+	*p = *fresh
 }
 
-// DurableCommit returns the last entry that is both committed and durable here. A host can store it, to recognize a
-// leader that lacks it after a restart.
+// DurableCommit returns the last entry that is both committed and locally durable. A host can store it, to detect after
+// a restart that a leader is missing it.
 func (r *Raft) DurableCommit() (Index, Term) {
 	i := min(r.commitIndex, r.disk.index)
 	if t, ok := r.log.term(i); ok {
@@ -55,7 +55,7 @@ func (r *Raft) DurableCommit() (Index, Term) {
 	return 0, 0
 }
 
-// contradictsCompacted reports whether entry i is compacted, and cannot have been of term t: terms never fall in a log.
+// contradictsCompacted reports whether entry i is compacted and cannot have had term t, since terms never decrease.
 func (r *Raft) contradictsCompacted(i Index, t Term) bool {
 	return i > 0 && i < r.log.first && t > r.log.baseTerm
 }

@@ -2,19 +2,19 @@ package raft
 
 import "fmt"
 
-// State machines: not in the thesis, where a server that has the log is as good as any. But a server with the whole
-// log may still be restoring a snapshot, may be about to fail on it, or may have lost its state. So each
-// acknowledgement reports on the sender's state machine, and promotions and transfers go by that. See "State machines"
-// in the package documentation.
+// State machine readiness: not in the thesis, where every server with the log is equally usable. But such a server may
+// still be restoring a snapshot, may be about to fail to restore it, or may have lost its state. So each
+// acknowledgement reports on the sender's state machine, and promotions and transfers depend on that. See "State
+// machines" in the package documentation.
 
-// MachineReport is what a host knows about a state machine, and the core cannot see.
+// MachineReport is the status of a state machine, which only the host can see.
 type MachineReport struct {
-	// ID is this server, or a peer that was named in Effects.AskVersion. Of a peer only CommandVersion is read.
+	// ID is this server, or a peer from Effects.AskVersion. For a peer, only CommandVersion is read.
 	ID NodeID
-	// CommandVersion is the newest version of commands that the state machine knows. For a peer, zero says that it
-	// did not respond. Until the first report this server knows version 1.
+	// CommandVersion is the highest command version that the state machine supports. For a peer, zero means that it did
+	// not respond. Until the first report, this server assumes version 1.
 	CommandVersion uint32
-	// VersionInUse is the newest version of commands in the entries that this server has applied.
+	// VersionInUse is the highest command version in the entries that this server has applied.
 	VersionInUse uint32
 	// LacksState: the state machine has lost its state, and applies nothing until its host has restored it.
 	LacksState bool
@@ -24,7 +24,7 @@ type MachineReport struct {
 type machine struct {
 	version, versionInUse uint32
 	lost                  bool
-	restoring             Index // of the last snapshot in Effects.Restore
+	restoring             Index // the index of the last snapshot in Effects.Restore
 
 	// While this server leads without state: its last attempt to transfer leadership.
 	triedPeer NodeID
@@ -39,13 +39,13 @@ type peerMachine struct {
 	version    uint32 // zero while unknown
 	askAt      uint64 // Raft.ticks: see askVersions
 
-	// Rounds as in §4.2.1, but of applying what the leader had applied when the round started.
+	// Catch-up rounds as in §4.2.1, but for applying: a round's target is the leader's applied index at its start.
 	lastRoundSlow bool
 	roundEnd      Index
 	roundStarted  uint64
 }
 
-// ReportMachine reports what has changed about a state machine. The host calls it before Applied.
+// ReportMachine reports a change in a state machine's status. The host calls it before Applied.
 func (r *Raft) ReportMachine(m MachineReport) {
 	if m.ID == r.config.ID {
 		r.machine.version, r.machine.versionInUse, r.machine.lost = m.CommandVersion, m.VersionInUse, m.LacksState
@@ -57,7 +57,7 @@ func (r *Raft) ReportMachine(m MachineReport) {
 // lacksState reports whether this server's state machine has lost its state, or is restoring a snapshot.
 func (r *Raft) lacksState() bool { return r.machine.lost || r.lastApplied < r.machine.restoring }
 
-// onMachineReport records what an acknowledgement says about the sender's state machine.
+// onMachineReport records the state machine status in an acknowledgement.
 func (r *Raft) onMachineReport(p *peer, m AppendEntriesReply) {
 	s := &p.machine
 	if m.CommandVersion == 0 {
@@ -73,16 +73,16 @@ func (r *Raft) onMachineReport(p *peer, m AppendEntriesReply) {
 	}
 }
 
-// appliesLate reports whether p is known to lack state, or to apply entries an election timeout after this server.
-func (r *Raft) appliesLate(p *peer) bool {
+// hasApplyLag reports whether p is known to have no state, or applies an election timeout behind this server.
+func (r *Raft) hasApplyLag(p *peer) bool {
 	s := &p.machine
 	overdue := s.applied < s.roundEnd && r.ticks-s.roundStarted >= uint64(r.config.ElectionTicks)
 	return s.lacksState || s.lastRoundSlow || overdue
 }
 
-// promotionMark is how far a learner has to apply the log: to the last entry before the configuration in force that is
-// not a configuration itself. A slow state machine under load would never reach the end of the log.
-func (r *Raft) promotionMark() Index {
+// promotionIndex returns the index that a learner must apply to be promoted: the last entry before the configuration in
+// force that is not a configuration itself. Under load, a slow state machine would never reach the end of the log.
+func (r *Raft) promotionIndex() Index {
 	h := r.members.history
 	mark := h[len(h)-1].Index
 	for i := len(h) - 1; i > 0 && h[i].Index == mark; i-- {
@@ -91,23 +91,24 @@ func (r *Raft) promotionMark() Index {
 	return mark
 }
 
-// announceApplied spares a promotion the wait for the next heartbeat. before is the previous lastApplied.
+// announceApplied makes a learner acknowledge as soon as it has applied enough for its promotion, instead of at the
+// next heartbeat. before is the previous lastApplied.
 func (r *Raft) announceApplied(before Index) {
-	if mark := max(r.promotionMark(), r.machine.restoring); before < mark && mark <= r.lastApplied && r.ack.match > 0 {
+	if mark := max(r.promotionIndex(), r.machine.restoring); before < mark && mark <= r.lastApplied && r.ack.match > 0 {
 		if m, _ := r.members.inForce().Member(r.config.ID); m.Suffrage == Learner {
 			r.sendAcknowledgement()
 		}
 	}
 }
 
-// tooOld says that a learner does not know the commands in the log, or has stopped without saying whether it does.
-// Otherwise it is empty.
-func (r *Raft) tooOld(m Member, p *peer) string {
+// versionProblem returns a reason if a learner is too old for the entries in the log, or has stopped responding without
+// confirming its version. Otherwise it returns "".
+func (r *Raft) versionProblem(m Member, p *peer) string {
 	switch known, inUse := p.machine.version, r.machine.versionInUse; {
 	case known != 0 && known < inUse:
 		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
 			known, inUse)
-	case known == 0 && inUse > 1 && m.Incarnation != 0 && !r.hears(p):
+	case known == 0 && inUse > 1 && m.Incarnation != 0 && !r.isActive(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
 			inUse)
 	case !p.machine.reports && m.Incarnation != 0 && r.members.inForce().labeled():
@@ -116,9 +117,9 @@ func (r *Raft) tooOld(m Member, p *peer) string {
 	return ""
 }
 
-// machineLacks says why p's state machine is not ready for a promotion, or is empty.
+// machineLacks returns the reason why p's state machine is not ready for a promotion, or "".
 func (r *Raft) machineLacks(p *peer) string {
-	s, mark := &p.machine, r.promotionMark()
+	s, mark := &p.machine, r.promotionIndex()
 	switch {
 	case s.lacksState:
 		return "has not restored its state yet"
@@ -128,17 +129,17 @@ func (r *Raft) machineLacks(p *peer) string {
 	return ""
 }
 
-// onProbation says why a learner that does not report on its state machine is not promoted yet, or is empty. Such a
-// server stops responding when its state machine fails, so it has to keep up for a while. It may take longer than that
-// to reach a command that it does not know, so the host asks for its version.
-func (r *Raft) onProbation(p *peer) string {
+// probationReason returns why a learner that does not report on its state machine is not promoted yet, or "". Such a
+// server stops responding when its state machine fails, so it must keep up for a probation period. It may take longer
+// than that to reach an unsupported command, so the host also asks for its version.
+func (r *Raft) probationReason(p *peer) string {
 	switch {
 	case p.machine.reports:
 		return ""
 	case p.machine.version == 0 && r.machine.versionInUse > 1:
 		return "has not confirmed its command version"
 	case p.heardAt < p.steadySince+uint64(preferTimeouts*r.config.ElectionTicks),
-		r.lastApplied < r.promotionMark() && !r.lacksState(): // until then versionInUse may be too low
+		r.lastApplied < r.promotionIndex() && !r.lacksState(): // until then versionInUse may be too low
 		return "runs Balsa 0.2.0 or older, and has to keep up for three election timeouts"
 	}
 	return ""
@@ -149,7 +150,7 @@ func (r *Raft) onProbation(p *peer) string {
 func (r *Raft) askVersions() {
 	for _, p := range r.peers {
 		s := &p.machine
-		if s.reports || r.machine.versionInUse <= 1 || r.ticks < s.askAt || p.matchIndex == 0 || !r.hears(p) {
+		if s.reports || r.machine.versionInUse <= 1 || r.ticks < s.askAt || p.matchIndex == 0 || !r.isActive(p) {
 			continue
 		}
 		if m, _ := r.members.inForce().Member(p.id); m.isPromoting() {
@@ -163,21 +164,21 @@ func (r *Raft) askVersions() {
 // known to have state and the log that follows it.
 func (r *Raft) dropsLastState(c Configuration) (drops bool) {
 	for _, m := range c.Members {
-		lacks, confirmed := r.lacksState(), true
+		stateless, confirmed := r.lacksState(), true
 		if m.ID != r.config.ID {
 			p := r.peer(m.ID)
-			lacks, confirmed = p.machine.lacksState, r.hears(p) && p.matchIndex >= r.members.inForce().Index
+			stateless, confirmed = p.machine.lacksState, r.isActive(p) && p.matchIndex >= r.members.inForce().Index
 		}
-		if !lacks && m.Target == Voter && (confirmed || c.Forced) {
+		if !stateless && m.Target == Voter && (confirmed || c.Forced) {
 			return false
 		}
-		drops = drops || !lacks && m.Target < m.Suffrage
+		drops = drops || !stateless && m.Target < m.Suffrage
 	}
 	return drops
 }
 
-// campaignDelay is how much longer than its election timeout this server waits. A voter without state lets all others
-// go first. It cannot abstain, because its log may be the only one that can win.
+// campaignDelay returns the ticks that this server adds to its election timeout. A voter without state lets all others
+// campaign first. It must campaign eventually, because its log may be the only one that can win.
 func (r *Raft) campaignDelay() int {
 	if !r.lacksState() || !r.mayStand() || r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID }) {
 		return 0
@@ -191,7 +192,7 @@ func (r *Raft) tickStateless() {
 	if !r.lacksState() || r.transfer.to != 0 || r.ticks < s.retryAt {
 		return
 	}
-	ready := func(p *peer) bool { return r.hears(p) && p.matchIndex >= max(r.commitIndex, r.proposals.termFirst) }
+	ready := func(p *peer) bool { return r.isActive(p) && p.matchIndex >= max(r.commitIndex, r.proposals.termFirst) }
 	p := r.successor(func(p *peer) bool { return ready(p) && p.machine.reports })
 	// Voters that do not report are tried in turn: one without state would transfer leadership back, every time.
 	for i := 0; p == nil && i < 2*len(r.peers); i++ {
@@ -201,17 +202,17 @@ func (r *Raft) tickStateless() {
 		}
 	}
 	if p != nil {
-		// A transfer that fails holds up proposals for an election timeout. They get as long before the next.
+		// A failed transfer blocks proposals for an election timeout. Let them run equally long before the next one.
 		s.triedPeer, s.retryAt = p.id, r.ticks+uint64(2*r.config.ElectionTicks)
-		r.beginTransfer(p, transfer{anyTarget: true})
+		r.startTransfer(p, transfer{anyTarget: true})
 	}
 }
 
-// StateHolder returns a peer of this leader whose state machine has applied entry least, or zero. A leader without
-// state that finds no voter to take over gets a snapshot from there.
+// StateHolder returns a peer of this leader whose applied index is at or above least, or zero. A leader without state
+// fetches a snapshot from it if no voter can take over.
 func (r *Raft) StateHolder(least Index) NodeID {
 	for _, p := range r.peers {
-		if r.hears(p) && !p.machine.lacksState && p.machine.applied >= least {
+		if r.isActive(p) && !p.machine.lacksState && p.machine.applied >= least {
 			return p.id
 		}
 	}

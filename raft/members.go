@@ -7,22 +7,21 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// The configuration in force is the latest in the log, committed or not (§4.1). If a server took up a
-// configuration only once it is committed, or applied, it could help to elect a leader with an old majority while
-// the new one has moved on. So a configuration is also undone when its entry is truncated, even if the one before
-// it has been compacted away.
+// The configuration in force is the latest one in the log, committed or not (§4.1). If a server adopted a configuration
+// only once it is committed or applied, it could help an old majority to elect a leader while the new majority has
+// moved on. So a configuration is also undone when its entry is truncated, even if the previous one has been compacted.
 
-// members has the configurations that may still be in force on this server.
+// members holds the configurations that may still be in force on this server.
 //
-// Invariant: history is ascending by Index and not empty. Its first is committed, and the others are entries of the
-// log.
+// Invariant: history is ascending by Index and not empty. Its first element is committed, and the others are entries in
+// the log.
 type members struct {
 	history []ConfigurationAt // the last is in force
 	quorum  quorum            // of the one in force
 	steady  bool              // see isSteady
-	// incarnations has the data directories that the other members have shown by their connections. Leaders record
-	// them in the configuration: see recordIncarnations. Nothing is kept of servers that are no members, because
-	// they may come back with another directory.
+	// incarnations holds the incarnations that the other members have reported in their handshakes. Leaders record them
+	// in the configuration: see recordIncarnations. Non-members are not kept, because they may rejoin with another data
+	// directory.
 	incarnations map[NodeID]uint64
 }
 
@@ -47,21 +46,21 @@ func (m *members) inForce() ConfigurationAt { return m.history[len(m.history)-1]
 // Configuration returns the configuration in force. It must not be changed.
 func (r *Raft) Configuration() ConfigurationAt { return r.members.inForce() }
 
-// append appends entries to the log, and puts a configuration among them in force.
+// append appends entries to the log. Configurations among them take effect immediately.
 func (r *Raft) append(es ...Entry) {
 	r.log.append(es...)
-	r.outgrowFormer()
+	r.clearFormerIfReached()
 	for i := range es {
 		if es[i].Type == EntryConfiguration {
 			c, err := DecodeConfiguration(es[i].Data)
-			must.Be1(err == nil, "entry %d is a configuration: it was made here, or checked when it came", es[i].Index)
+			must.Be1(err == nil, "configuration entry %d is valid: created here or checked on receipt", es[i].Index)
 			r.members.history = append(r.members.history, ConfigurationAt{Index: es[i].Index, Configuration: c})
 			r.configurationChanged()
 		}
 	}
 }
 
-// undoConfigurations takes back the configurations among the entries from i on, which are being truncated.
+// undoConfigurations reverts the configurations at index i and later, which are being truncated.
 func (r *Raft) undoConfigurations(i Index) {
 	h := r.members.history
 	n := len(h)
@@ -74,8 +73,8 @@ func (r *Raft) undoConfigurations(i Index) {
 	}
 }
 
-// compactConfigurations forgets the configurations that can no longer come back into force: all before the last
-// one up to i. They are committed.
+// compactConfigurations discards the configurations that can never take effect again: all before the last one at or
+// below index i. They are committed.
 func (r *Raft) compactConfigurations(i Index) {
 	h := r.members.history
 	for len(h) > 1 && h[1].Index <= i {
@@ -84,16 +83,16 @@ func (r *Raft) compactConfigurations(i Index) {
 	r.members.history = h
 }
 
-// resetConfigurations starts anew with the configuration of a snapshot.
+// resetConfigurations replaces the history with a snapshot's configuration.
 func (r *Raft) resetConfigurations(c ConfigurationAt) {
 	r.members.history = []ConfigurationAt{c.orFirst(r.config.Configuration)}
-	// The incarnations known here may be older than the snapshot: a member may have left since, and come back with
-	// an empty disk. A leader that recorded the old data directory would lock the member out.
+	// The incarnations known here may be older than the snapshot: a member may since have left and rejoined with an
+	// empty disk. A leader that recorded the old incarnation would lock the member out.
 	r.members.incarnations = nil
 	r.configurationChanged()
 }
 
-// configurationChanged makes everything follow the configuration that is now in force.
+// configurationChanged updates all state that derives from the configuration in force.
 func (r *Raft) configurationChanged() {
 	c := r.members.inForce()
 	known := map[NodeID]uint64{}
@@ -109,23 +108,22 @@ func (r *Raft) configurationChanged() {
 	r.inflow.learnIncarnations(c.Configuration)
 	r.event(EventConfiguration, 0, c.Index)
 	if r.role == Leader {
-		r.followMembers()
-		r.advanceCommitIndex() // the new majority may have had entries for long that the old one has not
-		r.confirmReads()       // and it may be this server alone, so that no response will come
+		r.syncPeers()
+		r.advanceCommitIndex() // the new quorum may already have entries that the old one does not
+		r.confirmReads()       // and it may be this server alone, in which case no response will arrive
 	}
 }
 
-// followMembers makes r.peers the other members of the configuration in force. A leader goes on with a removed
-// member until that has been notified, or could not be notified for some time. Otherwise the member would never know
-// (§4.2.3).
-func (r *Raft) followMembers() {
+// syncPeers sets r.peers to the other members of the configuration in force. A removed member stays a peer until it has
+// been notified or a timeout expires. Otherwise it would never learn of its removal (§4.2.3).
+func (r *Raft) syncPeers() {
 	c := r.members.inForce()
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool {
 		_, member := c.Member(p.id)
 		if !member && p.removedBy == 0 {
 			p.removedBy, p.removedSince = c.Index, r.ticks
 		}
-		return member && p.removedBy != 0 // it comes back, perhaps with an empty disk: what was known no longer counts
+		return member && p.removedBy != 0 // re-added, perhaps with an empty disk: its old progress is invalid
 	})
 	for _, m := range c.Members {
 		if m.ID != r.config.ID && r.peer(m.ID) == nil {
@@ -135,71 +133,70 @@ func (r *Raft) followMembers() {
 	slices.SortFunc(r.peers, func(p, q *peer) int { return cmp.Compare(p.id, q.id) })
 }
 
-// dropRemovedPeers lets go of removed members, once they know of it or too long has passed.
+// dropRemovedPeers stops replicating to removed members once they know of their removal, or after a timeout.
 func (r *Raft) dropRemovedPeers() {
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool {
-		told := p.matchIndex >= p.removedBy && p.commitSent >= p.removedBy
+		notified := p.matchIndex >= p.removedBy && p.commitSent >= p.removedBy
 		late := r.ticks-p.removedSince > uint64(removedPeerTimeouts*r.config.ElectionTicks) || p.nextIndex < r.log.first
-		return p.removedBy != 0 && (told || late)
+		return p.removedBy != 0 && (notified || late)
 	})
 }
 
-// removedPeerTimeouts is for how many election timeouts a removed member is still notified.
+// removedPeerTimeouts is how many election timeouts the leader spends trying to notify a removed member.
 const removedPeerTimeouts = 5
 
-// mayStand reports whether this server may stand for election: it is a voter, or was one until a configuration
-// that is not yet known to be committed. Perhaps no other log has that configuration, and then no other server can
-// be elected (§4.2.2, figure 4.6).
+// mayStand reports whether this server may campaign: it is a voter, or was one until a configuration that is not yet
+// known to be committed. Perhaps no other log has that configuration, and then no other server can be elected (§4.2.2,
+// figure 4.6).
 //
-// A server that lacks a part of its previous log may not: its vote for itself would be one for a log that ends before
-// that (former.go).
+// A server that is behind its lost log position may not campaign, because it must not vote for such a log, not even its
+// own (former.go).
 func (r *Raft) mayStand() bool {
 	//mutant:true 1 campaign-with-a-lost-log
-	return !r.lacksFormer() && r.takesPart(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
+	return !r.isBehindFormer() && r.isListedAs(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
 }
 
-// mayVote reports whether this server may grant votes: it is a member, at least a learner, by a configuration that
-// may be in force.
+// mayVote reports whether this server may grant votes: it is a voter or learner in a configuration that may be in
+// force.
 //
-// This differs from §4.2.1. There servers vote whatever their configuration says, because a new voter may not know
-// yet that it is one. Here a server becomes a voter only when its log has the configuration in which it is a
-// learner with its present data directory. Before that, it could be a server that has lost its disk and got a part of
-// its log again. It would vote a second time in a term, or help to elect a server without which the present
-// members have gone on.
+// This differs from §4.2.1, where servers vote regardless of their configuration, because a new voter may not know yet
+// that it is one. Here a server becomes a voter only when its log has the configuration that lists it as a learner with
+// its current incarnation. Before that, it could be a server that has lost its disk and received part of its log again.
+// It could vote twice in a term, or help to elect a server that the current members have removed.
 func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
 
 // isMember reports whether this server, with its current data directory, may be a member.
 func (r *Raft) isMember() bool {
 	if c := r.former.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
-		return ok && r.isMe(m) // as the previous log says
+		return ok && r.isSelf(m) // according to the previous log
 	}
-	return r.members.steady || r.takesPart(func(Member) bool { return true })
+	return r.members.steady || r.isListedAs(func(Member) bool { return true })
 }
 
-// takesPart reports whether a configuration that may be in force has this server as a member of the wanted kind.
-func (r *Raft) takesPart(as func(Member) bool) bool {
+// isListedAs reports whether a configuration that may be in force lists this server as a member that satisfies as.
+func (r *Raft) isListedAs(as func(Member) bool) bool {
 	return slices.ContainsFunc(r.members.mayBeInForce(r.commitIndex), func(c ConfigurationAt) bool {
 		m, ok := c.Member(r.config.ID)
-		return ok && r.isMe(m) && as(m)
+		return ok && r.isSelf(m) && as(m)
 	})
 }
 
-// isMe reports whether m, a member with this server's id, is this server, and not one whose disk was lost. Until a
-// leader has recorded data directories, only a server that bootstrapped the cluster can be sure.
-func (r *Raft) isMe(m Member) bool {
+// isSelf reports whether m, a member with this server's ID, is this server and not an incarnation whose disk was lost.
+// Until a leader has recorded the incarnations, only an initial member can be sure.
+func (r *Raft) isSelf(m Member) bool {
 	if m.Incarnation == r.config.Incarnation || r.config.Incarnation == 0 {
 		return true
 	}
-	_, began := r.config.Configuration.Member(r.config.ID)
-	return m.Incarnation == 0 && began
+	_, initial := r.config.Configuration.Member(r.config.ID)
+	return m.Incarnation == 0 && initial
 }
 
-// Introduce reports which data directory a member has, as its connection said. A leader records it in the
-// configuration. So a member that comes back with another directory is known to have lost what it acknowledged.
+// Introduce reports a member's incarnation, from its connection handshake. A leader records it in the configuration, so
+// that a member that returns with another data directory is known to have lost acknowledged state.
 //
-// When Effects.Configuration has come, the host calls Introduce again for the servers that are connected: what it
-// says of servers that are no members is not kept.
+// After Effects.Configuration, the host must call Introduce again for the connected servers, because reports about
+// non-members are not kept.
 func (r *Raft) Introduce(id NodeID, incarnation uint64) {
 	if m, ok := r.members.inForce().Member(id); ok {
 		r.members.incarnations[id] = incarnation
@@ -207,7 +204,7 @@ func (r *Raft) Introduce(id NodeID, incarnation uint64) {
 	}
 }
 
-// incarnationOf returns the data directory that a member has shown, or zero.
+// incarnationOf returns the incarnation that a member has reported, or zero.
 func (r *Raft) incarnationOf(id NodeID) uint64 {
 	if id == r.config.ID {
 		return r.config.Incarnation
@@ -215,14 +212,13 @@ func (r *Raft) incarnationOf(id NodeID) uint64 {
 	return r.members.incarnations[id]
 }
 
-// configurations returns those that may come into force again. first is the one that the server was first started
-// with.
+// configurations returns the configurations that may still take effect. first is the initial configuration.
 func (s LogState) configurations(first Configuration) []ConfigurationAt {
 	return append([]ConfigurationAt{s.Base.orFirst(first)}, s.Configurations...)
 }
 
-// orFirst returns c, or first if c is empty. The configuration of a snapshot is empty if there was none in the log
-// yet, and the server that took the snapshot was started without one.
+// orFirst returns c, or the initial configuration first if c is empty. A snapshot's configuration is empty if the log
+// had none yet, and the server that took the snapshot was started without one.
 func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 	if len(c.Members) == 0 {
 		return ConfigurationAt{Configuration: first}
@@ -231,10 +227,10 @@ func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 }
 
 // isSteady reports whether the configuration in force is at rest, records all incarnations, and has this server as a
-// voter. That is the usual case, and members.steady saves each step several passes over the members to find it out.
+// voter. That is the usual case. members.steady caches it, to save several passes over the members in each step.
 func (r *Raft) isSteady() bool {
 	c := r.members.inForce()
 	me, _ := c.Member(r.config.ID)
-	return c.AtRest() && c.IsVoter(r.config.ID) && r.isMe(me) && !r.hasUnrecordedLabels() &&
+	return c.AtRest() && c.IsVoter(r.config.ID) && r.isSelf(me) && !r.hasUnrecordedLabels() &&
 		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 || r.isUnrecorded(m) })
 }

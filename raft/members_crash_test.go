@@ -2,9 +2,9 @@ package raft
 
 import "testing"
 
-// TestChangeSurvivesCrashes replaces most of a cluster, and lets each server crash at each step of that. The
-// server comes back at once, or when the others have done without it. The change is made in the end, whichever
-// server leads then, and nothing that was committed is lost: the checks run after every step.
+// TestChangeSurvivesCrashes replaces most of a cluster, and crashes each server at each step of the change. The server
+// restarts immediately, or after the others have continued without it. The change must complete under whichever server
+// then leads, and no committed entry may be lost: the checks run after every step.
 func TestChangeSurvivesCrashes(t *testing.T) {
 	for _, test := range []struct {
 		victim NodeID
@@ -15,8 +15,8 @@ func TestChangeSurvivesCrashes(t *testing.T) {
 	}
 }
 
-// changeWithCrash makes one change. It returns false if the change was made before the step at which the victim
-// was to crash. Slow disks save one thing at a time, when no message is in flight.
+// changeWithCrash runs one change. It returns false if the change completed before the step at which the victim was to
+// crash. Slow disks complete one save at a time, when no message is in flight.
 func changeWithCrash(t *testing.T, victim NodeID, step int, slow bool, down int) bool {
 	t.Helper()
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})
@@ -86,17 +86,17 @@ func changeWithCrash(t *testing.T, victim NodeID, step int, slow bool, down int)
 				victim, step, slow, down)
 		case leader == nil:
 		case leader.raft.Configuration().Change == 0:
-			if err := c.change(leader, change); err == nil { // it was lost, and is asked for again
+			if err := c.change(leader, change); err == nil { // the change was lost, so retry it
 				c.settle(leader)
 			}
-		case changeIsMade(c):
+		case isChangeComplete(c):
 			return true
 		}
 	}
 }
 
-// changeIsMade reports whether all new voters know that they are the members, and no others.
-func changeIsMade(c *cluster) bool {
+// isChangeComplete reports whether all new voters know that they are the only members.
+func isChangeComplete(c *cluster) bool {
 	for _, id := range []NodeID{1, 4, 5} {
 		r := c.server(id).raft
 		if at := r.Configuration(); at.String() != "(1 4 5)" || at.Index > r.commitIndex {

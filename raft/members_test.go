@@ -8,22 +8,22 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
-// Membership in the cluster of the tests: servers that join and leave, and the host's part in it, which is to know
-// data directories.
+// Membership in the test cluster: servers that join and leave, and the host's tracking of incarnations.
 
-// addJoiners adds servers that are no members yet.
+// addJoiners adds servers that are not members yet.
 func (c *cluster) addJoiners(n int) {
 	for range n {
 		id := NodeID(len(c.servers) + 1)
-		c.servers = append(c.servers, &server{id: id, rand: &fixedRand{5}, joins: true, folder: folderOf(id, 1)})
+		c.servers = append(c.servers,
+			&server{id: id, rand: &fixedRand{5}, joins: true, incarnation: nthIncarnation(id, 1)})
 	}
 }
 
-// folderOf returns the number of a server's nth data directory.
-func folderOf(id NodeID, n uint64) uint64 { return uint64(id)*100 + n }
+// nthIncarnation returns the ID of a server's nth data directory.
+func nthIncarnation(id NodeID, n uint64) uint64 { return uint64(id)*100 + n }
 
-// first returns the configuration with which a server is started.
-func (c *cluster) first(s *server) Configuration {
+// initialConfig returns the configuration with which a server is started.
+func (c *cluster) initialConfig(s *server) Configuration {
 	if s.joins {
 		return Configuration{}
 	}
@@ -32,11 +32,11 @@ func (c *cluster) first(s *server) Configuration {
 
 // baseAt returns the configuration that a host puts into a snapshot of the first n entries of its log.
 func (c *cluster) baseAt(s *server, n Index) ConfigurationAt {
-	base := ConfigurationAt{Index: n, Configuration: c.first(s)}
+	base := ConfigurationAt{Index: n, Configuration: c.initialConfig(s)}
 	if len(s.disk.snapshot) > 0 {
 		base.Configuration = s.disk.base.Configuration
 	}
-	for _, at := range s.named {
+	for _, at := range s.configs {
 		if at.Index <= n {
 			base.Configuration = at.Configuration
 		}
@@ -53,7 +53,7 @@ func baseOf(m InstallSnapshot) ConfigurationAt {
 	return ConfigurationAt{Index: m.LastIncludedIndex, Configuration: configuration}
 }
 
-// configurationOf returns the last configuration among entries, or the one with which the cluster began.
+// configurationOf returns the last configuration among entries, or else the initial one.
 func (c *cluster) configurationOf(es []Entry) ConfigurationAt {
 	for _, e := range slices.Backward(es) {
 		if e.Type == EntryConfiguration {
@@ -81,77 +81,77 @@ func decoded(e Entry) ConfigurationAt {
 	return ConfigurationAt{Index: e.Index, Configuration: configuration}
 }
 
-// connect lets a server that has just started, and all others, know of each other's data directory.
+// connect exchanges incarnations between a server that has just started and all others.
 func (c *cluster) connect(s *server) {
-	s.met = nil
+	s.unintroduced = nil
 	for _, other := range c.servers {
-		if other != s && other.raft != nil && s.folder+other.folder > 0 {
-			s.met = append(s.met, other.id)
-			other.met = append(other.met, s.id)
+		if other != s && other.raft != nil && s.incarnation+other.incarnation > 0 {
+			s.unintroduced = append(s.unintroduced, other.id)
+			other.unintroduced = append(other.unintroduced, s.id)
 		}
 	}
 }
 
-// introduce tells a core which data directories the servers have that its host has met. Here all servers are
-// connected; the network decides on cuts and losses.
+// introduce reports to a core the incarnations of the servers that its host has connected to. Here all servers are
+// connected; the network simulates partitions and losses.
 func (c *cluster) introduce(s *server) {
-	for _, id := range s.met {
-		s.raft.Introduce(id, c.server(id).folder)
+	for _, id := range s.unintroduced {
+		s.raft.Introduce(id, c.server(id).incarnation)
 	}
-	s.met = nil
+	s.unintroduced = nil
 }
 
-// refused reports whether the two ends of a message have no connection that could carry it: one of them has
-// another data directory than when the message was sent, or than the other end knows from its configuration.
-func (c *cluster) refused(p *packet) bool {
-	if p.folders == [2]uint64{} {
-		return false // no server sent it, or the servers have no data directories
+// isRejected reports whether no connection could carry a message: one of its two ends has another incarnation than when
+// the message was sent, or than the other end's configuration records.
+func (c *cluster) isRejected(p *packet) bool {
+	if p.incarnations == [2]uint64{} {
+		return false // the message is forged, or the servers have no incarnations
 	}
 	from, to := c.server(p.from), c.server(p.To)
-	if p.folders != [2]uint64{from.folder, to.folder} {
+	if p.incarnations != [2]uint64{from.incarnation, to.incarnation} {
 		return true
 	}
-	return to.knowsAnother(from) || from.raft != nil && from.knowsAnother(to)
+	return to.rejectsIncarnation(from) || from.raft != nil && from.rejectsIncarnation(to)
 }
 
-// knowsAnother reports what a host decides: whether s rejects other because of its data directory. A server that is
-// no member with its own directory has nothing to protect, and accepts the other. Perhaps it has to learn from it
-// that the other has come back.
-func (s *server) knowsAnother(other *server) bool {
+// rejectsIncarnation reports whether the host of s rejects other because of its incarnation. A server that is not a
+// member with its own incarnation has nothing to protect, and accepts the other. It may need that connection to learn
+// that the other has rejoined.
+func (s *server) rejectsIncarnation(other *server) bool {
 	c := s.raft.Configuration()
 	me, member := c.Member(s.id)
 	m, _ := c.Member(other.id)
-	takesPart := member && (me.Incarnation == 0 || me.Incarnation == s.folder)
-	return takesPart && m.Incarnation != 0 && m.Incarnation != other.folder
+	takesPart := member && (me.Incarnation == 0 || me.Incarnation == s.incarnation)
+	return takesPart && m.Incarnation != 0 && m.Incarnation != other.incarnation
 }
 
-// wipe takes the disk from a server that is down. It joins anew.
+// wipe erases the disk of a stopped server. It then joins as a new server.
 func (c *cluster) wipe(s *server) {
 	s.disk, s.joins = disk{}, true
-	s.folder = folderOf(s.id, max(s.folder, folderOf(s.id, 0))%100+1)
+	s.incarnation = nthIncarnation(s.id, max(s.incarnation, nthIncarnation(s.id, 0))%100+1)
 	c.checks.wiped(s)
 }
 
-// membersChanged does a host's part with what a core says about members.
+// membersChanged handles a core's membership effects as a host does.
 func (c *cluster) membersChanged(s *server, e Effects) {
 	for _, a := range e.Changes {
 		if a.Err == nil {
-			c.say("n%d learns that change %d has begun", s.id, a.ID)
+			c.logf("n%d learns that change %d has begun", s.id, a.ID)
 		} else {
-			c.say("n%d learns that change %d is refused: %v", s.id, a.ID, a.Err)
+			c.logf("n%d learns that change %d is refused: %v", s.id, a.ID, a.Err)
 		}
 	}
 	if e.Configuration != nil {
-		s.met = nil
+		s.unintroduced = nil
 		for _, other := range c.servers {
-			if other != s && other.raft != nil && other.folder > 0 {
-				s.met = append(s.met, other.id)
+			if other != s && other.raft != nil && other.incarnation > 0 {
+				s.unintroduced = append(s.unintroduced, other.id)
 			}
 		}
 	}
 }
 
-// change gives a server a change. Its effects are not carried out yet.
+// change starts a membership change on a server, without carrying out its effects.
 func (c *cluster) change(s *server, change Change) error { return s.raft.ChangeMembers(change) }
 
 // members executes the commands about membership.
@@ -159,21 +159,21 @@ func (i *interpreter) members(cmd script.Command) {
 	c := i.c
 	switch cmd.Name {
 	case "members":
-		i.tellMembers(i.named(cmd, 0), cmd.Bool("all", false))
+		i.printMembers(i.named(cmd, 0), cmd.Bool("all", false))
 	case "change":
 		s := i.up(cmd)
-		i.answer(s, c.change(s, i.desired(cmd, s)))
+		i.logError(s, c.change(s, i.desired(cmd, s)))
 		c.settle(s)
 	case "introduce":
 		s := i.up(cmd)
 		for k := range cmd.Args[1:] {
 			other := NodeID(cmd.ArgUint(k + 1))
-			s.raft.Introduce(other, cmd.Uint("folder", c.server(other).folder))
+			s.raft.Introduce(other, cmd.Uint("folder", c.server(other).incarnation))
 		}
 		c.settle(s)
 	case "replace":
 		s, other := i.up(cmd), c.server(NodeID(cmd.ArgUint(1)))
-		i.answer(s, s.raft.Replace(other.id, cmd.Uint("folder", other.folder), cmd.Bool("lost", false)))
+		i.logError(s, s.raft.Replace(other.id, cmd.Uint("folder", other.incarnation), cmd.Bool("lost", false)))
 		c.settle(s)
 	case "wipe":
 		s := i.one(cmd)
@@ -182,21 +182,21 @@ func (i *interpreter) members(cmd script.Command) {
 		}
 		c.wipe(s)
 		s.joins = cmd.Bool("joins", true)
-		c.say("n%d has an empty disk, and data folder %d", s.id, s.folder)
+		c.logf("n%d has an empty disk, and data folder %d", s.id, s.incarnation)
 	case "forget":
 		s := i.one(cmd)
 		if s.raft != nil {
 			cmd.Fatalf("n%d is not down", s.id)
 		}
-		s.disk.forget()
+		s.disk.removeGroup()
 		s.joins = cmd.Bool("joins", true)
-		c.say("n%d has no log any more; it had one up to %s, and is in %s",
+		c.logf("n%d has no log any more; it had one up to %s, and is in %s",
 			s.id, at(s.disk.former.LastIndex, s.disk.former.LastTerm), describeHardState(s.disk.hardState))
 	}
 }
 
-// desired reads the change that a command wants. Unless they are given, its id is the next number, and its base
-// what the server has.
+// desired parses the change in a command. Its ID defaults to the next number, and its base to the server's current
+// configuration.
 func (i *interpreter) desired(cmd script.Command, s *server) Change {
 	i.changes++
 	change := Change{
@@ -221,29 +221,29 @@ func (i *interpreter) desired(cmd script.Command, s *server) Change {
 	return change
 }
 
-// tellMembers says what servers know of the members. Servers that know the same share a line.
-func (i *interpreter) tellMembers(servers []*server, all bool) {
-	var told []string
+// printMembers prints each server's view of the membership. Servers with the same view share a line.
+func (i *interpreter) printMembers(servers []*server, all bool) {
+	var printed []string
 	for _, s := range servers {
 		if s.raft == nil {
 			continue
 		}
 		what := describeMembers(s, all)
-		if slices.Contains(told, what) {
+		if slices.Contains(printed, what) {
 			continue
 		}
-		told = append(told, what)
+		printed = append(printed, what)
 		var names []string
 		for _, other := range servers {
 			if other.raft != nil && describeMembers(other, all) == what {
 				names = append(names, fmt.Sprintf("n%d", other.id))
 			}
 		}
-		i.c.say("%s: %s", strings.Join(names, ", "), what)
+		i.c.logf("%s: %s", strings.Join(names, ", "), what)
 	}
 }
 
-// describeMembers says what a server knows of the members; with all also their directories, addresses and priorities.
+// describeMembers formats a server's view of the membership; with all, also incarnations, addresses and priorities.
 func describeMembers(s *server, all bool) string {
 	at := s.raft.Configuration()
 	var b strings.Builder
@@ -263,7 +263,7 @@ func describeMembers(s *server, all bool) string {
 	return b.String()
 }
 
-// describeDesired is a change in short: voters, then learners.
+// describeDesired formats a change briefly: voters, then learners.
 func describeDesired(c Change) string {
 	var voters, learners []NodeID
 	for _, m := range c.Members {
@@ -273,7 +273,7 @@ func describeDesired(c Change) string {
 			learners = append(learners, m.ID)
 		}
 	}
-	s := fmt.Sprintf("(%s)", joined(voters))
+	s := fmt.Sprintf("(%s)", joinIDs(voters))
 	for _, id := range learners {
 		s += fmt.Sprintf(" learner %d", id)
 	}

@@ -9,46 +9,46 @@ import (
 
 // Membership changes: ch. 4, by joint consensus (§4.3).
 
-// Change says what the members are to be.
+// Change is a membership change. It specifies the complete new membership.
 type Change struct {
-	// ID is drawn at random by the caller, and never zero. A change with the same ID is the same change.
+	// ID is chosen at random by the caller, and must not be zero. It makes retries idempotent.
 	ID uint64
-	// Members is everything that is wanted, in any order. Of each member the core reads ID, Address, Suffrage,
-	// Priority, Name and Data. An empty Address, Name or Data keeps the current one.
+	// Members is the complete new membership, in any order. The core reads ID, Address, Suffrage, Priority, Name and
+	// Data. An empty Address, Name or Data keeps the current value.
 	Members []Member
-	// Base is Configuration.Change of the configuration that the change was decided on. If another change has come
-	// between, this one is rejected.
+	// Base is the expected Configuration.Change, for compare-and-swap. If another change has intervened, this one is
+	// rejected.
 	Base uint64
-	// Force allows the change although no majority of the new voters is heard.
+	// Force allows the change even if the leader cannot reach a quorum of the new voters.
 	Force bool
-	// Apart lets each member become what it is to be as soon as it can. Without it the whole change is made at
-	// once, when all new voters have caught up, so that one server that never starts holds up everything. With it,
-	// members that are to leave do not wait for those that are to come, so there may be fewer voters for a while.
+	// Apart changes each member independently, as soon as it is ready. Without it the change is atomic and waits until
+	// all new voters have caught up, so one server that never starts blocks it. With it, removals do not wait for
+	// additions, so there may be fewer voters for a while.
 	Apart bool
-	// Ready rejects the change unless all servers that it makes voters are learners that have caught up. Without
-	// it the change waits for them.
+	// Ready rejects the change unless every server that it promotes is a learner that has caught up. Without it the
+	// change waits for them.
 	Ready bool
 }
 
-// ChangeReason says why a change was not started.
+// ChangeReason is the reason why a membership change was rejected.
 type ChangeReason uint8
 
 const (
-	// ChangeInvalid: there can be no such configuration.
+	// ChangeInvalid: the requested configuration is invalid.
 	ChangeInvalid ChangeReason = iota + 1
-	// ChangeStale: the change was decided on a configuration that is not the latest.
+	// ChangeStale: Change.Base does not match the latest configuration.
 	ChangeStale
 	// ChangeBusy: another change, or a transfer, is in progress, or the leader has just been elected. Try again.
 	ChangeBusy
-	// ChangeUnreachable: the new voters that are heard would be no majority.
+	// ChangeUnreachable: the leader cannot reach a quorum of the new voters.
 	ChangeUnreachable
-	// ChangeNotLeader: the server that was asked does not lead. Try again.
+	// ChangeNotLeader: the receiver is not the leader. Try again.
 	ChangeNotLeader
 	// ChangeNotReady: a server that is to become a voter has not caught up. Only with Change.Ready.
 	ChangeNotReady
 )
 
-// ChangeError says why a change was not started. Nothing has changed.
+// ChangeError reports a rejected membership change. Nothing has changed.
 type ChangeError struct {
 	ID          uint64 // Change.ID
 	Reason      ChangeReason
@@ -58,17 +58,17 @@ type ChangeError struct {
 
 func (e *ChangeError) Error() string { return "raft: membership change rejected: " + e.Detail }
 
-// ChangeMembers makes the configuration what c wants, or asks the leader to. It does not wait until new voters
-// have caught up as learners.
+// ChangeMembers starts the membership change c, or forwards it to the leader. It does not wait for new voters to catch
+// up as learners.
 //
-// Without an error the change has started or was forwarded, and Effects.Changes has the leader's response. The change
-// has ended when a configuration whose Change is c.ID is AtRest and committed. Until a response comes the change
-// can be given again, also to another leader. ChangeMembers fails with *ChangeError, or ErrNoLeader.
+// On success the change has started or was forwarded, and Effects.Changes delivers the leader's response. The change is
+// complete when a configuration whose Change is c.ID is AtRest and committed. Until there is a response the change can
+// be retried, also with another leader. ChangeMembers fails with *ChangeError or ErrNoLeader.
 func (r *Raft) ChangeMembers(c Change) error {
-	r.rouse()
+	r.ensureAwake()
 	switch {
 	case r.role == Leader:
-		if e := r.beginChange(c); e != nil {
+		if e := r.startChange(c); e != nil {
 			return e
 		}
 		r.effects.Changes = append(r.effects.Changes, ChangeAnswer{ID: c.ID})
@@ -84,7 +84,7 @@ func (r *Raft) onForwardChange(from NodeID, m ForwardChange) {
 	r.updateTerm(m.Term)
 	e := &ChangeError{ID: m.Change.ID, Reason: ChangeNotLeader, Detail: "the server that was asked is not the leader"}
 	if r.role == Leader && m.Term == r.currentTerm {
-		e = r.beginForwarded(m.Change)
+		e = r.startForwardedChange(m.Change)
 	}
 	reply := ForwardChangeReply{Term: r.currentTerm, ID: m.Change.ID}
 	if e != nil {
@@ -93,24 +93,24 @@ func (r *Raft) onForwardChange(from NodeID, m ForwardChange) {
 	r.sendWhenTermDurable(from, reply)
 }
 
-// refusalsMax bounds the rejected changes that a leader remembers.
-const refusalsMax = 64
+// rejectedChangesMax bounds the rejected changes that a leader remembers.
+const rejectedChangesMax = 64
 
-// beginForwarded is beginChange for a forwarded change, which may come more than once: the follower asks again, or
-// the network delivers a late copy.
+// startForwardedChange is startChange for a forwarded change, which may arrive more than once: the follower retries, or
+// the network delivers a late duplicate.
 //
-// A change that was rejected permanently stays rejected in this term, and copies of it do not outlive the term. The
-// follower was told that nothing has changed. If a learner has caught up since, or a voter is heard again, a copy
-// would otherwise start the change after all.
-func (r *Raft) beginForwarded(c Change) *ChangeError {
+// A permanent rejection is remembered for the term, and duplicates do not outlive the term. The follower was told that
+// nothing has changed. Otherwise a duplicate could start the change after all, if a learner has caught up or a voter
+// has become reachable since.
+func (r *Raft) startForwardedChange(c Change) *ChangeError {
 	for i := range r.refusals {
 		if r.refusals[i].ID == c.ID {
 			return &r.refusals[i]
 		}
 	}
-	e := r.beginChange(c)
-	if e != nil && e.Reason != ChangeBusy { // a caller that is told to try again does so under the same id
-		r.refusals = append(r.refusals[max(0, len(r.refusals)+1-refusalsMax):], *e)
+	e := r.startChange(c)
+	if e != nil && e.Reason != ChangeBusy { // after ChangeBusy the caller retries with the same ID
+		r.refusals = append(r.refusals[max(0, len(r.refusals)+1-rejectedChangesMax):], *e)
 	}
 	return e
 }
@@ -124,44 +124,44 @@ func (r *Raft) onForwardChangeReply(m ForwardChangeReply) {
 	r.effects.Changes = append(r.effects.Changes, a)
 }
 
-// beginChange appends the first configuration of the change, or returns why it does not.
-func (r *Raft) beginChange(c Change) *ChangeError {
+// startChange appends the first configuration of the change, or returns why it is rejected.
+func (r *Raft) startChange(c Change) *ChangeError {
 	now := r.members.inForce()
-	refuse := func(reason ChangeReason, format string, args ...any) *ChangeError {
+	reject := func(reason ChangeReason, format string, args ...any) *ChangeError {
 		return &ChangeError{ID: c.ID, Reason: reason, Detail: fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case c.ID == 0:
-		return refuse(ChangeInvalid, "it has no ID")
+		return reject(ChangeInvalid, "it has no ID")
 	case now.Change == c.ID:
-		return nil // the change has started before
+		return nil // a retry: the change has already started
 	//mutant:false stale-change-accepted
 	case c.Base != now.Change:
-		return refuse(ChangeStale, "the membership has changed since this change was planned; read the members again")
+		return reject(ChangeStale, "the membership has changed since this change was planned; read the members again")
 	//mutant:false change-before-first-commit
 	case r.commitIndex < r.proposals.termFirst:
-		// Before that, this change could stand beside one of an earlier term, whose leader may yet commit it:
-		// neither leader would know of the other's.
-		return refuse(ChangeBusy, "the leader has just been elected")
+		// Until the term's first commit, this change could race with an uncommitted change of an earlier term, whose
+		// leader may yet commit it. Neither leader would know of the other's change.
+		return reject(ChangeBusy, "the leader has just been elected")
 	case r.transfer.to != 0:
-		return refuse(ChangeBusy, "leadership is being transferred")
+		return reject(ChangeBusy, "leadership is being transferred")
 	}
 	if now.Joint() {
 		if now.Index <= r.commitIndex {
-			return refuse(ChangeBusy, "a change is in progress, to %s", names(now.Voters()))
+			return reject(ChangeBusy, "a change is in progress, to %s", idList(now.Voters()))
 		}
-		// The joint configuration is not committed, but an entry of this term is. So the configuration is of this
-		// term, and no other leader has gone on from it. It can be rolled back: see "Rolling back a joint
+		// The joint configuration is not committed, but an entry of this term is. So the configuration is from this
+		// term, and no other leader has advanced from it. It can be rolled back: see "Rolling back a joint
 		// configuration" in the package documentation.
 		now.Configuration = now.oldHalf()
 	}
 	if slices.ContainsFunc(c.Members, Member.Labeled) {
-		// Otherwise a change of Data alone, just before recordLabels, would cost the member its configured name.
+		// Otherwise a change of Data alone, just before recordLabels, would drop the member's configured name.
 		now.Configuration = now.WithLabels(r.config.Labels)
 	}
 	next, err := now.withTargets(c)
 	if err != nil {
-		return refuse(ChangeInvalid, "%v", err)
+		return reject(ChangeInvalid, "%v", err)
 	}
 	if next.labeled() {
 		if e := r.rejectLabels(c.ID); e != nil {
@@ -170,24 +170,24 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	}
 	if silent := r.silentVoters(next); len(silent) > 0 && !c.Force {
 		if r.ticks-r.ledSince < uint64(r.config.ElectionTicks) {
-			return refuse(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", names(silent))
+			return reject(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", idList(silent))
 		}
-		e := refuse(ChangeUnreachable,
-			"without %s, which the leader cannot reach, the new voters have no quorum", names(silent))
+		e := reject(ChangeUnreachable,
+			"without %s, which the leader cannot reach, the new voters have no quorum", idList(silent))
 		e.Unreachable = silent
 		return e
 	}
 	for _, m := range next.Members {
-		was, _ := now.Member(m.ID) // a server that was to become a voter before may go on catching up
-		if lacks := r.notReady(m); lacks != "" && c.Ready && !was.isPromoting() {
-			return refuse(ChangeNotReady, "member %x %s", m.ID, lacks)
+		was, _ := now.Member(m.ID) // a learner whose promotion was already pending may keep catching up
+		if reason := r.notReady(m); reason != "" && c.Ready && !was.isPromoting() {
+			return reject(ChangeNotReady, "member %x %s", m.ID, reason)
 		}
 	}
 	r.appendConfiguration(next)
 	return nil
 }
 
-// withTargets is c with what the change wants as its target. New servers start as learners.
+// withTargets returns c with the target roles that change requests. New servers start as learners.
 func (c Configuration) withTargets(change Change) (Configuration, error) {
 	next := Configuration{Change: change.ID, Forced: change.Force, Apart: change.Apart}
 	for _, m := range c.Members {
@@ -220,19 +220,19 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 	return next, cmp.Or(next.validate(), next.checkNames())
 }
 
-// oldHalf is the old half of a joint configuration, at rest.
+// oldHalf returns the old half of a joint configuration, as a configuration at rest.
 func (c Configuration) oldHalf() Configuration {
-	back := c
-	back.Members = slices.Clone(c.Members)
-	for i := range back.Members {
-		m := &back.Members[i]
+	old := c
+	old.Members = slices.Clone(c.Members)
+	for i := range old.Members {
+		m := &old.Members[i]
 		m.Suffrage, m.Target, m.Old = m.Old, m.Old, NonMember
 	}
-	return back
+	return old
 }
 
-// afterPending is what follows a pending configuration: the joint one, or the end of the change if the voters stay
-// the same.
+// afterPending returns the successor of a pending configuration: the joint one, or the final one if the voters stay the
+// same.
 func (c Configuration) afterPending() Configuration {
 	next := c
 	next.Members = slices.Clone(c.Members)
@@ -247,7 +247,7 @@ func (c Configuration) afterPending() Configuration {
 	return next
 }
 
-// afterJoint is what follows a joint configuration.
+// afterJoint returns the successor of a joint configuration.
 func (c Configuration) afterJoint() Configuration {
 	next := c
 	next.Members = nil
@@ -260,8 +260,8 @@ func (c Configuration) afterJoint() Configuration {
 	return next
 }
 
-// silentVoters returns the new voters that are not heard, if the others are no majority. Voters that are still to
-// be added do not count as silent: the change waits for them as learners.
+// silentVoters returns the new voters that have not responded recently, if the others are not a quorum. Voters that are
+// not yet promoted do not count as silent: the change waits for them as learners.
 func (r *Raft) silentVoters(c Configuration) []NodeID {
 	var silent []NodeID
 	voters := 0
@@ -270,7 +270,7 @@ func (r *Raft) silentVoters(c Configuration) []NodeID {
 			continue
 		}
 		voters++
-		if m.Suffrage == Voter && m.ID != r.config.ID && !r.hears(r.peer(m.ID)) {
+		if m.Suffrage == Voter && m.ID != r.config.ID && !r.isActive(r.peer(m.ID)) {
 			silent = append(silent, m.ID)
 		}
 	}
@@ -280,8 +280,11 @@ func (r *Raft) silentVoters(c Configuration) []NodeID {
 	return silent
 }
 
-// hears reports whether p has responded to this leader lately. A new leader has heard no server yet.
-func (r *Raft) hears(p *peer) bool { return p.heard && p.heardWithin(r.ticks, r.config.ElectionTicks) }
+// isActive reports whether p has responded to this leader within an election timeout. It is false until p's first
+// response in this term.
+func (r *Raft) isActive(p *peer) bool {
+	return p.heard && p.heardWithin(r.ticks, r.config.ElectionTicks)
+}
 
 // appendConfiguration appends the entry that puts c in force.
 func (r *Raft) appendConfiguration(c Configuration) {
@@ -290,7 +293,7 @@ func (r *Raft) appendConfiguration(c Configuration) {
 	r.append(e)
 }
 
-// tendMembers takes the next step of a change, whichever leader started it.
+// tendMembers advances a membership change by one step, whichever leader started it.
 func (r *Raft) tendMembers() {
 	r.dropRemovedPeers()
 	if r.members.steady {
@@ -302,9 +305,9 @@ func (r *Raft) tendMembers() {
 	r.recordIncarnations()
 	r.recordLabels()
 	c := r.members.inForce()
-	// The next step waits until the configuration in force is committed, and an entry of this term too. Suppose
-	// that an earlier leader has appended a joint configuration. If this leader went on from it sooner, the new
-	// voters alone would commit it, and the old ones might know nothing of it.
+	// The next step waits until both the configuration in force and an entry of this term are committed. Suppose that
+	// an earlier leader appended a joint configuration. If this leader advanced from it sooner, the new voters alone
+	// would commit it, and the old ones might never learn of it.
 	//mutant:false 1 joint-left-before-commit
 	if c.Index > r.commitIndex || r.commitIndex < r.proposals.termFirst {
 		return
@@ -313,29 +316,29 @@ func (r *Raft) tendMembers() {
 	case c.Joint():
 		r.appendConfiguration(c.afterJoint())
 	case !c.IsVoter(r.config.ID):
-		r.stepDown() // only now (§4.2.2): before, perhaps no other server could have committed the configuration
+		r.stepDown() // not before the commit (§4.2.2): perhaps no other server could commit the configuration
 	case c.Pending():
-		if next, ok := r.enter(c.Configuration); ok {
+		if next, ok := r.leavePending(c.Configuration); ok {
 			r.appendConfiguration(next)
 		}
 	}
 }
 
-// enter returns what follows a pending configuration, or false as long as the new voters could not decide at once.
-func (r *Raft) enter(c Configuration) (Configuration, bool) {
-	late := c.ids(func(m Member) bool { return r.lacks(m) != "" })
-	if len(late) > 0 && !c.Apart {
+// leavePending returns the successor of a pending configuration, or false while the new voters are not ready.
+func (r *Raft) leavePending(c Configuration) (Configuration, bool) {
+	lagging := c.ids(func(m Member) bool { return r.lacks(m) != "" })
+	if len(lagging) > 0 && !c.Apart {
 		return c, false
 	}
-	now := c.retarget(late, Learner) // a server that is late stays a learner for now
+	now := c.retarget(lagging, Learner) // a lagging server stays a learner for now
 	anyVoter := slices.ContainsFunc(now.Members, func(m Member) bool { return m.Target == Voter })
-	if !now.Pending() || !anyVoter || !r.maySettle(now) || r.dropsLastState(now) {
+	if !now.Pending() || !anyVoter || !r.hasNewQuorum(now) || r.dropsLastState(now) {
 		return c, false
 	}
-	return now.afterPending().retarget(late, Voter), true
+	return now.afterPending().retarget(lagging, Voter), true
 }
 
-// retarget is c with another target for some members.
+// retarget returns c with a new target role for the members in ids.
 func (c Configuration) retarget(ids []NodeID, target Suffrage) Configuration {
 	if len(ids) == 0 {
 		return c
@@ -349,54 +352,54 @@ func (c Configuration) retarget(ids []NodeID, target Suffrage) Configuration {
 	return c
 }
 
-// maySettle reports whether a majority of the new voters is heard, or need not be.
-func (r *Raft) maySettle(c Configuration) bool { return c.Forced || len(r.silentVoters(c)) == 0 }
+// hasNewQuorum reports whether the leader can reach a quorum of the new voters, or the change is forced.
+func (r *Raft) hasNewQuorum(c Configuration) bool { return c.Forced || len(r.silentVoters(c)) == 0 }
 
-// lacks says what a learner lacks to become a voter (§4.2.1). It is empty for a member that lacks nothing, or is
-// not to become a voter.
+// lacks returns the reason why a learner cannot be promoted yet (§4.2.1). It returns "" if the member is ready, or is
+// not being promoted.
 func (r *Raft) lacks(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
-	if lacks := r.behind(m); lacks != "" {
-		return lacks
+	if reason := r.lagReason(m); reason != "" {
+		return reason
 	}
-	return r.onProbation(r.peer(m.ID))
+	return r.probationReason(r.peer(m.ID))
 }
 
-// notReady is lacks for Change.Ready, before the change starts. A probation is no reason to reject the change: the
-// host asks for the learner's version only once it has started.
+// notReady is Raft.lacks for Change.Ready, before the change starts. Probation is no reason to reject the change,
+// because the host asks for the learner's version only once the change has started.
 func (r *Raft) notReady(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
-	lacks := r.behind(m)
-	if lacks == "" && r.appliesLate(r.peer(m.ID)) {
+	reason := r.lagReason(m)
+	if reason == "" && r.hasApplyLag(r.peer(m.ID)) {
 		return "applies entries more than an election timeout after the leader"
 	}
-	return lacks
+	return reason
 }
 
-// behind says in what a learner's log or state machine is behind, or is empty.
-func (r *Raft) behind(m Member) string {
+// lagReason describes how a learner's log or state machine is behind, or returns "".
+func (r *Raft) lagReason(m Member) string {
 	p := r.peer(m.ID)
 	switch {
 	case p == nil:
 		return "is not a learner yet"
-	case r.tooOld(m, p) != "": // first: it has most likely stopped because of that
-		return r.tooOld(m, p)
-	case !r.hears(p):
+	case r.versionProblem(m, p) != "": // checked first: it is the most likely reason why the learner has stopped
+		return r.versionProblem(m, p)
+	case !r.isActive(p):
 		return "is not responding"
 	case m.Incarnation == 0:
-		return "has not identified its data directory" // without it, its loss would go unnoticed
-	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // without that entry it does not vote: see mayVote
+		return "has not identified its data directory" // a lost disk would go undetected
+	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // it needs that entry to vote: see mayVote
 		return "is catching up"
 	}
 	return r.machineLacks(p)
 }
 
-// recordIncarnations writes the data directories that members have shown into the configuration. That changes no
-// quorum. A joint configuration is left alone, because its index in the log says whether it can be taken back.
+// recordIncarnations writes the incarnations that members have reported into the configuration. That changes no quorum.
+// A joint configuration is left alone, because its log index determines whether it can be rolled back.
 func (r *Raft) recordIncarnations() {
 	c := r.members.inForce()
 	if c.Joint() || !slices.ContainsFunc(c.Members, r.isUnrecorded) {
@@ -412,18 +415,18 @@ func (r *Raft) recordIncarnations() {
 }
 
 func (r *Raft) isUnrecorded(m Member) bool {
-	shown := r.incarnationOf(m.ID)
-	return shown != 0 && (m.Incarnation == 0 || r.config.UnsafeRejoin && m.Incarnation != shown)
+	reported := r.incarnationOf(m.ID)
+	return reported != 0 && (m.Incarnation == 0 || r.config.UnsafeRejoin && m.Incarnation != reported)
 }
 
-// isCaughtUp reports whether p's last round was short, and the one in progress is not yet longer. A server that is
-// not heard starts no new round.
+// isCaughtUp reports whether p's last catch-up round and the current one have each taken less than an election timeout.
+// A server that does not respond starts no new round.
 func (r *Raft) isCaughtUp(p *peer) bool {
 	return p.caughtUp && r.ticks-p.roundBegan < uint64(r.config.ElectionTicks)
 }
 
-// countRound measures how long a server takes to catch up with the log as it was when the round started, again and
-// again (§4.2.1). If a round was faster than an election timeout, the rest will be, too.
+// countRound times catch-up rounds (§4.2.1). A round ends when the peer has the log as it was at the round's start. If
+// one round took less than an election timeout, the remaining entries will, too.
 func (r *Raft) countRound(p *peer) {
 	if p.matchIndex < p.roundEnd {
 		return
@@ -432,8 +435,8 @@ func (r *Raft) countRound(p *peer) {
 	p.roundEnd, p.roundBegan = r.log.last, r.ticks
 }
 
-// ChangeWaits says what the change in progress waits for, as far as this server knows. It is empty at rest. Only a
-// leader knows much.
+// ChangeWaits describes what the membership change in progress is waiting for, or returns "" if there is none. Only the
+// leader knows the details.
 func (r *Raft) ChangeWaits() string {
 	c := r.members.inForce()
 	switch {
@@ -447,23 +450,23 @@ func (r *Raft) ChangeWaits() string {
 	if settled := max(c.Index, r.proposals.termFirst); r.commitIndex < settled {
 		behind := c.ids(func(m Member) bool { return c.IsVoter(m.ID) && r.reached(m.ID) < settled })
 		if c.Joint() {
-			return "for quorums of the old and of the new voters; it is not yet on " + names(behind)
+			return "for quorums of the old and of the new voters; it is not yet on " + idList(behind)
 		}
-		return "for a quorum of the voters; it is not yet on " + names(behind)
+		return "for a quorum of the voters; it is not yet on " + idList(behind)
 	}
 	var waits []string
 	for _, m := range c.Members {
-		lacks := r.lacks(m)
-		if lacks == "" {
+		reason := r.lacks(m)
+		if reason == "" {
 			continue
 		}
-		waits = append(waits, fmt.Sprintf("member %x %s", m.ID, lacks))
+		waits = append(waits, fmt.Sprintf("member %x %s", m.ID, reason))
 		if p := r.peer(m.ID); p.heard {
 			waits[len(waits)-1] += fmt.Sprintf(", at entry %d of %d", p.matchIndex, r.log.last)
 		}
 	}
 	if silent := r.silentVoters(c.Configuration); len(silent) > 0 && !c.Forced {
-		waits = append(waits, names(silent)+" are not responding")
+		waits = append(waits, idList(silent)+" are not responding")
 	}
 	if len(waits) == 0 && r.dropsLastState(c.Configuration) {
 		return "for one of the new voters to have the state, which only members that are leaving have"

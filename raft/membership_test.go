@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestCommittedJointConfigurationIsLeft: a committed joint configuration cannot be taken back, not even in the
-// moment between its commit and the next effects. The next effects then leave it for the new voters.
+// TestCommittedJointConfigurationIsLeft: a committed joint configuration cannot be rolled back, not even between its
+// commit and the next Effects. That call then advances to the new voters.
 func TestCommittedJointConfigurationIsLeft(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})
 	for _, s := range c.servers {
@@ -39,8 +39,8 @@ func TestCommittedJointConfigurationIsLeft(t *testing.T) {
 		t.Fatal("it is not committed")
 	}
 	err := c.change(l, Change{ID: 2, Base: 1, Members: NewConfiguration(1, 2, 3).Members})
-	if refused := (*ChangeError)(nil); !errors.As(err, &refused) || refused.Reason != ChangeBusy {
-		t.Errorf("a committed joint configuration is taken back: %v", err)
+	if rejected := (*ChangeError)(nil); !errors.As(err, &rejected) || rejected.Reason != ChangeBusy {
+		t.Errorf("a committed joint configuration was rolled back: %v", err)
 	}
 	l.raft.Effects()
 	if got := l.raft.Configuration().String(); got != "(1 2)" {
@@ -48,16 +48,16 @@ func TestCommittedJointConfigurationIsLeft(t *testing.T) {
 	}
 }
 
-// TestBadChanges: what no correct server passes on has no effect.
+// TestBadChanges: an invalid forwarded change has no effect.
 func TestBadChanges(t *testing.T) {
 	r := follower(t, Config{})
 	for _, test := range []struct {
 		m    Message
 		want string
 	}{
-		{ForwardChange{Change: Change{ID: 1}}, "term or change zero"},
-		{ForwardChange{Term: 1}, "term or change zero"},
-		{ForwardChange{Term: 1, Change: Change{ID: 1, Members: []Member{{Suffrage: Voter}}}}, "cannot want member 0"},
+		{ForwardChange{Change: Change{ID: 1}}, "term or change ID is zero"},
+		{ForwardChange{Term: 1}, "term or change ID is zero"},
+		{ForwardChange{Term: 1, Change: Change{ID: 1, Members: []Member{{Suffrage: Voter}}}}, "invalid member: ID 0"},
 		{ForwardChange{Term: 1, Change: Change{ID: 1, Members: []Member{{ID: 1, Suffrage: 3}}}}, "Suffrage(3)"},
 		{ForwardChangeReply{ID: 1}, "term zero"},
 		{AppendEntries{Term: 1, LeaderID: 2, Entries: []Entry{{Term: 1, Index: 1, Type: EntryConfiguration}}},
@@ -91,8 +91,8 @@ func TestChangeWaits(t *testing.T) {
 	}
 }
 
-// TestRefusedChangeStaysRefused: a follower has forwarded a change that was rejected, and was told that nothing has
-// changed. A copy that comes late, when the reason is gone, does not begin the change.
+// TestRefusedChangeStaysRefused: a forwarded change was rejected, and the follower was told that nothing has changed. A
+// late duplicate does not start the change, even if the reason for the rejection no longer applies.
 func TestRefusedChangeStaysRefused(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})
 	for _, s := range c.servers {
@@ -122,13 +122,13 @@ func TestRefusedChangeStaysRefused(t *testing.T) {
 				return reply
 			}
 		}
-		t.Fatal("there is no answer")
+		t.Fatal("no reply")
 		return ForwardChangeReply{}
 	}
 	if got := ask(m); got.Reason != ChangeUnreachable {
-		t.Fatalf("n3 was not heard, and the answer is %+v", got)
+		t.Fatalf("n3 is unreachable, but the reply is %+v", got)
 	}
-	for id := uint64(2); id <= refusalsMax; id++ {
+	for id := uint64(2); id <= rejectedChangesMax; id++ {
 		ask(ForwardChange{Term: m.Term, Change: Change{ID: id, Members: m.Change.Members}})
 	}
 	all := AppendEntriesReply{Term: m.Term, Success: true, MatchIndex: l.raft.log.last}
@@ -136,15 +136,15 @@ func TestRefusedChangeStaysRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := ask(m); got.Reason != ChangeUnreachable || l.raft.Configuration().Index != 0 {
-		t.Errorf("a copy is answered with %+v, and %v is in force", got, l.raft.Configuration())
+		t.Errorf("a duplicate got the reply %+v, and %v is in force", got, l.raft.Configuration())
 	}
 	another := ForwardChange{Term: m.Term, Change: Change{ID: 1000, Members: m.Change.Members}}
-	if got := ask(another); got.Reason != 0 || len(l.raft.refusals) != refusalsMax {
-		t.Errorf("another change of that kind is answered with %+v, and %d refusals are remembered",
+	if got := ask(another); got.Reason != 0 || len(l.raft.refusals) != rejectedChangesMax {
+		t.Errorf("another change of that kind got the reply %+v, and %d rejections are remembered",
 			got, len(l.raft.refusals))
 	}
 	l.raft.becomeFollower(0)
 	if l.raft.refusals != nil {
-		t.Error("refusals outlive the office")
+		t.Error("the rejections were kept after the leader stepped down")
 	}
 }

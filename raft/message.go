@@ -1,18 +1,18 @@
 package raft
 
-// Message is one of the typed messages of this file: the figure's RPCs and their replies, and those by which a
-// follower passes proposals and reads on to its leader. Messages may be lost, duplicated, delayed and reordered.
+// Message is a message between servers: the figure's RPCs and their replies, and the messages that forward proposals
+// and reads to the leader. Messages may be lost, duplicated, delayed and reordered.
 type Message interface{ isMessage() }
 
-// RequestVote is invoked by candidates to gather votes (§3.4); with PreVote, by a server that asks whether it
-// could win before it disturbs anybody (§9.6).
+// RequestVote is invoked by candidates to gather votes (§3.4). With PreVote, it asks whether the sender could win,
+// without disrupting the group (§9.6).
 type RequestVote struct {
 	Term         Term // with PreVote: the term that the candidate would campaign in
 	CandidateID  NodeID
 	LastLogIndex Index
 	LastLogTerm  Term
 	PreVote      bool
-	Transfer     bool // the leader asked for the election: servers that hear the leader vote all the same (§4.2.3)
+	Transfer     bool // a leadership transfer: overrides leader stickiness (§4.2.3)
 }
 
 // RequestVoteReply responds to RequestVote. A granted pre-vote carries the term that was asked for, and every other
@@ -21,14 +21,14 @@ type RequestVoteReply struct {
 	Term        Term
 	VoteGranted bool
 	PreVote     bool
-	// Founded means bootstrapped. It shows a candidate whose log is empty that something was committed in this cluster.
+	// Founded means bootstrapped: it reports to a candidate with an empty log that the cluster has committed an entry.
 	// See founded.go.
 	Founded bool
-	// Stranger reports removal: it is the index of a committed configuration by which the candidate is no member, and
-	// which its log does not have. It is zero if there is none.
+	// Stranger reports removal: it is the index of a committed configuration that excludes the candidate, and that is
+	// not in the candidate's log. It is zero if there is none.
 	Stranger Index
-	// Leader comes with a rejection. It names the leader that the voter hears, with its data directory, if the
-	// candidate's log cannot tell which directory that is. See vouch.go.
+	// Leader is set in a rejection if the candidate's log may not have the current leader's incarnation. It names the
+	// leader and that incarnation. See vouch.go.
 	Leader Vouch
 }
 
@@ -41,14 +41,14 @@ type AppendEntries struct {
 	Entries      []Entry // contiguous from PrevLogIndex+1
 	LeaderCommit Index
 	ReadSeq      uint64 // the leader's latest round of read confirmation; the reply echoes it
-	// Sleep comes without Entries: no heartbeat follows, and the follower may quiesce. See sleep.go.
+	// Sleep is set only in a heartbeat: no further heartbeat follows, and the follower may quiesce. See sleep.go.
 	Sleep bool
 }
 
-// AppendEntriesReply responds to AppendEntries. On success MatchIndex is the last entry that is known to equal the
-// leader's and is durable here. On failure PrevLogIndex repeats the request's, so that the leader can recognize an
-// old rejection, and the conflict fields say where to look next: see "Finding where logs agree" in the package
-// documentation.
+// AppendEntriesReply responds to AppendEntries. On success, MatchIndex is the last index that is known to match the
+// leader's log and is durable on the sender. On failure, PrevLogIndex repeats the request's, so that the leader can
+// recognize a stale rejection, and the conflict fields are a hint for the next probe: see "Finding where logs agree" in
+// the package documentation.
 type AppendEntriesReply struct {
 	Term          Term
 	Success       bool
@@ -57,27 +57,26 @@ type AppendEntriesReply struct {
 	ConflictTerm  Term
 	ConflictIndex Index
 	ReadSeq       uint64
-	// Promise is for how long its sender votes for no other server, by its own clock, from when it received round
-	// ReadSeq on (§6.4.1).
+	// Promise is how long the sender will not vote for another server, by its own clock, counted from when it received
+	// round ReadSeq (§6.4.1).
 	Promise Nanos
-	Asleep  bool // its sender has quiesced, as the request has let it
+	Asleep  bool // the sender has quiesced, in response to AppendEntries.Sleep
 
 	// With Success, the sender reports on its state machine. 0.1.0 and 0.2.0 do not: all three fields are zero.
 	LacksState     bool   // it has lost its state, or is restoring a snapshot
-	CommandVersion uint32 // the newest that it knows; at least 1
+	CommandVersion uint32 // the highest that it supports; at least 1
 	Applied        Index
 }
 
-// TimeoutNow asks a follower to stand for election at once (§3.10). LastLogIndex is where the leader's log ended.
+// TimeoutNow asks a follower to campaign immediately (§3.10). LastLogIndex is the leader's last index.
 type TimeoutNow struct {
 	Term         Term
 	LastLogIndex Index
 }
 
-// InstallSnapshot is invoked by the leader to bring a follower forward whose next entry it no longer has (§5.1,
-// figure 5.3). Its chunks are the hosts' business: they write, resume and verify the file. Once the snapshot is
-// durable, the follower's host gives the core the last chunk, without Data. The core answers with an
-// AppendEntriesReply.
+// InstallSnapshot is invoked by the leader to catch up a follower whose next entry has been compacted (§5.1, figure
+// 5.3). The hosts handle the chunks: they write, resume and verify the file. Once the snapshot is durable, the
+// follower's host passes the last chunk to the core, without Data. The core responds with an AppendEntriesReply.
 type InstallSnapshot struct {
 	Term              Term
 	LeaderID          NodeID
@@ -89,34 +88,33 @@ type InstallSnapshot struct {
 	Data              []byte
 }
 
-// InstallSnapshotReply reports to the leader's host how much of a snapshot has arrived, so that it goes on from there.
-// With LastIncludedIndex zero it asks for a snapshot of entry Offset or a later one.
+// InstallSnapshotReply reports to the leader's host how much of a snapshot has arrived, so that it resumes from there.
+// If LastIncludedIndex is zero, it requests a snapshot at index Offset or later.
 type InstallSnapshotReply struct {
 	Term              Term
 	LastIncludedIndex Index
 	Offset            uint64
 }
 
-// ForwardProposals carries commands from a follower to the leader of Term. A leader takes it only in that very
-// term, so a forwarded command enters the log under Term or never. See forward.go.
+// ForwardProposals carries commands from a follower to the leader of Term. A leader accepts it only in that term, so a
+// forwarded command enters the log in Term or never. See forward.go.
 type ForwardProposals struct {
 	Term     Term
-	Stream   uint64 // of a server's streams, over all its starts, a later one has a larger number
+	Stream   uint64 // increases with each of the sender's streams, also across restarts
 	Seq      uint64 // 1, 2, 3, ... in the stream
 	Commands [][]byte
 }
 
-// ForwardReply says how far a stream of forwards has been taken: all messages up to Seq are in the leader's log.
-// With a Reason the stream has ended, and no message after Seq will ever be in the log.
+// ForwardReply is a cumulative acknowledgement of forwarded proposals: all messages up to Seq are in the leader's log.
+// With a Reason the stream is closed, and no message after Seq will ever be in the log.
 type ForwardReply struct {
-	Term   Term // the stream's
+	Term   Term // the stream's term
 	Stream uint64
 	Seq    uint64
-	Reason RefuseReason // zero: the stream goes on
+	Reason RefuseReason // zero while the stream is open
 }
 
-// ReadIndex asks the leader of Term for a read index (§6.4). Seq is unique over all starts of the server that
-// asks.
+// ReadIndex asks the leader of Term for a read index (§6.4). Seq is unique per sender, also across restarts.
 type ReadIndex struct {
 	Term  Term
 	Seq   uint64
@@ -130,7 +128,7 @@ type ReadIndexReply struct {
 	Index Index
 }
 
-// ForwardChange passes a membership change on to the leader of Term.
+// ForwardChange forwards a membership change to the leader of Term.
 type ForwardChange struct {
 	Term   Term
 	Change Change
@@ -157,14 +155,14 @@ type Digests struct {
 
 func (Digests) isMessage() {}
 
-// Beat is a heartbeat from host to host, while groups that both have are quiesced or about to quiesce. It is of
-// no group, and no core sees it. A host names a moment by a number that rises with each of its ticks, and that no
-// other start of it has.
+// Beat is a host-to-host heartbeat, sent while the hosts share groups that are quiesced or about to quiesce. It belongs
+// to no group, and no core sees it. Its timestamps are logical: they increase with each tick of a host, and are unique
+// across its restarts.
 type Beat struct {
-	Boot  uint64 // the moment at which its sender started, plus a little for each quiescent leader that it has stopped
-	At    uint64 // the moment at which it was sent
-	Heard uint64 // At of the last Beat that its sender has heard from the receiver; zero: none
-	Wants bool   // its sender needs Beats in return
+	Boot  uint64 // the sender's start timestamp, plus a little for each quiescent leader that it has stopped
+	At    uint64 // the timestamp of this Beat
+	Heard uint64 // At of the last Beat that the sender has received from the receiver, or zero
+	Wants bool   // the sender needs Beats in return
 }
 
 func (Awake) isMessage()                {}

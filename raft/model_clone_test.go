@@ -9,8 +9,8 @@ import (
 	"unsafe"
 )
 
-// clone returns a copy of a core that shares nothing with it that either of them changes. Entries' bytes,
-// configurations and what Config holds are never changed, and are shared.
+// clone returns a copy of a core that shares no mutable state with it. Entry data, configurations and the contents of
+// Config are immutable, and are shared.
 func (r *Raft) clone() *Raft {
 	c := *r
 	c.log.runs = slices.Clone(r.log.runs)
@@ -42,7 +42,7 @@ func (r *Raft) clone() *Raft {
 	return &c
 }
 
-// neverChanged names what a core and its clone may share, by where it is.
+// neverChanged lists the field paths that a core and its clone may share.
 var neverChanged = map[string]bool{
 	".config.Configuration.Members":                    true, // "It is never changed in place"
 	".config.Labels":                                   true, // only read
@@ -56,7 +56,7 @@ var neverChanged = map[string]bool{
 	".forwards.unanswered[].ids":                       true,
 }
 
-// TestCloneSharesNothing fails when a core has got a new field that its clone would share.
+// TestCloneSharesNothing fails when the core gains a field that its clone would share.
 func TestCloneSharesNothing(t *testing.T) {
 	r := filledRaft()
 	c := r.clone()
@@ -69,7 +69,7 @@ func TestCloneSharesNothing(t *testing.T) {
 	}
 }
 
-// TestSharedIsSeen: the test above sees what a plain copy shares.
+// TestSharedIsSeen: the test above detects what a shallow copy shares.
 func TestSharedIsSeen(t *testing.T) {
 	r := filledRaft()
 	c := *r
@@ -82,8 +82,7 @@ func TestSharedIsSeen(t *testing.T) {
 	}
 }
 
-// filledRaft returns a core in which every field, however deep, has a value that is not zero. The values have no
-// meaning.
+// filledRaft returns a core in which every field, however deeply nested, has an arbitrary non-zero value.
 func filledRaft() *Raft {
 	r := &Raft{}
 	fill(reflect.ValueOf(r).Elem())
@@ -116,7 +115,7 @@ func fill(v reflect.Value) {
 				return
 			}
 		}
-		panic(fmt.Sprintf("nothing is known that is a %v", v.Type()))
+		panic(fmt.Sprintf("no known implementation of %v", v.Type()))
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.String:
@@ -130,12 +129,12 @@ func fill(v reflect.Value) {
 	}
 }
 
-// writable is v, though its field is not exported.
+// writable makes v settable, even if it is an unexported field.
 func writable(v reflect.Value) reflect.Value {
 	return reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem()
 }
 
-// shared names what two values of the same shape both refer to.
+// shared returns the paths at which two values of the same shape alias each other.
 func shared(path string, a, b reflect.Value) (found []string) {
 	if neverChanged[path] || path == ".effects" || path == ".scratch" {
 		return nil

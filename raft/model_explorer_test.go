@@ -13,24 +13,24 @@ type diskKind uint8
 const (
 	diskSlow  diskKind = iota // a save becomes durable at some later time, and a crash before that loses it
 	diskQuick                 // a save is durable at once
-	diskLies                  // a save is said to be durable at once, and becomes so at some later time
+	diskLies                  // a save is reported as durable immediately, but becomes durable only later
 )
 
-// model says what is explored: the members, and how often each thing may happen.
+// model defines the state space to explore: the members, and a bound on each kind of input.
 type model struct {
 	name          string
 	configuration Configuration
 	servers       int
-	alike         []NodeID // members that can trade places: nothing names one of them, or asks which comes first
-	folders       bool     // members show their data directories
+	symmetric     []NodeID // interchangeable members: nothing refers to one of them, or to their order
+	incarnations  bool     // members report their incarnations
 	changes       []Change
 	disk          diskKind
-	terms         Term // no server stands for election in a later term
+	terms         Term // no server campaigns in a later term
 	duplicates    int  // how many messages may arrive twice
 	max           [inputKinds]int
 	reads         int
-	depth         int         // how many steps; 0: until there is nothing new
-	prelude       []happening // steps before the exploration; after each, everything that was in flight arrives
+	depth         int      // the maximum number of steps; 0 for no limit
+	prelude       []action // steps before the exploration; after each, all messages are delivered
 
 	namings []naming
 	chains  map[chainKey]*chain
@@ -40,13 +40,13 @@ type model struct {
 // prepare returns m with empty tables.
 func (m model) prepare() *model {
 	m.reads = m.max[inputRead]
-	m.namings = namings(m.servers, m.alike)
+	m.namings = namings(m.servers, m.symmetric)
 	m.chains = map[chainKey]*chain{}
 	m.root = &chain{config: m.configuration, keys: make([]uint64, len(m.namings))}
 	return &m
 }
 
-// chain returns a log as a path.
+// chain returns the interned form of a log.
 func (m *model) chain(log []Entry) *chain {
 	c := m.root
 	for _, e := range log {
@@ -77,7 +77,7 @@ func (m *model) chainHash(c *chain, names int) uint64 {
 	return c.keys[names]
 }
 
-// state is a moment of the cluster. Its parts are in the explorer's tables, each once.
+// state is a state of the whole cluster. Its parts are interned in the explorer's tables.
 type state struct {
 	replicas [modelServersMax]uint32
 	ghost    uint32
@@ -86,7 +86,7 @@ type state struct {
 	mail     []uint32 // ascending; a lost message is one that is never delivered
 }
 
-// move is what an input does to a replica. It is always the same.
+// move is the memoized result of an input to a replica.
 type move struct {
 	outcome
 	next  uint32
@@ -94,21 +94,20 @@ type move struct {
 	idle  bool // the input changes nothing
 }
 
-// happening is a step of a schedule.
-type happening struct {
+// action is a step of a schedule.
+type action struct {
 	server NodeID
 	input  input
 	keep   bool // the delivered message stays in flight, so that it can arrive twice
 }
 
-// explorer goes through all states of a model, beginning with those that take the fewest steps.
+// explorer searches all states of a model, breadth first.
 type explorer struct {
 	*model
 	states  map[uint64]struct{}
 	parents []uint32
-	via     []happening
-	// folded, if it is not nil, has the states with all namings taken for one, and states has them as they are
-	// with one naming.
+	via     []action
+	// If folded is not nil, it holds the states after symmetry reduction, and states holds them without it.
 	folded   map[uint64]struct{}
 	replicas table[string, *replica]
 	mails    table[string, *mail]
@@ -117,15 +116,15 @@ type explorer struct {
 	moveOf   map[moveKey]uint32
 	follows  map[[2]uint32]uint32 // ghost and move to ghost
 
-	steps    int // that were tried
+	steps    int // the number of steps tried
 	scratch  []uint32
 	frontier []state
 	next     []state
 	level    int
-	stopped  bool        // because of the time, before the bound was reached
-	played   []happening // of the prelude
+	stopped  bool     // the deadline passed before the bound was reached
+	played   []action // of the prelude
 	broken   string
-	at       happening // the step that broke a property
+	at       action // the step that violated a property
 	from     uint32
 }
 
@@ -134,7 +133,7 @@ type moveKey struct {
 	input   input
 }
 
-// table keeps each thing once, under a number, with its keys by naming.
+// table interns values: it stores each once, under a number, with its key for each naming.
 type table[K comparable, V any] struct {
 	numbers map[K]uint32
 	values  []V
@@ -153,7 +152,7 @@ func (t *table[K, V]) number(k K, v V, keys func() []uint64) uint32 {
 	return n
 }
 
-// explore goes through the states of a model.
+// explore searches the states of a model.
 func explore(of model, until time.Time) *explorer {
 	x := &explorer{model: of.prepare()}
 	x.run(until)
@@ -170,7 +169,7 @@ func (x *explorer) run(until time.Time) {
 	}
 	first.ghost = x.ghost(ghost{committed: x.root})
 	first = x.play(first)
-	x.discover(first, 0, happening{})
+	x.discover(first, 0, action{})
 	for len(x.next) > 0 && x.broken == "" && (x.depth == 0 || x.level < x.depth) {
 		x.level++
 		x.frontier, x.next = x.next, nil
@@ -250,7 +249,7 @@ func (x *explorer) key(s *state, namings int) uint64 {
 	return smallest
 }
 
-func (x *explorer) discover(s state, parent uint32, via happening) {
+func (x *explorer) discover(s state, parent uint32, via action) {
 	key := x.key(&s, len(x.namings))
 	if x.folded != nil {
 		x.folded[key] = struct{}{}
@@ -266,17 +265,17 @@ func (x *explorer) discover(s state, parent uint32, via happening) {
 	x.next = append(x.next, s)
 }
 
-// expand makes everything happen that can happen in a state.
+// expand tries every action that is enabled in a state.
 func (x *explorer) expand(s *state) {
 	for i, m := range s.mail {
 		if i > 0 && s.mail[i-1] == m {
-			continue // a copy
+			continue // a duplicate
 		}
-		h := happening{server: x.mails.values[m].To, input: input{inputDeliver, m}}
-		x.happen(s, h)
+		h := action{server: x.mails.values[m].To, input: input{inputDeliver, m}}
+		x.try(s, h)
 		if int(s.spent[inputKinds]) < x.duplicates {
 			h.keep = true
-			x.happen(s, h)
+			x.try(s, h)
 		}
 	}
 	for id := NodeID(1); int(id) <= x.servers; id++ {
@@ -288,14 +287,14 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 	can := func(kind inputKind, args ...uint32) {
 		if int(s.spent[kind]) < x.max[kind] {
 			for _, arg := range args {
-				x.happen(s, happening{server: id, input: input{kind, arg}})
+				x.try(s, action{server: id, input: input{kind, arg}})
 			}
 		}
 	}
 	r := x.replicas.values[s.replicas[id-1]]
 	leads := r.raft.role == Leader
 	if len(r.disk.saves) > 0 {
-		x.happen(s, happening{server: id, input: input{inputSync, 0}})
+		x.try(s, action{server: id, input: input{inputSync, 0}})
 	}
 	if r.raft.lastApplied >= r.raft.log.first {
 		can(inputCompact, 0)
@@ -315,7 +314,7 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 	}
 	x.expandRepair(s, r, can)
 	if !leads {
-		can(inputPatience, 0)
+		can(inputStickinessEnd, 0)
 	}
 	if r.raft.role == Follower && r.raft.leader != 0 {
 		can(inputRead, uint32(s.spent[inputRead])+1)
@@ -336,19 +335,18 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 	}
 }
 
-// happen makes one thing happen.
-func (x *explorer) happen(s *state, h happening) {
+// try performs one action, and records the resulting state.
+func (x *explorer) try(s *state, h action) {
 	x.steps++
 	if next, ok := x.after(s, h); ok {
 		x.discover(next, s.number, h)
 	}
 }
 
-// after returns the state after something has happened, or false if that changes nothing. The next call overwrites
-// its mail.
-func (x *explorer) after(s *state, h happening) (next state, ok bool) {
+// after returns the state after an action, or false if the action changes nothing. The next call overwrites its mail.
+func (x *explorer) after(s *state, h action) (next state, ok bool) {
 	if x.broken != "" {
-		return *s, false // the story ends there
+		return *s, false // the schedule ends at a violation
 	}
 	n := x.move(s.replicas[h.server-1], h.input)
 	m := &x.moves[n]
@@ -358,7 +356,7 @@ func (x *explorer) after(s *state, h happening) (next state, ok bool) {
 	next = *s
 	next.replicas[h.server-1] = m.next
 	if x.broken = m.broken; x.broken == "" {
-		next.ghost = x.follow(s, n, h.input)
+		next.ghost = x.nextGhost(s, n, h.input)
 	}
 	if x.broken != "" {
 		x.at, x.from = h, s.number
@@ -370,14 +368,13 @@ func (x *explorer) after(s *state, h happening) (next state, ok bool) {
 	case x.max[kind] > 0:
 		next.spent[kind]++
 	}
-	next.mail = x.underWay(s, &next, h, m.sends)
+	next.mail = x.inFlight(s, &next, h, m.sends)
 	return next, true
 }
 
-// play makes the prelude happen. After each of its steps it delivers and saves everything, until the servers are
-// quiet.
+// play runs the prelude. After each of its steps it delivers and saves everything, until the servers are idle.
 func (x *explorer) play(s state) state {
-	play := func(h happening) bool {
+	play := func(h action) bool {
 		next, ok := x.after(&s, h)
 		if ok {
 			next.mail = slices.Clone(next.mail)
@@ -390,22 +387,22 @@ func (x *explorer) play(s state) state {
 		for busy := play(h); busy; {
 			busy = false
 			for id := NodeID(1); int(id) <= x.servers; id++ {
-				sync := happening{server: id, input: input{inputSync, 0}}
+				sync := action{server: id, input: input{inputSync, 0}}
 				for len(x.replicas.values[s.replicas[id-1]].disk.saves) > 0 && play(sync) {
 					busy = true
 				}
 			}
 			for i := 0; i < len(s.mail) && !busy; i++ {
-				busy = play(happening{server: x.mails.values[s.mail[i]].To, input: input{inputDeliver, s.mail[i]}})
+				busy = play(action{server: x.mails.values[s.mail[i]].To, input: input{inputDeliver, s.mail[i]}})
 			}
 		}
 	}
-	s.spent, s.mail = [inputKinds + 1]uint8{}, nil // what is left in flight is idle
+	s.spent, s.mail = [inputKinds + 1]uint8{}, nil // the messages still in flight have no effect
 	return s
 }
 
-// underWay returns the messages after a step, without dead ones. The next call overwrites the result.
-func (x *explorer) underWay(s, next *state, h happening, sends []uint32) []uint32 {
+// inFlight returns the messages in flight after a step, without dead ones. The next call overwrites the result.
+func (x *explorer) inFlight(s, next *state, h action, sends []uint32) []uint32 {
 	mail := append(x.scratch[:0], s.mail...)
 	if h.input.kind == inputDeliver && !h.keep {
 		i, _ := slices.BinarySearch(mail, h.input.arg)
@@ -423,9 +420,9 @@ func (x *explorer) underWay(s, next *state, h happening, sends []uint32) []uint3
 	return mail
 }
 
-// isDead reports whether a message can have no effect any more, whatever becomes of the server that it is for. It
-// is a reply to a candidacy or a leadership of a term that is over for good, because that is on disk. Dead
-// messages are removed: otherwise one state would count as many. checkDead shows that they have no effect.
+// isDead reports whether a message can never have an effect on its receiver. That is so for a reply to a candidate or
+// leader whose later term is on disk. Dead messages are removed, or one state would count as many. checkDead verifies
+// that they have no effect.
 func isDead(r *replica, m *mail) bool {
 	t, stored := termOf(m.Message), r.disk.hardState.CurrentTerm
 	switch v := m.Message.(type) {
@@ -442,8 +439,8 @@ func isDead(r *replica, m *mail) bool {
 	return t < stored || t == stored && (r.raft.currentTerm > t || r.raft.role != Candidate && r.raft.role != Leader)
 }
 
-// checkDead shows that dead messages have no effect on any state of a member that occurs, and remain dead in all
-// later ones.
+// checkDead verifies that dead messages have no effect on any reachable state of a member, and stay dead in all later
+// ones.
 func (x *explorer) checkDead() string {
 	mails := map[NodeID][]uint32{}
 	for n, m := range x.mails.values {
@@ -472,7 +469,7 @@ func (x *explorer) checkDead() string {
 	return ""
 }
 
-// move is what an input does to a replica.
+// move returns the memoized result of an input to a replica.
 func (x *explorer) move(from uint32, in input) uint32 {
 	key := moveKey{from, in}
 	if n, ok := x.moveOf[key]; ok {
@@ -489,7 +486,7 @@ func (x *explorer) move(from uint32, in input) uint32 {
 		for i := range m.outcome.sends {
 			m.sends = append(m.sends, x.post(&m.outcome.sends[i]))
 		}
-		m.idle = m.next == from && len(m.sends)+len(m.ready)+len(m.aborted) == 0 && !m.asked && !m.crashed
+		m.idle = m.next == from && len(m.sends)+len(m.ready)+len(m.aborted) == 0 && !m.accepted && !m.crashed
 	}
 	n := uint32(len(x.moves))
 	x.moves = append(x.moves, m)
@@ -497,8 +494,8 @@ func (x *explorer) move(from uint32, in input) uint32 {
 	return n
 }
 
-// follow returns the past after a move.
-func (x *explorer) follow(s *state, n uint32, in input) (after uint32) {
+// nextGhost returns the ghost state after a move.
+func (x *explorer) nextGhost(s *state, n uint32, in input) (after uint32) {
 	key := [2]uint32{s.ghost, n}
 	if after, ok := x.follows[key]; ok {
 		return after
@@ -513,25 +510,25 @@ func (x *explorer) follow(s *state, n uint32, in input) (after uint32) {
 	}()
 	g := *x.ghosts.values[s.ghost]
 	m := &x.moves[n]
-	if in.kind == inputRead && m.asked {
+	if in.kind == inputRead && m.accepted {
 		g.reads[in.arg] = g.commitSeen + 1
 	}
-	g.follow(x.model, &m.outcome)
+	g.advance(x.model, &m.outcome)
 	after = x.ghost(g)
 	x.follows[key] = after
 	return after
 }
 
-// story tells the schedule that led to the violation.
-func (x *explorer) story() string {
-	steps := []happening{x.at}
+// counterexample formats the schedule that led to the violation.
+func (x *explorer) counterexample() string {
+	steps := []action{x.at}
 	for n := x.from; n != 0; n = x.parents[n] {
 		steps = append(steps, x.via[n])
 	}
 	slices.Reverse(steps)
 	steps = append(slices.Clone(x.played), steps...)
 	var b strings.Builder
-	tell := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	logf := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	replicas := map[NodeID]*replica{}
 	for i, h := range steps {
 		if n := i - len(x.played) + 1; n > 0 {
@@ -541,16 +538,16 @@ func (x *explorer) story() string {
 		}
 		from := replicas[h.server]
 		if from == nil {
-			from = x.replicas.values[h.server-1] // the first states of members that were numbered
+			from = x.replicas.values[h.server-1] // the members' initial states were interned first
 		}
 		var message *mail
 		if h.input.kind == inputDeliver {
 			message = x.mails.values[h.input.arg]
 		}
-		out := x.act(from, h.input, message, tell)
+		out := x.act(from, h.input, message, logf)
 		replicas[h.server] = out.next
 		if out.next != nil && out.broken == "" {
-			tell("         n%d is now %v", h.server, out.next.raft.Status())
+			logf("         n%d is now %v", h.server, out.next.raft.Status())
 		}
 	}
 	fmt.Fprintf(&b, "%v\n", x.broken)

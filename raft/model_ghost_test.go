@@ -1,14 +1,13 @@
 package raft
 
-// ghost is what the properties need to know of the past, besides the state: which server led, which votes were
-// sent, and what is committed, by a rule that is stricter than anything a server knows. It is a value: pasts that
-// are equal in this count as one.
+// ghost holds the history variables that the properties need besides the state: which server led, which votes were
+// sent, and what is committed, by a rule that is stricter than anything a server knows. It is a comparable value, so
+// histories with equal ghosts are merged.
 type ghost struct {
 	leaders [modelTermsMax + 1]leaderGhost
-	votes   [modelTermsMax + 1][modelServersMax + 1]uint8 // that were sent, by term and voter: the candidate
-	// stored is how far each server held the log of a term's leader on disk while it was in that term. What a
-	// majority has stored is committed, whether any server knows it or not: no later leader can be elected without
-	// it.
+	votes   [modelTermsMax + 1][modelServersMax + 1]uint8 // the candidate of each vote sent, by term and voter
+	// stored is how much of a term's leader's log each server had on disk while it was in that term. What a majority
+	// has stored is committed, whether or not any server knows it: no later leader can be elected without it.
 	stored      [modelTermsMax + 1][modelServersMax + 1]uint8
 	committed   *chain
 	committedIn [modelLogMax + 1]uint8   // the term, by index
@@ -20,7 +19,7 @@ const (
 	modelTermsMax, modelServersMax, modelLogMax, modelReadsMax = 5, 4, 12, 2
 )
 
-// leaderGhost is the leader of a term, and its log as far as it grew.
+// leaderGhost is the leader of a term, and its log at its longest.
 type leaderGhost struct {
 	id   uint8
 	over bool // it no longer leads, and must never lead this term again
@@ -45,9 +44,8 @@ func (g *ghost) write(e *encoder, m *model, names int) {
 	e.b = append(e.b, g.reads[:]...)
 }
 
-// follow takes in a step, and checks what takes several servers to check. docs/internals/testing.md lists the
-// properties.
-func (g *ghost) follow(m *model, out *outcome) {
+// advance records a step, and checks the properties that span servers. docs/internals/testing.md lists them.
+func (g *ghost) advance(m *model, out *outcome) {
 	s := out.next
 	if out.crashed {
 		for t := range g.leaders {
@@ -57,17 +55,17 @@ func (g *ghost) follow(m *model, out *outcome) {
 		}
 	}
 	for _, sent := range out.sends {
-		g.sent(sent)
+		g.recordVote(sent)
 	}
-	g.store(m, s) // before the leader's log grows: a commit may be by the configuration that was in force until then
-	g.leads(m, s, out)
+	g.store(m, s) // before the leader's log grows: a commit may count under the previous configuration
+	g.recordLeader(m, s, out)
 	g.store(m, s)
-	g.matches(s, s.memory)
-	g.matches(s, s.durable)
+	g.checkLogMatching(s, s.memory)
+	g.checkLogMatching(s, s.durable)
 	for _, a := range out.acks {
-		if l := g.leaders[a.term].log; l == nil || !a.match.begins(l) {
+		if l := g.leaders[a.term].log; l == nil || !a.match.isPrefixOf(l) {
 			violate("S6 committed is durable",
-				"n%d acknowledges entry %d to the leader of term %d, whose log is another", s.id, a.match.n, a.term)
+				"n%d acknowledges entry %d to the leader of term %d, whose log differs", s.id, a.match.n, a.term)
 		}
 	}
 	i := s.raft.commitIndex
@@ -85,7 +83,7 @@ func (g *ghost) follow(m *model, out *outcome) {
 		for _, id := range r.IDs {
 			if need := Index(g.reads[id]) - 1; g.reads[id] == 0 || r.Index < need {
 				violate("S13 fresh reads",
-					"n%d may answer read %d from the state at %d; when it was asked, %d was committed",
+					"n%d may serve read %d at index %d, but when it started, %d was committed",
 					s.id, id, r.Index, need)
 			}
 			g.reads[id] = 0
@@ -96,8 +94,8 @@ func (g *ghost) follow(m *model, out *outcome) {
 	}
 }
 
-// sent takes in a vote.
-func (g *ghost) sent(sent mail) {
+// recordVote records and checks the vote in a message.
+func (g *ghost) recordVote(sent mail) {
 	var t Term
 	var candidate NodeID
 	switch v := sent.Message.(type) {
@@ -121,8 +119,8 @@ func (g *ghost) sent(sent mail) {
 	*known = uint8(candidate)
 }
 
-// leads takes in an election, and what a leader appends.
-func (g *ghost) leads(m *model, s *replica, out *outcome) {
+// recordLeader records an election, and the entries that a leader appends.
+func (g *ghost) recordLeader(m *model, s *replica, out *outcome) {
 	now := Term(0)
 	if s.raft.role == Leader {
 		now = s.raft.currentTerm
@@ -141,7 +139,7 @@ func (g *ghost) leads(m *model, s *replica, out *outcome) {
 		case l.id != uint8(s.id) || l.over:
 			violate("S1 Election Safety",
 				"n%d leads term %d, after n%d (whose leadership is over: %v)", s.id, now, l.id, l.over)
-		case !l.log.begins(s.memory):
+		case !l.log.isPrefixOf(s.memory):
 			violate("S2 Leader Append-Only",
 				"n%d, leader of term %d, had the log up to %v, and now has %v", s.id, now, l.log.entry, s.memory.entry)
 		}
@@ -155,8 +153,8 @@ func (g *ghost) leads(m *model, s *replica, out *outcome) {
 	}
 }
 
-// elected checks that a server that has become leader has the votes, by the configuration that was in force when
-// it stood for election, and that it has everything that is committed.
+// elected checks that a new leader has the votes of a quorum of the configuration in which it campaigned, and has all
+// committed entries.
 func (g *ghost) elected(m *model, s *replica, t Term) {
 	stood := s.memory
 	for stood.n > 0 && stood.term() == t {
@@ -165,43 +163,42 @@ func (g *ghost) elected(m *model, s *replica, t Term) {
 	voted := func(id NodeID) bool {
 		return g.votes[t][id] == uint8(s.id) || id == s.id && s.raft.disk.term == s.raft.hardState()
 	}
-	if !agree(stood.config, voted) {
+	if !isQuorum(stood.config, voted) {
 		violate("S1 Election Safety", "n%d leads term %d without the votes of a majority in %v", s.id, t, stood.config)
 	}
 	for i := g.committed.n; i > 0; i-- {
 		if Term(g.committedIn[i]) < t {
-			g.complete(t, i)
+			g.checkComplete(t, i)
 			break
 		}
 	}
 }
 
-// complete checks that the leader of a term has what is committed up to i.
-func (g *ghost) complete(t Term, i Index) {
-	if c := g.committed.to(i); !c.begins(g.leaders[t].log) {
+// checkComplete checks that the leader of a term has the committed entries up to i.
+func (g *ghost) checkComplete(t Term, i Index) {
+	if c := g.committed.to(i); !c.isPrefixOf(g.leaders[t].log) {
 		violate("S4 Leader Completeness",
 			"n%d leads term %d without entry %v, committed in term %d", g.leaders[t].id, t, c.entry, g.committedIn[i])
 	}
 }
 
-// matches checks that a log is a beginning of the log of the leader of its last term. Suppose that two logs have
-// an entry of the same index and term. Then both are beginnings of that leader's log up to there, and so they are
-// identical.
-func (g *ghost) matches(s *replica, log *chain) {
+// checkLogMatching checks that a log is a prefix of the log of the leader of its last term. If two logs have an entry
+// with the same index and term, both are then prefixes of that leader's log up to there, and so identical.
+func (g *ghost) checkLogMatching(s *replica, log *chain) {
 	if log.n == 0 {
 		return
 	}
-	if l := g.leaders[log.term()].log; l == nil || !log.begins(l) {
+	if l := g.leaders[log.term()].log; l == nil || !log.isPrefixOf(l) {
 		violate("S3 Log Matching",
 			"the log of n%d ends in %v and is not what the leader of term %d had", s.id, log.entry, log.term())
 	}
 }
 
-// store takes in how far a server's disk holds the log of its term's leader.
+// store records how much of its term's leader's log a server has on disk.
 func (g *ghost) store(m *model, s *replica) {
 	t, n := s.raft.currentTerm, uint8(s.durable.n)
 	kept := s.durable.to(Index(g.stored[t][s.id]))
-	if lost := kept == nil || !kept.begins(g.leaders[t].log); lost && s.disk.former.LastIndex == 0 {
+	if lost := kept == nil || !kept.isPrefixOf(g.leaders[t].log); lost && s.disk.former.LastIndex == 0 {
 		violate("S6 committed is durable",
 			"n%d had stored the log of the leader of term %d up to %d, and is in that term, and has no more than %v",
 			s.id, t, g.stored[t][s.id], s.durable.entry)
@@ -212,7 +209,7 @@ func (g *ghost) store(m *model, s *replica) {
 	}
 }
 
-// tally takes in what is committed in a term, by the configuration that is in force at its leader.
+// tally computes what is committed in a term, under its leader's configuration.
 func (g *ghost) tally(m *model, t Term) {
 	l := g.leaders[t].log
 	if l == nil {
@@ -221,20 +218,20 @@ func (g *ghost) tally(m *model, t Term) {
 	var reached Index
 	for _, n := range g.stored[t] {
 		enough := func(id NodeID) bool { return g.stored[t][id] >= n }
-		if Index(n) > reached && Index(n) <= l.n && agree(l.config, enough) {
+		if Index(n) > reached && Index(n) <= l.n && isQuorum(l.config, enough) {
 			reached = Index(n)
 		}
 	}
 	c := l.to(reached)
 	if c.n <= g.committed.n {
-		if !c.begins(g.committed) {
+		if !c.isPrefixOf(g.committed) {
 			violate("S5 State Machine Safety", "%v is committed in term %d, and so is %v in term %d",
 				c.entry, t, g.committed.to(c.n).entry, g.committedIn[c.n])
 		}
 	} else {
-		if !g.committed.begins(c) {
+		if !g.committed.isPrefixOf(c) {
 			violate("S5 State Machine Safety",
-				"%v is committed in term %d, and not what was before it, %v", c.entry, t, g.committed.entry)
+				"%v is committed in term %d, but does not follow the committed %v", c.entry, t, g.committed.entry)
 		}
 		for i := g.committed.n + 1; i <= c.n; i++ {
 			g.committedIn[i] = uint8(t)
@@ -243,7 +240,7 @@ func (g *ghost) tally(m *model, t Term) {
 	}
 	for later := t + 1; int(later) < len(g.leaders); later++ {
 		if g.leaders[later].id != 0 && c.n > 0 {
-			g.complete(later, c.n)
+			g.checkComplete(later, c.n)
 		}
 	}
 }

@@ -9,28 +9,27 @@ import (
 	"testing"
 )
 
-// The key of a state: two states with the same key go on in the same way. Members that are alike can trade places,
-// so a state has a key for each way to name them. The smallest of these is its key. So what is true of n1, n2, n3
-// is explored once, and not six times.
+// State keys: two states with the same key have the same future. Symmetric members are interchangeable, so a state has
+// a hash for each permutation of their names, and the smallest is its key. With this symmetry reduction, a state of n1,
+// n2, n3 is explored once instead of six times.
 
-// naming is a way to name the members: naming[id] is the name of id.
+// naming is a permutation of member IDs: naming[id] is the new name of id.
 type naming []NodeID
 
-// namings returns all ways to name n members of which some are alike, beginning with the one in which each keeps
-// its name.
-func namings(n int, alike []NodeID) (all []naming) {
+// namings returns all permutations of n members that rename only the symmetric ones, starting with the identity.
+func namings(n int, symmetric []NodeID) (all []naming) {
 	names := make(naming, n+1)
 	for i := range names {
 		names[i] = NodeID(i)
 	}
 	var permute func(from int)
 	permute = func(from int) {
-		if from >= len(alike) {
+		if from >= len(symmetric) {
 			all = append(all, slices.Clone(names))
 			return
 		}
-		for i := from; i < len(alike); i++ {
-			a, b := alike[from], alike[i]
+		for i := from; i < len(symmetric); i++ {
+			a, b := symmetric[from], symmetric[i]
 			names[a], names[b] = names[b], names[a]
 			permute(from + 1)
 			names[a], names[b] = names[b], names[a]
@@ -43,7 +42,7 @@ func namings(n int, alike []NodeID) (all []naming) {
 // keySeed is the same for the whole process: keys are compared and never shown.
 var keySeed = maphash.MakeSeed()
 
-// encoder writes down what a key is made of, with the members' names.
+// encoder serializes the parts of a key, under one naming.
 type encoder struct {
 	b     []byte
 	names naming
@@ -55,7 +54,7 @@ func (e *encoder) index(i Index)   { e.number(uint64(i)) }
 func (e *encoder) term(t Term)     { e.number(uint64(t)) }
 func (e *encoder) id(id NodeID)    { e.number(uint64(e.names[id])) }
 
-// disk writes down what is on disk, and what is on its way there.
+// disk encodes the durable state and the in-flight saves.
 func (e *encoder) disk(d *disk) {
 	e.state(d.hardState)
 	e.entries(d.log)
@@ -113,7 +112,7 @@ func (e *encoder) entries(es []Entry) {
 	}
 }
 
-// entry writes down an entry. The data of a command is its proposer.
+// entry encodes an entry. The data of a command is its proposer's ID.
 func (e *encoder) entry(entry Entry) {
 	e.number(uint64(entry.Type))
 	e.term(entry.Term)
@@ -132,7 +131,7 @@ func (e *encoder) configuration(c Configuration) {
 	e.inOrder(func(id NodeID) {
 		m, _ := c.Member(id)
 		e.b = append(e.b, byte(m.Suffrage)|byte(m.Old)<<2|byte(m.Target)<<4, m.Priority)
-		e.id(NodeID(m.Incarnation)) // a data directory has the name of its member: see config
+		e.id(NodeID(m.Incarnation)) // an incarnation equals its member's ID: see config
 	})
 }
 
@@ -202,8 +201,8 @@ func (e *encoder) machineReport(reports, lacksState bool, applied Index) {
 	e.index(applied)
 }
 
-// core writes down everything that a core's future depends on. log is its whole log, of which it keeps only a part
-// in memory.
+// core encodes everything that a core's future behavior depends on. log is its whole log, of which the core keeps only
+// a part in memory.
 func (e *encoder) core(r *Raft, log []Entry) {
 	e.term(r.currentTerm)
 	e.id(r.votedFor)
@@ -251,7 +250,7 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.inOrder(func(id NodeID) { e.id(NodeID(r.members.incarnations[id])) })
 }
 
-// aged writes down whether an election timeout has passed since then. Nothing that a model does depends on more.
+// aged encodes whether an election timeout has passed since tick since. A model depends on nothing more precise.
 func (e *encoder) aged(r *Raft, since uint64) {
 	e.flags(r.ticks-since >= uint64(r.config.ElectionTicks))
 }
@@ -274,7 +273,7 @@ func (e *encoder) peers(r *Raft) {
 		}
 		e.number(p.inflightBytes)
 		e.index(p.commitSent)
-		e.index(max(p.awaited, p.commitSent)) // once the peer is told, what it has waited for makes no difference
+		e.index(max(p.awaited, p.commitSent)) // once the commit index is sent, awaited no longer matters
 		e.number(p.readSeqSent)
 		e.number(p.readSeq)
 		e.aged(r, p.heardAt)
@@ -332,8 +331,8 @@ func (e *encoder) reads(s *reads) {
 	e.number(s.lastSeq)
 }
 
-// notInKey names what a core's future does not depend on in a model, by where it is, and says why. A part stands
-// for everything below it.
+// notInKey lists the field paths that a core's behavior in a model does not depend on, each with the reason. A path
+// covers everything below it.
 var notInKey = map[string]string{
 	".config":   "it is the same for all that are alike",
 	".scratch":  "it is written before it is read",
@@ -378,8 +377,8 @@ var notInKey = map[string]string{
 	".former.Members.Members[].Data":                     "no model has any",
 }
 
-// TestKeyHasEverything fails when a core has got a new field that the key of a state leaves out. Then different
-// states could have the same key.
+// TestKeyHasEverything fails when the core gains a field that the state key omits. Different states could then have the
+// same key.
 func TestKeyHasEverything(t *testing.T) {
 	key := func(r *Raft) uint64 {
 		e := encoder{names: namings(9, nil)[0]}
@@ -414,22 +413,22 @@ func TestKeyHasEverything(t *testing.T) {
 	}
 }
 
-// notInMessageKey names what a message's key leaves out, and says why.
+// notInMessageKey lists the fields that a message's key omits, each with the reason.
 var notInMessageKey = map[string]string{
 	"RequestVote.CandidateID": "it is the sender: validate", "AppendEntries.LeaderID": "it is the sender: validate",
 	"InstallSnapshot.LeaderID": "it is the sender: validate", "InstallSnapshot.LastIncludedTerm": "of the snapshot",
 	"InstallSnapshot.Configuration": "of the snapshot", "InstallSnapshot.Size": "no model has a use for it",
-	"RequestVoteReply.Leader.ID":          "no model has data folders",
-	"RequestVoteReply.Leader.Incarnation": "no model has data folders",
-	"RequestVoteReply.Leader.Index":       "no model has data folders",
+	"RequestVoteReply.Leader.ID":          "no model has incarnations",
+	"RequestVoteReply.Leader.Incarnation": "no model has incarnations",
+	"RequestVoteReply.Leader.Index":       "no model has incarnations",
 	"InstallSnapshot.Offset":              "no model has a use for it",
 	"InstallSnapshot.Data":                "no model has a use for it",
 	"AppendEntriesReply.CommandVersion":   "but for being zero",
-	"AppendEntries.Sleep":                 "no model sleeps",
-	"AppendEntriesReply.Asleep":           "no model sleeps",
+	"AppendEntries.Sleep":                 "no model quiesces",
+	"AppendEntriesReply.Asleep":           "no model quiesces",
 }
 
-// TestKeyHasAllOfMessages fails when a message has got a new field that its key leaves out.
+// TestKeyHasAllOfMessages fails when a message gains a field that its key omits.
 func TestKeyHasAllOfMessages(t *testing.T) {
 	for _, m := range []Message{
 		RequestVote{}, RequestVoteReply{}, AppendEntries{}, AppendEntriesReply{}, TimeoutNow{}, InstallSnapshot{},
@@ -446,7 +445,7 @@ func TestKeyHasAllOfMessages(t *testing.T) {
 			before := key()
 			path = strings.TrimRight(path, "[]")
 			if path == "AppendEntries.Entries[].Data" || path == "AppendEntries.Entries[].Type" {
-				return // of a command the data is the proposer, and the data of others is no number
+				return // a command's data is its proposer's ID, and other entries' data is not a number
 			}
 			if change(leaf); (key() == before) != (notInMessageKey[path] != "") {
 				t.Errorf("the key of a message and notInMessageKey do not agree on %s", path)

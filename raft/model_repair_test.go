@@ -12,20 +12,21 @@ func (x *explorer) expandRepair(s *state, r *replica, can func(inputKind, ...uin
 		}
 		can(inputLoseTail, uint32(r.durable.n))
 	}
-	repairs := r.raft.lacksFormer()
+	repairs := r.raft.isBehindFormer()
 	for _, n := range s.replicas[:x.servers] {
-		if o := x.replicas.values[n]; o != r && (repairs || o.raft.lacksFormer()) {
+		if o := x.replicas.values[n]; o != r && (repairs || o.raft.isBehindFormer()) {
 			can(inputFetch, uint32(o.id)|uint32(o.memory.n)<<8|uint32(o.raft.config.Epoch)<<16)
 		}
 	}
 }
 
-// corrupt restarts a server with the first keep entries of its log. With unknownEnd it has only its term to go by.
+// corrupt restarts a server with the first keep entries of its log. With unknownEnd it knows only its term, not where
+// its log ended.
 func (s *step) corrupt(keep int, unknownEnd bool) {
-	s.say("n%d finds its log corrupt after entry %d; the end is unknown: %v", s.id, keep, unknownEnd)
+	s.logf("n%d finds its log corrupt after entry %d; the end is unknown: %v", s.id, keep, unknownEnd)
 	s.disk.saves = nil
 	kept := s.disk.log[:keep:keep]
-	s.disk.forget()
+	s.disk.removeGroup()
 	s.disk.log, s.disk.first = kept, 1
 	if f := &s.disk.former; unknownEnd {
 		f.LastIndex, f.LastTerm = UnknownIndex, s.disk.hardState.CurrentTerm
@@ -43,14 +44,14 @@ func (s *step) serveFetch(arg uint32) {
 		}
 	}
 	if m.LedTerm > 0 || len(m.Entries) > 0 {
-		s.say("n%d responds to n%d: %+v", s.id, to, m)
+		s.logf("n%d responds to n%d: %+v", s.id, to, m)
 		s.out.sends = append(s.out.sends, mail{from: s.id, Envelope: Envelope{to, m}})
 	}
 }
 
 // endRepair drops the tombstone as a host does: when the core has caught up, and that is durable.
 func (s *step) endRepair() {
-	if s.disk.former.LastIndex == UnknownIndex && !s.raft.lacksFormer() && len(s.disk.saves) == 0 {
+	if s.disk.former.LastIndex == UnknownIndex && !s.raft.isBehindFormer() && len(s.disk.saves) == 0 {
 		s.disk.former = Former{}
 	}
 }

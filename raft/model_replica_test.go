@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// replica is a member in a model: a core, its disk, and a host that does at once whatever does not take the disk.
-// It is never changed: an input makes a new replica. So all states in which a replica occurs share it.
+// replica is a member in a model: a core, its disk, and a host that does everything but disk writes immediately. It is
+// immutable: an input creates a new replica. So all states that contain a replica share it.
 type replica struct {
 	id   NodeID
 	raft *Raft
-	disk disk    // its saves are handed out, and a crash loses them
-	log  []Entry // the core's: what is on disk, with the saves in flight laid over it
+	disk disk    // its saves are in flight, and a crash loses them
+	log  []Entry // the core's view: the log on disk, with the in-flight saves applied
 
 	memory, durable *chain // log, and what a restart would find
 }
 
-// chain is a log as a path. Two logs are equal if they are the same chain, and they have in common what comes
-// before their paths part.
+// chain is an interned log: a path in a trie of entries. Equal logs are the same chain, and logs with a common prefix
+// share its nodes.
 type chain struct {
 	before *chain
 	entry  Entry
@@ -28,7 +28,7 @@ type chain struct {
 
 func (c *chain) term() Term { return c.entry.Term }
 
-// to returns the log up to i, or nil if it is not as long.
+// to returns the prefix of the log up to index i, or nil if the log is shorter.
 func (c *chain) to(i Index) *chain {
 	for c.n > i {
 		c = c.before
@@ -39,8 +39,8 @@ func (c *chain) to(i Index) *chain {
 	return c
 }
 
-// begins reports whether c is a beginning of other.
-func (c *chain) begins(other *chain) bool { return c.n == 0 || other.to(c.n) == c }
+// isPrefixOf reports whether c is a prefix of other.
+func (c *chain) isPrefixOf(other *chain) bool { return c.n == 0 || other.to(c.n) == c }
 
 type chainKey struct {
 	before *chain
@@ -49,30 +49,30 @@ type chainKey struct {
 	data   string
 }
 
-// inputKind is something that can happen to a member.
+// inputKind is a type of input to a member.
 type inputKind uint8
 
 const (
-	inputDeliver     inputKind = iota // a message arrives; arg is which
-	inputSync                         // the oldest save becomes durable
-	inputCrash                        // a restart from what is durable, and arg-1 entries of the oldest save
-	inputCampaign                     // it stands for election, as if its leader had asked it to
-	inputTimeout                      // its election timer runs out
-	inputPatience                     // the minimum election timeout has passed since it heard its leader
-	inputHeartbeat                    // a tick at a leader
-	inputQuorumLost                   // a leader has had no response for an election timeout
-	inputPropose                      // a client's command
-	inputRead                         // a client's read; arg is its id
-	inputTransfer                     // a leader is told to transfer leadership to member arg
-	inputTransferEnd                  // a leader gives up transferring leadership
-	inputChange                       // a leader is told to make change arg-1 of the model, with id arg
-	inputCompact                      // it takes a snapshot of all that is applied, and forgets the log before it
-	inputRemove                       // a restart, before which its host removes the group: its log is gone
-	inputHole                         // a restart with the first arg entries, and the knowledge of where the log ended
-	inputLoseTail                     // the same without that knowledge
-	inputFetch                        // it responds to a request for entries
+	inputDeliver       inputKind = iota // a message arrives; arg is which
+	inputSync                           // the oldest save becomes durable
+	inputCrash                          // a restart from what is durable, and arg-1 entries of the oldest save
+	inputCampaign                       // it campaigns, as after TimeoutNow
+	inputTimeout                        // its election timer runs out
+	inputStickinessEnd                  // the minimum election timeout has passed since it heard from its leader
+	inputHeartbeat                      // a tick at a leader
+	inputQuorumLost                     // a leader has had no response for an election timeout
+	inputPropose                        // a client's command
+	inputRead                           // a client's read; arg is its id
+	inputTransfer                       // a leader starts a leadership transfer to member arg
+	inputTransferEnd                    // a leader gives up transferring leadership
+	inputChange                         // a leader starts change arg-1 of the model, with ID arg
+	inputCompact                        // it takes a snapshot of all applied entries, and compacts the log up to it
+	inputRemove                         // a restart, before which its host removes the group: its log is gone
+	inputHole                           // a restart with the first arg entries, knowing where the log ended
+	inputLoseTail                       // the same without that knowledge
+	inputFetch                          // it responds to a request for entries
 
-	inputKinds = iota // how many there are
+	inputKinds = iota // the number of kinds
 )
 
 type input struct {
@@ -84,19 +84,19 @@ type input struct {
 type mail struct {
 	from NodeID
 	Envelope
-	snapshot []Entry // with InstallSnapshot: the entries that the snapshot stands for
+	snapshot []Entry // with InstallSnapshot: the entries that the snapshot covers
 }
 
-// outcome is what an input leads to. It depends on the replica and the input alone.
+// outcome is the result of an input. It depends only on the replica and the input.
 type outcome struct {
-	next    *replica
-	sends   []mail
-	acks    []ack
-	ready   []ReadReady
-	aborted []ReadID
-	asked   bool // the input was taken: a proposal, a read, a transfer, a change
-	crashed bool
-	broken  string // not empty: the property that does not hold
+	next     *replica
+	sends    []mail
+	acks     []ack
+	ready    []ReadReady
+	aborted  []ReadID
+	accepted bool // a proposal, read, transfer or change was accepted
+	crashed  bool
+	broken   string // the violated property, if any
 }
 
 // ack says that a follower has acknowledged the log of the leader of term, up to match.
@@ -105,21 +105,21 @@ type ack struct {
 	match *chain
 }
 
-// step is a replica on its way to the next one.
+// step is the transition from one replica to the next.
 type step struct {
 	*replica
-	model *model
-	out   *outcome
-	tell  func(format string, args ...any) // nil: nobody reads the story
+	model  *model
+	out    *outcome
+	printf func(format string, args ...any) // nil disables logging
 }
 
-// act makes an input happen.
-func (m *model) act(from *replica, in input, message *mail, tell func(string, ...any)) (out outcome) {
+// act applies an input to a replica.
+func (m *model) act(from *replica, in input, message *mail, printf func(string, ...any)) (out outcome) {
 	next := *from
 	next.raft = from.raft.clone()
 	next.disk.saves = slices.Clone(from.disk.saves)
 	out.next = &next
-	s := &step{replica: &next, model: m, out: &out, tell: tell}
+	s := &step{replica: &next, model: m, out: &out, printf: printf}
 	defer func() {
 		if v := recover(); v != nil {
 			out.broken = fmt.Sprint(v)
@@ -133,9 +133,9 @@ func (m *model) act(from *replica, in input, message *mail, tell func(string, ..
 	return out
 }
 
-func (s *step) say(format string, args ...any) {
-	if s.tell != nil {
-		s.tell(format, args...)
+func (s *step) logf(format string, args ...any) {
+	if s.printf != nil {
+		s.printf(format, args...)
 	}
 }
 
@@ -144,65 +144,65 @@ func (s *step) input(in input, message *mail) {
 	err := error(nil)
 	switch in.kind {
 	case inputDeliver:
-		s.say("n%d -> n%d %s", message.from, s.id, describe(message.Message))
+		s.logf("n%d -> n%d %s", message.from, s.id, describe(message.Message))
 		s.storeSnapshot(message)
 		if err := r.Receive(message.from, message.Message); err != nil {
 			violate("receive", "n%d: %v", s.id, err)
 		}
 	case inputSync:
 		save := s.disk.saves[0]
-		s.say("n%d: its oldest save is durable: %s", s.id, describeSave(save))
+		s.logf("n%d: its oldest save is durable: %s", s.id, describeSave(save))
 		s.sync()
 	case inputCrash:
 		s.crash(int(in.arg))
 	case inputRemove:
 		s.disk.saves = nil
-		s.disk.forget()
-		s.say("n%d: its host removes the group and joins it again", s.id)
+		s.disk.removeGroup()
+		s.logf("n%d: its host removes the group and joins it again", s.id)
 		s.crash(0)
 	case inputHole, inputLoseTail:
 		s.corrupt(int(in.arg), in.kind == inputLoseTail)
 	case inputFetch:
 		s.serveFetch(in.arg)
 	case inputCampaign:
-		s.say("n%d stands for election", s.id)
+		s.logf("n%d stands for election", s.id)
 		r.startElection(true)
 	case inputTimeout:
-		s.say("n%d: its election timer runs out", s.id)
+		s.logf("n%d: its election timer runs out", s.id)
 		r.electionElapsed = r.electionTimeout
 		r.Tick()
-	case inputPatience:
-		s.say("n%d has not heard its leader for the minimum election timeout", s.id)
+	case inputStickinessEnd:
+		s.logf("n%d has not heard its leader for the minimum election timeout", s.id)
 		r.electionElapsed = r.config.ElectionTicks
 	case inputHeartbeat:
-		s.say("n%d: a tick", s.id)
+		s.logf("n%d: a tick", s.id)
 		r.Tick()
 	case inputQuorumLost:
-		s.say("n%d: an election timeout passes without an answer", s.id)
+		s.logf("n%d: an election timeout passes without a response", s.id)
 		r.ticks += uint64(r.config.ElectionTicks)
 		r.Tick()
 	case inputPropose:
-		s.say("n%d is given a command", s.id)
+		s.logf("n%d is given a command", s.id)
 		_, err = r.Propose(Proposal{ID: 1, Data: []byte{byte(s.id)}})
-		s.out.asked = err == nil
+		s.out.accepted = err == nil
 	case inputRead:
-		s.say("n%d is asked read %d", s.id, in.arg)
-		s.out.asked = r.ReadIndex(ReadID(in.arg)) == nil
+		s.logf("n%d is asked read %d", s.id, in.arg)
+		s.out.accepted = r.ReadIndex(ReadID(in.arg)) == nil
 	case inputTransfer:
-		s.say("n%d is told to hand over to n%d", s.id, in.arg)
-		s.out.asked = r.TransferLeadership(NodeID(in.arg)) == nil
+		s.logf("n%d starts a leadership transfer to n%d", s.id, in.arg)
+		s.out.accepted = r.TransferLeadership(NodeID(in.arg)) == nil
 	case inputTransferEnd:
-		s.say("n%d: an election timeout has passed since it began to hand over", s.id)
+		s.logf("n%d: an election timeout has passed since the transfer started", s.id)
 		r.transfer.since = r.ticks - uint64(r.config.ElectionTicks)
 		r.Tick()
 	case inputChange:
 		change := s.model.changes[in.arg-1]
 		change.ID, change.Base, change.Force = uint64(in.arg), r.Configuration().Change, true
-		s.say("n%d is told change %d: %s", s.id, change.ID, describeDesired(change))
-		s.out.asked = r.ChangeMembers(change) == nil
+		s.logf("n%d starts change %d: %s", s.id, change.ID, describeDesired(change))
+		s.out.accepted = r.ChangeMembers(change) == nil
 	case inputCompact:
 		i := r.lastApplied
-		s.say("n%d takes a snapshot at %d and forgets the log before it", s.id, i)
+		s.logf("n%d takes a snapshot at %d and forgets the log before it", s.id, i)
 		if int(i) > len(s.disk.snapshot) {
 			s.disk.snapshot, s.disk.base = s.log[:i:i], s.model.configurationOf(s.log[:i])
 		}
@@ -218,7 +218,7 @@ func (m *model) configurationOf(log []Entry) ConfigurationAt {
 	return ConfigurationAt{Configuration: m.configuration}
 }
 
-// storeSnapshot does what a host does with a snapshot that arrives: it is durable before the core hears of it.
+// storeSnapshot stores a received snapshot as a host does: it is durable before the core learns of it.
 func (s *step) storeSnapshot(message *mail) {
 	m, ok := message.Message.(InstallSnapshot)
 	if ok && m.Term >= s.raft.currentTerm && len(message.snapshot) > len(s.disk.snapshot) {
@@ -234,49 +234,49 @@ func (s *step) settle() {
 			return
 		}
 	}
-	violate("model", "n%d does not become quiet", s.id)
+	violate("model", "n%d does not become idle", s.id)
 }
 
-// carryOut does what a core wants done. It reports whether that gave the core an input.
-func (s *step) carryOut(e Effects) (told bool) {
+// carryOut carries out a core's effects, and reports whether that gave the core a new input.
+func (s *step) carryOut(e Effects) (gaveInput bool) {
 	for _, event := range e.Events {
-		s.say("         n%d %v", s.id, event)
+		s.logf("         n%d %v", s.id, event)
 	}
 	for _, m := range e.Messages { // they do not wait for the save
 		s.send(m)
 	}
 	if len(e.Refused) > 0 {
-		violate("model", "n%d refuses a proposal, and no model has any on their way", s.id)
+		violate("model", "n%d rejects a proposal, but no model forwards any", s.id)
 	}
 	for _, to := range e.Send {
 		s.sendSnapshot(to)
-		told = true
+		gaveInput = true
 	}
 	if e.Restore != nil {
 		s.restore(*e.Restore)
-		told = true
+		gaveInput = true
 	}
 	s.out.ready, s.out.aborted = append(s.out.ready, e.Reads...), append(s.out.aborted, e.Aborted...)
 	if len(e.Apply) > 0 {
 		s.apply(e.Apply)
-		told = true
+		gaveInput = true
 	}
 	for _, l := range e.Load {
 		s.load(l)
-		told = true
+		gaveInput = true
 	}
-	if e.Configuration != nil && s.model.folders {
+	if e.Configuration != nil && s.model.incarnations {
 		for _, m := range e.Configuration.Members {
 			if m.ID != s.id {
 				s.raft.Introduce(m.ID, uint64(m.ID))
 			}
 		}
-		told = true
+		gaveInput = true
 	}
 	if e.Save != nil {
-		told = s.save(e.Save) || told
+		gaveInput = s.save(e.Save) || gaveInput
 	}
-	return told
+	return gaveInput
 }
 
 // sendSnapshot sends the newest snapshot. The response shows whether it has arrived.
@@ -287,7 +287,7 @@ func (s *step) sendSnapshot(to NodeID) {
 		Term: s.raft.currentTerm, LeaderID: s.id, LastIncludedIndex: last.Index, LastIncludedTerm: last.Term,
 		Configuration: AppendConfiguration(nil, s.disk.base.Configuration),
 	}
-	s.say("         n%d sends n%d %s", s.id, to, describe(m))
+	s.logf("         n%d sends n%d %s", s.id, to, describe(m))
 	s.out.sends = append(s.out.sends, mail{s.id, Envelope{to, m}, s.disk.snapshot})
 	s.raft.SnapshotSent(to)
 }
@@ -295,20 +295,20 @@ func (s *step) sendSnapshot(to NodeID) {
 func (s *step) restore(r Restore) {
 	if int(r.Index) > len(s.disk.snapshot) || s.disk.snapshot[r.Index-1].Term != r.Term {
 		violate("S11 restored",
-			"n%d is to continue from a snapshot at %s, which it does not have", s.id, at(r.Index, r.Term))
+			"n%d must restore a snapshot at %s, which it does not have", s.id, at(r.Index, r.Term))
 	}
-	s.say("         n%d continues from the snapshot at %s", s.id, at(r.Index, r.Term))
+	s.logf("         n%d continues from the snapshot at %s", s.id, at(r.Index, r.Term))
 	s.raft.Applied(r.Index)
 }
 
-func (s *step) save(save *Save) (told bool) {
+func (s *step) save(save *Save) (gaveInput bool) {
 	s.disk.saves = append(s.disk.saves, save)
 	if save.Reset {
 		s.log = s.disk.replaced(save.First)
 	}
 	before := int(save.First) - 1
 	if before > len(s.disk.snapshot) || before > 0 && (before > len(s.log) || s.log[before-1].Term != save.BaseTerm) {
-		violate("S11 compaction", "the log of n%d is to begin behind %s; its snapshot ends in %d, its log in %d",
+		violate("S11 compaction", "the log of n%d would start after %s; its snapshot ends at %d, its log at %d",
 			s.id, at(save.First-1, save.BaseTerm), len(s.disk.snapshot), len(s.log))
 	}
 	s.log = supersede(s.log, save.Entries)
@@ -320,7 +320,7 @@ func (s *step) save(save *Save) (told bool) {
 		s.raft.Persisted(save.Seq)
 		return true
 	}
-	s.say("         n%d begins to save %s", s.id, describeSave(save))
+	s.logf("         n%d starts to save %s", s.id, describeSave(save))
 	return false
 }
 
@@ -339,27 +339,27 @@ func (s *step) sync() {
 	}
 }
 
-// crash ends the core and starts it again from what is on disk.
+// crash stops the core and restarts it from its disk.
 func (s *step) crash(left int) {
 	was := s.raft
 	if left > 0 {
 		s.disk.write(s.disk.saves[0], left-1)
-		s.say("n%d crashes and starts again; of its oldest save the first %d entries are left, of the others nothing",
+		s.logf("n%d crashes and starts again; of its oldest save the first %d entries are left, of the others nothing",
 			s.id, left-1)
 	} else {
-		s.say("n%d crashes and starts again; what was not durable, of %d saves, is lost", s.id, len(s.disk.saves))
+		s.logf("n%d crashes and starts again; what was not durable, of %d saves, is lost", s.id, len(s.disk.saves))
 	}
 	s.disk.saves = nil
 	s.raft = s.model.start(s.id, &s.disk, max(was.reads.lastSeq, was.forwards.lastStream)+1)
 	s.log = s.disk.log
 	s.out.crashed = true
-	s.say("         n%d has %v, log %s", s.id, describeHardState(s.disk.hardState), describeLog(s.disk.log, 1))
+	s.logf("         n%d has %v, log %s", s.id, describeHardState(s.disk.hardState), describeLog(s.disk.log, 1))
 }
 
-// start returns a core that begins with what is on disk.
+// start creates a core from the state on disk.
 func (m *model) start(id NodeID, d *disk, epoch uint64) *Raft {
 	config := Config{ID: id, Configuration: m.configuration, Rand: &fixedRand{}, HeartbeatTicks: 1, ElectionTicks: 1000}
-	if m.folders {
+	if m.incarnations {
 		config.Incarnation = uint64(id)
 	}
 	if m.reads > 0 || m.max[inputLoseTail] > 0 {
@@ -379,15 +379,15 @@ func (s *step) apply(es []Entry) {
 	for i, e := range es {
 		if e.Index != s.raft.lastApplied+Index(i)+1 {
 			violate("S9 applied once, in order",
-				"n%d hands out entry %d after %d", s.id, e.Index, s.raft.lastApplied+Index(i))
+				"n%d applies entry %d after %d", s.id, e.Index, s.raft.lastApplied+Index(i))
 		}
 		stored := s.disk.recovered()
 		isStored := int(e.Index) <= len(stored) && hashEntry(0, stored[e.Index-1]) == hashEntry(0, e)
 		if s.model.disk != diskLies && !isStored {
-			violate("S9 applied when durable", "n%d hands out %v, which is not on its disk", s.id, e)
+			violate("S9 applied when durable", "n%d applies %v, which is not on its disk", s.id, e)
 		}
 	}
-	s.say("         n%d applies %s", s.id, describeEntries(es))
+	s.logf("         n%d applies %s", s.id, describeEntries(es))
 	s.raft.Applied(es[len(es)-1].Index)
 }
 
@@ -398,9 +398,9 @@ func (s *step) load(l Load) {
 	s.raft.Loaded(l, s.disk.log[l.From-1:l.To:l.To])
 }
 
-// send checks that nothing leaves a server that a crash could make it forget.
+// send checks that a message depends on no state that a crash could lose.
 func (s *step) send(e Envelope) {
-	s.say("         n%d sends n%d %s", s.id, e.To, describe(e.Message))
+	s.logf("         n%d sends n%d %s", s.id, e.To, describe(e.Message))
 	if s.model.disk != diskLies {
 		s.checkDurable(e)
 	}
@@ -445,7 +445,8 @@ func (s *step) checkDurable(e Envelope) {
 	}
 }
 
-// check asserts what keys rest on, see notInKey, and that a server goes by the last configuration in its log.
+// check asserts the assumptions of the state key (see notInKey), and that a server uses the last configuration in its
+// log.
 func (s *step) check() {
 	r := s.raft
 	if r.members.steady != r.isSteady() {
@@ -459,25 +460,25 @@ func (s *step) check() {
 		}
 		isCached := e.Index >= l.cache.first
 		if !l.has(e.Term, e.Index) ||
-			isCached && hashEntry(0, l.cache.between(e.Index, e.Index, 0)[0]) != hashEntry(0, e) {
-			violate("model", "n%d has not handed out its entry %d to be saved", s.id, e.Index)
+			isCached && hashEntry(0, l.cache.slice(e.Index, e.Index, 0)[0]) != hashEntry(0, e) {
+			violate("model", "n%d has issued no save for its entry %d", s.id, e.Index)
 		}
 		if e.Index == l.first || e.Index > l.first && s.log[i-1].Term != e.Term {
 			runs--
 		}
 	}
 	if l.last != Index(len(s.log)) || runs != 0 {
-		violate("model", "the log of n%d ends in %d, what it handed out to be saved in %d", s.id, l.last, len(s.log))
+		violate("model", "the log of n%d ends at %d, but its saves end at %d", s.id, l.last, len(s.log))
 	}
 	if r.previous != r.state() || r.forwards.stream != 0 || len(r.inflow.streams) > 0 ||
 		len(r.forwards.unanswered) > 0 {
-		violate("model", "n%d has a state that its key does not tell", s.id)
+		violate("model", "n%d has state that its key does not capture", s.id)
 	}
 	want := s.model.configurationOf(s.log).Configuration
 	voters, old := halves(want)
 	inForce, q := r.Configuration().Configuration, r.members.quorum
 	if !inForce.equal(want) || !slices.Equal(q.voters, voters) || !slices.Equal(q.old, old) {
-		violate("S10 in force on append", "n%d goes by %v, the last in its log is %v", s.id, r.Configuration(), want)
+		violate("S10 in force on append", "n%d uses %v, the last in its log is %v", s.id, r.Configuration(), want)
 	}
 }
 

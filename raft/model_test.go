@@ -14,9 +14,9 @@ var (
 	exploreTime = flag.Duration("explore.time", 0, "stop a model after this time")
 )
 
-// inputNames has the names by which -explore.bound calls what can happen.
+// inputNames maps the names in -explore.bound to input kinds.
 var inputNames = map[string]inputKind{
-	"crash": inputCrash, "campaign": inputCampaign, "timeout": inputTimeout, "patience": inputPatience,
+	"crash": inputCrash, "campaign": inputCampaign, "timeout": inputTimeout, "patience": inputStickinessEnd,
 	"heartbeat": inputHeartbeat, "quorumlost": inputQuorumLost, "propose": inputPropose, "read": inputRead,
 	"transfer": inputTransfer, "transferend": inputTransferEnd, "change": inputChange, "compact": inputCompact,
 	"remove": inputRemove, "hole": inputHole, "tail": inputLoseTail, "fetch": inputFetch,
@@ -56,29 +56,31 @@ func (m model) bounded(bounds string) (model, error) {
 	return m, nil
 }
 
-var three = model{servers: 3, configuration: NewConfiguration(1, 2, 3), alike: []NodeID{1, 2, 3}}
+var three = model{servers: 3, configuration: NewConfiguration(1, 2, 3), symmetric: []NodeID{1, 2, 3}}
 
-// removal takes away all voters but one. replacement takes away all but one, and makes a learner a voter. In both
-// the new voters could decide without any of the others, which do not know it yet.
+// removal removes all voters but one. replacement does the same, and promotes a learner. In both, the new voters could
+// commit without any of the others, which do not know that yet.
 var (
 	removal = model{
-		servers: 3, folders: true, configuration: withFolders(NewConfiguration(1, 2, 3)), alike: []NodeID{2, 3},
-		changes: []Change{{Members: voters(1)}, {Members: voters(1, 2, 3)}},
+		servers: 3, incarnations: true, configuration: withIncarnations(NewConfiguration(1, 2, 3)),
+		symmetric: []NodeID{2, 3},
+		changes:   []Change{{Members: voters(1)}, {Members: voters(1, 2, 3)}},
 	}
 	replaced = model{
-		servers: 3, folders: true, configuration: withFolders(NewConfiguration(1, 2), 3),
+		servers: 3, incarnations: true, configuration: withIncarnations(NewConfiguration(1, 2), 3),
 		changes: []Change{{Members: voters(2, 3)}, {Members: voters(1, 3)}},
 	}
 	replacement = model{
-		servers: 4, folders: true, configuration: withFolders(NewConfiguration(1, 2, 3), 4), alike: []NodeID{2, 3},
-		changes: []Change{{Members: voters(1, 4)}},
+		servers: 4, incarnations: true, configuration: withIncarnations(NewConfiguration(1, 2, 3), 4),
+		symmetric: []NodeID{2, 3},
+		changes:   []Change{{Members: voters(1, 4)}},
 	}
 )
 
 func voters(ids ...NodeID) []Member { return NewConfiguration(ids...).Members }
 
-// withFolders returns c with learners, and with all data directories recorded.
-func withFolders(c Configuration, learners ...NodeID) Configuration {
+// withIncarnations returns c with learners added, and with all incarnations recorded.
+func withIncarnations(c Configuration, learners ...NodeID) Configuration {
 	for _, id := range learners {
 		c.Members = append(c.Members, Member{ID: id, Suffrage: Learner, Target: Learner})
 	}
@@ -88,11 +90,11 @@ func withFolders(c Configuration, learners ...NodeID) Configuration {
 	return c
 }
 
-// models are what TestModel explores, with bounds that take a moment.
+// models are the models that TestModel explores, with bounds small enough for a quick run.
 var models = []struct {
 	model
 	name, bounds string
-	prelude      []happening
+	prelude      []action
 }{
 	{model: three, name: "disks", bounds: "disk=0,terms=1,campaign=2,crash=1"},
 	{model: three, name: "restarts", bounds: "disk=0,terms=2,campaign=2,crash=1,depth=14"},
@@ -121,7 +123,7 @@ var models = []struct {
 }
 
 // elected: n1 has become leader of term 1.
-var elected = []happening{{server: 1, input: input{inputCampaign, 0}}}
+var elected = []action{{server: 1, input: input{inputCampaign, 0}}}
 
 // TestModel explores every schedule of a few servers within bounds: see docs/internals/testing.md.
 //
@@ -150,15 +152,15 @@ func TestModel(t *testing.T) {
 				t.Fatal(err)
 			}
 			m.name, m.prelude = of.name, of.prelude
-			began := time.Now()
+			start := time.Now()
 			var until time.Time
 			if *exploreTime > 0 {
-				until = began.Add(*exploreTime)
+				until = start.Add(*exploreTime)
 			}
 			x := explore(m, until)
-			t.Logf("%s\n%v, in %v", bounds, x, time.Since(began).Round(time.Millisecond))
+			t.Logf("%s\n%v, in %v", bounds, x, time.Since(start).Round(time.Millisecond))
 			if x.broken != "" {
-				t.Fatalf("the shortest schedule:\n%s", x.story())
+				t.Fatalf("the shortest schedule:\n%s", x.counterexample())
 			}
 			if why := x.checkDead(); why != "" {
 				t.Error(why)
@@ -167,8 +169,8 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelSeesADiskThatLies: a host says that a save is durable before it is. That breaks a property, and the
-// shortest way to it is told.
+// TestModelSeesADiskThatLies: a host reports a save as durable before it is. The explorer finds the violation, and
+// prints the shortest counterexample.
 func TestModelSeesADiskThatLies(t *testing.T) {
 	for bounds, want := range map[string]string{
 		"disk=2,terms=1,campaign=2,crash=1":           "S7 one vote a term", // it forgets its vote
@@ -179,14 +181,14 @@ func TestModelSeesADiskThatLies(t *testing.T) {
 			t.Fatal(err)
 		}
 		x := explore(m, time.Time{})
-		if !strings.Contains(x.broken, want) || !strings.Contains(x.story(), x.broken) {
+		if !strings.Contains(x.broken, want) || !strings.Contains(x.counterexample(), x.broken) {
 			t.Errorf("%s: found %q, want %q", bounds, x.broken, want)
 		}
 	}
 }
 
-// TestModelFolds: no state is lost because members trade places. Take all states, and give each the smallest of
-// its names: the result is what is explored if only one of each kind is.
+// TestModelFolds: symmetry reduction loses no state. Exploring all states and then reducing them gives the same set as
+// exploring with the reduction.
 func TestModelFolds(t *testing.T) {
 	m, err := three.bounded("disk=1,terms=2,campaign=2,depth=11")
 	if err != nil {

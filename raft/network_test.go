@@ -27,7 +27,7 @@ func (i *interpreter) network(cmd script.Command) {
 			c.deliver(p)
 		case "drop":
 			c.remove(p)
-			c.say("n%d -x n%d %s", p.from, p.To, describe(p.Message))
+			c.logf("n%d -x n%d %s", p.from, p.To, describe(p.Message))
 		case "duplicate":
 			again := *p
 			at := slices.Index(c.network, p)
@@ -43,8 +43,7 @@ func (i *interpreter) network(cmd script.Command) {
 	}
 }
 
-// matching returns the messages in flight that a command is about. There must be at least one: a command about
-// nothing is a mistake.
+// matching returns the in-flight messages that a command selects. It fails the test if there are none.
 func (i *interpreter) matching(cmd script.Command) []*packet {
 	var found []*packet
 	if name := cmd.Arg(0); !strings.Contains(name, "->") {
@@ -63,15 +62,15 @@ func (i *interpreter) matching(cmd script.Command) []*packet {
 		}
 	}
 	if len(found) == 0 && cmd.Name != "drop" {
-		cmd.Fatalf("no such message is under way")
+		cmd.Fatalf("no such message is in flight")
 	}
 	return found[:min(len(found), cmd.Int("n", len(found)))]
 }
 
-// stabilizeMax is how many messages may pass before the servers count as never becoming quiet.
+// stabilizeMax bounds the messages that stabilize delivers before it reports a livelock.
 const stabilizeMax = 2000
 
-// stabilize lets the servers go on until nothing happens any more.
+// stabilize runs the servers until they are idle.
 func (i *interpreter) stabilize(cmd script.Command, among []*server) {
 	c := i.c
 	keep := cmd.Bool("keep", false)
@@ -94,23 +93,23 @@ func (i *interpreter) stabilize(cmd script.Command, among []*server) {
 	cmd.Fatalf("not quiet after %d messages", stabilizeMax)
 }
 
-// finish does what a host was told to wait with.
+// finish performs a host's pending manual actions.
 func (i *interpreter) finish(s *server) {
 	c := i.c
-	for s.raft != nil && (len(s.disk.saves)+len(s.loads)+len(s.handed) > 0 || c.sendNext(s)) {
+	for s.raft != nil && (len(s.disk.saves)+len(s.loads)+len(s.applyQueue) > 0 || c.sendNext(s)) {
 		switch {
 		case len(s.disk.saves) > 0:
 			c.persist(s, len(s.disk.saves))
 		case len(s.loads) > 0:
 			c.load(s, ^uint64(0))
-		case len(s.handed) > 0:
-			c.apply(s, len(s.handed))
+		case len(s.applyQueue) > 0:
+			c.apply(s, len(s.applyQueue))
 		}
 		c.settle(s)
 	}
 }
 
-// inject delivers a message that no server has sent.
+// inject delivers a forged message.
 func (i *interpreter) inject(cmd script.Command) {
 	from, to, _ := i.ends(cmd, cmd.Arg(0))
 	c := i.c
@@ -125,13 +124,13 @@ func (i *interpreter) message(cmd script.Command, from NodeID) Message {
 	term := Term(cmd.Uint("term", 0))
 	switch kind := cmd.Arg(1); kind {
 	case "RequestVote", "PreVote":
-		index, last := i.place(cmd, "last")
+		index, last := i.indexAndTerm(cmd, "last")
 		return RequestVote{Term: term, CandidateID: NodeID(cmd.Uint("candidate", uint64(from))),
 			LastLogIndex: index, LastLogTerm: last, PreVote: kind == "PreVote"}
 	case "RequestVoteReply", "PreVoteReply":
 		return RequestVoteReply{Term: term, VoteGranted: cmd.Bool("granted", false), PreVote: kind == "PreVoteReply"}
 	case "AppendEntries":
-		index, prev := i.place(cmd, "after")
+		index, prev := i.indexAndTerm(cmd, "after")
 		return AppendEntries{
 			Term: term, LeaderID: NodeID(cmd.Uint("leader", uint64(from))),
 			PrevLogIndex: index, PrevLogTerm: prev, Entries: i.entries(cmd),
@@ -147,7 +146,7 @@ func (i *interpreter) message(cmd script.Command, from NodeID) Message {
 	case "TimeoutNow":
 		return TimeoutNow{Term: term, LastLogIndex: Index(cmd.Uint("last", 0))}
 	case "InstallSnapshot":
-		index, last := i.place(cmd, "at")
+		index, last := i.indexAndTerm(cmd, "at")
 		return InstallSnapshot{
 			Term: term, LeaderID: NodeID(cmd.Uint("leader", uint64(from))),
 			LastIncludedIndex: index, LastIncludedTerm: last,
@@ -174,8 +173,8 @@ func (i *interpreter) message(cmd script.Command, from NodeID) Message {
 	}
 }
 
-// place reads a key of the form 3:2, entry 3 of term 2.
-func (i *interpreter) place(cmd script.Command, key string) (Index, Term) {
+// indexAndTerm parses a value of the form 3:2, entry 3 of term 2.
+func (i *interpreter) indexAndTerm(cmd script.Command, key string) (Index, Term) {
 	index, term, _ := strings.Cut(cmd.Text(key, ""), ":")
 	return Index(parse(cmd, index, 0)), Term(parse(cmd, term, 0))
 }

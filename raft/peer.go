@@ -2,13 +2,13 @@ package raft
 
 import "github.com/balsa-raft/balsa/internal/must"
 
-// peer is what a leader knows of another server. It lives for one leadership.
+// peer is a leader's record of another server, like etcd's Progress. It lasts for one term as leader.
 //
 // Invariant: matchIndex < nextIndex.
 type peer struct {
 	id         NodeID
 	nextIndex  Index // the next entry to send
-	matchIndex Index // known to be durable there and equal to ours
+	matchIndex Index // the last index known to match our log and to be durable on the peer
 
 	// While probing, the leader does not know whether the logs agree before nextIndex. It sends one small request
 	// and waits for the response, or for the next heartbeat. Otherwise requests are pipelined: nextIndex advances as
@@ -26,16 +26,16 @@ type peer struct {
 	awaited      Index  // callers on the peer wait for the commit of the entries up to here
 	readSeqSent  uint64 // the last ReadSeq that it was sent
 	readSeq      uint64 // the last ReadSeq that it returned
-	promised     Nanos  // by our clock: until then the peer votes for no other leader
-	heard        bool   // the peer has responded in this leadership
+	promised     Nanos  // the peer votes for no other server until then, by our clock
+	heard        bool   // the peer has responded in this term
 	heardAt      uint64 // Raft.ticks of its last response
-	entriesAt    uint64 // Raft.ticks when it was last sent entries, unless as a probe
+	entriesAt    uint64 // Raft.ticks when it was last sent entries, not counting probes
 
 	// Leadership transfer.
 	unreachable bool // its connection has broken since its last response
 	tried       bool // it has been a target of the latest transfer
 
-	// Catching up (§4.2.1): whether the last round was short, where the one in progress ends, and when it started.
+	// Catch-up rounds (§4.2.1): whether the last one was short enough, and the current one's end index and start.
 	caughtUp   bool
 	roundEnd   Index
 	roundBegan uint64
@@ -44,16 +44,16 @@ type peer struct {
 
 	machine peerMachine
 
-	// Quiescence, as the leader last looked at it.
-	watched bool // the peer's host watches this one
+	// Quiescence, as of the leader's last check.
+	watched bool // the peer's host monitors this host
 	gone    bool // the peer is down, and the others quiesce without it
 	asleep  bool // it has acknowledged a heartbeat of sleep.round, and has been sent nothing else since
 
-	// Whether the peer has lost what it has acknowledged: see lostlog.go.
+	// Detection of a lost log: see lostlog.go.
 	doubt doubt
 	since uint64 // responses to earlier rounds are from before it lost its log
 
-	removedBy    Index  // the configuration without the peer; zero for a member
+	removedBy    Index  // the index of the configuration that removed the peer; zero for a member
 	removedSince uint64 // Raft.ticks
 }
 
@@ -63,7 +63,7 @@ type inflight struct {
 }
 
 func newPeer(id NodeID, next Index, ticks uint64) *peer {
-	// The peer counts as heard, so that a new leader has an election timeout to reach it.
+	// heardAt starts at the current tick, so that a new leader has an election timeout to reach the peer.
 	return &peer{
 		id: id, nextIndex: next, probing: true,
 		heardAt: ticks, roundEnd: next - 1, roundBegan: ticks, steadySince: ticks,
@@ -82,8 +82,8 @@ func (r *Raft) peer(id NodeID) *peer {
 
 func (p *peer) heardWithin(now uint64, ticks int) bool { return now-p.heardAt < uint64(ticks) }
 
-// isBusy reports whether the peer was sent entries, and has responded, in the last so many ticks. It needs no heartbeat
-// then, and with thousands of busy groups heartbeats would be a seventh of the messages.
+// isBusy reports whether the peer was sent entries, and has responded, within the given number of ticks. It then needs
+// no heartbeat. With thousands of busy groups, heartbeats would be a seventh of all messages.
 func (p *peer) isBusy(now uint64, ticks int) bool {
 	return !p.probing && now-p.entriesAt <= uint64(ticks) && now-p.heardAt <= uint64(ticks)
 }
@@ -96,13 +96,13 @@ func (p *peer) heartbeat() {
 
 // probeAt makes the leader probe the peer at next.
 func (p *peer) probeAt(next Index) {
-	must.Be2(next > p.matchIndex, "nextIndex %d is behind matchIndex %d", next, p.matchIndex)
+	must.Be2(next > p.matchIndex, "nextIndex %d > matchIndex %d", next, p.matchIndex)
 	p.probing, p.probeSent, p.loading, p.snapshot = true, false, false, false
 	p.nextIndex = next
 	p.inflight, p.inflightBytes = p.inflight[:0], 0
 }
 
-// acknowledged takes in that the peer's log equals ours up to match, and is durable up to there.
+// acknowledged records that the peer's log matches ours, and is durable, up to index match.
 func (p *peer) acknowledged(match Index) {
 	p.matchIndex = max(p.matchIndex, match)
 	p.nextIndex = max(p.nextIndex, p.matchIndex+1)
@@ -114,7 +114,7 @@ func (p *peer) acknowledged(match Index) {
 	p.inflight = p.inflight[:copy(p.inflight, p.inflight[n:])]
 }
 
-// sent takes in that entries up to last are on their way.
+// sent records that the entries up to last are in flight.
 func (p *peer) sent(last Index, bytes uint64) {
 	p.inflight = append(p.inflight, inflight{last: last, bytes: bytes})
 	p.inflightBytes += bytes

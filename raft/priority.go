@@ -1,15 +1,14 @@
 package raft
 
-// Preferred leaders: not in the thesis. A priority does not delay elections, which would cost time when there is
-// none to lose. Any voter may be elected, and transfers leadership when a server of a higher priority has shown for a
-// while that it can lead.
+// Preferred leaders: not in the thesis. Priorities do not delay elections, because that would prolong an outage. Any
+// voter may be elected, and transfers leadership once a voter with a higher priority has kept up for a while.
 
 const (
-	// preferTimeouts is for how many election timeouts a leader stays in any case, and for how many the preferred
+	// preferTimeouts is the minimum number of election timeouts for which a leader stays, and for which the preferred
 	// server must have kept up.
 	preferTimeouts = 3
-	// preferDoublings bounds how often the pause after an attempt is doubled. A server that is heard here, but
-	// cannot be elected or cannot stay leader, must not be asked again and again.
+	// preferDoublings bounds the exponential backoff between attempts. A server that this leader can reach, but that
+	// cannot win an election or stay leader, must not be asked repeatedly.
 	preferDoublings = 5
 )
 
@@ -21,12 +20,12 @@ func (r *Raft) tickPreference() {
 			p.steadySince = r.ticks
 		}
 	}
-	pause := r.preference.wait(r, uint64(preferTimeouts*r.config.ElectionTicks), preferDoublings)
+	pause := r.preference.backoff(r, uint64(preferTimeouts*r.config.ElectionTicks), preferDoublings)
 	if r.ticks-max(r.preference.last, r.ledSince) < pause || r.transfer.to != 0 {
 		return
 	}
 	if p := r.preferred(); p != nil && r.TransferLeadership(p.id) == nil {
-		r.preference.note(r.ticks)
+		r.preference.record(r.ticks)
 	}
 }
 
@@ -35,9 +34,9 @@ func (r *Raft) preferred() (best *peer) {
 	highest := r.priority(r.config.ID)
 	for _, p := range r.peers {
 		steady := r.ticks-p.steadySince >= uint64(preferTimeouts*r.config.ElectionTicks)
-		// It has everything that is committed. So it is not the server that the others wait for, and nobody will
-		// have to wait while it catches up.
-		if steady && r.mayLead(p) && p.matchIndex >= r.commitIndex && !r.appliesLate(p) && r.priority(p.id) > highest {
+		// It has all committed entries, so it is not the server that the others are waiting for, and the transfer does
+		// not wait for it to catch up.
+		if steady && r.mayLead(p) && p.matchIndex >= r.commitIndex && !r.hasApplyLag(p) && r.priority(p.id) > highest {
 			best, highest = p, r.priority(p.id)
 		}
 	}

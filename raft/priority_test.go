@@ -2,7 +2,7 @@ package raft
 
 import "testing"
 
-// TestLearnerIsNotPreferred: a server that cannot lead does not stand in the way of one that can.
+// TestLearnerIsNotPreferred: a learner with a higher priority does not block the transfer to a preferred voter.
 func TestLearnerIsNotPreferred(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10})
 	ms := c.config.Configuration.Members

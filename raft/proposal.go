@@ -1,25 +1,25 @@
 package raft
 
-// Proposals: clients' commands on their way to the log (§6.2).
+// Proposals: appending client commands to the log (§6.2).
 //
-// A proposal is given in a term. It enters the log in that very term, at the leader of that term, or never. So
-// when a server applies an entry of a later term, it knows that older proposals which have not come by then never
-// will.
+// A proposal is bound to the term in which it was made. That term's leader appends it in that term, or it never enters
+// the log. So when a server applies an entry of a later term, it knows that older proposals that have not been applied
+// by then never will be.
 
-// proposals is a leader's account of what it has accepted and not committed.
+// proposals tracks the size of a leader's accepted but uncommitted entries.
 type proposals struct {
 	termFirst   Index  // the first entry of the term
 	uncommitted uint64 // bytes of the term's entries that are not committed, or not durable here
 	released    Index  // the entries up to here no longer count
 }
 
-// beginTerm starts a term as leader.
-func (s *proposals) beginTerm(first Index) {
+// startTerm resets the accounting for a new term as leader.
+func (s *proposals) startTerm(first Index) {
 	s.termFirst, s.uncommitted = first, 0
 }
 
-// release gives back the bytes of the entries up to i, which are committed and durable here. If they were given
-// back at commitment, a leader whose own disk is stuck would take on more and more that it cannot save.
+// release subtracts the entries up to i, which are committed and locally durable. If they were subtracted on commit, a
+// leader with a stalled disk would accumulate unsaved entries without bound.
 func (s *proposals) release(l *log, i Index) {
 	from := max(s.released, s.termFirst)
 	if from >= i {
@@ -43,13 +43,13 @@ func (r *Raft) Uncommitted() uint64 {
 // LimitUncommitted changes Config.UncommittedBytesMax, for hosts whose groups share their memory.
 func (r *Raft) LimitUncommitted(bytesMax uint64) { r.config.UncommittedBytesMax = bytesMax }
 
-// Propose appends commands to the leader's log: here if this server leads, otherwise by forwarding them. It
-// returns the term in which they were given.
+// Propose appends commands to the leader's log: directly if this server leads, otherwise by forwarding them. It returns
+// the term to which they are bound.
 //
-// Without an error, each command will be among Effects.Apply with that term, or in Effects.Refused, or it never
-// enters the log. The last is certain once an entry of a later term is applied. With an error no command was kept.
+// On success, each command appears in Effects.Apply with that term, or in Effects.Refused, or never enters the log. The
+// last is certain once an entry of a later term is applied. On error, all commands were dropped.
 func (r *Raft) Propose(ps ...Proposal) (Term, error) {
-	r.rouse()
+	r.ensureAwake()
 	switch {
 	case r.transfer.to != 0:
 		return 0, ErrTransferring
@@ -65,9 +65,9 @@ func (r *Raft) Propose(ps ...Proposal) (Term, error) {
 	return r.currentTerm, r.forward(ps)
 }
 
-// appendProposed is the figure's rule for leaders: if command received from client, append entry to local log.
-// Role, term and append are one step here: a command with a term that this server does not lead would forge an
-// entry of that term's leader.
+// appendProposed is the figure's rule for leaders: if command received from client, append entry to local log. Checking
+// the role, assigning the term and appending are one atomic step: an entry with a term that this server does not lead
+// would pass for an entry of that term's leader.
 func (r *Raft) appendProposed(es []Entry) error {
 	var size uint64
 	for i := range es {

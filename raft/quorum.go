@@ -2,9 +2,8 @@ package raft
 
 import "slices"
 
-// quorum says which servers have to agree: a majority of the voters, and while the configuration is joint a
-// majority of the old ones, too. A majority of all of them together is not enough: it can lack a majority of
-// either (§4.3).
+// quorum is the set of servers that must agree: a majority of the voters and, in a joint configuration, also a majority
+// of the old voters. A majority of their union is not enough, because it need not contain a majority of each (§4.3).
 type quorum struct {
 	voters []NodeID
 	old    []NodeID // empty unless joint
@@ -16,7 +15,7 @@ func (c Configuration) quorum() quorum {
 
 func majority(voters []NodeID) int { return len(voters)/2 + 1 }
 
-// has reports whether the voters for which yes is true are enough. Only voters are asked.
+// has reports whether the voters for which yes is true are a quorum. yes is called only for voters.
 func (q quorum) has(yes func(NodeID) bool) bool {
 	//mutant:true 2 joint-quorum-ignores-old-voters
 	return hasMajority(q.voters, yes) && (len(q.old) == 0 || hasMajority(q.old, yes))
@@ -32,7 +31,7 @@ func hasMajority(voters []NodeID, yes func(NodeID) bool) bool {
 	return n >= majority(voters)
 }
 
-// isBlocked reports whether no is true for so many voters that the others are not enough.
+// isBlocked reports whether no is true for so many voters that the others cannot form a quorum.
 func (q quorum) isBlocked(no func(NodeID) bool) bool {
 	return isBlocked(q.voters, no) || isBlocked(q.old, no)
 }
@@ -47,8 +46,8 @@ func isBlocked(voters []NodeID, no func(NodeID) bool) bool {
 	return n < majority(voters) && len(voters) > 0
 }
 
-// index returns the largest index that enough voters have reached, where reached gives each voter's. scratch is
-// reused to save the allocation.
+// index returns the highest index that a quorum has reached, where reached returns each voter's index. scratch is
+// reused to avoid an allocation.
 func (q quorum) index(scratch []Index, reached func(NodeID) Index) (Index, []Index) {
 	i, scratch := majorityIndex(q.voters, scratch, reached)
 	if len(q.old) > 0 {

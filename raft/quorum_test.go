@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestQuorum compares the three questions that are asked of a quorum with each other and with a plain count, for
-// all joint configurations of up to five servers and all responses.
+// TestQuorum compares quorum's has, isBlocked and index with each other and with a plain count, for all joint
+// configurations of up to five servers and all responses.
 func TestQuorum(t *testing.T) {
 	const n = 5
 	ids := func(set uint) (ids []NodeID) {
@@ -20,7 +20,7 @@ func TestQuorum(t *testing.T) {
 	in := func(set uint) func(NodeID) bool { return func(id NodeID) bool { return set>>(id-1)&1 == 1 } }
 	enough := func(voters, yes uint) bool { return 2*bits.OnesCount(voters&yes) > bits.OnesCount(voters) }
 	for voters := uint(1); voters < 1<<n; voters++ {
-		for old := range uint(1 << n) { // none: not joint
+		for old := range uint(1 << n) { // the empty set: not joint
 			q := quorum{voters: ids(voters), old: ids(old)}
 			for yes := range uint(1 << n) {
 				want := enough(voters, yes) && (old == 0 || enough(old, yes))
@@ -28,7 +28,7 @@ func TestQuorum(t *testing.T) {
 					t.Fatalf("%v in %v: %v", ids(yes), q, got)
 				}
 				if got := q.isBlocked(in(^yes)); got == want {
-					t.Fatalf("all but %v refuse in %v: blocked %v", ids(yes), q, got)
+					t.Fatalf("all but %v reject in %v: blocked %v", ids(yes), q, got)
 				}
 				reached := func(id NodeID) Index {
 					if in(yes)(id) {
@@ -44,6 +44,6 @@ func TestQuorum(t *testing.T) {
 	}
 	none := quorum{}
 	if none.has(in(^uint(0))) {
-		t.Error("without voters nobody is enough")
+		t.Error("an empty configuration must have no quorum")
 	}
 }

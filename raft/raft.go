@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// Role is what a server currently is.
+// Role is a server's Raft state: follower, pre-candidate, candidate or leader.
 type Role uint8
 
 const (
@@ -16,7 +16,7 @@ const (
 	PreCandidate
 	// Candidate gathers votes.
 	Candidate
-	// Leader replicates.
+	// Leader replicates the log.
 	Leader
 )
 
@@ -40,31 +40,31 @@ type Raft struct {
 	leader      NodeID // of currentTerm; zero while unknown
 
 	// Volatile state on candidates: the responses of the others, reset when a candidacy starts. On a follower,
-	// votesRefused has the voters that have reported its removal: see believesRemoval.
+	// votesRefused has the voters that have reported its removal: see acceptsRemoval.
 	votesGranted map[NodeID]bool
 	votesRefused map[NodeID]bool
 
-	// Volatile state on leaders: nextIndex[] and matchIndex[] with what else is known of each other server, in the
-	// order of the configuration. It is nil on other servers.
+	// Volatile state on leaders: nextIndex[], matchIndex[] and the other per-peer state, in the order of the
+	// configuration. It is nil on other servers.
 	peers     []*peer
-	commitDue Index // a peer without entries to be sent is notified of commits up to here
+	commitDue Index // commits up to this index are announced even without entries to send
 
 	// Beyond the figure: time, in ticks (§3.4, §6.2).
 	ticks             uint64 // since start
 	ledSince          uint64 // on leaders, ticks at the election
 	heartbeatElapsed  int    // on leaders, since the last heartbeat
 	electionElapsed   int    // since the leader was heard, a vote granted or the role changed
-	electionTimeout   int    // electionElapsed at which to stand for election
+	electionTimeout   int    // electionElapsed at which to campaign
 	leaderUnreachable bool   // the connection to the leader broke: candidates may depose it
 
-	// Beyond the figure: what is on its way to disk. See durable.go.
+	// Beyond the figure: saves in flight. See durable.go.
 	disk durability
 
 	// Beyond the figure: what a follower will acknowledge to the leader of currentTerm.
 	ack acknowledgement
 
-	// Beyond the figure: entries handed out to the state machine and not reported back.
-	applying      Index // the last one handed out
+	// Beyond the figure: entries passed to the state machine and not yet reported as applied.
+	applying      Index // the last index passed in Effects.Apply
 	applyingBytes uint64
 	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
@@ -75,39 +75,39 @@ type Raft struct {
 	forwards   forwards // on followers
 	inflow     inflow
 	transfer   transfer      // on leaders
-	refusals   []ChangeError // on leaders, of changes that were forwarded, oldest first
+	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
 	preference attempts      // to transfer leadership to a voter of a higher priority
-	stalls     attempts      // to transfer leadership because the disk is stuck
+	stalls     attempts      // to transfer leadership because the disk is stalled
 	members    members
 	former     Former
-	ledTerm    Term // the last one that this server has led since its start; zero once its log is truncated
+	ledTerm    Term // the last term that this server has led since it started; zero after a truncation
 	founded    bool // see founded.go
 	begun      bool // see firstleader.go
 	sleep      sleep
 
 	effects  Effects // gathered since the last call of Effects
-	scratch  []Index // of advanceCommitIndex
+	scratch  []Index // buffer for advanceCommitIndex
 	previous checkedState
 }
 
-// LogState is what a log on disk holds, for New.
+// LogState is a server's persistent state, as passed to New.
 type LogState struct {
 	HardState HardState
 	First     Index // of the oldest entry; 1 for a log that was never compacted
 	Last      Index // of the newest; First-1 for an empty log
 	BaseTerm  Term  // of the entry before First; 0 if there is none
 	Runs      []TermRun
-	// Base is the configuration of the snapshot that the log goes on from; an empty one stands for
-	// Config.Configuration. Configurations are those of the log's entries after it, ascending.
+	// Base is the configuration of the snapshot that precedes the log. If it is empty, Config.Configuration applies.
+	// Configurations are those in the log entries after it, in ascending order.
 	Base           ConfigurationAt
 	Configurations []ConfigurationAt
-	// Applied is what the state machine already reflects: the index of the snapshot that it was restored from, or
-	// what it kept by itself. It is at least First-1 and at most Last. What is applied is committed.
+	// Applied is the state machine's applied index: the index of the snapshot that it was restored from, or the index
+	// that it persisted itself. It is at least First-1 and at most Last. Applied entries count as committed.
 	Applied Index
-	// Committed is how far the log is known to be committed, if that is beyond Applied; at most Last.
+	// Committed is the known commit index, if that is beyond Applied; at most Last.
 	Committed Index
 	// Former is the lost log position: the end of the log that the server had before the group was removed from its
-	// host. It is needed until this log has come as far; see Former.
+	// host. It is needed until this log has caught up with it; see Former.
 	Former Former
 }
 
@@ -119,9 +119,8 @@ func (s LogState) LastTerm() Term {
 	return s.BaseTerm
 }
 
-// New returns a server in the state that it left on disk: a follower that has voted as s says and knows of no
-// commit. A server that starts for the first time has LogState{First: 1}. Everything in s must be durable: the
-// server counts on it.
+// New creates a server from its persistent state. It starts as a follower, with the term and vote in s. A server that
+// starts for the first time has LogState{First: 1}. Everything in s must be durable.
 func New(config Config, s LogState) (*Raft, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -141,11 +140,11 @@ func New(config Config, s LogState) (*Raft, error) {
 		former:      s.Former,
 	}
 	r.members.steady = r.isSteady()
-	r.outgrowFormer()
+	r.clearFormerIfReached()
 	r.disk = durability{term: s.HardState, handedState: s.HardState, lastHanded: s.Last, index: s.Last, first: s.First}
 	r.reads.lastSeq = config.Epoch
 	if s.HardState.CurrentTerm == 0 {
-		r.config.Promised = 0 // it has never heard a leader
+		r.config.Promised = 0 // it has never heard from a leader, so it has made no promise
 	}
 	r.forwards = forwards{lastStream: config.Epoch}
 	r.inflow = inflow{forgotten: s.HardState.CurrentTerm}
@@ -155,14 +154,13 @@ func New(config Config, s LogState) (*Raft, error) {
 	return r, nil
 }
 
-// Receive takes a message from another server. It fails with *BadMessageError if no correct server sends it, and
-// then nothing has changed. It fails with *SafetyError if the cluster is broken, and then the host must stop this
-// server.
+// Receive handles a message from another server. It fails with *BadMessageError, and changes nothing, if the message is
+// invalid. It fails with *SafetyError if a safety property is violated; the host must then stop this server.
 func (r *Raft) Receive(from NodeID, m Message) error {
 	if err := r.validate(from, m); err != nil {
 		return err
 	}
-	r.rouse()
+	r.ensureAwake()
 	switch m := m.(type) {
 	case RequestVote:
 		r.onRequestVote(from, m)
@@ -203,7 +201,7 @@ func (r *Raft) updateTerm(term Term) {
 		return
 	}
 	r.currentTerm = term
-	r.votedFor = 0 // a vote belongs to its term, and to nothing else: it is forgotten only here
+	r.votedFor = 0 // a vote is bound only to its term, so it is cleared only here
 	r.becomeFollower(0)
 }
 
@@ -217,7 +215,7 @@ func (r *Raft) becomeFollower(leader NodeID) {
 	r.event(EventFollower, leader, 0)
 }
 
-// leaveRole ends what belongs to the current role, term or leader.
+// leaveRole clears the state that belongs to the current role, term or leader.
 func (r *Raft) leaveRole() {
 	r.leader, r.leaderUnreachable = 0, false
 	r.peers, r.votesGranted, r.votesRefused = nil, nil, nil
@@ -248,14 +246,14 @@ func (r *Raft) Tick() {
 	}
 	//mutant:true 2 campaign-during-a-lease
 	if r.electionElapsed >= r.electionTimeout+r.campaignDelay() && !r.awaitPromise() {
-		r.timeOut()
+		r.onElectionTimeout()
 	}
 }
 
-// Applied reports that the state machine has applied the entries up to i, of those handed out in Effects.Apply.
+// Applied reports that the state machine has applied the entries from Effects.Apply up to index i.
 func (r *Raft) Applied(i Index) {
-	must.Be2(i > r.lastApplied, "applied %d was not applied before, up to %d", i, r.lastApplied)
-	must.Be2(i <= r.applying, "applied %d was handed out, up to %d", i, r.applying)
+	must.Be2(i > r.lastApplied, "applied index %d > lastApplied %d", i, r.lastApplied)
+	must.Be2(i <= r.applying, "applied index %d <= last index issued to apply %d", i, r.applying)
 	before := r.lastApplied
 	r.lastApplied = i
 	r.announceApplied(before)
@@ -265,18 +263,18 @@ func (r *Raft) Applied(i Index) {
 	}
 }
 
-// Loaded hands in entries that a Load asked for, from l.From on without gaps, or none if the log no longer has
-// them. l is the Load as Effects gave it.
+// Loaded delivers the entries that l, a Load from Effects, requested. They are contiguous from l.From, or empty if the
+// log no longer has them.
 func (r *Raft) Loaded(l Load, es []Entry) {
 	for i := range es {
 		must.Be2(es[i].Index == l.From+Index(i),
-			"entry %d of what was loaded from %d on follows the one before it", es[i].Index, l.From)
-		must.Be2(es[i].Index <= l.To, "entry %d was asked for, up to %d", es[i].Index, l.To)
+			"loaded entry %d is contiguous from index %d", es[i].Index, l.From)
+		must.Be2(es[i].Index <= l.To, "loaded entry %d <= last requested index %d", es[i].Index, l.To)
 	}
 	if l.For == 0 {
 		r.applyLoading = false
 		if len(es) > 0 && es[0].Index == r.applying+1 && r.log.matches(es) {
-			r.handToApply(es)
+			r.queueApply(es)
 		}
 		return
 	}
@@ -288,7 +286,7 @@ func (r *Raft) Loaded(l Load, es []Entry) {
 // Unreachable reports that the connection to another server broke or could not be made. It is a hint, which may be
 // wrong or missing.
 func (r *Raft) Unreachable(id NodeID) {
-	r.rouse()
+	r.ensureAwake()
 	if p := r.peer(id); p != nil {
 		p.heard, p.unreachable = false, true // until its next response
 		if !p.probing {
@@ -297,11 +295,11 @@ func (r *Raft) Unreachable(id NodeID) {
 		if id == r.transfer.to {
 			r.dropTarget()
 		}
-		return // the next heartbeat repeats a lost probe; repeated at once, a peer that is down would keep us busy
+		return // the next heartbeat repeats a lost probe; retrying now would spin while the peer is down
 	}
 	if r.role == Follower && id == r.leader {
-		// Most likely its process has ended. Ask the others soon, by pre-vote: if they still hear it, nothing
-		// happens.
+		// The leader's process has most likely exited. Start a pre-vote soon: it fails harmlessly if the others still
+		// hear from the leader.
 		r.leaderUnreachable = true
 		r.forwards.restartTimer(r)
 		r.resendForwards() // what was in flight may be lost
@@ -310,13 +308,13 @@ func (r *Raft) Unreachable(id NodeID) {
 	}
 }
 
-// IsIdle reports whether Effects has nothing to hand out after a Tick. It may say no although there is nothing: what
-// matters is that most ticks of thousands of groups end here. A leader is asked for its Effects with each heartbeat.
+// IsIdle reports whether Effects would return nothing after a Tick. It may return false even so: it only has to let a
+// host with thousands of groups skip most calls of Effects. It is false for a leader at every heartbeat.
 func (r *Raft) IsIdle() bool {
 	e := &r.effects
-	waits := len(e.Messages)+len(e.Events)+len(e.Aborted)+len(e.Refused)+len(e.Changes)+len(e.Reads)+len(e.Load) > 0
+	pending := len(e.Messages)+len(e.Events)+len(e.Aborted)+len(e.Refused)+len(e.Changes)+len(e.Reads)+len(e.Load) > 0
 	switch {
-	case waits || !r.begun:
+	case pending || !r.begun:
 		return false
 	case r.role == Follower:
 		return !r.sleep.woken
@@ -330,9 +328,9 @@ func (r *Raft) IsIdle() bool {
 	})
 }
 
-// Effects returns what is to be done since the last call.
+// Effects returns the work that has accumulated since the last call.
 func (r *Raft) Effects() Effects {
-	r.begin()
+	r.startFirstElection()
 	if r.role == Leader {
 		r.tendMembers()
 	}
@@ -343,12 +341,12 @@ func (r *Raft) Effects() Effects {
 		for _, p := range r.peers {
 			r.replicate(p)
 		}
-		r.askTarget()
+		r.maybeSendTimeoutNow()
 	default:
 		r.forwardReads()
-		r.tellAwake()
+		r.notifyAwake()
 	}
-	r.answerForwards()
+	r.replyToForwards()
 	r.save()
 	r.apply()
 	r.evict()
@@ -358,44 +356,43 @@ func (r *Raft) Effects() Effects {
 	return e
 }
 
-// idleCacheShare is the part, one in so many, of CacheBytesMax that entries may take which all members have. The
-// next leader can send them to a member that lags a little. More of them would be work for the garbage collector,
-// and everything waits longer while it works.
+// idleCacheShare limits the entries that all members already have to 1/idleCacheShare of CacheBytesMax. The next leader
+// can send them to a member that lags a little. Keeping more would add garbage collection work, and with it latency.
 const idleCacheShare = 8
 
-// evict drops entries from memory that are on disk, and first those that no other server waits for.
+// evict drops durable entries from the cache, starting with those that no peer or state machine still needs.
 func (r *Raft) evict() {
-	there := min(r.commitIndex, r.disk.index)
-	wanted := r.applying
+	evictable := min(r.commitIndex, r.disk.index)
+	consumed := r.applying
 	for _, p := range r.peers {
-		wanted = min(wanted, p.matchIndex)
+		consumed = min(consumed, p.matchIndex)
 	}
-	r.log.cache.evict(min(there, wanted), r.config.CacheBytesMax/idleCacheShare)
-	r.log.cache.evict(there, r.config.CacheBytesMax)
+	r.log.cache.evict(min(evictable, consumed), r.config.CacheBytesMax/idleCacheShare)
+	r.log.cache.evict(evictable, r.config.CacheBytesMax)
 }
 
-// apply hands out committed entries, as far as they are durable here. Otherwise the state machine could be ahead
-// of its own log after a restart.
+// apply passes committed entries to the host, but only those that are locally durable. Otherwise the state machine
+// could be ahead of its own log after a restart.
 func (r *Raft) apply() {
 	//mutant:min 1 apply-before-sync
 	//mutant:min 2 apply-before-commit
 	limit := min(r.commitIndex, r.disk.index)
 	for r.applying < limit && !r.applyLoading && r.applyingBytes < r.config.ApplyBytesMax {
 		from := r.applying + 1
-		room := r.config.ApplyBytesMax - r.applyingBytes
-		es, ok := r.log.cached(from, limit, room)
+		budget := r.config.ApplyBytesMax - r.applyingBytes
+		es, ok := r.log.cached(from, limit, budget)
 		if !ok {
 			r.applyLoading = true
 			to := min(limit, r.log.cache.first-1)
-			bytesMax := min(room, r.config.AppendBytesMax)
+			bytesMax := min(budget, r.config.AppendBytesMax)
 			r.effects.Load = append(r.effects.Load, Load{From: from, To: to, MaxBytes: bytesMax})
 			return
 		}
-		r.handToApply(es)
+		r.queueApply(es)
 	}
 }
 
-func (r *Raft) handToApply(es []Entry) {
+func (r *Raft) queueApply(es []Entry) {
 	r.applying = es[len(es)-1].Index
 	for i := range es {
 		r.applyingBytes += es[i].Size()

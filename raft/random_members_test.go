@@ -2,23 +2,23 @@ package raft
 
 import "slices"
 
-// Membership in the random test: servers join, leave, and come back, with their disk or without it, while
-// everything else goes wrong.
+// Membership in the random test: servers join, leave and rejoin, with or without their disk, under all the other
+// faults.
 
-// addServers draws which servers there are beside the initial members.
+// addServers adds a random number of servers besides the initial members.
 func (w *world) addServers() {
 	w.addJoiners(w.rand.IntN(4))
 	for _, s := range w.servers {
-		s.folder = folderOf(s.id, 1)
+		s.incarnation = nthIncarnation(s.id, 1)
 		s.manualIntroduce = w.rand.IntN(3) == 0
 	}
 }
 
-// changeSome asks for other members. Before all servers have heard of them it may ask for others again, or take
-// the leader away.
+// changeSome requests a membership change. Before all servers have learned of it, it may request another one, or take
+// down the leader.
 func (w *world) changeSome() {
 	for range 1 + w.rand.IntN(3) {
-		w.wantMembers()
+		w.proposeChange()
 		for range w.rand.IntN(100) {
 			w.deliverOne()
 			if w.rand.IntN(8) == 0 {
@@ -30,12 +30,12 @@ func (w *world) changeSome() {
 		}
 	}
 	if w.rand.IntN(3) == 0 {
-		w.strikeLeader()
+		w.failLeader()
 	}
 }
 
-// wantMembers asks for a change: a few steps away from the present members, or to something quite different.
-func (w *world) wantMembers() {
+// proposeChange requests a change: a few steps away from the current members, or to an unrelated set.
+func (w *world) proposeChange() {
 	s := w.leader()
 	if s == nil || w.rand.IntN(4) == 0 {
 		s = w.any()
@@ -72,7 +72,7 @@ func (w *world) wantMembers() {
 		}
 	}
 	for i, s := range w.servers {
-		if s.folder%100 > 1 && suffrages[i] == NonMember && w.rand.IntN(2) == 0 {
+		if s.incarnation%100 > 1 && suffrages[i] == NonMember && w.rand.IntN(2) == 0 {
 			suffrages[i] = Voter // it comes back without its disk
 		}
 	}
@@ -86,22 +86,22 @@ func (w *world) wantMembers() {
 		change.Members[i], change.Members[j] = change.Members[j], change.Members[i]
 	})
 	err := w.change(s, change)
-	w.say("n%d is told change %d on %d, %s: %v", s.id, change.ID, change.Base, describeDesired(change), err)
+	w.logf("n%d starts change %d on %d, %s: %v", s.id, change.ID, change.Base, describeDesired(change), err)
 	if err != nil {
 		w.seen["changes refused"]++
 	}
 	w.settle(s)
 }
 
-// wipeOne takes the disk away from a server that is no longer a member, once all members have heard of its
-// removal. A member that has not would reject the server when it comes back, even if it leads.
+// wipeOne erases the disk of a removed server, once all members have learned of its removal. A member that has not
+// would reject the server when it rejoins, even as leader.
 func (w *world) wipeOne() {
 	s := w.servers[w.rand.IntN(len(w.servers))]
 	at := w.members()
 	if _, ok := at.Member(s.id); ok || !at.AtRest() {
 		return
 	}
-	for _, other := range w.stay() {
+	for _, other := range w.survivors() {
 		if knows := w.configurationOf(other.log); knows.Index < at.Index {
 			return
 		}
@@ -109,7 +109,7 @@ func (w *world) wipeOne() {
 	for _, other := range w.servers {
 		for _, later := range configurationsOf(other.log) {
 			if _, ok := later.Member(s.id); ok && later.Index > at.Index {
-				return // the server is to come back
+				return // the server is about to be re-added
 			}
 		}
 	}
@@ -117,21 +117,21 @@ func (w *world) wipeOne() {
 		w.crash(s, 0, 0)
 	}
 	w.wipe(s)
-	w.say("n%d has lost its disk", s.id)
+	w.logf("n%d has lost its disk", s.id)
 	w.seen["disks lost"]++
 }
 
-// forgetOne lets a host remove the group and join it again, whether its server is a member or not. All servers that
-// have done so cannot be elected until they have caught up. So the others must be enough, whatever configuration is in
+// removeGroupOne makes a host remove the group and rejoin it, whether or not its server is a member. Such servers
+// cannot be elected until they have caught up, so the others must be a quorum in any configuration that may be in
 // force.
-func (w *world) forgetOne() {
+func (w *world) removeGroupOne() {
 	s := w.servers[w.rand.IntN(len(w.servers))]
 	for _, other := range w.servers {
-		if other != s && other.disk.lacksFormer() {
+		if other != s && other.disk.isBehindFormer() {
 			return
 		}
 		for _, at := range append(configurationsOf(other.log), w.configurationOf(nil), w.configurationOf(other.log)) {
-			if !agree(at.Configuration, func(id NodeID) bool { return id != s.id }) {
+			if !isQuorum(at.Configuration, func(id NodeID) bool { return id != s.id }) {
 				return
 			}
 		}
@@ -142,9 +142,9 @@ func (w *world) forgetOne() {
 	if len(s.disk.recovered()) == 0 {
 		return
 	}
-	s.disk.forget()
+	s.disk.removeGroup()
 	s.joins = s.joins || w.rand.IntN(2) == 0
-	w.say("n%d has no log any more, and is in %s", s.id, describeHardState(s.disk.hardState))
+	w.logf("n%d has no log any more, and is in %s", s.id, describeHardState(s.disk.hardState))
 	w.seen["logs removed"]++
 	if w.rand.IntN(2) == 0 {
 		w.start(s)
@@ -160,8 +160,8 @@ func (w *world) members() ConfigurationAt {
 	return w.configurationOf(es)
 }
 
-// stay returns the servers that must come to rest with the same log.
-func (w *world) stay() []*server {
+// survivors returns the servers that must converge on the same log.
+func (w *world) survivors() []*server {
 	at := w.members()
 	return slices.DeleteFunc(slices.Clone(w.servers), func(s *server) bool {
 		_, ok := at.Member(s.id)
@@ -169,8 +169,8 @@ func (w *world) stay() []*server {
 	})
 }
 
-// keepsPeace checks that no server disturbs a cluster that is well, least of all a server that has left it.
-func (w *world) keepsPeace() {
+// checkNoDisruption checks that no server disrupts a healthy cluster, in particular no removed server.
+func (w *world) checkNoDisruption() {
 	l := w.leader()
 	term := l.raft.Term()
 	for range 6 * w.config.ElectionTicks {

@@ -11,18 +11,18 @@ import (
 )
 
 var (
-	seedFlag = flag.Uint64("seed", 0, "run TestRandom with this seed alone, and tell its story")
+	seedFlag = flag.Uint64("seed", 0, "run TestRandom with this seed alone, and print its transcript")
 	runsFlag = flag.Int("runs", 200, "how many seeds TestRandom runs")
 	fromFlag = flag.Uint64("from", 1, "the first seed of TestRandom")
 )
 
-// TestRandom lets everything go wrong that may: messages are lost, duplicated and reordered, links are cut in one
-// direction, disks are slow, servers crash and lose what they were saving. Safety is checked after every step. In
-// the end the faults cease, and the cluster must come to life.
+// TestRandom injects every fault that Raft tolerates: messages are lost, duplicated and reordered, links are cut in one
+// direction, disks are slow, and servers crash and lose their in-flight saves. Safety is checked after every step.
+// Finally the faults stop, and the cluster must make progress.
 func TestRandom(t *testing.T) {
 	if *seedFlag != 0 {
 		w, err := runSeed(*seedFlag, true)
-		t.Log("the story:\n" + w.story.String())
+		t.Log("the story:\n" + w.transcript.String())
 		if err != nil {
 			t.Error(err)
 		}
@@ -33,7 +33,7 @@ func TestRandom(t *testing.T) {
 		w, err := runSeed(seed, false)
 		if err != nil {
 			w, _ = runSeed(seed, true)
-			t.Logf("the story:\n%s", lastLines(w.story.String(), 150))
+			t.Logf("the story:\n%s", lastLines(w.transcript.String(), 150))
 			t.Fatalf("%v\nreplay: go test ./raft -run 'TestRandom$' -seed=%d", err, seed)
 		}
 		for what, n := range w.seen {
@@ -41,7 +41,7 @@ func TestRandom(t *testing.T) {
 		}
 	}
 	t.Logf("seen: %v", seen)
-	// A random test that meets nothing shows nothing.
+	// Check coverage: a random test that never reaches these situations proves nothing.
 	for _, what := range []string{
 		"leaders", "committed", "crashes", "torn saves", "truncations", "refused proposals",
 		"aborted reads", "confirmed reads", "quorums lost", "loads for peers", "loads to apply",
@@ -60,13 +60,13 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// TestRandomRepeats: the core and its effects depend on the inputs alone, so a seed tells one story.
+// TestRandomRepeats: the core and its effects depend only on the inputs, so a seed always gives the same run.
 func TestRandomRepeats(t *testing.T) {
 	for seed := uint64(1); seed <= 5; seed++ {
 		first, _ := runSeed(seed, true)
 		again, _ := runSeed(seed, true)
-		if first.story.String() != again.story.String() {
-			t.Errorf("seed %d tells two stories", seed)
+		if first.transcript.String() != again.transcript.String() {
+			t.Errorf("two runs with seed %d differ", seed)
 		}
 	}
 }
@@ -81,7 +81,7 @@ type world struct {
 	*cluster
 	rand *rand.Rand
 
-	// How often things happen.
+	// The probabilities of actions.
 	weights []weight
 	total   int
 	fifo    int // of 100 deliveries, how many take the oldest message
@@ -89,10 +89,10 @@ type world struct {
 
 	lastChange uint64
 
-	late     []*packet // copies of messages that were delivered long ago
+	late     []*packet // duplicates of messages that were delivered long ago
 	commands int
 	nextRead ReadID
-	clocks   *clocks // nil: no leases, and time is what ticks say
+	clocks   *clocks // nil without leases: time is then measured in ticks
 }
 
 type weight struct {
@@ -101,11 +101,11 @@ type weight struct {
 }
 
 // runSeed makes one run.
-func runSeed(seed uint64, tell bool) (w *world, err error) {
+func runSeed(seed uint64, verbose bool) (w *world, err error) {
 	w = newWorld(rand.New(rand.NewPCG(seed, 0)))
-	w.story = nil
-	if tell {
-		w.story = &strings.Builder{}
+	w.transcript = nil
+	if verbose {
+		w.transcript = &strings.Builder{}
 	}
 	defer func() {
 		if v := recover(); v != nil {
@@ -121,9 +121,9 @@ func runSeed(seed uint64, tell bool) (w *world, err error) {
 	for range 1000 {
 		w.act()
 	}
-	w.calm()
-	w.calmDown()
-	w.keepsPeace()
+	w.checkLiveness()
+	w.awaitStableLeader()
+	w.checkNoDisruption()
 	w.count()
 	return w, nil
 }
@@ -159,7 +159,7 @@ func newWorld(r *rand.Rand) *world {
 	if batches := r.IntN(3); batches > 0 {
 		w.busy = func() bool { return r.IntN(3) < batches }
 	}
-	faults := r.IntN(4) // a quiet network shows other things than a wild one
+	faults := r.IntN(4) // low and high fault rates find different bugs
 	w.weights = []weight{
 		{800, (*world).deliverOne},
 		{160, (*world).tickAll},
@@ -173,7 +173,7 @@ func newWorld(r *rand.Rand) *world {
 		{4 * faults, (*world).crashOne},
 		{40, (*world).restartOne},
 		{2 * faults, (*world).cutSome},
-		{12 * faults, (*world).strikeLeader},
+		{12 * faults, (*world).failLeader},
 		{20, (*world).healAll},
 		{4 * faults, (*world).breakConnection},
 		{5, (*world).changeHost},
@@ -181,10 +181,10 @@ func newWorld(r *rand.Rand) *world {
 		{3 * r.IntN(4), (*world).transferOne},
 		{8 * r.IntN(4), (*world).changeSome},
 		{4 * r.IntN(3), (*world).wipeOne},
-		{4 * r.IntN(3), (*world).forgetOne},
+		{4 * r.IntN(3), (*world).removeGroupOne},
 	}
 	for i := range w.weights {
-		w.weights[i].of = w.weights[i].of * (4 + r.IntN(16)) / 10 // no two runs have the same rhythm
+		w.weights[i].of = w.weights[i].of * (4 + r.IntN(16)) / 10 // vary the mix from run to run
 		w.total += w.weights[i].of
 	}
 	return w
@@ -236,7 +236,7 @@ func (w *world) deliverOne() {
 	}
 }
 
-// deliverLate delivers what was delivered before, perhaps terms ago and before the server restarted.
+// deliverLate redelivers an old message, perhaps from an earlier term or from before a restart.
 func (w *world) deliverLate() {
 	if len(w.late) > 0 {
 		w.receive(w.late[w.rand.IntN(len(w.late))])
@@ -246,7 +246,7 @@ func (w *world) deliverLate() {
 func (w *world) dropOne() {
 	if p := w.pick(); p != nil {
 		w.remove(p)
-		w.say("lost: n%d to n%d %s", p.from, p.To, describe(p.Message))
+		w.logf("lost: n%d to n%d %s", p.from, p.To, describe(p.Message))
 	}
 }
 
@@ -254,7 +254,7 @@ func (w *world) duplicateOne() {
 	if p := w.pick(); p != nil {
 		again := *p
 		w.network = append(w.network, &again)
-		w.say("doubled: n%d to n%d %s", p.from, p.To, describe(p.Message))
+		w.logf("doubled: n%d to n%d %s", p.from, p.To, describe(p.Message))
 	}
 }
 
@@ -263,8 +263,8 @@ func (w *world) tickOne() {
 	w.tick(w.any())
 }
 
-// tickAll lets time pass. A tick is long compared with the way of a message, so most of what is in flight arrives
-// before it. Otherwise no election would ever succeed.
+// tickAll advances time. A tick is long compared with message latency, so most messages in flight arrive before it.
+// Otherwise no election would ever succeed.
 func (w *world) tickAll() {
 	for range len(w.network) * w.speed / 10 {
 		w.deliverOne()
@@ -278,8 +278,8 @@ func (w *world) tickAll() {
 func (w *world) tick(s *server) {
 	if s != nil && s.raft != nil {
 		for _, st := range s.streams {
-			if st.begun && w.rand.IntN(4*w.config.ElectionTicks) == 0 {
-				w.say("n%d gives up the snapshot for n%d", s.id, st.to)
+			if st.started && w.rand.IntN(4*w.config.ElectionTicks) == 0 {
+				w.logf("n%d gives up the snapshot for n%d", s.id, st.to)
 				w.endStream(s, st.to)
 				break
 			}
@@ -291,7 +291,7 @@ func (w *world) tick(s *server) {
 	}
 }
 
-// hostOne lets a slow host do something.
+// hostOne performs one pending action of a slow host.
 func (w *world) hostOne() {
 	s := w.any()
 	if s == nil {
@@ -300,7 +300,7 @@ func (w *world) hostOne() {
 	switch n := w.rand.IntN(3); {
 	case n == 0 && len(s.loads) > 0 && w.rand.IntN(3) == 0:
 		if l := &s.loads[w.rand.IntN(len(s.loads))]; l.entries == nil {
-			s.fetch(l, uint64(w.rand.IntN(200))) // read now, handed in later
+			s.fetch(l, uint64(w.rand.IntN(200))) // read now, delivered later
 		}
 		return
 	case n == 0 && len(s.loads) > 0:
@@ -311,9 +311,9 @@ func (w *world) hostOne() {
 		} else {
 			w.load(s, uint64(w.rand.IntN(200)))
 		}
-	case n == 1 && len(s.handed) > 0:
-		w.apply(s, 1+w.rand.IntN(len(s.handed)))
-	case n == 2 && len(s.met) > 0:
+	case n == 1 && len(s.applyQueue) > 0:
+		w.apply(s, 1+w.rand.IntN(len(s.applyQueue)))
+	case n == 2 && len(s.unintroduced) > 0:
 		w.introduce(s)
 	case n == 2 && w.sendNext(s):
 	case len(s.disk.saves) > 0:
@@ -341,13 +341,13 @@ func (w *world) proposeTo(s *server) {
 		w.readAt(s)
 	}
 	w.settle(s)
-	w.say("n%d is given %q: %v", s.id, commands, err)
+	w.logf("n%d is given %q: %v", s.id, commands, err)
 }
 
 func (w *world) readSome() {
 	id := w.servers[w.rand.IntN(len(w.servers))].id
 	for _, s := range w.servers {
-		if s.raft != nil && (s.id == id || s.raft.role == Leader) { // several servers may believe to lead
+		if s.raft != nil && (s.id == id || s.raft.role == Leader) { // several servers may consider themselves leader
 			w.readAt(s)
 			w.settle(s)
 		}
@@ -358,7 +358,7 @@ func (w *world) readAt(s *server) {
 	id := w.nextRead
 	w.nextRead++
 	lease := w.rand.IntN(2) == 0
-	w.say("n%d is asked read %d, under a lease %v", s.id, id, lease)
+	w.logf("n%d is asked read %d, under a lease %v", s.id, id, lease)
 	_ = w.read(s, id, lease)
 }
 
@@ -368,9 +368,9 @@ func (w *world) crashOne() {
 	}
 }
 
-// strikeLeader takes a leader away, by a crash or by cuts, while commands are in flight, and gives the others time
-// to elect another. Then logs come to differ, two servers believe to lead, and late messages are dangerous.
-func (w *world) strikeLeader() {
+// failLeader crashes or partitions a leader while commands are in flight, and gives the others time to elect a new one.
+// Then logs diverge, two servers consider themselves leader, and late messages are dangerous.
+func (w *world) failLeader() {
 	s := w.leader()
 	if s == nil {
 		return
@@ -380,10 +380,10 @@ func (w *world) strikeLeader() {
 	case 0, 1:
 		w.crashServer(s)
 	case 2:
-		w.transferOne() // and what it sends may be late
+		w.transferOne() // its TimeoutNow may arrive late
 		fallthrough
 	default:
-		w.say("n%d is isolated", s.id)
+		w.logf("n%d is isolated", s.id)
 		for _, other := range w.servers {
 			w.cut[link{s.id, other.id}] = w.rand.IntN(8) > 0
 			w.cut[link{other.id, s.id}] = w.rand.IntN(8) > 0
@@ -397,7 +397,7 @@ func (w *world) strikeLeader() {
 	for range w.rand.IntN(4 * w.config.ElectionTicks) {
 		w.clocks.pass(trueTick)
 		for _, other := range w.servers {
-			if other != s || w.rand.IntN(4) == 0 { // the old leader's clock is slow: it believes for long that it leads
+			if other != s || w.rand.IntN(4) == 0 { // the old leader's clock is slow, so it steps down late
 				w.tick(other)
 			}
 		}
@@ -418,7 +418,7 @@ func (w *world) crashServer(s *server) {
 			torn = min(len(s.disk.saves[keep].Entries), w.rand.IntN(4))
 		}
 	}
-	w.say("n%d crashes; of %d saves it keeps %d, and %d entries of the next", s.id, len(s.disk.saves), keep, torn)
+	w.logf("n%d crashes; of %d saves it keeps %d, and %d entries of the next", s.id, len(s.disk.saves), keep, torn)
 	w.crash(s, keep, torn)
 	w.seen["crashes"]++
 	if torn > 0 {
@@ -429,7 +429,7 @@ func (w *world) crashServer(s *server) {
 func (w *world) restartOne() {
 	if s := w.servers[w.rand.IntN(len(w.servers))]; s.raft == nil {
 		w.start(s)
-		w.say("restarted: %v", s.raft.Status())
+		w.logf("restarted: %v", s.raft.Status())
 		if len(s.disk.snapshot) > 0 {
 			w.seen["restarts behind a snapshot"]++
 		}
@@ -447,7 +447,7 @@ func (w *world) cutSome() {
 			}
 		}
 	}
-	w.say("n%d is cut from some, both ways %v", s.id, both)
+	w.logf("n%d is cut from some, both ways %v", s.id, both)
 }
 
 func (w *world) healAll() { clear(w.cut) }
@@ -460,7 +460,7 @@ func (w *world) breakConnection() {
 	}
 }
 
-// compactOne lets a server take a snapshot, and forget its log but for a tail.
+// compactOne makes a server take a snapshot, and compact its log except for a tail.
 func (w *world) compactOne() {
 	s := w.any()
 	if s == nil || s.applied == 0 {
@@ -478,7 +478,7 @@ func (w *world) transferOne() {
 		return
 	}
 	err := s.raft.TransferLeadership(to)
-	w.say("n%d is told to hand over to n%d: %v", s.id, to, err)
+	w.logf("n%d starts a leadership transfer to n%d: %v", s.id, to, err)
 	w.settle(s)
 }
 
@@ -493,10 +493,10 @@ func (w *world) changeHost() {
 	w.settle(s)
 }
 
-// calm ends all faults, and expects that the cluster does its work: one leader, one log, everything applied, every
-// read ended.
-func (w *world) calm() {
-	w.say("all faults cease")
+// checkLiveness stops all faults, and expects the cluster to converge: one leader, one log, everything applied, every
+// read finished.
+func (w *world) checkLiveness() {
+	w.logf("all faults cease")
 	w.busy = nil
 	clear(w.cut)
 	for _, s := range w.servers {
@@ -524,21 +524,21 @@ func (w *world) calm() {
 		w.tickAll()
 	}
 	for _, s := range w.servers {
-		w.say("%v", s.raft.Status())
+		w.logf("%v", s.raft.Status())
 	}
 	for _, s := range w.servers {
-		w.say("n%d: %s", s.id, describeMembers(s, true))
+		w.logf("n%d: %s", s.id, describeMembers(s, true))
 		for id, how := range s.outcomes {
 			if how == "" {
-				w.say("n%d waits for read %d", s.id, id)
+				w.logf("n%d waits for read %d", s.id, id)
 			}
 		}
 	}
 	violate("liveness", "without faults the cluster does not come to rest with %q applied everywhere", last)
 }
 
-// calmDown waits until a server of the highest priority leads, and goes on leading.
-func (w *world) calmDown() {
+// awaitStableLeader waits until a server with the highest priority leads, and stays leader.
+func (w *world) awaitStableLeader() {
 	var highest uint8
 	for _, m := range w.members().Members {
 		if m.Suffrage == Voter {
@@ -589,14 +589,14 @@ func (w *world) isCommitted(command string) bool {
 	return p != nil && p.commits > 0
 }
 
-// converged reports whether all members have applied the same whole log, no change of them is in progress, and no
-// read waits.
+// converged reports whether all members have applied the same complete log, no membership change is in progress, and no
+// read is pending.
 func (w *world) converged() bool {
 	end := len(w.checks.committed)
 	if !w.members().AtRest() {
 		return false
 	}
-	for _, s := range w.stay() {
+	for _, s := range w.survivors() {
 		if int(s.applied) != end || len(s.log) != end || len(s.waiting) > 0 {
 			return false
 		}
@@ -611,11 +611,12 @@ func (w *world) converged() bool {
 	return !w.hangs()
 }
 
-// hangs reports whether a proposal of the term waits although its leader is connected with its proposer.
+// hangs reports whether a proposal of the current term is pending although its proposer is connected to the leader.
 func (w *world) hangs() bool {
 	for _, p := range w.checks.byID {
 		alive := p.by != nil && p.by.raft != nil && p.by.starts == p.start
-		if alive && slices.Contains(w.stay(), p.by) && !p.refused && p.commits == 0 && p.term == p.by.raft.Term() {
+		if alive && slices.Contains(w.survivors(), p.by) && !p.rejected && p.commits == 0 &&
+			p.term == p.by.raft.Term() {
 			return true
 		}
 	}
@@ -631,7 +632,7 @@ func (w *world) count() {
 		}
 	}
 	for _, p := range w.checks.byID {
-		if p.refused {
+		if p.rejected {
 			w.seen["refused proposals"]++
 		}
 	}

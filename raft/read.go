@@ -1,12 +1,12 @@
 package raft
 
-// Linearizable reads without a log entry: ReadIndex, §6.4. Reads under a lease, §6.4.1, differ in one thing: a
-// leader that holds a lease serves them at once. lease.go knows whether it does.
+// Linearizable reads without a log entry: ReadIndex, §6.4. Lease-based reads (§6.4.1) differ only in that a leader with
+// a lease serves them immediately. See lease.go.
 
 // reads is the bookkeeping of ReadIndex. On a leader, reads wait in early, next and current, in this order; on a
 // follower in waiting and asked.
 type reads struct {
-	// On leaders. All reads that wait share a round. The leader raises ReadSeq, and once a majority has returned
+	// On leaders. Waiting reads are batched into a round. The leader increments ReadSeq, and once a quorum has echoed
 	// it in this term, no other leader can have committed anything before the round started.
 	early   []read // before the first commit of the term: until then commitIndex may be too old
 	next    []read // for the round after the one in flight
@@ -21,7 +21,7 @@ type reads struct {
 	asked   []ReadID // the leader was asked for these, under lastSeq
 	lease   bool     // a lease may serve the asked reads
 	askedAt uint64   // Raft.ticks
-	// of our last request; no other request ever gets it, so that a late reply matches no other request
+	// the sequence number of our last request; never reused, so a late reply cannot match another request
 	lastSeq uint64
 }
 
@@ -32,7 +32,7 @@ type read struct {
 	id   ReadID
 }
 
-// abortReads ends the reads of a leadership. Followers repeat theirs by themselves.
+// abortReads aborts this server's pending reads when the leader or term changes. Followers retry their own.
 func (r *Raft) abortReads() {
 	s := &r.reads
 	for _, queue := range [][]read{s.early, s.next, s.current} {
@@ -47,25 +47,25 @@ func (r *Raft) abortReads() {
 	*s = reads{lastSeq: s.lastSeq}
 }
 
-// ReadIndex asks for an index. A state machine that has applied it reflects every command that was committed
-// anywhere before this call. The result is in Effects.Reads, or the id is in Effects.Aborted. With ErrNoLeader
-// nothing was kept.
-func (r *Raft) ReadIndex(id ReadID) error { return r.beginRead(id, false) }
+// ReadIndex requests a read index (§6.4). A state machine that has applied it reflects every command that was committed
+// anywhere before this call. The result arrives in Effects.Reads, or id in Effects.Aborted. With ErrNoLeader the
+// request was dropped.
+func (r *Raft) ReadIndex(id ReadID) error { return r.startRead(id, false) }
 
-// ReadLease is ReadIndex, but a leader that holds a lease serves the read at once. The result is fresh only as long as
-// the clocks of any two servers differ in speed by no more than Config.Promise differs from Config.Lease. Without
-// a lease it is ReadIndex.
-func (r *Raft) ReadLease(id ReadID) error { return r.beginRead(id, true) }
+// ReadLease is ReadIndex, except that a leader with a lease serves the read immediately. The result is fresh only as
+// long as the clock drift between any two servers is within the margin between Config.Promise and Config.Lease. Without
+// a lease it behaves like ReadIndex.
+func (r *Raft) ReadLease(id ReadID) error { return r.startRead(id, true) }
 
-func (r *Raft) beginRead(id ReadID, lease bool) error {
-	r.rouse()
+func (r *Raft) startRead(id ReadID, lease bool) error {
+	r.ensureAwake()
 	s := &r.reads
 	switch {
 	//mutant:true 2 read-index-served-from-lease
 	case r.role == Leader && lease && r.holdsLease():
 		r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: []ReadID{id}, Index: r.commitIndex})
 	case r.role == Leader:
-		r.register(read{id: id})
+		r.enqueueRead(read{id: id})
 	case r.leader == 0:
 		return ErrNoLeader
 	default:
@@ -84,7 +84,7 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 		p.awaited = max(p.awaited, r.commitIndex) // its commands may wait for a later entry
 		r.send(from, ReadIndexReply{Term: r.currentTerm, Seq: m.Seq, Index: r.commitIndex})
 	default:
-		r.register(read{from: from, seq: m.Seq})
+		r.enqueueRead(read{from: from, seq: m.Seq})
 	}
 }
 
@@ -102,7 +102,7 @@ func (r *Raft) isConfirmedBy(from NodeID) bool {
 // repeats it.
 const readsQueuedMax = 1 << 16
 
-func (r *Raft) register(rd read) {
+func (r *Raft) enqueueRead(rd read) {
 	s := &r.reads
 	if rd.from != 0 && len(s.early)+len(s.next) >= readsQueuedMax {
 		return
@@ -115,15 +115,15 @@ func (r *Raft) register(rd read) {
 	s.next = append(s.next, rd)
 }
 
-// registerEarlyReads lets the reads go on that have waited for the term's first commit.
-func (r *Raft) registerEarlyReads() {
+// releaseEarlyReads queues the reads that were waiting for the term's first commit.
+func (r *Raft) releaseEarlyReads() {
 	s := &r.reads
 	s.next = append(s.next, s.early...)
 	s.early = nil
 }
 
-// startReadRound starts a round for all reads that wait, unless one is in flight. A read cannot join the round
-// in flight: acknowledgements of requests that were sent before the read came say nothing about it.
+// startReadRound starts a round for all waiting reads, unless one is in flight. A read cannot join the round in flight:
+// responses to requests that were sent before the read arrived do not confirm leadership for it.
 func (r *Raft) startReadRound() {
 	s := &r.reads
 	if len(s.next) == 0 || len(s.current) > 0 {
@@ -133,10 +133,10 @@ func (r *Raft) startReadRound() {
 	//mutant:skip read-confirmed-by-an-earlier-round
 	s.round++
 	s.number, s.index = s.round, r.commitIndex
-	r.confirmReads() // a group of one has its majority
+	r.confirmReads() // a sole voter is its own quorum
 }
 
-// confirmReads ends the round in flight if a majority has returned its number.
+// confirmReads completes the round in flight if a quorum has echoed its number.
 func (r *Raft) confirmReads() {
 	s := &r.reads
 	if r.role != Leader || len(s.current) == 0 {
@@ -170,19 +170,19 @@ func (r *Raft) forwardReads() {
 	s.asked, s.waiting = s.waiting, nil
 	s.lease, s.strict = !s.strict, false
 	s.lastSeq++
-	r.askForReads()
+	r.sendReadIndex()
 }
 
-// tickReads repeats a request that got no response. It stays the same request: otherwise a response that takes longer
-// than we wait would always come too late.
+// tickReads retransmits a ReadIndex request that got no response. It keeps the sequence number: otherwise a response
+// that takes longer than the retry interval would always be stale.
 func (r *Raft) tickReads() {
 	s := &r.reads
 	if len(s.asked) > 0 && r.ticks-s.askedAt >= uint64(2*r.config.HeartbeatTicks) {
-		r.askForReads()
+		r.sendReadIndex()
 	}
 }
 
-func (r *Raft) askForReads() {
+func (r *Raft) sendReadIndex() {
 	r.reads.askedAt = r.ticks
 	r.send(r.leader, ReadIndex{Term: r.currentTerm, Seq: r.reads.lastSeq, Lease: r.reads.lease})
 }
@@ -195,8 +195,8 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 		return // the response is to an older request
 	}
 	if m.Term != r.currentTerm || from != r.leader {
-		// Not from the leader that was asked, or of another term. Its index may never come, and the read would
-		// wait for ever.
+		// The response is from another leader or term. Its index may never be committed, and the read would wait
+		// forever.
 		return
 	}
 	r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: s.asked, Index: m.Index})

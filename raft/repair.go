@@ -2,23 +2,23 @@ package raft
 
 import "fmt"
 
-// Repair of a corrupt log (ADR 24). The server starts with what it can read, and votes as if it had the rest
-// (former.go). A leader then sends that again. Two cases need more, and Repair serves both.
+// Repair of a corrupt log (ADR 24). The server starts with the readable prefix, and votes as if it had the rest
+// (former.go). A leader then resends the rest. Two cases need more, and Repair handles both.
 //
-// There may be no leader, because every server lacks something. So a server without one extends its log from any other
-// log that contains its last entry. The result is a prefix of a leader's log, so Log Matching holds. Nothing is
+// There may be no leader, because every server is missing entries. So a leaderless server extends its log from any
+// other log that contains its last entry. The result is a prefix of a leader's log, so Log Matching holds. Nothing is
 // truncated, acknowledged or committed, so the argument for Leader Completeness (§3.6.3) is unchanged.
 //
-// And the server may not know where its log ended. It knows its term, so the previous log ended no later than the last
-// entry of that term: UnknownIndex. Any entry of a later term outgrows that. Or the leader of the term names its last
-// entry, after this server has started: it had sent none beyond that one.
+// The server may also not know where its log ended. It knows its term, so the previous log ended no later than the last
+// entry of that term: UnknownIndex. Any entry of a later term is past that position. Alternatively, the leader of the
+// term reports its last index after this server has started: it had sent no entry beyond that one.
 
-// UnknownIndex is the LastIndex of a previous log that may have had any entry up to its LastTerm.
+// UnknownIndex is the Former.LastIndex of a previous log whose end is known only to be in LastTerm or earlier.
 const UnknownIndex Index = 1 << 62
 
 // Repair is the response to a server that has asked its peers for the entries after its last one. Hosts send it.
 type Repair struct {
-	Epoch        uint64 // Config.Epoch of the server that has asked, or zero
+	Epoch        uint64 // Config.Epoch of the requester, or zero
 	LedTerm      Term   // these two are the result of the sender's Led
 	LedIndex     Index
 	PrevLogIndex Index
@@ -36,8 +36,8 @@ func (m Repair) validate() string {
 	return as.validate(0)
 }
 
-// Led returns the last entry of the log if this server has created it, as leader and since its start. No log has a
-// later entry of that term. Otherwise it returns zeros.
+// Led returns the term and index of the last log entry if this server appended it as leader since it started. No log
+// has a later entry of that term. Otherwise it returns zeros.
 func (r *Raft) Led() (Term, Index) {
 	if r.ledTerm == 0 || r.ledTerm != r.log.lastTerm() {
 		return 0, 0
@@ -46,13 +46,13 @@ func (r *Raft) Led() (Term, Index) {
 }
 
 // LacksFormer reports whether this server's log ends before LogState.Former.
-func (r *Raft) LacksFormer() bool { return r.lacksFormer() }
+func (r *Raft) LacksFormer() bool { return r.isBehindFormer() }
 
 func (r *Raft) onRepair(m Repair) {
-	// A response to an earlier start may predate entries that this server has acknowledged since.
+	// A response to a request from before a restart may predate entries that this server has acknowledged since.
 	if r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm && m.Epoch == r.config.Epoch {
 		r.former.LastIndex = m.LedIndex
-		r.outgrowFormer()
+		r.clearFormerIfReached()
 	}
 	n := len(m.Entries)
 	follows := n > 0 && m.PrevLogIndex == r.log.last && m.PrevLogTerm == r.log.lastTerm()

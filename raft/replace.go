@@ -8,10 +8,10 @@ import (
 // Replacing a member's data directory in place (docs/adr/0025).
 //
 // One configuration entry makes the member a learner with the new incarnation, and keeps its target. So any later
-// leader promotes it, and no crash can leave it removed. The entry takes at most one voter away, which needs no joint
+// leader promotes it, and no crash can leave it removed. The entry removes at most one voter, which needs no joint
 // configuration: every quorum without it overlaps every quorum with it (§4.1).
 
-// lostTimeouts is for how many election timeouts a member must be silent before another data directory replaces it.
+// lostTimeouts is how many election timeouts a member must be silent before another data directory replaces it.
 const lostTimeouts = 3
 
 // Replace makes the member id a learner with a new, empty data directory. If it was a voter, it is promoted once it has
@@ -21,11 +21,11 @@ const lostTimeouts = 3
 // Without an error the configuration in force has the incarnation, but may not be committed. An error is a
 // *ChangeError.
 func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
-	r.rouse()
+	r.ensureAwake()
 	reject := func(reason ChangeReason, format string, args ...any) error {
 		return &ChangeError{Reason: reason, Detail: fmt.Sprintf(format, args...)}
 	}
-	healthy := func(o NodeID) bool { return o == r.config.ID || o != id && r.hears(r.peer(o)) }
+	healthy := func(o NodeID) bool { return o == r.config.ID || o != id && r.isActive(r.peer(o)) }
 	c := r.members.inForce()
 	i, member := slices.BinarySearchFunc(c.Members, Member{ID: id}, byID)
 	switch {
@@ -48,7 +48,7 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 	}
 	c.Members = slices.Clone(c.Members)
 	c.Members[i].Suffrage, c.Members[i].Incarnation = Learner, incarnation
-	// Responses of the old directory may still be queued. Only those that have seen the new round count.
+	// Responses from the old incarnation may still be queued. Only those that echo the new round count.
 	r.reads.round++
 	p := r.peer(id)
 	*p = *newPeer(id, r.log.last+1, r.ticks)
@@ -61,11 +61,11 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 // member with its ID. From now on it neither votes nor campaigns until a configuration records its incarnation. A
 // leader ignores the call.
 func (r *Raft) AwaitReplacement() {
-	r.rouse()
+	r.ensureAwake()
 	if r.role == Leader {
 		return
 	}
-	r.config.Configuration = Configuration{} // see isMe
+	r.config.Configuration = Configuration{} // see isSelf
 	if r.role != Follower {
 		r.becomeFollower(0)
 	}

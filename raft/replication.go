@@ -8,16 +8,16 @@ import (
 
 // Log replication: §3.5, pipelined (§10.2.2), the leader's disk in parallel (§10.2.1).
 
-// replicate sends what p lacks, within its window, or an empty request when one is due.
+// replicate sends p its missing entries, as far as its window allows, or an empty request if one is due.
 func (r *Raft) replicate(p *peer) {
 	if p.nextIndex < r.log.first {
-		r.needsSnapshot(p)
+		r.requestSnapshot(p)
 		return
 	}
 	sent := false
 	if p.probing {
 		if !p.probeSent {
-			es, _ := r.log.cached(p.nextIndex, p.nextIndex, 1) // one entry or none: it may well be rejected
+			es, _ := r.log.cached(p.nextIndex, p.nextIndex, 1) // at most one entry: a probe is often rejected
 			r.sendAppendEntries(p, es)
 			p.probeSent, sent = true, true
 		}
@@ -35,9 +35,9 @@ func (r *Raft) replicate(p *peer) {
 	p.heartbeatDue = false
 }
 
-// owesCommit reports whether p is to get an empty request for the sake of the commit index. A follower learns of
-// commits from the next entries. If there are none, one whose callers wait is notified at once, and the others when
-// this server has applied the commit, or a tick has passed: by then a caller here often has its next command ready.
+// owesCommit reports whether p needs an empty request to learn the commit index. Normally the next entries carry it. If
+// there are none, a follower with waiting callers is notified immediately, and the others once this server has applied
+// the commit or a tick has passed. By then a local caller often has its next command ready.
 func (r *Raft) owesCommit(p *peer) bool {
 	return !p.probing && p.commitSent < max(r.commitDue, min(p.awaited, r.commitIndex))
 }
@@ -70,8 +70,8 @@ func (r *Raft) sendLoaded(p *peer, es []Entry) {
 func (r *Raft) sendAppendEntries(p *peer, es []Entry) {
 	prev := p.nextIndex - 1
 	prevTerm, ok := r.log.term(prev)
-	must.Be1(ok, "entry %d, before what is sent, has a term: nothing is compacted yet", prev)
-	sleep := len(es) == 0 && r.letsSleep(p)
+	must.Be1(ok, "the term of PrevLogIndex %d is known: the entry is not compacted", prev)
+	sleep := len(es) == 0 && r.mayQuiescePeer(p)
 	r.send(p.id, AppendEntries{
 		Term: r.currentTerm, LeaderID: r.config.ID,
 		PrevLogIndex: prev, PrevLogTerm: prevTerm, Entries: es,
@@ -97,12 +97,12 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	// 1. Reply false if term < currentTerm (§3.3).
 	//mutant:false append-from-a-stale-leader
 	if m.Term < r.currentTerm {
-		// The reply has no PrevLogIndex. The sender of m may lead again, in our term and with another log, and
-		// must not take this for a response to what it sends then.
+		// The reply has no PrevLogIndex. The sender may become leader again, in our term and with another log, and must
+		// not mistake this for a response to a request that it sends then.
 		r.sendWhenTermDurable(from, AppendEntriesReply{Term: r.currentTerm})
 		return nil
 	}
-	if err := r.hear(from); err != nil {
+	if err := r.acceptLeader(from); err != nil {
 		return err
 	}
 	r.founded = r.founded || m.LeaderCommit > 0
@@ -137,42 +137,40 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	}
 
 	// 5. If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry). The last new
-	//    entry is the last that this request proves equal to the leader's, which is not the last that we have.
+	//    entry is the last that this request proves equal to the leader's, which need not be our last entry.
 	match := m.PrevLogIndex + Index(len(m.Entries))
 	before := r.commitIndex
 	//mutant:min 1 commit-beyond-the-match
 	r.commitIndex = max(r.commitIndex, min(m.LeaderCommit, match))
 
 	// The leader may count this server only for what survives a crash (§3.8).
-	known := match <= r.ack.match
-	again := known && r.termIsDurable()
+	matched := match <= r.ack.match
+	repeated := matched && r.termIsDurable()
 	r.ack.prev = m.PrevLogIndex
 	r.ack.match = max(r.ack.match, match)
 	r.ack.pending = r.ack.match > r.disk.index
 	if m.Sleep {
-		r.followToSleep(match) // before the response, which says so
+		r.maybeQuiesceFollower(match) // before the response, which reports it
 	}
 	switch {
-	case len(m.Entries) == 0 && r.commitIndex > before && known && !newRound && !r.ack.pending && !r.ack.silent:
-		// The request only announces a commit, and the leader already knows that we have everything. So it gets no
-		// response, even if it is a heartbeat. The next request gets one, whatever it says: the leader must not take
-		// us for dead.
+	case len(m.Entries) == 0 && r.commitIndex > before && matched && !newRound && !r.ack.pending && !r.ack.silent:
+		// The request only announces a commit, and the leader already knows that we have all its entries. So it gets no
+		// response, even if it is a heartbeat. The next request always gets one, or the leader would consider us dead.
 		r.ack.silent = true
-	case !r.ack.pending || len(m.Entries) == 0 || newRound || again:
-		// A heartbeat, or a round of reads, is acknowledged at once, whatever the disk does: the response says that
-		// this server lives, and what is durable by now. So is a probe that comes again. A new leader sends nothing
-		// else: without the response it would hear nobody for as long as its first entry takes on our disk, and step
-		// down.
+	case !r.ack.pending || len(m.Entries) == 0 || newRound || repeated:
+		// Heartbeats and read rounds are acknowledged without waiting for the disk: the response shows that this server
+		// is alive, and reports what is durable so far. So is a repeated probe. A new leader sends nothing else, so
+		// without that response it would hear from nobody until its first entry is on our disk, and might step down.
 		r.sendAcknowledgement()
 	}
 	return nil
 }
 
-// hear takes in that from is the leader of currentTerm.
-func (r *Raft) hear(from NodeID) error {
+// acceptLeader records that from is the leader of currentTerm, and resets the election timer.
+func (r *Raft) acceptLeader(from NodeID) error {
 	if r.role == Leader || r.leader != 0 && r.leader != from {
-		both := fmt.Sprintf("member %x and member %x both lead term %d", from, r.leader, r.currentTerm)
-		return &SafetyError{"Election Safety", both}
+		detail := fmt.Sprintf("member %x and member %x both lead term %d", from, r.leader, r.currentTerm)
+		return &SafetyError{"Election Safety", detail}
 	}
 	if r.role != Follower || r.leader != from {
 		r.becomeFollower(from) // the term has a leader, so a candidate gives up (§3.4)
@@ -184,15 +182,15 @@ func (r *Raft) hear(from NodeID) error {
 	return nil
 }
 
-// incomplete returns the proof that the current leader lacks a committed entry.
+// incomplete returns the SafetyError for a leader that is missing a committed entry.
 func (r *Raft) incomplete(i Index, t Term) error {
 	return &SafetyError{"Leader Completeness", fmt.Sprintf(
 		"member %x leads term %d with entry %d of term %d, where another one is committed",
 		r.leader, r.currentTerm, i, t)}
 }
 
-// appendMissing appends those of es that the log does not have. A request that was delayed or duplicated must not
-// cut off what a newer one appended, so only a different term at the same index deletes.
+// appendMissing appends the entries of es that are not in the log yet. Only a term mismatch truncates: a delayed or
+// duplicated request must not cut off what a newer one appended.
 func (r *Raft) appendMissing(es []Entry) error {
 	for i := range es {
 		e := &es[i]
@@ -212,10 +210,10 @@ func (r *Raft) appendMissing(es []Entry) error {
 	return nil
 }
 
-// acknowledgement is what a follower owes the leader of currentTerm. Requests that wait for one save share a
-// reply.
+// acknowledgement is a follower's pending response to the leader of currentTerm. Requests that wait for the same save
+// share one response.
 type acknowledgement struct {
-	match   Index // the log equals the leader's up to here
+	match   Index // the log matches the leader's up to this index
 	prev    Index // PrevLogIndex of the last request that was not rejected
 	readSeq uint64
 	pending bool // a request awaits its reply
@@ -245,7 +243,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 	p := r.peer(from)
 	//mutant:false 2 stale-acknowledgement-counted
 	if p == nil || m.Term < r.currentTerm {
-		return // not leader, not of this leadership, or not a member
+		return // this server is not the leader, the response is stale, or the sender is not a member
 	}
 	//mutant:false lost-entries-counted
 	if m.ReadSeq < p.since {
@@ -283,10 +281,10 @@ func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
 }
 
 // onConflict is the figure's rule for leaders: if AppendEntries fails because of log inconsistency, decrement
-// nextIndex and retry (§3.5). With the hint of the reply it goes back by a term at a time.
+// nextIndex and retry (§3.5). The conflict hint lets it back up a term at a time.
 func (r *Raft) onConflict(p *peer, m AppendEntriesReply) {
 	if m.PrevLogIndex <= p.matchIndex && r.hasLostLog(p, m) {
-		r.startOver(p)
+		r.resetPeer(p)
 		return
 	}
 	stale := p.snapshot || m.PrevLogIndex <= p.matchIndex || p.probing && m.PrevLogIndex != p.nextIndex-1
@@ -295,12 +293,12 @@ func (r *Raft) onConflict(p *peer, m AppendEntriesReply) {
 	}
 	next := m.ConflictIndex
 	if m.ConflictTerm != 0 {
-		// Up to our last entry of that term the logs may agree. If we have none of it, all of it goes.
+		// The logs may match up to our last entry of that term. If we have none, skip the whole term.
 		if last, ok := r.log.lastOf(m.ConflictTerm); ok {
 			next = last + 1
 		}
 	}
-	// Go back by at least one entry, or the same hint could come for ever, and never below what is known to match.
+	// Back up by at least one entry, or the same hint could repeat forever, but never below matchIndex.
 	r.probe(p, max(p.matchIndex+1, min(next, m.PrevLogIndex)))
 }
 

@@ -2,42 +2,41 @@ package raft
 
 import "slices"
 
-// Quiescence (sleep): not in the thesis. A group that has nothing to do sends no message and needs no ticks. "Sleep" in
-// the package documentation says how that comes about, and why it is safe.
+// Quiescence (sleep): not in the thesis. An idle group sends no messages and needs no ticks. "Sleep" in the package
+// documentation describes the protocol, and why it is safe.
 
-// Silence says for how many ticks the host of another server has not been heard; NeverHeard if it never was.
+// Silence returns the ticks since another server's host was last heard from, or NeverHeard.
 type Silence func(NodeID) uint64
 
-// NeverHeard is the silence of a host that was never heard, or that does not watch this one.
+// NeverHeard is the Silence of a host that was never heard from, or that does not monitor this one.
 const NeverHeard = 1 << 40
 
-// sleep is a server's part in the quiescence of its group.
+// sleep is a server's quiescence state.
 type sleep struct {
 	asleep  bool // the server needs no ticks
-	allowed bool // since the last Tick: no call waits on this server's host
+	allowed bool // MaySleep was called since the last Tick: the host has no pending calls
 
-	// On followers. woken: the leader may not know that this server has woken up. It is notified again and again.
+	// On followers. woken: the leader may not know that this server has woken up, so it is notified repeatedly.
 	woken  bool
 	tellAt uint64 // Raft.ticks
 
 	// On leaders.
-	quietSince uint64 // Raft.ticks: the group has had nothing to do since then
-	round      uint64 // heartbeats from this round on let followers quiesce; zero: none does
+	quietSince uint64 // Raft.ticks since when the group has been idle
+	round      uint64 // heartbeats from this round on let followers quiesce; zero if none do
 }
 
 const (
-	// goneTimeouts is for how many election timeouts a leader waits for a server whose host is silent. Then the
+	// downTimeouts is how many election timeouts a leader waits for a server whose host is silent. After that the
 	// others may quiesce without it.
-	goneTimeouts = 3
+	downTimeouts = 3
 )
 
 // Asleep reports whether the server is quiesced: it needs no ticks until Wake.
 func (r *Raft) Asleep() bool { return r.sleep.asleep }
 
-// MaySleep reports that no call waits on this server's host, so that the group may quiesce. It is called after a
-// Tick; without it a server stays awake. silence is that of hosts which watch this one: it counts from the last
-// thing that the other host is known to have heard of this one. A group has to have nothing to do for so many ticks
-// first.
+// MaySleep allows the group to quiesce: it reports that this server's host has no pending calls. Call it after a Tick;
+// without it a server stays awake. The group must first be idle for after ticks. silence covers the hosts that monitor
+// this one, and counts from the last message that the other host is known to have received from this one.
 func (r *Raft) MaySleep(after uint64, silence Silence) {
 	s := &r.sleep
 	s.allowed = true
@@ -46,17 +45,17 @@ func (r *Raft) MaySleep(after uint64, silence Silence) {
 	case !r.isQuiet():
 		s.quietSince, s.round = r.ticks, 0
 	case r.ticks-s.quietSince < after:
-	case !r.watchPeers(silence):
+	case !r.updatePeerReadiness(silence):
 		s.round = 0
 	case s.round == 0:
 		r.reads.round++ // the next Effects sends it to all
 		s.round = r.reads.round
 	case !slices.ContainsFunc(r.peers, func(p *peer) bool { return !p.gone && !p.asleep }):
-		r.fallAsleep()
+		r.quiesce()
 	}
 }
 
-// isQuiet reports whether nothing is left to do for a leader, as far as it can see itself.
+// isQuiet reports whether the leader is idle, as far as its local state shows.
 func (r *Raft) isQuiet() bool {
 	c, s := r.members.inForce(), &r.reads
 	switch {
@@ -65,10 +64,10 @@ func (r *Raft) isQuiet() bool {
 	case len(s.early)+len(s.next)+len(s.current) > 0:
 		return false
 	}
-	// A server that is to lead instead of this one can receive leadership only while the group is awake.
+	// A voter with a higher priority can receive leadership only while the group is awake.
 	own := r.priority(r.config.ID)
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool {
-		return p.removedBy != 0 || r.hears(p) && r.isNewVoter(p.id) && r.priority(p.id) > own
+		return p.removedBy != 0 || r.isActive(p) && r.isNewVoter(p.id) && r.priority(p.id) > own
 	})
 }
 
@@ -80,61 +79,58 @@ func (r *Raft) isSettled() bool {
 		r.termIsDurable()
 }
 
-// watchPeers reports whether the hosts of all other servers watch this one, and whether these servers have all of
-// the log. A server that is down does not count once it has been silent for long, or it would keep all its groups
-// awake.
-func (r *Raft) watchPeers(silence Silence) bool {
+// updatePeerReadiness sets peer.watched and peer.gone, and reports whether every peer has the whole log and a host that
+// monitors this one. A peer that has been down for long is ignored, or it would keep all its groups awake.
+func (r *Raft) updatePeerReadiness(silence Silence) bool {
 	ready := true
 	for _, p := range r.peers {
 		p.watched = silence(p.id) < uint64(r.config.ElectionTicks)
-		p.gone = !p.watched && !p.heardWithin(r.ticks, goneTimeouts*r.config.ElectionTicks) && !r.waitsForLeader(p.id)
-		ready = ready && (p.gone || p.watched && r.hears(p) && p.matchIndex == r.log.last)
+		p.gone = !p.watched && !p.heardWithin(r.ticks, downTimeouts*r.config.ElectionTicks) && !r.waitsForLeader(p.id)
+		ready = ready && (p.gone || p.watched && r.isActive(p) && p.matchIndex == r.log.last)
 	}
 	return ready
 }
 
-// waitsForLeader reports whether a learner has not shown its data directory yet. When it starts, it waits for the
-// leader's first message, and wakes nobody.
+// waitsForLeader reports whether id is a learner that has not reported its incarnation yet. When such a server starts,
+// it waits for the leader's first message, and would not wake the group.
 func (r *Raft) waitsForLeader(id NodeID) bool {
 	m, _ := r.members.inForce().Member(id)
 	return m.Suffrage == Learner && m.Incarnation == 0
 }
 
-// letsSleep reports whether a heartbeat to p lets it quiesce. Only a server whose host watches this one gets
-// such a heartbeat: others might not know what it means.
-func (r *Raft) letsSleep(p *peer) bool {
+// mayQuiescePeer reports whether a heartbeat to p may let it quiesce. Only a server whose host monitors this one gets
+// such a heartbeat: others might not support it.
+func (r *Raft) mayQuiescePeer(p *peer) bool {
 	return r.sleep.round != 0 && r.sleep.allowed && p.watched && p.matchIndex == r.log.last && r.isQuiet()
 }
 
-// fallAsleep ends this server's need for ticks. From here on only what comes in, or what hosts know of each other,
-// wakes it.
-func (r *Raft) fallAsleep() {
+// quiesce stops this server's ticks. From now on only an input, or failure detection between hosts, wakes it.
+func (r *Raft) quiesce() {
 	r.sleep.asleep = true
-	r.voidLease() // the clock may stand still meanwhile, and nobody would say so
+	r.revokeLease() // a pause of the clock would go unreported while quiesced
 	r.event(EventAsleep, r.leader, r.log.last)
 }
 
-// followToSleep is called when a heartbeat lets this server quiesce. The leader's log ends with entry last. It
-// does so if it has applied all of that, and if nothing waits here for the leader.
-func (r *Raft) followToSleep(last Index) {
-	// What was forwarded in an earlier term is not sent again, and may never get a response.
+// maybeQuiesceFollower handles a heartbeat with Sleep, from a leader whose last index is last. The follower quiesces if
+// it has applied all those entries and has no request pending with the leader.
+func (r *Raft) maybeQuiesceFollower(last Index) {
+	// Proposals forwarded in an earlier term are not retransmitted, and may never get a response.
 	forwards := len(r.forwards.unanswered) > 0 && r.forwards.term == r.currentTerm
-	waits := len(r.reads.waiting)+len(r.reads.asked) > 0 || forwards
-	if r.sleep.allowed && !waits && last == r.log.last && r.isSettled() {
-		r.fallAsleep()
+	pending := len(r.reads.waiting)+len(r.reads.asked) > 0 || forwards
+	if r.sleep.allowed && !pending && last == r.log.last && r.isSettled() {
+		r.quiesce()
 	}
 }
 
-// SleepsThrough reports whether a message does not end quiescence: a late copy of a follower's report that it has
+// SleepsThrough reports whether m leaves the server quiesced: it is a late duplicate of a follower's report that it has
 // quiesced. The host drops it.
 func (r *Raft) SleepsThrough(m Message) bool {
 	reply, ok := m.(AppendEntriesReply)
 	return ok && reply.Asleep && reply.Term <= r.currentTerm && r.sleep.asleep && r.role == Leader
 }
 
-// SleepsWell reports whether the server may stay quiesced. A follower may while its leader's host is heard. A
-// leader may while it hears the hosts of a majority, and as long as no server comes back that was down when it fell
-// quiesced.
+// SleepsWell reports whether the server may stay quiesced. A follower may while its leader's host is reachable. A
+// leader may while the hosts of a quorum are reachable, and no server that was down when it quiesced has come back.
 func (r *Raft) SleepsWell(silence Silence) bool {
 	heard := func(id NodeID) bool { return id == r.config.ID || silence(id) < uint64(r.config.ElectionTicks) }
 	if r.role != Leader {
@@ -144,23 +140,23 @@ func (r *Raft) SleepsWell(silence Silence) bool {
 	return r.members.quorum.has(heard) && !slices.ContainsFunc(r.peers, isBack)
 }
 
-// Wake ends quiescence. The host calls it before any other input of a server that is quiesced, and when SleepsWell is
-// false. From then on the group is as if heartbeats had gone on as long as the hosts heard each other.
+// Wake ends quiescence. The host calls it before any other input to a quiesced server, and when SleepsWell is false.
+// The server then behaves as if heartbeats had continued for as long as the hosts heard from each other.
 func (r *Raft) Wake(silence Silence) {
 	if !r.sleep.asleep {
 		return
 	}
-	r.sleep = sleep{quietSince: r.ticks, allowed: true} // a copy of the same heartbeat quiesces it again
+	r.sleep = sleep{quietSince: r.ticks, allowed: true} // a duplicate of the last heartbeat quiesces it again
 	r.event(EventAwake, r.leader, 0)
 	if r.role == Leader {
-		r.reads.round++ // followers know by it that the leader is awake
+		r.reads.round++ // the new round shows followers that the leader is awake
 		for _, p := range r.peers {
-			// This may be before the first tick: only the difference counts.
+			// The subtraction may wrap around, which is harmless: only differences of ticks are used.
 			p.heardAt = r.ticks - min(silence(p.id), NeverHeard)
 			p.heartbeat()
 		}
 		r.heartbeatElapsed = 0
-		r.beginLeaseRound()
+		r.startLeaseRound()
 		return
 	}
 	r.resetElectionTimer()
@@ -172,23 +168,23 @@ func (r *Raft) Wake(silence Silence) {
 	r.Unreachable(r.leader)
 }
 
-// rouse wakes the server for an input. The host has called Wake before, unless it knows nothing of other hosts.
-func (r *Raft) rouse() {
+// ensureAwake wakes the server for an input. A host that monitors other hosts has already called Wake.
+func (r *Raft) ensureAwake() {
 	if r.sleep.asleep {
 		r.Wake(func(NodeID) uint64 { return 0 })
 	}
 }
 
-// tellAwake notifies the leader that this server is awake, unless the leader has woken it. Otherwise the leader might
-// stay quiesced, and this server would miss its heartbeats and stand for election.
-func (r *Raft) tellAwake() {
+// notifyAwake notifies the leader that this server is awake, unless the leader has woken it. Otherwise the leader might
+// stay quiesced, and this server would miss its heartbeats and campaign.
+func (r *Raft) notifyAwake() {
 	if s := &r.sleep; s.woken && r.role == Follower && r.leader != 0 && r.ticks >= s.tellAt {
 		s.tellAt = r.ticks + uint64(r.config.HeartbeatTicks)
 		r.send(r.leader, Awake{Term: r.currentTerm})
 	}
 }
 
-// onAwake responds with a new round. What the sender has said before of its quiescence belongs to an earlier one.
+// onAwake starts a new round, which invalidates the sender's earlier reports that it has quiesced.
 func (r *Raft) onAwake(from NodeID, m Awake) {
 	r.updateTerm(m.Term)
 	if p := r.peer(from); p != nil && m.Term == r.currentTerm {

@@ -2,11 +2,11 @@ package raft
 
 import "github.com/balsa-raft/balsa/internal/must"
 
-// Log compaction and snapshots: ch. 5. The core decides which peers need a snapshot and what becomes of the log.
-// The host writes, streams and restores snapshots.
+// Log compaction and snapshots: ch. 5. The core decides which peers need a snapshot, and how a snapshot changes the
+// log. The host writes, streams and restores snapshots.
 
-// Compact forgets the entries up to i, which a durable snapshot replaces, or has replaced for so long that no peer
-// is expected to need them. They are applied, and i is an entry of the log.
+// Compact discards the entries up to i. They must be applied and covered by a durable snapshot. The host may keep more
+// entries for peers that lag.
 func (r *Raft) Compact(i Index) {
 	must.Be2(i <= r.lastApplied, "only applied entries are compacted: %d <= %d", i, r.lastApplied)
 	if i < r.log.first {
@@ -16,8 +16,8 @@ func (r *Raft) Compact(i Index) {
 	r.compactConfigurations(i)
 }
 
-// HeldByAll returns the last entry up to i that all peers are known to have. On a server that does not lead that is
-// i. A host that compacts no further spares its peers a snapshot.
+// HeldByAll returns the lowest matchIndex of all peers, capped at i. On a non-leader it returns i. A host that compacts
+// no further avoids sending a snapshot.
 func (r *Raft) HeldByAll(i Index) Index {
 	for _, p := range r.peers {
 		i = min(i, p.matchIndex)
@@ -25,9 +25,9 @@ func (r *Raft) HeldByAll(i Index) Index {
 	return i
 }
 
-// needsSnapshot asks the host to send p a snapshot, unless it is doing so already. It keeps up the heartbeat: a
-// follower that waits for a long snapshot must not stand for election.
-func (r *Raft) needsSnapshot(p *peer) {
+// requestSnapshot asks the host to send p a snapshot, unless it is doing so already. Heartbeats continue, so that a
+// follower does not campaign during a long transfer.
+func (r *Raft) requestSnapshot(p *peer) {
 	if !p.snapshot && !p.probeSent {
 		p.snapshot, p.probeSent = true, true
 		p.probing = true
@@ -36,7 +36,8 @@ func (r *Raft) needsSnapshot(p *peer) {
 		r.event(EventSnapshotNeeded, p.id, p.nextIndex)
 	}
 	if p.heartbeatDue || p.readSeqSent < r.reads.round {
-		// PrevLogIndex is 0, an index that every log has, so the request says nothing of entries.
+		// PrevLogIndex is 0, which every log has, so the request passes the consistency check and says nothing about
+		// entries.
 		r.send(p.id, AppendEntries{
 			Term: r.currentTerm, LeaderID: r.config.ID, LeaderCommit: r.commitIndex, ReadSeq: r.reads.round,
 		})
@@ -45,9 +46,8 @@ func (r *Raft) needsSnapshot(p *peer) {
 	p.heartbeatDue = false
 }
 
-// SnapshotSent reports that no more of the snapshot will be sent to a peer that was named in Effects.Send: it has
-// arrived, or could not be sent. If the peer does not say that it has it, one of the next heartbeats asks for a
-// snapshot again.
+// SnapshotSent reports that the snapshot transfer to a peer from Effects.Send has finished or failed. Unless the peer
+// acknowledges the snapshot, one of the next heartbeats requests another transfer.
 func (r *Raft) SnapshotSent(to NodeID) {
 	if p := r.peer(to); p != nil && p.snapshot {
 		p.snapshot, p.probeSent = false, true
@@ -65,14 +65,14 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 		r.sendWhenTermDurable(from, AppendEntriesReply{Term: r.currentTerm})
 		return nil
 	}
-	if err := r.hear(from); err != nil {
+	if err := r.acceptLeader(from); err != nil {
 		return err
 	}
 	index, term := m.LastIncludedIndex, m.LastIncludedTerm
 	switch {
 	//mutant:false stale-snapshot-installed
 	case index <= r.commitIndex:
-		// The snapshot came late. What we have is newer.
+		// The snapshot is stale: our state is at least as new.
 	//mutant:false snapshot-drops-acknowledged-entries
 	case r.log.has(term, index):
 		// 6. If existing log entry has same index and term as lastIndex and lastTerm, discard log up through lastIndex
@@ -92,14 +92,13 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 	return nil
 }
 
-// install makes the snapshot at index the start of everything. The snapshot is durable, so what it replaces
-// counts as durable at once. Saves that are in flight belong to the log that is gone, and count for nothing beyond
-// the snapshot.
+// install replaces the log with the snapshot at index. The snapshot is durable, so the entries that it covers count as
+// durable immediately. In-flight saves belong to the discarded log, and make nothing after index durable.
 func (r *Raft) install(index Index, term Term, configuration []byte) {
 	r.log.reset(index, term)
-	r.outgrowFormer()
+	r.clearFormerIfReached()
 	c, err := DecodeConfiguration(configuration)
-	must.Be1(err == nil, "the configuration of the snapshot at %d was checked when it came", index)
+	must.Be1(err == nil, "the configuration of the snapshot at %d was validated on receipt", index)
 	//mutant:skip snapshot-configuration-ignored
 	r.resetConfigurations(ConfigurationAt{Index: index, Configuration: c})
 	d := &r.disk
@@ -108,7 +107,7 @@ func (r *Raft) install(index Index, term Term, configuration []byte) {
 		d.saves[k].last = min(d.saves[k].last, index)
 	}
 	r.commitIndex, r.applying, r.applyingBytes = index, index, 0
-	r.effects.Apply = nil // not started, and part of the snapshot
+	r.effects.Apply = nil // not applied yet, and covered by the snapshot
 	r.machine.restoring = index
 	r.effects.Restore = &Restore{Index: index, Term: term}
 	r.event(EventInstalled, 0, index)

@@ -5,24 +5,22 @@ import (
 	"slices"
 )
 
-// Snapshots in the cluster of the tests. A snapshot is the list of entries that it stands for, so that the checks
-// can go on to compare whole logs. Where hosts send chunks, it travels in one message, and it is durable when it
-// arrives.
+// Snapshots in the test cluster. A snapshot is the list of entries that it covers, so that the checks can still compare
+// whole logs. It is sent in one message rather than in chunks, and is durable on arrival.
 
-// stream is a snapshot in flight to another server, from the moment at which its host sends it until it is
-// acknowledged or given up.
+// stream is an outgoing snapshot transfer, from when the host sends it until it is acknowledged or aborted.
 type stream struct {
-	to    NodeID
-	begun bool
-	term  Term
-	at    Index
+	to      NodeID
+	started bool
+	term    Term
+	at      Index
 }
 
-// replaced returns the log that a reset leaves: what the snapshot before its first entry stands for.
+// replaced returns the log after a reset: the entries that the snapshot before index first covers.
 func (d *disk) replaced(first Index) []Entry {
 	n := int(first) - 1
 	if n > len(d.snapshot) {
-		panic(fmt.Sprintf("the log is to begin with entry %d, the newest snapshot ends in %d", first, len(d.snapshot)))
+		panic(fmt.Sprintf("the log would start at %d, but the newest snapshot ends at %d", first, len(d.snapshot)))
 	}
 	return slices.Clone(d.snapshot[:n])
 }
@@ -60,43 +58,43 @@ func (s *server) savedFirst() Index {
 	return s.disk.first
 }
 
-// compact takes a snapshot of what a server has applied, and forgets its log up to an entry.
+// compact takes a snapshot of a server's applied entries, and compacts its log up to index to.
 func (c *cluster) compact(s *server, to Index) {
 	if int(s.applied) > len(s.disk.snapshot) {
 		s.disk.base = c.baseAt(s, s.applied)
 		s.disk.snapshot = slices.Clone(s.log[:s.applied])
-		c.say("n%d has a snapshot of %d entries", s.id, s.applied)
+		c.logf("n%d has a snapshot of %d entries", s.id, s.applied)
 	}
 	s.raft.Compact(to)
 }
 
-// beginRestore hands the state machine a snapshot to continue from.
-func (c *cluster) beginRestore(s *server, r Restore) {
+// startRestore queues a snapshot for the state machine to restore.
+func (c *cluster) startRestore(s *server, r Restore) {
 	if int(r.Index) > len(s.disk.snapshot) || s.disk.snapshot[r.Index-1].Term != r.Term {
 		violate("restore",
 			"n%d is to continue from a snapshot at %s, which it does not have", s.id, at(r.Index, r.Term))
 	}
-	if r.Index <= s.given {
+	if r.Index <= s.lastIssued {
 		violate("restore", "n%d is to continue from a snapshot at %s, and was handed out entries up to %d",
-			s.id, at(r.Index, r.Term), s.given)
+			s.id, at(r.Index, r.Term), s.lastIssued)
 	}
-	s.handed = append(s.handed, handed{Entry: s.disk.snapshot[r.Index-1], restore: true})
-	s.given = r.Index
+	s.applyQueue = append(s.applyQueue, applyItem{Entry: s.disk.snapshot[r.Index-1], restore: true})
+	s.lastIssued = r.Index
 }
 
 func (c *cluster) restore(s *server, last Entry) {
 	c.checks.applied(s, []Entry{last})
 	s.applied = last.Index
-	c.say("n%d restores its state from the snapshot at %s", s.id, at(last.Index, last.Term))
-	c.answerReads(s)
+	c.logf("n%d restores its state from the snapshot at %s", s.id, at(last.Index, last.Term))
+	c.serveReads(s)
 	s.raft.Applied(s.applied)
 }
 
-// beginStream takes in that a peer needs a snapshot. While a snapshot is on its way there, no other is sent.
-func (c *cluster) beginStream(s *server, to NodeID) {
+// startStream records that a peer needs a snapshot. Only one snapshot is in flight to a peer at a time.
+func (c *cluster) startStream(s *server, to NodeID) {
 	c.seen["snapshots asked for"]++
 	if s.manualSend {
-		c.say("n%d is to send n%d a snapshot", s.id, to)
+		c.logf("n%d is to send n%d a snapshot", s.id, to)
 	}
 	if !slices.ContainsFunc(s.streams, func(st stream) bool { return st.to == to }) {
 		s.streams = append(s.streams, stream{to: to})
@@ -106,7 +104,7 @@ func (c *cluster) beginStream(s *server, to NodeID) {
 // sendNext sends the newest snapshot to the next peer that waits for one. It reports whether there was such a
 // peer.
 func (c *cluster) sendNext(s *server) bool {
-	i := slices.IndexFunc(s.streams, func(st stream) bool { return !st.begun })
+	i := slices.IndexFunc(s.streams, func(st stream) bool { return !st.started })
 	if i < 0 {
 		return false
 	}
@@ -116,31 +114,31 @@ func (c *cluster) sendNext(s *server) bool {
 		return true
 	}
 	last := s.disk.snapshot[len(s.disk.snapshot)-1]
-	st.begun, st.term, st.at = true, s.raft.Term(), last.Index
+	st.started, st.term, st.at = true, s.raft.Term(), last.Index
 	m := InstallSnapshot{
 		Term: st.term, LeaderID: s.id, LastIncludedIndex: last.Index, LastIncludedTerm: last.Term,
 		Size: uint64(last.Index), Configuration: AppendConfiguration(nil, s.disk.base.Configuration),
 	}
 	if c.showSends {
-		c.say("n%d sends n%d %s", s.id, st.to, describe(m))
+		c.logf("n%d sends n%d %s", s.id, st.to, describe(m))
 	}
 	c.post(s, Envelope{To: st.to, Message: m})
 	return true
 }
 
-// endStream tells a core that a snapshot has arrived, or will not be sent any more.
+// endStream reports to a core that a snapshot transfer has finished or failed.
 func (c *cluster) endStream(s *server, to NodeID) {
 	s.streams = slices.DeleteFunc(s.streams, func(st stream) bool { return st.to == to })
 	s.raft.SnapshotSent(to)
 }
 
-// receiveForHost does a host's part with the messages of a transfer. It reports whether the core gets nothing of
-// the message.
+// receiveForHost handles the messages of a snapshot transfer as a host does. It reports whether it consumed the
+// message, so that the core does not get it.
 func (c *cluster) receiveForHost(s *server, p *packet) bool {
 	switch m := p.Message.(type) {
 	case InstallSnapshot:
 		if m.Term < s.raft.Term() || m.LastIncludedIndex == 0 {
-			return false // from a deposed leader. Hosts drop it, but the core must not believe it either
+			return false // from a deposed leader. Hosts drop it, but the core must reject it too
 		}
 		c.storeSnapshot(s, m)
 		reply := InstallSnapshotReply{Term: m.Term, LastIncludedIndex: m.LastIncludedIndex, Offset: m.Size}
@@ -168,7 +166,7 @@ func (c *cluster) storeSnapshot(s *server, m InstallSnapshot) {
 	c.checks.store(c, s)
 }
 
-// snapshot returns the entries that a snapshot stands for.
+// snapshot returns the entries that a snapshot covers.
 func (k *checks) snapshot(s *server, m InstallSnapshot) []Entry {
 	n := m.LastIncludedIndex
 	if int(n) > len(k.committed) || k.committed[n-1].entry.Term != m.LastIncludedTerm {
@@ -182,16 +180,16 @@ func (k *checks) snapshot(s *server, m InstallSnapshot) []Entry {
 	return es
 }
 
-// compacted checks where a save lets the log begin.
+// compacted checks the first index in a save.
 func (k *checks) compacted(s *server, save *Save) {
 	switch {
 	case save.First == 0 || save.First-1 > Index(len(s.log)):
-		violate("compaction", "the log of n%d is to begin with entry %d, it ends in %d", s.id, save.First, len(s.log))
+		violate("compaction", "the log of n%d would start at entry %d, but ends at %d", s.id, save.First, len(s.log))
 	case save.First > 1 && s.log[save.First-2].Term != save.BaseTerm:
-		violate("compaction", "the log of n%d is to begin behind %s, it has %v there",
+		violate("compaction", "the log of n%d would start after %s, but has %v there",
 			s.id, at(save.First-1, save.BaseTerm), s.log[save.First-2])
 	case int(save.First)-1 > len(s.disk.snapshot):
 		violate("compaction",
-			"the log of n%d is to begin with entry %d, its snapshot ends in %d", s.id, save.First, len(s.disk.snapshot))
+			"the log of n%d would start at %d, but its snapshot ends at %d", s.id, save.First, len(s.disk.snapshot))
 	}
 }

@@ -2,10 +2,10 @@ package raft
 
 import "slices"
 
-// Stuck disks: a save neither ends nor fails. They are not in the thesis, whose leader may go on without its own
-// disk (§10.2.1). It would replicate and commit for ever while it applies nothing, and its clients wait.
+// Stalled disks: a save neither completes nor fails. The thesis does not cover them, and lets a leader commit without
+// its own disk (§10.2.1). Such a leader would replicate and commit forever but apply nothing, while its clients wait.
 
-// saveAge returns for how many ticks the disk has been busy with the oldest save.
+// saveAge returns the age of the oldest in-flight save, in ticks.
 func (r *Raft) saveAge() uint64 {
 	if len(r.disk.saves) == 0 {
 		return 0
@@ -13,7 +13,7 @@ func (r *Raft) saveAge() uint64 {
 	return r.ticks - r.disk.saves[0].since
 }
 
-// stalled reports whether the disk has been busy with one save for an election timeout or more.
+// stalled reports whether a save has been in flight for an election timeout or more.
 func (r *Raft) stalled() bool { return r.saveAge() >= uint64(r.config.ElectionTicks) }
 
 // tickDisk reports when the disk stalls, and when it recovers.
@@ -30,36 +30,35 @@ func (r *Raft) tickDisk() {
 }
 
 const (
-	// stallDoublings bounds how often a leader's patience with its disk is doubled. It is doubled because of
-	// clusters where all disks are slow: there leadership is transferred for nothing, and soon no leader does so any
-	// more.
+	// stallDoublings bounds the exponential backoff of a leader's stall timeout. The backoff is for clusters in which
+	// all disks are slow: transfers do not help there, and soon stop.
 	stallDoublings = 3
-	// hopelessTimes is how many times as long a leader waits if it does not know that others go on without it.
-	hopelessTimes = 10
+	// stallFallbackFactor multiplies the stall timeout if the leader has not seen the others commit without it.
+	stallFallbackFactor = 10
 )
 
-// tickStall makes a leader step down if its disk is stuck and others can do better. It transfers leadership, and does
-// not need its disk for that: the others have what it cannot save.
+// tickStall makes a leader step down if its disk is stalled and another voter can do better. The leadership transfer
+// does not need the disk, because the others have the entries that it cannot save.
 func (r *Raft) tickStall() {
 	if r.transfer.stepsDown {
 		return // otherwise one attempt would count as two when its target does not take over
 	}
-	patience := r.stalls.wait(r, uint64(r.config.ElectionTicks), stallDoublings)
+	timeout := r.stalls.backoff(r, uint64(r.config.ElectionTicks), stallDoublings)
 	switch age := r.saveAge(); {
-	case age >= patience && r.commitIndex > r.disk.index:
-		// A majority goes on without this disk.
-		r.stalls.note(r.ticks)
+	case age >= timeout && r.commitIndex > r.disk.index:
+		// A quorum commits without this disk.
+		r.stalls.record(r.ticks)
 		r.stepDown()
-	case age >= hopelessTimes*patience && r.othersMayDoBetter():
-		// One server has gone on, and may be heard by servers that this leader does not hear.
-		r.stalls.note(r.ticks)
+	case age >= stallFallbackFactor*timeout && r.othersMayDoBetter():
+		// Another voter is ahead, and may reach servers that this leader cannot.
+		r.stalls.record(r.ticks)
 		r.stepDown()
 	}
 }
 
-// othersMayDoBetter reports whether the other voters are enough without this server, and one of them has made
-// durable what this server cannot. If all disks are stuck, or this one is needed in any case, another leader would
-// do no better, and for some time there would be none.
+// othersMayDoBetter reports whether the other voters are a quorum without this server, and one of them has persisted
+// entries that this server cannot. If all disks are stalled, or every quorum needs this one, a new leader would do no
+// better, and the election would cause an outage.
 func (r *Raft) othersMayDoBetter() bool {
 	ahead := func(p *peer) bool { return r.isNewVoter(p.id) && p.matchIndex > r.disk.index }
 	others := func(id NodeID) bool { return id != r.config.ID }

@@ -2,8 +2,8 @@ package raft
 
 import "testing"
 
-// TestOneStallIsOneAttempt: a leader has a stuck disk, and its successor does not catch up. That is one attempt to
-// transfer leadership. So next time the leader waits twice as long, and not four times.
+// TestOneStallIsOneAttempt: a leader has a stalled disk, and its transfer target does not catch up. That counts as one
+// attempt, so the backoff doubles rather than quadruples.
 func TestOneStallIsOneAttempt(t *testing.T) {
 	r := newLeader(t, NewConfiguration(1, 2, 3))
 	hears := func(match Index) {

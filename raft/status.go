@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Status is a server's state at one moment. It is a copy; keep it as long as you like.
+// Status is a point-in-time copy of a server's state. The caller may keep it.
 type Status struct {
 	ID           NodeID
 	Role         Role
@@ -25,24 +25,25 @@ type Status struct {
 	Peers         []PeerStatus // on a leader, in the order of the configuration
 }
 
-// PeerStatus is what a leader knows of another server.
+// PeerStatus is a peer's replication progress, as the leader knows it.
 type PeerStatus struct {
 	ID         NodeID
 	MatchIndex Index
 	NextIndex  Index
 	Probing    bool
-	Active     bool // heard within an election timeout
-	Snapshot   bool // the leader sends it a snapshot
+	Active     bool // has responded within an election timeout
+	Snapshot   bool // a snapshot is being sent to it
 }
 
 // Leader is the leader of Term, zero while none is known.
 func (r *Raft) Leader() NodeID { return r.leader }
 
-// HearsLeader reports whether this server leads, or has heard a leader within the minimum election timeout.
+// HearsLeader reports whether this server leads, or has heard from a leader within the minimum election timeout.
 func (r *Raft) HearsLeader() bool { return r.hearsLeader() }
 
-// TakesPart reports whether this server may vote, and whether the others count for it if it leads or stands for
-// election: it is a member by the configuration in force, or by an earlier one that may still be in force.
+// TakesPart reports whether this server is a member, with its current incarnation, of the configuration in force or of
+// an earlier one that may still be in force. Only then may it vote, and count the others' responses as leader or
+// candidate.
 func (r *Raft) TakesPart() bool { return r.isMember() }
 
 // ElectionTicks is the election timeout, Config.ElectionTicks.
@@ -51,18 +52,17 @@ func (r *Raft) ElectionTicks() int { return r.config.ElectionTicks }
 // HeartbeatTicks is Config.HeartbeatTicks.
 func (r *Raft) HeartbeatTicks() int { return r.config.HeartbeatTicks }
 
-// NextEpoch returns a Config.Epoch with which this server can start again: it is after all numbers of its requests.
+// NextEpoch returns a Config.Epoch for a restart of this server: it exceeds every request number used so far.
 func (r *Raft) NextEpoch() uint64 { return max(r.reads.lastSeq, r.forwards.lastStream) + 1 }
 
 // Term is currentTerm.
 func (r *Raft) Term() Term { return r.currentTerm }
 
-// Refuses reports whether there are rejected proposals that the caller has not been told of: they will be in the next
-// Effects.
+// Refuses reports whether the next Effects will contain rejected proposals.
 func (r *Raft) Refuses() bool { return len(r.effects.Refused) > 0 }
 
-// UnderWay returns the number of entries in flight: how many entries of its own term a leader has appended that its
-// state machine has not applied. It is zero on other servers.
+// UnderWay returns the number of entries in flight: those that a leader has appended in its term and not yet applied.
+// It is zero on other servers.
 func (r *Raft) UnderWay() int {
 	if r.role != Leader {
 		return 0
@@ -77,7 +77,7 @@ func (r *Raft) Status() Status {
 	return s
 }
 
-// Renew replaces s by the server's state now. It writes Peers where they are, so that there is nothing to allocate.
+// Renew overwrites s with the server's current status. It reuses s.Peers to avoid an allocation.
 func (r *Raft) Renew(s *Status) {
 	*s = Status{
 		ID: r.config.ID, Role: r.role, Term: r.currentTerm, VotedFor: r.votedFor, Leader: r.leader,

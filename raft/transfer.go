@@ -14,17 +14,17 @@ type transfer struct {
 	since          uint64 // Raft.ticks
 	timeoutNowSent bool
 
-	stepsDown bool // this server steps down in any case: see stepDown
+	stepsDown bool // this server steps down even if the transfer fails: see stepDown
 
 	anyTarget   bool   // another voter may replace a target that does not take over
 	targetSince uint64 // Raft.ticks when the target was chosen
 }
 
-// targetHeartbeats is how many heartbeat intervals a responsive voter needs at most to respond. It is also how long
-// the first target has to take over before another voter is asked.
+// targetHeartbeats is the number of heartbeat intervals within which a responsive voter responds. It is also how long
+// the first target has to take over before another voter is tried.
 const targetHeartbeats = 2
 
-// TransferError says why leadership cannot be transferred. Nothing has changed.
+// TransferError reports a rejected leadership transfer. Nothing has changed.
 type TransferError struct {
 	To     NodeID
 	Reason string
@@ -42,18 +42,18 @@ func (e *TransferError) Error() string {
 // With zero, the leader tries another voter if the target becomes unreachable or does not take over soon. That also
 // applies to a transfer that is already in progress, which the call then joins.
 func (r *Raft) TransferLeadership(to NodeID) error {
-	r.rouse()
-	refuse := func(reason string) error { return &TransferError{To: to, Reason: reason} }
+	r.ensureAwake()
+	reject := func(reason string) error { return &TransferError{To: to, Reason: reason} }
 	switch {
 	case r.role != Leader:
-		return refuse("this server is not the leader")
+		return reject("this server is not the leader")
 	case to == r.config.ID:
-		return refuse("it is already the leader")
+		return reject("it is already the leader")
 	case r.transfer.to != 0 && to == 0:
 		r.transfer.anyTarget = true
 		return nil
 	case r.transfer.to != 0:
-		return refuse(fmt.Sprintf("a transfer to member %x is in progress", r.transfer.to))
+		return reject(fmt.Sprintf("a transfer to member %x is in progress", r.transfer.to))
 	}
 	p := r.peer(to)
 	if to == 0 {
@@ -61,25 +61,25 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 	}
 	switch {
 	case p == nil && to == 0 && slices.ContainsFunc(r.peers, func(p *peer) bool { return p.machine.lacksState }):
-		return refuse("no other voter with state has responded recently")
+		return reject("no other voter with state has responded recently")
 	case p == nil && to == 0:
-		return refuse("no other server has responded recently")
+		return reject("no other server has responded recently")
 	case p == nil || !r.isNewVoter(p.id):
-		return refuse("it is not a voter")
+		return reject("it is not a voter")
 	case !p.heardWithin(r.ticks, r.config.ElectionTicks):
-		return refuse("it has not responded for an election timeout")
+		return reject("it has not responded for an election timeout")
 	case p.nextIndex < r.log.first:
-		return refuse("it needs a snapshot first")
+		return reject("it needs a snapshot first")
 	case p.unreachable:
-		return refuse("it is unreachable")
+		return reject("it is unreachable")
 	case p.machine.lacksState:
-		return refuse("its state machine has no state yet; try again when it has restored a snapshot")
+		return reject("its state machine has no state yet; try again when it has restored a snapshot")
 	}
-	r.beginTransfer(p, transfer{anyTarget: to == 0})
+	r.startTransfer(p, transfer{anyTarget: to == 0})
 	return nil
 }
 
-func (r *Raft) beginTransfer(target *peer, t transfer) {
+func (r *Raft) startTransfer(target *peer, t transfer) {
 	for _, p := range r.peers {
 		p.tried = false
 	}
@@ -88,31 +88,31 @@ func (r *Raft) beginTransfer(target *peer, t transfer) {
 	r.setTarget(target)
 }
 
-// setTarget makes p the target of the transfer. An earlier target may still stand for election. That is safe, as
-// any two candidates are, and lease.timeoutNowAt covers both: the log does not grow during a transfer.
+// setTarget makes p the target of the transfer. An earlier target may still campaign. That is as safe as any two
+// candidates are, and lease.timeoutNowAt covers both, because the log does not grow during a transfer.
 func (r *Raft) setTarget(p *peer) {
 	t := &r.transfer
 	t.to, t.targetSince, t.timeoutNowSent, p.tried = p.id, r.ticks, false, true
 	r.event(EventTransfer, p.id, r.log.last)
 }
 
-// isNewVoter reports whether id will be a voter when the change that may be in progress has ended.
+// isNewVoter reports whether id is a voter; in a joint configuration, whether it is one in the new half.
 func (r *Raft) isNewVoter(id NodeID) bool {
 	m, _ := r.members.inForce().Member(id)
 	return m.Suffrage == Voter
 }
 
-// successor returns the peer that is best placed to lead, of those that are alive and eligible, or nil.
+// successor returns the best transfer target among the live, eligible peers, or nil.
 func (r *Raft) successor(eligible func(*peer) bool) (best *peer) {
 	for _, p := range r.peers {
-		if r.mayLead(p) && eligible(p) && (best == nil || r.leadsBetter(p, best)) {
+		if r.mayLead(p) && eligible(p) && (best == nil || r.isBetterTarget(p, best)) {
 			best = p
 		}
 	}
 	return best
 }
 
-// mayLead reports whether p is a voter that is alive, needs no snapshot, and is not known to lack state.
+// mayLead reports whether p is a live voter that needs no snapshot, and is not known to have lost its state.
 func (r *Raft) mayLead(p *peer) bool {
 	alive := p.heardWithin(r.ticks, r.config.ElectionTicks) && !p.unreachable
 	return alive && r.isNewVoter(p.id) && p.nextIndex >= r.log.first && !p.machine.lacksState
@@ -120,16 +120,16 @@ func (r *Raft) mayLead(p *peer) bool {
 
 func anyPeer(*peer) bool { return true }
 
-// leadsBetter reports whether p is better placed to lead than q. Servers that have missed heartbeats come last: they
-// may be paused or partitioned. Before them come those that apply late. Servers that have everything that is committed
-// come first, by priority, and then the server that would be the first to catch up.
-func (r *Raft) leadsBetter(p, q *peer) bool {
-	lately := targetHeartbeats*r.config.HeartbeatTicks + 1
-	if responsive := p.heardWithin(r.ticks, lately); responsive != q.heardWithin(r.ticks, lately) {
+// isBetterTarget reports whether p is a better transfer target than q. Servers that have missed heartbeats come last:
+// they may be paused or partitioned. Before them come those that lag in applying. Servers that have all committed
+// entries come first, by priority, and then the server with the highest matchIndex.
+func (r *Raft) isBetterTarget(p, q *peer) bool {
+	recentTicks := targetHeartbeats*r.config.HeartbeatTicks + 1
+	if responsive := p.heardWithin(r.ticks, recentTicks); responsive != q.heardWithin(r.ticks, recentTicks) {
 		return responsive
 	}
-	if late := r.appliesLate(p); late != r.appliesLate(q) {
-		return !late
+	if lagging := r.hasApplyLag(p); lagging != r.hasApplyLag(q) {
+		return !lagging
 	}
 	ready := p.matchIndex >= r.commitIndex
 	if ready != (q.matchIndex >= r.commitIndex) {
@@ -141,9 +141,9 @@ func (r *Raft) leadsBetter(p, q *peer) bool {
 	return p.matchIndex > q.matchIndex
 }
 
-// stepDown transfers leadership to the best candidate, so that there is no election timeout without a leader.
-// This server becomes a follower as soon as it has asked that voter to stand for election, and after an election
-// timeout at the latest. If there is no such voter, it becomes a follower at once.
+// stepDown transfers leadership to the best candidate, so that the group is not leaderless for an election timeout.
+// This server becomes a follower as soon as it has sent TimeoutNow, and after an election timeout at the latest. If
+// there is no candidate, it becomes a follower immediately.
 func (r *Raft) stepDown() {
 	if t := &r.transfer; t.to != 0 {
 		t.stepsDown, t.anyTarget = true, true
@@ -154,11 +154,11 @@ func (r *Raft) stepDown() {
 		r.becomeFollower(0)
 		return
 	}
-	r.beginTransfer(p, transfer{stepsDown: true, anyTarget: true})
+	r.startTransfer(p, transfer{stepsDown: true, anyTarget: true})
 }
 
-// askTarget asks the target to stand for election once its log equals the leader's.
-func (r *Raft) askTarget() {
+// maybeSendTimeoutNow sends TimeoutNow to the transfer target once its log has caught up with the leader's.
+func (r *Raft) maybeSendTimeoutNow() {
 	t := &r.transfer
 	if t.to == 0 || t.timeoutNowSent {
 		return
@@ -173,18 +173,19 @@ func (r *Raft) askTarget() {
 	}
 }
 
-// tickTransfer gives up after an election timeout: the target did not catch up or lost the election, or a message
-// was lost. Before that it replaces a slow target by a voter that has responded since and can stand at once.
+// tickTransfer aborts the transfer after an election timeout: the target did not catch up or lost the election, or a
+// message was lost. Before that, it replaces a slow target with a voter that has responded since and can campaign
+// immediately.
 func (r *Raft) tickTransfer() {
 	t := r.transfer
 	if t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks) {
 		r.abortTransfer()
 		return
 	}
-	// Each target has longer than the one before. Otherwise slow disks would make every voter a candidate, and split
-	// the vote.
-	patience := uint64(targetHeartbeats*r.config.HeartbeatTicks) + t.targetSince - t.since
-	if !t.anyTarget || r.ticks-t.targetSince < patience {
+	// Each target gets more time than the previous one. Otherwise slow disks would make every voter a candidate, and
+	// split the vote.
+	timeout := uint64(targetHeartbeats*r.config.HeartbeatTicks) + t.targetSince - t.since
+	if !t.anyTarget || r.ticks-t.targetSince < timeout {
 		return
 	}
 	ready := func(p *peer) bool { return !p.tried && p.heardAt > t.targetSince && p.matchIndex == r.log.last }
@@ -213,9 +214,9 @@ func (r *Raft) abortTransfer() {
 	r.event(EventTransferEnded, t.to, 0)
 }
 
-// onTimeoutNow stands for election at once, as if the election timeout had run out, if nothing has changed since
-// the leader asked. A message that comes late, after the leader gave up and went on, finds a longer log, another
-// term or another leader.
+// onTimeoutNow campaigns immediately, as if the election timeout had elapsed, unless something has changed since the
+// leader sent m. A delayed message from an aborted transfer is ignored, because by then the log, the term or the leader
+// has changed.
 func (r *Raft) onTimeoutNow(from NodeID, m TimeoutNow) {
 	r.updateTerm(m.Term)
 	if m.Term == r.currentTerm && r.role == Follower && r.leader == from && r.log.last == m.LastLogIndex &&

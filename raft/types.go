@@ -5,15 +5,15 @@ import (
 	"strconv"
 )
 
-// NodeID names a member of a group. Zero names nobody.
+// NodeID identifies a member of a group. Zero means no member.
 //
-// It has no method String: programs have made names of directories with fmt.Sprint, and must find them again.
+// It has no String method: applications have built directory names from it with fmt.Sprint, which must not change.
 type NodeID uint64
 
-// Hex returns the ID as all logs, errors and metrics have it: in hexadecimal, as etcd writes IDs.
+// Hex returns the ID in hexadecimal, as in etcd. All logs, errors and metrics use this form.
 func (id NodeID) Hex() string { return strconv.FormatUint(uint64(id), 16) }
 
-// GroupID names one replicated log. A Raft belongs to one group and does not know its name; its hosts do.
+// GroupID identifies one replicated log. A Raft belongs to one group, but only its host knows the ID.
 type GroupID uint64
 
 // Term numbers the elections; it is Raft's logical clock (§3.3). The first term is 1.
@@ -22,13 +22,13 @@ type Term uint64
 // Index numbers the entries of a log from 1. Zero is the index before the first entry.
 type Index uint64
 
-// EntryType says for whom an entry's data is.
+// EntryType is the type of a log entry.
 type EntryType uint8
 
 const (
 	// EntryCommand is a client's command: Data goes to the state machine.
 	EntryCommand EntryType = iota
-	// EntryNoop is the blank entry by which a new leader commits its predecessors' (§6.4). It has no Data.
+	// EntryNoop is the no-op entry with which a new leader commits the entries of earlier terms (§6.4). It has no Data.
 	EntryNoop
 	// EntryConfiguration is a configuration of the group (§4.1); see AppendConfiguration. It is in force once it
 	// is appended.
@@ -47,10 +47,10 @@ type Entry struct {
 	Data  []byte
 }
 
-// entryOverhead is what an entry counts for in every byte limit besides its Data, so that empty ones count too.
+// entryOverhead is added to an entry's Data length in every byte limit, so that empty entries count too.
 const entryOverhead = 32
 
-// Size is what the entry counts for in every limit that is in bytes.
+// Size returns the size of the entry for the purpose of byte limits.
 func (e Entry) Size() uint64 { return entryOverhead + uint64(len(e.Data)) }
 
 func (e Entry) String() string {
@@ -65,25 +65,25 @@ func (e Entry) String() string {
 	return fmt.Sprintf("%d:t%d %q", e.Index, e.Term, e.Data)
 }
 
-// HardState is the figure's persistent state beside the log. Its two fields are made durable together: a vote
-// that is stored apart from its term can be counted in another term.
+// HardState is the figure's persistent state, apart from the log. Its two fields must be persisted atomically: a vote
+// that is stored separately from its term could be counted in another term.
 type HardState struct {
 	CurrentTerm Term
-	VotedFor    NodeID // zero: nobody in CurrentTerm
+	VotedFor    NodeID // zero if the server has not voted in CurrentTerm
 }
 
-// Proposal is a command on its way to the log. ID is the proposer's, echoed if the proposal is rejected; the
-// core gives it no meaning. Data belongs to the core once the proposal is accepted.
+// Proposal is a command to be appended to the log. The proposer chooses ID, which is opaque to the core and is echoed
+// if the proposal is rejected. Data belongs to the core once the proposal is accepted.
 type Proposal struct {
 	ID   uint64
 	Data []byte
 }
 
-// ReadID is the caller's name for a read, echoed in Effects.Reads. The core never puts it on the wire.
+// ReadID is the caller's ID for a read, echoed in Effects.Reads. The core never puts it on the wire.
 type ReadID uint64
 
-// TermRun says that the entries from First on, up to the next run's First, are of Term. A log is a list of runs,
-// which is all that the core keeps of entries that it no longer holds in memory.
+// TermRun is a run of entries with the same Term, from index First up to the next run. The core keeps only this
+// run-length encoding for entries that are no longer in memory.
 type TermRun struct {
 	Term  Term
 	First Index

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestNewRefuses: a configuration or a log on disk that cannot work is an error, and names what is wrong.
+// TestNewRefuses: New rejects an invalid Config or LogState, with an error that names the problem.
 func TestNewRefuses(t *testing.T) {
 	empty := LogState{First: 1}
 	for _, test := range []struct {
@@ -25,7 +25,7 @@ func TestNewRefuses(t *testing.T) {
 		},
 		{"a member has id zero", func(c *Config) { c.Configuration = NewConfiguration(0, 1) }, empty},
 		{
-			"the address of member 1 has 256 bytes",
+			"the address of member 1 is 256 bytes long",
 			func(c *Config) { c.Configuration.Members[0].Address = strings.Repeat("x", AddressBytesMax+1) }, empty,
 		},
 		{"has a membership change in progress", func(c *Config) { c.Configuration.Members[0].Target = Learner }, empty},
@@ -45,30 +45,30 @@ func TestNewRefuses(t *testing.T) {
 		},
 		{"cannot span entries 0..0", nil, LogState{}},
 		{"cannot span entries 3..1", nil, LogState{First: 3, Last: 1}},
-		{"begins with entry 2 has term 0 before it", nil, LogState{First: 2, Last: 1, Applied: 1}},
-		{"begins with entry 1 has term 1 before it", nil, LogState{First: 1, BaseTerm: 1}},
+		{"first index 2 cannot have base term 0", nil, LogState{First: 2, Last: 1, Applied: 1}},
+		{"first index 1 cannot have base term 1", nil, LogState{First: 1, BaseTerm: 1}},
 		{"applied 1, the log spans entries 3..2", nil, LogState{First: 3, Last: 2, BaseTerm: 1, Applied: 1}},
 		{"applied 9, the log spans entries 3..2", nil, LogState{First: 3, Last: 2, BaseTerm: 1, Applied: 9}},
 		{"entry 2 is committed, the log spans entries 1..1", nil,
 			LogState{HardState: HardState{CurrentTerm: 1}, First: 1, Last: 1, Committed: 2, Runs: []TermRun{{1, 1}}}},
-		{"run of term 1 cannot begin at entry 3", nil,
+		{"run of term 1 cannot start at entry 3", nil,
 			LogState{HardState: HardState{CurrentTerm: 2}, First: 3, Last: 3, BaseTerm: 2, Runs: []TermRun{{1, 3}},
 				Applied: 2}},
 		{"ends in term 2, the stored current term is 1", nil,
 			LogState{HardState: HardState{CurrentTerm: 1}, First: 3, Last: 2, BaseTerm: 2, Applied: 2}},
 		{"entries 1..2 has 0 runs", nil, LogState{First: 1, Last: 2}},
 		{"entries 1..0 has 1 runs", nil, LogState{First: 1, Runs: []TermRun{{1, 1}}}},
-		{"run of term 1 cannot begin at entry 2", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 2}}}},
-		{"run of term 0 cannot begin at entry 1", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{0, 1}}}},
-		{"run of term 2 cannot begin at entry 1", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {2, 1}}}},
-		{"run of term 2 cannot begin at entry 3", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {2, 3}}}},
-		{"run of term 1 cannot begin at entry 2", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {1, 2}}}},
-		{"cannot have a configuration at 1 behind that at 1", nil,
+		{"run of term 1 cannot start at entry 2", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 2}}}},
+		{"run of term 0 cannot start at entry 1", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{0, 1}}}},
+		{"run of term 2 cannot start at entry 1", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {2, 1}}}},
+		{"run of term 2 cannot start at entry 3", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {2, 3}}}},
+		{"run of term 1 cannot start at entry 2", nil, LogState{First: 1, Last: 2, Runs: []TermRun{{1, 1}, {1, 2}}}},
+		{"cannot have a configuration at 1 after one at 1", nil,
 			LogState{
 				HardState: HardState{CurrentTerm: 1}, First: 1, Last: 2, Runs: []TermRun{{1, 1}},
 				Configurations: []ConfigurationAt{{Index: 1}, {Index: 1}},
 			}},
-		{"cannot have a configuration at 3 behind that at 0", nil,
+		{"cannot have a configuration at 3 after one at 0", nil,
 			LogState{
 				HardState: HardState{CurrentTerm: 1}, First: 1, Last: 2, Runs: []TermRun{{1, 1}},
 				Configurations: []ConfigurationAt{{Index: 3}},
@@ -86,18 +86,18 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestHostMistakes: a mistake that only a host can cause that breaks the contract ends the process.
+// TestHostMistakes: a host that violates the contract causes a panic.
 func TestHostMistakes(t *testing.T) {
 	for _, test := range []struct {
 		want string
 		do   func(*cluster, *server)
 	}{
-		{"the clock does not fall from 7 to 6", func(_ *cluster, s *server) { s.raft.Clock(7); s.raft.Clock(6) }},
-		{"save 99 was handed out", func(_ *cluster, s *server) { s.raft.Persisted(99) }},
-		{"applied 1 was not applied before", func(_ *cluster, s *server) { s.raft.Applied(1) }},
-		{"applied 9 was handed out", func(_ *cluster, s *server) { s.raft.Applied(9) }},
-		{"entry 2 was asked for, up to 1", func(_ *cluster, s *server) { s.raft.Loaded(Load{From: 1, To: 1}, s.log) }},
-		{"entry 2 of what was loaded from 1 on",
+		{"the clock is monotonic: 7 <= 6", func(_ *cluster, s *server) { s.raft.Clock(7); s.raft.Clock(6) }},
+		{"save 99 <= last issued save", func(_ *cluster, s *server) { s.raft.Persisted(99) }},
+		{"applied index 1 > lastApplied", func(_ *cluster, s *server) { s.raft.Applied(1) }},
+		{"applied index 9 <= last index issued", func(_ *cluster, s *server) { s.raft.Applied(9) }},
+		{"2 <= last requested index 1", func(_ *cluster, s *server) { s.raft.Loaded(Load{From: 1, To: 1}, s.log) }},
+		{"loaded entry 2 is contiguous from index 1",
 			func(_ *cluster, s *server) { s.raft.Loaded(Load{From: 1, To: 9}, s.log[1:]) }},
 	} {
 		c := newCluster(1, Config{ElectionTicks: 10})
@@ -120,7 +120,7 @@ func TestHostMistakes(t *testing.T) {
 	}
 }
 
-// TestE24NonVoterDoesNotStand: a server outside the configuration sends nothing, and never stands for election.
+// TestE24NonVoterDoesNotStand: a server outside the configuration sends nothing, and never campaigns.
 func TestE24NonVoterDoesNotStand(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10})
 	c.config.Configuration = NewConfiguration(1, 2)
@@ -135,8 +135,8 @@ func TestE24NonVoterDoesNotStand(t *testing.T) {
 	}
 }
 
-// TestCommittedAtStart: a server that starts applies at once what is known to be committed, without a leader, and
-// nothing beyond it.
+// TestCommittedAtStart: at startup a server applies the entries that are known to be committed, without a leader, and
+// no others.
 func TestCommittedAtStart(t *testing.T) {
 	s := LogState{
 		HardState: HardState{CurrentTerm: 3}, First: 3, Last: 9, BaseTerm: 1, Applied: 4, Committed: 7,
@@ -148,14 +148,14 @@ func TestCommittedAtStart(t *testing.T) {
 	}
 	e := r.Effects()
 	if len(e.Load) != 1 || e.Load[0].For != 0 || e.Load[0].From != 5 || e.Load[0].To != 7 {
-		t.Errorf("it begins with %+v", e.Load)
+		t.Errorf("it starts by loading %+v", e.Load)
 	}
 	if s := r.Status(); s.CommitIndex != 7 || s.AppliedIndex != 4 {
-		t.Errorf("it begins as %v", s)
+		t.Errorf("it starts as %v", s)
 	}
 }
 
-// TestLoadedTwice: entries that were handed in once are not applied again.
+// TestLoadedTwice: entries that are passed to Loaded twice are applied once.
 func TestLoadedTwice(t *testing.T) {
 	c := newCluster(1, Config{ElectionTicks: 10, ApplyBytesMax: 1})
 	s := c.server(1)
@@ -176,7 +176,7 @@ func TestLoadedTwice(t *testing.T) {
 	}
 }
 
-// TestQueuesAreBounded: peers cannot make a server keep more and more.
+// TestQueuesAreBounded: peers cannot make a server's queues grow without bound.
 func TestQueuesAreBounded(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10})
 	for _, s := range c.servers {
@@ -188,12 +188,12 @@ func TestQueuesAreBounded(t *testing.T) {
 		c.receive(&packet{from: 2, Envelope: Envelope{To: 1, Message: RequestVote{Term: 1, CandidateID: 2}}})
 	}
 	if n := len(s.raft.disk.withheld); n != withheldMax {
-		t.Errorf("%d answers wait for the disk", n)
+		t.Errorf("%d responses wait for the disk", n)
 	}
 	c.persist(s, 1)
 	c.settle(s)
 	if n := len(c.network); n != withheldMax || len(s.raft.disk.withheld) != 0 {
-		t.Errorf("%d answers leave when the disk is done, %d stay", n, len(s.raft.disk.withheld))
+		t.Errorf("%d responses are sent after the save, and %d stay withheld", n, len(s.raft.disk.withheld))
 	}
 
 	l := c.server(2)
@@ -211,7 +211,7 @@ func TestQueuesAreBounded(t *testing.T) {
 	if n := len(l.raft.reads.early); n != readsQueuedMax {
 		t.Errorf("%d reads wait", n)
 	}
-	// Its own reads come one at a time, and no other server would ask for them again.
+	// The leader's own reads arrive one at a time, and no other server would retry them.
 	if err := l.raft.ReadIndex(1); err != nil || len(l.raft.reads.early) != readsQueuedMax+1 {
 		t.Errorf("its own read: %v; %d wait", err, len(l.raft.reads.early))
 	}
@@ -230,8 +230,8 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// TestRefusalInNoTerm: a server whose disk is empty is in no term yet, but may reject a pre-vote. No other message
-// comes from term zero.
+// TestRefusalInNoTerm: a server with an empty disk has term zero, but may reject a pre-vote. No other message may have
+// term zero.
 func TestRefusalInNoTerm(t *testing.T) {
 	r := follower(t, Config{})
 	for _, test := range []struct {
@@ -248,8 +248,8 @@ func TestRefusalInNoTerm(t *testing.T) {
 	}
 }
 
-// TestNewServerKnowsNoStrangers: a server that joins has the first entries, but no configuration yet. So it takes
-// no other server for a removed member.
+// TestNewServerKnowsNoStrangers: a joining server has the first entries, but no configuration yet. So it reports no
+// other server as removed.
 func TestNewServerKnowsNoStrangers(t *testing.T) {
 	r, err := New(Config{ID: 1, Rand: &fixedRand{}}, LogState{First: 1})
 	if err != nil {
@@ -266,12 +266,12 @@ func TestNewServerKnowsNoStrangers(t *testing.T) {
 	}
 	for _, m := range r.Effects().Messages {
 		if reply, ok := m.Message.(RequestVoteReply); ok && reply.Stranger != 0 {
-			t.Errorf("it knows no member, and takes n3 for a stranger: %+v", reply)
+			t.Errorf("it knows no member, but reports n3 as removed: %+v", reply)
 		}
 	}
 }
 
-// TestStrangerOfLongAgo: a server that was removed and added again ignores a late message that it is no member.
+// TestStrangerOfLongAgo: a server that was removed and re-added ignores a late report of its removal.
 func TestStrangerOfLongAgo(t *testing.T) {
 	for since, want := range map[Index]NodeID{1: 0, 2: 0, 3: 3} {
 		r := follower(t, Config{})
@@ -292,7 +292,7 @@ func TestStrangerOfLongAgo(t *testing.T) {
 	}
 }
 
-// received returns what a server sends because of a message. What the server saves is durable at once.
+// received delivers a message, and returns what the server sends in response. Saves complete immediately.
 func received(t *testing.T, r *Raft, from NodeID, m Message) (sent []Envelope) {
 	t.Helper()
 	if err := r.Receive(from, m); err != nil {
@@ -308,8 +308,8 @@ func received(t *testing.T, r *Raft, from NodeID, m Message) (sent []Envelope) {
 	}
 }
 
-// TestStranger: a removed server is told so if its log cannot have a configuration that made it a member again.
-// That is so if it is a prefix of the committed log, or ends in an earlier term than that, however long it is.
+// TestStranger: a removed server is notified if its log cannot have a configuration that re-added it. That is so if the
+// log is a prefix of the committed log, or ends in an earlier term, however long it is.
 func TestStranger(t *testing.T) {
 	for _, test := range []struct {
 		lastTerm Term
@@ -332,18 +332,19 @@ func TestStranger(t *testing.T) {
 		for _, m := range received(t, r, 3, ask) {
 			if reply, ok := m.Message.(RequestVoteReply); ok && m.To == 3 && reply.Stranger != 0 {
 				if !test.want {
-					t.Errorf("a log that ends in %d:t%d is a stranger's", test.last, test.lastTerm)
+					t.Errorf("a log that ends at %d:t%d is reported as removed", test.last, test.lastTerm)
 				}
 				test.want = false
 			}
 		}
 		if test.want {
-			t.Errorf("a log that ends in %d:t%d is not a stranger's", test.last, test.lastTerm)
+			t.Errorf("a log that ends at %d:t%d is not reported as removed", test.last, test.lastTerm)
 		}
 	}
 }
 
-// TestNoStrangerWithoutALeader: a voter that hears no leader may have missed that the candidate was added.
+// TestNoStrangerWithoutALeader: a voter without a leader reports no removal: it may have missed the candidate's
+// addition.
 func TestNoStrangerWithoutALeader(t *testing.T) {
 	r := follower(t, Config{})
 	received(t, r, 2, AppendEntries{Term: 2, LeaderID: 2, LeaderCommit: 2, Entries: []Entry{
@@ -357,8 +358,8 @@ func TestNoStrangerWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestRemovedWhileCatchingUp: a server whose log does not name it yet asks for pre-votes. It believes in its removal
-// only if a quorum reports it, and no leader has contacted it since.
+// TestRemovedWhileCatchingUp: a server whose log does not list it yet requests pre-votes. It accepts its removal only
+// if a quorum reports it, and no leader has contacted it since.
 func TestRemovedWhileCatchingUp(t *testing.T) {
 	for _, led := range []bool{false, true} {
 		r, err := New(Config{ID: 4, Rand: &fixedRand{}}, LogState{First: 1})
@@ -421,9 +422,9 @@ func TestAdditionThatIsNeverCommitted(t *testing.T) {
 	}
 }
 
-// TestBadSnapshotsAndVotes: snapshots and responses to candidates that no correct server sends are rejected, and
-// change nothing. A snapshot of entry 0, or of a later term than its leader's, would take the log's place. And an
-// response that grants a vote, and says that the candidate comes too late, must not count as a vote.
+// TestBadSnapshotsAndVotes: invalid snapshots and vote responses are rejected, and change nothing. A snapshot at index
+// 0, or with a later term than its leader's, would otherwise replace the log. A response that grants a vote, but also
+// reports that the candidate has missed the bootstrap, must not count as a vote.
 func TestBadSnapshotsAndVotes(t *testing.T) {
 	members := AppendConfiguration(nil, NewConfiguration(1, 2, 3))
 	good := InstallSnapshot{Term: 2, LeaderID: 2, LastIncludedIndex: 5, LastIncludedTerm: 1, Configuration: members}
@@ -432,26 +433,26 @@ func TestBadSnapshotsAndVotes(t *testing.T) {
 		change(&m)
 		return m
 	}
-	far := Index(indexLeapMax + 1)
+	far := Index(indexGapMax + 1)
 	for _, test := range []struct {
 		want string
 		m    Message
 	}{
 		{"leader 3 is not its sender", snapshot(func(m *InstallSnapshot) { m.LeaderID = 3 })},
-		{"ends in entry 0 of term 1", snapshot(func(m *InstallSnapshot) { m.LastIncludedIndex = 0 })},
-		{"ends in entry 5 of term 0", snapshot(func(m *InstallSnapshot) { m.LastIncludedTerm = 0 })},
-		{"no snapshot of term 2 ends in entry 5 of term 3",
+		{"end at entry 0 of term 1", snapshot(func(m *InstallSnapshot) { m.LastIncludedIndex = 0 })},
+		{"end at entry 5 of term 0", snapshot(func(m *InstallSnapshot) { m.LastIncludedTerm = 0 })},
+		{"sent in term 2 cannot end at entry 5 of term 3",
 			snapshot(func(m *InstallSnapshot) { m.LastIncludedTerm = 3 })},
 		{"a configuration of 0 bytes", snapshot(func(m *InstallSnapshot) { m.Configuration = nil })},
-		{"its vote contradicts itself", RequestVoteReply{Term: 2, VoteGranted: true, Founded: true}},
-		{"its vote contradicts itself", RequestVoteReply{Term: 2, VoteGranted: true, Stranger: 1}},
-		{"its vote contradicts itself",
+		{"has fields of a rejection", RequestVoteReply{Term: 2, VoteGranted: true, Founded: true}},
+		{"has fields of a rejection", RequestVoteReply{Term: 2, VoteGranted: true, Stranger: 1}},
+		{"has fields of a rejection",
 			RequestVoteReply{Term: 2, VoteGranted: true, Leader: Vouch{ID: 3, Incarnation: 1, Index: 1}}},
-		{"no leader can have got to", RequestVoteReply{Term: 2, Stranger: far}},
-		{"no leader can have got to", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Incarnation: 1, Index: far}}},
-		{"it vouches for nobody", RequestVoteReply{Term: 2, Leader: Vouch{Incarnation: 1, Index: 1}}},
-		{"it vouches for nobody", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Index: 1}}},
-		{"it vouches for nobody", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Incarnation: 1}}},
+		{"no leader can have reached", RequestVoteReply{Term: 2, Stranger: far}},
+		{"no leader can have reached", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Incarnation: 1, Index: far}}},
+		{"has a zero ID", RequestVoteReply{Term: 2, Leader: Vouch{Incarnation: 1, Index: 1}}},
+		{"has a zero ID", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Index: 1}}},
+		{"has a zero ID", RequestVoteReply{Term: 2, Leader: Vouch{ID: 3, Incarnation: 1}}},
 	} {
 		r := follower(t, Config{})
 		before := r.Status().String()

@@ -37,8 +37,8 @@ func (r *Raft) validate(from NodeID, m Message) error {
 	default:
 		reason = fmt.Sprintf("unknown type %T", m)
 	}
-	if t := termOf(m); t > r.currentTerm && t-r.currentTerm > termLeapMax {
-		reason = fmt.Sprintf("its term is %d, ours %d", t, r.currentTerm)
+	if t := termOf(m); t > r.currentTerm && t-r.currentTerm > termGapMax {
+		reason = fmt.Sprintf("its term %d is too far ahead of the current term %d", t, r.currentTerm)
 	}
 	if _, repair := m.(Repair); from == 0 || from == r.config.ID && !repair { // a host reads its own previous WAL
 		reason = fmt.Sprintf("member %x cannot be the sender", from)
@@ -49,7 +49,7 @@ func (r *Raft) validate(from NodeID, m Message) error {
 	return nil
 }
 
-// validateReply says why m cannot be a response to anything that this server has sent. It is empty if it can.
+// validateReply returns the reason why m cannot be a response to any request of this server, or "".
 func (r *Raft) validateReply(m AppendEntriesReply) string {
 	switch {
 	case m.Term == 0:
@@ -67,22 +67,21 @@ func (r *Raft) validateReply(m AppendEntriesReply) string {
 	return ""
 }
 
-// validateIndex says what is wrong with a read index that no leader can have reached by now. A read that waits for
-// it would wait for ever.
+// validateIndex rejects a read index that no leader can have reached. The read would wait for it forever.
 func (r *Raft) validateIndex(m ReadIndexReply) string {
-	if m.Index > r.log.last && m.Index-r.log.last > indexLeapMax {
+	if m.Index > r.log.last && m.Index-r.log.last > indexGapMax {
 		return fmt.Sprintf("it waits for entry %d where the log ends in %d", m.Index, r.log.last)
 	}
 	return validTerm(m.Term)
 }
 
-// indexLeapMax is how far a server can lag behind a leader, in entries. At a million entries a second it takes
-// twelve days to get there.
-const indexLeapMax = 1 << 40
+// indexGapMax bounds how far a server can lag behind a leader, in entries. At a million entries per second, reaching it
+// takes twelve days.
+const indexGapMax = 1 << 40
 
-// termLeapMax is how far a term can be ahead of ours. At an election a tick it takes a year to get there. If a
-// forged message were believed, it could use up the numbers, and end the group for good.
-const termLeapMax = 1 << 32
+// termGapMax bounds how far a term can be ahead of ours. At one election per tick, reaching it takes a year. Without
+// it, a forged message could exhaust the term numbers and disable the group permanently.
+const termGapMax = 1 << 32
 
 func termOf(m Message) Term {
 	switch m := m.(type) {
@@ -140,16 +139,16 @@ func (m RequestVote) validate(from NodeID) string {
 
 func (r *Raft) validateVoteReply(m RequestVoteReply) string {
 	if m.VoteGranted && (m.Founded || m.Stranger != 0 || m.Leader.ID != 0) {
-		return "its vote contradicts itself"
+		return "it grants the vote, but has fields of a rejection"
 	}
-	if far := r.log.last + indexLeapMax; m.Leader.Index > far || m.Stranger > far {
-		return "it tells of an entry that no leader can have got to by now"
+	if far := r.log.last + indexGapMax; m.Leader.Index > far || m.Stranger > far {
+		return "it refers to an index that no leader can have reached"
 	}
 	if v := m.Leader; v != (Vouch{}) && (v.ID == 0 || v.Incarnation == 0 || v.Index == 0) {
-		return "it vouches for nobody"
+		return "its leader confirmation has a zero ID, incarnation or index"
 	}
 	if m.PreVote && !m.VoteGranted {
-		return "" // from a server whose disk is empty, and that is in no term yet
+		return "" // from a server with an empty disk, which has no term yet
 	}
 	return validTerm(m.Term)
 }
@@ -159,7 +158,7 @@ func (m InstallSnapshot) validate(from NodeID) string {
 	case m.LeaderID != from:
 		return fmt.Sprintf("leader %x is not its sender", m.LeaderID)
 	case m.LastIncludedIndex == 0 || m.LastIncludedTerm == 0 || m.LastIncludedTerm > m.Term:
-		return fmt.Sprintf("no snapshot of term %d ends in entry %d of term %d",
+		return fmt.Sprintf("a snapshot sent in term %d cannot end at entry %d of term %d",
 			m.Term, m.LastIncludedIndex, m.LastIncludedTerm)
 	}
 	if _, err := DecodeConfiguration(m.Configuration); err != nil {
@@ -170,11 +169,11 @@ func (m InstallSnapshot) validate(from NodeID) string {
 
 func (m ForwardChange) validate() string {
 	if m.Term == 0 || m.Change.ID == 0 {
-		return "term or change zero"
+		return "its term or change ID is zero"
 	}
 	for _, member := range m.Change.Members {
 		if member.ID == 0 || member.Suffrage > Voter {
-			return fmt.Sprintf("a change cannot want member %x to be %v", member.ID, member.Suffrage)
+			return fmt.Sprintf("the change has an invalid member: ID %x, suffrage %v", member.ID, member.Suffrage)
 		}
 	}
 	return ""
@@ -215,7 +214,7 @@ func (s LogState) validate() error {
 		return fmt.Errorf("raft: a log cannot span entries %d..%d", s.First, s.Last)
 	}
 	if (s.First > 1) != (s.BaseTerm > 0) {
-		return fmt.Errorf("raft: a log that begins with entry %d has term %d before it", s.First, s.BaseTerm)
+		return fmt.Errorf("raft: a log with first index %d cannot have base term %d", s.First, s.BaseTerm)
 	}
 	if s.Applied < s.First-1 || s.Applied > s.Last {
 		return fmt.Errorf("raft: the state machine has applied %d, the log spans entries %d..%d: "+
@@ -230,18 +229,18 @@ func (s LogState) validate() error {
 	at := s.Base.Index
 	for _, c := range s.Configurations {
 		if c.Index <= at || c.Index > s.Last {
-			return fmt.Errorf("raft: the log of entries %d..%d cannot have a configuration at %d behind that at %d",
+			return fmt.Errorf("raft: the log of entries %d..%d cannot have a configuration at %d after one at %d",
 				s.First, s.Last, c.Index, at)
 		}
 		at = c.Index
 	}
 	next, term := s.First, Term(0)
 	if s.BaseTerm > 0 {
-		term = s.BaseTerm - 1 // the first run may go on with the term before it
+		term = s.BaseTerm - 1 // the first run may continue BaseTerm
 	}
 	for i, run := range s.Runs {
 		if i == 0 && run.First != s.First || i > 0 && run.First < next || run.First > s.Last || run.Term <= term {
-			return fmt.Errorf("raft: the log's run of term %d cannot begin at entry %d", run.Term, run.First)
+			return fmt.Errorf("raft: the log's run of term %d cannot start at entry %d", run.Term, run.First)
 		}
 		next, term = run.First+1, run.Term
 	}

@@ -2,8 +2,8 @@ package raft
 
 import "testing"
 
-// TestVouch: a voter says with which data directory it knows the leader that it hears. It says so only to servers
-// whose logs cannot tell them, and only by what is committed.
+// TestVouch: a voter reports the incarnation of its current leader, but only to servers whose logs cannot have it, and
+// only from a committed configuration.
 func TestVouch(t *testing.T) {
 	known := ConfigurationAt{Index: 2, Configuration: NewConfiguration(1, 2, 3)}
 	known.Members[1].Incarnation = 22
@@ -34,14 +34,14 @@ func TestVouch(t *testing.T) {
 		}
 		switch {
 		case got == nil && test.want != (Vouch{}):
-			t.Errorf("%s: no answer, want %+v", test.name, test.want)
+			t.Errorf("%s: no reply, want %+v", test.name, test.want)
 		case got != nil && (got.VoteGranted || got.Leader != test.want):
-			t.Errorf("%s: %+v, want a refusal with %+v", test.name, *got, test.want)
+			t.Errorf("%s: %+v, want a rejection with %+v", test.name, *got, test.want)
 		}
 	}
 }
 
-// TestVouchIsHeard: only a voter's word counts, and only of what is not known to be committed here.
+// TestVouchIsHeard: a report counts only if it comes from a voter, and its index is beyond the local commit index.
 func TestVouchIsHeard(t *testing.T) {
 	for _, test := range []struct {
 		name  string
@@ -50,7 +50,7 @@ func TestVouchIsHeard(t *testing.T) {
 		want  bool
 	}{
 		{"a voter's", 3, 8, true},
-		{"a stranger's", 9, 8, false},
+		{"a non-member's", 9, 8, false},
 		{"of what is committed here", 3, 1, false},
 	} {
 		r := follower(t, Config{})
@@ -69,8 +69,8 @@ func TestVouchIsHeard(t *testing.T) {
 	}
 }
 
-// TestLearnerAsks: a learner that hears no leader asks the voters, which may know why. It does not stand for
-// election, whatever they say.
+// TestLearnerAsks: a learner without a leader queries the voters, which may know why. It does not campaign, whatever
+// they respond.
 func TestLearnerAsks(t *testing.T) {
 	c := NewConfiguration(1, 2, 3)
 	c.Members[0].Suffrage, c.Members[0].Target = Learner, Learner
