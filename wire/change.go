@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// The messages of membership changes. Bytes of a member that a change wants:
+// The messages of membership changes. The encoding of each member in a change:
 //
 //	uvarint id | suffrage u8 | priority u8 | uvarint length | address
 //
@@ -15,7 +15,7 @@ import (
 //
 //	uvarint length | name | uvarint length | data
 
-// detailBytesMax bounds the text of a ForwardChangeReply. What is longer is cut.
+// detailBytesMax bounds the text of a ForwardChangeReply. Longer text is truncated.
 const detailBytesMax = 4 << 10
 
 func appendChange(b []byte, m raft.ForwardChange) []byte {
@@ -55,7 +55,7 @@ func (r *reader) change() raft.Message {
 	const memberBytesMin = 4
 	n := r.count("members", memberBytesMin)
 	if n > raft.MembersMax {
-		r.fail("%d members, at most %d", n, raft.MembersMax)
+		r.fail("%d members; the limit is %d", n, raft.MembersMax)
 	}
 	for range n {
 		member := raft.Member{ID: raft.NodeID(r.uint("member id"))}
@@ -99,14 +99,14 @@ func (r *reader) changeReply() raft.Message {
 	return m
 }
 
-// text reads a string of at most so many bytes.
+// text reads a string of at most bytesMax bytes.
 func (r *reader) text(what string, bytesMax int) string {
 	if r.err != nil {
 		return ""
 	}
 	var b []byte
 	if b, r.b, r.err = bytesField(r.b, what); len(b) > bytesMax {
-		r.fail("%s of %d bytes, at most %d", what, len(b), bytesMax)
+		r.fail("%s is %d bytes long; the limit is %d", what, len(b), bytesMax)
 		return ""
 	}
 	return string(b)

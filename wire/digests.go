@@ -5,8 +5,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// digestsTag is the term of a ForwardProposals to group 0 that carries a raft.Digests. Members of 0.1.0 and 0.2.0 drop
-// that, because no group has ID 0. They would close the connection on a new kind.
+// digestsTag is the Term that marks a ForwardProposals to group 0 as a raft.Digests. Members of 0.1.0 and 0.2.0 drop
+// such a packet, because no group has ID 0, whereas a new packet kind would make them close the connection.
 const digestsTag = 20
 
 func appendDigests(b []byte, g raft.GroupID, m raft.Digests) []byte {
@@ -15,7 +15,7 @@ func appendDigests(b []byte, g raft.GroupID, m raft.Digests) []byte {
 	return appendCommands(b, [][]byte{m.Report})
 }
 
-// unwrapDigests returns the raft.Digests that p carries, or else its message as it is.
+// unwrapDigests returns the raft.Digests that p carries, or else p.Message unchanged.
 func unwrapDigests(p Packet) raft.Message {
 	m, ok := p.Message.(raft.ForwardProposals)
 	if !ok || p.Group != 0 || m.Term != digestsTag || m.Seq != 0 || len(m.Commands) != 1 {

@@ -8,14 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// ErrMalformed is wrapped by every decoding error: the bytes are not what this version writes. Nothing was kept.
+// ErrMalformed is wrapped by every decoding error: the bytes are not a valid encoding for this version.
 var ErrMalformed = errors.New("malformed")
 
-// AppendEntries appends the bytes of es, whose indexes are contiguous, to b:
+// AppendEntries appends the encoding of es, whose indexes must be contiguous, to b:
 //
 //	uvarint first index | uvarint count | count x ( uvarint term | type u8 | uvarint length | data )
 //
-// The same bytes serve messages and log records. No entries are written as first index 0, count 0.
+// Messages and WAL records share this encoding. An empty list is written as first index 0, count 0.
 func AppendEntries(b []byte, es []raft.Entry) []byte {
 	if len(es) == 0 {
 		return append(b, 0, 0)
@@ -90,7 +90,7 @@ func decodeEntry(b []byte, e *raft.Entry) (rest []byte, err error) {
 	return b, nil
 }
 
-// uvarint takes one varint off b. Only the shortest form is accepted, so that equal values have equal bytes.
+// uvarint reads one varint from the front of b. It accepts only the shortest form, to keep the encoding canonical.
 func uvarint(b []byte, what string) (v uint64, rest []byte, err error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 || n > 1 && b[n-1] == 0 {
@@ -99,14 +99,14 @@ func uvarint(b []byte, what string) (v uint64, rest []byte, err error) {
 	return v, b[n:], nil
 }
 
-// bytesField takes a length and that many bytes off b, capped so that appending to them copies.
+// bytesField reads a length-prefixed field from the front of b. Its capacity is capped, so appending to it copies.
 func bytesField(b []byte, what string) (field, rest []byte, err error) {
 	n, b, err := uvarint(b, what)
 	if err != nil {
 		return nil, nil, err
 	}
 	if n > uint64(len(b)) {
-		return nil, nil, fmt.Errorf("%w: %s of %d bytes where %d are left", ErrMalformed, what, n, len(b))
+		return nil, nil, fmt.Errorf("%w: %s is %d bytes long, but only %d remain", ErrMalformed, what, n, len(b))
 	}
 	return b[:n:n], b[n:], nil
 }

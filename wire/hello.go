@@ -11,66 +11,67 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Version is that of the hello's body, of frames and of packets. Two members that talk agree on it.
+// Version is the protocol version of the hello's body, of frames and of packets. Both ends must use the same one.
 const Version = 1
 
-// Hello is the first handshake message, sent by the dialler of a connection. The acceptor replies with an Answer; after
-// an accepting one the dialler sends frames.
+// Hello is the first handshake message, sent by the dialer of a connection. The acceptor replies with an Answer. If
+// that accepts the connection, the dialer then sends frames.
 //
-// A Hello with ClusterID and From zero is no member's, and is a question: which cluster is this, and which of its
-// members is reached at Address? A server asks it that is to join and knows only addresses. The response is
-// Told, and the connection ends. See also AboutConversations.
+// A Hello whose ClusterID and From are zero is a membership query: it asks for the cluster ID, and for the member at
+// Address. A joining server that knows only addresses sends it. The response has the verdict Told, and the connection
+// is closed. See also AboutConversations.
 type Hello struct {
 	ClusterID   uint64
 	From, To    raft.NodeID
 	Incarnation uint64 // of From's data directory
-	Boot        uint64 // drawn anew each time From's process starts; distinguishes a restart from a lost connection
+	Boot        uint64 // random for each start of From's process; distinguishes a restart from a lost connection
 	Class       Class  // of the connection that it opens
-	// Address is where others reach From, as host:port, so that a member that does not know it can respond; empty if it
-	// cannot say. It has at most AddressBytesMax bytes, each a visible character of ASCII.
+	// Address is From's advertised host:port, so that a member that does not know From can respond. It is empty if
+	// unknown. It has at most AddressBytesMax bytes, all of them visible ASCII characters.
 	Address string
 }
 
-// AddressBytesMax bounds Hello.Address. A name of a host can have 253 bytes, and would not fit with its port; in
-// practice none has.
+// AddressBytesMax bounds Hello.Address. A host name can have 253 bytes, and would then not fit with its port, but in
+// practice none is that long.
 const AddressBytesMax = 255
 
-// CheckAddress returns an error that says why address cannot be a Hello's. It does not look whether it is host:port.
+// CheckAddress returns an error if address is not valid for Hello.Address. It does not check for the form host:port.
 func CheckAddress(address string) error {
 	if len(address) > AddressBytesMax {
-		return fmt.Errorf("address of %d bytes, it can have %d", len(address), AddressBytesMax)
+		return fmt.Errorf("address is %d bytes long; the limit is %d", len(address), AddressBytesMax)
 	}
 	for i := range len(address) {
-		// People will read it in logs, where a newline would let an untrusted peer forge log lines.
+		// The address is logged, so a newline would let an untrusted peer forge log lines.
 		if c := address[i]; c <= ' ' || c > '~' {
-			return fmt.Errorf("address %q has a character that no address has", address)
+			return fmt.Errorf("address %q contains a character that is not visible ASCII", address)
 		}
 	}
 	return nil
 }
 
-// Class says what a connection carries.
+// Class is the type of a connection, which determines what it carries.
 type Class uint8
 
 // The classes of connections that carry packets. Each member has at most one of each to each peer.
 const (
-	Main Class = iota // every packet but InstallSnapshot
+	Main Class = iota // every packet except InstallSnapshot
 	Bulk              // InstallSnapshot alone, so that a large snapshot delays nothing else
 
-	Classes = iota // how many there are
+	Classes = iota // the number of these classes
 )
 
-// Conversation is the class of a peer stream: a connection that belongs to the applications of the two members once it
-// is accepted: no frame is on it. There can be many.
+// Conversation is the class of a peer stream. Once accepted, the connection belongs to the applications of the two
+// members, and carries no frames. Two members can have many.
 const Conversation Class = 2
 
-// AboutConversations is the Address of a question before a hello of the class Conversation, which members of
-// 0.1.0 take for malformed. They find nobody at this address, and the connection ends as after any
-// question. A member that supports peer streams responds with its own id, and reads the hello on the same connection.
+// AboutConversations is the Address of a query that probes for peer stream support. It precedes a hello of class
+// Conversation, which members of 0.1.0 reject as malformed. They find no member at this address, and close the
+// connection as after any query. A member that supports peer streams responds with its own ID, and reads the hello on
+// the same connection.
 const AboutConversations = "+conversation"
 
-// AsMember starts the Address of a question that only one member may ask. That member's ID follows, in hexadecimal, and
-// then a dot. The acceptor verifies the certificate as it does for that member's hello.
+// AsMember is the Address prefix of a query that only one member may send. That member's ID follows, in hexadecimal,
+// and then a dot. The acceptor verifies the certificate as it does for that member's hello.
 const AsMember = "="
 
 func (c Class) String() string {
@@ -85,17 +86,17 @@ func (c Class) String() string {
 	return fmt.Sprintf("Class(%d)", uint8(c))
 }
 
-// Verdict is what the acceptor thinks of a Hello.
+// Verdict is the result of a handshake.
 type Verdict uint8
 
-// Verdicts. Each but Accepted has a text in Answer.Reason that says what is to be done.
+// The verdicts. With a rejection, Answer.Reason says what to do.
 const (
 	Accepted         Verdict = iota
-	WrongVersion             // the acceptor does not speak the hello's version
-	WrongCluster             // the acceptor is of another cluster
-	WrongMember              // the acceptor is not the member that the dialler wanted
-	UnknownSender            // the acceptor takes no connections from the dialler's id
-	WrongIncarnation         // the acceptor knows the dialler's id with another data directory
+	WrongVersion             // the acceptor does not support the hello's version
+	WrongCluster             // the acceptor belongs to another cluster
+	WrongMember              // the acceptor is not the member that the dialer wanted
+	UnknownSender            // the acceptor accepts no connections from the dialer's ID
+	WrongIncarnation         // the acceptor knows the dialer's ID with another data directory
 	Told                     // the hello was a query, and this is its result, not a rejection
 	NotTaken                 // the acceptor's application accepts no peer streams, or no more for now
 )
@@ -121,28 +122,28 @@ func (v Verdict) String() string {
 // Answer is the handshake response: the acceptor's reply to a Hello.
 type Answer struct {
 	Verdict Verdict
-	// With Accepted: the acceptor's data directory and process, and how many bytes it takes in a frame's payload.
+	// With Accepted: the acceptor's incarnation and boot ID, and the largest frame payload that it accepts.
 	Incarnation   uint64
 	Boot          uint64
 	FrameBytesMax uint32
-	// With Told: the acceptor's cluster, its member at the address of the question, zero if there is none, and the
-	// log index of the configuration that says so: of two that disagree the later one is right. Incarnation
-	// is that of the member's data directory, if it has shown one.
+	// With Told: the acceptor's cluster ID, the member at the queried address (or zero), and the log index of the
+	// configuration that this comes from. If two responses disagree, the one with the higher index is right.
+	// Incarnation is then that member's, if it has reported one.
 	ClusterID uint64
 	Member    raft.NodeID
 	At        raft.Index
-	// With any other verdict: why, for people. At most reasonBytesMax bytes are sent.
+	// With any other verdict: a human-readable reason. At most reasonBytesMax bytes are sent.
 	Reason string
 }
 
 // Question reports whether h is a query rather than a handshake.
 func (h Hello) Question() bool { return h.ClusterID == 0 && h.From == 0 }
 
-// ErrVersion is wrapped by the error of a hello whose sender speaks another version.
+// ErrVersion is wrapped by the error for a handshake with another protocol version.
 var ErrVersion = errors.New("another version of the protocol")
 
-// Both handshake messages have the same outline, in every version, so that members of different versions can tell each
-// other so: the head says how long the body is, and an Answer that rejects has the same body in every version.
+// Both handshake messages have the same framing in every version, so that members can report a version mismatch to each
+// other: the header gives the body's length, and a rejection has the same body in every version.
 //
 //	magic [4] | version u8 | verdict u8 (0 in a Hello) | body length u16 | body | crc32c u32 of all before it
 const (
@@ -155,12 +156,12 @@ const (
 	acceptedBodyBytes  = 20
 	toldBodyBytes      = 32
 	reasonBytesMax     = 512
-	handshakeBodyMax   = 1024 // what a reader accepts from an unidentified connection, of whatever version
+	handshakeBodyMax   = 1024 // the most that a reader accepts from an unidentified connection, in any version
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendHello appends the bytes of h to b. The address must pass CheckAddress.
+// AppendHello appends the encoding of h to b. The address must pass CheckAddress.
 func AppendHello(b []byte, h Hello) []byte {
 	must.Be(CheckAddress(h.Address) == nil, "the address of a hello was checked: %q", h.Address)
 	start := len(b)
@@ -173,7 +174,7 @@ func AppendHello(b []byte, h Hello) []byte {
 	return handshakeCRC(b, start)
 }
 
-// AppendAnswer appends the bytes of a to b.
+// AppendAnswer appends the encoding of the handshake response a to b.
 func AppendAnswer(b []byte, a Answer) []byte {
 	start := len(b)
 	switch a.Verdict {
@@ -195,7 +196,7 @@ func AppendAnswer(b []byte, a Answer) []byte {
 }
 
 func handshakeHead(b []byte, magic string, v Verdict, bodyBytes int) []byte {
-	must.Be(bodyBytes <= handshakeBodyMax, "a greeting's body is short: %d bytes", bodyBytes)
+	must.Be(bodyBytes <= handshakeBodyMax, "a handshake body is within the limit: %d bytes", bodyBytes)
 	b = append(b, magic...)
 	b = append(b, Version, byte(v))
 	return binary.LittleEndian.AppendUint16(b, uint16(bodyBytes))
@@ -205,8 +206,8 @@ func handshakeCRC(b []byte, start int) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// ReadHello reads a hello and nothing after it. The error wraps ErrVersion if the other side speaks another version,
-// ErrMalformed if it speaks something else altogether, and otherwise r's error. It takes little over a kilobyte.
+// ReadHello reads a hello and nothing after it. The error wraps ErrVersion if the peer uses another version,
+// ErrMalformed if it uses another protocol, and otherwise r's error. It allocates little over a kilobyte.
 func ReadHello(r io.Reader) (Hello, error) {
 	g, err := readHandshake(r, helloMagic, "hello")
 	if err != nil {
@@ -221,7 +222,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 	}
 	address := string(g.body[helloFixedBytes:])
 	if err := CheckAddress(address); err != nil {
-		return Hello{}, fmt.Errorf("%w: hello with an %w", ErrMalformed, err)
+		return Hello{}, fmt.Errorf("%w: invalid hello: %w", ErrMalformed, err)
 	}
 	class := Class(g.body[helloFixedBytes-1])
 	if class > Conversation {
@@ -248,7 +249,7 @@ func ReadAnswer(r io.Reader) (Answer, error) {
 	}
 	if g.verdict != Accepted && g.verdict != Told {
 		if len(g.body) > reasonBytesMax {
-			return Answer{}, fmt.Errorf("%w: refusal with a reason of %d bytes", ErrMalformed, len(g.body))
+			return Answer{}, fmt.Errorf("%w: rejection with a reason of %d bytes", ErrMalformed, len(g.body))
 		}
 		return Answer{Verdict: g.verdict, Reason: string(g.body)}, nil
 	}
@@ -256,7 +257,7 @@ func ReadAnswer(r io.Reader) (Answer, error) {
 		return Answer{}, fmt.Errorf("%w: %d, this member speaks %d", ErrVersion, g.version, Version)
 	}
 	if want := map[Verdict]int{Accepted: acceptedBodyBytes, Told: toldBodyBytes}[g.verdict]; len(g.body) != want {
-		return Answer{}, fmt.Errorf("%w: answer with a body of %d bytes", ErrMalformed, len(g.body))
+		return Answer{}, fmt.Errorf("%w: handshake response with a body of %d bytes", ErrMalformed, len(g.body))
 	}
 	if g.verdict == Told {
 		return Answer{
@@ -306,7 +307,7 @@ func readHandshake(r io.Reader, magic, what string) (handshakeMessage, error) {
 	return g, nil
 }
 
-// NoEOF makes an end in the middle of something an unexpected one.
+// NoEOF converts io.EOF to io.ErrUnexpectedEOF, for reads in the middle of a message.
 func NoEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF

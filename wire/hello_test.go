@@ -59,7 +59,7 @@ func TestHelloGolden(t *testing.T) {
 	}
 	want := golden(t, "hello.golden", lines)
 	if len(want) != len(lines) {
-		t.Fatalf("%d golden greetings, %d here; run with -update if one was added", len(want), len(lines))
+		t.Fatalf("%d golden handshakes, %d here; run with -update if one was added", len(want), len(lines))
 	}
 	for i, line := range lines {
 		if line != want[i] {
@@ -70,7 +70,7 @@ func TestHelloGolden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// One byte a read, and something after it, which must not be touched.
+		// One byte per read, followed by extra bytes that must not be consumed.
 		r := bytes.NewReader(append(b, "rest"...))
 		if i < len(hellos) {
 			h, err := ReadHello(iotest.OneByteReader(r))
@@ -89,7 +89,7 @@ func TestHelloGolden(t *testing.T) {
 	}
 }
 
-// patched returns b with b[i] = v and the checksum made right again.
+// patched returns b with b[i] = v and the checksum recomputed.
 func patched(b []byte, i int, v byte) []byte {
 	b = bytes.Clone(b)
 	b[i] = v
@@ -97,7 +97,7 @@ func patched(b []byte, i int, v byte) []byte {
 	return handshakeCRC(b[:n], 0)
 }
 
-// helloOf makes a hello of any body.
+// helloOf builds a hello with an arbitrary body.
 func helloOf(body []byte) []byte {
 	return handshakeCRC(append(handshakeHead(nil, helloMagic, 0, len(body)), body...), 0)
 }
@@ -125,8 +125,8 @@ func TestGreetingRefuses(t *testing.T) {
 		{"short body", helloOf(make([]byte, 8)), ErrMalformed, "body of 8 bytes"},
 		{"body without its last byte", helloOf(make([]byte, helloFixedBytes-1)), ErrMalformed, "body of 40 bytes"},
 		{"long address", helloOf(append(make([]byte, helloFixedBytes), strings.Repeat("a", AddressBytesMax+1)...)),
-			ErrMalformed, "address of 256 bytes"},
-		{"address with a line's end", helloOf(append(make([]byte, helloFixedBytes), "n1:7400\nroot"...)),
+			ErrMalformed, "address is 256 bytes long"},
+		{"address with a newline", helloOf(append(make([]byte, helloFixedBytes), "n1:7400\nroot"...)),
 			ErrMalformed, `address "n1:7400\nroot"`},
 		{"address with a space", helloOf(append(make([]byte, helloFixedBytes), "n1 :7400"...)), ErrMalformed,
 			`address "n1 :7400"`},
@@ -159,7 +159,7 @@ func TestGreetingRefuses(t *testing.T) {
 	// A rejection must be readable whatever version it comes from: it is how versions recognize each other.
 	a, err := ReadAnswer(bytes.NewReader(patched(AppendAnswer(nil, answers[1].a), 4, 9)))
 	if err != nil || a != answers[1].a {
-		t.Errorf("refusal by a later version: %+v, %v", a, err)
+		t.Errorf("rejection by a later version: %+v, %v", a, err)
 	}
 }
 
@@ -179,7 +179,7 @@ func FuzzGreeting(f *testing.F) {
 		f.Add(AppendAnswer(nil, c.a))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// A fuzzer does not find checksums, so try the bytes with the right one as well.
+		// A fuzzer does not find valid checksums, so also try the input with a correct one.
 		fixed := binaryCRC(b)
 		for _, b := range [][]byte{b, fixed} {
 			if h, err := ReadHello(bytes.NewReader(b)); err == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Packet kinds. A number is never used again for something else.
+// Packet kinds. A number is never reused.
 const (
 	kindRequestVote byte = iota + 1
 	kindRequestVoteReply
@@ -31,15 +31,15 @@ const (
 	kindRepair // only in response to a request that 0.1.0 and 0.2.0 do not send
 )
 
-// Flags of the kinds that have a flag byte. Unknown flags are rejected: a receiver that ignored one would take the
-// message for another than was sent.
+// Flags of the kinds that have a flag byte. Unknown flags are rejected, because a receiver that ignored one would
+// misinterpret the message.
 const (
 	flagPreVote     byte = 1 << 0 // RequestVote, RequestVoteReply
 	flagVoteGranted byte = 1 << 1 // RequestVoteReply
 	flagTransfer    byte = 1 << 2 // RequestVote
 	flagFounded     byte = 1 << 2 // RequestVoteReply
-	flagStranger    byte = 1 << 3 // RequestVoteReply: since when follows the other fields
-	flagVouch       byte = 1 << 4 // RequestVoteReply: what is known of the leader follows the other fields
+	flagStranger    byte = 1 << 3 // RequestVoteReply: the removal index follows the other fields
+	flagVouch       byte = 1 << 4 // RequestVoteReply: the leader's incarnation follows the other fields
 	flagSuccess     byte = 1 << 0 // AppendEntriesReply
 	flagPromise     byte = 1 << 1 // AppendEntriesReply: a promise follows the other fields
 	flagAsleep      byte = 1 << 2 // AppendEntriesReply: only in response to kindSleep
@@ -51,13 +51,13 @@ const (
 	flagLabels      byte = 1 << 3 // ForwardChange
 )
 
-// AppendPacket appends the bytes of p to b:
+// AppendPacket appends the encoding of p to b:
 //
 //	kind u8 | uvarint group | fields of the kind
 //
-// The fields are uvarints in the order of the raft package's structs, except that bools are bits of one flag byte,
-// which comes first, and that what repeats comes last: entries, commands, ids.
-// It panics if p holds a message that no server sends: of no known type, or entries that do not follow PrevLogIndex.
+// The fields are uvarints in the order of package raft's structs, except that bools are bits of one flag byte, which
+// comes first, and that repeated fields come last: entries, commands, IDs. It panics if the message has an unknown
+// type, or entries that do not follow PrevLogIndex.
 func AppendPacket(b []byte, p Packet) []byte {
 	switch m := p.Message.(type) {
 	case raft.RequestVote:
@@ -77,9 +77,9 @@ func AppendPacket(b []byte, p Packet) []byte {
 		}
 		return b
 	case raft.AppendEntries:
-		mustFollow(m)
+		mustBeContiguous(m)
 		if m.Sleep {
-			must.Be1(len(m.Entries) == 0, "nobody falls asleep over %d new entries", len(m.Entries))
+			must.Be1(len(m.Entries) == 0, "a request with Sleep has no entries: it has %d", len(m.Entries))
 			return appendRequest(head(b, kindSleep, p.Group), m)
 		}
 		b = appendRequest(head(b, kindAppendEntries, p.Group), m)
@@ -89,7 +89,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = append(b, bit(m.Success, flagSuccess)|bit(m.Promise > 0, flagPromise)|bit(m.Asleep, flagAsleep))
 		b = uvarints(b, uint64(m.Term), uint64(m.MatchIndex), uint64(m.PrevLogIndex))
 		if m.Success {
-			// Instead of the conflict, which 0.1.0 and 0.2.0 send as zeros and do not read after a success.
+			// These reuse the conflict fields, which 0.1.0 and 0.2.0 send as zeros and ignore on success.
 			b = uvarints(b, uint64(m.CommandVersion)<<1|uint64(bit(m.LacksState, 1)), uint64(m.Applied), m.ReadSeq)
 		} else {
 			b = uvarints(b, uint64(m.ConflictTerm), uint64(m.ConflictIndex), m.ReadSeq)
@@ -105,8 +105,8 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = uvarints(b, uint64(m.Term), m.Stream, m.Seq)
 		return appendCommands(b, m.Commands)
 	case raft.Beat:
-		// In the form of a ForwardReply to group 0, which nobody has: members of 0.1.0 drop it.
-		must.Be1(p.Group == 0, "a beat is of no group, not of %d", uint64(p.Group))
+		// Encoded as a ForwardReply to group 0, which does not exist, so that members of 0.1.0 drop it.
+		must.Be1(p.Group == 0, "a Beat is sent to group 0, not to %d", uint64(p.Group))
 		b = uvarints(head(b, kindForwardReply, 0), m.Boot, m.At, m.Heard)
 		return append(b, bit(m.Wants, flagWants))
 	case raft.ForwardReply:
@@ -147,7 +147,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 	return nil
 }
 
-// PacketSizeMax returns an upper bound of the bytes that AppendPacket writes for p, without writing them.
+// PacketSizeMax returns an upper bound on the size of p's encoding, without encoding it.
 func PacketSizeMax(p Packet) int {
 	const fixed = 2 + 12*binary.MaxVarintLen64 // kind, flags, group and up to eleven fields and counts
 	n := fixed
@@ -174,9 +174,9 @@ func PacketSizeMax(p Packet) int {
 	return n
 }
 
-// DecodePacket decodes b, which is exactly what AppendPacket wrote. The Data of entries and proposals alias b.
-// Besides the form it checks what needs no state: the entries of an AppendEntries follow its PrevLogIndex, and
-// terms neither fall along them nor exceed the message's. Every error wraps ErrMalformed.
+// DecodePacket decodes b, which must be exactly one packet. The Data of entries and proposals aliases b. It also runs
+// the checks that need no state: the entries of an AppendEntries follow its PrevLogIndex, and their terms neither
+// decrease nor exceed the message's. Every error wraps ErrMalformed.
 func DecodePacket(b []byte) (Packet, error) {
 	if len(b) == 0 {
 		return Packet{}, fmt.Errorf("%w: empty packet", ErrMalformed)
@@ -237,8 +237,8 @@ func DecodePacket(b []byte) (Packet, error) {
 	return p, nil
 }
 
-// HasData reports whether the packet that b starts with is of a kind whose decoded form aliases b: one that carries
-// entries, proposals or a piece of a snapshot. A reader that reuses b must give such packets memory of their own.
+// HasData reports whether the decoded form of the packet at the start of b aliases b, because its kind carries entries,
+// proposals or a snapshot chunk. A reader that reuses b must copy such a packet first.
 func HasData(b []byte) bool {
 	return len(b) > 0 &&
 		(b[0] == kindAppendEntries || b[0] == kindRepair || b[0] == kindForwardProposals || b[0] == kindInstallSnapshot)
@@ -255,7 +255,7 @@ func uvarints(b []byte, vs ...uint64) []byte {
 	return b
 }
 
-// appendRequest appends the fields of an AppendEntries but for its entries.
+// appendRequest appends the fields of an AppendEntries, except its entries.
 func appendRequest(b []byte, m raft.AppendEntries) []byte {
 	return uvarints(b, uint64(m.Term), uint64(m.LeaderID), uint64(m.PrevLogIndex), uint64(m.PrevLogTerm),
 		uint64(m.LeaderCommit), m.ReadSeq)
@@ -277,21 +277,21 @@ func appendCommands(b []byte, commands [][]byte) []byte {
 	return b
 }
 
-// mustFollow checks m before it is written. The bytes hold only the first entry's index, so entries with a gap
-// would silently become others at the receiver.
-func mustFollow(m raft.AppendEntries) {
+// mustBeContiguous asserts that m's entries follow PrevLogIndex without a gap. Only the first index is encoded, so the
+// receiver would silently renumber entries after a gap.
+func mustBeContiguous(m raft.AppendEntries) {
 	n := len(m.Entries)
 	if n == 0 {
 		return
 	}
 	first, last := m.Entries[0].Index, m.Entries[n-1].Index
-	// The if keeps the arguments, which are boxed, off the path of every message.
+	// The if keeps the boxing of the arguments off the hot path.
 	if first != m.PrevLogIndex+1 || last != first+raft.Index(n-1) {
 		must.Be(false, "entries follow the log without a gap: %d are %d..%d after %d", n, first, last, m.PrevLogIndex)
 	}
 }
 
-// reader takes fields off b. It keeps the first error, after which every field is zero.
+// reader decodes fields from the front of b. Its error is sticky: after the first one, every field is zero.
 type reader struct {
 	b   []byte
 	err error
@@ -335,12 +335,12 @@ func (r *reader) flags(known byte) byte {
 	return f
 }
 
-// count reads how many items follow, each of at least itemBytesMin bytes: the check that keeps a short message from
-// asking for a long slice.
+// count reads the number of items that follow, each of at least itemBytesMin bytes. It checks that they can fit, so
+// that a short message cannot cause a large allocation.
 func (r *reader) count(what string, itemBytesMin uint64) int {
 	n := r.uint(what)
 	if n > uint64(len(r.b))/itemBytesMin {
-		r.fail("%s of %d in %d bytes", what, n, len(r.b))
+		r.fail("too many %s: %d cannot fit in %d bytes", what, n, len(r.b))
 	}
 	if r.err != nil {
 		return 0
@@ -370,7 +370,7 @@ func (r *reader) requestVoteReply() raft.Message {
 	}
 	if f&flagStranger != 0 {
 		if m.Stranger = r.index("index"); r.err == nil && m.Stranger == 0 {
-			r.fail("says since when its receiver is a stranger, and that is never")
+			r.fail("the removal flag is set, but the index is zero")
 		}
 	}
 	if f&flagVouch != 0 {
@@ -378,13 +378,13 @@ func (r *reader) requestVoteReply() raft.Message {
 			ID: raft.NodeID(r.uint("leader id")), Incarnation: r.uint("incarnation"), Index: r.index("index"),
 		}
 		if r.err == nil && m.Leader.ID == 0 {
-			r.fail("vouches for nobody")
+			r.fail("the leader flag is set, but the leader ID is zero")
 		}
 	}
 	return m
 }
 
-// beat returns the Beat that was written in the form of a ForwardReply.
+// beat decodes a Beat that was encoded as a ForwardReply.
 func (r *reader) beat(m raft.ForwardReply) raft.Message {
 	if unknown := byte(m.Reason) &^ flagWants; unknown != 0 {
 		r.fail("flag bit %d, which this version does not know", bits.TrailingZeros8(unknown))
@@ -424,8 +424,8 @@ func (r *reader) request() raft.AppendEntries {
 	}
 }
 
-// checkEntries rejects entries that no leader's log holds. In a server that stored a log whose terms fall, the
-// search for the index where logs agree would break.
+// checkEntries rejects entries that no leader's log can hold. A log with decreasing terms would break the search for
+// the index where two logs match.
 func (r *reader) checkEntries(m *raft.AppendEntries) {
 	if r.err != nil {
 		return
@@ -445,7 +445,7 @@ func (r *reader) checkEntries(m *raft.AppendEntries) {
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if e.Term < term || e.Term > m.Term {
-			r.fail("entry %d of term %d where terms %d to %d can be", e.Index, e.Term, term, m.Term)
+			r.fail("entry %d of term %d is outside terms %d to %d", e.Index, e.Term, term, m.Term)
 			return
 		}
 		term = e.Term
@@ -473,7 +473,7 @@ func (r *reader) appendEntriesReply() raft.Message {
 	m.ReadSeq = r.uint("read seq")
 	if f&flagPromise != 0 {
 		if m.Promise = raft.Nanos(r.uint("promise")); m.Promise == 0 {
-			r.fail("a promise of no time")
+			r.fail("the promise flag is set, but the duration is zero")
 		}
 	}
 	return m
@@ -528,7 +528,7 @@ func (r *reader) forwardProposals() raft.Message {
 }
 
 func (r *reader) forwardReply() raft.Message {
-	// A reason that this version has no name for is passed on: that the stream has ended is all that matters.
+	// An unknown reason is passed on: all that matters is that the stream is closed.
 	return raft.ForwardReply{
 		Term: r.term("term"), Stream: r.uint("stream"), Seq: r.uint("seq"), Reason: raft.RefuseReason(r.byte("reason")),
 	}

@@ -25,8 +25,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
-// packets are the golden ones: every kind, every flag, small and largest numbers, and what repeats none, once and
-// twice.
+// packets are the golden vectors: every kind, every flag, small and maximal numbers, and repeated fields with zero, one
+// and two elements.
 var packets = []struct {
 	name string
 	p    Packet
@@ -224,7 +224,7 @@ func TestPacketRoundTrip(t *testing.T) {
 	})
 }
 
-// number draws lengths of varints evenly: uniform numbers would nearly all be long ones.
+// number draws varint lengths uniformly: uniformly distributed numbers would nearly all be long.
 var number = rapid.Custom(func(t *rapid.T) uint64 {
 	return rapid.Uint64().Draw(t, "n") >> rapid.IntRange(0, 63).Draw(t, "shift")
 })
@@ -358,7 +358,7 @@ func appendEntriesMessage(t *rapid.T) raft.Message {
 	return m
 }
 
-// What repeats is counted each time, or a packet of many small things would take more space on the wire than there is.
+// The size bound must count every element of a repeated field, or a packet of many small ones would exceed it.
 func TestPacketSizeMaxOfMany(t *testing.T) {
 	const many = 1000
 	ids := make([]raft.NodeID, many)
@@ -401,42 +401,42 @@ func TestDecodePacketRefuses(t *testing.T) {
 		{"unknown flag of a reply", []byte{kindAppendEntriesReply, 1, 0x81, 7, 3, 9, 6, 0, 0}, "flag bit 7"},
 		{"snapshot beyond its size", []byte{kindInstallSnapshot, 1, 7, 3, 9, 6, 10, 8, 0, 3, 1, 2, 3},
 			"3 bytes at offset 8 of a snapshot of 10"},
-		{"promise of no time", []byte{kindAppendEntriesReply, 1, 2, 7, 3, 9, 6, 0, 0, 0}, "a promise of no time"},
+		{"zero promise", []byte{kindAppendEntriesReply, 1, 2, 7, 3, 9, 6, 0, 0, 0}, "the duration is zero"},
 		{"unknown flag of a read", []byte{kindReadIndex, 1, 2, 7, 1}, "flag bit 1"},
 		{"long varint", []byte{kindReadIndex, 0x81, 0, 0, 7, 1}, "group is not a varint"},
 		{"varint over 64 bits",
 			append([]byte{kindReadIndex, 1, 0, 7}, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2),
 			"seq is not a varint"},
 		{"trailing byte", []byte{kindReadIndex, 1, 0, 7, 1, 0}, "1 bytes after"},
-		{"more commands than bytes", []byte{kindForwardProposals, 1, 7, 9, 1, 3, 0, 0}, "commands of 3 in 2 bytes"},
+		{"more commands than bytes", []byte{kindForwardProposals, 1, 7, 9, 1, 3, 0, 0}, "3 cannot fit in 2 bytes"},
 		{"commands without end",
 			append([]byte{kindForwardProposals, 1, 7, 9, 1}, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f),
-			"commands of"},
-		{"answer without its reason", []byte{kindForwardReply, 1, 7, 9, 1}, "ends before its reason"},
+			"too many commands"},
+		{"reply without its reason", []byte{kindForwardReply, 1, 7, 9, 1}, "ends before its reason"},
 		{"command longer than the packet", []byte{kindForwardProposals, 1, 7, 9, 1, 1, 3, 'a', 'b'},
-			"command of 3 bytes"},
+			"command is 3 bytes long"},
 		{"gap before the entries", entries(at5, 7, 2), "entries from 7 after previous log index 5"},
 		{"entries overlap", entries(at5, 5, 2), "entries from 5 after previous log index 5"},
-		{"term below the previous", entries(at5, 6, 1), "entry 6 of term 1 where terms 2 to 4"},
-		{"terms fall", entries(at5, 6, 3, 2), "entry 7 of term 2 where terms 3 to 4"},
-		{"term above the message's", entries(at5, 6, 3, 5), "entry 7 of term 5 where terms 3 to 4"},
+		{"term below the previous", entries(at5, 6, 1), "entry 6 of term 1 is outside terms 2 to 4"},
+		{"terms fall", entries(at5, 6, 3, 2), "entry 7 of term 2 is outside terms 3 to 4"},
+		{"term above the message's", entries(at5, 6, 3, 5), "entry 7 of term 5 is outside terms 3 to 4"},
 		{"term zero", entries(raft.AppendEntries{Term: 4}, 1, 0), "entry 1 of term 0"},
 		{"previous term above the message's",
 			entries(raft.AppendEntries{Term: 4, PrevLogIndex: 5, PrevLogTerm: 5}, 0), "previous log term 5"},
-		{"entries behind the last that there can be",
+		{"entry index overflows",
 			entries(raft.AppendEntries{Term: 4, PrevLogIndex: math.MaxUint64 - 1}, math.MaxUint64, 4, 4),
 			"2 entries at index 18446744073709551615"},
 		{"more entries than bytes", entries(at5, 6, 3, 3)[:len(entries(at5, 6, 3, 3))-1], "2 entries in 5 bytes"},
-		{"offset behind the last that there can be",
+		{"offset overflows",
 			uvarints([]byte{kindInstallSnapshot, 1, 7, 3, 9, 6, 10}, math.MaxUint64, 0, 3, 1, 2, 3),
 			"at offset 18446744073709551615"},
-		{"more members than there can be", AppendPacket(nil, Packet{
+		{"too many members", AppendPacket(nil, Packet{
 			1, raft.ForwardChange{Term: 4, Change: raft.Change{Members: make([]raft.Member, raft.MembersMax+1)}},
 		}), "65 members"},
-		{"address longer than one can be", AppendPacket(nil, Packet{1, raft.ForwardChange{Term: 4, Change: raft.Change{
+		{"address too long", AppendPacket(nil, Packet{1, raft.ForwardChange{Term: 4, Change: raft.Change{
 			Members: []raft.Member{{ID: 1, Address: strings.Repeat("a", raft.AddressBytesMax+1)}},
-		}}}), "at most"},
-		{"previous index is the last that there is",
+		}}}), "the limit is"},
+		{"previous index is the maximum",
 			entries(raft.AppendEntries{Term: 4, PrevLogIndex: math.MaxUint64}, 0, 4), "index 0"},
 	} {
 		p, err := DecodePacket(c.b)
@@ -463,7 +463,7 @@ func TestAppendPacketPanics(t *testing.T) {
 	}
 }
 
-// Decoded data is the input's, so that a received entry is copied nowhere; and its capacity ends with it.
+// Decoded data aliases the input, so that a received entry is never copied, and its capacity equals its length.
 func TestDecodedDataAliasesTheInput(t *testing.T) {
 	b := AppendPacket(nil, Packet{1, raft.AppendEntries{
 		Term:    1,
@@ -488,8 +488,8 @@ func FuzzDecodePacket(f *testing.F) {
 		f.Add(AppendPacket(nil, c.p))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The counter is the whole process's, and jumps when the collector flushes its caches. Only the decoder's share
-		// recurs.
+		// The counter is process-wide, and jumps when the garbage collector flushes its caches. Only the decoder's
+		// share is reproducible.
 		measure := func() uint64 { before := allocated(); DecodePacket(b); return allocated() - before }
 		if took := min(measure(), measure(), measure()); took > 256<<10+20*uint64(len(b)) {
 			t.Fatalf("%d bytes of input took %d of memory", len(b), took)
@@ -516,8 +516,8 @@ func allocated() uint64 {
 	return s[0].Value.Uint64()
 }
 
-// HasData must name every kind whose decoded form holds the input, or a reader's buffer would be overwritten under
-// a log.
+// HasData must be true for every kind whose decoded form aliases the input, or a reader that reuses its buffer would
+// overwrite log entries.
 func TestHasData(t *testing.T) {
 	for _, c := range packets {
 		b := AppendPacket(nil, c.p)

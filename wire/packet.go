@@ -2,7 +2,7 @@ package wire
 
 import "github.com/balsa-raft/balsa/raft"
 
-// Packet is a message with the group that it belongs to: what travels between two hosts.
+// Packet is the unit that hosts exchange: a message and its group.
 type Packet struct {
 	Group   raft.GroupID
 	Message raft.Message

@@ -8,48 +8,49 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// ErrRecordKind is returned by DecodeRecord for a record of a kind that this version does not know. The bytes may be
-// sound: a newer version of Balsa wrote them, and it or a newer one can read them.
+// ErrRecordKind is returned by DecodeRecord for an unknown record kind. The record may be intact, and written by a
+// newer version of Balsa. Read it with that version or a later one.
 var ErrRecordKind = errors.New("record of a kind that this version cannot read")
 
-// RecordKind says what a record of the log is about. The numbers are on disk and are never given a new meaning.
+// RecordKind is the type of a WAL record. The numbers are stored on disk, and are never reused.
 type RecordKind uint8
 
 const (
-	// RecordEntries appends entries to a group's log; the first one supersedes what is at its index and after it.
+	// RecordEntries appends entries to a group's log. They replace any entries from the first one's index on.
 	RecordEntries RecordKind = 1
-	// RecordState sets a group's term and vote. They are one record, so that none is ever stored without the other.
+	// RecordState sets a group's term and vote. They share a record, so that they are stored atomically.
 	RecordState RecordKind = 2
-	// RecordBegin says where a group's log starts from now on: what is before may be forgotten.
+	// RecordBegin sets the first index of a group's log. Earlier entries may be discarded.
 	RecordBegin RecordKind = 4
-	// RecordGroup says all of a group except its entries, which are in other records. It changes nothing.
-	RecordGroup RecordKind = 6
-	// RecordMoved holds entries that the log has already, so that the record that held them can go. It supersedes
+	// RecordGroup is a checkpoint of a group's state, except its entries, which are in other records. It changes
 	// nothing.
+	RecordGroup RecordKind = 6
+	// RecordMoved holds a copy of existing entries, so that their original record can be deleted. It replaces no
+	// entries.
 	RecordMoved RecordKind = 7
-	// RecordRemoved says that the host has deleted a group: nothing that was said of it before counts any more.
+	// RecordRemoved is a tombstone: the host has deleted the group, and its earlier records are obsolete.
 	RecordRemoved RecordKind = 8
 
-	// 3: a snapshot stands in for the log's compacted prefix. 5: a configuration. Reserved until this version writes
-	// them.
+	// Kinds 3 (a snapshot that replaces the compacted prefix of the log) and 5 (a configuration) are reserved. This
+	// version does not write them.
 )
 
-// Record is one record of the log.
+// Record is one WAL record.
 type Record struct {
 	Kind      RecordKind
 	Group     raft.GroupID
 	HardState raft.HardState // of RecordState and RecordGroup
 	Entries   []raft.Entry   // of RecordEntries and RecordMoved: at least one
 
-	// Of RecordBegin and RecordGroup: the log's first entry, which need not exist yet, and the term of the one before
-	// it, which is 0 only if there is none.
+	// For RecordBegin and RecordGroup: the log's first index, which need not have an entry yet, and the term of the
+	// entry before it, which is 0 only if there is none.
 	First    raft.Index
 	BaseTerm raft.Term
 	Last     raft.Index // of RecordGroup: the log's last entry; First-1 if it is empty
-	Reset    bool       // of RecordBegin: the entries from First on are void too, because a snapshot replaced them
+	Reset    bool       // of RecordBegin: also discard the entries from First on, because a snapshot replaced the log
 }
 
-// AppendEntriesRecord appends the bytes of a RecordEntries to b. es must not be empty.
+// AppendEntriesRecord appends an encoded RecordEntries to b. es must not be empty.
 //
 //	kind u8 = 1 | uvarint group | entries as AppendEntries writes them
 func AppendEntriesRecord(b []byte, g raft.GroupID, es []raft.Entry) []byte {
@@ -58,7 +59,7 @@ func AppendEntriesRecord(b []byte, g raft.GroupID, es []raft.Entry) []byte {
 	return AppendEntries(b, es)
 }
 
-// AppendStateRecord appends the bytes of a RecordState to b.
+// AppendStateRecord appends an encoded RecordState to b.
 //
 //	kind u8 = 2 | uvarint group | uvarint term | uvarint vote
 func AppendStateRecord(b []byte, g raft.GroupID, s raft.HardState) []byte {
@@ -70,7 +71,7 @@ func AppendStateRecord(b []byte, g raft.GroupID, s raft.HardState) []byte {
 
 const beginReset = 1 // the only flag of a RecordBegin
 
-// AppendBeginRecord appends the bytes of a RecordBegin to b.
+// AppendBeginRecord appends an encoded RecordBegin to b.
 //
 //	kind u8 = 4 | uvarint group | uvarint first | uvarint base term | flags u8: 1 reset
 func AppendBeginRecord(b []byte, g raft.GroupID, first raft.Index, base raft.Term, reset bool) []byte {
@@ -84,7 +85,7 @@ func AppendBeginRecord(b []byte, g raft.GroupID, first raft.Index, base raft.Ter
 	return append(b, 0)
 }
 
-// AppendGroupRecord appends the bytes of a RecordGroup to b, as r's fields say.
+// AppendGroupRecord appends r to b, encoded as a RecordGroup.
 //
 //	kind u8 = 6 | uvarint group | uvarint term | uvarint vote | uvarint first | uvarint base term | uvarint last
 func AppendGroupRecord(b []byte, r *Record) []byte {
@@ -97,7 +98,7 @@ func AppendGroupRecord(b []byte, r *Record) []byte {
 	return binary.AppendUvarint(b, uint64(r.Last))
 }
 
-// AppendMovedRecord appends the bytes of a RecordMoved to b. es must not be empty.
+// AppendMovedRecord appends an encoded RecordMoved to b. es must not be empty.
 //
 //	kind u8 = 7 | uvarint group | entries as AppendEntries writes them
 func AppendMovedRecord(b []byte, g raft.GroupID, es []raft.Entry) []byte {
@@ -106,7 +107,7 @@ func AppendMovedRecord(b []byte, g raft.GroupID, es []raft.Entry) []byte {
 	return AppendEntries(b, es)
 }
 
-// AppendRemovedRecord appends the bytes of a RecordRemoved to b.
+// AppendRemovedRecord appends an encoded RecordRemoved to b.
 //
 //	kind u8 = 8 | uvarint group
 func AppendRemovedRecord(b []byte, g raft.GroupID) []byte {
@@ -136,7 +137,7 @@ func DecodeRecord(b []byte) (r Record, rest []byte, err error) {
 	return r, rest, nil
 }
 
-// recordDecoder is what decodes the fields after the group; nil for a kind that this version does not know.
+// recordDecoder returns the decoder for the fields after the group, or nil for an unknown kind.
 func recordDecoder(k RecordKind) func(b []byte, r *Record) (rest []byte, err error) {
 	switch k {
 	case RecordEntries, RecordMoved:
@@ -173,7 +174,7 @@ func decodeHardState(b []byte, r *Record) (rest []byte, err error) {
 	return b, nil
 }
 
-// decodeBase reads where a log starts.
+// decodeBase reads a log's first index and base term.
 func decodeBase(b []byte, r *Record) (rest []byte, err error) {
 	first, b, err := uvarint(b, "first index")
 	if err != nil {
@@ -184,7 +185,7 @@ func decodeBase(b []byte, r *Record) (rest []byte, err error) {
 		return nil, err
 	}
 	if first == 0 || (first == 1) != (base == 0) {
-		return nil, fmt.Errorf("%w: a log cannot begin with entry %d behind term %d", ErrMalformed, first, base)
+		return nil, fmt.Errorf("%w: a log cannot have first index %d with base term %d", ErrMalformed, first, base)
 	}
 	r.First, r.BaseTerm = raft.Index(first), raft.Term(base)
 	return b, nil
@@ -196,7 +197,7 @@ func decodeBegin(b []byte, r *Record) (rest []byte, err error) {
 		return nil, err
 	}
 	if len(b) == 0 || b[0] > beginReset {
-		return nil, fmt.Errorf("%w: flags of a log's beginning", ErrMalformed)
+		return nil, fmt.Errorf("%w: missing or unknown flags in a first-index record", ErrMalformed)
 	}
 	r.Reset = b[0] == beginReset
 	return b[1:], nil
