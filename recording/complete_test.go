@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/layout.txt")
 
-// questions are the methods of the core that change nothing.
-var questions = strings.Fields(`Asleep ChangeWaits Configuration ElectionTicks HearsLeader HeartbeatTicks HeldByAll
+// accessors are the methods of the core that change nothing.
+var accessors = strings.Fields(`Asleep ChangeWaits Configuration ElectionTicks HearsLeader HeartbeatTicks HeldByAll
 	IsIdle Leader NextEpoch Refuses Renew SleepsThrough SleepsWell StateHolder Status TakesPart Term Uncommitted
 	UnderWay DurableCommit LacksFormer Led`)
 
@@ -30,12 +30,12 @@ func TestEveryInputIsRecorded(t *testing.T) {
 	}
 	for m := range reflect.TypeFor[*raft.Raft]().Methods() {
 		recorded := slices.ContainsFunc(inputs, func(in any) bool { return reflect.TypeOf(in).Name() == m.Name })
-		for _, place := range []string{"case %s:", "func (c *Core) %s(", "c.record(%s{"} {
-			recorded = recorded && bytes.Contains(source, fmt.Appendf(nil, place, m.Name))
+		for _, pattern := range []string{"case %s:", "func (c *Core) %s(", "c.record(%s{"} {
+			recorded = recorded && bytes.Contains(source, fmt.Appendf(nil, pattern, m.Name))
 		}
-		if recorded == slices.Contains(questions, m.Name) {
-			t.Errorf("raft.Raft.%s: if it can change the core, input.go needs its type, its place in inputs, its case "+
-				"in give and a method of Core. If not, it is one of the questions", m.Name)
+		if recorded == slices.Contains(accessors, m.Name) {
+			t.Errorf("raft.Raft.%s: if it can change the core, input.go needs its type, an entry in inputs, its case "+
+				"in dispatch and a method of Core. If not, add it to accessors", m.Name)
 		}
 	}
 }
@@ -58,20 +58,20 @@ func TestLayout(t *testing.T) {
 		t.Error("raft.Entry has other fields than encoder.entries and decoder.entries know")
 	}
 	if *update {
-		os.WriteFile("testdata/layout.txt", []byte(today().text), 0o644)
+		os.WriteFile("testdata/layout.txt", []byte(currentLayout().text), 0o644)
 	}
-	if was, _ := os.ReadFile("testdata/layout.txt"); string(was) != today().text {
+	if was, _ := os.ReadFile("testdata/layout.txt"); string(was) != currentLayout().text {
 		t.Error("the core has other fields: run this test with -update, and read the difference. A new field is " +
 			"recorded by itself. But of bytes only the number is kept, a string must hold nothing that clients " +
 			"wrote, and two pointers to one thing become two things")
 	}
 }
 
-// TestGolden: a stored recording is read to its end. It may diverge, when rules of the core have changed since.
+// TestGolden: a stored recording can be read to its end. It may diverge if the core's rules have changed since.
 func TestGolden(t *testing.T) {
 	b, err := os.ReadFile("testdata/v1.rec")
 	if errors.Is(err, os.ErrNotExist) && *update {
-		b = deposed(t, Options{})
+		b = recordDeposedLeader(t, Options{})
 		err = os.WriteFile("testdata/v1.rec", b, 0o644)
 	}
 	if err != nil {
@@ -89,15 +89,15 @@ func TestGolden(t *testing.T) {
 func TestOtherLayouts(t *testing.T) {
 	image := func(text string) []byte {
 		var e encoder
-		e.put(today().head, &head{Layout: text})
+		e.put(currentLayout().head, &head{Layout: text})
 		e.put(newLayout(strings.SplitAfter(text, "\n")).core, newTrio(t).leader().Raft)
 		return frame{kind: kindEnd}.appendTo(frame{kindImage, e.b}.appendTo([]byte(preamble)))
 	}
-	older := strings.Replace(today().text, "raft.Raft.votedFor raft.NodeID\n", "", 1)
+	older := strings.Replace(currentLayout().text, "raft.Raft.votedFor raft.NodeID\n", "", 1)
 	if s := mustReplay(t, image(older))[0].Status; s.VotedFor != 0 || s.Role != raft.Leader {
 		t.Errorf("without the field of its vote: %+v", s)
 	}
-	_, err := replay(image(today().text + "raft.Raft.mood int\n"))
+	_, err := replay(image(currentLayout().text + "raft.Raft.mood int\n"))
 	if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "raft.Raft.mood") {
 		t.Errorf("with a field of a later version: %v", err)
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// tapesMax is how many recordings of one core run at a time. Each costs the core's goroutine time.
+	// tapesMax bounds the concurrent recordings of one core, because each one slows down the core's goroutine.
 	tapesMax = 4
-	// lastWords is how long a panic of a recorded core waits, so that the input that caused it can leave the process.
-	lastWords = 250 * time.Millisecond
+	// panicFlushDelay is how long a recorded core delays a panic, so that the input that caused it gets written out.
+	panicFlushDelay = 250 * time.Millisecond
 )
 
 var errPanicked = errors.New("the member's Raft core panicked")
@@ -24,7 +24,7 @@ type Core struct {
 	tapes []*Tape // Invariant: nil if there is none.
 	now   raft.Nanos
 	rand  raft.Rand
-	drawn []uint64 // during this input
+	drawn []uint64 // the values that the core has drawn during this input
 }
 
 // Init is raft.New.
@@ -41,7 +41,8 @@ type randFunc func(n int) int
 // IntN implements raft.Rand.
 func (f randFunc) IntN(n int) int { return f(n) }
 
-// draw notes a number that the core has asked for. The state of the source would not do: others draw from it, too.
+// draw records a value that the core has requested. Recording the generator's state would not work, because the
+// generator is shared.
 func (c *Core) draw(n uint64) uint64 {
 	if c.tapes != nil {
 		c.drawn = append(c.drawn, n)
@@ -56,28 +57,28 @@ func (c *Core) Record(t *Tape) {
 		return
 	}
 	t.head.Zero = time.Now().UnixNano() - int64(c.now)
-	t.beginPart(c)
+	t.startPart(c)
 	c.tapes = append(c.tapes, t)
 }
 
 // EndTapes ends all recordings. Call it when the core will get no more inputs.
-func (c *Core) EndTapes(why error) {
+func (c *Core) EndTapes(cause error) {
 	for _, t := range c.tapes {
-		t.End(why)
+		t.End(cause)
 	}
 	c.tapes = nil
 }
 
 func (c *Core) dropEnded() {
-	if c.tapes = slices.DeleteFunc(c.tapes, func(t *Tape) bool { return t.why.Load() != nil }); len(c.tapes) == 0 {
+	if c.tapes = slices.DeleteFunc(c.tapes, func(t *Tape) bool { return t.cause.Load() != nil }); len(c.tapes) == 0 {
 		c.tapes = nil
 	}
 }
 
-// record gives the core an input, and notes the step.
+// record passes an input to the core, and records the step.
 func (c *Core) record(in Input, silence raft.Silence) (o Outcome) {
 	for _, t := range c.tapes {
-		t.beginStep(in) // before the call, after which the arguments belong to the core
+		t.startStep(in) // before the call, after which the arguments belong to the core
 	}
 	c.drawn, o.Panicked = c.drawn[:0], true
 	defer func() {
@@ -89,8 +90,8 @@ func (c *Core) record(in Input, silence raft.Silence) (o Outcome) {
 		}
 		if c.dropEnded(); o.Panicked {
 			c.EndTapes(errPanicked)
-			time.Sleep(lastWords)
+			time.Sleep(panicFlushDelay)
 		}
 	}()
-	return give(c.Raft, in, func(id raft.NodeID) uint64 { return c.draw(silence(id)) })
+	return dispatch(c.Raft, in, func(id raft.NodeID) uint64 { return c.draw(silence(id)) })
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// commandBytesMax is the largest size of a command that is believed.
+// commandBytesMax is the largest command size that the decoder accepts.
 const commandBytesMax = 64 << 20
 
-// decoder reads what encoder writes. After an error it reads zeros.
+// decoder reads what encoder writes. After an error it returns zero values.
 type decoder struct {
 	b     []byte
 	err   error
-	zeros []byte // all commands share them
+	zeros []byte // the shared backing array of all commands
 }
 
 func (d *decoder) get(s *shape, pointer any) { d.value(s, reflect.ValueOf(pointer).Elem()) }
@@ -38,10 +38,10 @@ func (d *decoder) uint() uint64 {
 	return n
 }
 
-func (d *decoder) upTo(most int) int {
+func (d *decoder) upTo(limit int) int {
 	n := d.uint()
-	if n > uint64(most) {
-		d.fail("%d exceeds the maximum of %d", n, most)
+	if n > uint64(limit) {
+		d.fail("%d exceeds the maximum of %d", n, limit)
 		return 0
 	}
 	return int(n)
@@ -66,7 +66,7 @@ func (d *decoder) command() []byte {
 	return d.zeros[:n:n]
 }
 
-// value sets v, which is zero.
+// value decodes into v, which must be zero.
 func (d *decoder) value(s *shape, v reflect.Value) {
 	switch s.form {
 	case formUint:
@@ -109,7 +109,7 @@ func (d *decoder) value(s *shape, v reflect.Value) {
 		}
 	case formPointer:
 		if d.upTo(1) == 1 {
-			v.Set(d.fresh(s.of[0]).Addr())
+			v.Set(d.newValue(s.of[0]).Addr())
 		}
 	case formStruct:
 		for i, field := range s.fields {
@@ -117,34 +117,35 @@ func (d *decoder) value(s *shape, v reflect.Value) {
 		}
 	case formOneOf:
 		if i := d.upTo(len(s.of)); i > 0 {
-			v.Set(d.fresh(s.of[i-1]))
+			v.Set(d.newValue(s.of[i-1]))
 		}
 	}
 }
 
-func (d *decoder) fresh(s *shape) reflect.Value {
+func (d *decoder) newValue(s *shape) reflect.Value {
 	v := reflect.New(s.typ).Elem()
 	d.value(s, v)
 	return v
 }
 
-// element reads one of many. Each must take a byte, or a few bytes could claim any amount of memory.
+// element decodes one element of a slice or map. It must consume at least one byte, or a short input could allocate
+// unbounded memory.
 func (d *decoder) element(s *shape) reflect.Value {
 	before := len(d.b)
-	v := d.fresh(s)
+	v := d.newValue(s)
 	if len(d.b) == before {
 		d.fail("%v has no fields", s.typ)
 	}
 	return v
 }
 
-func (d *decoder) entries(inARow bool) (es []raft.Entry) {
+func (d *decoder) entries(contiguous bool) (es []raft.Entry) {
 	var e raft.Entry
 	for n := d.upTo(len(d.b)); n > 0 && d.err == nil; n-- {
 		e.Term += raft.Term(d.uint())
 		step := raft.Index(d.uint())
-		if e.Index += step; inARow && es != nil && step != 1 {
-			d.fail("entry %d is out of order", e.Index) // the core would hand out the same entries for ever
+		if e.Index += step; contiguous && es != nil && step != 1 {
+			d.fail("entry %d is out of order", e.Index) // the core would return the same entries forever
 		}
 		if e.Type = raft.EntryType(d.upTo(math.MaxUint8)); e.Type == raft.EntryConfiguration {
 			e.Data = []byte(d.text())

@@ -2,7 +2,7 @@
 // See docs/internals/recording.md for usage, and docs/internals/formats.md for the file format. This package is stable.
 //
 //	Core    is a raft.Raft that records each input on its tapes. A host uses it instead of a plain one.
-//	Tape    carries the records from the core's goroutine to a writer, and never blocks the core.
+//	Tape    buffers the records on their way from the core's goroutine to a writer. It never blocks the core.
 //	Keep    writes the newest records to a file of bounded size.
 //	Replay  feeds them to a new core, and compares its outputs with the recorded ones.
 //

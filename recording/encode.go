@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// encoder writes values by their shapes: see docs/internals/formats.md. Equal values have equal bytes.
+// encoder encodes values according to their shapes: see docs/internals/formats.md. The encoding is canonical.
 type encoder struct{ b []byte }
 
 func (e *encoder) put(s *shape, pointer any) { e.value(s, reflect.ValueOf(pointer).Elem()) }
@@ -30,7 +30,7 @@ func (e *encoder) flag(yes bool) bool {
 	return yes
 }
 
-// count keeps nil apart from empty: the core writes to an empty map.
+// count writes the length of a slice or map. It distinguishes nil from empty, because the core writes to empty maps.
 func (e *encoder) count(v reflect.Value) int {
 	if v.IsNil() {
 		e.uint(0)
@@ -84,15 +84,15 @@ func (e *encoder) value(s *shape, v reflect.Value) {
 			e.value(s.of[i], exposed(v.Field(field)))
 		}
 	case formOneOf:
-		i := s.which(v)
+		i := s.typeIndex(v)
 		if e.uint(uint64(i + 1)); i >= 0 {
 			e.value(s.of[i], v.Elem())
 		}
 	}
 }
 
-// which returns the place of the type of an interface's value, or -1.
-func (s *shape) which(v reflect.Value) int {
+// typeIndex returns the position in s.of of the dynamic type of interface value v, or -1.
+func (s *shape) typeIndex(v reflect.Value) int {
 	if v.IsNil() {
 		return -1
 	}
@@ -120,36 +120,36 @@ func (e *encoder) entries(blocks ...[]raft.Entry) {
 	}
 }
 
-// difference says where two values first differ, by the path of a field. It is empty if they have the same bytes.
-func difference(s *shape, path string, was, is reflect.Value) string {
+// difference describes the first field in which two values differ, with its path. It returns "" if they encode equally.
+func difference(s *shape, path string, want, got reflect.Value) string {
 	var a, b encoder
-	a.value(s, was)
-	b.value(s, is)
+	a.value(s, want)
+	b.value(s, got)
 	found := ""
-	switch isRow := s.form == formSlice || s.form == formEntries || s.form == formSize; {
+	switch isList := s.form == formSlice || s.form == formEntries || s.form == formSize; {
 	case bytes.Equal(a.b, b.b):
 		return ""
 	case s.form <= formError || s.form == formMap:
-		return fmt.Sprintf("%s was %v, and is %v in the replay", path, was, is)
+		return fmt.Sprintf("%s was %v, and is %v in the replay", path, want, got)
 	case s.form == formStruct:
 		for i, f := range s.fields {
 			name := path + "." + s.typ.Field(f).Name
-			found = cmp.Or(found, difference(s.of[i], name, exposed(was.Field(f)), exposed(is.Field(f))))
+			found = cmp.Or(found, difference(s.of[i], name, exposed(want.Field(f)), exposed(got.Field(f))))
 		}
-	case isRow && was.Len() != is.Len():
-		return fmt.Sprintf("%s had a length of %d, and has one of %d in the replay", path, was.Len(), is.Len())
-	case isRow:
-		for i := 0; i < was.Len() && found == ""; i++ {
-			found = difference(s.of[0], fmt.Sprintf("%s[%d]", path, i), was.Index(i), is.Index(i))
+	case isList && want.Len() != got.Len():
+		return fmt.Sprintf("%s had a length of %d, and has one of %d in the replay", path, want.Len(), got.Len())
+	case isList:
+		for i := 0; i < want.Len() && found == ""; i++ {
+			found = difference(s.of[0], fmt.Sprintf("%s[%d]", path, i), want.Index(i), got.Index(i))
 		}
-	case was.IsNil():
+	case want.IsNil():
 		return path + " exists only in the replay"
-	case is.IsNil():
+	case got.IsNil():
 		return path + " is missing in the replay"
 	case s.form == formPointer:
-		found = difference(s.of[0], path, was.Elem(), is.Elem())
-	case s.form == formOneOf && s.which(was) == s.which(is):
-		found = difference(s.of[s.which(is)], path, was.Elem(), is.Elem())
+		found = difference(s.of[0], path, want.Elem(), got.Elem())
+	case s.form == formOneOf && s.typeIndex(want) == s.typeIndex(got):
+		found = difference(s.of[s.typeIndex(got)], path, want.Elem(), got.Elem())
 	}
 	return cmp.Or(found, path+" differs in the replay")
 }

@@ -21,24 +21,24 @@ const (
 
 	kindImage = 1 // head, raft.Raft
 	kindSteps = 2 // ( call, Outcome ) ...
-	kindEnd   = 3 // why, as text
+	kindEnd   = 3 // the reason, as text
 
 	frameHeadBytes = 5
 	// frameBytesMax bounds the body of a frame.
 	frameBytesMax = 64 << 20
 )
 
-// head is what a part says of itself. It is read before the layout is known, so another field needs another version.
+// head is the header of a part. It is read before the layout is known, so a new field needs a new format version.
 type head struct {
 	Layout   string
 	Program  string // the version of the member's main module
 	NoValues bool
-	Zero     int64      // when the core's clock was zero, in nanoseconds since 1970
-	Clock    raft.Nanos // what it shows
-	Steps    uint64     // before this part, missed ones too
+	Zero     int64      // the Unix time, in nanoseconds, at which the core's clock was zero
+	Clock    raft.Nanos // the core's clock at the start of the part
+	Steps    uint64     // the number of steps before this part, including dropped ones
 }
 
-// call is the first half of a step.
+// call is the input half of a step.
 type call struct {
 	Input  Input
 	Values []string
@@ -61,8 +61,8 @@ func (f frame) appendTo(b []byte) []byte {
 // frameReader reads the frames of a recording.
 type frameReader struct {
 	r   io.Reader
-	at  int64        // where raw starts
-	raw bytes.Buffer // the last frame; it grows with what comes, and not by what a length claims
+	at  int64        // the file offset of raw
+	raw bytes.Buffer // the last frame; grows as bytes arrive, so a corrupt length cannot force an allocation
 }
 
 func newFrameReader(r io.Reader) (*frameReader, error) {

@@ -15,10 +15,10 @@ const secret = "a secret of a client"
 
 var errOver = errors.New("the test is over")
 
-// trio is three cores with perfect disks. The simulator's TestRecordings has all other faults.
+// trio is a cluster of three cores with perfect disks. The simulator's TestRecordings covers all other faults.
 type trio struct {
 	cores [3]Core
-	cut   raft.NodeID // its messages are lost
+	cut   raft.NodeID // the partitioned member, whose messages are dropped
 	now   raft.Nanos
 }
 
@@ -39,7 +39,7 @@ func newTrio(t testing.TB) *trio {
 
 func (c *trio) leader() *Core { return &c.cores[c.cores[0].Leader()-1] }
 
-// run lets ticks pass, in each of which each core is given a command.
+// run advances by ticks ticks, and proposes command on every core in each.
 func (c *trio) run(ticks int, command string) {
 	for range ticks {
 		c.now += 1e8
@@ -64,7 +64,7 @@ func (c *trio) run(ticks int, command string) {
 	}
 }
 
-func taped(c *Core, o Options) *Tape {
+func startTape(c *Core, o Options) *Tape {
 	t := NewTape(o)
 	c.Record(t)
 	return t
@@ -77,10 +77,10 @@ func finish(t *Tape) []byte {
 	return b.Bytes()
 }
 
-// deposed returns the recording of a leader that is cut off, and comes back as a follower.
-func deposed(t testing.TB, o Options) []byte {
+// recordDeposedLeader returns the recording of a leader that is partitioned, and rejoins as a follower.
+func recordDeposedLeader(t testing.TB, o Options) []byte {
 	c := newTrio(t)
-	tape := taped(c.leader(), o)
+	tape := startTape(c.leader(), o)
 	c.run(3, secret)
 	c.cut = c.cores[0].Leader()
 	c.run(20, secret)

@@ -69,11 +69,11 @@ type Outcome struct {
 	Term     raft.Term     // of Propose
 	Effects  *raft.Effects // of Effects
 	Commit   raft.Index    // after Effects
-	Panicked bool          // the call has not returned
+	Panicked bool          // the call panicked
 }
 
-// give calls the method that an input stands for. The member and the replay both go through here.
-func give(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
+// dispatch calls the method that corresponds to an input. Recording and replay share it.
+func dispatch(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
 	switch in := in.(type) {
 	case Clock:
 		r.Clock(in.Now)

@@ -12,9 +12,9 @@ import (
 const (
 	// PartsInFile is the recommended number of parts per file. Divide the file's size by it to get Options.PartBytes.
 	PartsInFile = 8
-	// endBytes is the space that a file keeps for its last frame.
+	// endBytes is the space that a file reserves for its end frame.
 	endBytes = 512
-	// syncEvery is how often a file that grows is made durable.
+	// syncEvery is the fsync interval while the file grows.
 	syncEvery = time.Second
 )
 
@@ -26,7 +26,7 @@ type Kept struct {
 }
 
 // Keep writes the recording from r to a new file that only its owner can read. When the file would exceed bytesMax, its
-// older half is dropped, in whole parts. begun is called once the file has the first image.
+// older half is dropped, in whole parts. started is called once the file has the first image.
 //
 // If r fails before that, no file is left. If r fails later, as when the member crashes, the recording ends there
 // without an error.
@@ -39,7 +39,7 @@ func Keep(path string, bytesMax int64, r io.Reader, started func()) (Kept, error
 	if err != nil {
 		return Kept{}, err
 	}
-	k := &fileWriter{path: path, room: bytesMax - endBytes}
+	k := &fileWriter{path: path, capacity: bytesMax - endBytes}
 	if k.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return Kept{}, err
 	}
@@ -47,7 +47,7 @@ func Keep(path string, bytesMax int64, r io.Reader, started func()) (Kept, error
 		return Kept{}, errors.Join(err, k.file.Close(), os.Remove(path))
 	}
 	started()
-	if k.Ended, err = k.follow(frames); err == nil {
+	if k.Ended, err = k.copyFrames(frames); err == nil {
 		err = k.write(frame{kindEnd, []byte(k.Ended[:min(len(k.Ended), endBytes/2)])}.appendTo(nil))
 	}
 	return k.Kept, errors.Join(err, k.file.Sync(), k.file.Close())
@@ -55,14 +55,14 @@ func Keep(path string, bytesMax int64, r io.Reader, started func()) (Kept, error
 
 type fileWriter struct {
 	Kept
-	path   string
-	room   int64
-	file   *os.File
-	parts  []int64 // where each starts
-	synced time.Time
+	path     string
+	capacity int64
+	file     *os.File
+	parts    []int64 // the start offset of each part
+	synced   time.Time
 }
 
-func (k *fileWriter) follow(frames *frameReader) (ended string, err error) {
+func (k *fileWriter) copyFrames(frames *frameReader) (ended string, err error) {
 	for {
 		f, err := frames.next()
 		if err != nil {
@@ -78,9 +78,9 @@ func (k *fileWriter) follow(frames *frameReader) (ended string, err error) {
 }
 
 func (k *fileWriter) add(kind byte, raw []byte) error {
-	for k.Bytes+int64(len(raw)) > k.room {
+	for k.Bytes+int64(len(raw)) > k.capacity {
 		if len(k.parts) < 2 {
-			return fmt.Errorf("a file of %d bytes is too small for this member's state", k.room+endBytes)
+			return fmt.Errorf("a file of %d bytes is too small for this member's state", k.capacity+endBytes)
 		}
 		if err := k.dropOld(); err != nil {
 			return err
@@ -102,10 +102,10 @@ func (k *fileWriter) write(b []byte) error {
 	return err
 }
 
-// dropOld copies the newer parts to a file that then takes the name. So the name is that of a recording at any moment.
+// dropOld copies the newer parts to a temporary file and renames it, so that path is always a valid recording.
 func (k *fileWriter) dropOld() error {
 	k.parts = k.parts[1:]
-	for len(k.parts) > 1 && k.Bytes-k.parts[1] >= k.room/2 {
+	for len(k.parts) > 1 && k.Bytes-k.parts[1] >= k.capacity/2 {
 		k.parts = k.parts[1:]
 	}
 	next, err := os.CreateTemp(filepath.Dir(k.path), filepath.Base(k.path)+".*.tmp")
@@ -116,17 +116,17 @@ func (k *fileWriter) dropOld() error {
 		_, err = io.Copy(next, io.NewSectionReader(k.file, k.parts[0], k.Bytes-k.parts[0]))
 	}
 	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		k.file.Close() // Windows renames no file that is open
+		k.file.Close() // Windows cannot rename an open file
 		err = os.Rename(next.Name(), k.path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(next.Name()))
 	}
-	gone := k.parts[0] - int64(len(preamble))
+	droppedBytes := k.parts[0] - int64(len(preamble))
 	for i := range k.parts {
-		k.parts[i] -= gone
+		k.parts[i] -= droppedBytes
 	}
-	k.Bytes, k.Dropped = k.Bytes-gone, true
+	k.Bytes, k.Dropped = k.Bytes-droppedBytes, true
 	k.file, err = os.OpenFile(k.path, os.O_RDWR|os.O_APPEND, 0)
 	return err
 }

@@ -12,25 +12,26 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// leftOut are the fields of the core on which no decision depends, and the source whose numbers are in the steps.
-var leftOut = []string{"raft.Raft.scratch", "raft.cache.filled", "raft.Config.Rand"}
+// excludedFields are the core's fields that are not recorded: those on which no decision depends, and the random
+// source, whose values are in the steps.
+var excludedFields = []string{"raft.Raft.scratch", "raft.cache.filled", "raft.Config.Rand"}
 
-// layout says which fields a recording has, and in which order. Each part carries its text, a line for each field. So
-// a later version, whose core has more fields, replays it with those being zero.
+// layout is the schema of a recording: its fields and their order. Each part carries it as text, one line per field. So
+// a later version, whose core has more fields, can replay it and leave those fields zero.
 type layout struct {
 	text                      string
 	head, core, call, outcome *shape
 
-	recorded []string // the lines to go by; nil: the fields of this version
+	recorded []string // the recorded layout's lines; nil for this version's own layout
 	shapes   map[reflect.Type]*shape
 }
 
-// shape says how the values of a type are written.
+// shape describes how the values of a type are encoded.
 type shape struct {
 	form   form
 	typ    reflect.Type
 	of     []*shape // the fields; the element; key and element; or the types that an interface can have
-	fields []int    // of a struct: the index of each of of
+	fields []int    // for a struct: the field index of each element of of
 }
 
 type form uint8
@@ -41,10 +42,10 @@ const (
 	formBool
 	formString
 	formError
-	formSize    // bytes, of which only the number is kept
-	formBytes   // bytes that are a configuration
-	formEntries // by hand, because there are many, and because their type says what their bytes are
-	formBlocks  // the entries of the cache in one row: where blocks end depends on their capacities
+	formSize    // a byte slice, of which only the length is recorded
+	formBytes   // an encoded configuration, recorded in full
+	formEntries // hand-coded for speed, and because an entry's type determines how its data is recorded
+	formBlocks  // the cache's entries, flattened: block boundaries depend on slice capacities
 	formSlice
 	formMap
 	formPointer
@@ -52,8 +53,8 @@ const (
 	formOneOf
 )
 
-// today is the layout of this version.
-var today = sync.OnceValue(func() *layout { return newLayout(nil) })
+// currentLayout is the layout of this version.
+var currentLayout = sync.OnceValue(func() *layout { return newLayout(nil) })
 
 func newLayout(recorded []string) *layout {
 	l := &layout{recorded: recorded, shapes: map[reflect.Type]*shape{}}
@@ -62,12 +63,12 @@ func newLayout(recorded []string) *layout {
 	return l
 }
 
-// layoutOf returns the layout of a part, unless that has a field that this version lacks.
+// layoutOf returns the layout of a part. It fails if the part has a field that this version does not know.
 func layoutOf(h head) (*layout, error) {
-	if h.Layout == today().text {
-		return today(), nil
+	if h.Layout == currentLayout().text {
+		return currentLayout(), nil
 	}
-	recorded, known := strings.SplitAfter(h.Layout, "\n"), strings.SplitAfter(today().text, "\n")
+	recorded, known := strings.SplitAfter(h.Layout, "\n"), strings.SplitAfter(currentLayout().text, "\n")
 	for _, line := range recorded {
 		i := slices.Index(known, line)
 		if i < 0 {
@@ -132,7 +133,7 @@ func (l *layout) structure(s *shape) {
 	index := map[string]int{}
 	for i := range s.typ.NumField() {
 		f := s.typ.Field(i)
-		if name := s.typ.String() + "." + f.Name; !slices.Contains(leftOut, name) {
+		if name := s.typ.String() + "." + f.Name; !slices.Contains(excludedFields, name) {
 			line := name + " " + f.Type.String() + "\n"
 			lines, index[line] = append(lines, line), i
 		}
@@ -152,7 +153,7 @@ func (l *layout) structure(s *shape) {
 	}
 }
 
-// exposed returns a field so that it can be read and set, even if its package does not export it.
+// exposed makes a field readable and settable, even if it is unexported.
 func exposed(field reflect.Value) reflect.Value {
 	if field.CanInterface() {
 		return field
@@ -160,7 +161,7 @@ func exposed(field reflect.Value) reflect.Value {
 	return reflect.NewAt(field.Type(), unsafe.Pointer(field.UnsafeAddr())).Elem()
 }
 
-// inside returns a field of a field of the core.
-func inside[T any](r *raft.Raft, outer, inner string) *T {
+// nestedField returns a pointer to the core's field outer.inner.
+func nestedField[T any](r *raft.Raft, outer, inner string) *T {
 	return exposed(reflect.ValueOf(r).Elem().FieldByName(outer).FieldByName(inner)).Addr().Interface().(*T)
 }

@@ -16,7 +16,7 @@ import (
 
 func TestValues(t *testing.T) {
 	for _, without := range []bool{false, true} {
-		b := deposed(t, Options{NoValues: without, PartBytes: 1})
+		b := recordDeposedLeader(t, Options{NoValues: without, PartBytes: 1})
 		if mustReplay(t, b); bytes.Contains(b, []byte(secret)) == without {
 			t.Errorf("NoValues is %v, and so is whether the values are there", without)
 		}
@@ -27,14 +27,14 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestDivergence gives the core an input past the recording.
+// TestDivergence gives the core an input that bypasses the recording.
 func TestDivergence(t *testing.T) {
 	for want, unseen := range map[string]func(*raft.Raft){
 		"Outcome.Effects.Save.Entries had a length": func(r *raft.Raft) { r.Propose(raft.Proposal{}) },
 		"Raft.config.UncommittedBytesMax was 99999": func(r *raft.Raft) { r.LimitUncommitted(99999) },
 	} {
 		c := newTrio(t)
-		tape := taped(c.leader(), Options{PartBytes: 1})
+		tape := startTape(c.leader(), Options{PartBytes: 1})
 		unseen(c.leader().Raft)
 		c.run(100, secret)
 		steps, err := replay(finish(tape))
@@ -48,17 +48,17 @@ func TestDivergence(t *testing.T) {
 func TestPanicIsReplayed(t *testing.T) {
 	t.Parallel()
 	r := newTrio(t).leader()
-	tape := taped(r, Options{})
-	want := caught(func() { r.Applied(1e6) })
+	tape := startTape(r, Options{})
+	want := catchPanic(func() { r.Applied(1e6) })
 	if s := mustReplay(t, finish(tape))[1]; want == "" || s.Panic != want || !s.Panicked {
 		t.Errorf("the member panics with %q, and the replay with %q", want, s.Panic)
 	}
 }
 
-// TestSlowWriter: the core goes on while nobody reads the tape, and the recording goes on after the gap.
+// TestSlowWriter: the core keeps running while nobody reads the tape, and the recording resumes after the gap.
 func TestSlowWriter(t *testing.T) {
 	c := newTrio(t)
-	tape := taped(c.leader(), Options{})
+	tape := startTape(c.leader(), Options{})
 	c.run(queueBytesMax/valueBytesMax/2, strings.Repeat("x", valueBytesMax))
 	if tape.bytes > queueBytesMax+stepsBytes {
 		t.Fatalf("%d bytes wait", tape.bytes)
@@ -76,9 +76,9 @@ func TestSlowWriter(t *testing.T) {
 func TestTapesAreBounded(t *testing.T) {
 	r := newTrio(t).leader()
 	for range tapesMax {
-		taped(r, Options{})
+		startTape(r, Options{})
 	}
-	if err := taped(r, Options{}).Copy(t.Context(), nil); err != ErrBusy {
+	if err := startTape(r, Options{}).Copy(t.Context(), nil); err != ErrBusy {
 		t.Errorf("one too many: %v", err)
 	}
 	dead, w := io.Pipe()
@@ -107,7 +107,7 @@ func TestOffAllocatesNothing(t *testing.T) {
 func TestKeep(t *testing.T) {
 	const size = 200_000
 	c := newTrio(t)
-	tape := taped(c.leader(), Options{PartBytes: size / PartsInFile})
+	tape := startTape(c.leader(), Options{PartBytes: size / PartsInFile})
 	c.run(1500, secret)
 	whole := finish(tape)
 	dies := io.MultiReader(bytes.NewReader(whole[:len(whole)-3]), iotest.ErrReader(errors.New("it died")))
@@ -133,7 +133,7 @@ func TestKeep(t *testing.T) {
 }
 
 func TestDamage(t *testing.T) {
-	b := deposed(t, Options{})
+	b := recordDeposedLeader(t, Options{})
 	for i := range b {
 		if i > 30 && i < len(b)-30 && i%37 != 0 {
 			continue
@@ -152,22 +152,22 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// FuzzReplay makes the checksums right, so that the bytes reach the decoder and the core.
+// FuzzReplay recomputes the checksums, so that the bytes reach the decoder and the core.
 func FuzzReplay(f *testing.F) {
-	frames, _ := newFrameReader(bytes.NewReader(deposed(f, Options{NoValues: true})))
+	frames, _ := newFrameReader(bytes.NewReader(recordDeposedLeader(f, Options{NoValues: true})))
 	image, _ := frames.next()
 	d := decoder{b: slices.Clone(image.body)}
-	d.get(today().head, new(head))
+	d.get(currentLayout().head, new(head))
 	steps, _ := frames.next()
 	f.Add(uint16(0), d.b, steps.body)
 	f.Fuzz(func(t *testing.T, without uint16, core, steps []byte) {
 		replay(append([]byte(preamble), core...))
-		lines := strings.SplitAfter(today().text, "\n")
+		lines := strings.SplitAfter(currentLayout().text, "\n")
 		if i := int(without); i > 0 && i < len(lines) {
 			lines = slices.Delete(lines, i, i+1)
 		}
 		var e encoder
-		e.put(today().head, &head{Layout: strings.Join(lines, "")})
+		e.put(currentLayout().head, &head{Layout: strings.Join(lines, "")})
 		image := frame{kindImage, append(e.b, core...)}
 		if _, err := replay(frame{kindSteps, steps}.appendTo(image.appendTo([]byte(preamble)))); err == nil {
 			t.Error("a recording without an end is whole")
@@ -175,16 +175,16 @@ func FuzzReplay(f *testing.F) {
 	})
 }
 
-// BenchmarkImage is how long a part's beginning holds up a core with 100,000 entries in memory.
+// BenchmarkImage measures how long the start of a part blocks a core with 100,000 entries in memory.
 func BenchmarkImage(b *testing.B) {
 	r := newTrio(b).leader()
 	r.Propose(make([]raft.Proposal, 100_000)...)
 	for b.Loop() {
-		NewTape(Options{}).beginPart(r)
+		NewTape(Options{}).startPart(r)
 	}
 }
 
-// BenchmarkInput is the cheapest input: to the bare core, without a tape, and with one.
+// BenchmarkInput measures the cheapest input: on the bare core, without a tape, and with one.
 func BenchmarkInput(b *testing.B) {
 	c := newTrio(b)
 	r := c.leader()
@@ -199,6 +199,6 @@ func BenchmarkInput(b *testing.B) {
 	}
 	run("bare", r.Raft.Clock)
 	run("off", r.Clock)
-	taped(r, Options{})
+	startTape(r, Options{})
 	run("on", r.Clock)
 }

@@ -37,8 +37,8 @@ type Replay struct {
 	e      encoder
 	core   *raft.Raft
 	zero   time.Time
-	step   Step     // the last one, or that in progress
-	drawn  []uint64 // by the core, in this step
+	step   Step     // the last step, or the one in progress
+	drawn  []uint64 // the values that the core has drawn in this step
 }
 
 // NewReplay starts to read a recording.
@@ -66,25 +66,26 @@ func (p *Replay) Next() (Step, error) {
 			}
 			return Step{}, io.EOF
 		case kindImage:
-			if anew, err := p.image(); anew || err != nil {
+			if loaded, err := p.loadImage(); loaded || err != nil {
 				return p.step, err
 			}
 		}
 	}
-	err := p.take()
+	err := p.replayStep()
 	return p.step, err
 }
 
 // Terms returns the terms of the log's entries. They are valid until the next step.
-func (p *Replay) Terms() []raft.TermRun { return *inside[[]raft.TermRun](p.core, "log", "runs") }
+func (p *Replay) Terms() []raft.TermRun { return *nestedField[[]raft.TermRun](p.core, "log", "runs") }
 
 // ElectionTicks returns the member's election timeout.
 func (p *Replay) ElectionTicks() int { return p.core.ElectionTicks() }
 
-// image starts a part. If no step is missing before it, the replay must have come to the same state by itself.
-func (p *Replay) image() (anew bool, err error) {
+// loadImage starts a part, and reports whether it replaced the core. If no steps were dropped before the part, it
+// instead checks that the replayed state equals the image.
+func (p *Replay) loadImage() (loaded bool, err error) {
 	var h head
-	if p.d.get(today().head, &h); p.d.err != nil {
+	if p.d.get(currentLayout().head, &h); p.d.err != nil {
 		return false, p.frames.corruptionError(p.d.err)
 	}
 	if p.layout, err = layoutOf(h); err != nil {
@@ -93,7 +94,7 @@ func (p *Replay) image() (anew bool, err error) {
 	core := new(raft.Raft)
 	p.d.get(p.layout.core, core)
 	s := Step{Number: h.Steps}
-	if caught(func() { s.Status = core.Status() }) != "" || s.Status.Role > raft.Leader || len(p.d.b) > 0 {
+	if catchPanic(func() { s.Status = core.Status() }) != "" || s.Status.Role > raft.Leader || len(p.d.b) > 0 {
 		p.d.fail("invalid image of the Raft core")
 	}
 	if h.Steps < p.step.Number {
@@ -107,14 +108,14 @@ func (p *Replay) image() (anew bool, err error) {
 			return false, p.compare(p.layout.core, "the state Raft", core, p.core, p.step.Outcome)
 		}
 	}
-	*inside[raft.Rand](core, "config", "Rand") = randFunc(func(n int) int { return int(p.draw(uint64(n - 1))) })
+	*nestedField[raft.Rand](core, "config", "Rand") = randFunc(func(n int) int { return int(p.draw(uint64(n - 1))) })
 	p.Program, p.NoValues, p.zero = h.Program, h.NoValues, time.Unix(0, h.Zero)
 	s.Time = p.zero.Add(time.Duration(h.Clock))
 	p.core, p.step = core, s
 	return true, nil
 }
 
-func (p *Replay) take() error {
+func (p *Replay) replayStep() error {
 	var c call
 	s := &p.step
 	*s = Step{Number: s.Number + 1, Time: s.Time, Status: s.Status}
@@ -129,39 +130,41 @@ func (p *Replay) take() error {
 	if clock, ok := c.Input.(Clock); ok {
 		s.Time = p.zero.Add(time.Duration(clock.Now))
 	}
-	var is Outcome
-	s.Panic = caught(func() {
-		is = give(p.core, c.Input, func(raft.NodeID) uint64 { return p.draw(1<<64 - 1) })
+	var got Outcome
+	s.Panic = catchPanic(func() {
+		got = dispatch(p.core, c.Input, func(raft.NodeID) uint64 { return p.draw(1<<64 - 1) })
 		s.Status = p.core.Status()
 	})
-	if is.Drawn, is.Panicked = p.drawn, s.Panic != ""; is.Panicked && !s.Panicked {
-		return &DivergedError{*s, is, "the replay panics where the member did not: " + s.Panic}
+	if got.Drawn, got.Panicked = p.drawn, s.Panic != ""; got.Panicked && !s.Panicked {
+		return &DivergedError{*s, got, "the replay panics where the member did not: " + s.Panic}
 	}
 	p.e.b = p.e.b[:0]
-	if p.e.put(p.layout.outcome, &is); bytes.Equal(p.e.b, rest[:len(rest)-len(p.d.b)]) {
+	if p.e.put(p.layout.outcome, &got); bytes.Equal(p.e.b, rest[:len(rest)-len(p.d.b)]) {
 		return nil
 	}
-	return p.compare(p.layout.outcome, "Outcome", &s.Outcome, &is, is)
+	return p.compare(p.layout.outcome, "Outcome", &s.Outcome, &got, got)
 }
 
-// draw returns the next number that the member's core was given in this step. If that cannot be, the outcomes differ.
-func (p *Replay) draw(most uint64) (n uint64) {
+// draw returns the next value that the recorded core drew in this step. If that is missing or exceeds limit, the
+// outcomes will differ.
+func (p *Replay) draw(limit uint64) (n uint64) {
 	if i := len(p.drawn); i < len(p.step.Drawn) {
-		n = min(p.step.Drawn[i], most)
+		n = min(p.step.Drawn[i], limit)
 	}
 	p.drawn = append(p.drawn, n)
 	return n
 }
 
-func (p *Replay) compare(s *shape, name string, was, is any, replayed Outcome) error {
-	if detail := difference(s, name, reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()); detail != "" {
+func (p *Replay) compare(s *shape, name string, want, got any, replayed Outcome) error {
+	if detail := difference(s, name, reflect.ValueOf(want).Elem(), reflect.ValueOf(got).Elem()); detail != "" {
 		return &DivergedError{p.step, replayed, detail}
 	}
 	return nil
 }
 
-// caught returns what f panics with. The core trusts its state and its host, and here both come from a file.
-func caught(f func()) (text string) {
+// catchPanic returns f's panic value as text, or "". The core asserts on its state and inputs, and here both come from
+// an untrusted file.
+func catchPanic(f func()) (text string) {
 	defer func() {
 		if r := recover(); r != nil {
 			text = fmt.Sprint(r)

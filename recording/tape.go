@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// queueBytesMax bounds what waits on a tape for its writer, up to one step or image more.
+	// queueBytesMax bounds a tape's buffer. One step or image may exceed it; further steps are dropped.
 	queueBytesMax = 8 << 20
-	// valueBytesMax is how much of the start of a command is kept.
+	// valueBytesMax bounds the recorded prefix of a command.
 	valueBytesMax = 1 << 10
-	// stepsBytes is the size from which steps go into the next frame.
+	// stepsBytes is the frame size at which steps start a new frame.
 	stepsBytes = 32 << 10
-	// gatherTime is how long steps gather between two writes. A member that is killed takes them with it.
-	gatherTime = 5 * time.Millisecond
+	// flushInterval is how long steps are batched between two writes. They are lost if the member is killed.
+	flushInterval = 5 * time.Millisecond
 )
 
 // Options configure what a recording holds.
@@ -37,16 +37,16 @@ type Options struct {
 // resumes with a new part when the buffer has space again.
 type Tape struct {
 	// Owned by the core's goroutine.
-	options Options
-	head    head
-	step    encoder // the step in progress
-	call    call    // scratch
-	outcome Outcome // scratch
-	left    int     // bytes of steps until the next part
-	missing bool    // steps were missed since the last part started
+	options  Options
+	head     head
+	step     encoder // the step in progress
+	call     call    // scratch
+	outcome  Outcome // scratch
+	left     int     // bytes of steps until the next part
+	dropping bool    // steps were dropped since the last part started
 
-	why  atomic.Pointer[error] // it has ended
-	wake chan struct{}
+	cause atomic.Pointer[error] // non-nil once the tape has ended
+	wake  chan struct{}
 
 	mu     sync.Mutex
 	frames []frame
@@ -56,7 +56,7 @@ type Tape struct {
 // NewTape returns a tape for Core.Record.
 func NewTape(o Options) *Tape {
 	o.PartBytes = cmp.Or(o.PartBytes, 8<<20)
-	t := &Tape{options: o, wake: make(chan struct{}, 1), head: head{Layout: today().text, NoValues: o.NoValues}}
+	t := &Tape{options: o, wake: make(chan struct{}, 1), head: head{Layout: currentLayout().text, NoValues: o.NoValues}}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		t.head.Program = info.Main.Version
 	}
@@ -67,12 +67,12 @@ func NewTape(o Options) *Tape {
 // never started, w then holds a complete recording.
 func (t *Tape) Copy(ctx context.Context, w io.Writer) error {
 	defer context.AfterFunc(ctx, func() { t.End(context.Cause(ctx)) })()
-	for b, started := []byte(preamble), false; ; time.Sleep(gatherTime) {
+	for b, started := []byte(preamble), false; ; time.Sleep(flushInterval) {
 		<-t.wake
-		why := t.why.Load() // before the frames are taken, so that none is left
+		cause := t.cause.Load() // load it before taking the frames, so that none is left behind
 		frames := t.take()
-		if started = started || len(frames) > 0; started && why != nil {
-			frames = append(frames, frame{kindEnd, []byte((*why).Error())})
+		if started = started || len(frames) > 0; started && cause != nil {
+			frames = append(frames, frame{kindEnd, []byte((*cause).Error())})
 		}
 		for _, f := range frames {
 			b = f.appendTo(b)
@@ -82,19 +82,19 @@ func (t *Tape) Copy(ctx context.Context, w io.Writer) error {
 			}
 			b = b[:0]
 		}
-		if why != nil {
-			return *why
+		if cause != nil {
+			return *cause
 		}
 	}
 }
 
 // End ends the tape. Any goroutine may call it, and the first reason wins.
-func (t *Tape) End(why error) {
-	t.why.CompareAndSwap(nil, &why)
-	t.poke()
+func (t *Tape) End(cause error) {
+	t.cause.CompareAndSwap(nil, &cause)
+	t.notify()
 }
 
-func (t *Tape) poke() {
+func (t *Tape) notify() {
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -125,53 +125,53 @@ func (t *Tape) put(kind byte, b []byte) {
 	if n < 0 || kind != kindSteps || t.frames[n].kind != kindSteps || len(t.frames[n].body) >= stepsBytes {
 		t.frames = append(t.frames, frame{kind: kind})
 		n++
-		t.poke()
+		t.notify()
 	}
 	t.frames[n].body = append(t.frames[n].body, b...)
 	t.bytes += len(b)
 }
 
-func (t *Tape) beginPart(c *Core) {
+func (t *Tape) startPart(c *Core) {
 	var e encoder
 	t.head.Clock = c.now
-	e.put(today().head, &t.head)
-	e.put(today().core, c.Raft)
+	e.put(currentLayout().head, &t.head)
+	e.put(currentLayout().core, c.Raft)
 	t.put(kindImage, e.b)
-	t.left, t.missing = max(t.options.PartBytes, len(e.b)), false
+	t.left, t.dropping = max(t.options.PartBytes, len(e.b)), false
 }
 
-func (t *Tape) beginStep(in Input) {
+func (t *Tape) startStep(in Input) {
 	t.head.Steps++
-	if t.missing = t.missing || t.isFull(); t.missing {
+	if t.dropping = t.dropping || t.isFull(); t.dropping {
 		return
 	}
 	t.call.Input, t.step.b = in, t.step.b[:0]
 	if !t.options.NoValues {
 		t.call.Values = valuesOf(in)
 	}
-	t.step.put(today().call, &t.call)
+	t.step.put(currentLayout().call, &t.call)
 	t.call = call{}
 }
 
 func (t *Tape) endStep(c *Core, o Outcome) {
-	if !t.missing {
+	if !t.dropping {
 		t.outcome = o
-		t.step.put(today().outcome, &t.outcome)
+		t.step.put(currentLayout().outcome, &t.outcome)
 		t.put(kindSteps, t.step.b)
 		t.left -= len(t.step.b)
 	}
-	if (t.missing || t.left <= 0) && !o.Panicked && !t.isFull() {
-		t.beginPart(c)
+	if (t.dropping || t.left <= 0) && !o.Panicked && !t.isFull() {
+		t.startPart(c)
 	}
 }
 
-// valuesOf returns the prefixes of the commands that an input brings, of as many as fit into a frame of steps. It is
-// the only way by which what clients have written gets into a recording.
+// valuesOf returns the prefixes of the commands in an input, as many as fit into a frame of steps. This is the only way
+// that client data gets into a recording.
 func valuesOf(in Input) (values []string) {
-	room := stepsBytes
+	budget := stepsBytes
 	add := func(command []byte) {
-		if command = command[:min(len(command), valueBytesMax)]; room > 0 {
-			values, room = append(values, string(command)), room-len(command)
+		if command = command[:min(len(command), valueBytesMax)]; budget > 0 {
+			values, budget = append(values, string(command)), budget-len(command)
 		}
 	}
 	switch in := in.(type) {
