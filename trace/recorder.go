@@ -12,7 +12,7 @@ type Recorder struct {
 	mu   sync.Mutex
 	hops []Hop
 	max  int
-	lost int // that there was no space for
+	lost int // the number of hops dropped because the recorder was full
 }
 
 // NewRecorder returns a recorder whose times count from start. Use one per member, because members report concurrently.

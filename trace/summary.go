@@ -51,7 +51,7 @@ func Summarize(ways []Way) Summary {
 	return s
 }
 
-// quantiles sorts all.
+// quantiles returns the median and the p99 of all, which it sorts in place.
 func quantiles(all []time.Duration) (p50, p99 time.Duration) {
 	slices.Sort(all)
 	return all[len(all)/2], all[len(all)*99/100]

@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// story is the way of entries 5 to 6 through three members, in microseconds; n1 leads. n2 responds before n1's
-// disk, n3 after it.
-var story = []Hop{
+// sampleHops traces entries 5 to 6 through three members, in microseconds; n1 leads. n2 acknowledges before n1's disk
+// has synced, and n3 after it.
+var sampleHops = []Hop{
 	{At: 2, Step: Taken, Node: 1}, {At: 3, Step: Stepped, Node: 1},
 	{At: 5, Step: HandedOut, Node: 1, First: 5, Last: 6},
 	{At: 9, Step: Begun, Node: 1, First: 5, Last: 6}, {At: 20, Step: Written, Node: 1},
@@ -28,7 +28,7 @@ var story = []Hop{
 	{At: 8, Step: Sent, Node: 1, Peer: 3, First: 5, Last: 6}, {At: 300, Step: Heard, Node: 1, Peer: 3, Last: 6},
 	{At: 112, Step: Committed, Node: 1, First: 5, Last: 6},
 	{At: 120, Step: Applying, Node: 1, First: 5, Last: 6}, {At: 121, Step: Applied, Node: 1, First: 5, Last: 6},
-	{At: 200, Step: Sent, Node: 1, Peer: 2, First: 6, Last: 7}, // again
+	{At: 200, Step: Sent, Node: 1, Peer: 2, First: 6, Last: 7}, // a retransmission
 }
 
 func microseconds(hops []Hop) []Hop {
@@ -52,7 +52,7 @@ func (w Way) legs() string {
 }
 
 func TestWays(t *testing.T) {
-	late := slices.Clone(story) // a disk that is slower than both followers, of which n3 is the one that is waited for
+	late := slices.Clone(sampleHops) // the leader's disk is slower than both followers, so n3 completes the quorum
 	for i := range late {
 		h := &late[i]
 		if h.Node == 1 && (h.Step == Matched || h.Step == Synced || h.Step >= Committed) {
@@ -78,12 +78,12 @@ func TestWays(t *testing.T) {
 		call Call
 		want string
 	}{
-		{"the disk is last", story, call, "2 1 2 4 11 80 10 -3 -4 -4 -1 -1 -42 -10 -10 2 8 1 9 "},
+		{"the disk is last", sampleHops, call, "2 1 2 4 11 80 10 -3 -4 -4 -1 -1 -42 -10 -10 2 8 1 9 "},
 		{"a follower is last", late, Call{End: 530 * time.Microsecond, Index: 5},
 			"2 1 2 -4 -11 -480 -10 3 4 4 1 1 42 10 20 5 425 1 9 "},
-		{"an entry that is not there", story, Call{Index: 7}, ""},
+		{"an entry that is not there", sampleHops, Call{Index: 7}, ""},
 		{"a hop that is not there",
-			slices.DeleteFunc(slices.Clone(story), func(h Hop) bool { return h.Step == Received }), call, ""},
+			slices.DeleteFunc(slices.Clone(sampleHops), func(h Hop) bool { return h.Step == Received }), call, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := ""
@@ -107,7 +107,7 @@ func TestWays(t *testing.T) {
 }
 
 func TestSummarize(t *testing.T) {
-	ways := Ways(1, 3, microseconds(story), []Call{{0, 130 * time.Microsecond, 5}, {0, 150 * time.Microsecond, 6}})
+	ways := Ways(1, 3, microseconds(sampleHops), []Call{{0, 130 * time.Microsecond, 5}, {0, 150 * time.Microsecond, 6}})
 	s := Summarize(ways)
 	sum := 0.0
 	for _, l := range s.Legs {

@@ -70,44 +70,44 @@ func Ways(leader raft.NodeID, voters int, hops []Hop, calls []Call) (ways []Way)
 	return ways
 }
 
-// place is where a hop was made.
-type place struct {
+// location identifies a step on one member, and for one peer.
+type location struct {
 	step       Step
 	node, peer raft.NodeID
 }
 
-// span is entries that came to a place together.
+// span is a range of entries that reached a location together.
 type span struct {
 	first, last raft.Index
 	at          time.Duration
 }
 
-// spans are disjoint, and ascend. Of entries that came to a place twice, as those that are sent again do, the
-// first time counts.
-type spans map[place][]span
+// spans holds the disjoint, ascending spans of each location. If an entry reached a location twice, as with a
+// retransmission, the first time counts.
+type spans map[location][]span
 
 func spansOf(hops []Hop) spans {
 	hops = slices.Clone(hops)
 	slices.SortStableFunc(hops, func(a, b Hop) int { return cmp.Compare(a.At, b.At) })
 	all := spans{}
-	last := map[place]time.Duration{} // of the steps without log indexes
+	last := map[location]time.Duration{} // the latest time of each step without log indexes
 	for _, h := range hops {
 		switch {
 		case h.Last == 0:
-			last[place{h.Step, h.Node, 0}] = h.At
+			last[location{h.Step, h.Node, 0}] = h.At
 			continue
 		case h.Step == HandedOut:
-			all.add(place{Taken, h.Node, 0}, h, last[place{Taken, h.Node, 0}])
-			all.add(place{Stepped, h.Node, 0}, h, last[place{Stepped, h.Node, 0}])
+			all.add(location{Taken, h.Node, 0}, h, last[location{Taken, h.Node, 0}])
+			all.add(location{Stepped, h.Node, 0}, h, last[location{Stepped, h.Node, 0}])
 		case h.Step == Synced:
-			all.add(place{Written, h.Node, 0}, h, last[place{Written, h.Node, 0}])
+			all.add(location{Written, h.Node, 0}, h, last[location{Written, h.Node, 0}])
 		}
-		all.add(place{h.Step, h.Node, h.Peer}, h, h.At)
+		all.add(location{h.Step, h.Node, h.Peer}, h, h.At)
 	}
 	return all
 }
 
-func (s spans) add(p place, h Hop, at time.Duration) {
+func (s spans) add(p location, h Hop, at time.Duration) {
 	known := raft.Index(0)
 	if n := len(s[p]); n > 0 {
 		known = s[p][n-1].last
@@ -117,9 +117,9 @@ func (s spans) add(p place, h Hop, at time.Duration) {
 	}
 }
 
-// at returns when the entry came to the place.
+// at returns when entry i reached the location.
 func (s spans) at(step Step, node, peer raft.NodeID, i raft.Index) (at time.Duration, ok bool) {
-	all := s[place{step, node, peer}]
+	all := s[location{step, node, peer}]
 	n, _ := slices.BinarySearchFunc(all, i, func(s span, i raft.Index) int { return cmp.Compare(s.last, i) })
 	if n == len(all) || all[n].first > i {
 		return 0, false
@@ -127,7 +127,7 @@ func (s spans) at(step Step, node, peer raft.NodeID, i raft.Index) (at time.Dura
 	return all[n].at, true
 }
 
-// branch is the leader's disk, with node zero, or a follower, and when it had the entry.
+// branch is a replica of an entry, and when the leader knew it to be durable. node is zero for the leader's disk.
 type branch struct {
 	node raft.NodeID
 	end  time.Duration
@@ -138,11 +138,11 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	if len(branches) < majority || majority < 2 {
 		return w, false
 	}
-	took := branches[:majority]
-	follower := took[majority-1]
+	quorum := branches[:majority]
+	follower := quorum[majority-1]
 	w = Way{Call: call, Disk: follower.node == 0}
 	if w.Disk {
-		follower = took[majority-2]
+		follower = quorum[majority-2]
 	}
 	f, at := follower.node, walk{spans: s, index: call.Index, ok: true}
 
@@ -167,7 +167,7 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	w.Legs[LegAcknowledged] = at.next(Acknowledged, f, leader)
 	w.Legs[LegHeard] = at.next(Heard, leader, f)
 
-	at.now = took[majority-1].end
+	at.now = quorum[majority-1].end
 	w.Legs[LegCommitted] = at.next(Committed, leader, 0)
 	w.Legs[LegApplying] = at.next(Applying, leader, 0)
 	w.Legs[LegApplied] = at.next(Applied, leader, 0)
@@ -175,7 +175,7 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	return w, at.ok
 }
 
-// branches are those that had the entry, in the order in which the leader's core could know.
+// branches returns the replicas of entry i, in the order in which the leader learned of them.
 func (s spans) branches(leader raft.NodeID, i raft.Index) (all []branch) {
 	if end, ok := s.at(Matched, leader, 0, i); ok {
 		all = append(all, branch{0, end})
@@ -193,15 +193,15 @@ func (s spans) branches(leader raft.NodeID, i raft.Index) (all []branch) {
 	return all
 }
 
-// walk follows one entry from place to place.
+// walk follows one entry along the write path.
 type walk struct {
 	spans spans
 	index raft.Index
 	now   time.Duration
-	ok    bool // all places were found
+	ok    bool // all steps were found
 }
 
-// next goes on to a place, and returns how long that took.
+// next advances to a step, and returns the time since the previous one.
 func (w *walk) next(step Step, node, peer raft.NodeID) (took time.Duration) {
 	at, ok := w.spans.at(step, node, peer, w.index)
 	w.ok = w.ok && ok
