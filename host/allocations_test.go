@@ -4,9 +4,9 @@ package host
 
 import "testing"
 
-// TestAllocations holds what three hosts allocate for a call, without the transport. One goroutine steps them, so the
+// TestAllocations bounds what three hosts allocate per call, without the transport. One goroutine steps them, so the
 // numbers do not depend on timing. They include the test's own Proposal or Read, and the sectors that memfs copies.
-// Lower a limit when it becomes slack.
+// Lower a limit when it has slack.
 func TestAllocations(t *testing.T) {
 	command := string(make([]byte, 128))
 	propose := func(g *Group) error { return g.Propose(newProposal(command)) }
@@ -36,7 +36,7 @@ func TestAllocations(t *testing.T) {
 			c.settle()
 		}) / float64(test.together)
 		if s := c.groups[test.member].Status(); s.Pending+s.Reads > 0 {
-			t.Errorf("%s: %d proposals and %d reads have not ended", test.name, s.Pending, s.Reads)
+			t.Errorf("%s: %d proposals and %d reads have not completed", test.name, s.Pending, s.Reads)
 		}
 		if got > test.limit {
 			t.Errorf("%s: %.2f allocations for each, the limit is %v", test.name, got, test.limit)

@@ -21,26 +21,24 @@ type Applier struct {
 	host *Host
 	pool *queue.Pool[applyWork]
 
-	// ending: callers are being notified of their outcomes, and then the applier will wake the shard. It is false again
-	// before that. Of several groups the one counts that has set it last.
-	ending atomic.Bool
-	yield  func() // lets the notified callers run first; nil in a simulator
+	// completing is true while callers are notified of their outcomes, and is cleared before the applier wakes the
+	// shard. With several groups, the last store wins.
+	completing atomic.Bool
+	yield      func() // lets the notified callers run first; nil in a simulator
 }
 
-// applyWork is one item in a group's apply queue. The field that is set says which: entries to apply, a snapshot to
-// restore, the index of a corrupt snapshot to replace, the lowest index of an outgoing snapshot, a snapshot for a state
-// machine that has lost its state, or a request for a snapshot.
+// applyWork is one item in a group's apply queue. The field that is set selects the operation.
 type applyWork struct {
 	group    *Group
 	entries  []raft.Entry
-	since    time.Duration // by the shard's clock: when this member learned that they are committed
+	since    time.Duration // shard time at which this member learned that entries are committed
 	restore  *raft.Restore
-	damaged  raft.Index
-	outgoing raft.Index
-	refill   *snapshot.Meta
-	compact  bool    // see Group.CompactSoon
-	taking   *Taking // a caller asks for a snapshot
-	share    int64   // the log is to be no longer than this: see wal.go
+	corrupt  raft.Index     // replace the snapshot at this index with a new one
+	outgoing raft.Index     // take an outgoing snapshot at this index or later
+	recovery *snapshot.Meta // restore a state machine that has lost its state
+	compact  bool           // see Group.CompactSoon
+	request  *Taking        // a caller's snapshot request
+	quota    int64          // compact the log to at most this many bytes: see wal.go
 
 	checkpoint *checkpointWork
 	scheduled  bool // see snapshot_compaction.go
@@ -48,8 +46,7 @@ type applyWork struct {
 	barrier bool // see group_leave.go
 }
 
-// appliersMax bounds the state machines that work at the same time, or that block. Others wait for one of them to be
-// done.
+// appliersMax bounds the state machines that run or block concurrently. Others wait for a free worker.
 const appliersMax = 1 << 10
 
 func newApplier(h *Host) *Applier {
@@ -70,23 +67,23 @@ func (a *Applier) do(work *applyWork) {
 	case work.group.onApplier.broken || work.group.Err() != nil:
 	case work.restore != nil:
 		a.restore(work.group, *work.restore)
-	case work.damaged > 0:
-		a.snapshotNow(work.group, work.damaged)
+	case work.corrupt > 0:
+		a.snapshotNow(work.group, work.corrupt)
 	case work.compact:
 		a.snapshotNow(work.group, 1)
 	case work.scheduled:
 		a.takeScheduled(work.group)
-	case work.share > 0:
-		a.squeeze(work.group, work.share)
+	case work.quota > 0:
+		a.compactToQuota(work.group, work.quota)
 	case work.outgoing > 0:
-		a.outgoing(work.group, work.outgoing)
+		a.takeOutgoing(work.group, work.outgoing)
 	case work.checkpoint != nil:
 		a.checkpoint(work.group, work.checkpoint)
-	case work.refill != nil:
-		a.refill(work.group, *work.refill)
-	case work.taking != nil:
-		a.take(work.group, work.taking)
-	case work.group.refill.lacks.Load():
+	case work.recovery != nil:
+		a.recoverState(work.group, *work.recovery)
+	case work.request != nil:
+		a.handleRequest(work.group, work.request)
+	case work.group.recovery.stateLost.Load():
 		work.group.onApplier.unapplied = append(work.group.onApplier.unapplied, *work)
 	default:
 		a.apply(work.group, work.entries, work.since)
@@ -98,16 +95,16 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 		a.host.hopEntries(g.id, trace.Applying, es)
 	}
 	g.onApplier.reportReplayed(es[0].Index-1, 0)
-	again, err := g.onApplier.prepare(es)
-	if lacking := g.onApplier.lacking(); err == nil && len(lacking) > 0 {
-		if err = g.machine.Apply(lacking); err == nil {
-			g.digests.add(lacking)
+	retries, err := g.onApplier.prepare(es)
+	if fresh := g.onApplier.entriesToApply(); err == nil && len(fresh) > 0 {
+		if err = g.machine.Apply(fresh); err == nil {
+			g.digests.add(fresh)
 		}
-		last := &lacking[len(lacking)-1]
-		g.onApplier.place, g.onApplier.placed = directory.Position{Index: last.Index, Term: last.Term}, true
+		last := &fresh[len(fresh)-1]
+		g.onApplier.position, g.onApplier.hasPosition = directory.Position{Index: last.Index, Term: last.Term}, true
 	}
 	if err != nil {
-		g.onApplier.broken = true // at once: more batches may wait here before the shard hears of the failure
+		g.onApplier.broken = true // set now: more batches may be queued before the shard learns of the failure
 		// The commands are committed, but some or all were not applied here.
 		if stopped := g.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
 			g.onApplier.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
@@ -123,29 +120,29 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	a.host.tookSince(trace.Executing, 0, since)
 	last := &es[len(es)-1]
 	g.onApplier.markApplied(es)
-	g.onApplier.taken = last.Index
+	g.onApplier.processed = last.Index
 	g.onApplier.reportReplayed(last.Index, last.Term)
-	g.executed.Store(uint64(max(last.Index, g.onApplier.kept)))
+	g.appliedIndex.Store(uint64(max(last.Index, g.onApplier.resumeIndex)))
 	g.noteFeatureLevel()
-	a.ending.Store(true)
-	// If other groups wait, callers of one are no reason to pause: there is no end to pauses with a thousand groups.
-	if ended := g.onApplier.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.pool.Idle()) {
-		a.letGo(ended)
+	a.completing.Store(true)
+	// Do not yield for a few callers while other groups wait: with a thousand groups the pauses would add up.
+	if completed := g.onApplier.endApplied(nil); a.yield != nil && (completed >= yieldEvery || a.pool.Idle()) {
+		a.yieldToCallers(completed)
 	}
-	a.ending.Store(false)
+	a.completing.Store(false)
 	a.host.shard.inbox.EnqueueNoWake(input{kind: inputApplied, group: g, applied: last.Index})
 	a.host.shard.wake(a.pool.Idle())
-	a.again(g, again)
+	a.retry(g, retries)
 	g.schedule.noteApplied(es)
 	g.onApplier.compaction.count(es)
-	// Until the log reaches what a durable state machine had applied before the start, the machine's state is not
-	// that of the last entry, but of a later one.
-	if last.Index >= g.onApplier.kept && g.Err() == nil {
+	// Until replay reaches the index that a durable state machine had applied before the start, its state is ahead of
+	// the last entry, so no snapshot can be taken.
+	if last.Index >= g.onApplier.resumeIndex && g.Err() == nil {
 		a.compact(g, last.Index, last.Term)
 	}
 }
 
-// compact takes a snapshot if it is time for one. The last entry that was applied is i, of term t.
+// compact takes a snapshot if one is due. i and t are the index and term of the last applied entry.
 func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
 	if g.sole != nil && g.onApplier.compaction.dueSmall() && a.pinSmall(g, i, t) || !g.onApplier.compaction.due() {
 		return
@@ -153,73 +150,73 @@ func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
 	a.pin(g, i, t, false)
 }
 
-// pin has the snapshotter write a snapshot of the state as it is now, for this member or to send to others. That
-// is the state of entry i, of term t.
+// pin captures the current state, at index i and term t, and has the snapshotter write it. An outgoing snapshot is for
+// other members.
 func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error {
 	write, err := g.machine.Snapshot()
 	if err != nil {
 		a.host.logger.Warn("failed to take snapshot; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(i), "error", err)
 		g.notify(NoticeSnapshotTaken, i, err)
-		if !outgoing { // those are asked for again and again, and the log would never be compacted
+		if !outgoing { // outgoing snapshots are requested repeatedly, and would postpone compaction forever
 			g.onApplier.compaction.postpone()
 		}
 		return err
 	}
 	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
-	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.machineAt}
+	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.appliedConfig}
 	meta.Compressed = g.compresses(outgoing)
 	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
 		g.onApplier.noteOutgoing(i)
 		g.onApplier.compaction.busy.Store(true)
 	} else {
-		work.spare.upTo = g.onApplier.compaction.share
-		work.compact = g.onApplier.compaction.begin()
+		work.retention.upTo = g.onApplier.compaction.quota
+		work.compact = g.onApplier.compaction.start()
 	}
 	a.host.snapshotter.put(work)
 	return nil
 }
 
-// canPin reports whether a snapshot can be taken of the state machine: its state is that of the last entry that was
-// applied, and no other snapshot is being written.
+// canPin reports whether a snapshot can be taken: the state machine is at the last processed entry, and no other
+// snapshot is being written.
 func (g *applierSide) canPin() bool {
 	//mutant:true 2 snapshot-of-lost-state
-	return g.taken >= g.kept && !g.refill.lacks.Load() && !g.compaction.busy.Load()
+	return g.processed >= g.resumeIndex && !g.recovery.stateLost.Load() && !g.compaction.busy.Load()
 }
 
-// outgoing has a whole snapshot made for other members, of entry least or a later one.
-func (a *Applier) outgoing(g *Group, least raft.Index) {
+// takeOutgoing takes a full snapshot for other members, at minIndex or later.
+func (a *Applier) takeOutgoing(g *Group, minIndex raft.Index) {
 	if g.schedule.outgoing = 0; g.schedule.writing && g.onApplier.compaction.busy.Load() {
-		g.schedule.outgoing = least
+		g.schedule.outgoing = minIndex
 		return
 	}
 	g.schedule.writing = false
-	if g.onApplier.canPin() && g.onApplier.taken >= least {
-		a.pin(g, g.onApplier.taken, g.onApplier.termTaken(), true)
+	if g.onApplier.canPin() && g.onApplier.processed >= minIndex {
+		a.pin(g, g.onApplier.processed, g.onApplier.lastTerm(), true)
 	}
 }
 
-// termTaken returns the term of the last entry that was applied.
-func (g *applierSide) termTaken() raft.Term {
+// lastTerm returns the term of the last processed entry.
+func (g *applierSide) lastTerm() raft.Term {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.appliedTerm
 }
 
-// snapshotNow takes a snapshot at once, if the entry at least was applied. If nothing was applied since the last
-// snapshot, the new one is of the same entry. A corrupt snapshot must be replaceable in that way: perhaps nothing can
-// be committed before the member that lacks it has it.
-func (a *Applier) snapshotNow(g *Group, least raft.Index) {
-	if !g.onApplier.canPin() || g.onApplier.taken < least {
+// snapshotNow takes a snapshot immediately, if minIndex is applied. If nothing was applied since the last snapshot, the
+// new one has the same index. Replacing a corrupt snapshot depends on that: the group may be unable to commit until a
+// lagging member has received it.
+func (a *Applier) snapshotNow(g *Group, minIndex raft.Index) {
+	if !g.onApplier.canPin() || g.onApplier.processed < minIndex {
 		return
 	}
-	if i, t := g.onApplier.taken, g.onApplier.termTaken(); g.sole == nil || !a.pinSmall(g, i, t) {
+	if i, t := g.onApplier.processed, g.onApplier.lastTerm(); g.sole == nil || !a.pinSmall(g, i, t) {
 		a.pin(g, i, t, false)
 	}
 }
 
-// restore has the state machine continue from a snapshot, which is on disk.
+// restore restores the state machine from a snapshot on disk.
 func (a *Applier) restore(g *Group, s raft.Restore) {
 	g.digests.reset()
 	m := snapshot.Meta{Group: g.id, Index: s.Index, Term: s.Term}
@@ -227,62 +224,62 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 		a.fail(g, err)
 		return
 	}
-	g.refilled() // first, or the snapshotter would not sync the state machine
-	g.continues(m)
-	g.onApplier.unapplied = nil // part of the snapshot
+	g.markRecovered() // first, or the snapshotter would not sync the state machine
+	g.noteResumed(m)
+	g.onApplier.unapplied = nil // covered by the snapshot
 	g.onApplier.markRestored(s.Index, s.Term)
-	g.onApplier.taken = s.Index
+	g.onApplier.processed = s.Index
 	g.onApplier.reportReplayed(s.Index, s.Term)
-	g.executed.Store(uint64(max(s.Index, g.onApplier.kept)))
+	g.appliedIndex.Store(uint64(max(s.Index, g.onApplier.resumeIndex)))
 	g.onApplier.reportConfiguration(s.Index)
-	again := g.onApplier.skipped(s.Term)
+	retries := g.onApplier.resolveSkipped(s.Term)
 	g.onApplier.compaction.restart()
 	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
-	a.again(g, again)
+	a.retry(g, retries)
 }
 
-// fail stops a group whose machine has a part of a state.
+// fail stops a group whose state machine is only partially restored.
 func (a *Applier) fail(g *Group, err error) {
-	// At once: what already waits here would be applied to that part, and callers would believe the results.
+	// Set now, or queued entries would be applied to the partial state and callers would get wrong results.
 	g.onApplier.broken = true
 	a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
 
-// again has the shard propose once more what has certainly had no effect.
-func (a *Applier) again(g *Group, ps []*Proposal) {
+// retry has the shard resubmit proposals that certainly had no effect.
+func (a *Applier) retry(g *Group, ps []*Proposal) {
 	for _, p := range ps {
 		a.host.shard.inbox.Put(input{kind: inputRetry, group: g, proposal: p}, 0, 0)
 	}
 }
 
-// reportConfiguration notifies the shard that machineAt, the configuration at entry i, is committed and applied.
+// reportConfiguration notifies the shard that appliedConfig, the configuration at index i, is committed and applied.
 func (g *applierSide) reportConfiguration(i raft.Index) {
-	c, err := raft.DecodeConfiguration(g.machineAt)
-	must.Be1(err == nil, "the configuration at %d was read before", i)
+	c, err := raft.DecodeConfiguration(g.appliedConfig)
+	must.Be1(err == nil, "the configuration at %d must decode, as it did before", i)
 	at := &raft.ConfigurationAt{Index: i, Configuration: c}
 	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g.Group, configuration: at}, 0, 0)
 }
 
-// restore restores the state machine from a snapshot, unless it has kept a state that includes it.
+// restore restores the state machine from a snapshot, unless its durable state already covers the snapshot.
 func (g *applierSide) restore(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
-	g.machineAt = r.Meta().Configuration
+	g.appliedConfig = r.Meta().Configuration
 	if !r.Meta().Small {
 		// Otherwise a large state would be written again soon after every start.
 		g.compaction.snapshotSize.Store(r.Size())
 	}
 	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
-	state := &counted{Reader: r, tell: g.host.reportProgress, total: r.Size()}
+	state := &progressReader{Reader: r, report: g.host.reportProgress, total: r.Size()}
 	err = g.restoreSessions(state, m.Index)
 	switch {
 	//mutant:false 2 state-rolled-back-to-snapshot
-	case err != nil || m.Index <= g.kept:
+	case err != nil || m.Index <= g.resumeIndex:
 	case !r.Meta().Small:
 		err = g.restoreState(state, m)
-	case !g.recovering || !g.refill.lacks.Load():
+	case !g.recovering || !g.recovery.stateLost.Load():
 		err = g.restoreCheckpoint(m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
@@ -295,17 +292,16 @@ func (g *applierSide) restore(m snapshot.Meta) error {
 	return nil
 }
 
-// continues notifies the snapshotter that the state machine resumes from a snapshot. The snapshotter syncs a durable
-// machine, which would otherwise have to be restored again after a crash. It also removes the snapshots before this
-// one. Otherwise a member that lags again and again would keep each snapshot that it was sent, until it has applied
-// enough for one of its own.
-func (g *Group) continues(m snapshot.Meta) {
+// noteResumed notifies the snapshotter that the state machine resumes from a snapshot. The snapshotter syncs a durable
+// state machine, which would otherwise need another restore after a crash. It also removes older snapshots. Otherwise a
+// member that lags repeatedly would keep every snapshot it receives until it takes one of its own.
+func (g *Group) noteResumed(m snapshot.Meta) {
 	g.host.snapshotter.put(snapshotWork{group: g, meta: m})
 }
 
-// prepare fills g.entries with the commands of es, each with the proposal that waits for it here. It returns the
-// proposals of earlier terms, which are now certain never to come.
-func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
+// prepare fills g.entries with the commands of es, each with its local proposal, if any. It returns the proposals of
+// earlier terms, which can no longer commit and must be retried.
+func (g *applierSide) prepare(es []raft.Entry) (retries []*Proposal, err error) {
 	g.entries = g.entries[:0]
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -313,17 +309,17 @@ func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 		e := &es[i]
 		if e.Term > g.appliedTerm {
 			g.appliedTerm = e.Term
-			again = append(again, g.passed(e.Term)...)
+			retries = append(retries, g.retryBefore(e.Term)...)
 		}
 		if e.Type == raft.EntryConfiguration {
-			g.machineAt = bytes.Clone(e.Data)
+			g.appliedConfig = bytes.Clone(e.Data)
 			g.reportConfiguration(e.Index)
 		}
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
 		case session.IsEntry(e.Data):
 			if err = g.prepareSession(e); err != nil {
-				return again, err
+				return retries, err
 			}
 		default:
 			// The capacity keeps a state machine that appends to its command from overwriting the bytes after it.
@@ -333,27 +329,27 @@ func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 			})
 		}
 	}
-	return again, nil
+	return retries, nil
 }
 
-// Callers that learn that their commands were applied often have the next command at once. So the applier lets
-// them go first, and reports to the shard after that. Their commands then come to the shard together with that
-// report, as one batch instead of many, and followers learn of the commit with the same messages.
+// A caller often proposes its next command as soon as the previous one is applied. So the applier yields to the callers
+// before it reports to the shard. Their commands then reach the shard with that report, as one batch instead of many,
+// and the same messages carry the new commit index to the followers.
 const (
-	// yieldEvery is how many callers the applier yields once for. The scheduler comes back to a goroutine that has
-	// yielded after it has run some thirty others.
+	// yieldEvery is the number of callers per yield. The scheduler runs about thirty other goroutines before it resumes
+	// one that has yielded.
 	yieldEvery = 32
-	// yieldsMax bounds how often it yields for one batch, and yieldTime for how long. Each time can take ten
-	// milliseconds if other goroutines of the application keep the CPUs busy.
+	// yieldsMax and yieldTime bound the number and the total time of the yields for one batch. Each can take ten
+	// milliseconds if the application's other goroutines keep the CPUs busy.
 	yieldsMax = 16
 	yieldTime = 2 * time.Millisecond
 )
 
-// unanswered returns an error if the entry is not after kept: the state machine has its effect from a snapshot, and has
-// produced no response.
-func (e *Entry) unanswered(kept raft.Index) error {
+// skippedError returns an error if the entry is at or before resumeIndex: the state machine got its effect from a
+// snapshot, and produced no response.
+func (e *Entry) skippedError(resumeIndex raft.Index) error {
 	switch {
-	case e.Index > kept:
+	case e.Index > resumeIndex:
 		return nil
 	case e.Answer != nil:
 		return ErrAnswerLost
@@ -361,27 +357,27 @@ func (e *Entry) unanswered(kept raft.Index) error {
 	return ErrSkipped
 }
 
-// endApplied gives the callers of g.entries their outcomes, and returns how many callers there were.
-func (g *applierSide) endApplied(err error) (ended int) {
+// endApplied completes the proposals of g.entries, and returns the number of callers that it notified.
+func (g *applierSide) endApplied(err error) (completed int) {
 	g.mu.Lock()
 	for i := range g.entries {
 		e := &g.entries[i]
 		if e.Answer != nil && err == nil {
-			g.sessionAnswered(e)
+			g.storeResponse(e)
 		}
-		if e.Proposal != nil && !g.decide(e.Proposal, e.Index, cmp.Or(err, e.unanswered(g.kept))) {
-			e.Proposal = nil // its caller has left
+		if e.Proposal != nil && !g.setOutcome(e.Proposal, e.Index, cmp.Or(err, e.skippedError(g.resumeIndex))) {
+			e.Proposal = nil // its caller has stopped waiting
 		}
 	}
-	g.endSettled(err)
+	g.completeSettled(err)
 	g.mu.Unlock()
 	// Not under the mutex: the first callers would block on it with their next commands until the last is woken.
 	for i := range g.entries {
 		if p := g.entries[i].Proposal; p != nil {
 			p.signal()
-			ended++
+			completed++
 		}
 	}
 	clear(g.entries)
-	return ended
+	return completed
 }

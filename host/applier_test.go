@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// blocker is a machine that blocks in one of its methods until it is let go.
+// blocker is a state machine that blocks in one of its methods until it is released.
 type blocker struct {
 	recorder
 	in      string
@@ -49,8 +49,8 @@ func (b *blocker) Restore(r io.Reader) error {
 	return b.recorder.Restore(r)
 }
 
-// running opens a host whose only member leads all its groups, with goroutines and quick ticks.
-func running(t testing.TB, c *cluster) *Host {
+// startHost opens a host that leads all its single-member groups, with real goroutines and fast ticks.
+func startHost(t testing.TB, c *cluster) *Host {
 	m := c.member(1)
 	m.starts++
 	config := m.config()
@@ -59,16 +59,17 @@ func running(t testing.TB, c *cluster) *Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Connect(nowhere{})
+	h.Connect(nullTransport{})
 	h.Start()
 	return h
 }
 
-// TestABlockedMachineStopsNoOtherGroup: wherever it blocks, other groups apply commands, take snapshots, come and go.
+// TestABlockedMachineStopsNoOtherGroup: wherever a state machine blocks, other groups still apply commands, take
+// snapshots, join and leave.
 func TestABlockedMachineStopsNoOtherGroup(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{LogBytes: 1, TailBytes: 1} // a snapshot after each command
-	h := running(t, c)
+	h := startHost(t, c)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	join := func(id raft.GroupID, m Machine) *Group {
@@ -132,7 +133,7 @@ func TestABlockedMachineStopsNoOtherGroup(t *testing.T) {
 	}
 	leaving := groups[0].Leave()
 	wait(other.Leave().Done())
-	expect(t, "a group left while its machine blocks", isClosed(leaving.Done()), false)
+	expect(t, "a group left while its state machine blocks", isClosed(leaving.Done()), false)
 	for _, b := range blocked {
 		close(b.letGo)
 	}

@@ -28,8 +28,8 @@ type archived interface {
 // the timeline with the archive after a read barrier.
 func (g *applierSide) markApplied(es []raft.Entry) {
 	switch last := &es[len(es)-1]; {
-	case g.timeline == nil || last.Index < g.kept: // the state is that of a later entry
-	case es[0].Index <= g.kept:
+	case g.timeline == nil || last.Index < g.resumeIndex: // the state is that of a later entry
+	case es[0].Index <= g.resumeIndex:
 		g.timeline.Skipped(last.Index, last.Term)
 	default:
 		g.timeline.Applied(es[0].Index, last.Index, last.Term, sumDigests(g.entries))
@@ -38,7 +38,7 @@ func (g *applierSide) markApplied(es []raft.Entry) {
 
 // markRestored is markApplied for a snapshot.
 func (g *applierSide) markRestored(i raft.Index, t raft.Term) {
-	if g.timeline != nil && i >= g.kept {
+	if g.timeline != nil && i >= g.resumeIndex {
 		g.timeline.Skipped(i, t)
 	}
 }
@@ -61,9 +61,9 @@ func sumDigests(batch []Entry) (sum archive.Digest) {
 	return sum
 }
 
-// holdForArchive lowers the index of a log compaction to keep what is not archived, while the log is within its bound.
-// A repair, or a shared WAL beyond its bound, leaves a group one byte of log, and must not wait for the archive.
-func (g *Group) holdForArchive(i raft.Index, s spare) raft.Index {
+// holdForArchive lowers a compaction index to retain unarchived entries, while the log is within its bound. A repair,
+// or a shared WAL over its bound, sets a quota of one byte, and must not wait for the archive.
+func (g *Group) holdForArchive(i raft.Index, s retention) raft.Index {
 	if g.timeline == nil || s.upTo == 1 {
 		return i
 	}
@@ -144,7 +144,7 @@ func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Ent
 }
 
 func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {
-	t := &Taking{ending: newEnding(), group: s.group, least: max(s.group.timeline.Last().Index, 1), streams: true}
+	t := &Taking{future: newFuture(), group: s.group, minIndex: max(s.group.timeline.Last().Index, 1), streams: true}
 	s.group.wait(t)
 	defer t.Close()
 	if err := s.wait(ctx, t.Done()); err != nil {
@@ -184,14 +184,14 @@ func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
 
 // ArchiveSink feeds a state machine from an archive, as a Group does from its log.
 type ArchiveSink struct {
-	l        loading
+	l        loader
 	revision func() int64
 	progress func(Progress)
 }
 
 // NewArchiveSink returns the sink of a state machine. revision and progress may be nil.
 func NewArchiveSink(machine Machine, revision func() int64, progress func(Progress)) *ArchiveSink {
-	return &ArchiveSink{loading{machine: machine, sessions: session.NewTable()}, revision, progress}
+	return &ArchiveSink{loader{machine: machine, sessions: session.NewTable()}, revision, progress}
 }
 
 // Restore implements archive.Sink.
@@ -204,7 +204,7 @@ func (s *ArchiveSink) Restore(r io.Reader, at archive.Point) error {
 
 // Apply implements archive.Sink.
 func (s *ArchiveSink) Apply(entries []raft.Entry) (archive.Digest, error) {
-	err := s.l.execute(entries)
+	err := s.l.apply(entries)
 	return sumDigests(s.l.batch), err
 }
 

@@ -22,30 +22,30 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Backup is the header of a backup. A backup is a stream from which a new cluster can bootstrap: the state of a group's
-// machine after some entry, and the sessions. docs/internals/formats.md has its bytes.
+// Backup is the header of a backup. A backup is a stream from which a new cluster can bootstrap: a group's state
+// machine and session table at one log index. docs/internals/formats.md describes the format.
 type Backup struct {
-	Cluster uint64       // of the member that wrote it
-	Member  raft.NodeID  // that wrote it
-	Group   raft.GroupID // whose state it is
-	Index   raft.Index   // of the last entry that the state reflects
-	Term    raft.Term    // that entry's
-	Time    time.Time    // when it was asked for
+	Cluster uint64       // the cluster ID of the member that wrote it
+	Member  raft.NodeID  // the member that wrote it
+	Group   raft.GroupID // the group that was backed up
+	Index   raft.Index   // the last entry that the state reflects
+	Term    raft.Term    // the term of that entry
+	Time    time.Time    // when the backup was requested
 	Machine string       // the application's name for its state machine
 	Members raft.Configuration
-	Bytes   int64 // of the state and the sessions
+	Bytes   int64 // size of the state and the session table
 }
 
 const (
 	backupMagic  = "BLSb"
 	backupFormat = 1
-	// backupHeadMax bounds the fields of a header: a corrupt length must not allocate memory.
+	// backupHeadMax bounds the size of a header's fields, so that a corrupt length cannot cause a huge allocation.
 	backupHeadMax  = 64 << 10
 	backupBlockMax = 64 << 10
 	machineNameMax = 1 << 10
 )
 
-// head returns the backup's first bytes: all that comes before the state.
+// head returns the encoded header: everything before the state.
 func (b *Backup) head() []byte {
 	fields := binary.AppendUvarint(nil, b.Cluster)
 	fields = binary.AppendUvarint(fields, uint64(b.Member))
@@ -64,13 +64,13 @@ func (b *Backup) head() []byte {
 	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli))
 }
 
-// decode takes the fields of a header off b.
+// decode parses the fields of a header into b.
 func (b *Backup) decode(fields []byte) error {
 	d := uvarint.Reader{Rest: fields}
-	const most = 1<<64 - 1
-	b.Cluster, b.Member = d.Number(most), raft.NodeID(d.Number(most))
-	b.Group, b.Index, b.Term = raft.GroupID(d.Number(most)), raft.Index(d.Number(most)), raft.Term(d.Number(most))
-	at := d.Number(most) // zigzag, as binary.AppendVarint has it
+	const limit = 1<<64 - 1
+	b.Cluster, b.Member = d.Number(limit), raft.NodeID(d.Number(limit))
+	b.Group, b.Index, b.Term = raft.GroupID(d.Number(limit)), raft.Index(d.Number(limit)), raft.Term(d.Number(limit))
+	at := d.Number(limit) // zigzag-encoded by binary.AppendVarint
 	b.Time = time.Unix(0, int64(at>>1)^-int64(at&1)).UTC()
 	n := d.Count(1)
 	b.Machine, d.Rest = string(d.Rest[:n]), d.Rest[n:]
@@ -125,17 +125,17 @@ func badBackup(format string, args ...any) error {
 	return errorf("balsa: %w: %w", ErrBadBackup, err)
 }
 
-// BackupReader reads the state and the sessions of a backup. They are complete, and what was written, only where Read
-// returns io.EOF.
+// BackupReader reads the state and the sessions of a backup. They are complete and verified only once Read returns
+// io.EOF.
 type BackupReader struct {
 	Backup // Bytes counts what was read so far
 	from   io.Reader
 	sum    hash.Hash
-	left   uint32 // of the block
+	left   uint32 // bytes remaining in the current block
 	err    error
 }
 
-// ReadBackup reads a backup's header, and returns what reads the rest.
+// ReadBackup reads a backup's header, and returns a reader for the rest.
 func ReadBackup(from io.Reader) (*BackupReader, error) {
 	r := &BackupReader{from: from, sum: sha256.New()}
 	head := make([]byte, len(backupMagic)+1+4)
@@ -181,7 +181,7 @@ func (r *BackupReader) Read(b []byte) (n int, err error) {
 	r.left -= uint32(n)
 	r.Bytes += int64(n)
 	if err != nil && (err != io.EOF || n == 0) {
-		r.err = r.ends(err)
+		r.err = r.truncated(err)
 	}
 	return n, r.err
 }
@@ -190,7 +190,7 @@ func (r *BackupReader) Read(b []byte) (n int, err error) {
 func (r *BackupReader) next() error {
 	var length [4]byte
 	if _, err := io.ReadFull(r.from, length[:]); err != nil {
-		return r.ends(err)
+		return r.truncated(err)
 	}
 	r.sum.Write(length[:])
 	if r.left = binary.LittleEndian.Uint32(length[:]); r.left > backupBlockMax {
@@ -201,7 +201,7 @@ func (r *BackupReader) next() error {
 	}
 	var sum [sha256.Size]byte
 	if _, err := io.ReadFull(r.from, sum[:]); err != nil {
-		return r.ends(err)
+		return r.truncated(err)
 	}
 	//mutant:false backup-checksum-ignored
 	if !bytes.Equal(sum[:], r.sum.Sum(nil)) {
@@ -210,15 +210,15 @@ func (r *BackupReader) next() error {
 	return io.EOF
 }
 
-// ends is the error of a backup that ends too early.
-func (r *BackupReader) ends(err error) error {
+// truncated returns the error for a backup that ends too early.
+func (r *BackupReader) truncated(err error) error {
 	return badBackup("it ends after %d bytes of the state: %w", r.Bytes, wire.NoEOF(err))
 }
 
 // Restore makes dir the data directory of a member that bootstraps from a backup: see Begin. An invalid header is
 // an error before anything is changed. An invalid body leaves a directory in which no member can start.
 //
-// Of begins it needs what Begin needs, but for the state and its log position.
+// Restore takes the state and its log position from the backup. Set the other fields of begins as for Begin.
 func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup, Identity, error) {
 	r, err := ReadBackup(from)
 	if err != nil {
@@ -231,16 +231,16 @@ func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup,
 
 // startFrom takes the state and its index from a backup.
 func startFrom(b *Beginning, backup Backup, state io.Reader) {
-	b.Index, b.Term, b.WithSessions = far(b, backup.Index), backup.Term, true
+	b.Index, b.Term, b.WithSessions = restoredIndex(b, backup.Index), backup.Term, true
 	b.State = func(w io.Writer) error {
 		_, err := io.Copy(w, state)
 		return err
 	}
 }
 
-// RestoreGroup makes a new group that bootstraps from a backup, and with this host as its only member. It can be joined
-// after that, and others can be added to it. Its id must be a new one, which no host has ever used: nothing else keeps
-// it apart from the group that the backup is of. After an error there is no such group.
+// RestoreGroup bootstraps a new group from a backup, with this host as its only member. The group can then be joined,
+// and other members added. Its ID must never have been used on any host: nothing else distinguishes it from the group
+// that was backed up. After an error the group does not exist.
 func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	r, err := ReadBackup(from)
 	if err != nil {
@@ -249,19 +249,19 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	if err := h.registry.claim(id); err != nil {
 		return Backup{}, err
 	}
-	defer h.registry.giveUp(id)
+	defer h.registry.release(id)
 	if slices.Contains(h.Stored(), id) {
 		return Backup{}, errorf("%w: group %d", ErrGroupExists, datadir.PublicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
-	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
-	startFrom(&begins, r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
-	begins.Check = func(written io.Reader) error {
+	initial := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
+	startFrom(&initial, r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
+	initial.Check = func(written io.Reader) error {
 		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.registry.err})
 		return err
 	}
-	if _, err := directory.WriteSnapshot(&begins, h.snapshots); err != nil {
-		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
+	if _, err := directory.WriteSnapshot(&initial, h.snapshots); err != nil {
+		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot remains if only its verification failed
 		return r.Backup, errorf("balsa: restore group %d: %w", datadir.PublicID(id), err)
 	}
 	return r.Backup, nil
@@ -270,26 +270,27 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 // ErrGroupExists is wrapped by the error of RestoreGroup if the data directory has data of the group.
 var ErrGroupExists = errors.New("balsa: the group already exists on this host")
 
-// farthest bounds by how much the indexes of a new cluster are ahead of a backup's. It is far below what a member that
-// joins can be behind (raft.indexLeapMax).
-const farthest = 1 << 37
+// indexJumpMax bounds how far the indexes of a restored cluster are ahead of its backup's. It is far below the maximum
+// lag of a joining member (raft.indexLeapMax).
+const indexJumpMax = 1 << 37
 
-// far returns the index at which a cluster starts if its state is that of entry i of another cluster.
+// restoredIndex returns the index at which a cluster starts if it is restored from index i of another cluster.
 //
-// The other cluster went on after the backup, and gave the indexes after i to entries and sessions that the backup does
-// not have. If the new cluster gave them away again, a client of the old one could take another client's session for
-// its own. Its commands would be acknowledged but not applied. So the new cluster starts so far ahead that the old one
-// cannot have got there: half of farthest is a week at 100,000 entries a second. For the same reason two clusters that
-// bootstrap from one backup should be apart. The members of one must agree, so their cluster's id decides where it is.
-func far(b *Beginning, i raft.Index) raft.Index {
-	drawn := b.ClusterID
+// The old cluster kept running after the backup, and assigned the indexes after i to entries and sessions that are not
+// in the backup. If the new cluster reused them, a client of the old one could mistake another client's session for its
+// own. Its commands would be acknowledged but not applied. So the new cluster starts at an index that the old one
+// cannot have reached: half of indexJumpMax is a week at 100,000 entries per second. For the same reason, two clusters
+// restored from one backup should start at different indexes. The members of one cluster must agree, so the offset is
+// derived from the cluster ID.
+func restoredIndex(b *Beginning, i raft.Index) raft.Index {
+	seed := b.ClusterID
 	if len(b.Members.Members) == 1 {
-		drawn = b.Rand.Uint64()
+		seed = b.Rand.Uint64()
 	}
-	return i + farthest/2 + raft.Index(drawn%(farthest/2))
+	return i + indexJumpMax/2 + raft.Index(seed%(indexJumpMax/2))
 }
 
-// Backup returns, after Done of a Copy, what a backup of it says of itself.
+// Backup returns the backup header for a Copy. Call it after Done.
 func (t *Taking) Backup(machine string, at time.Time) (Backup, error) {
 	id := t.group.host.Identity()
 	members, err := raft.DecodeConfiguration(t.meta.Configuration)

@@ -41,34 +41,34 @@ func (m *member) backup() []byte {
 	return out.Bytes()
 }
 
-// beginWith makes the member's directory from a backup.
-func (m *member) beginWith(backup []byte) (Backup, Identity) {
+// restoreFrom creates the member's directory from a backup.
+func (m *member) restoreFrom(backup []byte) (Backup, Identity) {
 	m.c.t.Helper()
-	b, id, err := Restore(m.fs, "data", m.beginning(), bytes.NewReader(backup))
+	b, id, err := Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(backup))
 	if err != nil {
-		m.c.t.Fatalf("n%d does not begin: %v", m.id, err)
+		m.c.t.Fatalf("n%d fails to bootstrap: %v", m.id, err)
 	}
 	return b, id
 }
 
-// TestRestore: a backup has the state and the sessions. In the new cluster a command that is in the backup is answered
-// and not applied, and one that is not is applied. A session that began later is not taken for a new one.
+// TestRestore: a backup has the state and the sessions. The new cluster deduplicates a command that is in the backup,
+// and applies one that is not. A session registered after the backup is not mistaken for a new one.
 func TestRestore(t *testing.T) {
 	old := compacting(t, 3)
 	old.elect(1)
 	old.elect(1)
 	session := old.member(1).register(SessionLimits{})
-	expect(t, "a", old.member(2).say(of(session, 1, 1), "a"), "applied at 3")
+	expect(t, "a", old.member(2).run(of(session, 1, 1), "a"), "applied at 3")
 	backup := old.member(3).backup()
-	expect(t, "b, which is lost", old.member(1).say(of(session, 2, 1), "b"), "applied at 4")
+	expect(t, "b, which is lost", old.member(1).run(of(session, 2, 1), "b"), "applied at 4")
 	old.fill(old.member(1), 0, 20)
 	lost := old.member(1).register(SessionLimits{})
-	old.member(1).say(of(lost, 1, 1), "c")
+	old.member(1).run(of(lost, 1, 1), "c")
 
 	for _, n := range []int{1, 3} {
-		c := beginners(t, n)
+		c := newUnbootstrapped(t, n)
 		for _, m := range c.members {
-			b, _ := m.beginWith(backup)
+			b, _ := m.restoreFrom(backup)
 			if b.Index != 3 || b.Term != 1 || b.Cluster != 7 || b.Member != 3 || len(b.Members.Members) != 3 {
 				t.Errorf("it is %+v", b)
 			}
@@ -80,26 +80,28 @@ func TestRestore(t *testing.T) {
 				t.Errorf("session %d of the new cluster has the number %d, which the old one may have used", i, id)
 			}
 		}
-		expect(t, "a again", m.say(of(session, 1, 1), "a"), "applied at 3: a was number 1")
-		expect(t, "a session that is lost", m.say(of(lost, 1, 1), "c"), "not committed, session expired")
-		if got := m.say(of(session, 2, 1), "b"); !strings.HasPrefix(got, "applied at ") || strings.Contains(got, ":") {
+		expect(t, "a again", m.run(of(session, 1, 1), "a"), "applied at 3: a was number 1")
+		expect(t, "a session that is lost", m.run(of(lost, 1, 1), "c"), "not committed, session expired")
+		if got := m.run(of(session, 2, 1), "b"); !strings.HasPrefix(got, "applied at ") || strings.Contains(got, ":") {
 			t.Errorf("b again: %s", got)
 		}
 		c.pass(20)
-		c.expectExecuted("a", "b")
+		c.expectApplied("a", "b")
 		for _, m := range c.members {
-			m.cut()
+			m.cutPower()
 			m.start()
 		}
 		c.elect(1)
 		c.pass(20)
-		c.expectExecuted("a", "b")
+		c.expectApplied("a", "b")
 	}
 }
 
-// TestRestoreKeeper: a durable machine has its place in its state. It starts again before there was any command.
+// TestRestoreKeeper: a durable state machine stores its applied index in its state. It restarts before any command.
 func TestRestoreKeeper(t *testing.T) {
-	for name, prepare := range map[string]func(*testing.T, int) *cluster{"durable": keeping, "alone": keepingAlone} {
+	for name, prepare := range map[string]func(*testing.T, int) *cluster{
+		"durable": newDurableCluster, "alone": newSoleCluster,
+	} {
 		t.Run(name, func(t *testing.T) {
 			old := prepare(t, 3).startAll()
 			old.elect(1)
@@ -107,9 +109,9 @@ func TestRestoreKeeper(t *testing.T) {
 			old.fill(old.elect(2), 0, 5)
 			backup := old.member(2).backup()
 			c := prepare(t, 1)
-			c.raft.Configuration.Members[0].Incarnation = 0 // nobody can know it yet
+			c.raft.Configuration.Members[0].Incarnation = 0 // not known yet
 			m := c.member(1)
-			m.beginWith(backup)
+			m.restoreFrom(backup)
 			for range 3 {
 				m.start()
 				c.elect(1)
@@ -119,12 +121,12 @@ func TestRestoreKeeper(t *testing.T) {
 				if !isClosed(taken.Done()) || taken.Err() != nil {
 					t.Errorf("compact: %v", taken.Err())
 				}
-				m.cut()
+				m.cutPower()
 			}
 			m.start()
 			c.fill(c.elect(1), 5, 100)
 			c.expectNumbered(105)
-			m.cut()
+			m.cutPower()
 			m.start()
 			c.elect(1)
 			c.expectNumbered(105)
@@ -132,8 +134,8 @@ func TestRestoreKeeper(t *testing.T) {
 	}
 }
 
-// TestRestoredFromOtherBackups: members that begin with different backups are of different clusters, also if the state
-// is the same. A cluster of one is another one each time, and its indexes are others.
+// TestRestoredFromOtherBackups: members restored from different backups belong to different clusters, even if the state
+// is the same. A single-member cluster gets a new ID and different indexes each time.
 func TestRestoredFromOtherBackups(t *testing.T) {
 	old := compacting(t, 1)
 	m := old.elect(1)
@@ -141,32 +143,32 @@ func TestRestoredFromOtherBackups(t *testing.T) {
 	first := m.backup()
 	old.fill(m, 3, 1)
 	second := m.backup()
-	c := beginners(t, 3)
-	_, a := c.member(1).beginWith(first)
-	_, b := c.member(2).beginWith(first)
-	_, other := c.member(3).beginWith(second)
+	c := newUnbootstrapped(t, 3)
+	_, a := c.member(1).restoreFrom(first)
+	_, b := c.member(2).restoreFrom(first)
+	_, other := c.member(3).restoreFrom(second)
 	expect(t, "two with the same backup are of one cluster", a.ClusterID == b.ClusterID, true)
 	expect(t, "one with another backup is", other.ClusterID == a.ClusterID, false)
 
 	seen := map[uint64]bool{}
-	places := map[raft.Index]bool{}
+	indexes := map[raft.Index]bool{}
 	for seed := range uint64(2) {
-		alone := beginners(t, 1).member(1)
-		begins := alone.beginning()
-		begins.Rand = rand.New(rand.NewPCG(seed, 0))
-		_, id, err := Restore(alone.fs, "data", begins, bytes.NewReader(first))
+		alone := newUnbootstrapped(t, 1).member(1)
+		initial := alone.bootstrapData()
+		initial.Rand = rand.New(rand.NewPCG(seed, 0))
+		_, id, err := Restore(alone.fs, "data", initial, bytes.NewReader(first))
 		if err != nil {
 			t.Fatal(err)
 		}
 		alone.start()
-		seen[id.ClusterID], places[alone.group.Executed()] = true, true
+		seen[id.ClusterID], indexes[alone.group.Executed()] = true, true
 	}
-	if len(seen) != 2 || len(places) != 2 {
-		t.Errorf("the clusters %v begin after %v", seen, places)
+	if len(seen) != 2 || len(indexes) != 2 {
+		t.Errorf("the clusters %v start after %v", seen, indexes)
 	}
 }
 
-// TestBadBackups: whatever is missing or corrupt, no member starts with it. A directory with data stays as it is.
+// TestBadBackups: no member starts from a truncated or corrupt backup. A directory with data is left unchanged.
 func TestBadBackups(t *testing.T) {
 	old := compacting(t, 1)
 	m := old.elect(1)
@@ -178,42 +180,42 @@ func TestBadBackups(t *testing.T) {
 	} else if n, err := io.Copy(io.Discard, r); err != nil || n != r.Bytes {
 		t.Fatalf("%d of %d bytes are read: %v", n, r.Bytes, err)
 	}
-	refused := func(what string, at int, backup []byte) {
+	expectRejected := func(what string, at int, backup []byte) {
 		t.Helper()
-		fresh := beginners(t, 1).member(1)
-		_, _, err := Restore(fresh.fs, "data", fresh.beginning(), bytes.NewReader(backup))
+		fresh := newUnbootstrapped(t, 1).member(1)
+		_, _, err := Restore(fresh.fs, "data", fresh.bootstrapData(), bytes.NewReader(backup))
 		if !errors.Is(err, ErrBadBackup) {
 			t.Fatalf("%s %d of %d: %v", what, at, len(good), err)
 		}
 		head := len(good) - len(good[bytes.Index(good, []byte(session.Magic)):]) - 4
 		if _, failed := Open(fresh.config()); at >= head && failed == nil {
-			t.Fatalf("%s %d of %d: a member starts with the folder", what, at, len(good))
+			t.Fatalf("%s %d of %d: a member starts with the directory", what, at, len(good))
 		} else if names, _ := fresh.fs.List("data"); at < head && failed == nil && len(names) == 0 {
-			t.Fatalf("%s %d of %d: the folder was touched", what, at, len(good))
+			t.Fatalf("%s %d of %d: the directory was touched", what, at, len(good))
 		}
 	}
 	for i := range good {
-		refused("cut to byte", i, good[:i])
+		expectRejected("cut to byte", i, good[:i])
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x10
-		refused("damaged in byte", i, bad)
+		expectRejected("corrupt in byte", i, bad)
 	}
 
 	before := disk(t, m.fs)
-	_, _, err := Restore(m.fs, "data", m.beginning(), bytes.NewReader(good))
+	_, _, err := Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(good))
 	if !errors.Is(err, ErrFolderInUse) {
-		t.Errorf("into a folder with data: %v", err)
+		t.Errorf("into a directory with data: %v", err)
 	}
 	m.close()
-	if _, _, err = Restore(m.fs, "data", m.beginning(), bytes.NewReader(good)); !errors.Is(err, ErrFolderInUse) {
-		t.Errorf("into a folder with data: %v", err)
+	if _, _, err = Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(good)); !errors.Is(err, ErrFolderInUse) {
+		t.Errorf("into a directory with data: %v", err)
 	}
 	if after := disk(t, m.fs); before != after {
-		t.Errorf("the folder has changed from %s to %s", before, after)
+		t.Errorf("the directory has changed from %s to %s", before, after)
 	}
 }
 
-// disk names the files of the data directory.
+// disk lists the files of the data directory.
 func disk(t *testing.T, fs *memfs.FS) string {
 	names, err := fs.List("data")
 	if err != nil {
@@ -222,24 +224,24 @@ func disk(t *testing.T, fs *memfs.FS) string {
 	return strings.Join(names, " ")
 }
 
-// TestRestoreThatCrashes: the power fails at any operation of the disk. No member starts with half of a backup, and
-// the next Restore makes it whole.
+// TestRestoreThatCrashes: the power fails at each disk operation. No member starts from a partial restore, and the next
+// Restore completes.
 func TestRestoreThatCrashes(t *testing.T) {
 	old := compacting(t, 1)
 	m := old.elect(1)
 	old.fill(m, 0, 3)
 	backup := m.backup()
 	for n, fired := 1, true; fired; n++ {
-		c := beginners(t, 1)
+		c := newUnbootstrapped(t, 1)
 		m := c.member(1)
 		fault := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 		m.fs.SetHook(fault.Hook)
-		_, _, err := Restore(m.fs, "data", m.beginning(), bytes.NewReader(backup))
+		_, _, err := Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(backup))
 		fired = err != nil
 		for k, fs := range clones(m.fs, uint64(n)) {
 			m.fs = fs
 			if _, err := ReadIdentity(fs, "data"); err != nil {
-				if _, _, err := Restore(fs, "data", m.beginning(), bytes.NewReader(backup)); err != nil {
+				if _, _, err := Restore(fs, "data", m.bootstrapData(), bytes.NewReader(backup)); err != nil {
 					t.Fatalf("crash at operation %d, disk %d: %v", n, k, err)
 				}
 			}
@@ -253,7 +255,7 @@ func TestRestoreThatCrashes(t *testing.T) {
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
-// TestGoldenBackup pins the bytes of a backup: it must still be read in years.
+// TestGoldenBackup pins the backup format, which must stay readable for years.
 func TestGoldenBackup(t *testing.T) {
 	b := Backup{
 		Cluster: 0x1122334455667788, Member: 2, Group: 1, Index: 300, Term: 4, Time: time.Unix(1_700_000_000, 5).UTC(),

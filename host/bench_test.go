@@ -13,41 +13,41 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// benchTrio is three members over disks in memory, stepped by one goroutine. Packets are handed over as they are.
-// What it costs to turn them into bytes is measured by the benchmarks of wire and transport.
+// benchTrio is three members on in-memory disks, stepped by one goroutine. Packets are passed without encoding: the
+// benchmarks of wire and transport measure that.
 type benchTrio struct {
 	b       testing.TB
 	hosts   []*Host // by id, from 1
 	groups  []*Group
-	network []benchLetter
+	network []benchMessage
 	now     time.Duration
 }
 
-type benchLetter struct {
+type benchMessage struct {
 	from, to raft.NodeID
 	packet   wire.Packet
 }
 
-// benchPost is a member's transport.
-type benchPost struct {
+// benchTransport is a member's transport.
+type benchTransport struct {
 	c  *benchTrio
 	id raft.NodeID
 }
 
-func (benchPost) SetPeer(raft.NodeID, string) {}
-func (benchPost) Recheck()                    {}
-func (p benchPost) Send(to raft.NodeID, packet wire.Packet) {
-	p.c.network = append(p.c.network, benchLetter{p.id, to, packet})
+func (benchTransport) SetPeer(raft.NodeID, string) {}
+func (benchTransport) Recheck()                    {}
+func (p benchTransport) Send(to raft.NodeID, packet wire.Packet) {
+	p.c.network = append(p.c.network, benchMessage{p.id, to, packet})
 }
 
-// idler is a state machine that does nothing.
-type idler struct{}
+// noopMachine is a state machine that does nothing.
+type noopMachine struct{}
 
-func (idler) Apply([]Entry) error { return nil }
-func (idler) Snapshot() (func(io.Writer) error, error) {
+func (noopMachine) Apply([]Entry) error { return nil }
+func (noopMachine) Snapshot() (func(io.Writer) error, error) {
 	return func(io.Writer) error { return nil }, nil
 }
-func (idler) Restore(io.Reader) error { return nil }
+func (noopMachine) Restore(io.Reader) error { return nil }
 
 // newBenchTrio returns a trio that n1 leads.
 func newBenchTrio(b testing.TB) *benchTrio {
@@ -63,11 +63,11 @@ func newBenchTrio(b testing.TB) *benchTrio {
 			b.Fatal(err)
 		}
 		b.Cleanup(func() { h.Close() })
-		g, err := h.Join(testGroup, raft.Config{Configuration: raft.NewConfiguration(1, 2, 3)}, idler{})
+		g, err := h.Join(testGroup, raft.Config{Configuration: raft.NewConfiguration(1, 2, 3)}, noopMachine{})
 		if err != nil {
 			b.Fatal(err)
 		}
-		h.Connect(benchPost{c, id})
+		h.Connect(benchTransport{c, id})
 		c.hosts, c.groups = append(c.hosts, h), append(c.groups, g)
 	}
 	for range 1000 {
@@ -84,7 +84,7 @@ func newBenchTrio(b testing.TB) *benchTrio {
 	return c
 }
 
-// settle lets all work until nothing happens any more.
+// settle steps all members until they are idle.
 func (c *benchTrio) settle() {
 	for again := true; again; {
 		again = false
@@ -104,9 +104,9 @@ func (c *benchTrio) settle() {
 	}
 }
 
-// BenchmarkPipeline measures what a member costs without disk and sockets. Commands of 128 bytes come together.
-// The time runs from Group.Propose until all three members have applied them and their callers have the outcome.
-// Most of the bytes allocated belong to the disks in memory.
+// BenchmarkPipeline measures a member's cost without disk and sockets. Commands of 128 bytes arrive in batches. The
+// time runs from Group.Propose until all three members have applied them and their callers have the outcome. Most of
+// the allocated bytes belong to the in-memory disks.
 func BenchmarkPipeline(b *testing.B) {
 	for _, n := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -134,7 +134,7 @@ func BenchmarkPipeline(b *testing.B) {
 	}
 }
 
-// BenchmarkRead is so many linearizable reads that come together.
+// BenchmarkRead measures batches of concurrent linearizable reads.
 func BenchmarkRead(b *testing.B) {
 	for _, n := range []int{1, 256} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

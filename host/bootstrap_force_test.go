@@ -18,8 +18,7 @@ import (
 
 const newID = 0x1234
 
-// survivor is n3 of three members, whose process has ended. Its log ends with an entry of which nobody knows the
-// outcome.
+// survivor returns n3 of three members, stopped. Its log ends with an entry whose outcome is unknown.
 func survivor(c *cluster) *member {
 	c.t.Helper()
 	leader := c.elect(3)
@@ -36,53 +35,53 @@ func survivor(c *cluster) *member {
 	return c.member(3)
 }
 
-func (m *member) force(id uint64) (told Folder, done bool) {
+func (m *member) force(id uint64) (contents Folder, done bool) {
 	m.c.t.Helper()
 	done, err := ForceNewCluster(m.fs, "data", id, func(f Folder) error {
-		told = f
+		contents = f
 		return nil
 	})
 	if err != nil {
 		m.c.t.Fatalf("n%d does not become a new cluster: %v", m.id, err)
 	}
-	return told, done
+	return contents, done
 }
 
-// introduce tells a member which data directories the others have, as their connections would.
+// introduce presents the other members' incarnations to a member, as their connections would.
 func (c *cluster) introduce(to *member) {
 	for _, m := range c.members {
 		if m != to && m.host != nil {
 			if err := to.host.Admit(m.id, m.host.Identity().Incarnation); err != nil {
-				c.t.Errorf("n%d refuses n%d: %v", to.id, m.id, err)
+				c.t.Errorf("n%d rejects n%d: %v", to.id, m.id, err)
 			}
 		}
 	}
 }
 
-// awaitLead waits until a member leads without hearing anybody.
-func (m *member) awaitLead() {
+// awaitLeadership waits until a member becomes leader without contact to any other.
+func (m *member) awaitLeadership() {
 	m.c.t.Helper()
-	m.alone(100)
+	m.tickIsolated(100)
 	expect(m.c.t, fmt.Sprintf("role of n%d", m.id), m.role(), raft.Leader)
 }
 
-// TestNewCluster: a survivor goes on alone with all that it has, and others join it under the ids that were lost.
+// TestNewCluster: a survivor continues alone with its whole log, and others join it under the lost members' IDs.
 func TestNewCluster(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
-	told, done := m.force(newID)
+	contents, done := m.force(newID)
 	expect(t, "done", done, true)
-	expect(t, "told of cluster", told.ClusterID, 7)
-	expect(t, "told of members", told.Groups[0].Log.Last > 4, true)
+	expect(t, "checked cluster ID", contents.ClusterID, 7)
+	expect(t, "checked log", contents.Groups[0].Log.Last > 4, true)
 
-	m.start() // with the configuration of before
-	m.awaitLead()
-	c.expectExecuted("a", "b", "c", "nobody knows")
+	m.start() // with its previous configuration
+	m.awaitLeadership()
+	c.expectApplied("a", "b", "c", "nobody knows")
 	expect(t, "cluster", m.host.Identity().ClusterID, newID)
-	expect(t, "former clusters", fmt.Sprint(m.host.Former()), "[7]")
+	expect(t, "previous cluster IDs", fmt.Sprint(m.host.Former()), "[7]")
 	expect(t, "members", m.group.Configuration().String(), "(3)")
 
-	c.raft.Configuration = raft.Configuration{} // a member that joins is told
+	c.raft.Configuration = raft.Configuration{} // a joining member learns it from the leader
 	for _, id := range []raft.NodeID{1, 2} {
 		lost := c.member(id)
 		lost.fs, lost.cluster = memfs.New(), newID
@@ -92,16 +91,16 @@ func TestNewCluster(t *testing.T) {
 	c.pass(10)
 	c.introduce(m)
 	c.pass(100)
-	expect(t, "the change has ended", isClosed(ch.Done()), true)
+	expect(t, "the change has completed", isClosed(ch.Done()), true)
 	expect(t, "its outcome", ch.Err(), nil)
 	expect(t, "members", m.group.Configuration().String(), "(1 2 3)")
 	m.propose("d")
 	c.pass(20)
-	c.expectExecuted("a", "b", "c", "nobody knows", "d")
+	c.expectApplied("a", "b", "c", "nobody knows", "d")
 }
 
-// TestNewClusterOnce: starts in a row that ask for a new cluster get one, the first of them, whatever has become of the
-// members since. After a start that does not ask it is done again.
+// TestNewClusterOnce: of consecutive starts that force a new cluster, only the first takes effect, whatever the
+// membership is by then. After a normal start, forcing takes effect again.
 func TestNewClusterOnce(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
@@ -110,7 +109,7 @@ func TestNewClusterOnce(t *testing.T) {
 		_, done := m.force(newID + 1)
 		expect(t, "done again", done, false)
 		m.start()
-		m.awaitLead()
+		m.awaitLeadership()
 		expect(t, "cluster", m.host.Identity().ClusterID, newID)
 		m.close()
 	}
@@ -119,12 +118,12 @@ func TestNewClusterOnce(t *testing.T) {
 	}
 	_, done := m.force(newID + 2)
 	expect(t, "done after a start that did not ask", done, true)
-	for _, id := range []uint64{7, newID, newID + 2} { // it opens with what any of them was configured by
+	for _, id := range []uint64{7, newID, newID + 2} { // it opens with any of its cluster IDs in the configuration
 		m.cluster = id
 		m.start()
-		m.awaitLead()
+		m.awaitLeadership()
 		expect(t, "cluster", m.host.Identity().ClusterID, newID+2)
-		c.expectExecuted("a", "b", "c", "nobody knows")
+		c.expectApplied("a", "b", "c", "nobody knows")
 		m.close()
 	}
 	m.cluster = newID + 1
@@ -133,8 +132,8 @@ func TestNewClusterOnce(t *testing.T) {
 	}
 }
 
-// TestNewClusterSendsItsSnapshots: a snapshot of before bears the old cluster's id, and others would reject it. They
-// get a new one.
+// TestNewClusterSendsItsSnapshots: an earlier snapshot has the old cluster's ID, and other members would reject it.
+// They get a new one.
 func TestNewClusterSendsItsSnapshots(t *testing.T) {
 	c := compacting(t, 3)
 	c.fill(c.elect(3), 0, 100)
@@ -143,12 +142,12 @@ func TestNewClusterSendsItsSnapshots(t *testing.T) {
 		m.kill()
 	}
 	m := c.member(3)
-	told, _ := m.force(newID)
-	if g := told.Groups[0]; g.Snapshot.Index < 50 || g.Log.First < 50 {
+	contents, _ := m.force(newID)
+	if g := contents.Groups[0]; g.Snapshot.Index < 50 || g.Log.First < 50 {
 		t.Fatalf("the survivor has all of its log, so that nobody will need a snapshot: %+v", g.Log)
 	}
 	m.start()
-	m.awaitLead()
+	m.awaitLeadership()
 	lost := c.member(1)
 	c.raft.Configuration = raft.Configuration{}
 	lost.fs, lost.cluster = memfs.New(), newID
@@ -158,12 +157,12 @@ func TestNewClusterSendsItsSnapshots(t *testing.T) {
 	c.introduce(m)
 	c.pass(100)
 	expect(t, "members", m.group.Configuration().String(), "(1 3)")
-	expect(t, "what n1 has executed", strings.Join(lost.machine.commands, ","), strings.Join(m.machine.commands, ","))
+	expect(t, "what n1 has applied", strings.Join(lost.machine.commands, ","), strings.Join(m.machine.commands, ","))
 	expect(t, "commands", len(m.machine.commands), 100)
 }
 
-// TestNewClusterOfASnapshotAlone: the survivor was being brought forward by a snapshot, which is whole on its disk,
-// when it stopped. Its log is still the old one.
+// TestNewClusterOfASnapshotAlone: the survivor stopped after it had received a complete snapshot, and before its log
+// was reset.
 func TestNewClusterOfASnapshotAlone(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
@@ -176,21 +175,21 @@ func TestNewClusterOfASnapshotAlone(t *testing.T) {
 	c.pass(40)
 	m.stalled[PartWriter] = false
 	m.kill()
-	told, _ := m.force(newID)
-	if g := told.Groups[0]; g.Snapshot.Index < 50 || g.Log.Last != g.Snapshot.Index {
-		t.Fatalf("the folder has a log of its own: %+v", g.Log)
+	contents, _ := m.force(newID)
+	if g := contents.Groups[0]; g.Snapshot.Index < 50 || g.Log.Last != g.Snapshot.Index {
+		t.Fatalf("the directory has a log of its own: %+v", g.Log)
 	}
 	c.member(1).kill()
 	c.member(2).kill()
 	m.start()
-	m.awaitLead()
-	want := int(told.Groups[0].Snapshot.Index) / 2
+	m.awaitLeadership()
+	want := int(contents.Groups[0].Snapshot.Index) / 2
 	if got := m.machine.commands; len(got) < want || got[len(got)-1] != fmt.Sprintf("command %d", len(got)-1) {
-		t.Errorf("it goes on with %q", got)
+		t.Errorf("it continues with %q", got)
 	}
 }
 
-// TestNewClusterRefuses: what is no survivor's directory, and what is corrupt, stays as it is.
+// TestNewClusterRefuses: a directory that is corrupt, or is not a survivor's, is left unchanged.
 func TestNewClusterRefuses(t *testing.T) {
 	for _, test := range []struct {
 		want   string
@@ -201,7 +200,7 @@ func TestNewClusterRefuses(t *testing.T) {
 		{"checksum mismatch", func(m *member) { flipBoth(m.fs, "identity", 20) }},
 		{"log corrupt", func(m *member) { m.fs.Flip("data/wal/wal-0000000000000001", 4096+50, 1) }},
 		{"which is the limit", func(m *member) {
-			o := datadir.Manifest{Identity: m.owner().Identity, Former: make([]uint64, datadir.FormerMax)}
+			o := datadir.Manifest{Identity: m.manifest().Identity, Former: make([]uint64, datadir.FormerMax)}
 			if err := o.Write(m.fs, "data"); err != nil {
 				t.Fatal(err)
 			}
@@ -227,12 +226,12 @@ func TestNewClusterRefuses(t *testing.T) {
 			t.Errorf("got %v, want %s", err, test.want)
 		}
 		if after := m.fs.String(); after != before {
-			t.Errorf("%s: the folder was\n%s\nand is\n%s", test.want, before, after)
+			t.Errorf("%s: the directory was\n%s\nand is\n%s", test.want, before, after)
 		}
 	}
 }
 
-// TestNewClusterIsChecked: the check of what the directory holds can say no, and then the directory stays as it is.
+// TestNewClusterIsChecked: if the check of the directory's contents fails, the directory is left unchanged.
 func TestNewClusterIsChecked(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
@@ -241,19 +240,18 @@ func TestNewClusterIsChecked(t *testing.T) {
 	if done || !errors.Is(err, no) {
 		t.Errorf("got %v, %v", done, err)
 	}
-	expect(t, "cluster", m.owner().ClusterID, 7)
+	expect(t, "cluster", m.manifest().ClusterID, 7)
 	_, done = m.force(newID)
 	expect(t, "done when asked again", done, true)
 }
 
-// checkOneOf checks a directory that was to become a new cluster, after a failure. Either it belongs to the old
-// cluster, and its member is one of three. Or it belongs to the new one, and its member is alone. All that was
-// there still is.
-func (m *member) checkOneOf(what string) {
+// checkOldOrNew checks a directory after a failed ForceNewCluster. Either it belongs to the old cluster of three
+// members, or to the new single-member cluster. No data is lost.
+func (m *member) checkOldOrNew(what string) {
 	m.c.t.Helper()
 	m.start()
 	defer m.close()
-	m.alone(100)
+	m.tickIsolated(100)
 	id, members := m.host.Identity().ClusterID, m.group.Configuration().String()
 	old, fresh := id == 7 && members == "(1 2 3)", id == newID && members == "(3)"
 	if !old && !fresh {
@@ -263,11 +261,11 @@ func (m *member) checkOneOf(what string) {
 		m.c.t.Fatalf("%s: the log ends with entry %d", what, last)
 	}
 	if want := []string{"a", "b", "c", "nobody knows"}; fresh && !slices.Equal(m.machine.commands, want) {
-		m.c.t.Fatalf("%s: executed %q, want %q", what, m.machine.commands, want)
+		m.c.t.Fatalf("%s: applied %q, want %q", what, m.machine.commands, want)
 	}
 }
 
-// TestNewClusterFailsAnywhere: one operation of the disk fails, whichever.
+// TestNewClusterFailsAnywhere: each disk operation fails in turn.
 func TestNewClusterFailsAnywhere(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
@@ -279,21 +277,21 @@ func TestNewClusterFailsAnywhere(t *testing.T) {
 		done, err := ForceNewCluster(m.fs, "data", newID, func(Folder) error { return nil })
 		m.fs.SetHook(nil)
 		if fired = fault.Fired(); fired && err == nil || !fired && !done {
-			t.Fatalf("operation %d fails: %v, and ForceNewCluster says %v, %v", n, fired, done, err)
+			t.Fatalf("operation %d fails: %v, and ForceNewCluster returns %v, %v", n, fired, done, err)
 		}
 		if errors.Is(err, vfs.ErrLocked) {
-			t.Fatalf("after operation %d has failed the folder is locked", n)
+			t.Fatalf("after operation %d has failed the directory is locked", n)
 		}
 		again := m.fs.KillClone()
-		m.checkOneOf(fmt.Sprintf("after operation %d has failed", n))
+		m.checkOldOrNew(fmt.Sprintf("after operation %d has failed", n))
 		m.fs = again
-		m.force(newID) // it can be asked for again
-		m.checkOneOf(fmt.Sprintf("after operation %d has failed, and another attempt", n))
-		expect(t, "cluster after another attempt", m.owner().ClusterID, newID)
+		m.force(newID) // it can be retried
+		m.checkOldOrNew(fmt.Sprintf("after operation %d has failed, and another attempt", n))
+		expect(t, "cluster after another attempt", m.manifest().ClusterID, newID)
 	}
 }
 
-func (m *member) owner() datadir.Manifest {
+func (m *member) manifest() datadir.Manifest {
 	o, err := datadir.ReadManifest(m.fs, "data")
 	if err != nil {
 		m.c.t.Fatal(err)
@@ -301,8 +299,8 @@ func (m *member) owner() datadir.Manifest {
 	return o
 }
 
-// TestNewClusterCrashesAnywhere: the process is killed at any operation, and so is the start after it, which asks for
-// the new cluster or does not; then the power fails.
+// TestNewClusterCrashesAnywhere: the process is killed at each operation, and so is the next start, which may or may
+// not force the new cluster; then the power fails.
 func TestNewClusterCrashesAnywhere(t *testing.T) {
 	long.Test(t)
 	c := newCluster(t, 3).startAll()
@@ -314,7 +312,7 @@ func TestNewClusterCrashesAnywhere(t *testing.T) {
 			h.Close()
 		}
 	}
-	// crash lets do run up to its n-th operation. It reports whether there were so many.
+	// crash runs do up to its n-th operation. It reports whether do had that many.
 	crash := func(n int, do func()) bool {
 		fault := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 		m.fs.SetHook(fault.Hook)
@@ -330,8 +328,8 @@ func TestNewClusterCrashesAnywhere(t *testing.T) {
 		for seed := range uint64(3) {
 			m.checkAfterPowerFailure(what, seed)
 		}
-		if !m.owner().Unfinished {
-			continue // the next start is as any other
+		if !m.manifest().Unfinished {
+			continue // the next start is an ordinary one
 		}
 		for i, next := range []func(){open, force} {
 			for k, more := 1+n%4, true; more; k += 4 { // there are thousands of such pairs
@@ -344,12 +342,12 @@ func TestNewClusterCrashesAnywhere(t *testing.T) {
 	}
 }
 
-// checkAfterPowerFailure checks what is left if the power fails now: of what was not synced nothing, half or all. The
-// disk stays.
+// checkAfterPowerFailure checks the directory after a power failure that keeps none, half or all of the unsynced
+// writes. It does not modify the member's disk.
 func (m *member) checkAfterPowerFailure(what string, seed uint64) {
 	m.c.t.Helper()
 	disk := m.fs
 	defer func() { m.fs = disk }()
 	m.fs = disk.CrashClone(memfs.CrashConfig{Probability: float64(seed) / 2, Rand: rand.New(rand.NewPCG(seed, 0))})
-	m.checkOneOf(fmt.Sprintf("%s, seed %d", what, seed))
+	m.checkOldOrNew(fmt.Sprintf("%s, seed %d", what, seed))
 }

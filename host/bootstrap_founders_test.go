@@ -7,12 +7,12 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestFounders: a directory keeps the members that its cluster begins with, for starts that are not told of them.
+// TestFounders: a directory stores its cluster's initial members, for starts that are not given them.
 func TestFounders(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.member(1)
 	m.start()
-	founders := func(given raft.Configuration) string {
+	initialMembers := func(given raft.Configuration) string {
 		t.Helper()
 		got, err := m.host.Founders(given)
 		if err != nil {
@@ -20,18 +20,18 @@ func TestFounders(t *testing.T) {
 		}
 		return got.String()
 	}
-	expect(t, "of a server that joined", founders(raft.Configuration{}), "()")
-	expect(t, "as given", founders(raft.NewConfiguration(1, 2, 3)), "(1 2 3)")
+	expect(t, "of a server that joined", initialMembers(raft.Configuration{}), "()")
+	expect(t, "as given", initialMembers(raft.NewConfiguration(1, 2, 3)), "(1 2 3)")
 	m.kill()
 	m.start()
-	expect(t, "after a restart", founders(raft.Configuration{}), "(1 2 3)")
+	expect(t, "after a restart", initialMembers(raft.Configuration{}), "(1 2 3)")
 
 	b := datadir.FoundersFile.Encode(raft.AppendConfiguration(nil, raft.NewConfiguration(1, 2, 3)))
 	for i := range b {
-		damaged := append([]byte(nil), b...)
-		damaged[i] ^= 1
-		if _, err := datadir.DecodeFounders(damaged); err == nil {
-			t.Errorf("damage at byte %d is not noticed", i)
+		corrupt := append([]byte(nil), b...)
+		corrupt[i] ^= 1
+		if _, err := datadir.DecodeFounders(corrupt); err == nil {
+			t.Errorf("corruption at byte %d is not detected", i)
 		}
 	}
 	for n := range b {

@@ -15,19 +15,19 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// beginners are members that are to begin a cluster with a state. None of them has a directory yet.
-func beginners(t *testing.T, n int) *cluster {
+// newUnbootstrapped returns members that will bootstrap a cluster with an initial state. None has a directory yet.
+func newUnbootstrapped(t *testing.T, n int) *cluster {
 	c := newCluster(t, n)
 	for i := range c.raft.Configuration.Members {
-		c.raft.Configuration.Members[i].Incarnation = 0 // nobody can know it yet
+		c.raft.Configuration.Members[i].Incarnation = 0 // not known yet
 	}
 	return c
 }
 
 const firstState = "a\nb\nc"
 
-// beginning is what the member begins with.
-func (m *member) beginning() Beginning {
+// bootstrapData returns the member's initial state.
+func (m *member) bootstrapData() Beginning {
 	return Beginning{
 		Group: testGroup, ID: m.id, ClusterID: m.cluster, Members: m.c.raft.Configuration,
 		State: func(w io.Writer) error { _, err := io.WriteString(w, firstState); return err },
@@ -35,48 +35,48 @@ func (m *member) beginning() Beginning {
 	}
 }
 
-func (m *member) begin() Identity {
+func (m *member) bootstrap() Identity {
 	m.c.t.Helper()
-	id, err := Begin(m.fs, "data", m.beginning())
+	id, err := Begin(m.fs, "data", m.bootstrapData())
 	if err != nil {
-		m.c.t.Fatalf("n%d does not begin: %v", m.id, err)
+		m.c.t.Fatalf("n%d fails to bootstrap: %v", m.id, err)
 	}
 	return id
 }
 
-// TestBegin: clusters of one and of three begin with a state, and go on from it.
+// TestBegin: clusters of one and of three members bootstrap with an initial state, and continue from it.
 func TestBegin(t *testing.T) {
 	for _, n := range []int{1, 3} {
-		c := beginners(t, n)
+		c := newUnbootstrapped(t, n)
 		var ids []uint64
 		for _, m := range c.members {
-			ids = append(ids, m.begin().ClusterID)
+			ids = append(ids, m.bootstrap().ClusterID)
 			m.start() // with the configuration that it would have without a state
 			expect(t, "cluster", m.host.Identity().ClusterID, ids[0])
 		}
 		expect(t, "cluster ids", len(slices.Compact(ids)), 1)
 		expect(t, "the id is the configuration's", ids[0] == 7, false)
 		leader := c.elect(1)
-		c.expectExecuted("a", "b", "c")
+		c.expectApplied("a", "b", "c")
 		leader.propose("d")
 		c.pass(20)
-		c.expectExecuted("a", "b", "c", "d")
+		c.expectApplied("a", "b", "c", "d")
 		for _, m := range c.members {
 			m.kill()
 			m.start()
 		}
 		c.elect(raft.NodeID(n))
 		c.pass(20)
-		c.expectExecuted("a", "b", "c", "d")
+		c.expectApplied("a", "b", "c", "d")
 	}
 }
 
-// TestBeginTellsClustersApart: members that were given different things are of different clusters, and so never
-// talk. A member that begins alone has nobody to agree with, and makes another cluster each time.
+// TestBeginTellsClustersApart: members with different bootstrap data belong to different clusters, and so never
+// communicate. A single member need not agree with others, and gets a new cluster ID each time.
 func TestBeginTellsClustersApart(t *testing.T) {
-	c := beginners(t, 3)
+	c := newUnbootstrapped(t, 3)
 	m := c.member(1)
-	all := map[uint64]string{m.cluster: "an empty folder"}
+	all := map[uint64]string{m.cluster: "an empty directory"}
 	for _, test := range []struct {
 		name   string
 		change func(b *Beginning)
@@ -97,7 +97,7 @@ func TestBeginTellsClustersApart(t *testing.T) {
 		{"alone", func(b *Beginning) { b.Members = raft.NewConfiguration(1) }},
 		{"alone again", func(b *Beginning) { b.Members = raft.NewConfiguration(1) }},
 	} {
-		b := m.beginning()
+		b := m.bootstrapData()
 		b.Rand = rand.New(rand.NewPCG(uint64(len(all)), 0))
 		test.change(&b)
 		id, err := Begin(memfs.New(), "data", b)
@@ -111,16 +111,16 @@ func TestBeginTellsClustersApart(t *testing.T) {
 	}
 }
 
-// TestBeginAndJoin: one member begins with the state, and others get it from there, although its snapshot bears another
-// cluster's id.
+// TestBeginAndJoin: one member bootstraps with the state, and others get it from that member, although its snapshot has
+// another cluster's ID.
 func TestBeginAndJoin(t *testing.T) {
-	c := beginners(t, 3)
+	c := newUnbootstrapped(t, 3)
 	m, first := c.member(1), c.raft.Configuration
 	c.raft.Configuration = raft.NewConfiguration(1)
-	id := m.begin().ClusterID
+	id := m.bootstrap().ClusterID
 	m.start()
-	m.awaitLead()
-	c.raft.Configuration = raft.Configuration{} // a member that joins is told
+	m.awaitLeadership()
+	c.raft.Configuration = raft.Configuration{} // a joining member learns it from the leader
 	for _, joins := range c.members[1:] {
 		joins.cluster = id
 		joins.start()
@@ -130,35 +130,35 @@ func TestBeginAndJoin(t *testing.T) {
 	c.introduce(m)
 	c.pass(100)
 	expect(t, "members", m.group.Configuration().String(), "(1 2 3)")
-	c.expectExecuted("a", "b", "c")
+	c.expectApplied("a", "b", "c")
 	c.depose(1, 2)
 	c.member(2).propose("d")
 	c.pass(20)
-	c.expectExecuted("a", "b", "c", "d")
+	c.expectApplied("a", "b", "c", "d")
 }
 
-// TestBeginWithoutOne: one of three first members has an empty directory, and joins as the member that it is to be.
-// It cannot lead before it has the state, and it gets the state.
+// TestBeginWithoutOne: one of three initial members has an empty directory, and joins under its configured ID. It
+// receives the state, and cannot lead before that.
 func TestBeginWithoutOne(t *testing.T) {
-	c := beginners(t, 3)
-	id := c.member(1).begin().ClusterID
-	c.member(2).begin()
+	c := newUnbootstrapped(t, 3)
+	id := c.member(1).bootstrap().ClusterID
+	c.member(2).bootstrap()
 	c.member(1).start()
 	c.member(2).start()
 	c.raft.Configuration = raft.Configuration{}
 	late := c.member(3)
 	late.cluster = id
 	late.start()
-	late.alone(200)
+	late.tickIsolated(200)
 	expect(t, "role of n3 before it hears anybody", late.role(), raft.Follower)
 	leader := c.elect(1)
 	c.introduce(leader)
 	leader.propose("d")
 	c.pass(100)
-	c.expectExecuted("a", "b", "c", "d")
+	c.expectApplied("a", "b", "c", "d")
 }
 
-// TestBeginRefuses: what is there stays as it is, and the state is released all the same.
+// TestBeginRefuses: existing contents are left unchanged, and the state is still released.
 func TestBeginRefuses(t *testing.T) {
 	no := errors.New("it is not what it was")
 	for _, test := range []struct {
@@ -166,14 +166,14 @@ func TestBeginRefuses(t *testing.T) {
 		change func(m *member, b *Beginning)
 	}{
 		{"is the data directory of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
-		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.begin() }},
+		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.bootstrap() }},
 		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
 		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
-		{"checksum mismatch", func(m *member, _ *Beginning) { m.begin(); flipBoth(m.fs, "identity", 20) }},
+		{"checksum mismatch", func(m *member, _ *Beginning) { m.bootstrap(); flipBoth(m.fs, "identity", 20) }},
 	} {
-		c := beginners(t, 1)
+		c := newUnbootstrapped(t, 1)
 		m := c.member(1)
-		b := m.beginning()
+		b := m.bootstrapData()
 		test.change(m, &b)
 		calls, before := 0, m.fs.String()
 		b.State = func(w io.Writer) error { calls++; _, err := w.Write([]byte("x")); return err }
@@ -182,25 +182,25 @@ func TestBeginRefuses(t *testing.T) {
 		}
 		expect(t, test.want+": calls of State", calls, 1)
 		if after := m.fs.String(); after != before {
-			t.Errorf("%s: the folder was\n%s\nand is\n%s", test.want, before, after)
+			t.Errorf("%s: the directory was\n%s\nand is\n%s", test.want, before, after)
 		}
 	}
-	m := beginners(t, 1).member(1)
-	b := m.beginning()
+	m := newUnbootstrapped(t, 1).member(1)
+	b := m.bootstrapData()
 	b.Check = func(r io.Reader) error {
 		state, err := io.ReadAll(r)
 		expect(t, "what is checked", string(state), firstState)
 		return errors.Join(err, no)
 	}
 	if _, err := Begin(m.fs, "data", b); !errors.Is(err, no) {
-		t.Errorf("the check fails, and Begin says %v", err)
+		t.Errorf("the check fails, and Begin returns %v", err)
 	}
-	m.expectRefused("after a check that failed")
-	m.begin()
+	m.expectRejected("after a check that failed")
+	m.bootstrap()
 }
 
-// expectRefused checks that nobody starts the directory, not even without its state.
-func (m *member) expectRefused(what string) {
+// expectRejected checks that no member starts from the directory, not even without its state.
+func (m *member) expectRejected(what string) {
 	m.c.t.Helper()
 	h, err := Open(m.config())
 	if err == nil {
@@ -212,9 +212,9 @@ func (m *member) expectRefused(what string) {
 	}
 }
 
-// checkBegun checks a directory in which Begin was interrupted, or has failed: either nothing of it is there, or nobody
-// starts it, or all of the state is there. In every case it can be done again.
-func (m *member) checkBegun(what string, finished bool) {
+// checkBootstrapped checks a directory in which Begin was interrupted, or has failed: it is empty, or no member starts
+// from it, or it has the whole state. In every case Begin can be retried.
+func (m *member) checkBootstrapped(what string, finished bool) {
 	m.c.t.Helper()
 	disk := m.fs
 	defer func() { m.fs = disk }()
@@ -222,71 +222,70 @@ func (m *member) checkBegun(what string, finished bool) {
 	switch _, err := datadir.ReadManifest(m.fs, "data"); {
 	case err == nil:
 		m.start()
-		m.awaitLead()
+		m.awaitLeadership()
 		if got := m.machine.commands; !slices.Equal(got, []string{"a", "b", "c"}) {
-			m.c.t.Fatalf("%s: it begins with %q", what, got)
+			m.c.t.Fatalf("%s: it starts with %q", what, got)
 		}
 		m.close()
 		return
 	case finished:
-		m.c.t.Fatalf("%s: Begin was done, and the folder is not: %v", what, err)
+		m.c.t.Fatalf("%s: Begin succeeded, but the directory is incomplete: %v", what, err)
 	case errors.Is(err, datadir.ErrPartialRestore):
-		m.expectRefused(what)
+		m.expectRejected(what)
 	}
-	m.begin()
+	m.bootstrap()
 	m.start()
-	m.awaitLead()
+	m.awaitLeadership()
 	if got := m.machine.commands; !slices.Equal(got, []string{"a", "b", "c"}) {
-		m.c.t.Fatalf("%s, and done again: it begins with %q", what, got)
+		m.c.t.Fatalf("%s, after a retry: it starts with %q", what, got)
 	}
 	m.close()
 }
 
-// TestBeginFailsAnywhere: any one operation of the disk fails, or the process is killed there and then the power
-// fails.
+// TestBeginFailsAnywhere: each disk operation fails in turn, or the process is killed there and then the power fails.
 func TestBeginFailsAnywhere(t *testing.T) {
-	m := beginners(t, 1).member(1)
+	m := newUnbootstrapped(t, 1).member(1)
 	for n, fired := 1, true; fired; n++ {
 		m.fs = memfs.New()
 		fault := &memfs.Fault{N: n, Err: syscall.EIO}
 		m.fs.SetHook(fault.Hook)
 		calls := 0
-		b := m.beginning()
+		b := m.bootstrapData()
 		write := b.State
 		b.State = func(w io.Writer) error { calls++; return write(w) }
 		_, err := Begin(m.fs, "data", b)
 		m.fs.SetHook(nil)
 		if fired = fault.Fired(); fired != (err != nil) {
-			t.Fatalf("operation %d fails: %v, and Begin says %v", n, fired, err)
+			t.Fatalf("operation %d fails: %v, and Begin returns %v", n, fired, err)
 		}
 		expect(t, fmt.Sprintf("operation %d fails: calls of State", n), calls, 1)
-		m.checkBegun(fmt.Sprintf("after operation %d has failed", n), err == nil)
+		m.checkBootstrapped(fmt.Sprintf("after operation %d has failed", n), err == nil)
 
 		m.fs = memfs.New()
 		kill := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 		m.fs.SetHook(kill.Hook)
-		_, err = Begin(m.fs, "data", m.beginning())
+		_, err = Begin(m.fs, "data", m.bootstrapData())
 		m.fs.SetHook(nil)
-		m.checkBegun(fmt.Sprintf("killed at operation %d", n), err == nil)
+		m.checkBootstrapped(fmt.Sprintf("killed at operation %d", n), err == nil)
 		killed := m.fs
 		for seed := range uint64(3) {
 			m.fs = killed.CrashClone(memfs.CrashConfig{
 				Probability: float64(seed) / 2, Rand: rand.New(rand.NewPCG(seed, 0)),
 			})
-			m.checkBegun(fmt.Sprintf("power failure at operation %d, seed %d", n, seed), err == nil)
+			m.checkBootstrapped(fmt.Sprintf("power failure at operation %d, seed %d", n, seed), err == nil)
 		}
 	}
 }
 
-// TestLoadFolder: a state machine gets from a directory what its member has applied, once, and the directory stays as
-// it is.
+// TestLoadFolder: a state machine gets the commands that the directory's member has applied, each once, and the
+// directory is unchanged.
 func TestLoadFolder(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
 	session := m.register(SessionLimits{})
 	for round := range 3 {
 		c.fill(m, 100*round, 100)
-		for serial := range uint64(2) { // the second time it was applied before
+		for serial := range uint64(2) { // the second one is a duplicate
 			m.try(SessionCommand{Session: session, Serial: 1 + serial, Wanted: 1}, fmt.Sprint("session's ", serial))
 			c.settle()
 		}
@@ -307,33 +306,32 @@ func TestLoadFolder(t *testing.T) {
 		t.Errorf("got %q, want %q", got.commands, want)
 	}
 	expect(t, "phases", fmt.Sprint(phases), "map[0:true 1:true 3:true]")
-	expect(t, "the folder", m.fs.String(), before)
+	expect(t, "the directory", m.fs.String(), before)
 
 	got = &recorder{fail: syscall.EIO}
 	if _, err := LoadFolder(m.fs, "data", testGroup, got, nil); !errors.Is(err, syscall.EIO) {
-		t.Errorf("the machine fails, and LoadFolder says %v", err)
+		t.Errorf("the state machine fails, and LoadFolder returns %v", err)
 	}
 	if _, err := LoadFolder(memfs.New(), "data", testGroup, got, nil); err == nil {
-		t.Error("there is no folder, and it is loaded")
+		t.Error("a missing directory was loaded")
 	}
 }
 
-// TestBeginKeeper: a durable machine has its place in the state that it begins with. It starts again before there was
-// any command.
+// TestBeginKeeper: a durable state machine has its applied index in its initial state. It restarts before any command.
 func TestBeginKeeper(t *testing.T) {
-	old := keeping(t, 3).startAll()
+	old := newDurableCluster(t, 3).startAll()
 	old.elect(1)
 	old.depose(1, 2) // so that the term is not the first one
 	from := old.elect(2)
 	old.fill(from, 0, 5)
-	write, err := from.keeper.Snapshot()
+	write, err := from.durable.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := keeping(t, 1)
-	c.raft.Configuration.Members[0].Incarnation = 0 // nobody can know it yet
+	c := newDurableCluster(t, 1)
+	c.raft.Configuration.Members[0].Incarnation = 0 // not known yet
 	m := c.member(1)
-	b := m.beginning()
+	b := m.bootstrapData()
 	b.State, b.Index, b.Term = write, from.group.Executed(), from.term()
 	if _, err := Begin(m.fs, "data", b); err != nil {
 		t.Fatal(err)
@@ -341,7 +339,7 @@ func TestBeginKeeper(t *testing.T) {
 	for range 2 {
 		m.start()
 		m.work()
-		m.cut()
+		m.cutPower()
 	}
 	m.start()
 	c.elect(1)

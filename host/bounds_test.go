@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// TestAbandonedProposalsAreForgotten: callers that try for an hour while there is no leader leave nothing behind.
+// TestAbandonedProposalsAreForgotten: callers that retry for an hour while there is no leader leak no memory.
 func TestAbandonedProposalsAreForgotten(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -32,10 +32,10 @@ func TestAbandonedProposalsAreForgotten(t *testing.T) {
 	expect(t, "the one that stayed", m.outcome(stays), "applied at 2")
 	expect(t, "proposals held", len(m.group.onShard.held), 0)
 	expect(t, "bytes held", m.group.onShard.heldBytes, 0)
-	c.expectExecuted("stays")
+	c.expectApplied("stays")
 }
 
-// TestHeldProposalsAreGivenInBatches: what has waited for a leader goes to it in messages of bounded size.
+// TestHeldProposalsAreGivenInBatches: proposals that waited for a leader are forwarded in messages of bounded size.
 func TestHeldProposalsAreGivenInBatches(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -65,14 +65,14 @@ func TestHeldProposalsAreGivenInBatches(t *testing.T) {
 	}
 }
 
-// TestMessagesThatWaitAreBounded: peers cannot fill the memory of a member that is busy.
+// TestMessagesThatWaitAreBounded: peers cannot exhaust the memory of a busy member.
 func TestMessagesThatWaitAreBounded(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
 	for _, test := range []struct {
 		name    string
 		message raft.Message
-		bytes   int // that it takes at least
+		bytes   int // its minimum size
 	}{
 		{"entries", raft.AppendEntries{
 			Term: 1, LeaderID: 2, Entries: []raft.Entry{{Term: 1, Index: 1, Data: make([]byte, 1<<20)}},
@@ -83,7 +83,7 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 		{"changes", raft.ForwardChange{
 			Term: 1, Change: raft.Change{Members: make([]raft.Member, raft.MembersMax)},
 		}, 64 * raft.MembersMax},
-		{"refused changes", raft.ForwardChangeReply{Term: 1, Detail: strings.Repeat("x", 4<<10)}, 4 << 10},
+		{"rejected changes", raft.ForwardChangeReply{Term: 1, Detail: strings.Repeat("x", 4<<10)}, 4 << 10},
 	} {
 		for range 2 * inboxBytesMax / test.bytes {
 			m.receive(2, test.message)
@@ -91,7 +91,7 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 		if n := len(queued(m.host.shard.inbox)); n == 0 || n*test.bytes > inboxBytesMax+test.bytes {
 			t.Errorf("%s: %d of %d bytes wait", test.name, n, test.bytes)
 		}
-		// What is not from peers comes in all the same.
+		// Local inputs are still accepted.
 		p := m.propose("a")
 		n := len(queued(m.host.shard.inbox))
 		expect(t, test.name+": the proposal", queued(m.host.shard.inbox)[n-1].kind, inputProposed)
@@ -103,7 +103,7 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 	expect(t, "messages for a group that is not here", len(queued(m.host.shard.inbox)), 0)
 }
 
-// TestChunksThatWaitAreBounded: even empty chunks do not fill the memory of a member whose disk is stuck.
+// TestChunksThatWaitAreBounded: even empty chunks cannot exhaust the memory of a member whose disk is stalled.
 func TestChunksThatWaitAreBounded(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(1)
 	for _, chunk := range []raft.InstallSnapshot{
@@ -120,15 +120,15 @@ func TestChunksThatWaitAreBounded(t *testing.T) {
 			t.Errorf("%d chunks of %d bytes wait", n, bytes)
 		}
 		if n := len(queued(m.host.sender.inbox)); n == 0 || n*200 > receiveBytesMax {
-			t.Errorf("%d answers wait", n)
+			t.Errorf("%d responses wait", n)
 		}
 		m.host.receiver.inbox.Take(nil)
 		m.host.sender.inbox.Take(nil)
 	}
 }
 
-// TestProposalsThatWaitAreBounded: a proposal over the limit is rejected at once. Its size counts, and what it
-// occupies besides. The error says what the limit is.
+// TestProposalsThatWaitAreBounded: a proposal over the limit is rejected immediately. Both its size and its overhead
+// count. The error states the limit.
 func TestProposalsThatWaitAreBounded(t *testing.T) {
 	for _, size := range []int{0, 1000, 20_000} {
 		c := newCluster(t, 3)
@@ -147,7 +147,7 @@ func TestProposalsThatWaitAreBounded(t *testing.T) {
 			!strings.Contains(err.Error(), "the limit is 10000") {
 			t.Errorf("%d bytes: after %d proposals the next one ends with %v", size, len(waiting), err)
 		}
-		// A single proposal is taken in any case, however large.
+		// A single proposal is always accepted, however large.
 		if n := len(waiting); n < 1 || n > 1 && n*(size+proposalOverhead) > 10_000 {
 			t.Errorf("%d proposals of %d bytes wait", n, size)
 		}
@@ -158,7 +158,7 @@ func TestProposalsThatWaitAreBounded(t *testing.T) {
 	}
 }
 
-// TestChangesThatWaitAreBounded: of those that no leader takes on.
+// TestChangesThatWaitAreBounded: the membership changes that no leader accepts are bounded.
 func TestChangesThatWaitAreBounded(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
@@ -173,7 +173,7 @@ func TestChangesThatWaitAreBounded(t *testing.T) {
 		waiting = append(waiting, wish())
 	}
 	over := wish()
-	expect(t, "one more has ended", isClosed(over.Done()), true)
+	expect(t, "one more has completed", isClosed(over.Done()), true)
 	expect(t, "for the limit", errors.Is(over.Err(), ErrOverloaded), true)
 	expect(t, "the first has", isClosed(waiting[0].Done()), false)
 	m.group.AbandonChange(waiting[0])
@@ -182,7 +182,7 @@ func TestChangesThatWaitAreBounded(t *testing.T) {
 	expect(t, "then another one has", isClosed(wish().Done()), false)
 }
 
-// TestAStuckMachineHoldsABoundedNumberOfEntries: the log goes on, and the entries that follow stay on disk.
+// TestAStuckMachineHoldsABoundedNumberOfEntries: the log keeps growing, and the later entries stay on disk.
 func TestAStuckMachineHoldsABoundedNumberOfEntries(t *testing.T) {
 	c := newCluster(t, 3)
 	c.raft.ApplyBytesMax, c.raft.CacheBytesMax = 10_000, 10_000
@@ -201,18 +201,18 @@ func TestAStuckMachineHoldsABoundedNumberOfEntries(t *testing.T) {
 			}
 		}
 		if bytes == 0 || bytes > 12_000 {
-			t.Errorf("n%d: %d bytes wait for the machine", stuck.id, bytes)
+			t.Errorf("n%d: %d bytes wait for the state machine", stuck.id, bytes)
 		}
 		stuck.stalled[PartApplier] = false
 		c.settle()
 	}
 	c.pass(3)
 	for _, m := range c.members {
-		expect(t, fmt.Sprintf("commands that n%d has executed", m.id), len(m.machine.commands), 400)
+		expect(t, fmt.Sprintf("commands that n%d has applied", m.id), len(m.machine.commands), 400)
 	}
 }
 
-// TestABatchOnDiskIsBounded: what has piled up while the disk was stuck is not written at once.
+// TestABatchOnDiskIsBounded: saves that piled up while the disk was stalled are written in several batches.
 func TestABatchOnDiskIsBounded(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -229,7 +229,7 @@ func TestABatchOnDiskIsBounded(t *testing.T) {
 	m.stalled[PartWriter] = false
 	c.settle()
 	expect(t, "entries in each batch", fmt.Sprint(watcher.batches), "[2 1 1 2]")
-	expect(t, "executed", len(m.machine.commands), len(sizes))
+	expect(t, "applied", len(m.machine.commands), len(sizes))
 	expect(t, "durable", m.group.Status().DurableIndex, raft.Index(len(sizes)+1))
 	_, waiting, _ := m.host.writer.inbox.Peek()
 	expect(t, "bytes that wait", waiting, 0)
@@ -248,7 +248,7 @@ func (w *batchWatcher) Saving(batch []wal.Save) {
 	w.batches = append(w.batches, n)
 }
 
-// TestGroupsShareABatch: what several groups save together becomes durable at once, and each of them hears of it.
+// TestGroupsShareABatch: the saves of several groups become durable in one batch, and each group is notified.
 func TestGroupsShareABatch(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.member(1)
@@ -266,7 +266,7 @@ func TestGroupsShareABatch(t *testing.T) {
 		}
 		groups = append(groups, g)
 	}
-	h.Connect(post{m})
+	h.Connect(testTransport{m})
 	watcher := &batchWatcher{}
 	h.config.Observer = watcher
 	m.tick()
@@ -289,8 +289,8 @@ func TestGroupsShareABatch(t *testing.T) {
 	}
 }
 
-// TestOldEntriesForAMember: a member was away for longer than the others keep entries in memory. It gets the
-// entries from their log.
+// TestOldEntriesForAMember: a member lags beyond the entries that the others keep in memory. It gets them from their
+// WAL.
 func TestOldEntriesForAMember(t *testing.T) {
 	c := newCluster(t, 3)
 	c.raft.CacheBytesMax = 500

@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestK1_ALostAnswerIsNotRepeated: a command is applied, and the member that proposed it hears nothing, not even
-// that the leader has died. It does not propose the command again. It may do so only when it is certain that the
-// command is lost, and this one is not.
+// TestK1_ALostAnswerIsNotRepeated: a command is applied, and the member that proposed it gets no response, and does not
+// even learn that the leader has died. It does not propose the command again. It may retry only when the command is
+// certainly lost, and this one is not.
 func TestK1_ALostAnswerIsNotRepeated(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -24,20 +24,20 @@ func TestK1_ALostAnswerIsNotRepeated(t *testing.T) {
 		c.settle()
 	})
 	for range 30 {
-		m.tick() // it asks again and again
+		m.tick() // it keeps retransmitting
 		c.network = nil
 	}
-	expect(t, "while nobody answers", m.outcome(p), "waits")
+	expect(t, "without a response", m.outcome(p), "waits")
 	c.depose(1, 2)
 	c.pass(3)
 	c.network = append(c.network, forwards...)
 	c.settle()
 	expect(t, "in the end", m.outcome(p), "applied at 2")
-	c.expectExecuted("a")
+	c.expectApplied("a")
 }
 
-// TestK2_AnotherCommandAtItsIndex: a deposed leader has a command at index 3 of its log, and another leader's
-// command is applied as entry 3. That is not taken for the answer.
+// TestK2_AnotherCommandAtItsIndex: a deposed leader has a command at index 3 of its log, and another leader's command
+// is applied at index 3. That is not mistaken for its result.
 func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -53,7 +53,7 @@ func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 	c.pass(3)
 	expect(t, "the first", m.outcome(first), "applied at 4")
 	expect(t, "the second", m.outcome(second), "applied at 5")
-	c.expectExecuted("another", "first", "second")
+	c.expectApplied("another", "first", "second")
 }
 
 // TestK3_DeposedIsNotFailed: a leader is deposed with a command in flight, and the caller stops waiting. The
@@ -80,17 +80,16 @@ func TestK3_DeposedIsNotFailed(t *testing.T) {
 				c.isolate(1) // it steps down
 			}
 			if got := test.end(m, p); !strings.HasPrefix(got, "unknown") {
-				t.Errorf("its caller is told %q", got)
+				t.Errorf("its caller gets %q", got)
 			}
 			c.depose(1, 2)
 			c.pass(3)
-			c.expectExecuted("a")
+			c.expectApplied("a")
 		})
 	}
 }
 
-// waiting is the context of a caller that has begun to wait. Then something happens, and perhaps the caller
-// leaves.
+// waiting is a context that runs a hook once its caller starts to wait, and may then be canceled.
 type waiting struct {
 	context.Context
 	meanwhile func()
@@ -100,16 +99,16 @@ type waiting struct {
 func (w waiting) Done() <-chan struct{} {
 	w.meanwhile()
 	if w.leaves {
-		return answered
+		return closedChan
 	}
 	return nil
 }
 
 func (w waiting) Err() error { return context.Canceled }
 
-// TestDoAndDoRead: callers that wait inside the call are told the same as others. The channels on which proposals
-// wait are used again, except those of callers that have left. Otherwise the next caller would be told that its command
-// was applied.
+// TestDoAndDoRead: the blocking calls return the same outcomes as the asynchronous ones. The channels on which
+// proposals wait are reused, except those of abandoned proposals. Otherwise the next caller would be told that its
+// command was applied.
 func TestDoAndDoRead(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	stays := waiting{context.Background(), m.work, false}
@@ -117,14 +116,14 @@ func TestDoAndDoRead(t *testing.T) {
 
 	i, err := m.group.Do(leaves, newProposal("a"))
 	expect(t, "a command whose caller leaves", describe(i, err), "unknown")
-	expect(t, "and it is told why", errors.Is(err, context.Canceled), true)
+	expect(t, "the error wraps the context's", errors.Is(err, context.Canceled), true)
 	expect(t, "what waits already where the next one will", len(m.host.pools.signal()), 0)
 	i, err = m.group.Do(stays, newProposal("b"))
 	expect(t, "a command whose caller stays", describe(i, err), "applied at 3")
-	m.c.expectExecuted("a", "b")
+	m.c.expectApplied("a", "b")
 
 	_, err = m.group.DoRead(waiting{context.Background(), func() {}, true}, Linearizable)
-	expect(t, "a read whose caller leaves is told why", errors.Is(err, context.Canceled), true)
+	expect(t, "the error of an abandoned read wraps the context's", errors.Is(err, context.Canceled), true)
 	i, err = m.group.DoRead(stays, Linearizable)
 	expect(t, "a read whose caller stays", describe(i, err), "applied at 3")
 }

@@ -17,7 +17,7 @@ func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
 	return Identity(m.Identity), err
 }
 
-// ReadFormer returns the clusters that the data directory dir belonged to before its current one, oldest first.
+// ReadFormer returns the previous cluster IDs of the data directory dir, oldest first.
 func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
 	m, err := datadir.ReadManifest(fsys, dir)
 	return m.Former, err
@@ -30,9 +30,10 @@ func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
 }
 
 type (
-	// Folder describes the contents of a data directory: its Identity, its Former clusters, and its Groups.
+	// Folder describes the contents of a data directory: its Identity, its previous cluster IDs (Former), and its
+	// Groups.
 	Folder = directory.Folder
-	// GroupData is what a data directory has of one group: its ID, Log, newest Snapshot and last Configuration.
+	// GroupData describes one group in a data directory: its ID, Log, newest Snapshot and last Configuration.
 	GroupData = directory.GroupData
 	// Identity has the ClusterID, the Member and the Incarnation that a data directory belongs to.
 	Identity = directory.Identity
@@ -65,7 +66,7 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 	return directory.FillSnapshot(fsys, dir, state)
 }
 
-// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the former clusters.
+// Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
 func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 	return directory.Succeed(fsys, dir, former, cluster)
 }
@@ -75,7 +76,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	return directory.ForceNewCluster(fsys, dir, clusterID, check)
 }
 
-// ForgetNewCluster records that this start does not ask for a new cluster. So the next start that asks gets one.
+// ForgetNewCluster records that this start does not force a new cluster, so that the next start that does takes effect.
 func ForgetNewCluster(fsys vfs.FS, dir string) error { return directory.ForgetNewCluster(fsys, dir) }
 
 // LoadFolder loads a group from the data directory dir into an empty state machine: the newest snapshot and all entries
@@ -104,27 +105,27 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 				if err := g.Incomplete(); err != nil {
 					return err
 				}
-				l := loading{Stored: c, group: g, machine: machine, sessions: session.NewTable(), tell: progress}
+				l := loader{Stored: c, group: g, machine: machine, sessions: session.NewTable(), progress: progress}
 				return l.run()
 			}
 		}
-		return nil // its member has never heard a leader
+		return nil // the member has never heard from a leader
 	})
 	return f, err
 }
 
-// loading feeds a state machine from a data directory, as a Group does.
-type loading struct {
+// loader loads a state machine from a data directory, as a Group does.
+type loader struct {
 	directory.Stored
-	group    GroupData
-	machine  Machine
-	sessions session.Table
-	tell     func(phase Phase, done, total int64)
-	kept     raft.Index // the state machine's own applied index
-	batch    []Entry    // scratch
+	group       GroupData
+	machine     Machine
+	sessions    session.Table
+	progress    func(phase Phase, done, total int64)
+	resumeIndex raft.Index // the state machine's own applied index
+	batch       []Entry    // scratch
 }
 
-func (l *loading) run() error {
+func (l *loader) run() error {
 	if l.group.Snapshot.Index > 0 {
 		if err := l.restore(); err != nil {
 			return errorf("balsa: %s: restore from the snapshot at %d: %w", l.Dir, l.group.Snapshot.Index, err)
@@ -135,23 +136,23 @@ func (l *loading) run() error {
 	for from := first; from <= last; {
 		es, err := l.Log.Entries(l.group.ID, from, last, pageBytes)
 		if err == nil {
-			err = l.execute(es)
+			err = l.apply(es)
 		}
 		if err != nil {
 			return errorf("balsa: %s: replay the log from entry %d: %w", l.Dir, from, err)
 		}
 		from = es[len(es)-1].Index + 1
-		l.tell(ExecutingLog, int64(from-first), int64(last-first+1))
+		l.progress(ExecutingLog, int64(from-first), int64(last-first+1))
 	}
 	return nil
 }
 
-func (l *loading) restore() error {
+func (l *loader) restore() error {
 	r, err := l.Snapshots.Read(l.group.Snapshot)
 	if err != nil {
 		return err
 	}
-	state := &counted{Reader: r, tell: l.tell, total: r.Size()}
+	state := &progressReader{Reader: r, report: l.progress, total: r.Size()}
 	err = l.restoreSessions(state, l.group.Snapshot.Index)
 	switch {
 	case err != nil:
@@ -163,29 +164,29 @@ func (l *loading) restore() error {
 	if err == nil { // the last checksum is at the end, and Restore need not read that far
 		_, err = io.Copy(io.Discard, r)
 	}
-	l.tell(RestoringSnapshot, state.total, state.total)
+	l.progress(RestoringSnapshot, state.total, state.total)
 	return errors.Join(err, r.Close())
 }
 
 // restoreSessions reads the session table at the start of the snapshot of entry i.
-func (l *loading) restoreSessions(state io.Reader, i raft.Index) error {
+func (l *loader) restoreSessions(state io.Reader, i raft.Index) error {
 	table, err := ReadSessionTable(state)
 	if err == nil {
 		l.sessions, err = session.Decode(table)
 	}
 	if err == nil {
-		err = knows(l.machine, l.sessions.Version(), i)
+		err = checkVersion(l.machine, l.sessions.Version(), i)
 	}
 	return err
 }
 
 // resume lets a durable state machine continue from its own state.
-func (l *loading) resume() error {
+func (l *loader) resume() error {
 	durable, ok := l.machine.(Durable)
 	if !ok {
 		return ErrStateElsewhere
 	}
-	had, err := directory.ReadApplied(l.Snapshots, l.group.Snapshot)
+	required, err := directory.ReadApplied(l.Snapshots, l.group.Snapshot)
 	if err != nil {
 		return err
 	}
@@ -193,40 +194,40 @@ func (l *loading) resume() error {
 	if p.Index, p.Term, err = durable.Applied(); err != nil {
 		return err
 	}
-	if m := l.group.Snapshot; p.Index < had.Index {
-		// The member has stopped after it had received a checkpoint, and before it had restored it.
+	if m := l.group.Snapshot; p.Index < required.Index {
+		// The member stopped after receiving a checkpoint, and before restoring it.
 		if files, err := l.Checkpoints().Open(entryOf(m)); err != nil {
 			return err
 		} else if files != nil {
-			l.kept = m.Index
-			return restoreMachine(l.machine, files, had.Index, had.Term)
+			l.resumeIndex = m.Index
+			return restoreMachine(l.machine, files, required.Index, required.Term)
 		}
 	}
-	if p.Index == 0 && had.Index > 0 {
+	if p.Index == 0 && required.Index > 0 {
 		return ErrStateElsewhere
 	}
-	l.kept = max(p.Index, l.group.Snapshot.Index)
-	return p.CanResume(had, l.group.Snapshot)
+	l.resumeIndex = max(p.Index, l.group.Snapshot.Index)
+	return p.CanResume(required, l.group.Snapshot)
 }
 
-// execute applies the entries that are commands. It skips duplicates in sessions, as the member did.
-func (l *loading) execute(es []raft.Entry) error {
+// apply applies the entries that are commands. It skips duplicates in sessions, as the member did.
+func (l *loader) apply(es []raft.Entry) error {
 	l.batch = l.batch[:0]
 	for i := range es {
 		e := &es[i]
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
 		case session.IsEntry(e.Data):
-			s, what, answer, err := l.sessions.Process(e)
+			s, verdict, response, err := l.sessions.Process(e)
 			if err == nil {
-				err = knows(l.machine, l.sessions.Version(), e.Index)
+				err = checkVersion(l.machine, l.sessions.Version(), e.Index)
 			}
 			if err != nil {
 				return err
 			}
-			if s.Kind == session.KindCommand && what == session.Apply {
+			if s.Kind == session.KindCommand && verdict == session.Apply {
 				l.batch = append(l.batch, Entry{
-					Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(answer),
+					Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(response),
 				})
 			}
 		default:
@@ -234,8 +235,8 @@ func (l *loading) execute(es []raft.Entry) error {
 			l.batch = append(l.batch, Entry{Index: e.Index, Term: e.Term, Command: command})
 		}
 	}
-	if lacking := after(l.batch, l.kept); len(lacking) > 0 {
-		if err := l.machine.Apply(lacking); err != nil {
+	if fresh := after(l.batch, l.resumeIndex); len(fresh) > 0 {
+		if err := l.machine.Apply(fresh); err != nil {
 			return err
 		}
 	}

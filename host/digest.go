@@ -20,7 +20,7 @@ import (
 const (
 	// digestInterval is the minimum time between two checks of a group.
 	digestInterval = 2 * time.Second
-	// digestPass is the time in which a host with very many groups checks them all.
+	// digestPass is the time that a host with very many groups takes to check them all.
 	digestPass = 10 * time.Second
 	// After digestAttempts requests without a response, a member gets one per digestBackoff. It is down, or runs 0.1.0
 	// or 0.2.0.
@@ -46,21 +46,21 @@ type digests struct {
 // digestPeer is the state of the comparison with another member. Times are Shard.ticks, which skip a pause of the
 // process.
 type digestPeer struct {
-	id         raft.NodeID
-	acked      raft.Index // it has responded to the local history up to here
-	unanswered int
-	askedAt    uint64
+	id          raft.NodeID
+	acked       raft.Index // it has acknowledged the local history up to this index
+	attempts    int        // requests since its last report
+	requestedAt uint64
 
 	history digest.History // its last report; the sums are kept only while there is a mismatch with some member
-	// differing outlasts later reports of the same history, which may have no sums near these entries any more.
+	// differing is kept across later reports of the same history, which may no longer have sums near these entries.
 	differing []digest.Range
-	since     uint64 // of the mismatch
+	since     uint64 // when the mismatch was first seen
 	outvoted  bool   // a majority has decided against it
 }
 
 func (p *digestPeer) mismatch() bool { return len(p.differing) > 0 && !p.outvoted }
 
-// firstMismatch returns a member that differs from this one without a decision, or nil.
+// firstMismatch returns a member with an undecided mismatch, or nil.
 func (d *digests) firstMismatch() *digestPeer {
 	for i := range d.peers {
 		if d.peers[i].mismatch() {
@@ -115,7 +115,7 @@ func (s *Shard) checkDigests() {
 
 func (s *Shard) elapsed(tick uint64) time.Duration { return time.Duration(s.ticks-tick) * s.tick }
 
-// checkDigests sends the history to the members that have not seen its end, and to all while there is a mismatch.
+// checkDigests sends the history to the members that have not acknowledged all of it, and to all during a mismatch.
 func (g *Group) checkDigests() {
 	d, s := &g.digests, g.host.shard
 	if g.Err() != nil {
@@ -128,8 +128,8 @@ func (g *Group) checkDigests() {
 	for i := range d.peers {
 		p := &d.peers[i]
 		if mismatch != nil ||
-			p.acked < d.history.Last() && (p.unanswered < digestAttempts || s.elapsed(p.askedAt) >= digestBackoff) {
-			p.unanswered, p.askedAt = p.unanswered+1, s.ticks
+			p.acked < d.history.Last() && (p.attempts < digestAttempts || s.elapsed(p.requestedAt) >= digestBackoff) {
+			p.attempts, p.requestedAt = p.attempts+1, s.ticks
 			due = append(due, p.id)
 		}
 	}
@@ -138,7 +138,7 @@ func (g *Group) checkDigests() {
 	g.reportUnresolved(mismatch)
 }
 
-// updateDigestPeers follows changes of the members, and resets of the history. The caller holds digests.mu.
+// updateDigestPeers updates the peers after a membership change or a history reset. The caller holds digests.mu.
 func (g *Group) updateDigestPeers() {
 	d, c := &g.digests, g.configuration.Load()
 	if d.compared != d.history.ID {
@@ -173,7 +173,7 @@ func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
 
 // queueDigests passes a report to the shard.
 func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
-	if g := h.Group(m.Group); g != nil && !g.leadsOnly(from) {
+	if g := h.Group(m.Group); g != nil && !g.admittedAsLeaderOnly(from) {
 		h.shard.inbox.Put(input{kind: inputDigests, group: g, from: from, message: m}, messageBytes(m), inboxBytesMax)
 	}
 }
@@ -195,8 +195,8 @@ func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
 	}
 }
 
-// isForkedFrom reports whether a peer has committed other entries. Its digests then differ although neither state
-// machine is faulty, and ErrDiverged would have the only copy of a lost write replaced.
+// isForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state
+// machine is faulty, and ErrDiverged would cause the only copy of a lost write to be replaced.
 func (g *shardSide) isForkedFrom(peer raft.NodeID) bool {
 	y := &g.host.history
 	y.mu.Lock()
@@ -217,7 +217,7 @@ func (g *shardSide) compareDigests(from raft.NodeID, r *digest.Report) (wrong *d
 	if p.history.ID != r.ID {
 		*p = digestPeer{id: from}
 	}
-	p.history, p.unanswered = r.History, 0
+	p.history, p.attempts = r.History, 0
 	if r.Kind == digest.Response {
 		p.acked = r.Acked
 	}
@@ -262,7 +262,7 @@ func (g *shardSide) decideMismatches() (wrong *digest.Range) {
 // single voter is no more likely to be right than its learner.
 func (g *shardSide) majorityAgrees(h *digest.History, r digest.Range) bool {
 	members := 0
-	var margin, oldMargin int // of the voters that agree over those that do not
+	var margin, oldMargin int // agreeing voters minus disagreeing voters
 	c := g.configuration.Load()
 	for _, m := range c.Members {
 		other, vote := &g.digests.history, -1
@@ -317,12 +317,12 @@ type Digest struct {
 // would serve the wrong state again.
 func (g *shardSide) stopDiverged(r digest.Range) {
 	y, d := &g.host.history, datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}
-	y.marking.Lock()
+	y.markerMu.Lock()
 	if len(y.stopped.Divergences) < commitsMax {
 		y.stopped.Divergences = append(y.stopped.Divergences, d)
-		y.mark() // before fail, after which the process may exit
+		y.writeMarker() // before fail, after which the process may exit
 	}
-	y.marking.Unlock()
+	y.markerMu.Unlock()
 	g.fail(d.Err(g.host.config.Dir))
 }
 
@@ -333,21 +333,21 @@ func (y *history) findDiverged(id raft.GroupID) int {
 
 // checkDiverged fails for a group that stopDiverged has stopped.
 func (y *history) checkDiverged(id raft.GroupID) error {
-	y.marking.Lock()
-	defer y.marking.Unlock()
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
 	if i := y.findDiverged(id); i >= 0 {
 		return errorf("%w: %w", ErrFailed, y.stopped.Divergences[i].Err(y.host.config.Dir))
 	}
 	return nil
 }
 
-// forgetDiverged lets a group whose data is deleted be joined again.
+// forgetDiverged clears the marker of a deleted group, so that it can be joined again.
 func (y *history) forgetDiverged(id raft.GroupID) {
-	y.marking.Lock()
-	defer y.marking.Unlock()
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
 	if i := y.findDiverged(id); i >= 0 {
 		y.stopped.Divergences = slices.Delete(y.stopped.Divergences, i, i+1)
-		y.mark()
+		y.writeMarker()
 	}
 }
 

@@ -20,7 +20,7 @@ func historyOf(first, last, wrong raft.Index) *digest.History {
 		if i == wrong {
 			d.Sum++
 		}
-		if i%7 != 0 || i == first || i == last || i == wrong { // the others are no commands
+		if i%7 != 0 || i == first || i == last || i == wrong { // the others are not commands
 			h.Add(i, 1, digest.Digest(d))
 		}
 	}
@@ -134,8 +134,8 @@ func TestDigestMajority(t *testing.T) {
 
 func TestDivergenceInQuiescentGroups(t *testing.T) {
 	const minute = int(time.Minute / testTick)
-	c := newCrowd(t, 3)
-	c.sleep()
+	c := newMultiCluster(t, 3)
+	c.quiesce()
 	report := func(g *Group, i raft.Index, sum uint64) { g.digests.add([]Entry{{Index: i, Digest: Digest{1, sum}}}) }
 	for _, h := range c.hosts {
 		for _, g := range h.groups {
@@ -143,8 +143,8 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 		}
 	}
 	c.packets = 0
-	if c.pass(minute, func() bool { return c.count(isAsleep) < 9 }) < minute || c.packets != 3*6*2 {
-		t.Fatalf("%d groups are quiescent after %d packets", c.count(isAsleep), c.packets)
+	if c.pass(minute, func() bool { return c.count(isQuiescent) < 9 }) < minute || c.packets != 3*6*2 {
+		t.Fatalf("%d groups are quiescent after %d packets", c.count(isQuiescent), c.packets)
 	}
 
 	odd := c.hosts[0] // the leader of the first group
@@ -169,7 +169,7 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 
 	odd.groups[0].Leave()
 	c.settle()
-	config := raft.Config{ElectionTicks: crowdElection, HeartbeatTicks: crowdHeartbeat}
+	config := raft.Config{ElectionTicks: multiElection, HeartbeatTicks: crowdHeartbeat}
 	if _, err := odd.host.Join(1, config, &recorder{}); !errors.Is(err, ErrDiverged) {
 		t.Fatalf("Join with the diverged data: %v", err)
 	}

@@ -19,7 +19,7 @@
 // Eight parts do the work. Each has an inbox, to which the others add work, and a method Step, which processes it. No
 // part touches what another one owns:
 //
-//	Shard        owns the Raft cores. It feeds them their inputs, and starts what their Effects ask for.
+//	Shard        owns the Raft cores. It feeds them their inputs, and dispatches their Effects.
 //	Writer       owns the tail of the WAL. It makes the appends of all groups durable with one write and one fsync.
 //	Preparer     preallocates the next WAL segments, recycles old ones, and drives repairs.
 //	Reader       reads old entries from the WAL for the local state machines.
@@ -38,8 +38,8 @@
 // The simulator starts no goroutines. It calls Host.Step in an order and at times that it chooses. To keep that
 // deterministic, only run.go reads a clock or starts a goroutine, and all randomness comes from Config.Rand.
 //
-// An idle part acts at once. What arrives while it is busy forms its next batch. Only commands may wait while the shard
-// is idle: a few new ones wait for those in flight, for at most one tick (proposal_batch.go).
+// An idle part handles work immediately. Work that arrives while it is busy forms its next batch. Only commands may be
+// delayed while the shard is idle: a few new ones wait for those in flight, for at most one tick (proposal_batch.go).
 //
 // # Outcomes
 //

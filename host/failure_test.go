@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// failing makes operations of one kind on the disk fail.
+// failing returns a hook that fails all disk operations of one kind.
 func failing(op memfs.Op) memfs.Hook {
 	return func(o memfs.Op, name string) error {
 		if o == op {
@@ -24,17 +24,17 @@ func failing(op memfs.Op) memfs.Hook {
 	}
 }
 
-// TestFailStop: what ends a member, and what the member and its callers do then. Each case begins with three
-// members, and n1 leads. It has a proposal that is in its log and in no other, one that it has not looked at, and
-// a read that no majority has confirmed.
+// TestFailStop: which failures stop a member, and what the member and its callers see then. Each case starts with three
+// members, and n1 leads. It has a proposal that is only in its own log, one that is still in its inbox, and a read that
+// no quorum has confirmed.
 func TestFailStop(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster, m *member)
 		want string // in the error
-		host bool   // the whole host fails, not the group alone
-		held string // how the proposal ends that was not looked at
-		read string // how the read ends, if not by the failure
+		host bool   // the whole host fails, not only the group
+		held string // the outcome of the proposal in the inbox
+		read string // the outcome of the read, if it is not the failure
 	}{
 		{"a write fails", func(t *testing.T, c *cluster, m *member) {
 			m.fs.SetHook(failing(memfs.OpWriteAt))
@@ -56,7 +56,7 @@ func TestFailStop(t *testing.T) {
 			m.step(PartWriter)
 		}, "no space", true, "not committed, failed", ""},
 
-		{"what an idle log notes cannot be written", func(t *testing.T, c *cluster, m *member) {
+		{"an idle WAL fails to mark its last batch durable", func(t *testing.T, c *cluster, m *member) {
 			m.step(PartWriter)
 			m.fs.SetHook(failing(memfs.OpWriteAt))
 			m.host.preparer.Rest() // it was not idle
@@ -120,17 +120,17 @@ func TestFailStop(t *testing.T) {
 				t.Errorf("the group has stopped because of %v, want %q", err, test.want)
 			}
 			expect(t, "the host failed first", strings.Contains(m.host.Err().Error(), test.want), test.host)
-			if len(m.ended) != 1 || m.ended[0] != err {
-				t.Errorf("OnStop was told %v, want once %v", m.ended, err)
+			if len(m.stopErrs) != 1 || m.stopErrs[0] != err {
+				t.Errorf("OnStop got %v, want once %v", m.stopErrs, err)
 			}
 			found := int(m.group.Status().Corruptions)
 			expect(t, "errors in the log", strings.Count(m.log.String(), "level=ERROR"), 2+found)
 			expect(t, "given", m.outcome(given), "unknown, failed")
 			expect(t, "held", m.outcome(held), test.held)
-			expect(t, "read", answer(read), cmp.Or(test.read, "failed"))
+			expect(t, "read", result(read), cmp.Or(test.read, "failed"))
 
-			// From now on the member is silent, and refuses. What came in before the failure, and was not looked
-			// at, gets no answer.
+			// From now on the member sends nothing, and rejects calls. Messages that arrived before the failure and
+			// were not processed get no response.
 			if strings.HasPrefix(test.held, "unknown") {
 				c.network = nil
 			}
@@ -146,15 +146,15 @@ func TestFailStop(t *testing.T) {
 			}
 			late := m.read()
 			m.work()
-			expect(t, "a read afterwards", answer(late), "failed")
+			expect(t, "a read afterwards", result(late), "failed")
 			expect(t, "a proposal afterwards", describe(0, m.group.Propose(newProposal("late"))),
 				"not committed, failed")
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 0)
 			expect(t, "proposals that wait", len(m.group.waiting), 0)
-			expect(t, "calls of the machine afterwards", m.machine.calls-calls, 0)
-			expect(t, "how often it was told", len(m.ended), 1)
+			expect(t, "calls of the state machine afterwards", m.machine.calls-calls, 0)
+			expect(t, "calls of OnStop", len(m.stopErrs), 1)
 
-			// The others go on without it.
+			// The others continue without it.
 			c.without(m, func() {
 				c.member(2).host.Unreachable(1)
 				c.member(3).host.Unreachable(1)
@@ -168,7 +168,7 @@ func TestFailStop(t *testing.T) {
 	}
 }
 
-// TestAFailedMachineIsNotCalledAgain: the machine is not given the batches after the one that failed.
+// TestAFailedMachineIsNotCalledAgain: the state machine does not get the batches after the one that failed.
 func TestAFailedMachineIsNotCalledAgain(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	m := c.elect(1)
@@ -182,14 +182,14 @@ func TestAFailedMachineIsNotCalledAgain(t *testing.T) {
 	m.stalled[PartApplier] = false
 	m.work()
 	expect(t, "calls", m.machine.calls, 1)
-	expect(t, "commands executed", strings.Join(m.machine.commands, " "), "")
+	expect(t, "commands applied", strings.Join(m.machine.commands, " "), "")
 	for i, p := range ps {
 		expect(t, "outcome of "+string(rune('a'+i)), m.outcome(p), "unknown, failed")
 	}
 }
 
-// TestAStoppedGroupExecutesNothing: a program that was told that a group has stopped may have closed what its
-// machine needs.
+// TestAStoppedGroupExecutesNothing: an application that was notified that a group has stopped may have closed its state
+// machine's resources.
 func TestAStoppedGroupExecutesNothing(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	m.stalled[PartApplier] = true
@@ -198,11 +198,11 @@ func TestAStoppedGroupExecutesNothing(t *testing.T) {
 	m.group.onShard.fail(errors.New("out of luck"))
 	m.stalled[PartApplier] = false
 	m.work()
-	expect(t, "calls of the machine", m.machine.calls, 0)
+	expect(t, "calls of the state machine", m.machine.calls, 0)
 	expect(t, "a command that is committed", m.outcome(p), "unknown, failed")
 }
 
-// TestEntriesThatAreGoneAreNoFailure: a peer's wish for entries that were superseded meanwhile is not granted.
+// TestEntriesThatAreGoneAreNoFailure: a peer's request for entries that were superseded meanwhile is dropped.
 func TestEntriesThatAreGoneAreNoFailure(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -213,8 +213,8 @@ func TestEntriesThatAreGoneAreNoFailure(t *testing.T) {
 	}
 }
 
-// TestAPauseIsOneTick: a process that was stopped for an hour finds an hour of ticks. The messages that have
-// arrived meanwhile must count before these do.
+// TestAPauseIsOneTick: a process that was paused for an hour is an hour of ticks behind. The messages that arrived
+// meanwhile must be handled first.
 func TestAPauseIsOneTick(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -231,7 +231,7 @@ func TestAPauseIsOneTick(t *testing.T) {
 	expect(t, "n1's role", c.member(1).role(), raft.Leader)
 }
 
-// TestABadMessageIsIgnored: what no correct server sends is ignored, and reported now and then.
+// TestABadMessageIsIgnored: an invalid message is ignored, with a rate-limited warning.
 func TestABadMessageIsIgnored(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -255,8 +255,8 @@ func TestABadMessageIsIgnored(t *testing.T) {
 	}
 }
 
-// TestNobodyWaitsForWhoHasStopped: a group stops, or a host is closed. Every wait ends that has begun before,
-// whether the shard has looked at it or not, and every wait that begins later.
+// TestNobodyWaitsForWhoHasStopped: a group stops, or a host is closed. Every pending call fails, whether or not the
+// shard has seen it, and so does every later call.
 func TestNobodyWaitsForWhoHasStopped(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -265,9 +265,9 @@ func TestNobodyWaitsForWhoHasStopped(t *testing.T) {
 		want   error
 	}{
 		{"failed", false, failTwice, ErrFailed},
-		{"failed while they were under way", true, failTwice, ErrFailed},
+		{"failed while they were in flight", true, failTwice, ErrFailed},
 		{"closed", false, (*member).close, ErrClosed},
-		{"closed while they were under way", true, (*member).close, ErrClosed},
+		{"closed while they were in flight", true, (*member).close, ErrClosed},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := newCluster(t, 3).startAll().elect(1)
@@ -292,23 +292,23 @@ func TestNobodyWaitsForWhoHasStopped(t *testing.T) {
 				if !isClosed(of.done) {
 					t.Errorf("%s waits for ever", of.what)
 				} else if !errors.Is(of.err(), test.want) {
-					t.Errorf("%s has ended with %v", of.what, of.err())
+					t.Errorf("%s has completed with %v", of.what, of.err())
 				}
 			}
 		})
 	}
 }
 
-// failTwice stops a group as if two parts had found something wrong. It is stopped once.
+// failTwice fails a group from two parts. It stops only once.
 func failTwice(m *member) {
 	m.group.onShard.fail(errors.New("out of luck"))
 	m.group.onShard.fail(errors.New("out of luck again"))
 	m.work()
-	expect(m.c.t, "how often it was told that the group has stopped", len(m.ended), 1)
+	expect(m.c.t, "calls of OnStop", len(m.stopErrs), 1)
 }
 
-// TestReadsEndWithTheirMember: reads of every level wait for a leader, for its answer or for an entry. They end
-// when the member stops.
+// TestReadsEndWithTheirMember: reads of every consistency level wait for a leader, for its response or for an entry.
+// They fail when the member stops.
 func TestReadsEndWithTheirMember(t *testing.T) {
 	for _, led := range []bool{false, true} {
 		for _, stop := range []func(*member){func(m *member) { m.group.onShard.fail(ErrClosed) }, (*member).close} {
@@ -325,7 +325,7 @@ func TestReadsEndWithTheirMember(t *testing.T) {
 			stop(m)
 			for _, r := range reads {
 				if !isClosed(r.Done()) || !errors.Is(r.shared.err, ErrClosed) {
-					t.Errorf("there was a leader: %v; a read %v has ended: %v, with %v",
+					t.Errorf("there was a leader: %v; a read %v has completed: %v, with %v",
 						led, r.shared.level, isClosed(r.Done()), r.shared.err)
 				}
 			}

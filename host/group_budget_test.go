@@ -6,18 +6,18 @@ import (
 	"testing"
 )
 
-// TestGroupsShareWhatMayWait: a group gets no more than it leaves for the others, and whatever others have taken is not
-// there for it.
+// TestGroupsShareWhatMayWait: a group's pending proposals use no more of the shared budget than they leave free, and
+// other groups' usage counts against it.
 func TestGroupsShareWhatMayWait(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(3) // it knows no leader, so proposals wait
 	m.host.pending.max = 100_000
-	fill := func() (taken int, refused error) {
-		for refused == nil {
-			if refused = m.group.Propose(newProposal(strings.Repeat("x", 100))); refused == nil {
-				taken++
+	fill := func() (accepted int, rejected error) {
+		for rejected == nil {
+			if rejected = m.group.Propose(newProposal(strings.Repeat("x", 100))); rejected == nil {
+				accepted++
 			}
 		}
-		return taken, refused
+		return accepted, rejected
 	}
 	size := newProposal(strings.Repeat("x", 100)).size()
 	taken, err := fill()
@@ -30,7 +30,7 @@ func TestGroupsShareWhatMayWait(t *testing.T) {
 	}
 	expect(t, "bytes that still count", m.host.pending.used.Load(), 0)
 
-	m.host.pending.used.Store(80_000) // of other groups
+	m.host.pending.used.Store(80_000) // used by other groups
 	taken, _ = fill()
 	expect(t, "proposals of a group beside others", taken, (10_000+size/2)/size)
 	for id := range m.group.waiting {
@@ -42,7 +42,7 @@ func TestGroupsShareWhatMayWait(t *testing.T) {
 	expect(t, "proposals of a group that comes late", taken, groupBytesMin/size)
 }
 
-// TestGroupsShareWhatIsNotCommitted: a leader that reaches nobody takes on no more than it leaves for other groups.
+// TestGroupsShareWhatIsNotCommitted: an isolated leader accepts no more than it leaves free for other groups.
 func TestGroupsShareWhatIsNotCommitted(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -57,10 +57,10 @@ func TestGroupsShareWhatIsNotCommitted(t *testing.T) {
 	for outcome := propose(); outcome == "waits" && taken < 100; outcome = propose() {
 		taken++
 	}
-	expect(t, "KB of 10 that a leader accepts which reaches nobody", taken, 5)
+	expect(t, "KB of 10 that an isolated leader accepts", taken, 5)
 	c.pass(50)
 	expect(t, "bytes that still count when all are committed", m.host.uncommitted.used.Load(), 0)
-	m.host.uncommitted.used.Store(9500)           // of other groups
-	expect(t, "the next one", propose(), "waits") // a single one is always taken
+	m.host.uncommitted.used.Store(9500)           // used by other groups
+	expect(t, "the next one", propose(), "waits") // a single one is always accepted
 	expect(t, "the one after it", propose(), "not committed, overloaded")
 }

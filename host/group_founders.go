@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// groupFounders returns the initial members that a group is joined with: the given ones, or else the stored ones.
-// record is for saveFounders; nil if there is nothing to save.
-func (h *Host) groupFounders(id raft.GroupID, given raft.Configuration) (c raft.Configuration, record []byte, _ error) {
+// joinMembers returns the initial members that a group is joined with: the given ones, or else the stored ones. record
+// is for saveInitialMembers; nil if there is nothing to save.
+func (h *Host) joinMembers(id raft.GroupID, given raft.Configuration) (c raft.Configuration, record []byte, _ error) {
 	if !h.config.KeepFounders || id >= directory.FoundersIDs {
 		return given, nil, nil
 	}
@@ -30,10 +30,10 @@ func (h *Host) groupFounders(id raft.GroupID, given raft.Configuration) (c raft.
 	return given, record, nil
 }
 
-// joinQueue is group commit for the records of Join. It bypasses the writer, because a simulator calls Join between
-// two steps. It holds one record for each call that waits.
+// joinQueue is group commit for the records of Join. It bypasses the writer, because a simulator calls Join between two
+// steps. It holds one record for each waiting call.
 type joinQueue struct {
-	turn chan struct{} // holds a token while a batch is written
+	writing chan struct{} // semaphore, held while a batch is written
 
 	mu   sync.Mutex
 	next *joinBatch // nil if no record waits
@@ -45,8 +45,8 @@ type joinBatch struct {
 	err   error // written before done is closed
 }
 
-// saveFounders makes a group's record durable, unless it is nil.
-func (h *Host) saveFounders(id raft.GroupID, record []byte) error {
+// saveInitialMembers makes a group's record durable, unless it is nil.
+func (h *Host) saveInitialMembers(id raft.GroupID, record []byte) error {
 	if record == nil {
 		return nil
 	}
@@ -54,13 +54,13 @@ func (h *Host) saveFounders(id raft.GroupID, record []byte) error {
 	b := q.add(directory.FoundersSave(directory.FoundersID(id), record))
 	select {
 	case <-b.done:
-	case q.turn <- struct{}{}:
+	case q.writing <- struct{}{}:
 		if q.take(b) {
 			b.err = h.log.Append(b.saves)
 			close(b.done)
-			h.preparer.poke()
+			h.preparer.wake()
 		}
-		<-q.turn
+		<-q.writing
 	}
 	return b.err
 }
@@ -75,18 +75,18 @@ func (q *joinQueue) add(s wal.Save) *joinBatch {
 	return q.next
 }
 
-// take closes b to further records. It reports false if an earlier turn has written b.
+// take closes b to further records. It reports false if another call has already written b.
 func (q *joinQueue) take(b *joinBatch) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	waits := q.next == b
-	if waits {
+	isNext := q.next == b
+	if isNext {
 		q.next = nil
 	}
-	return waits
+	return isNext
 }
 
-func (h *Host) forgetFounders(id raft.GroupID) error {
+func (h *Host) removeInitialMembers(id raft.GroupID) error {
 	if _, found, err := directory.KeptFounders(h.log, id); !found {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestJoinsShareAnFsync: the calls that come during the fsync of one Join need one more together. A Join that is
-// repeated needs none. No part of the host is stepped.
+// TestJoinsShareAnFsync: the calls that arrive during the fsync of one Join share the next fsync. A repeated Join needs
+// none. No part of the host is stepped.
 func TestJoinsShareAnFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups = 50

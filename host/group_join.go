@@ -15,10 +15,10 @@ var ErrJoined = errors.New("balsa: the host has already joined this group, or ha
 // Join makes the host a member of a group, and returns when the group is running. It can be called at any time from
 // Open to Close, concurrently for different groups:
 //
-//	g, err := h.Join(id, raft.Config{Configuration: founders, ElectionTicks: 100, HeartbeatTicks: 10}, machine)
+//	g, err := h.Join(id, raft.Config{Configuration: initial, ElectionTicks: 100, HeartbeatTicks: 10}, machine)
 //	g.OnStop(func(err error) { ... }) // if the group stops by itself
 //
-// founders are the group's initial members, the same on all of them. A host that is to be added to a running group
+// initial lists the group's initial members, the same on all of them. A host that is to be added to a running group
 // leaves Configuration empty, and waits for the leader. The host itself sets ID, Incarnation, Epoch, Rand and the lease
 // settings in config.
 //
@@ -37,13 +37,13 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g, err := h.open(id, config, machine)
 	if err != nil {
-		h.registry.giveUp(id)
+		h.registry.release(id)
 		h.checkLog(err)
 		return nil, directory.MarkCorrupt(err)
 	}
-	h.registry.enter(g, h.shard)
+	h.registry.add(g, h.shard)
 	if g.resumed.Index > 0 {
-		g.continues(g.resumed) // now, because a failure stops the group, which the shard must know for that
+		g.noteResumed(g.resumed) // not earlier: a failure stops the group, and the shard must know the group by then
 	}
 	return g, nil
 }
@@ -51,17 +51,17 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 // open creates a group from its data in the directory.
 func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Group, error) {
 	config.ID, config.Epoch, config.Rand = h.config.ID, h.registry.epochAfter(h.config.Epoch), h.config.Rand
-	config.Promise, config.Promised = raft.Nanos(h.config.Promise), raft.Nanos(h.promised)
+	config.Promise, config.Promised = raft.Nanos(h.config.Promise), raft.Nanos(h.longestPromise)
 	config.Lease = raft.Nanos(h.config.Lease)
 	origin := h.config.Rand.Uint64()
-	for origin == 0 { // zero marks entries that concern sessions
+	for origin == 0 { // zero marks session entries
 		origin = h.config.Rand.Uint64()
 	}
 	g := &Group{
 		id: id, host: h, machine: machine, origin: origin, halted: make(chan struct{}),
 		guarded: guarded{waiting: map[uint64]*Proposal{}},
 	}
-	g.onShard = shardSide{Group: g, readers: readers{asked: map[raft.ReadID]asked{}}}
+	g.onShard = shardSide{Group: g, readers: readers{requests: map[raft.ReadID]readRequest{}}}
 	g.onApplier = applierSide{Group: g, sessions: session.NewTable()}
 	g.onApplier.compaction.options = h.config.Compaction
 	if m, ok := machine.(archived); ok {
@@ -76,7 +76,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 			return nil, err
 		}
 	}
-	former, err := h.prepareRejoin(id)
+	tombstone, err := h.prepareRejoin(id)
 	if err != nil {
 		return nil, err
 	}
@@ -84,43 +84,43 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		return nil, err
 	}
 	var record []byte
-	if config.Configuration, record, err = h.groupFounders(id, config.Configuration); err != nil {
+	if config.Configuration, record, err = h.joinMembers(id, config.Configuration); err != nil {
 		return nil, err
 	}
-	_, g.began = config.Configuration.Member(h.config.ID)
-	g.onApplier.machineAt = raft.AppendConfiguration(nil, config.Configuration)
-	state, err := g.recover(former)
+	_, g.initialMember = config.Configuration.Member(h.config.ID)
+	g.onApplier.appliedConfig = raft.AppendConfiguration(nil, config.Configuration)
+	state, err := g.recover(tombstone)
 	if err != nil {
 		return nil, err
 	}
 	if err := h.noteMembers(id); err != nil {
 		return nil, err
 	}
-	g.cameBack = !former.IsEmpty()
-	g.onShard.recallCommit(state)
-	g.onShard.recallFingerprint(state.Last)
+	g.rejoined = !tombstone.IsEmpty()
+	g.onShard.loadCommit(state)
+	g.onShard.loadFingerprint(state.Last)
 	if err := g.onShard.raft.Init(config, state); err != nil {
 		return nil, err
 	}
-	if err := h.saveFounders(id, record); err != nil { // last, so that a Join that fails leaves no group
+	if err := h.saveInitialMembers(id, record); err != nil { // last, so that a failed Join leaves no group behind
 		return nil, err
 	}
 	if h.Replacing() {
 		g.onShard.awaitReplacement()
 	}
 	g.onShard.startReports()
-	g.onApplier.taken = state.Applied
-	g.onApplier.awaitApply(state)
-	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
+	g.onApplier.processed = state.Applied
+	g.onApplier.startReplay(state)
+	if !g.recovery.stateLost.Load() { // otherwise a read would be served from an empty state machine
 		g.onShard.applied = state.Applied
-		g.executed.Store(uint64(max(state.Applied, g.onApplier.kept)))
+		g.appliedIndex.Store(uint64(max(state.Applied, g.onApplier.resumeIndex)))
 	}
-	if !former.IsEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
+	if !tombstone.IsEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
 		h.repairs.files.RLock()
 		h.dropTombstone(id)
 		h.repairs.files.RUnlock()
-	} else if former.Repair {
-		if err := g.beginFetch(state, config.Epoch); err != nil {
+	} else if tombstone.Repair {
+		if err := g.startFetch(state, config.Epoch); err != nil {
 			return nil, err
 		}
 	}
@@ -132,7 +132,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g.onShard.configured(first)
 	g.onShard.publish()
-	g.onShard.outline = outlineOf(&g.status)
+	g.onShard.notified = notifiedStateOf(&g.status)
 	return g, nil
 }
 

@@ -10,23 +10,23 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// A group that leaves its host stops as if its process had ended: what the log has stays, and what was not written yet
-// was never acknowledged. But the process goes on, and the group may be joined again. So it has left only when no part
-// has anything left to do for it. Otherwise a late save could come into the log after the next Join has read that.
+// A group that leaves its host stops as if its process had exited: the log is kept, and unwritten entries were never
+// acknowledged. But the process keeps running, and the group may be joined again. So it has left only when no part has
+// any work left for it. Otherwise a late save could reach the log after the next Join has read it.
 //
-// To find that out, a drain barrier passes from part to part, through the queue of each. The order is such that no part
-// gets work for the group after the barrier:
+// To detect that, a drain barrier passes through the queue of each part. The order ensures that no part gets work for
+// the group after the barrier:
 //
 //	shard, receiver, applier, snapshotter, sender, writer
 //
-// The shard stops the group first. From then on the parts drop what comes for it.
+// The shard stops the group first. From then on the parts drop all work for it.
 
-// ErrLeft is what the calls of a group return from Leave on.
+// ErrLeft is returned by the calls of a group once Leave has been called.
 var ErrLeft = errors.New("balsa: this host has left the group; its data is kept")
 
-// Leaving is a group's way out of its host.
+// Leaving is a call of Group.Leave.
 type Leaving struct {
-	ending
+	future
 	group *Group
 }
 
@@ -36,19 +36,19 @@ type Leaving struct {
 //
 // The group has left when Done is closed. Its state machine is not called after that, and the group can be joined
 // again, in this process or another. A restore or a snapshot is interrupted; a blocked state machine blocks Leave. A
-// second Leave returns the same.
+// second Leave returns the same Leaving.
 func (g *Group) Leave() *Leaving {
-	l := &Leaving{ending: newEnding(), group: g}
+	l := &Leaving{future: newFuture(), group: g}
 	if !g.leaving.CompareAndSwap(nil, l) {
 		return g.leaving.Load()
 	}
 	h := g.host
 	h.registry.leave(l)
-	if err := h.Err(); err != nil { // its parts do not work any more
-		h.registry.endLeaving(err)
+	if err := h.Err(); err != nil { // its parts have stopped
+		h.registry.failLeaving(err)
 	}
 	if !h.shard.inbox.Put(input{kind: inputLeave, group: g}, 0, 0) {
-		h.registry.endLeaving(ErrClosed)
+		h.registry.failLeaving(ErrClosed)
 	}
 	return l
 }
@@ -56,13 +56,13 @@ func (g *Group) Leave() *Leaving {
 // Done is closed when the group has left, or when the host has stopped.
 func (l *Leaving) Done() <-chan struct{} { return l.done }
 
-// Err says, after Done, why the group has not left; nil if it has.
+// Err returns, after Done, nil if the group has left, and otherwise the reason.
 func (l *Leaving) Err() error { return l.err }
 
 // leave stops a group. Called by the shard, which does nothing for the group from then on.
 func (s *Shard) leave(g *Group) {
 	g.stop(ErrLeft)
-	g.onShard.endCalls(ErrLeft)
+	g.onShard.failCalls(ErrLeft)
 	s.host.uncommitted.used.Add(-g.onShard.uncommitted)
 	s.stopped(g)
 	s.groups = slices.DeleteFunc(s.groups, func(o *Group) bool { return o == g })
@@ -70,25 +70,25 @@ func (s *Shard) leave(g *Group) {
 	s.host.receiver.inbox.Put(receiveWork{group: g, barrier: true}, 0, 0)
 }
 
-// barrier lets go of what the receiver has of a group.
+// barrier releases the receiver's resources for a group.
 func (r *Receiver) barrier(g *Group) {
 	g.incoming.drop()
 	r.host.applier.put(applyWork{group: g, barrier: true})
 }
 
-// barrier is called when the state machine applies nothing any more.
+// barrier is called once the state machine has finished applying.
 func (a *Applier) barrier(g *Group) {
 	g.onApplier.unapplied = nil
-	// Not put: all workers may be busy with the snapshots of other groups, for as long as those take.
+	// Finish instead of put: all workers may be busy with long snapshots of other groups.
 	a.host.snapshotter.pool.Finish(&g.toSnapshot, snapshotWork{group: g, barrier: true})
 }
 
-// barrier is called when the state machine writes no snapshot any more.
+// barrier is called once the state machine has finished writing snapshots.
 func (s *Snapshotter) barrier(g *Group) {
 	s.host.sender.inbox.Put(sendWork{group: g, barrier: true}, 0, 0)
 }
 
-// barrier lets go of what the sender has of a group.
+// barrier releases the sender's resources for a group.
 func (s *Sender) barrier(g *Group) {
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool {
 		if st.group == g {
@@ -101,7 +101,7 @@ func (s *Sender) barrier(g *Group) {
 	s.host.writer.inbox.Put(saveWork{group: g, barrier: true}, 0, 0)
 }
 
-// leave hides a group from those who look for one. Its id stays taken until it has left.
+// leave hides a group from lookups. Its ID stays reserved until it has left.
 func (d *registry) leave(l *Leaving) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -110,7 +110,7 @@ func (d *registry) leave(l *Leaving) {
 	d.leaving = append(d.leaving, l)
 }
 
-// left frees the id of a group for which no part has anything left to do.
+// left frees the ID of a group for which no part has any work left.
 func (d *registry) left(g *Group) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,15 +122,15 @@ func (d *registry) left(g *Group) {
 	d.leaving = slices.Delete(d.leaving, i, i+1)
 	delete(d.byID, g.id)
 	d.epoch = max(d.epoch, g.onShard.raft.NextEpoch())
-	l.end(nil)
+	l.complete(nil)
 }
 
-// endLeaving ends the waits of groups that leave a host that has stopped.
-func (d *registry) endLeaving(err error) {
+// failLeaving fails the pending calls of Leave, because the host has stopped.
+func (d *registry) failLeaving(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.leaving {
-		l.end(err)
+		l.complete(err)
 	}
 	d.leaving = nil
 }
@@ -142,11 +142,11 @@ func (d *registry) epochAfter(epoch uint64) uint64 {
 	return max(epoch, d.epoch)
 }
 
-// Long work for a group is interrupted once the group has stopped: the readers and writers of its snapshots fail, and a
-// Machine may abandon its batch. The group stops first, so it serves no read from a partial state, takes no snapshot of
-// one, and reports no failure. On disk an interruption leaves what a crash at the same point would.
+// Long-running work for a group is interrupted once the group has stopped: the readers and writers of its snapshots
+// fail, and a Machine may abandon its batch. The group stops first, so it serves no read from a partial state, takes no
+// snapshot of one, and reports no failure. On disk, an interruption looks like a crash at the same point.
 
-// interrupted returns why long work for the group is to end now, or nil.
+// interrupted returns an error if long-running work for the group must stop.
 func (g *Group) interrupted() error {
 	if !g.recovering {
 		return g.Err()
@@ -167,9 +167,9 @@ func (h *Host) interrupted(id raft.GroupID) error {
 	return ErrLeft
 }
 
-// stopGroups stops all groups. It is called when the shard is not stepped any more.
+// stopGroups stops all groups. It is called after the shard's last step.
 func (h *Host) stopGroups() {
-	// The shard may not have heard yet that one of its groups leaves, and that another one was joined.
+	// The shard's list may still include a group that is leaving, and miss one that was just joined.
 	for _, groups := range [][]*Group{h.shard.groups, h.registry.all()} {
 		for _, g := range groups {
 			g.stop(ErrClosed)
@@ -181,7 +181,7 @@ func (h *Host) stopGroups() {
 type interruptibleReader struct {
 	from        io.Reader
 	interrupted func() error
-	err         error // of interrupted, once a Read has returned it
+	err         error // the error from interrupted, once a Read has returned it
 }
 
 // Read implements io.Reader.
@@ -202,14 +202,14 @@ func (g *Group) verify(in *snapshot.Store, m snapshot.Meta) error {
 	return errors.Join(err, r.Close())
 }
 
-// restoreState restores the state machine from its part of the snapshot m. If that is interrupted, the error says so,
-// whatever the state machine has made of it.
+// restoreState restores the state machine from its part of the snapshot m. If that is interrupted, it returns the
+// interruption, whatever the state machine has returned.
 func (g *applierSide) restoreState(state io.Reader, m snapshot.Meta) error {
-	g.placed = false
+	g.hasPosition = false
 	r := &interruptibleReader{from: state, interrupted: g.interrupted}
 	err := restoreMachine(g.machine, r, m.Index, m.Term)
 	if r.err != nil && err == nil && g.durable != nil {
-		// It may have stored a partial state under the snapshot's index, and the next start would go on from that.
+		// It may have stored a partial state under the snapshot's index, and the next start would resume from that.
 		g.host.logger.Warn("the state machine ignored a read error in Restore; restoring it again without interruption",
 			"group", uint64(g.id), "index", uint64(m.Index))
 		return errors.Join(r.err, g.restoreAgain(m))

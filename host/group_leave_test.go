@@ -16,23 +16,23 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestLeave: a group leaves one host while a command is on its way. Its calls end, the other group and the other
-// members go on, and it comes back with all that it had.
+// TestLeave: a group leaves one host while a command is in flight. Its calls fail, the other group and the other
+// members keep running, and it rejoins with all its data.
 func TestLeave(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
-	seats := []*seat{c.member(1).sit(5), c.member(2).sit(5), c.member(3).sit(5)}
-	expect(t, "a command", do(c, seats, "a"), "applied at 2")
-	s := seats[2]
+	replicas := []*replica{c.member(1).joinGroup(5), c.member(2).joinGroup(5), c.member(3).joinGroup(5)}
+	expect(t, "a command", do(c, replicas, "a"), "applied at 2")
+	s := replicas[2]
 	p := newProposal("b")
 	if err := s.group.Propose(p); err != nil {
 		t.Fatal(err)
 	}
-	drained := s.group.beginDrain()
+	drained := s.group.startDrain()
 	leaving := s.group.Leave()
 	expect(t, "another Leave", s.group.Leave(), leaving)
 	expect(t, "left at once", isClosed(leaving.Done()), false)
-	if _, err := s.m.trySit(5); !errors.Is(err, ErrJoined) {
+	if _, err := s.m.tryJoinGroup(5); !errors.Is(err, ErrJoined) {
 		t.Errorf("it is joined again before it has left: %v", err)
 	}
 	s.m.work()
@@ -50,29 +50,29 @@ func TestLeave(t *testing.T) {
 		expect(t, "a read", r.shared.err, ErrLeft)
 	}
 	expect(t, "the group is found", s.m.host.Group(5), nil)
-	expect(t, "a command of the others", do(c, seats[:2], "d"), describeNext(seats[0]))
+	expect(t, "a command of the others", do(c, replicas[:2], "d"), describeNext(replicas[0]))
 	leader := c.elect(1)
 	q := leader.propose("elsewhere")
 	c.settle()
 	expect(t, "the other group", leader.outcome(q), "applied at 2")
 
 	numbered := s.group.onShard.raft.NextEpoch()
-	seats[2] = s.m.sit(5)
-	if seats[2].group.onShard.raft.NextEpoch() <= numbered {
+	replicas[2] = s.m.joinGroup(5)
+	if replicas[2].group.onShard.raft.NextEpoch() <= numbered {
 		t.Error("it numbers its requests as before: leaders would take them for copies")
 	}
-	expect(t, "a command of all", do(c, seats, "e"), describeNext(seats[0]))
+	expect(t, "a command of all", do(c, replicas, "e"), describeNext(replicas[0]))
 	c.pass(3)
-	expectSeats(t, seats, seats[0].machine.commands...)
-	if got := seats[0].machine.commands; got[0] != "a" || got[len(got)-1] != "e" {
-		t.Errorf("executed: %q", got)
+	expectReplicas(t, replicas, replicas[0].machine.commands...)
+	if got := replicas[0].machine.commands; got[0] != "a" || got[len(got)-1] != "e" {
+		t.Errorf("applied: %q", got)
 	}
 }
 
-// describeNext is the outcome of the last command that a seat has applied.
-func describeNext(s *seat) string { return fmt.Sprintf("applied at %d", s.group.Executed()) }
+// describeNext returns the outcome of the last command that a replica has applied.
+func describeNext(s *replica) string { return fmt.Sprintf("applied at %d", s.group.Executed()) }
 
-// TestLeaveWaitsForTheParts: as long as a part has something to do for the group, it has not left.
+// TestLeaveWaitsForTheParts: a group has not left as long as any part has work for it.
 func TestLeaveWaitsForTheParts(t *testing.T) {
 	for p := PartShard; p < PartCount; p++ {
 		if p == PartReader || p == PartPreparer || p == PartRest {
@@ -82,15 +82,15 @@ func TestLeaveWaitsForTheParts(t *testing.T) {
 			continue // see TestLeaveWaitsForItsOwnSnapshot
 		}
 		m := newCluster(t, 1).startAll().elect(1)
-		s := m.sit(5)
-		do(m.c, []*seat{s}, "a")
+		s := m.joinGroup(5)
+		do(m.c, []*replica{s}, "a")
 		m.stalled[p] = true
 		leaving := s.group.Leave()
 		m.work()
 		expect(t, fmt.Sprintf("left while the %v stands still", p), isClosed(leaving.Done()), false)
 		m.stalled[p] = false
 		m.work()
-		expect(t, fmt.Sprintf("left when the %v goes on", p), isClosed(leaving.Done()), true)
+		expect(t, fmt.Sprintf("left when the %v resumes", p), isClosed(leaving.Done()), true)
 	}
 }
 
@@ -98,12 +98,12 @@ func TestLeaveWaitsForTheParts(t *testing.T) {
 // worker is released at once.
 func TestLeaveWaitsForItsOwnSnapshot(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
-	writing, waiting := m.sit(5).group, m.sit(6).group
+	writing, waiting := m.joinGroup(5).group, m.joinGroup(6).group
 	m.work()
 	m.stalled[PartSnapshotter] = true
 	released := 0
 	put := func(g *Group, write func(io.Writer) error) {
-		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.onApplier.machineAt}
+		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.onApplier.appliedConfig}
 		m.host.snapshotter.put(snapshotWork{group: g, meta: meta, write: write})
 	}
 	put(writing, func(io.Writer) error {
@@ -121,7 +121,7 @@ func TestLeaveWaitsForItsOwnSnapshot(t *testing.T) {
 	expect(t, "calls of the waiting snapshot's function", released, 1)
 }
 
-// TestLeaveEnds: nobody waits for a group to leave a host that has stopped, also if that was before.
+// TestLeaveEnds: Leave does not block on a host that has stopped, even if it stopped before the call.
 func TestLeaveEnds(t *testing.T) {
 	for _, stop := range []struct {
 		name string
@@ -132,7 +132,7 @@ func TestLeaveEnds(t *testing.T) {
 		{"the host is closed", func(h *Host) { h.Close() }, ErrClosed},
 	} {
 		m := newCluster(t, 1).startAll().elect(1)
-		first, second := m.sit(5).group, m.sit(6).group
+		first, second := m.joinGroup(5).group, m.joinGroup(6).group
 		m.work()
 		before := first.Leave()
 		stop.do(m.host)
@@ -144,17 +144,17 @@ func TestLeaveEnds(t *testing.T) {
 	}
 }
 
-// TestRemove: what the host has of a group is deleted, takes no room any more, and does not come back. The group can be
-// joined again. Here nobody can bring it its data, so there must be no leader who takes it for a new one.
+// TestRemove: a group's data is deleted, its space is freed, and it does not reappear. The group can be joined again.
+// Here no member can send it its data, so it must not elect a leader as if it were a new group.
 func TestRemove(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{LogBytes: 200 << 10, TailBytes: 100 << 10}
 	m := c.startAll().elect(1)
 	m.propose("stays")
 	c.settle()
-	s := m.sit(5)
+	s := m.joinGroup(5)
 	for range 10 {
-		do(c, []*seat{s}, strings.Repeat("x", 50<<10))
+		do(c, []*replica{s}, strings.Repeat("x", 50<<10))
 	}
 	before := m.host.log.Stats().Live
 	if _, ok, err := m.host.snapshots.Latest(5); !ok || err != nil || before < 100<<10 {
@@ -173,7 +173,7 @@ func TestRemove(t *testing.T) {
 	}
 	check := func(when string) {
 		t.Helper()
-		s := m.sit(5)
+		s := m.joinGroup(5)
 		c.pass(500)
 		if is := s.group.Status(); is.Term != was.Term || is.VotedFor != was.VotedFor || is.Role != raft.Follower {
 			t.Errorf("%s: it was %v, and is now %v", when, was, is)
@@ -184,10 +184,10 @@ func TestRemove(t *testing.T) {
 		}
 		c.elect(1)
 		c.pass(1)
-		c.expectExecuted("stays")
+		c.expectApplied("stays")
 	}
 	check("at once")
-	m.cut()
+	m.cutPower()
 	m.start()
 	check("after a restart")
 	m.host.Group(5).Leave()
@@ -198,11 +198,11 @@ func TestRemove(t *testing.T) {
 	check("after another removal")
 }
 
-// TestDamagedRemains: without what a member has promised, it does not come back. The error says what is wrong.
+// TestDamagedRemains: a member with a corrupt tombstone cannot rejoin. The error names the problem.
 func TestDamagedRemains(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.startAll().elect(1)
-	do(c, []*seat{m.sit(5)}, "a")
+	do(c, []*replica{m.joinGroup(5)}, "a")
 	m.host.Group(5).Leave()
 	m.work()
 	if err := m.host.Remove(5); err != nil {
@@ -219,46 +219,46 @@ func TestDamagedRemains(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := m.trySit(5); !errors.Is(err, datadir.ErrChecksum) || !strings.Contains(err.Error(), name) {
-			t.Errorf("it joins a group, and what it has promised there is damaged: %v", err)
+		if _, err := m.tryJoinGroup(5); !errors.Is(err, datadir.ErrChecksum) || !strings.Contains(err.Error(), name) {
+			t.Errorf("it joins a group, although its tombstone is corrupt: %v", err)
 		}
 	}
 	if err := m.host.Remove(5); !errors.Is(err, datadir.ErrChecksum) {
-		t.Errorf("it removes the group, and would forget what is damaged: %v", err)
+		t.Errorf("it removes the group, and would drop the corrupt tombstone: %v", err)
 	}
 }
 
-// TestComesBackUnnoticed: a host removes the group and joins it again, and the others do not know. The leader notices,
-// and sends the member everything. Then nothing is left of the removal.
+// TestComesBackUnnoticed: a host removes the group and joins it again, without the others' knowledge. The leader
+// detects that, and sends the member everything. Then the tombstone is removed.
 func TestComesBackUnnoticed(t *testing.T) {
 	c := newCluster(t, 3).startAll()
-	seats := []*seat{c.member(1).sit(5), c.member(2).sit(5), c.member(3).sit(5)}
-	do(c, seats, "a")
+	replicas := []*replica{c.member(1).joinGroup(5), c.member(2).joinGroup(5), c.member(3).joinGroup(5)}
+	do(c, replicas, "a")
 	c.pass(3)
-	for i := range seats { // one of them leads
-		seats[i].group.Leave()
-		seats[i].m.work()
-		if err := seats[i].m.host.Remove(5); err != nil {
+	for i := range replicas { // one of them leads
+		replicas[i].group.Leave()
+		replicas[i].m.work()
+		if err := replicas[i].m.host.Remove(5); err != nil {
 			t.Fatal(err)
 		}
-		seats[i] = seats[i].m.sit(5)
-		do(c, seats, fmt.Sprint("b", i))
+		replicas[i] = replicas[i].m.joinGroup(5)
+		do(c, replicas, fmt.Sprint("b", i))
 		c.pass(30)
-		expectSeats(t, seats, []string{"a", "b0", "b1", "b2"}[:i+2]...)
+		expectReplicas(t, replicas, []string{"a", "b0", "b1", "b2"}[:i+2]...)
 	}
 	for i, m := range c.members {
-		m.cut()
+		m.cutPower()
 		m.start()
-		seats[i] = m.sit(5)
+		replicas[i] = m.joinGroup(5)
 		if names, err := m.fs.List("data/removed"); err != nil || len(names) > 0 {
 			t.Errorf("n%d has all of the group again, and keeps %q of the removal: %v", m.id, names, err)
 		}
 	}
-	do(c, seats, "c")
+	do(c, replicas, "c")
 }
 
-// TestGroupsComeAndGo: three members join a group, leave it, lose power and start again, at any moment. One after the
-// other removes it with all its data, and comes back. Whatever was acknowledged is there in the end, in one order.
+// TestGroupsComeAndGo: three members join a group, leave it, lose power and restart, at random times. One at a time
+// removes it with all its data, and rejoins. In the end all have every acknowledged command, in the same order.
 func TestGroupsComeAndGo(t *testing.T) {
 	seeds := 60
 	if testing.Short() {
@@ -266,7 +266,7 @@ func TestGroupsComeAndGo(t *testing.T) {
 	}
 	var left, removed, died int
 	for seed := range seeds {
-		r := &roam{c: newCluster(t, 3), rand: rand.New(rand.NewPCG(uint64(seed), 0)), acknowledged: map[string]bool{}}
+		r := &churn{c: newCluster(t, 3), rand: rand.New(rand.NewPCG(uint64(seed), 0)), acknowledged: map[string]bool{}}
 		r.c.compaction = CompactionOptions{LogBytes: 2 << 10, TailBytes: 1 << 10, ChunkBytes: 512}
 		r.run()
 		left, removed, died = left+r.left, removed+r.removed, died+r.died
@@ -280,16 +280,16 @@ func TestGroupsComeAndGo(t *testing.T) {
 	}
 }
 
-// roam is a run of TestGroupsComeAndGo.
-type roam struct {
-	c       *cluster
-	rand    *rand.Rand
-	seats   [3]*seat // nil: the member has not joined the group
-	leaving [3]*Leaving
-	slow    [3]Part // of each member, one part that seldom comes to its work
-	// The member that has removed the group, or may have, and lacks its log; from 1; zero: none.
+// churn is a run of TestGroupsComeAndGo.
+type churn struct {
+	c        *cluster
+	rand     *rand.Rand
+	replicas [3]*replica // nil: the member has not joined the group
+	leaving  [3]*Leaving
+	slow     [3]Part // for each member, one part that is rarely stepped
+	// The ID of the member that has, or may have, removed the group and is missing its log; zero if none.
 	gone         int
-	had          directory.Tombstone // of that member
+	lost         directory.Tombstone // that member's tombstone
 	proposals    []*Proposal
 	owners       []*Group
 	acknowledged map[string]bool
@@ -297,9 +297,9 @@ type roam struct {
 	left, removed, died int
 }
 
-const roamGroup = raft.GroupID(5)
+const churnGroup = raft.GroupID(5)
 
-func (r *roam) run() {
+func (r *churn) run() {
 	r.c.startAll()
 	for range 1500 {
 		i := r.rand.IntN(3)
@@ -326,7 +326,7 @@ func (r *roam) run() {
 		case n < 960:
 			r.propose(i)
 		case n < 980:
-			r.comeOrGo(i)
+			r.joinOrLeave(i)
 		case n < 983:
 			r.remove(i)
 		case n < 990:
@@ -334,11 +334,11 @@ func (r *roam) run() {
 		}
 		r.collect()
 	}
-	r.end()
+	r.finish()
 }
 
-// inCall does what a caller does, while the process may die in the middle of it.
-func (r *roam) inCall(i int, do func(m *member)) {
+// inCall makes a call on a member, whose process may die in the middle of it.
+func (r *churn) inCall(i int, do func(m *member)) {
 	m := r.c.members[i]
 	in := r.rand.IntN(12)
 	m.fs.SetHook(func(memfs.Op, string) error {
@@ -359,22 +359,22 @@ func (r *roam) inCall(i int, do func(m *member)) {
 	do(m)
 }
 
-func (r *roam) start(i int) {
+func (r *churn) start(i int) {
 	m := r.c.members[i]
 	m.start()
-	r.seats[i], r.leaving[i] = nil, nil
+	r.replicas[i], r.leaving[i] = nil, nil
 }
 
-func (r *roam) die(i int, power bool) {
+func (r *churn) die(i int, power bool) {
 	if m := r.c.members[i]; power {
-		m.cut()
+		m.cutPower()
 	} else {
 		m.kill()
 	}
-	r.seats[i], r.leaving[i] = nil, nil
+	r.replicas[i], r.leaving[i] = nil, nil
 }
 
-func (r *roam) deliver() {
+func (r *churn) deliver() {
 	if n := len(r.c.network); n > 0 {
 		k := r.rand.IntN(min(n, 10))
 		l := r.c.network[k]
@@ -385,58 +385,58 @@ func (r *roam) deliver() {
 	}
 }
 
-func (r *roam) comeOrGo(i int) {
+func (r *churn) joinOrLeave(i int) {
 	switch {
-	case r.seats[i] == nil && (r.leaving[i] == nil || isClosed(r.leaving[i].Done())):
+	case r.replicas[i] == nil && (r.leaving[i] == nil || isClosed(r.leaving[i].Done())):
 		r.inCall(i, func(m *member) { r.join(i, m) })
-	case r.seats[i] != nil:
-		r.leaving[i], r.seats[i] = r.seats[i].group.Leave(), nil
+	case r.replicas[i] != nil:
+		r.leaving[i], r.replicas[i] = r.replicas[i].group.Leave(), nil
 		r.left++
 	}
 }
 
-func (r *roam) join(i int, m *member) {
-	s, err := m.trySit(roamGroup)
+func (r *churn) join(i int, m *member) {
+	s, err := m.tryJoinGroup(churnGroup)
 	if err != nil {
 		r.c.t.Errorf("n%d does not join: %v", m.id, err)
 		return
 	}
-	r.seats[i] = s
+	r.replicas[i] = s
 }
 
-// remove removes the group from one member at a time: more would be more than the group survives.
-func (r *roam) remove(i int) {
-	if r.gone != 0 && !r.isBack(r.gone-1) {
+// remove removes the group from one member at a time, because the group would not survive more.
+func (r *churn) remove(i int) {
+	if r.gone != 0 && !r.hasCaughtUp(r.gone-1) {
 		return
 	}
-	if r.seats[i] != nil || r.leaving[i] == nil || !isClosed(r.leaving[i].Done()) {
+	if r.replicas[i] != nil || r.leaving[i] == nil || !isClosed(r.leaving[i].Done()) {
 		return
 	}
-	had, err := r.c.members[i].host.tombstoneOf(roamGroup)
+	had, err := r.c.members[i].host.tombstoneOf(churnGroup)
 	if err != nil {
 		r.c.t.Error(err)
 	}
-	r.gone, r.had = i+1, had
+	r.gone, r.lost = i+1, had
 	r.inCall(i, func(m *member) {
-		if err := m.host.Remove(roamGroup); err != nil {
+		if err := m.host.Remove(churnGroup); err != nil {
 			r.c.t.Errorf("n%d does not remove the group: %v", m.id, err)
 		}
 		r.removed++
 	})
 }
 
-// isBack reports whether a member has as much again as it had when it removed the group.
-func (r *roam) isBack(i int) bool {
-	if r.seats[i] == nil {
+// hasCaughtUp reports whether a member's log is again as long as when it removed the group.
+func (r *churn) hasCaughtUp(i int) bool {
+	if r.replicas[i] == nil {
 		return false
 	}
-	s := r.seats[i].group.Status()
+	s := r.replicas[i].group.Status()
 	return s.DurableIndex == s.LastIndex &&
-		(s.LastTerm > r.had.LastTerm || s.LastTerm == r.had.LastTerm && s.LastIndex >= r.had.LastIndex)
+		(s.LastTerm > r.lost.LastTerm || s.LastTerm == r.lost.LastTerm && s.LastIndex >= r.lost.LastIndex)
 }
 
-func (r *roam) propose(i int) {
-	if s := r.seats[i]; s != nil {
+func (r *churn) propose(i int) {
+	if s := r.replicas[i]; s != nil {
 		p := newProposal(fmt.Sprintf("%d %s", len(r.proposals), strings.Repeat("x", r.rand.IntN(300))))
 		if err := s.group.Propose(p); err == nil {
 			r.proposals, r.owners = append(r.proposals, p), append(r.owners, s.group)
@@ -444,8 +444,8 @@ func (r *roam) propose(i int) {
 	}
 }
 
-// collect notes which commands were acknowledged.
-func (r *roam) collect() {
+// collect records which commands were acknowledged.
+func (r *churn) collect() {
 	for k, p := range r.proposals {
 		if p == nil || !isClosed(p.Done()) {
 			continue
@@ -457,41 +457,41 @@ func (r *roam) collect() {
 	}
 }
 
-// end lets all members that can join the group, and compares what they have applied.
-func (r *roam) end() {
+// finish joins the group on all members that can, and compares what they have applied.
+func (r *churn) finish() {
 	c := r.c
-	var seats []*seat
+	var replicas []*replica
 	for i, m := range c.members {
 		if m.host == nil {
 			r.start(i)
 		}
 		m.work()
-		if r.seats[i] == nil {
-			if r.join(i, m); r.seats[i] == nil {
+		if r.replicas[i] == nil {
+			if r.join(i, m); r.replicas[i] == nil {
 				continue
 			}
 		}
-		seats = append(seats, r.seats[i])
+		replicas = append(replicas, r.replicas[i])
 	}
 	if c.t.Failed() {
 		return
 	}
 	outcome := ""
-	for range 20 { // one that a snapshot has overtaken is no failure
-		if outcome = do(c, seats, "last"); strings.HasPrefix(outcome, "applied") {
+	for range 20 { // a proposal that a snapshot has skipped is not a failure
+		if outcome = do(c, replicas, "last"); strings.HasPrefix(outcome, "applied") {
 			break
 		}
 	}
 	c.pass(100)
 	r.collect()
-	for _, s := range seats {
-		if !slices.Equal(s.machine.commands, seats[0].machine.commands) {
-			c.t.Errorf("n%d and n%d have executed different commands:\n%q\n%q",
-				seats[0].m.id, s.m.id, seats[0].machine.commands, s.machine.commands)
+	for _, s := range replicas {
+		if !slices.Equal(s.machine.commands, replicas[0].machine.commands) {
+			c.t.Errorf("n%d and n%d have applied different commands:\n%q\n%q",
+				replicas[0].m.id, s.m.id, replicas[0].machine.commands, s.machine.commands)
 		}
 	}
 	for command := range r.acknowledged {
-		if n := count(seats[0].machine.commands, command); n != 1 {
+		if n := count(replicas[0].machine.commands, command); n != 1 {
 			c.t.Errorf("%q was acknowledged, and is there %d times", command, n)
 		}
 	}

@@ -19,19 +19,19 @@ import (
 // There cannot be a gap between the newest snapshot and the log, because the log is compacted only up to a durable
 // snapshot. repairSnapshots has dealt with one that was lost.
 //
-// If the group was removed from this host before, former, its lost log position, is from its tombstone.
-func (g *Group) recover(former directory.Tombstone) (raft.LogState, error) {
+// If the group was removed from this host before, tombstone has its lost log position.
+func (g *Group) recover(tombstone directory.Tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
 	if c, ok := g.machine.(checkpointer); ok {
-		g.files = c.Checkpoints()
+		g.checkpoints = c.Checkpoints()
 	}
 	state := directory.LogState(g.host.log.Group(g.id))
-	if state.HardState == (raft.HardState{}) { // else the log has gone on from it
+	if state.HardState == (raft.HardState{}) { // otherwise the log has superseded the tombstone
 		//mutant:skip vote-lost-on-rejoin
-		state.HardState = former.HardState
+		state.HardState = tombstone.HardState
 	}
-	state.Former, g.mayBeAhead = former.Former, former.Repair
+	state.Former, g.mayBeAhead = tombstone.Former, tombstone.Repair
 	newest, ok, err := g.host.snapshots.Latest(g.id)
 	if err != nil {
 		return state, adviseOn(err)
@@ -41,20 +41,20 @@ func (g *Group) recover(former directory.Tombstone) (raft.LogState, error) {
 		return state, err
 	}
 	if ok && !directory.Holds(state, newest) {
-		if newest.Small && received == nil { // it was made from this log, so the log was changed or lost since
+		if newest.Small && received == nil { // it was taken from this log, so the log was changed or lost since
 			return state, datadir.PromisesLost(fmt.Errorf("%s: the log does not have entry %d, term %d, with which "+
 				"the "+
 				"newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term))
 		}
 		reset := directory.ResetTo(state, newest)
-		if err := g.onApplier.askApplied(&reset, newest); err != nil { // now, so that a Join that fails changes nothing
+		if err := g.onApplier.readApplied(&reset, newest); err != nil { // first, so that a failed Join changes nothing
 			return state, err
 		}
 		if state, err = g.resetLog(state, newest); err != nil {
 			return state, err
 		}
 	}
-	if err := g.onApplier.askApplied(&state, newest); err != nil {
+	if err := g.onApplier.readApplied(&state, newest); err != nil {
 		return state, err
 	}
 	switch needs, err := g.onApplier.needsCheckpoint(newest, received); {
@@ -69,26 +69,26 @@ func (g *Group) recover(former directory.Tombstone) (raft.LogState, error) {
 		}
 	}
 	if !ok {
-		if err := g.onApplier.keep(&state, newest); err != nil {
+		if err := g.onApplier.chooseResumeIndex(&state, newest); err != nil {
 			return state, err
 		}
 		return state, g.findConfigurations(&state)
 	}
-	if err := g.onApplier.keep(&state, newest); err != nil {
+	if err := g.onApplier.chooseResumeIndex(&state, newest); err != nil {
 		return state, err
 	}
 	err = g.resume(&state, newest)
 	return state, err
 }
 
-// resume restores what the state machine and the host lack of a snapshot, and completes s from there.
+// resume restores the state machine and the host's own state from a snapshot, as far as needed, and completes s.
 func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 	s.Applied, g.onApplier.appliedTerm = m.Index, m.Term
 	if err := g.onApplier.restore(m); err != nil {
 		return adviseOn(err)
 	}
 	g.resumed = m
-	base, err := raft.DecodeConfiguration(g.onApplier.machineAt)
+	base, err := raft.DecodeConfiguration(g.onApplier.appliedConfig)
 	if err != nil {
 		return errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, m.Index, err)
 	}
@@ -96,7 +96,7 @@ func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 	if err := g.findConfigurations(s); err != nil {
 		return err
 	}
-	return g.checkOthers(s)
+	return g.checkRecoverable(s)
 }
 
 // findConfigurations looks for configurations in the log after the snapshot. The last one is in force, committed
@@ -115,7 +115,7 @@ func (g *Group) findConfigurations(s *raft.LogState) error {
 	return nil
 }
 
-// eachEntry calls visit with the entries of the log from one index to another, both included.
+// eachEntry calls visit for each log entry in the inclusive range [from, to].
 func (g *Group) eachEntry(from, to raft.Index, visit func(*raft.Entry) error) error {
 	return directory.EachEntry(g.host.log, g.id, from, to, visit)
 }

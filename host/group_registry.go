@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// registry is the list of the host's groups, for all who look for one: the transport's goroutines, and callers. The
-// shard has a list of its own, of the groups that it steps.
+// registry is the table of the host's groups, for lookups by callers and by the transport's goroutines. The shard has
+// its own list of the groups that it steps.
 type registry struct {
 	// trimming is held while the preparer writes the logs of groups that are not joined, so that none of them is
 	// claimed meanwhile. It is locked before mu.
@@ -18,14 +18,14 @@ type registry struct {
 
 	mu     sync.RWMutex
 	byID   map[raft.GroupID]*Group // nil: the group is being joined, is leaving, or is being removed
-	order  []*Group                // those that can be found, in the order in which they were joined
+	order  []*Group                // the joined groups, in join order
 	closed bool
 
 	leaving []*Leaving
-	epoch   uint64                // is after the request numbers of all groups that have left
-	removed map[raft.GroupID]bool // groups that were removed from this host: whether they were joined again since
+	epoch   uint64                // greater than the request IDs of all groups that have left
+	removed map[raft.GroupID]bool // groups that were removed from this host; true if joined again since
 
-	// running: the shard may be stepped already, so a group is handed to it by its inbox.
+	// running is set once the shard may be stepped. New groups then reach it through its inbox.
 	running bool
 	joining sync.WaitGroup // calls of Join in progress
 }
@@ -34,7 +34,7 @@ func newRegistry() *registry {
 	return &registry{byID: map[raft.GroupID]*Group{}, removed: map[raft.GroupID]bool{}}
 }
 
-// claim reserves an id for a group that is about to be joined or removed. Enter or giveUp must follow.
+// claim reserves an ID for a group that is about to be joined or removed. The caller must then call add or release.
 func (d *registry) claim(id raft.GroupID) error {
 	d.trimming.RLock()
 	defer d.trimming.RUnlock()
@@ -51,13 +51,13 @@ func (d *registry) claim(id raft.GroupID) error {
 	return nil
 }
 
-// enter makes a group known under the id that was claimed for it.
-func (d *registry) enter(g *Group, s *Shard) {
+// add registers a group under its claimed ID.
+func (d *registry) add(g *Group, s *Shard) {
 	defer d.joining.Done()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.running {
-		// Before anybody can find the group: so the shard hears of the group before it gets anything else for it.
+		// Before any lookup can find the group, so that this is the shard's first input for it.
 		s.inbox.Put(input{kind: inputJoined, group: g}, 0, 0)
 	} else {
 		s.groups = append(s.groups, g)
@@ -66,22 +66,22 @@ func (d *registry) enter(g *Group, s *Shard) {
 	d.order = append(d.order, g)
 }
 
-// giveUp frees an id whose group could not be joined.
-func (d *registry) giveUp(id raft.GroupID) {
+// release frees a claimed ID that has no group.
+func (d *registry) release(id raft.GroupID) {
 	defer d.joining.Done()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.byID, id)
 }
 
-// run says that the shard may be stepped from now on.
+// run records that the shard may be stepped from now on.
 func (d *registry) run() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.running = true
 }
 
-// close lets no group be joined any more, and waits for those that are being joined.
+// close rejects further joins, and waits for those in progress.
 func (d *registry) close() {
 	d.mu.Lock()
 	d.closed = true
@@ -89,7 +89,7 @@ func (d *registry) close() {
 	d.joining.Wait()
 }
 
-// err returns ErrClosed from the call of close on.
+// err returns ErrClosed once close has been called.
 func (d *registry) err() error {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -114,7 +114,7 @@ func (d *registry) isClaimed(id raft.GroupID) bool {
 	return claimed
 }
 
-// first returns the group that was joined first, of those that have not left; nil if there is none.
+// first returns the earliest joined group that has not left, or nil.
 func (d *registry) first() *Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -124,7 +124,7 @@ func (d *registry) first() *Group {
 	return d.order[0]
 }
 
-// all returns the groups in the order in which they were joined. The slice is immutable.
+// all returns the groups in join order. The slice is immutable.
 func (d *registry) all() []*Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -134,11 +134,11 @@ func (d *registry) all() []*Group {
 // Group returns the group with an id, or nil if this host has not joined it.
 func (h *Host) Group(id raft.GroupID) *Group { return h.registry.find(id) }
 
-// Groups returns the groups that this host has joined, in the order in which it has joined them.
+// Groups returns the groups that this host has joined, in join order.
 func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
 
-// Stored returns the groups of which the data directory has entries or a snapshot, ascending. With Config.KeepFounders
-// it also has those that were only joined. If the WAL cannot be read, the host stops.
+// Stored returns the groups that have entries or a snapshot in the data directory, in ascending order. With
+// Config.KeepFounders it includes those that were only joined. If the WAL cannot be read, the host stops.
 func (h *Host) Stored() []raft.GroupID {
 	ids, err := directory.StoredGroups(h.log, h.snapshots)
 	h.checkLog(err)
@@ -147,10 +147,10 @@ func (h *Host) Stored() []raft.GroupID {
 	return slices.Compact(ids)
 }
 
-// Inspect reports what the data directory has of a group: entries or a snapshot; initial members from an earlier Join
-// (see Config.KeepFounders); and the note that Remove has deleted entries of it.
+// Inspect reports what the data directory holds for a group: entries or a snapshot; initial members from an earlier
+// Join (see Config.KeepFounders); and a tombstone that shows that Remove has deleted entries.
 func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
-	kept, _, err := directory.KeptFounders(h.log, id)
+	stored, _, err := directory.KeptFounders(h.log, id)
 	var r directory.Tombstone
 	if rejoined, was := h.registry.wasRemoved(id); was && err == nil {
 		name := directory.RemovedName(id)
@@ -160,7 +160,7 @@ func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err er
 		r, err = directory.ReadTombstone(h.config.FS, h.removedDir(), name)
 	}
 	h.checkLog(err)
-	return h.hasEntries(id), len(kept.Members) > 0, r.LastIndex > 0 && !r.Repair, err
+	return h.hasEntries(id), len(stored.Members) > 0, r.LastIndex > 0 && !r.Repair, err
 }
 
 // hasEntries reports whether the data directory has entries or a snapshot of a group.

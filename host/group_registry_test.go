@@ -15,35 +15,35 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// seat is a member's place in one more group than the cluster's own.
-type seat struct {
+// replica is a member's replica of an additional group, besides the cluster's own.
+type replica struct {
 	m       *member
 	group   *Group
 	machine *recorder
 }
 
-// sit lets a member join a group whose members are those that the cluster began with.
-func (m *member) sit(id raft.GroupID) *seat {
+// joinGroup joins a group whose members are the cluster's initial members.
+func (m *member) joinGroup(id raft.GroupID) *replica {
 	m.c.t.Helper()
-	s, err := m.trySit(id)
+	s, err := m.tryJoinGroup(id)
 	if err != nil {
 		m.c.t.Fatalf("n%d does not join group %d: %v", m.id, id, err)
 	}
 	return s
 }
 
-func (m *member) trySit(id raft.GroupID) (*seat, error) {
-	s := &seat{m: m, machine: &recorder{}}
+func (m *member) tryJoinGroup(id raft.GroupID) (*replica, error) {
+	s := &replica{m: m, machine: &recorder{}}
 	var err error
 	s.group, err = m.host.Join(id, m.c.raft, s.machine)
 	return s, err
 }
 
-// do proposes a command on the member that leads the group, which it awaits, and returns the outcome.
-func do(c *cluster, seats []*seat, command string) string {
+// do waits for the group's leader, proposes a command on it, and returns the outcome.
+func do(c *cluster, replicas []*replica, command string) string {
 	c.t.Helper()
 	for range 300 {
-		for _, s := range seats {
+		for _, s := range replicas {
 			if s.m.host == nil || s.group.Status().Role != raft.Leader {
 				continue
 			}
@@ -59,20 +59,20 @@ func do(c *cluster, seats []*seat, command string) string {
 		}
 		c.pass(1)
 	}
-	c.t.Fatalf("nobody leads group %d", seats[0].group.ID())
+	c.t.Fatalf("group %d has no leader", replicas[0].group.ID())
 	return ""
 }
 
-func expectSeats(t *testing.T, seats []*seat, want ...string) {
+func expectReplicas(t *testing.T, replicas []*replica, want ...string) {
 	t.Helper()
-	for _, s := range seats {
+	for _, s := range replicas {
 		if !slices.Equal(s.machine.commands, want) {
-			t.Errorf("group %d on n%d has executed %q, want %q", s.group.ID(), s.m.id, s.machine.commands, want)
+			t.Errorf("group %d on n%d has applied %q, want %q", s.group.ID(), s.m.id, s.machine.commands, want)
 		}
 	}
 }
 
-// TestJoinLater: groups are joined while others go on, each member in its own time, and they are there again after a
+// TestJoinLater: groups are joined while others are running, at a different time on each member, and they survive a
 // restart.
 func TestJoinLater(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -81,15 +81,15 @@ func TestJoinLater(t *testing.T) {
 	c.settle()
 	expect(t, "the first group", leader.outcome(first), "applied at 2")
 
-	seats := []*seat{c.member(1).sit(5), c.member(2).sit(5)}
-	expect(t, "a command of two of three", do(c, seats, "a"), "applied at 2")
-	seats = append(seats, c.member(3).sit(5))
-	expect(t, "a command of all", do(c, seats, "b"), "applied at 3")
+	replicas := []*replica{c.member(1).joinGroup(5), c.member(2).joinGroup(5)}
+	expect(t, "a command of two of three", do(c, replicas, "a"), "applied at 2")
+	replicas = append(replicas, c.member(3).joinGroup(5))
+	expect(t, "a command of all", do(c, replicas, "b"), "applied at 3")
 	c.pass(3)
-	expectSeats(t, seats, "a", "b")
-	c.expectExecuted("before")
+	expectReplicas(t, replicas, "a", "b")
+	c.expectApplied("before")
 
-	_, err := leader.trySit(5)
+	_, err := leader.tryJoinGroup(5)
 	if !errors.Is(err, ErrJoined) {
 		t.Errorf("a group is joined twice: %v", err)
 	}
@@ -98,42 +98,41 @@ func TestJoinLater(t *testing.T) {
 		ids += fmt.Sprint(g.ID(), " ")
 	}
 	expect(t, "the groups", ids, "1 5 ")
-	expect(t, "group 5", leader.host.Group(5), seats[0].group)
+	expect(t, "group 5", leader.host.Group(5), replicas[0].group)
 	expect(t, "group 6", leader.host.Group(6), nil)
 
 	for _, m := range c.members {
-		m.cut()
+		m.cutPower()
 		m.start()
 	}
 	for i, m := range c.members {
-		seats[i] = m.sit(5)
+		replicas[i] = m.joinGroup(5)
 	}
-	expect(t, "a command after a restart", do(c, seats, "c"), "applied at 5")
+	expect(t, "a command after a restart", do(c, replicas, "c"), "applied at 5")
 	c.pass(3)
-	expectSeats(t, seats, "a", "b", "c")
+	expectReplicas(t, replicas, "a", "b", "c")
 }
 
-// TestJoinFails: a group that cannot be joined leaves the others as they are, and can be joined once the reason is
-// gone.
+// TestJoinFails: a failed Join does not affect the other groups, and can be retried once the cause is gone.
 func TestJoinFails(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{LogBytes: 1, TailBytes: 1}
 	m := c.startAll().elect(1)
-	seats := []*seat{m.sit(5)}
-	do(c, seats, "a") // and a snapshot
-	m.cut()
+	replicas := []*replica{m.joinGroup(5)}
+	do(c, replicas, "a") // and a snapshot
+	m.cutPower()
 	m.start()
 	broken := &unrestorable{}
 	if _, err := m.host.Join(5, c.raft, broken); !errors.Is(err, errUnrestorable) {
-		t.Errorf("a machine that cannot be restored joins: %v", err)
+		t.Errorf("a state machine that cannot be restored joins: %v", err)
 	}
 	m.elect(t)
 	p := m.propose("b")
 	c.settle()
 	expect(t, "the other group", m.outcome(p), "applied at 3")
-	seats[0] = m.sit(5)
-	expect(t, "the group, with a machine that can", do(c, seats, "c"), "applied at 4")
-	expectSeats(t, seats, "a", "c")
+	replicas[0] = m.joinGroup(5)
+	expect(t, "the group, with a state machine that can", do(c, replicas, "c"), "applied at 4")
+	expectReplicas(t, replicas, "a", "c")
 }
 
 func (m *member) elect(t *testing.T) {
@@ -141,13 +140,13 @@ func (m *member) elect(t *testing.T) {
 	m.c.elect(m.id)
 }
 
-var errUnrestorable = errors.New("this machine takes no snapshot")
+var errUnrestorable = errors.New("this state machine cannot restore a snapshot")
 
 type unrestorable struct{ recorder }
 
 func (*unrestorable) Restore(io.Reader) error { return errUnrestorable }
 
-// TestJoinAtOnce: many goroutines join groups of a host that runs, and use them.
+// TestJoinAtOnce: many goroutines concurrently join and use groups of a running host.
 func TestJoinAtOnce(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.member(1)
@@ -158,7 +157,7 @@ func TestJoinAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Connect(nowhere{})
+	h.Connect(nullTransport{})
 	h.Start()
 	defer h.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -185,18 +184,18 @@ func TestJoinAtOnce(t *testing.T) {
 	expect(t, "groups", len(h.Groups()), joiners*each)
 }
 
-// nowhere is the transport of a member without peers.
-type nowhere struct{}
+// nullTransport is the transport of a member without peers.
+type nullTransport struct{}
 
-func (nowhere) SetPeer(raft.NodeID, string)   {}
-func (nowhere) Recheck()                      {}
-func (nowhere) Send(raft.NodeID, wire.Packet) {}
+func (nullTransport) SetPeer(raft.NodeID, string)   {}
+func (nullTransport) Recheck()                      {}
+func (nullTransport) Send(raft.NodeID, wire.Packet) {}
 
-// TestErrorsNameThePublicID: the upper bits of a group's number are not part of the ID that its application chose.
+// TestErrorsNameThePublicID: the upper bits of a group's internal ID are not part of the ID that its application chose.
 func TestErrorsNameThePublicID(t *testing.T) {
 	const number = 0xbeef<<48 | 42
 	m := newCluster(t, 1).startAll().member(1)
-	m.sit(number)
+	m.joinGroup(number)
 	if err := m.host.Remove(number); !errors.Is(err, ErrJoined) || !strings.HasSuffix(err.Error(), "group 42") {
 		t.Errorf("the removal of a joined group: %v", err)
 	}

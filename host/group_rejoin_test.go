@@ -28,12 +28,12 @@ func TestRejoinSurvivesPowerFailure(t *testing.T) {
 		}
 		return nil
 	})
-	n3.group = n3.sit(testGroup).group
+	n3.group = n3.joinGroup(testGroup).group
 	n1.propose("a")
 	c.pass(2 * c.raft.ElectionTicks)
 	last := n1.group.Status().LastIndex
 	expect(t, "the last index before the power failure", n3.group.Status().LastIndex, last)
-	n3.cut()
+	n3.cutPower()
 	n3.start()
 	expect(t, "the last index after it", n3.host.log.Group(testGroup).LastIndex, last)
 }

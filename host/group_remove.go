@@ -23,7 +23,7 @@ import (
 // tombstone with the member's term and vote stays, so that the group can be joined again safely.
 //
 // The group must have left (Leave), or not have been joined since the start. Remove does not involve the other members:
-// remove this host from the group first. Otherwise acknowledged writes have one replica less, until the group is joined
+// remove this host from the group first. Otherwise acknowledged writes have one replica fewer until the group is joined
 // again and has caught up.
 //
 // Remove can be retried. If it fails before the tombstone is durable, the group is unchanged. Otherwise the next start
@@ -32,10 +32,10 @@ func (h *Host) Remove(id raft.GroupID) error {
 	if err := h.registry.claim(id); err != nil {
 		return err
 	}
-	defer h.registry.giveUp(id)
+	defer h.registry.release(id)
 	h.repairs.files.RLock()
 	defer h.repairs.files.RUnlock()
-	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
+	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed { // or an earlier call has marked it
 		r, err := h.tombstoneOf(id)
 		if err == nil && !r.IsEmpty() {
 			err = h.markRemoved(id, &r)
@@ -64,7 +64,7 @@ func (h *Host) removedDir() string { return path.Join(h.config.Dir, datadir.Remo
 
 // delete deletes the data of a group that is removed.
 func (h *Host) delete(id raft.GroupID) error {
-	if err := errors.Join(h.log.Remove(id), h.forgetFounders(id)); err != nil {
+	if err := errors.Join(h.log.Remove(id), h.removeInitialMembers(id)); err != nil {
 		h.checkLog(err)
 		return errorf("balsa: remove the log of group %d: %w", datadir.PublicID(id), err)
 	}
@@ -72,7 +72,7 @@ func (h *Host) delete(id raft.GroupID) error {
 	if err := h.deleteSnapshots(id); err != nil {
 		return errorf("balsa: remove the snapshots of group %d: %w", datadir.PublicID(id), err)
 	}
-	h.preparer.poke() // some WAL segments may be obsolete now
+	h.preparer.wake() // some WAL segments may be obsolete now
 	h.history.forgetDiverged(id)
 	return nil
 }
@@ -82,7 +82,7 @@ func (h *Host) deleteSnapshots(id raft.GroupID) error {
 	return errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, all), h.removeMirrored(id))
 }
 
-// checkLog stops the host if err says that the log has stopped.
+// checkLog stops the host if err reports that the WAL has failed.
 func (h *Host) checkLog(err error) {
 	if errors.Is(err, wal.ErrFailed) {
 		h.fail(err)
@@ -103,7 +103,8 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r directory.Tombstone, err error)
 		if err := h.delete(id); err != nil { // an earlier call may have left something
 			return r, err
 		}
-		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
+		// Otherwise a power failure could bring the old snapshots back, and they would be mistaken for the new
+		// member's.
 		//mutant:skip removed-snapshots-return
 		if err := fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
@@ -119,7 +120,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r directory.Tombstone, err error)
 		return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 	}
 	if r, err = directory.ReadTombstone(fsys, dir, directory.RejoinedName(id)); err == nil {
-		h.logger.Info("this member cannot lead until it has caught up with its former log",
+		h.logger.Info("this member cannot lead until it has caught up with the log that it lost",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}
 	return r, err
@@ -144,7 +145,7 @@ func (g *Group) errNoLeader() error {
 	if err := g.fetch.err.Load(); err != nil {
 		return errorf("%w: %v", ErrNoLeader, *err)
 	}
-	if !g.cameBack || g.Executed() > 0 {
+	if !g.rejoined || g.Executed() > 0 {
 		return ErrNoLeader
 	}
 	return errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
@@ -155,7 +156,7 @@ func (g *Group) errNoLeader() error {
 func (h *Host) dropTombstone(id raft.GroupID) {
 	if err := directory.TombstoneFile(directory.RejoinedName(id)).Remove(h.config.FS, h.removedDir()); err != nil {
 		h.logger.Warn("failed to remove obsolete tombstone file", "error", err)
-		return // it does no harm
+		return // a stale tombstone is harmless
 	}
 	h.registry.forgetRemoved(id)
 	h.endRepair(id)
@@ -167,15 +168,15 @@ func (h *Host) finishRemovals() error {
 	if err != nil {
 		return err
 	}
-	// The process that gave a file its name may have been killed before that was durable. If the group's data went
-	// first, a loss of power could bring the group back without its votes. Or it could restart a completed repair.
+	// The process that renamed a tombstone may have been killed before the rename was durable. If the group's data were
+	// deleted first, a power failure could bring the group back without its votes, or restart a completed repair.
 	if err := h.config.FS.SyncDir(h.removedDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return errorf("balsa: finish the removal of groups: %w", err)
 	}
 	for _, id := range rejoined {
 		h.registry.noteRemoved(id, true)
 		r, err := directory.ReadTombstone(h.config.FS, h.removedDir(), directory.RejoinedName(id))
-		h.repairs.setPending(id, r.Repair || err != nil) // in doubt the old WALs are kept; Join reports the error
+		h.repairs.setPending(id, r.Repair || err != nil) // if in doubt, keep the old WALs; Join reports the error
 	}
 	for _, id := range removed {
 		h.repairs.setPending(id, false)
@@ -216,39 +217,39 @@ func (h *Host) tombstoneOf(id raft.GroupID) (r directory.Tombstone, err error) {
 			return r, err
 		}
 	}
-	r.Merge(h.promisesOf(h.log.Summary(id)))
+	r.Merge(h.tombstoneFrom(h.log.Summary(id)))
 	return r, nil
 }
 
-// promisesOf returns the tombstone of a log and the group's snapshots.
-func (h *Host) promisesOf(had wal.Summary) (r directory.Tombstone) {
-	log := directory.LogState(had.Recovered)
+// tombstoneFrom builds a tombstone from a group's log summary and snapshots.
+func (h *Host) tombstoneFrom(summary wal.Summary) (r directory.Tombstone) {
+	log := directory.LogState(summary.Recovered)
 	r.HardState = log.HardState
 	r.Advance(log.Last, log.LastTerm())
-	r.Advance(h.snapshots.End(had.Group)) // it may be newer than the log, and was acknowledged all the same
-	if r.CurrentTerm < r.LastTerm {       // see resetTo
+	r.Advance(h.snapshots.End(summary.Group)) // the snapshot may be newer than the log, and was acknowledged too
+	if r.CurrentTerm < r.LastTerm {           // see directory.ResetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
 	}
-	// Without them the member asks nobody, and waits for a leader.
-	r.Members, _ = raft.DecodeConfiguration(h.lastMembers(had).Data)
+	// Without the members, a repair would ask no peer, and wait for a leader.
+	r.Members, _ = raft.DecodeConfiguration(h.lastMembers(summary).Data)
 	return r
 }
 
-// noteMembers gives the WAL's summary a configuration that only a snapshot has. A member that loses the snapshot would
-// otherwise vote by the initial members, and ask those for its entries.
+// noteMembers records in the WAL's summary a configuration that only a snapshot has. A member that loses the snapshot
+// would otherwise fall back to the initial members, both to vote and to fetch its entries.
 func (h *Host) noteMembers(id raft.GroupID) error {
 	return h.log.NoteMembers(id, h.lastMembers(h.log.Summary(id)))
 }
 
 // lastMembers returns the last configuration in a log and the group's snapshots.
-func (h *Host) lastMembers(had wal.Summary) raft.Entry {
-	members, log := had.Members, directory.LogState(had.Recovered)
-	if n := len(had.Configurations); n > 0 && members.Index == 0 { // a later one was truncated
-		if es, err := h.log.Entries(had.Group, had.Configurations[n-1], had.Configurations[n-1], 0); err == nil {
+func (h *Host) lastMembers(sum wal.Summary) raft.Entry {
+	members, log := sum.Members, directory.LogState(sum.Recovered)
+	if n := len(sum.Configurations); n > 0 && members.Index == 0 { // a later one was truncated
+		if es, err := h.log.Entries(sum.Group, sum.Configurations[n-1], sum.Configurations[n-1], 0); err == nil {
 			members = es[0]
 		}
 	}
-	m, ok, _ := h.snapshots.Latest(had.Group)
+	m, ok, _ := h.snapshots.Latest(sum.Group)
 	if ok && (m.Index >= members.Index || m.Index >= log.First && !directory.Holds(log, m)) {
 		return raft.Entry{Index: m.Index, Data: m.Configuration}
 	}

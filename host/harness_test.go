@@ -24,31 +24,31 @@ const (
 	testTick  = 10 * time.Millisecond
 )
 
-// cluster is members that are stepped by hand, over disks in memory, and a network that carries what a test lets
-// it carry. Nothing happens by itself.
+// cluster is a set of members that the test steps by hand, with in-memory disks and a network that the test controls.
+// Nothing happens by itself.
 type cluster struct {
 	t          *testing.T
 	members    []*member
 	compaction CompactionOptions
-	network    []letter // sent and not delivered, oldest first
+	network    []message // sent and not delivered, oldest first
 
-	durable bool // the machines are keepers
-	alone   bool // which keep their state alone
-	// versioned says whose machines know commands of version 2; nil: nobody's.
+	durable  bool // the state machines are diskMachines
+	soleCopy bool // and they use metadata-only snapshots
+	// versioned selects the members whose state machines support command version 2; nil: none.
 	versioned func(raft.NodeID) bool
-	raft      raft.Config // of every member that starts from now on
+	raft      raft.Config // for every member that starts from now on
 	pending   int         // Config.PendingBytesMax
 	promise   time.Duration
 	lease     time.Duration
 }
 
-// letter is a packet in flight.
-type letter struct {
+// message is a packet in flight.
+type message struct {
 	from, to raft.NodeID
 	bytes    []byte
 }
 
-func (l letter) packet(t *testing.T) wire.Packet {
+func (l message) packet(t *testing.T) wire.Packet {
 	p, err := wire.DecodePacket(slices.Clone(l.bytes))
 	if err != nil {
 		t.Fatalf("a packet from n%d to n%d: %v", l.from, l.to, err)
@@ -56,34 +56,34 @@ func (l letter) packet(t *testing.T) wire.Packet {
 	return p
 }
 
-func (l letter) message(t *testing.T) raft.Message { return l.packet(t).Message }
+func (l message) message(t *testing.T) raft.Message { return l.packet(t).Message }
 
 // member is one member of a cluster, over all its restarts.
 type member struct {
 	c       *cluster
 	id      raft.NodeID
-	cluster uint64 // that its directory is opened for
+	cluster uint64 // the cluster ID that its directory is opened with
 	fs      *memfs.FS
 	starts  uint64
-	clock   int64 // how far it is wrong
+	clock   int64 // clock skew
 	now     time.Duration
-	stalled [PartCount]bool // parts that do not come to their work
+	stalled [PartCount]bool // parts that are not stepped
 	log     bytes.Buffer
 
-	host    *Host
-	group   *Group
-	machine *recorder
-	keeper  *keeper      // that machine belongs to, if the cluster is durable
-	files   *filesKeeper // if set, it wraps the keeper at each start
-	ended   []error      // what OnStop was told
-	notices []Notice
+	host     *Host
+	group    *Group
+	machine  *recorder
+	durable  *diskMachine  // wraps machine, if the cluster is durable
+	files    *filesMachine // if set, it wraps durable at each start
+	stopErrs []error       // the errors passed to OnStop
+	notices  []Notice
 }
 
-// recorder is a state machine that notes what it applies.
+// recorder is a state machine that records the commands that it applies.
 type recorder struct {
 	commands []string
 	calls    int
-	fail     error  // of the next call alone
+	fail     error  // returned by the next call only
 	during   func() // called once, in the next call
 }
 
@@ -99,7 +99,7 @@ func (r *recorder) Apply(batch []Entry) error {
 	}
 	for i := range batch {
 		r.commands = append(r.commands, string(batch[i].Command))
-		if a := batch[i].Answer; a != nil && batch[i].Command[0] != '-' { // which wants none
+		if a := batch[i].Answer; a != nil && batch[i].Command[0] != '-' { // "-" commands have no response
 			a.Keep(fmt.Appendf(nil, "%s was number %d", batch[i].Command, len(r.commands)))
 		}
 	}
@@ -124,8 +124,8 @@ func newCluster(t *testing.T, n int) *cluster {
 	c := &cluster{t: t, raft: raft.Config{ElectionTicks: 20, HeartbeatTicks: 2}}
 	for i := range n {
 		id := raft.NodeID(i + 1)
-		// The first configuration has each member's incarnation, which is the first number that a new member
-		// draws. So no entry is spent on writing it down.
+		// The initial configuration has each member's incarnation, which is the first random number that a new member
+		// draws. So no entry is needed to record it.
 		incarnation := rand.New(rand.NewPCG(uint64(id), 1)).Uint64()
 		c.raft.Configuration.Members = append(c.raft.Configuration.Members,
 			raft.Member{ID: id, Suffrage: raft.Voter, Target: raft.Voter, Incarnation: incarnation})
@@ -161,26 +161,26 @@ func (m *member) config() Config {
 	}
 }
 
-// start begins an incarnation.
+// start starts or restarts the member.
 func (m *member) start() {
 	m.c.t.Helper()
 	m.starts++
-	m.now, m.ended, m.machine = 0, nil, &recorder{}
+	m.now, m.stopErrs, m.machine = 0, nil, &recorder{}
 	h, err := Open(m.config())
 	if err != nil {
 		m.c.t.Fatalf("n%d does not start: %v", m.id, err)
 	}
 	var machine Machine = m.machine
 	if m.c.durable {
-		if m.keeper, err = openKeeper(m.fs); err != nil {
+		if m.durable, err = openDiskMachine(m.fs); err != nil {
 			m.c.t.Fatalf("n%d: %v", m.id, err)
 		}
-		machine, m.machine = m.keeper, &m.keeper.recorder
-		if m.c.alone {
-			machine = soleKeeper{m.keeper}
+		machine, m.machine = m.durable, &m.durable.recorder
+		if m.c.soleCopy {
+			machine = soleMachine{m.durable}
 		}
 		if m.files != nil {
-			m.files.soleKeeper, machine = soleKeeper{m.keeper}, m.files
+			m.files.soleMachine, machine = soleMachine{m.durable}, m.files
 		}
 	}
 	if m.c.versioned != nil && m.c.versioned(m.id) {
@@ -189,18 +189,18 @@ func (m *member) start() {
 	if m.group, err = h.Join(testGroup, m.c.raft, machine); err != nil {
 		m.c.t.Fatalf("n%d does not join: %v", m.id, err)
 	}
-	m.group.OnStop(func(err error) { m.ended = append(m.ended, err) })
+	m.group.OnStop(func(err error) { m.stopErrs = append(m.stopErrs, err) })
 	m.host = h
-	h.Connect(post{m})
+	h.Connect(testTransport{m})
 }
 
-// kill ends the process: the disk keeps everything, the network what is in flight.
+// kill kills the process. The disk keeps all writes, and the network keeps the packets in flight.
 func (m *member) kill() {
 	m.host, m.group, m.fs = nil, nil, m.fs.KillClone()
 }
 
-// cut ends the process by a power failure: the disk keeps what is durable.
-func (m *member) cut() {
+// cutPower kills the process by a power failure. The disk keeps only what is durable.
+func (m *member) cutPower() {
 	m.host, m.group, m.fs = nil, nil, m.fs.CrashClone(memfs.CrashConfig{})
 }
 
@@ -213,22 +213,22 @@ func (m *member) close() {
 	}
 }
 
-// post is a member's transport.
-type post struct{ m *member }
+// testTransport is a member's transport.
+type testTransport struct{ m *member }
 
-// SetPeer and Recheck have nothing to do: everybody reaches everybody.
-func (post) SetPeer(raft.NodeID, string) {}
-func (post) Recheck()                    {}
+// SetPeer and Recheck do nothing: all members are connected.
+func (testTransport) SetPeer(raft.NodeID, string) {}
+func (testTransport) Recheck()                    {}
 
-func (p post) Send(to raft.NodeID, packet wire.Packet) {
+func (p testTransport) Send(to raft.NodeID, packet wire.Packet) {
 	c := p.m.c
-	c.network = append(c.network, letter{from: p.m.id, to: to, bytes: wire.AppendPacket(nil, packet)})
+	c.network = append(c.network, message{from: p.m.id, to: to, bytes: wire.AppendPacket(nil, packet)})
 }
 
-// died is what a hook panics with to end the process in the middle of a step.
+// died is the value that a hook panics with to kill the process in the middle of a step.
 type died struct{}
 
-// step lets one part of a member do what has come in.
+// step has one part of a member process its inbox.
 func (m *member) step(p Part) {
 	defer func() {
 		if r := recover(); r == (died{}) {
@@ -242,7 +242,7 @@ func (m *member) step(p Part) {
 	}
 }
 
-// work lets the parts of a member work until all are idle, without what is stalled.
+// work steps a member's parts, except the stalled ones, until all are idle.
 func (m *member) work() {
 	for again := true; again; {
 		again = false
@@ -255,7 +255,7 @@ func (m *member) work() {
 	}
 }
 
-// settle lets everybody work, and delivers what they send, until nothing happens any more.
+// settle steps all members and delivers their messages, until the cluster is idle.
 func (c *cluster) settle() {
 	c.t.Helper()
 	for range 10_000 {
@@ -273,7 +273,7 @@ func (c *cluster) settle() {
 	c.t.Fatal("the members do not settle")
 }
 
-// settleOnce delivers what is in flight, and what comes of it, except chunks of snapshots: tests deliver those
+// settleOnce delivers the messages in flight and those that result, except snapshot chunks, which tests deliver
 // themselves.
 func (c *cluster) settleOnce() {
 	c.t.Helper()
@@ -289,16 +289,16 @@ func (c *cluster) settleOnce() {
 	}
 }
 
-// deliver hands a letter over. A member that is down does not get it.
-func (c *cluster) deliver(l letter) {
+// deliver delivers a message, unless its receiver is down.
+func (c *cluster) deliver(l message) {
 	if m := c.member(l.to); m.host != nil {
 		m.host.Receive(l.from, []wire.Packet{l.packet(c.t)})
 	}
 }
 
-// take removes the letters to a member that hold a message of type M from the network.
-func take[M raft.Message](c *cluster, to raft.NodeID) (taken []letter) {
-	c.network = slices.DeleteFunc(c.network, func(l letter) bool {
+// take removes from the network the messages of type M to a member.
+func take[M raft.Message](c *cluster, to raft.NodeID) (taken []message) {
+	c.network = slices.DeleteFunc(c.network, func(l message) bool {
 		_, ok := l.message(c.t).(M)
 		if ok = ok && l.to == to; ok {
 			taken = append(taken, l)
@@ -308,7 +308,7 @@ func take[M raft.Message](c *cluster, to raft.NodeID) (taken []letter) {
 	return taken
 }
 
-// tick lets time pass for a member alone.
+// tick ticks one member only.
 func (m *member) tick() {
 	m.now += testTick
 	m.step(PartShard)
@@ -316,8 +316,8 @@ func (m *member) tick() {
 	m.work()
 }
 
-// alone lets so many ticks pass for a member of which nothing arrives anywhere. It returns how much it has sent.
-func (m *member) alone(ticks int) (sent int) {
+// tickIsolated ticks a member while dropping its messages. It returns how many it has sent.
+func (m *member) tickIsolated(ticks int) (sent int) {
 	for range ticks {
 		m.c.network = nil
 		m.tick()
@@ -326,12 +326,12 @@ func (m *member) alone(ticks int) (sent int) {
 	return sent
 }
 
-// receive hands a member what another one has sent.
+// receive delivers a message from another member.
 func (m *member) receive(from raft.NodeID, message raft.Message) {
 	m.host.Receive(from, []wire.Packet{{Group: testGroup, Message: message}})
 }
 
-// pass lets so many ticks pass for everybody.
+// pass ticks all members the given number of times.
 func (c *cluster) pass(ticks int) {
 	c.t.Helper()
 	for range ticks {
@@ -344,7 +344,7 @@ func (c *cluster) pass(ticks int) {
 	}
 }
 
-// elect makes a member leader: time passes for it alone, so that the others do not stand.
+// elect makes a member leader. Only that member is ticked, so that the others do not campaign.
 func (c *cluster) elect(id raft.NodeID) *member {
 	c.t.Helper()
 	m := c.member(id)
@@ -360,7 +360,7 @@ func (c *cluster) elect(id raft.NodeID) *member {
 	return nil
 }
 
-// without lets something happen that a member does not take part in, nor hear of.
+// without runs do while a member is cut off from the others.
 func (c *cluster) without(m *member, do func()) {
 	host := m.host
 	m.host = nil
@@ -368,7 +368,7 @@ func (c *cluster) without(m *member, do func()) {
 	m.host = host
 }
 
-// depose makes the others elect a member while the old leader hears nothing, and nothing of it is heard.
+// depose makes the others elect a member while the old leader is partitioned from them.
 func (c *cluster) depose(from, to raft.NodeID) {
 	c.t.Helper()
 	c.without(c.member(from), func() {
@@ -397,7 +397,7 @@ func (c *cluster) isolate(id raft.NodeID) *member {
 	return nil
 }
 
-// join lets an isolated member hear the others again, and waits until it knows the leader.
+// join reconnects an isolated member, and waits until it knows the leader.
 func (c *cluster) join(m *member) {
 	c.t.Helper()
 	for range 100 {
@@ -416,7 +416,7 @@ func packetBytes(m raft.Message) []byte {
 func (m *member) role() raft.Role { return m.group.Status().Role }
 func (m *member) term() raft.Term { return m.group.Status().Term }
 
-// propose hands in a command.
+// propose submits a command.
 func (m *member) propose(command string) *Proposal {
 	m.c.t.Helper()
 	p := newProposal(command)
@@ -430,7 +430,7 @@ func newProposal(command string) *Proposal {
 	return &Proposal{Data: append(make([]byte, HeaderBytes), command...)}
 }
 
-// outcome says how a proposal has ended so far.
+// outcome describes a proposal's outcome so far.
 func (m *member) outcome(p *Proposal) string {
 	if !isClosed(p.Done()) {
 		return "waits"
@@ -439,7 +439,7 @@ func (m *member) outcome(p *Proposal) string {
 	return describe(i, err)
 }
 
-// describe is an outcome as the tables write it: what a caller can tell it by.
+// describe formats an outcome for the test tables, by what a caller can distinguish.
 func describe(i raft.Index, err error) string {
 	if err == nil {
 		return fmt.Sprintf("applied at %d", i)
@@ -483,8 +483,8 @@ func (m *member) readAt(level Level) *Read {
 	return r
 }
 
-// answer says how a read has ended so far.
-func answer(r *Read) string {
+// result describes a read's result so far.
+func result(r *Read) string {
 	if !isClosed(r.Done()) {
 		return "waits"
 	}
@@ -502,12 +502,12 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-// expectExecuted compares what the members that run have applied.
-func (c *cluster) expectExecuted(want ...string) {
+// expectApplied checks the commands that the running members have applied.
+func (c *cluster) expectApplied(want ...string) {
 	c.t.Helper()
 	for _, m := range c.members {
 		if m.host != nil && !slices.Equal(m.machine.commands, want) {
-			c.t.Errorf("n%d has executed %q, want %q", m.id, m.machine.commands, want)
+			c.t.Errorf("n%d has applied %q, want %q", m.id, m.machine.commands, want)
 		}
 	}
 }

@@ -25,40 +25,40 @@ import (
 
 // Transport carries packets to other members. It may lose them.
 type Transport interface {
-	// Send never blocks. When it returns, it has copied what it needs.
+	// Send never blocks, and retains nothing of p after it returns.
 	Send(to raft.NodeID, p wire.Packet)
-	// SetPeer says where a member is reached. An empty address says that it is no peer any more.
+	// SetPeer sets a member's address. An empty address removes the peer.
 	SetPeer(id raft.NodeID, address string)
-	// Recheck asks Host.Admit again about all connections.
+	// Recheck calls Host.Admit again for all connections.
 	Recheck()
 }
 
-// Config is what a host is opened with. The first group of fields is required.
+// Config configures a host. The first group of fields is required.
 type Config struct {
 	FS        vfs.FS
-	Dir       string // made if it is not there
+	Dir       string // created if it does not exist
 	ID        raft.NodeID
 	ClusterID uint64
 	Rand      Rand
-	// Epoch should be larger at every start than at all earlier ones, as the wall clock in nanoseconds is. If it
-	// is not, the host takes a larger one, which it finds by a file in the data directory.
+	// Epoch should increase with every start, like the wall clock in nanoseconds. If it does not, the host derives a
+	// larger one from a file in the data directory.
 	Epoch uint64
 
 	Tick           time.Duration // one unit of the core's time; 10 ms by default
-	Promise, Lease time.Duration // as in raft.Config; zero by default, and then there are no leases
-	// Sleep is the idle time after which a group quiesces: until it gets input it costs no
-	// message and no time. Groups quiesce only among hosts that all have this set. Zero, the default, is never.
+	Promise, Lease time.Duration // as in raft.Config; zero by default, which disables leases
+	// Sleep is the idle time after which a group quiesces: it uses no messages and no CPU until it gets input. Groups
+	// quiesce only among hosts that all have this set. Zero, the default, disables quiescence.
 	Sleep time.Duration
-	// Addresses are where members are reached, whatever the configuration says; none by default.
+	// Addresses override the members' addresses in the configuration; none by default.
 	Addresses       map[raft.NodeID]string
 	CommandBytesMax int // 8 MiB by default
-	PendingBytesMax int // of the proposals that wait in one group; 64 MiB by default
-	// SharedBytesMax bounds the proposals that wait in all groups together, and also what leaders here have accepted
-	// and not committed. By default there is no bound but that of each group.
+	PendingBytesMax int // bounds the pending proposals of one group; 64 MiB by default
+	// SharedBytesMax bounds the pending proposals of all groups together, and likewise the uncommitted entries of all
+	// leaders on this host. By default only the per-group bounds apply.
 	SharedBytesMax int
-	// KeepFounders makes Join durable: the group is in Stored from then on, and can be joined again without its
-	// initial members. The ids of the groups must differ in their lower 48 bits, and these must not be zero. Of the ids
-	// that start with 0xffff only the largest can be a group's, and its initial members are not kept.
+	// KeepFounders stores each group's initial members, which makes Join durable: the group is in Stored from then on,
+	// and can be joined again without them. The lower 48 bits of the group IDs must be unique and nonzero. Of the IDs
+	// that start with 0xffff only the largest is allowed, and its initial members are not stored.
 	KeepFounders bool
 	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
 	ScrubInterval time.Duration
@@ -75,8 +75,8 @@ type Config struct {
 	// Notify is called for each change in a group, by the component that made it; none by default. It must not block
 	// or call the host, except for Group.Status.
 	Notify func(raft.GroupID, Notice)
-	// Progress receives the progress of a start; none by default. One goroutine at a time calls it: that of Open, and
-	// then those that join groups and replay their logs. It does not say which group it is about.
+	// Progress receives the progress of startup; none by default. Calls are serialized. They come from Open, and then
+	// from the goroutines that join groups and replay their logs. They do not identify the group.
 	Progress func(Progress)
 	// Stray is notified of messages for groups that this host has not joined; none by default. It must not block.
 	Stray func(from raft.NodeID, of raft.GroupID)
@@ -84,8 +84,8 @@ type Config struct {
 	AnyCluster bool
 }
 
-// inboxBytesMax bounds the peers' messages that wait for the shard. Further messages are dropped, as if the
-// network had lost them.
+// inboxBytesMax bounds the peer messages queued for the shard. Further messages are dropped, as if the network had lost
+// them.
 const inboxBytesMax = 64 << 20
 
 func (c Config) withDefaults() Config {
@@ -110,28 +110,28 @@ func (c Config) withDefaults() Config {
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
-	config    Config
-	logger    *slog.Logger
-	identity  atomic.Pointer[Identity] // replaced by Bind
-	bound     chan struct{}            // see Bound
-	former    []uint64                 // clusters that the directory belonged to before
-	promised  time.Duration            // the longest Config.Promise of all starts
-	lock      io.Closer
-	log       *wal.Log
-	snapshots *snapshot.Store
-	transport Transport
+	config         Config
+	logger         *slog.Logger
+	identity       atomic.Pointer[Identity] // replaced by Bind
+	bound          chan struct{}            // see Bound
+	previousIDs    []uint64                 // the directory's previous cluster IDs
+	longestPromise time.Duration            // the longest Config.Promise of all starts
+	lock           io.Closer
+	log            *wal.Log
+	snapshots      *snapshot.Store
+	transport      Transport
 
-	offers  atomic.Pointer[snapshot.Store] // nil if no machine is a SoleKeeper
-	mirror  *snapshot.Store                // see snapshotMirror
-	opening sync.Mutex                     // held to open these two
-	telling sync.Mutex                     // held while Config.Progress is called
+	outgoing   atomic.Pointer[snapshot.Store] // outgoing snapshots; nil until openOutgoing
+	mirror     *snapshot.Store                // see snapshotMirror
+	opening    sync.Mutex                     // held to open these two
+	progressMu sync.Mutex                     // held while Config.Progress is called
 
-	registry *registry
-	joins    joinQueue
-	shown    shown
-	history  history
-	repairs  repairs
-	scrubber scrubber
+	registry  *registry
+	joins     joinQueue
+	presented presented
+	history   history
+	repairs   repairs
+	scrubber  scrubber
 
 	replacing atomic.Bool
 	replaced  replacedHosts
@@ -146,18 +146,18 @@ type Host struct {
 	sender      *Sender
 	receiver    *Receiver
 
-	pending     budget // of the proposals that wait here
-	uncommitted budget // of what leaders here have accepted and not committed
+	pending     budget // pending proposals of all groups
+	uncommitted budget // uncommitted entries of all leaders on this host
 
-	shells shells
+	runner runner
 	clock  func() time.Duration // the shard's; nil without a Meter, and before Start
-	peers  []peerAddress        // those reported to the transport; owned by the shard
+	peers  []peerAddress        // as reported to the transport; owned by the shard
 
-	recheckSoon bool // with the next tick; owned by the shard
+	recheckSoon bool // call Transport.Recheck at the next tick; owned by the shard
 
 	pools pools
 
-	unprepared atomic.Pointer[error] // why the log's next files cannot be made; stored by the preparer
+	prepareErr atomic.Pointer[error] // why the next WAL segment cannot be preallocated; stored by the preparer
 
 	closing  sync.Once
 	closeErr error // what the first Close returned
@@ -166,8 +166,8 @@ type Host struct {
 	err error // why the host has stopped
 }
 
-// Open opens the data directory of a member and recovers its log. Then come Connect, and Start. Groups can be joined
-// before and after that. An error says what is wrong with the directory, and leaves nothing open.
+// Open opens a member's data directory and recovers its log. Call Connect and then Start next. Groups can be joined
+// before and after that. On error, nothing is left open.
 func Open(config Config) (_ *Host, err error) {
 	config = config.withDefaults()
 	fsys, dir := config.FS, config.Dir
@@ -193,8 +193,8 @@ func Open(config Config) (_ *Host, err error) {
 	h := &Host{config: config, logger: config.Logger, lock: lock}
 	h.replacing.Store(state.Replacing)
 	h.makeParts()
-	drawn := config.Rand.Uint64()
-	if err := h.openMetadata(drawn); err != nil {
+	random := config.Rand.Uint64()
+	if err := h.openMetadata(random); err != nil {
 		return nil, err
 	}
 	if err := h.openSnapshots(); err != nil {
@@ -206,7 +206,7 @@ func Open(config Config) (_ *Host, err error) {
 	h.pin()
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
-	if err := h.history.open(h, drawn^h.config.Epoch); err != nil {
+	if err := h.history.open(h, random^h.config.Epoch); err != nil {
 		return nil, errors.Join(err, h.log.Close())
 	}
 	if err := h.finishRemovals(); err != nil {
@@ -218,22 +218,22 @@ func Open(config Config) (_ *Host, err error) {
 	return h, nil
 }
 
-// checkComplete rejects a directory that has only a part of a member's files, or those of several.
+// checkComplete rejects a directory that has only some of a member's files, or files of several members.
 func checkComplete(s datadir.State) error {
 	switch s.Kind {
 	case datadir.Unreadable, datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack,
 		datadir.Restoring, datadir.Restored:
 		return s.Condition()
 	}
-	// Before the mirror is created, or the next start would take it for a new directory. A fenced one, whose files an
-	// interrupted recovery may have moved, must not be replaced.
+	// Check before the mirror is created, or the next start would mistake this for a new directory. A fenced directory,
+	// whose files an interrupted recovery may have moved, must not be replaced.
 	if s.LacksWAL && !s.Mirrored && s.Successor == 0 {
 		return datadir.PromisesLost(directory.MissingWAL(s.Dir))
 	}
 	return nil
 }
 
-// openMetadata repairs, checks and updates the small files of the data directory. A new one gets the incarnation.
+// openMetadata repairs, checks and updates the metadata files. A new data directory gets the given incarnation.
 func (h *Host) openMetadata(incarnation uint64) error {
 	config, fsys, dir := &h.config, h.config.FS, h.config.Dir
 	if err := h.dropStaleCopies(); err != nil {
@@ -250,13 +250,13 @@ func (h *Host) openMetadata(incarnation uint64) error {
 		return err
 	}
 	h.identity.Store((*Identity)(&identity.Identity))
-	h.former = identity.Former
-	// This also syncs the data directory, and with it the name of the identity file. A process that made that file
-	// may have been killed before it did so. The log will be durable, and is of no use without the identity.
+	h.previousIDs = identity.Former
+	// This also syncs the data directory, and so the identity file's directory entry. The process that created that
+	// file may have been killed before syncing it. The log will be durable, and is useless without the identity.
 	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
 		return err
 	}
-	if h.promised, err = datadir.LongestPromise(fsys, dir, config.Promise); err != nil {
+	if h.longestPromise, err = datadir.LongestPromise(fsys, dir, config.Promise); err != nil {
 		return err
 	}
 	return directory.FinishNewCluster(fsys, dir, &identity)
@@ -273,8 +273,8 @@ func (h *Host) openSnapshots() (err error) {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, datadir.SnapshotsDir), snapshot.Options{
-		ClusterID: h.Identity().ClusterID, Former: h.former,
-		Corrupt: h.foundSnapshot, Evidence: h.snapshotEvidence(),
+		ClusterID: h.Identity().ClusterID, Former: h.previousIDs,
+		Corrupt: h.repairCorruptSnapshot, Evidence: h.snapshotEvidence(),
 	})
 	if err == nil {
 		h.snapshots.InterruptReceivers(h.interrupted)
@@ -282,7 +282,7 @@ func (h *Host) openSnapshots() (err error) {
 	return err
 }
 
-// logOptions returns c.Log, with what follows from the rest of the configuration.
+// logOptions returns c.Log, completed from the rest of the configuration.
 func (c *Config) logOptions(incarnation uint64) wal.Options {
 	o := c.Log
 	o.Summary = path.Join(c.Dir, datadir.SummaryName)
@@ -302,8 +302,8 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 			meter.Took(trace.Saving, 0, write+sync)
 		}
 	}
-	if tell := c.Progress; tell != nil {
-		o.Recovering = func(done, total int64) { tell(Progress{ReadingLog, done, total}) }
+	if progress := c.Progress; progress != nil {
+		o.Recovering = func(done, total int64) { progress(Progress{ReadingLog, done, total}) }
 	}
 	return o
 }
@@ -311,7 +311,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 func (h *Host) makeParts() {
 	h.registry = newRegistry()
 	h.repairs.pending, h.scrubber.host = map[raft.GroupID]bool{}, h
-	h.joins.turn = make(chan struct{}, 1)
+	h.joins.writing = make(chan struct{}, 1)
 	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
 	h.writer = &Writer{host: h, inbox: queue.NewInbox[saveWork](), bytesMax: writeBytesMax}
 	h.applier = newApplier(h)
@@ -322,12 +322,12 @@ func (h *Host) makeParts() {
 	h.receiver = &Receiver{host: h, inbox: queue.NewInbox[receiveWork]()}
 }
 
-// Connect gives the host its way to the other members. It is called once, before Start or the first Step.
+// Connect sets the host's transport. Call it once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
 	h.transport = t
 	h.shard.flusher = batchsend.Of(t)
 	for _, g := range h.shard.groups {
-		g.onShard.followed = nil
+		g.onShard.peers = nil
 		h.followMembers(g, g.configuration.Load().Members)
 	}
 	t.Recheck()
@@ -337,15 +337,15 @@ func (h *Host) Connect(t Transport) {
 // Identity returns the identity of the data directory.
 func (h *Host) Identity() Identity { return *h.identity.Load() }
 
-// Former returns the previous clusters that the data directory belonged to before it became a new one, oldest first;
-// mostly none. The caller must not change them.
-func (h *Host) Former() []uint64 { return h.former }
+// Former returns the data directory's previous cluster IDs, oldest first; usually there are none. The caller must not
+// modify the slice.
+func (h *Host) Former() []uint64 { return h.previousIDs }
 
 // LogStats describes the log on disk.
 func (h *Host) LogStats() wal.Stats { return h.log.Stats() }
 
-// Receive takes in packets from another member. The transport's readers call it. The packets belong to the host
-// from then on.
+// Receive handles packets from another member. The transport's readers call it. The host takes ownership of the
+// packets.
 func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 	idle := false
 	for i := range batch {
@@ -360,7 +360,7 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 			continue
 		}
 		g := h.Group(batch[i].Group)
-		if g == nil { // this host is no member of that group
+		if g == nil { // this host has not joined that group
 			if h.config.Stray != nil {
 				h.config.Stray(from, batch[i].Group)
 			}
@@ -373,17 +373,17 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 	}
 }
 
-// receive hands a message to the part that it is for. It reports whether the shard is to be woken.
+// receive routes a message to the part that handles it. It reports whether the shard must be woken.
 func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	if h.config.Tracer != nil {
 		h.hopMessage(g.id, from, m, trace.Received, trace.Heard)
 	}
-	if g.leadsOnly(from) && !isLeaders(m) || g.isFenced(from) {
+	if g.admittedAsLeaderOnly(from) && !isReplication(m) || g.isFenced(from) {
 		return false
 	}
 	switch m := m.(type) {
 	case raft.InstallSnapshot:
-		// The core gets the message from the receiver, once the snapshot is whole.
+		// The receiver passes the message to the core once the snapshot is complete.
 		h.receiver.inbox.Put(receiveWork{group: g, from: from, chunk: m}, messageBytes(m), receiveBytesMax)
 	case raft.Repair:
 		h.sender.inbox.Put(sendWork{group: g, peer: from, fetched: &m}, messageBytes(m), inboxBytesMax)
@@ -401,7 +401,7 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	return idle
 }
 
-// messageBytes returns about how many bytes a message occupies while it waits.
+// messageBytes estimates the memory that a queued message uses.
 func messageBytes(m raft.Message) int {
 	const overhead = 256
 	size := uint64(overhead)
@@ -431,7 +431,7 @@ func messageBytes(m raft.Message) int {
 	return int(size)
 }
 
-// Unreachable takes in that the connection to a peer broke, or could not be made.
+// Unreachable is called when the connection to a peer breaks, or cannot be established.
 func (h *Host) Unreachable(peer raft.NodeID) {
 	h.shard.inbox.Put(input{kind: inputUnreachable, from: peer}, 0, 0)
 }
@@ -455,14 +455,14 @@ func (h *Host) observe(g *Group, e raft.Event) {
 	}
 }
 
-// Err says why the host has stopped, or is nil.
+// Err returns the reason why the host has stopped, or nil.
 func (h *Host) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.err
 }
 
-// fail stops the host for good, because nothing is known of the disk after a failed write.
+// fail stops the host permanently, because the disk's state is unknown after a failed write.
 func (h *Host) fail(err error) {
 	h.halt("stopped this member after a WAL failure", directory.MarkCorrupt(err))
 }
@@ -478,17 +478,17 @@ func (h *Host) halt(message string, err error) (first bool) {
 	if first {
 		h.logger.Error(message, "error", err)
 		h.shard.inbox.Put(input{kind: inputFailed, err: err}, 0, 0)
-		h.registry.endLeaving(h.Err())
+		h.registry.failLeaving(h.Err())
 	}
 	return first
 }
 
-// shutdown ends every wait, and closes the data directory. It is called when no part is stepped any more.
+// shutdown fails all pending calls, and closes the data directory. It is called after the last step of every part.
 func (h *Host) shutdown() error {
 	h.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
 	h.history.close()
-	h.registry.endLeaving(ErrClosed)
+	h.registry.failLeaving(ErrClosed)
 	return errors.Join(h.log.Close(), h.lock.Close())
 }

@@ -57,7 +57,7 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 	}
 	h.opening.Lock()
 	defer h.opening.Unlock()
-	for _, store := range []*snapshot.Store{h.snapshots, h.mirror, h.offers.Load()} {
+	for _, store := range []*snapshot.Store{h.snapshots, h.mirror, h.outgoing.Load()} {
 		if store != nil {
 			store.SetClusterID(cluster)
 		}
@@ -98,14 +98,14 @@ func (h *Host) MeetCluster(other uint64) {
 
 // BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
 // since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
-func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
-	if len(h.former) > 0 {
-		return false, nil // it was restored, or has become a new cluster: no other one has its number
+func (h *Host) BeganAlone(initial raft.Configuration) (bool, error) {
+	if len(h.previousIDs) > 0 {
+		return false, nil // restored or forced into a new cluster, so its cluster ID is unique
 	}
 	body, err := datadir.AloneFile.Read(h.config.FS, h.config.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		voters := founders.Voters()
+		voters := initial.Voters()
 		if len(voters) != 1 || voters[0] != h.config.ID || len(h.Stored()) > 0 || h.Replacing() {
 			return false, nil
 		}
@@ -119,7 +119,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 	return true, nil
 }
 
-// NotAlone notes that the cluster has got another voter.
+// NotAlone records that the cluster has gained a second voter.
 func (h *Host) NotAlone() error {
 	h.repairs.files.RLock()
 	defer h.repairs.files.RUnlock()
@@ -143,15 +143,15 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 	return datadir.AloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
 }
 
-// leadsTwice stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that has never
-// had another member cannot have another leader. Called by the shard, before the core sees m.
-func (g *shardSide) leadsTwice(from raft.NodeID, m raft.Message) bool {
+// checkDuplicateBootstrap stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that
+// has never had another member cannot have another leader. Called by the shard, before the core sees m.
+func (g *shardSide) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) bool {
 	c := g.configuration.Load()
-	if len(c.Members) != 1 || c.Change != 0 || g.cameBack || !isLeaders(m) {
+	if len(c.Members) != 1 || c.Change != 0 || g.rejoined || !isReplication(m) {
 		return false
 	}
 	self, id := c.Members[0], g.host.Identity()
-	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isFounder()) {
+	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isInitialMember()) {
 		return false // this member is catching up with a log that another incarnation started
 	}
 	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+

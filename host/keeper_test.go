@@ -16,47 +16,47 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// keeper is a Durable recorder: it keeps what it applies on the member's disk. Apply appends to a journal and
-// does not sync it. So a power failure can take back any part of what came after the last Sync.
-type keeper struct {
+// diskMachine is a Durable recorder that stores its commands on the member's disk. Apply appends to a journal without
+// syncing it. So a power failure can lose any part of what was written after the last Sync.
+type diskMachine struct {
 	recorder
-	keeperState
+	diskState
 	disk vfs.FS
 	file vfs.File
-	end  int64 // of the journal
+	size int64 // size of the journal
 
 	restores, syncs int
-	snapshots       int  // that were taken
-	wantsWhole      bool // as a soleKeeper
+	snapshots       int  // number of snapshots taken
+	wantsFull       bool // as a soleMachine, it declines metadata-only snapshots
 	stateBytes      int64
 	padding         int        // zero bytes after each snapshot: a large one without the CPU time of JSON
 	pinned          int        // snapshots that were taken and not written
-	syncErr         error      // of the next Sync
-	wantErr         error      // of the next Applied
-	snapshotErr     error      // of each Snapshot
-	restoredAt      raft.Index // as a soleKeeper
+	syncErr         error      // returned by the next Sync
+	wantErr         error      // returned by the next Applied
+	snapshotErr     error      // returned by each Snapshot
+	restoredAt      raft.Index // the index of the last RestoreAt, as a soleMachine
 }
 
-type keeperState struct {
+type diskState struct {
 	Index    raft.Index
 	Term     raft.Term
 	Commands []string
 }
 
-// keeperRecord is what a batch adds, or what a Restore begins with.
+// A journal record holds a batch, or the state from a Restore.
 //
-//	length u32 | crc32c u32, of the rest | keeperState as JSON
+//	length u32 | crc32c u32, of the rest | diskState as JSON
 const (
-	keeperDir  = "machine"
-	keeperFile = keeperDir + "/journal"
+	machineDir  = "machine"
+	journalFile = machineDir + "/journal"
 )
 
-// openKeeper reads the journal, up to where a crash has torn it.
-func openKeeper(disk vfs.FS) (*keeper, error) {
-	k := &keeper{disk: disk}
-	err := disk.MkdirAll(keeperDir)
+// openDiskMachine reads the journal, up to a torn write.
+func openDiskMachine(disk vfs.FS) (*diskMachine, error) {
+	k := &diskMachine{disk: disk}
+	err := disk.MkdirAll(machineDir)
 	if err == nil {
-		k.file, err = disk.Open(keeperFile)
+		k.file, err = disk.Open(journalFile)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return k, nil
@@ -77,23 +77,23 @@ func openKeeper(disk vfs.FS) (*keeper, error) {
 		if n == 0 || n > len(b)-8 || crc32.Checksum(b[8:8+n], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 			break
 		}
-		var added keeperState
+		var added diskState
 		if err := json.Unmarshal(b[8:8+n], &added); err != nil {
 			return nil, err
 		}
 		k.take(added)
-		k.end += int64(8 + n)
+		k.size += int64(8 + n)
 		b = b[8+n:]
 	}
 	return k, nil
 }
 
-func (k *keeper) take(s keeperState) {
+func (k *diskMachine) take(s diskState) {
 	k.Index, k.Term = s.Index, s.Term
 	k.commands = append(k.commands, s.Commands...)
 }
 
-func (k *keeper) append(file vfs.File, s keeperState) error {
+func (k *diskMachine) append(file vfs.File, s diskState) error {
 	payload, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -101,22 +101,22 @@ func (k *keeper) append(file vfs.File, s keeperState) error {
 	b := binary.LittleEndian.AppendUint32(nil, uint32(len(payload)))
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(payload, castagnoli))
 	b = append(b, payload...)
-	_, err = file.WriteAt(b, k.end)
-	k.end += int64(len(b))
+	_, err = file.WriteAt(b, k.size)
+	k.size += int64(len(b))
 	return err
 }
 
-func (k *keeper) Apply(batch []Entry) error {
+func (k *diskMachine) Apply(batch []Entry) error {
 	if k.file == nil {
-		if err := k.begin(keeperState{}); err != nil {
+		if err := k.reset(diskState{}); err != nil {
 			return err
 		}
 	}
-	added := keeperState{}
+	added := diskState{}
 	for i := range batch {
 		e := &batch[i]
 		if e.Index <= max(k.Index, added.Index) {
-			return fmt.Errorf("entry %d is given to a machine that is at %d", e.Index, k.Index)
+			return fmt.Errorf("entry %d is passed to a state machine that is at %d", e.Index, k.Index)
 		}
 		added.Index, added.Term = e.Index, e.Term
 		added.Commands = append(added.Commands, string(e.Command))
@@ -128,28 +128,28 @@ func (k *keeper) Apply(batch []Entry) error {
 	return k.recorder.Apply(batch)
 }
 
-// begin makes a journal from a state, in place of the one that is there. A crash may leave either of them, or
-// none, which is place zero.
-func (k *keeper) begin(s keeperState) (err error) {
-	temp := keeperFile + ".new"
+// reset replaces the journal with one that holds the state s. A crash may leave either journal, or none, which means
+// applied index zero.
+func (k *diskMachine) reset(s diskState) (err error) {
+	temp := journalFile + ".new"
 	if err := k.disk.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if k.file, err = k.disk.Create(temp); err != nil {
 		return err
 	}
-	k.end = 0
+	k.size = 0
 	if err := k.append(k.file, s); err != nil {
 		return err
 	}
-	return k.disk.Rename(temp, keeperFile)
+	return k.disk.Rename(temp, journalFile)
 }
 
-func (k *keeper) Snapshot() (func(io.Writer) error, error) {
+func (k *diskMachine) Snapshot() (func(io.Writer) error, error) {
 	if k.snapshotErr != nil {
 		return nil, k.snapshotErr
 	}
-	s := keeperState{Index: k.Index, Term: k.Term, Commands: slices.Clone(k.commands)}
+	s := diskState{Index: k.Index, Term: k.Term, Commands: slices.Clone(k.commands)}
 	k.pinned++
 	k.snapshots++
 	return func(w io.Writer) error {
@@ -162,20 +162,20 @@ func (k *keeper) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
-func (k *keeper) Restore(from io.Reader) error {
+func (k *diskMachine) Restore(from io.Reader) error {
 	k.restores++
-	var s keeperState
+	var s diskState
 	if err := json.NewDecoder(from).Decode(&s); err != nil {
 		return err
 	}
 	k.commands = nil
 	k.take(s)
-	return k.begin(s)
+	return k.reset(s)
 }
 
-func (k *keeper) Applied() (raft.Index, raft.Term, error) { return k.Index, k.Term, k.wantErr }
+func (k *diskMachine) Applied() (raft.Index, raft.Term, error) { return k.Index, k.Term, k.wantErr }
 
-func (k *keeper) Sync() error {
+func (k *diskMachine) Sync() error {
 	k.syncs++
 	if err := k.syncErr; err != nil {
 		k.syncErr = nil
@@ -184,13 +184,13 @@ func (k *keeper) Sync() error {
 	if k.file == nil {
 		return nil
 	}
-	return errors.Join(k.file.Sync(), k.disk.SyncDir(keeperDir))
+	return errors.Join(k.file.Sync(), k.disk.SyncDir(machineDir))
 }
 
-// TestKeeper: the keeper, by itself, keeps what it was told to, and a beginning of the rest.
+// TestKeeper: after a crash, diskMachine has everything that it synced, and a prefix of the rest.
 func TestKeeper(t *testing.T) {
 	disk := memfs.New()
-	k, err := openKeeper(disk)
+	k, err := openDiskMachine(disk)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestKeeper(t *testing.T) {
 		{disk.CrashClone(memfs.CrashConfig{Probability: 1}), 4},
 		{disk.KillClone(), 4},
 	} {
-		again, err := openKeeper(c.disk)
+		again, err := openDiskMachine(c.disk)
 		if err != nil || again.Index != c.want || len(again.commands) != int(min(c.want, 3)) {
 			t.Errorf("opened again it is at %d with %q, %v; want %d", again.Index, again.commands, err, c.want)
 		}

@@ -22,11 +22,11 @@ import (
 //   - This member does not take part yet with its current incarnation. It is catching up, and neither votes nor counts
 //     votes. The old configurations in its log may record a previous incarnation of the leader, which has left and come
 //     back since.
-//   - A voter has confirmed the peer as leader, under its new incarnation: see vouch.
+//   - A voter has confirmed the peer as leader, under its new incarnation: see confirmations.
 //   - The group of all hosts has replaced the peer, or added it again: see replacedHosts.
 //   - The application prefers a quorum to safety: see unsafeRejoin.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
-	h.shown.note(peer, incarnation)
+	h.presented.note(peer, incarnation)
 	listed := h.listedHost(peer)
 	current := listed.ID != 0 && listed.Incarnation == incarnation
 	added := listed.Suffrage == raft.Learner && listed.Incarnation == 0
@@ -63,21 +63,21 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 // rejects reports whether the group, whose configuration is c, must ignore a peer with this incarnation.
 func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation uint64) bool {
 	m, _ := c.Member(peer)
-	if known := g.vouch.folder(m); known == 0 || known == incarnation {
+	if want := g.confirmations.incarnationOf(m); want == 0 || want == incarnation {
 		return false
 	}
 	h := g.host
 	self, member := c.Member(h.config.ID)
-	// An entry with this member's ID may be from before it was removed and added again. It means this member only
-	// if it has the same incarnation, or has none while this member is an initial one (raft's isMe).
-	isMe := self.Incarnation == h.Identity().Incarnation || self.Incarnation == 0 && g.isFounder()
-	// A member that leaves counts votes until it knows that this is committed: it may be the only one that
-	// knows of it.
+	// A member with this ID may date from before this one was removed and added again. It is this member only if it has
+	// the same incarnation, or has none while this member is an initial one (raft's isMe).
+	isMe := self.Incarnation == h.Identity().Incarnation || self.Incarnation == 0 && g.isInitialMember()
+	// A member that is being removed counts votes until it knows that the removal is committed: it may be the only one
+	// that has that entry.
 	return member && isMe || g.takesPart.Load()
 }
 
-// Refused is called when a peer has rejected this member's connection, with its reason. The transport repeats the
-// reason with every attempt, and warns of it once a minute, so this logs only at debug level.
+// Refused is called when a peer has rejected this member's connection. The transport reports the reason with every
+// attempt, and logs a warning once a minute, so this logs only at debug level.
 func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	h.logger.Debug("peer rejected this member", "member-id", peer.Hex(), "verdict", verdict.String(), "reason", reason)
 	if verdict != wire.WrongIncarnation {
@@ -106,19 +106,19 @@ func (g *shardSide) rejectedByPeer(err error) {
 	}
 }
 
-// unknownTo is called when another member reports that this server is not in the cluster.
+// reportedRemoved is called when another member reports that this server is not in the cluster.
 //
 // A server with an empty log was meant to bootstrap the cluster. That has happened without it, so it stops at once. Any
 // other server may have been added again without the other member's knowledge, or have a leader already. It stops only
 // if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
 // configuration says so, and confirms the leader's incarnation.
-func (g *shardSide) unknownTo(member raft.NodeID) {
-	if g.stranger == 0 {
-		g.silence = 0
+func (g *shardSide) reportedRemoved(member raft.NodeID) {
+	if g.removalReporter == 0 {
+		g.silentTicks = 0
 	}
-	g.stranger = member
+	g.removalReporter = member
 	s := g.raft.Status()
-	if s.LastIndex == 0 && s.Leader == 0 { // there is no leader, too, once the connection to it has broken
+	if s.LastIndex == 0 && s.Leader == 0 { // Leader is also zero once the connection to the leader has broken
 		g.fail(errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
 			"it a member again, empty its data directory, add it, and let it join",
 			ErrRemoved, uint64(member)))
@@ -130,83 +130,83 @@ func (g *shardSide) introduced(peer raft.NodeID, incarnation uint64) {
 	g.raft.Introduce(peer, incarnation)
 }
 
-// vouch holds what voters have reported about the incarnations of leaders. A voter confirms a leader that an
-// outdated local configuration records with another incarnation: see raft/vouch.go. There is at most one Vouch for each
-// member. The shard writes them; Admit and Receive read them.
-type vouch struct {
-	words atomic.Pointer[[]raft.Vouch] // copy-on-write; nil: none
+// confirmations holds what voters have reported about the incarnations of leaders. A voter confirms a leader that an
+// outdated local configuration records with another incarnation: see raft/vouch.go. There is at most one raft.Vouch for
+// each member. The shard writes them; Admit and Receive read them.
+type confirmations struct {
+	list atomic.Pointer[[]raft.Vouch] // copy-on-write; nil: none
 }
 
-func (v *vouch) load() []raft.Vouch {
-	if words := v.words.Load(); words != nil {
-		return *words
+func (v *confirmations) load() []raft.Vouch {
+	if list := v.list.Load(); list != nil {
+		return *list
 	}
 	return nil
 }
 
-// folder returns the incarnation that member m must have, or zero if any will do.
-func (v *vouch) folder(m raft.Member) uint64 {
-	for _, of := range v.load() {
-		if of.ID == m.ID && m.Incarnation != 0 {
-			return of.Incarnation
+// incarnationOf returns the incarnation that member m must have, or zero if any is accepted.
+func (v *confirmations) incarnationOf(m raft.Member) uint64 {
+	for _, entry := range v.load() {
+		if entry.ID == m.ID && m.Incarnation != 0 {
+			return entry.Incarnation
 		}
 	}
 	return m.Incarnation
 }
 
-// keep stores a member's Vouch, and replaces its earlier one.
-func (v *vouch) keep(said raft.Vouch) {
-	words := slices.DeleteFunc(slices.Clone(v.load()), func(of raft.Vouch) bool { return of.ID == said.ID })
-	words = append(words, said)
-	v.words.Store(&words)
+// set stores a member's confirmation, replacing any earlier one.
+func (v *confirmations) set(confirmed raft.Vouch) {
+	list := slices.DeleteFunc(slices.Clone(v.load()), func(entry raft.Vouch) bool { return entry.ID == confirmed.ID })
+	list = append(list, confirmed)
+	v.list.Store(&list)
 }
 
-// end forgets every Vouch up to entry commit, because the configuration here is as new. It reports whether there
-// was any.
-func (v *vouch) end(commit raft.Index) (ended bool) {
-	words := v.load()
-	isOld := func(of raft.Vouch) bool { return of.Index <= commit }
-	if !slices.ContainsFunc(words, isOld) {
+// expire drops the confirmations up to index commit, because the local configuration is now at least as new. It reports
+// whether there were any.
+func (v *confirmations) expire(commit raft.Index) (expired bool) {
+	list := v.load()
+	isOld := func(entry raft.Vouch) bool { return entry.Index <= commit }
+	if !slices.ContainsFunc(list, isOld) {
 		return false
 	}
-	if words = slices.DeleteFunc(slices.Clone(words), isOld); len(words) == 0 {
-		v.words.Store(nil)
+	if list = slices.DeleteFunc(slices.Clone(list), isOld); len(list) == 0 {
+		v.list.Store(nil)
 	} else {
-		v.words.Store(&words)
+		v.list.Store(&list)
 	}
 	return true
 }
 
-// vouchedFor records the incarnation under which a voter knows its leader. Of two Vouches for one member, the one with
-// the later entry counts.
-func (g *Group) vouchedFor(said raft.Vouch) {
-	m, _ := g.knownMembers().Member(said.ID)
-	if m.Incarnation == 0 || m.Incarnation == said.Incarnation {
+// confirmLeader records the incarnation under which a voter knows its leader. Of two confirmations for one member, the
+// one with the higher index wins.
+func (g *Group) confirmLeader(confirmed raft.Vouch) {
+	m, _ := g.knownMembers().Member(confirmed.ID)
+	if m.Incarnation == 0 || m.Incarnation == confirmed.Incarnation {
 		return // Admit accepts this incarnation already
 	}
-	for _, of := range g.vouch.load() {
-		if of.ID == said.ID && of.Index >= said.Index {
+	for _, entry := range g.confirmations.load() {
+		if entry.ID == confirmed.ID && entry.Index >= confirmed.Index {
 			return
 		}
 	}
-	g.vouch.keep(said)
+	g.confirmations.set(confirmed)
 	g.host.transport.Recheck() // the previous incarnation may be connected, and must be rejected now
 }
 
-// leadsOnly reports whether a peer was accepted only because a voter has confirmed its incarnation. Then it may lead
-// this member, and nothing else that it says counts.
-func (g *Group) leadsOnly(peer raft.NodeID) bool {
-	for _, of := range g.vouch.load() {
-		if of.ID == peer {
+// admittedAsLeaderOnly reports whether a peer was admitted only because a voter has confirmed its incarnation. It may
+// then act as this member's leader, and its other messages are dropped.
+func (g *Group) admittedAsLeaderOnly(peer raft.NodeID) bool {
+	for _, entry := range g.confirmations.load() {
+		if entry.ID == peer {
 			m, _ := g.knownMembers().Member(peer)
-			return m.Incarnation != 0 && m.Incarnation != of.Incarnation
+			return m.Incarnation != 0 && m.Incarnation != entry.Incarnation
 		}
 	}
 	return false
 }
 
-// isLeaders reports whether m is a message by which a leader brings its followers forward.
-func isLeaders(m raft.Message) bool {
+// isReplication reports whether m is a message with which a leader replicates to its followers.
+func isReplication(m raft.Message) bool {
 	switch m.(type) {
 	case raft.AppendEntries, raft.InstallSnapshot:
 		return true
@@ -219,51 +219,51 @@ func isLeaders(m raft.Message) bool {
 // rejected as usual while a quorum of the others can replace it. It is admitted only once there is no leader for
 // rejoinTimeouts. The next leader then records its incarnation.
 type unsafeRejoin struct {
-	enabled bool        // constant
-	open    atomic.Bool // Admit accepts any incarnation
-	led     int         // owned by the shard: ticks with a leader since then
+	enabled     bool        // constant
+	open        atomic.Bool // Admit accepts any incarnation
+	leaderTicks int         // owned by the shard: ticks with a leader since open was set
 }
 
 // rejoinTimeouts, in election timeouts, is longer than an ordinary election takes.
 const rejoinTimeouts = 3
 
-// tickRejoin is called by the shard, after checkRemoval has updated g.silence.
+// tickRejoin is called by the shard, after checkRemoval has updated g.silentTicks.
 func (g *shardSide) tickRejoin() {
 	r, timeout := &g.rejoin, g.raft.ElectionTicks()
 	switch {
 	case !r.enabled:
-	case g.silence > rejoinTimeouts*timeout:
+	case g.silentTicks > rejoinTimeouts*timeout:
 		r.open.Store(true)
-		r.led = 0
-	case g.silence == 0 && r.open.Load():
+		r.leaderTicks = 0
+	case g.silentTicks == 0 && r.open.Load():
 		// A member that the leader has not admitted must lose this connection, or it would never be replaced.
-		if r.led++; r.led > timeout {
+		if r.leaderTicks++; r.leaderTicks > timeout {
 			r.open.Store(false)
 			g.host.transport.Recheck()
 		}
 	}
 }
 
-// shown remembers the incarnations that peers have presented since the start. Usually each peer has one, which all
-// groups know, and then a membership change needs no Recheck of the connections. Recheck asks all groups, which with
-// thousands of them would dominate everything else.
-type shown struct {
+// presented records the incarnations that peers have presented since the start. Usually each peer has one, which all
+// groups know, and then a membership change needs no Recheck of the connections. Recheck consults every group, which
+// would dominate the CPU time with thousands of groups.
+type presented struct {
 	mu    sync.Mutex
-	peers map[raft.NodeID]shownIncarnation
-	full  bool // some were left out: nothing is known of those that are not there
+	peers map[raft.NodeID]presentedIncarnation
+	full  bool // presentedMax was reached, so a missing peer may have connected too
 }
 
-type shownIncarnation struct {
+type presentedIncarnation struct {
 	incarnation uint64
 	others      bool // there were connections with other incarnations too
 }
 
-// shownMax bounds the peers that are remembered. Unidentified connections can make up as many as they want.
-const shownMax = 1 << 12
+// presentedMax bounds the recorded peers, because unidentified connections can claim any number of IDs.
+const presentedMax = 1 << 12
 
-// note records a connection, before the groups are asked to admit it. So a configuration that comes into force
-// meanwhile is either asked too, or its group finds the connection here.
-func (s *shown) note(peer raft.NodeID, incarnation uint64) {
+// note records a connection before the groups are asked to admit it. So a configuration that comes into force meanwhile
+// is either checked by Admit, or its group finds the connection here.
+func (s *presented) note(peer raft.NodeID, incarnation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, known := s.peers[peer]
@@ -272,20 +272,20 @@ func (s *shown) note(peer raft.NodeID, incarnation uint64) {
 		return
 	case known:
 		f.others = true
-	case len(s.peers) >= shownMax:
+	case len(s.peers) >= presentedMax:
 		s.full = true
 		return
 	default:
 		f.incarnation = incarnation
 	}
 	if s.peers == nil {
-		s.peers = map[raft.NodeID]shownIncarnation{}
+		s.peers = map[raft.NodeID]presentedIncarnation{}
 	}
 	s.peers[peer] = f
 }
 
 // mayDiffer reports whether a connection may have presented another incarnation of a member than m has.
-func (s *shown) mayDiffer(m raft.Member) bool {
+func (s *presented) mayDiffer(m raft.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, known := s.peers[m.ID]
@@ -296,10 +296,10 @@ func (s *shown) mayDiffer(m raft.Member) bool {
 }
 
 // isOnly reports whether the peer has presented this incarnation, and no other.
-func (s *shown) isOnly(peer raft.NodeID, incarnation uint64) bool {
+func (s *presented) isOnly(peer raft.NodeID, incarnation uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.peers[peer] == shownIncarnation{incarnation: incarnation}
+	return s.peers[peer] == presentedIncarnation{incarnation: incarnation}
 }
 
 // learnIncarnation gives the core a member's missing incarnation, if the host's first group knows it. That group
@@ -312,7 +312,7 @@ func (g *Group) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (l
 		return false
 	}
 	m, _ := first.configuration.Load().Member(member)
-	if m.Incarnation == 0 || !h.shown.isOnly(member, m.Incarnation) {
+	if m.Incarnation == 0 || !h.presented.isOnly(member, m.Incarnation) {
 		return false
 	}
 	if g.introductions.isNew(c, member, m.Incarnation) {
@@ -321,16 +321,16 @@ func (g *Group) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (l
 	return true
 }
 
-// recheck has the transport admit its connections again, if the group may object to one, or lacks the incarnation of a
-// member that may be connected. The latter can wait for the next tick, which does it for all groups at once. Called by
-// the shard.
+// recheck has the transport recheck its connections if the group may reject one, or does not know the incarnation of a
+// member that may be connected. The latter waits for the next tick, which covers all groups at once. Called by the
+// shard.
 func (g *Group) recheck() {
 	h := g.host
-	now := g.vouch.words.Load() != nil
+	now := g.confirmations.list.Load() != nil
 	c := g.configuration.Load()
 	for _, m := range c.Members {
 		if m.ID != h.config.ID {
-			now = now || h.shown.mayDiffer(m)
+			now = now || h.presented.mayDiffer(m)
 			if m.Incarnation == 0 && !g.learnIncarnation(c, m.ID) {
 				h.recheckSoon = true
 			}
@@ -342,11 +342,11 @@ func (g *Group) recheck() {
 	}
 }
 
-// introductions are the members whose incarnations a group's core has received since configuration of came into force.
-// Guarded by its mu.
+// introductions records the incarnations that a group's core has been given since config came into force. Guarded by
+// its mu.
 type introductions struct {
 	mu      sync.Mutex
-	of      *raft.ConfigurationAt
+	config  *raft.ConfigurationAt
 	members []introduction
 }
 
@@ -355,12 +355,12 @@ type introduction struct {
 	incarnation uint64
 }
 
-// isNew notes an introduction. It reports whether the core does not know it yet.
-func (i *introductions) isNew(of *raft.ConfigurationAt, member raft.NodeID, incarnation uint64) bool {
+// isNew records an introduction, and reports whether it is new to the core.
+func (i *introductions) isNew(config *raft.ConfigurationAt, member raft.NodeID, incarnation uint64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.of != of {
-		i.of, i.members = of, nil
+	if i.config != config {
+		i.config, i.members = config, nil
 	}
 	for k := range i.members {
 		if m := &i.members[k]; m.member == member {

@@ -8,36 +8,35 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// MembersChange is a change of the members that this member has been asked for, and will ask the leader for
-// (thesis ch. 4). Use it once.
+// MembersChange is a membership change that was requested on this member, which forwards it to the leader (thesis ch.
+// 4). Use it once.
 type MembersChange struct {
-	ending
-	begun  chan struct{}
-	change raft.Change
+	future
+	started chan struct{}
+	change  raft.Change
 
 	// Owned by the shard.
-	follows  bool      // another call has started the change, and this one only waits
-	term     raft.Term // in which a leader was asked for it last
-	asked    int       // ticks since then
-	asks     int       // how often leaders were asked
-	accepted bool      // the leader of term has taken it on
-	taken    bool      // some leader has taken it on
-	seen     bool      // its first configuration is committed
-	why      error     // why it has not started, by a leader's last response
+	waitOnly     bool      // another call started the change, and this one only waits for it
+	term         raft.Term // the term of the last request to a leader
+	ticks        int       // ticks since that request
+	requests     int       // requests so far
+	accepted     bool      // the leader of term has accepted it
+	everAccepted bool      // some leader has accepted it
+	committed    bool      // its first configuration is committed
+	lastErr      error     // why it has not started, from a leader's last response
 
-	// stale is set if a leader says that another change was made since Base, and this one may have been made
-	// before that.
+	// stale is set if a leader reports another change since Base, and this change may have completed before that one.
 	stale error
 }
 
 // FirstBase is the Base for Group.ChangeMembers of a change that is based on the initial configuration.
 const FirstBase = math.MaxUint64
 
-// ChangeMembers makes the members what c wants. It can be called on any member. Of c the caller sets Members,
-// Force, Ready, Apart and Base; if Base is zero, it becomes that of the configuration that is in force here.
+// ChangeMembers starts the membership change c. It can be called on any member. The caller sets Members, Force, Ready,
+// Apart and Base. A zero Base means the configuration in force on this member.
 //
-// If c.ID is set and equals c.Base, nothing is requested: the result follows the change with that ID, which is in force
-// here already.
+// If c.ID is set and equals c.Base, nothing is requested: the result tracks the change with that ID, which is already
+// in force on this member.
 func (g *Group) ChangeMembers(c raft.Change) *MembersChange {
 	ch := newMembersChange(c)
 	g.wait(ch)
@@ -45,55 +44,54 @@ func (g *Group) ChangeMembers(c raft.Change) *MembersChange {
 }
 
 func newMembersChange(c raft.Change) *MembersChange {
-	return &MembersChange{ending: newEnding(), begun: make(chan struct{}), change: c}
+	return &MembersChange{future: newFuture(), started: make(chan struct{}), change: c}
 }
 
-// AbandonChange ends the wait for a change. A change that has started continues.
+// AbandonChange stops waiting for a change. A change that has started continues.
 func (g *Group) AbandonChange(c *MembersChange) {
 	g.host.shard.inbox.Put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
 }
 
 // Begun is closed when the change has started: its first configuration is committed. Servers that are to become voters
-// are then learners at least.
-func (c *MembersChange) Begun() <-chan struct{} { return c.begun }
+// are at least learners by then.
+func (c *MembersChange) Begun() <-chan struct{} { return c.started }
 
-// Done is closed when the members are what was wanted, or when it is certain that this change will not make them
-// so.
+// Done is closed when the change has completed or failed.
 func (c *MembersChange) Done() <-chan struct{} { return c.done }
 
-// Err says, after Done, why the members are not what was wanted; nil if they are.
+// Err returns, after Done, nil if the change has completed, and otherwise the reason.
 func (c *MembersChange) Err() error { return c.err }
 
-// changesMax bounds the changes that wait in one group. Only one can be in progress.
+// changesMax bounds the pending changes of one group. Only one can be in progress.
 const changesMax = 64
 
-func (c *MembersChange) end(err error) {
+func (c *MembersChange) complete(err error) {
 	if err == nil {
-		c.hasBegun()
+		c.markStarted()
 	}
-	c.ending.end(err)
+	c.future.complete(err)
 }
 
-// hasBegun records that the first configuration of the change is committed.
-func (c *MembersChange) hasBegun() {
-	if !c.seen {
-		c.seen = true
-		close(c.begun)
+// markStarted records that the first configuration of the change is committed.
+func (c *MembersChange) markStarted() {
+	if !c.committed {
+		c.committed = true
+		close(c.started)
 	}
 }
 
-// begin fills in the change, and sends it to the leader. Called by the shard, like all that follows.
-func (c *MembersChange) begin(g *Group) {
+// start fills in the change, and sends it to the leader. Called by the shard, like the functions below.
+func (c *MembersChange) start(g *Group) {
 	waiting := 0
 	for range waitersOf[*MembersChange](g) {
 		waiting++
 	}
 	if waiting >= changesMax {
-		c.end(errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
+		c.complete(errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
 		return
 	}
-	if c.follows = c.change.ID != 0 && c.change.ID == c.change.Base; c.follows {
-		c.taken = true
+	if c.waitOnly = c.change.ID != 0 && c.change.ID == c.change.Base; c.waitOnly {
+		c.everAccepted = true
 		c.observe(g.onShard.committed)
 		return
 	}
@@ -106,69 +104,69 @@ func (c *MembersChange) begin(g *Group) {
 	case FirstBase:
 		c.change.Base = 0
 	}
-	c.ask(g)
+	c.request(g)
 }
 
-// ask gives the core the change, which asks the leader for it. To ask twice does no harm: the change is known by
-// its id.
-func (c *MembersChange) ask(g *Group) {
-	c.term, c.asked, c.accepted = g.onShard.raft.Term(), 0, false
-	c.asks++
+// request passes the change to the core, which forwards it to the leader. It is idempotent, because the change has an
+// ID.
+func (c *MembersChange) request(g *Group) {
+	c.term, c.ticks, c.accepted = g.onShard.raft.Term(), 0, false
+	c.requests++
 	if err := g.onShard.raft.ChangeMembers(c.change); err != nil {
-		c.answered(g, err)
+		c.handleResponse(g, err)
 	}
 }
 
 // tick resends the request if there was no response, or the leader has changed.
 func (c *MembersChange) tick(g *Group) {
-	if c.follows {
+	if c.waitOnly {
 		// A configuration that is not committed can be truncated, and the log would then never report it.
-		if !c.seen && g.onShard.raft.Configuration().Change != c.change.ID {
-			c.end(&raft.ChangeError{ID: c.change.ID, Reason: raft.ChangeStale,
+		if !c.committed && g.onShard.raft.Configuration().Change != c.change.ID {
+			c.complete(&raft.ChangeError{ID: c.change.ID, Reason: raft.ChangeStale,
 				Detail: "the change in progress was replaced; read the members again"})
 		}
 		return
 	}
-	c.asked++
-	again := c.asked >= g.onShard.raft.HeartbeatTicks()
+	c.ticks++
+	resend := c.ticks >= g.onShard.raft.HeartbeatTicks()
 	if c.accepted {
 		// The log will show the outcome of the change, unless a snapshot replaces that part of it. Then only a leader
 		// knows.
-		again = !c.seen && (c.term != g.onShard.raft.Term() || c.asked >= g.onShard.raft.ElectionTicks())
+		resend = !c.committed && (c.term != g.onShard.raft.Term() || c.ticks >= g.onShard.raft.ElectionTicks())
 	}
-	if c.stale == nil && again {
-		c.ask(g)
+	if c.stale == nil && resend {
+		c.request(g)
 	}
 }
 
-// changeAnswered handles the leader's response to a change.
-func (g *Group) changeAnswered(a raft.ChangeAnswer) {
+// handleChangeResponse handles the leader's response to a change.
+func (g *Group) handleChangeResponse(a raft.ChangeAnswer) {
 	for c := range waitersOf[*MembersChange](g) {
-		if c.change.ID == a.ID && !c.follows {
-			c.answered(g, a.Err)
+		if c.change.ID == a.ID && !c.waitOnly {
+			c.handleResponse(g, a.Err)
 		}
 	}
 }
 
-// answered handles the leader's response to this change: err is nil if the leader has accepted it.
-func (c *MembersChange) answered(g *Group, err error) {
+// handleResponse handles the leader's response to this change: err is nil if the leader has accepted it.
+func (c *MembersChange) handleResponse(g *Group, err error) {
 	var e *raft.ChangeError
 	switch {
 	case err == nil:
-		c.accepted, c.taken = true, true
-	case c.seen: // the response is late: the log has shown more
-	case errors.As(err, &e) && e.Reason == raft.ChangeStale && (c.taken || c.asks > 1):
+		c.accepted, c.everAccepted = true, true
+	case c.committed: // a late response: the change is already committed
+	case errors.As(err, &e) && e.Reason == raft.ChangeStale && (c.everAccepted || c.requests > 1):
 		// A leader has accepted this change, or may have, and its response was lost. So this change may have been made,
 		// and then another one. The log will show that, unless a snapshot replaces that part of it.
 		c.stale = errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
 		if g.onShard.committed.Change != c.change.Base {
-			c.end(c.stale) // a later configuration is applied here already: the log may show nothing more
+			c.complete(c.stale) // a later configuration is already applied, so the log may never show the outcome
 		}
 	case errors.As(err, &e) && e.Reason != raft.ChangeBusy && e.Reason != raft.ChangeNotLeader:
-		c.end(err)
+		c.complete(err)
 	default:
-		c.why = err // tick will ask again
+		c.lastErr = err // tick retries
 	}
 }
 
@@ -180,7 +178,7 @@ func (g *shardSide) configured(at raft.ConfigurationAt) {
 	}
 	g.committed = at
 	if _, ok := at.Member(g.host.config.ID); ok {
-		g.member = true
+		g.wasMember = true
 	}
 	for c := range waitersOf[*MembersChange](g.Group) {
 		c.observe(at)
@@ -191,72 +189,72 @@ func (g *shardSide) configured(at raft.ConfigurationAt) {
 func (c *MembersChange) observe(at raft.ConfigurationAt) {
 	switch {
 	case at.Change == c.change.ID && at.AtRest():
-		c.end(nil)
+		c.complete(nil)
 	case at.Change == c.change.ID:
-		c.hasBegun()
-	case c.seen:
-		c.end(errorf("%w before it completed", ErrSuperseded))
+		c.markStarted()
+	case c.committed:
+		c.complete(errorf("%w before it completed", ErrSuperseded))
 	case c.stale != nil && at.Change != c.change.Base:
-		c.end(c.stale)
+		c.complete(c.stale)
 	}
 }
 
-// followCommitted stands in for the applier while the state machine has no state. Otherwise no change that was asked
-// for here would end, not even the one that brings the state back.
+// followCommitted stands in for the applier while the state machine has lost its state. Otherwise no change requested
+// on this member would complete, not even one that is needed to restore the state.
 func (g *shardSide) followCommitted() {
 	c := &g.status.Configuration // only the shard writes status
-	if g.refill.lacks.Load() && g.committed.Index < c.Index && c.Index <= g.status.CommitIndex {
+	if g.recovery.stateLost.Load() && g.committed.Index < c.Index && c.Index <= g.status.CommitIndex {
 		g.configured(*c)
 	}
 }
 
-// joinPatience is for how many election timeouts a new member waits for its first leader before it says so.
-const joinPatience = 10
+// joinWarnTimeouts is how many election timeouts a new member waits for its first leader before it logs a warning.
+const joinWarnTimeouts = 10
 
 // checkRemoval stops the group if this member was removed. There are two signs of that:
 //
 //   - This member was in a configuration that was applied, and is neither in the last applied one nor in the one in
 //     force. The two differ if the leader has started another change before it stopped replicating to this member.
-//   - Another member has said that this server is no member.
+//   - Another member has reported that this server is not a member.
 //
-// Either counts only when no leader has spoken to this member for two election timeouts. A member that was removed
-// and added again goes through its own removal as it catches up, and must not stop there. And a leader that was
-// removed transfers leadership first.
+// Either counts only after two election timeouts without contact from a leader. A member that was removed and added
+// again replays its own removal as it catches up, and must not stop there. And a leader that was removed transfers
+// leadership first.
 func (g *shardSide) checkRemoval() {
-	g.silence++
+	g.silentTicks++
 	if g.raft.HearsLeader() {
-		g.silence, g.stranger = 0, 0
+		g.silentTicks, g.removalReporter = 0, 0
 		return
 	}
 	id := g.host.config.ID
 	inForce := g.raft.Configuration()
 	_, in := inForce.Member(id)
 	_, wasIn := g.committed.Member(id) // a removal that is not committed could still be undone
-	if len(inForce.Members) == 0 && g.silence == joinPatience*g.raft.ElectionTicks() {
+	if len(inForce.Members) == 0 && g.silentTicks == joinWarnTimeouts*g.raft.ElectionTicks() {
 		g.host.logger.Warn("no leader has contacted this member yet: add it to the cluster; if it was a member and "+
 			"has lost its disk, remove it first", "group", uint64(g.id))
 	}
 	switch {
-	case g.silence <= 2*g.raft.ElectionTicks():
-	case g.member && !in && !wasIn:
+	case g.silentTicks <= 2*g.raft.ElectionTicks():
+	case g.wasMember && !in && !wasIn:
 		g.fail(ErrRemoved)
-	case g.stranger != 0:
-		g.fail(errorf("%w, as member %x says", ErrRemoved, uint64(g.stranger)))
+	case g.removalReporter != 0:
+		g.fail(errorf("%w, according to member %x", ErrRemoved, uint64(g.removalReporter)))
 	}
 }
 
-// abandon ends the wait, and says how far the change is.
+// abandon stops waiting, with an error that describes the progress of the change.
 func (c *MembersChange) abandon(g *Group) {
 	switch {
-	case c.ended():
-	case c.seen:
-		c.end(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s",
+	case c.isDone():
+	case c.committed:
+		c.complete(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s",
 			g.onShard.raft.ChangeWaits()))
-	case c.taken:
-		c.end(errorf("%w: the leader has accepted the membership change, but it is not committed yet",
+	case c.everAccepted:
+		c.complete(errorf("%w: the leader has accepted the membership change, but it is not committed yet",
 			ErrUnknownOutcome))
 	default:
-		c.end(errors.Join(errorf("%w: the membership change was not started", ErrUnknownOutcome), c.why))
+		c.complete(errors.Join(errorf("%w: the membership change was not started", ErrUnknownOutcome), c.lastErr))
 	}
 }
 
@@ -279,7 +277,7 @@ type versionAsker interface {
 
 // startReports makes the first report. Called by Join, once the state machine is restored.
 func (g *shardSide) startReports() {
-	known := knownVersion(g.machine)
+	known := supportedVersion(g.machine)
 	if l, ok := g.machine.(leveled); ok {
 		if level, _ := l.FeatureLevels(); level > 0 {
 			g.leveled, known = l, level
@@ -301,7 +299,7 @@ func (g *Group) noteFeatureLevel() {
 // reportMachine reports changes to the core. Called by the shard, as is askVersion.
 func (g *shardSide) reportMachine() {
 	now := g.report
-	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.refill.lacks.Load()
+	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.recovery.stateLost.Load()
 	now.LacksState = now.LacksState || g.fetch.stalled > 2*g.raft.ElectionTicks() // see tickAhead
 	if now != g.report {
 		g.report = now

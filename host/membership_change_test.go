@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// without3 begins to make n1 and n2 the only members. It delivers messages one by one until stop reports true.
+// without3 starts to remove n3. It delivers messages one by one until stop reports true.
 func without3(c *cluster, stop func() bool) *MembersChange {
 	c.t.Helper()
 	ch := c.elect(1).group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2).Members})
@@ -30,13 +30,13 @@ func without3(c *cluster, stop func() bool) *MembersChange {
 	return ch
 }
 
-// TestChangeEndsWhenItIsMade: a caller that waits for a change may switch off a server that the change removes. So
-// the wait does not end before the other members can do without that server.
+// TestChangeEndsWhenItIsMade: a caller that waits for a change may shut down a server that the change removes. So the
+// call does not complete before the other members can do without that server.
 func TestChangeEndsWhenItIsMade(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
 	ch := without3(c, func() bool { return m.group.onShard.committed.Change != 0 })
-	expect(t, "begun", isClosed(ch.Begun()), true)
+	expect(t, "started", isClosed(ch.Begun()), true)
 	expect(t, "at its end while "+m.group.onShard.committed.String(), isClosed(ch.Done()), false)
 	c.settle()
 	expect(t, "at its end", isClosed(ch.Done()), true)
@@ -65,7 +65,7 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 	}
 }
 
-// TestRestartKnowsTheMembers: the log after the snapshot says who the members are.
+// TestRestartKnowsTheMembers: a restart takes the configuration from the log after the snapshot.
 func TestRestartKnowsTheMembers(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
@@ -77,8 +77,8 @@ func TestRestartKnowsTheMembers(t *testing.T) {
 	}
 }
 
-// TestRestartKnowsTheMembersOfItsSnapshot: when the log does not say any more who the members are, the snapshot
-// does. The configuration that the member was first started with does not count.
+// TestRestartKnowsTheMembersOfItsSnapshot: if the log no longer has a configuration, a restart takes the snapshot's.
+// The member's initial configuration is ignored.
 func TestRestartKnowsTheMembersOfItsSnapshot(t *testing.T) {
 	c := compacting(t, 3)
 	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
@@ -107,40 +107,40 @@ func TestAdmit(t *testing.T) {
 		incarnation uint64
 		want        bool
 	}{
-		{"the folder that is known", 2, known, true},
-		{"another folder", 2, known + 1, false},
+		{"the known incarnation", 2, known, true},
+		{"another incarnation", 2, known + 1, false},
 		{"no member", 9, 1, true},
 	} {
 		if err := m.host.Admit(test.peer, test.incarnation); (err == nil) != test.want {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
-	// Now the configuration has this member without a directory. If the cluster began with this member, it takes
-	// part, and rejects another directory. If not, it was removed and has come back. Then it is catching up, and the
-	// configuration may be an old one, in which the leader has a former directory.
+	// Now the configuration has this member without an incarnation. If it is an initial member, it takes part, and
+	// rejects another incarnation. If not, it was removed and added again. Then it is catching up, and the
+	// configuration may be an old one, with a previous incarnation of the leader.
 	g := m.host.shard.groups[0]
 	g.takesPart.Store(false)
 	old := *g.configuration.Load()
 	old.Members = slices.Clone(old.Members)
 	old.Members[0].Incarnation = 0
 	g.configuration.Store(&old)
-	for _, began := range []bool{true, false} {
-		g.began = began
-		if err := m.host.Admit(2, known+1); (err == nil) == began {
-			t.Errorf("its folder is not written down, and it began with the cluster: %v; another folder: %v",
-				began, err)
+	for _, initial := range []bool{true, false} {
+		g.initialMember = initial
+		if err := m.host.Admit(2, known+1); (err == nil) == initial {
+			t.Errorf("its incarnation is not recorded; initial member: %v; another incarnation: %v",
+				initial, err)
 		}
 	}
 }
 
-// TestAdmitByOneThatIsNoMember: a server that is catching up may know only old directories of the other members. Until
-// it comes to a configuration that has it with its present directory, it admits every peer. Otherwise it could reject
-// the leader, which alone can send it newer configurations.
+// TestAdmitByOneThatIsNoMember: a server that is catching up may know only old incarnations of the other members. Until
+// it reaches a configuration with its own current incarnation, it admits every peer. Otherwise it could reject the
+// leader, the only source of newer configurations.
 func TestAdmitByOneThatIsNoMember(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(3)
 	g := m.group
 	known := g.Configuration().Members[1].Incarnation
-	g.began = true // the same holds for a member that the cluster began with, and that has lost its disk
+	g.initialMember = true // the same holds for an initial member that has lost its disk
 	g.takesPart.Store(false)
 	for name, change := range map[string]func([]raft.Member) []raft.Member{
 		"it is not there":              func(ms []raft.Member) []raft.Member { return ms[:2] },
@@ -156,29 +156,27 @@ func TestAdmitByOneThatIsNoMember(t *testing.T) {
 	}
 }
 
-// TestFoldersAreWrittenDown: a cluster begins without knowing its members' directories. Each member is let in with the
-// first directory that it shows, and the leader writes that directory down. From then on the member is rejected with
-// another directory.
+// TestFoldersAreWrittenDown: a cluster bootstraps without knowing its members' incarnations. Each member is admitted
+// with the first one that it presents, and the leader records that. From then on the member is rejected with any other.
 func TestFoldersAreWrittenDown(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.raft.Configuration.Members {
 		c.raft.Configuration.Members[i].Incarnation = 0
 	}
 	m := c.startAll().elect(1)
-	folder := c.member(2).host.Identity().Incarnation
-	if err := m.host.Admit(2, folder); err != nil {
+	incarnation := c.member(2).host.Identity().Incarnation
+	if err := m.host.Admit(2, incarnation); err != nil {
 		t.Fatalf("before any is known: %v", err)
 	}
 	c.settle()
-	expect(t, "the folder that is written down", m.group.Configuration().Members[1].Incarnation, folder)
-	if m.host.Admit(2, folder) != nil || c.member(3).host.Admit(2, folder+1) == nil {
+	expect(t, "the recorded incarnation", m.group.Configuration().Members[1].Incarnation, incarnation)
+	if m.host.Admit(2, incarnation) != nil || c.member(3).host.Admit(2, incarnation+1) == nil {
 		t.Error("it does not count")
 	}
 }
 
-// TestAdmitByOneThatLeaves: a member that is being removed stands for election, and counts votes, until it knows
-// that its removal is committed. So it must reject a peer that has another directory than the known one, and would
-// vote for it.
+// TestAdmitByOneThatLeaves: a member that is being removed campaigns, and counts votes, until it knows that its removal
+// is committed. So it must reject a peer with an unknown incarnation, which would vote for it.
 func TestAdmitByOneThatLeaves(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m, known := c.member(3), c.member(2).host.Identity().Incarnation
@@ -187,15 +185,15 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 		return !in
 	})
 	if err := m.host.Admit(2, known); err != nil {
-		t.Errorf("the folder that is known: %v", err)
+		t.Errorf("the known incarnation: %v", err)
 	}
 	if m.host.Admit(2, known+1) == nil {
-		t.Error("another folder is let in")
+		t.Error("another incarnation is admitted")
 	}
 }
 
-// TestStrangerThatIsAMember: a new server is told late that it is no member. It stops, unless a leader has spoken
-// to it, because a leader knows better. That holds even if the connection to that leader has broken since.
+// TestStrangerThatIsAMember: a new server gets a late report that it is not a member. It stops, unless a leader has
+// contacted it, because a leader is more up to date. That holds even if the connection to that leader has broken since.
 func TestStrangerThatIsAMember(t *testing.T) {
 	for _, test := range []struct{ led, broken bool }{{false, false}, {true, false}, {true, true}} {
 		led := test.led
@@ -213,54 +211,54 @@ func TestStrangerThatIsAMember(t *testing.T) {
 		m.receive(2, raft.RequestVoteReply{Term: 1, PreVote: true, Stranger: 1})
 		m.work()
 		if err := m.group.Err(); (err == nil) != led || !led && !errors.Is(err, ErrRemoved) {
-			t.Errorf("a leader has spoken to it: %v, its connection has broken: %v; it says %v", led, test.broken, err)
+			t.Errorf("contacted by a leader: %v, connection broken: %v; error: %v", led, test.broken, err)
 		}
 	}
 }
 
-// TestStrangerAsksOnceMore: a member that says that a server is no member may have heard less than other members.
-// So the server asks again before it stops, however long it has heard no leader.
+// TestStrangerAsksOnceMore: a member that reports that a server is not a member may be out of date. So the server asks
+// again before it stops, however long it has had no leader.
 func TestStrangerAsksOnceMore(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
-	m.alone(4 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(4 * m.group.onShard.raft.ElectionTicks())
 	s := m.group.onShard.raft.Status()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	if asked := m.alone(2 * m.group.onShard.raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
-		t.Errorf("it asks %d more times, and says %v", asked, m.group.Err())
+	if asked := m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
+		t.Errorf("it asks %d more times, and its error is %v", asked, m.group.Err())
 	}
-	if m.alone(1); !errors.Is(m.group.Err(), ErrRemoved) {
-		t.Errorf("nobody has said anything else, and it says %v", m.group.Err())
+	if m.tickIsolated(1); !errors.Is(m.group.Err(), ErrRemoved) {
+		t.Errorf("without a newer report, its error is %v", m.group.Err())
 	}
 }
 
-// TestStrangerAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change
-// that added it again. If the member hears no leader at the next tick, it does not stop, whatever of the two is
-// committed and applied by then.
+// TestStrangerAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change that
+// added it again. If the member has no leader at the next tick, it does not stop, whichever of the two are committed
+// and applied by then.
 func TestStrangerAddedAgain(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		committed raft.Index
-		executed  bool
-	}{{"executed", 2, true}, {"committed", 2, false}, {"in the log", 0, false}} {
+		applied   bool
+	}{{"applied", 2, true}, {"committed", 2, false}, {"in the log", 0, false}} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCluster(t, 3).startAll()
 			c.elect(1)
 			c.settle()
 			m := c.member(3)
 			g := m.group
-			m.alone(4 * g.onShard.raft.ElectionTicks())
+			m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
 			s, is := g.onShard.raft.Status(), g.Configuration().Configuration
 			without := is
 			without.Members = is.Members[:2]
 			m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 			m.work()
-			// At the next tick it will stop, unless a leader speaks to it before.
-			m.alone(2 * g.onShard.raft.ElectionTicks())
-			m.stalled[PartApplier] = !test.executed
+			// It will stop at the next tick, unless a leader contacts it first.
+			m.tickIsolated(2 * g.onShard.raft.ElectionTicks())
+			m.stalled[PartApplier] = !test.applied
 			change := func(i raft.Index, c raft.Configuration) raft.Entry {
 				return raft.Entry{
 					Term: s.Term, Index: i, Type: raft.EntryConfiguration, Data: raft.AppendConfiguration(nil, c),
@@ -286,7 +284,7 @@ func TestStrangerAddedAgain(t *testing.T) {
 }
 
 // TestRemovalBeforeAnotherChange: the leader's last message to a removed member commits the removal, and has the next
-// change, which the member never sees committed. It stops without asking anybody.
+// change, which the member never sees committed. It stops without asking other members.
 func TestRemovalBeforeAnotherChange(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -303,102 +301,102 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 		Entries: []raft.Entry{removal, next},
 	})
 	m.work()
-	if m.alone(4 * m.group.onShard.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
-		t.Errorf("it says %v", m.group.Err())
+	if m.tickIsolated(4 * m.group.onShard.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
+		t.Errorf("the error is %v", m.group.Err())
 	}
 }
 
-// TestStrangerWhileLed: a member that hears its leader is told late that it was removed. If it is cut off after
-// that, it does not stop.
+// TestStrangerWhileLed: a member that is in contact with its leader gets a late report that it was removed. If it is
+// partitioned after that, it does not stop.
 func TestStrangerWhileLed(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
 	g := m.group
-	m.alone(4 * g.onShard.raft.ElectionTicks())
+	m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
 	s := g.onShard.raft.Status()
 	m.receive(1, raft.AppendEntries{Term: s.Term, LeaderID: 1, PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm})
 	m.work()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	told := g.onShard.stranger
-	m.alone(4 * g.onShard.raft.ElectionTicks())
-	expect(t, "who has told it", told, 2)
+	reporter := g.onShard.removalReporter
+	m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
+	expect(t, "the member that reported the removal", reporter, 2)
 	if err := g.Err(); err != nil {
 		t.Errorf("it stops: %v", err)
 	}
 }
 
-// TestStaleInDoubt: a leader may have taken a change on, and its answer was lost. When a later change is known,
-// the first one may have been made before that. So its caller must not be told that it has changed nothing.
+// TestStaleInDoubt: a leader may have accepted a change, and its response was lost. When a later change is known, the
+// first one may have completed before it. So its caller must not be told that it had no effect.
 func TestStaleInDoubt(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(2)
 	stale := &raft.ChangeError{ID: 7, Reason: raft.ChangeStale}
 	ask := func(asks int, base uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: 7, Base: base})
-		ch.asks = asks
+		ch.requests = asks
 		m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
-		m.group.changeAnswered(raft.ChangeAnswer{ID: 7, Err: stale})
+		m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
 		return ch
 	}
 	ch := ask(1, 0)
-	expect(t, "asked once, it has ended", isClosed(ch.Done()), true)
+	expect(t, "asked once, it has completed", isClosed(ch.Done()), true)
 	expect(t, "its outcome", ch.Err(), error(stale))
 	ch = ask(2, 0)
-	expect(t, "asked twice, it has ended before the log tells", isClosed(ch.Done()), false)
+	expect(t, "asked twice, it has completed before the log shows the outcome", isClosed(ch.Done()), false)
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2)}
 	later.Change = 8
 	m.group.onShard.configured(later)
-	expect(t, "it has ended when a later one is committed", isClosed(ch.Done()), true)
+	expect(t, "it has completed when a later one is committed", isClosed(ch.Done()), true)
 	expect(t, "its outcome is unknown", errors.Is(ch.Err(), ErrUnknownOutcome) && errors.Is(ch.Err(), stale), true)
 	ch = ask(2, 0)
-	expect(t, "asked when the log is beyond it, it has ended", isClosed(ch.Done()), true)
+	expect(t, "asked when the log is beyond it, it has completed", isClosed(ch.Done()), true)
 	expect(t, "its outcome is unknown", errors.Is(ch.Err(), ErrUnknownOutcome), true)
 
-	// A leader was asked once, and has taken the change on. The network has copied the question, and the copy
-	// arrives when another change has been made.
+	// A leader has accepted the change at the first request. The network has duplicated the request, and the duplicate
+	// arrives after another change.
 	ch = newMembersChange(raft.Change{ID: 7, Base: 8})
-	ch.asks = 1
+	ch.requests = 1
 	m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
-	m.group.changeAnswered(raft.ChangeAnswer{ID: 7})
-	m.group.changeAnswered(raft.ChangeAnswer{ID: 7, Err: stale})
-	expect(t, "taken, it has ended before the log tells", isClosed(ch.Done()), false)
+	m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7})
+	m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
+	expect(t, "accepted, it has completed before the log shows the outcome", isClosed(ch.Done()), false)
 }
 
-// TestRefusedWithALog: a member that is rejected because of its directory stops if the directory is empty. If it has a
-// log, the member goes on: people have to say which directory is the right one.
+// TestRefusedWithALog: a member that is rejected because of its incarnation stops if its directory is empty. If it has
+// a log, it keeps running: an operator must decide which directory is the right one.
 func TestRefusedWithALog(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
-	m.host.Refused(2, wire.WrongMember, "another member") // passes, when two members have changed their addresses
+	m.host.Refused(2, wire.WrongMember, "another member") // transient, when two members have swapped addresses
 	m.work()
 	if err := m.group.Err(); err != nil {
-		t.Errorf("refused for another reason than its folder: %v", err)
+		t.Errorf("rejected for another reason than its incarnation: %v", err)
 	}
-	m.host.Refused(2, wire.WrongIncarnation, "another folder")
+	m.host.Refused(2, wire.WrongIncarnation, "another incarnation")
 	m.work()
 	if err := m.group.Err(); !errors.Is(err, ErrReplaced) {
-		t.Errorf("with an empty folder: %v", err)
+		t.Errorf("with an empty directory: %v", err)
 	}
 	c.elect(1)
 	c.settle()
 	m = c.member(2)
-	m.host.Refused(3, wire.WrongIncarnation, "another folder")
+	m.host.Refused(3, wire.WrongIncarnation, "another incarnation")
 	m.work()
 	if err := m.group.Err(); err != nil {
 		t.Errorf("with a log: %v", err)
 	}
 }
 
-// TestChangesEndOnce: an answer that comes late, when the change is known to have begun or has ended, changes
-// nothing. And the caller of a change that another one has replaced does not wait for ever.
+// TestChangesEndOnce: a late response, after the change has started or completed, has no effect. And the caller of a
+// superseded change does not wait forever.
 func TestChangesEndOnce(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(2)
 	g := m.group
 	ask := func(id uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: id})
-		ch.asks = 1
+		ch.requests = 1
 		g.onShard.waiters = append(g.onShard.waiters, ch)
 		return ch
 	}
@@ -409,15 +407,15 @@ func TestChangesEndOnce(t *testing.T) {
 	}
 	first, second, other := ask(7), ask(8), ask(9)
 	committed(5, 7, raft.Learner)
-	expect(t, "the first has begun", isClosed(first.Begun()), true)
-	g.changeAnswered(raft.ChangeAnswer{ID: 7, Err: &raft.ChangeError{ID: 7, Reason: raft.ChangeUnreachable}})
-	expect(t, "a refusal that comes late has ended it", isClosed(first.Done()), false)
+	expect(t, "the first has started", isClosed(first.Begun()), true)
+	g.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: &raft.ChangeError{ID: 7, Reason: raft.ChangeUnreachable}})
+	expect(t, "a rejection that comes late has completed it", isClosed(first.Done()), false)
 	committed(6, 8, raft.Voter)
-	expect(t, "the second has ended", isClosed(second.Done()), true)
+	expect(t, "the second has completed", isClosed(second.Done()), true)
 	expect(t, "its outcome", second.Err(), nil)
-	expect(t, "the first has ended, too", isClosed(first.Done()), true)
+	expect(t, "the first has completed, too", isClosed(first.Done()), true)
 	expect(t, "replaced by the second", errors.Is(first.Err(), ErrSuperseded), true)
-	expect(t, "one of which no leader has said anything has ended", isClosed(other.Done()), false)
+	expect(t, "one without a leader's response has completed", isClosed(other.Done()), false)
 	for _, ch := range []*MembersChange{first, second} {
 		err := ch.Err()
 		g.AbandonChange(ch)
@@ -426,8 +424,8 @@ func TestChangesEndOnce(t *testing.T) {
 	}
 }
 
-// TestFirstBase: a change that was decided on the first configuration is not made on a later one, although the
-// first one has no number by which it could be told.
+// TestFirstBase: a change that is based on the initial configuration is not applied to a later one, although the
+// initial one has no change ID to identify it.
 func TestFirstBase(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -435,15 +433,15 @@ func TestFirstBase(t *testing.T) {
 		ch := m.group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2, 3).Members, Base: FirstBase})
 		c.settle()
 		var stale *raft.ChangeError
-		refused := errors.As(ch.Err(), &stale)
-		if !isClosed(ch.Done()) || refused != (want != nil) || refused && stale.Reason != raft.ChangeStale {
-			t.Errorf("it has ended: %v, with %v", isClosed(ch.Done()), ch.Err())
+		rejected := errors.As(ch.Err(), &stale)
+		if !isClosed(ch.Done()) || rejected != (want != nil) || rejected && stale.Reason != raft.ChangeStale {
+			t.Errorf("it has completed: %v, with %v", isClosed(ch.Done()), ch.Err())
 		}
 	}
 }
 
-// TestChangeIsAskedForAgain: a leader that is busy, or that does not lead any more, has not said no. It is asked
-// again, and a caller that gives up is told what it has waited for.
+// TestChangeIsAskedForAgain: a leader that is busy, or no longer leads, has not rejected the change. The request is
+// retried, and a caller that gives up learns what it was waiting for.
 func TestChangeIsAskedForAgain(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -451,44 +449,44 @@ func TestChangeIsAskedForAgain(t *testing.T) {
 	for _, reason := range []raft.ChangeReason{raft.ChangeBusy, raft.ChangeNotLeader} {
 		ch := m.group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2, 3).Members})
 		m.work()
-		expect(t, "questions", len(take[raft.ForwardChange](c, 1)), 1)
+		expect(t, "requests", len(take[raft.ForwardChange](c, 1)), 1)
 		m.receive(1, raft.ForwardChangeReply{Term: m.term(), ID: ch.change.ID, Reason: reason, Detail: "later"})
 		m.work()
-		expect(t, "it has ended", isClosed(ch.Done()), false)
-		m.alone(c.raft.HeartbeatTicks - 1)
+		expect(t, "it has completed", isClosed(ch.Done()), false)
+		m.tickIsolated(c.raft.HeartbeatTicks - 1)
 		m.tick()
-		expect(t, "questions", len(take[raft.ForwardChange](c, 1)), 1)
-		expect(t, "questions that may have been answered", ch.asks, 2) // TestStaleInDoubt shows why that counts
+		expect(t, "requests", len(take[raft.ForwardChange](c, 1)), 1)
+		expect(t, "requests that may have been accepted", ch.requests, 2) // TestStaleInDoubt shows why that counts
 		m.group.AbandonChange(ch)
 		m.work()
 		var why *raft.ChangeError
 		if !errors.As(ch.Err(), &why) || why.Reason != reason || !errors.Is(ch.Err(), ErrUnknownOutcome) {
-			t.Errorf("it was given up with %v", ch.Err())
+			t.Errorf("it was abandoned with %v", ch.Err())
 		}
 	}
 }
 
-// TestRemovedStops: a member that has applied its own removal stops when no leader speaks to it any more. A new
-// server, which is in no configuration yet, waits for as long as it takes.
+// TestRemovedStops: a member that has applied its own removal stops when no leader contacts it any more. A new server,
+// which is in no configuration yet, waits indefinitely.
 func TestRemovedStops(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
 	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
-	m.alone(2 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "why it has stopped within two election timeouts", m.group.Err(), nil)
-	m.alone(2 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "stopped because it was removed", errors.Is(m.group.Err(), ErrRemoved), true)
 
 	c = newCluster(t, 3)
 	c.raft.Configuration.Members = c.raft.Configuration.Members[:2]
 	m = c.member(3)
 	m.start()
-	m.alone(10 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(10 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "why a new one has stopped", m.group.Err(), nil)
 }
 
-// TestChangeLostWithItsLeader: a leader has taken a change on, and dies before another member has it. The next
-// leader is asked for it, because otherwise it would never be made.
+// TestChangeLostWithItsLeader: a leader accepts a change, and dies before it has replicated it. The request is repeated
+// to the next leader, or the change would never happen.
 func TestChangeLostWithItsLeader(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -497,19 +495,19 @@ func TestChangeLostWithItsLeader(t *testing.T) {
 	m.work()
 	c.deliver(take[raft.ForwardChange](c, 1)[0])
 	c.member(1).work()
-	answers := take[raft.ForwardChangeReply](c, 2)
+	responses := take[raft.ForwardChangeReply](c, 2)
 	c.network = nil
-	c.deliver(answers[0])
+	c.deliver(responses[0])
 	m.work()
-	expect(t, "taken by the leader", ch.taken, true)
+	expect(t, "taken by the leader", ch.everAccepted, true)
 	c.depose(1, 3)
 	c.pass(5)
 	expect(t, "made", isClosed(ch.Done()), true)
 	expect(t, "its outcome", ch.Err(), nil)
 }
 
-// TestChangeThatASnapshotPassesOver: the leader has accepted a change, and another one after it, and both came
-// with a snapshot. So the log will never tell of the first one, and the leader is asked again.
+// TestChangeThatASnapshotPassesOver: the leader has accepted a change, and another one after it, and both arrived in a
+// snapshot. So the log never shows the first one, and the request is repeated.
 func TestChangeThatASnapshotPassesOver(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -522,20 +520,20 @@ func TestChangeThatASnapshotPassesOver(t *testing.T) {
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2, 3)}
 	later.Change = ch.change.ID + 1
 	m.group.onShard.configured(later)
-	expect(t, "it has ended before the leader was asked again", isClosed(ch.Done()), false)
+	expect(t, "it has completed before the leader was asked again", isClosed(ch.Done()), false)
 	for range c.raft.ElectionTicks {
 		m.receive(1, raft.AppendEntries{Term: m.term()})
 		m.tick()
 	}
-	expect(t, "questions", len(take[raft.ForwardChange](c, 1)), 1)
+	expect(t, "requests", len(take[raft.ForwardChange](c, 1)), 1)
 	m.receive(1, raft.ForwardChangeReply{Term: m.term(), ID: ch.change.ID, Reason: raft.ChangeStale})
 	m.work()
-	expect(t, "it has ended", isClosed(ch.Done()), true)
+	expect(t, "it has completed", isClosed(ch.Done()), true)
 	expect(t, "its outcome is unknown", errors.Is(ch.Err(), ErrUnknownOutcome), true)
 }
 
-// TestAbandonedChangeSaysHowFarItIs: a caller that gives up learns whether the change goes on, because it may want
-// to take it back.
+// TestAbandonedChangeSaysHowFarItIs: a caller that gives up learns whether the change continues, because it may want to
+// revert it.
 func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 	g := newCluster(t, 3).startAll().member(2).group
 	for _, test := range []struct {
@@ -543,12 +541,12 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 		want    string
 		unknown bool
 	}{
-		{MembersChange{seen: true, taken: true}, "has started and continues", false},
-		{MembersChange{taken: true}, "the leader has accepted", true},
+		{MembersChange{committed: true, everAccepted: true}, "has started and continues", false},
+		{MembersChange{everAccepted: true}, "the leader has accepted", true},
 		{MembersChange{}, "was not started", true},
 	} {
 		ch := &test.change
-		ch.ending = newEnding()
+		ch.future = newFuture()
 		ch.abandon(g)
 		err := ch.Err()
 		if !strings.Contains(err.Error(), test.want) || errors.Is(err, ErrUnknownOutcome) != test.unknown {
@@ -557,7 +555,7 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 	}
 }
 
-// TestFollowChange: a call that only follows a change ends with that change, or when its configuration is gone.
+// TestFollowChange: a call that only tracks a change completes with that change, or when its configuration is gone.
 func TestFollowChange(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	g := c.member(1).group
@@ -566,7 +564,7 @@ func TestFollowChange(t *testing.T) {
 	follower, truncated := g.ChangeMembers(raft.Change{ID: id, Base: id}), g.ChangeMembers(raft.Change{ID: 9, Base: 9})
 	c.member(1).work()
 	g.onShard.tickWaiters()
-	expect(t, "begun before its commit", isClosed(follower.Begun()), false)
+	expect(t, "started before its commit", isClosed(follower.Begun()), false)
 	expect(t, "a change that is not in force is stale", errors.As(truncated.Err(), new(*raft.ChangeError)), true)
 	c.settle()
 	expect(t, "at its end", isClosed(follower.Done()), true)

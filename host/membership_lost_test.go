@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestDiscardCrashes: after a power failure at any step, no member starts on a part of the old directory, and a second
-// call keeps all of it.
+// TestDiscardCrashes: after a power failure at any step, no member starts from a partial old directory, and a second
+// call preserves all of it.
 func TestDiscardCrashes(t *testing.T) {
 	check := func(err error) {
 		t.Helper()

@@ -18,46 +18,46 @@ func (g *shardSide) followConfiguration(c *raft.ConfigurationAt) {
 		g.configuration.Store(c)
 	}
 	g.takesPart.Store(g.raft.TakesPart())
-	ended := g.vouch.end(g.raft.Status().CommitIndex)
+	expired := g.confirmations.expire(g.raft.Status().CommitIndex)
 	switch {
 	case c != nil:
 		g.host.followMembers(g.Group, c.Members)
 		g.recheck()
-	case ended:
+	case expired:
 		g.host.transport.Recheck()
 	}
 }
 
-// peerAddress is what the transport knows of a member.
+// peerAddress is a peer as reported to the transport.
 type peerAddress struct {
-	id      raft.NodeID
-	address string
-	groups  int    // that have it as a member
-	left    uint64 // Shard.ticks when it was found to have left the last of them; zero for a member
-	stays   uint64 // how many ticks the transport keeps it after that
+	id        raft.NodeID
+	address   string
+	groups    int    // number of groups that have it as a member
+	leftAt    uint64 // Shard.ticks when it left the last group; zero while it is a member
+	keepTicks uint64 // how many ticks the transport keeps it after that
 }
 
 // followMembers gives the transport the members of a group, if they have changed. It keeps removed members for a while,
 // because the leader still has to notify them.
-func (h *Host) followMembers(g *Group, are []raft.Member) {
-	was := g.onShard.followed
-	g.onShard.followed = nil
-	for _, m := range g.withFormerMembers(are) {
+func (h *Host) followMembers(g *Group, members []raft.Member) {
+	was := g.onShard.peers
+	g.onShard.peers = nil
+	for _, m := range g.withLostMembers(members) {
 		if m.ID != h.config.ID && m.Address != "" {
-			g.onShard.followed = append(g.onShard.followed, m)
+			g.onShard.peers = append(g.onShard.peers, m)
 		}
 	}
-	for _, m := range g.onShard.followed {
+	for _, m := range g.onShard.peers {
 		h.countPeer(m.ID, 1)
 	}
 	for _, m := range was {
 		if p := h.countPeer(m.ID, -1); p.groups == 0 {
-			p.left, p.stays = max(h.shard.ticks, 1), uint64(departure*g.onShard.raft.ElectionTicks())
+			p.leftAt, p.keepTicks = max(h.shard.ticks, 1), uint64(removedPeerTimeouts*g.onShard.raft.ElectionTicks())
 		}
 	}
-	for _, m := range g.onShard.followed {
-		// Of several groups the one counts whose members have changed last. A group that was away for long would
-		// otherwise bring an old address back with each change of other members.
+	for _, m := range g.onShard.peers {
+		// If groups disagree, the one in which this member's address changed last wins. Otherwise a group that was
+		// offline for long would restore an old address with every unrelated membership change.
 		moved := !slices.ContainsFunc(was, func(w raft.Member) bool { return w.ID == m.ID && w.Address == m.Address })
 		if p := h.countPeer(m.ID, 0); moved || p.address == "" {
 			h.setAddress(p, cmp.Or(h.config.Addresses[m.ID], m.Address))
@@ -65,7 +65,7 @@ func (h *Host) followMembers(g *Group, are []raft.Member) {
 	}
 }
 
-// countPeer adds to the number of groups that have a member, and returns what is known of it.
+// countPeer adjusts the number of groups that have a member, and returns its record.
 func (h *Host) countPeer(id raft.NodeID, groups int) *peerAddress {
 	i := slices.IndexFunc(h.peers, func(p peerAddress) bool { return p.id == id })
 	if i < 0 {
@@ -74,7 +74,7 @@ func (h *Host) countPeer(id raft.NodeID, groups int) *peerAddress {
 	}
 	p := &h.peers[i]
 	if p.groups += groups; p.groups > 0 {
-		p.left = 0
+		p.leftAt = 0
 	}
 	return p
 }
@@ -86,19 +86,19 @@ func (h *Host) setAddress(p *peerAddress, address string) {
 	}
 }
 
-// departure is how many election timeouts the transport keeps a member that has left. It is longer than raft goes
-// on with it.
-const departure = 10
+// removedPeerTimeouts is how many election timeouts the transport keeps a removed member. That is longer than the core
+// keeps replicating to it.
+const removedPeerTimeouts = 10
 
-// dropPeers makes the transport forget the members that have left long ago. It also does a Recheck that was put off
-// until this tick.
+// dropPeers removes from the transport the members whose grace period has expired. It also runs a Recheck that was
+// deferred to this tick.
 func (h *Host) dropPeers() {
 	if h.recheckSoon {
 		h.recheckSoon = false
 		h.transport.Recheck()
 	}
 	h.peers = slices.DeleteFunc(h.peers, func(p peerAddress) bool {
-		gone := p.left != 0 && h.shard.ticks-p.left > p.stays
+		gone := p.leftAt != 0 && h.shard.ticks-p.leftAt > p.keepTicks
 		if gone {
 			h.transport.SetPeer(p.id, "")
 		}
@@ -116,8 +116,8 @@ func (h *Host) Find(address string) (member raft.NodeID, incarnation uint64, at 
 		for _, m := range c.Members {
 			// A member that is leaving may share its address with its replacement.
 			leaves := m.Target == raft.NonMember || m.Suffrage == raft.NonMember
-			isThere := strings.EqualFold(m.Address, address) || h.config.Addresses[m.ID] == address
-			if address != "" && isThere && (member == 0 || !leaves) {
+			matches := strings.EqualFold(m.Address, address) || h.config.Addresses[m.ID] == address
+			if address != "" && matches && (member == 0 || !leaves) {
 				member, incarnation = m.ID, m.Incarnation
 			}
 		}

@@ -8,16 +8,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// addressBook is a transport that notes where members are reached.
+// addressBook is a transport that records the members' addresses.
 type addressBook struct {
-	post
+	testTransport
 	addresses map[raft.NodeID]string
 }
 
 func (b addressBook) SetPeer(id raft.NodeID, address string) { b.addresses[id] = address }
 
-// TestWhoLeavesIsReached: a leader goes on for a while with a member that was removed, until that member knows it.
-// So the transport keeps the member for longer than that, and not for ever.
+// TestWhoLeavesIsReached: a leader keeps replicating to a removed member for a while, until that member knows of its
+// removal. So the transport keeps the member for longer than that, but not forever.
 func TestWhoLeavesIsReached(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.raft.Configuration.Members {
@@ -26,18 +26,17 @@ func TestWhoLeavesIsReached(t *testing.T) {
 	c.startAll()
 	m := c.member(1)
 	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
-	book := addressBook{post{m}, map[raft.NodeID]string{3: "host3"}}
+	book := addressBook{testTransport{m}, map[raft.NodeID]string{3: "host3"}}
 	m.host.transport = book
-	const told = 5 // election timeouts, raft's departTimeouts
-	c.pass(told * m.group.onShard.raft.ElectionTicks())
-	expect(t, "while it is told", book.addresses[3], "host3")
-	c.pass(2 * told * m.group.onShard.raft.ElectionTicks())
+	const grace = 5 // election timeouts, raft's departTimeouts
+	c.pass(grace * m.group.onShard.raft.ElectionTicks())
+	expect(t, "during the grace period", book.addresses[3], "host3")
+	c.pass(2 * grace * m.group.onShard.raft.ElectionTicks())
 	expect(t, "long afterwards", book.addresses[3], "")
 }
 
-// TestFind: a server that wants to join and knows an address is told whose it is. While one member takes another's
-// place both have the address, and the one that comes is meant. With the id of the one that leaves the new server
-// would begin as a member that was removed.
+// TestFind: a joining server looks up its member ID by address. While one member replaces another, both have the
+// address, and the new one is returned. With the ID of the old one, the server would start as a removed member.
 func TestFind(t *testing.T) {
 	at := func(id raft.NodeID, address string, is, wanted raft.Suffrage) raft.Member {
 		return raft.Member{ID: id, Address: address, Suffrage: is, Target: wanted, Incarnation: uint64(100 + id)}
@@ -51,7 +50,7 @@ func TestFind(t *testing.T) {
 		address string
 		want    raft.NodeID
 	}{
-		{"nobody's", []raft.Member{at(1, "a", raft.Voter, raft.Voter)}, "b", 0},
+		{"unknown address", []raft.Member{at(1, "a", raft.Voter, raft.Voter)}, "b", 0},
 		{"no address", []raft.Member{at(1, "", raft.Voter, raft.Voter)}, "", 0},
 		{"a member's", []raft.Member{at(1, "a", raft.Voter, raft.Voter), at(2, "b", raft.Voter, raft.Voter)}, "b", 2},
 		{"by another name", []raft.Member{
@@ -72,18 +71,18 @@ func TestFind(t *testing.T) {
 			Index: 7, Configuration: raft.Configuration{Members: test.members},
 		})
 		member, incarnation, index := m.host.Find(test.address)
-		folder := uint64(0)
+		wantInc := uint64(0)
 		if test.want != 0 {
-			folder = uint64(100 + test.want)
+			wantInc = uint64(100 + test.want)
 		}
-		if member != test.want || incarnation != folder || index != 7 {
-			t.Errorf("%s: n%d with folder %d, at entry %d; want n%d", test.name, member, incarnation, index, test.want)
+		if member != test.want || incarnation != wantInc || index != 7 {
+			t.Errorf("%s: n%d, incarnation %d, index %d; want n%d", test.name, member, incarnation, index, test.want)
 		}
 	}
 }
 
-// TestMembersAreReached: the transport knows where the other members are, for as long as they are members, and
-// hears when one of them has moved.
+// TestMembersAreReached: the transport has the other members' addresses for as long as they are members, and is updated
+// when an address changes.
 func TestMembersAreReached(t *testing.T) {
 	c := newCluster(t, 4)
 	for i := range c.raft.Configuration.Members[:3] {
@@ -91,7 +90,7 @@ func TestMembersAreReached(t *testing.T) {
 	}
 	m := c.startAll().member(1)
 	h := m.host
-	book := addressBook{post{m}, map[raft.NodeID]string{}}
+	book := addressBook{testTransport{m}, map[raft.NodeID]string{}}
 	h.peers = nil
 	h.Connect(book)
 	expect(t, "the others that have an address", fmt.Sprint(book.addresses), "map[2:host2 3:host3]")
@@ -99,6 +98,6 @@ func TestMembersAreReached(t *testing.T) {
 	moved.Members = slices.Clone(moved.Members)
 	moved.Members[1].Address = "elsewhere"
 	m.group.onShard.followConfiguration(&moved)
-	c.pass(2 * departure * m.group.onShard.raft.ElectionTicks())
+	c.pass(2 * removedPeerTimeouts * m.group.onShard.raft.ElectionTicks())
 	expect(t, "when one has moved, long afterwards", fmt.Sprint(book.addresses), "map[2:elsewhere 3:host3]")
 }

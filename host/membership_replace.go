@@ -19,31 +19,31 @@ import (
 
 // Replacement is a call of Group.Replace.
 type Replacement struct {
-	ending
+	future
 	member      raft.NodeID
 	incarnation uint64
 	ticks       int // owned by the shard
 }
 
-// Replace gives a member that has lost its data directory a new one: see raft.Raft.Replace. Call it on the leader. It
-// is idempotent, and ends within an election timeout.
+// Replace records a new incarnation for a member that has lost its data directory: see raft.Raft.Replace. Call it on
+// the leader. It is idempotent, and completes within an election timeout.
 func (g *Group) Replace(member raft.NodeID, incarnation uint64) *Replacement {
-	r := &Replacement{ending: newEnding(), member: member, incarnation: incarnation}
+	r := &Replacement{future: newFuture(), member: member, incarnation: incarnation}
 	g.wait(r)
 	return r
 }
 
-// Done is closed when the call has ended.
+// Done is closed when the call has completed.
 func (r *Replacement) Done() <-chan struct{} { return r.done }
 
 // Err is nil, after Done, if a committed configuration has the new incarnation. Otherwise retry.
 func (r *Replacement) Err() error { return r.err }
 
-func (r *Replacement) begin(g *Group) {
+func (r *Replacement) start(g *Group) {
 	if len(g.onShard.waiters) >= changesMax {
-		r.end(ErrOverloaded)
+		r.complete(ErrOverloaded)
 	} else if err := g.onShard.replace(r.member, r.incarnation, false); err != nil {
-		r.end(err)
+		r.complete(err)
 	}
 }
 
@@ -51,9 +51,9 @@ func (r *Replacement) tick(g *Group) {
 	s := g.onShard.raft.Status()
 	m, _ := s.Configuration.Member(r.member)
 	if r.ticks++; m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
-		r.end(nil)
+		r.complete(nil)
 	} else if r.ticks >= g.onShard.raft.ElectionTicks() {
-		r.end(errors.New("balsa: the replacement is not committed yet"))
+		r.complete(errors.New("balsa: the replacement is not committed yet"))
 	}
 }
 
@@ -105,7 +105,7 @@ func (r *replacedHosts) set(peer raft.NodeID, incarnation uint64) {
 func (h *Host) listedHost(peer raft.NodeID) (m raft.Member) {
 	if hosts := h.Group(allHosts); hosts != nil {
 		m, _ = hosts.knownMembers().Member(peer)
-		m.Incarnation = hosts.vouch.folder(m)
+		m.Incarnation = hosts.confirmations.incarnationOf(m)
 	}
 	return m
 }
@@ -159,8 +159,8 @@ func (h *Host) SetReplacing(replacing bool) error {
 	return nil
 }
 
-// isFounder reports whether a member of a configuration that has this member's ID and no incarnation is this member.
-func (g *Group) isFounder() bool { return g.began && !g.replacement.Load() }
+// isInitialMember reports whether a configured member with this member's ID and no incarnation is this member.
+func (g *Group) isInitialMember() bool { return g.initialMember && !g.replacement.Load() }
 
 // awaitReplacement keeps this member from bootstrapping the group a second time.
 func (g *shardSide) awaitReplacement() {
@@ -169,17 +169,17 @@ func (g *shardSide) awaitReplacement() {
 	}
 }
 
-// bootstrapped stands for the initial members in the record of a group that is known to exist: see Expect.
+// bootstrapped is stored instead of the initial members for a group that is known to exist: see Expect.
 var bootstrapped = raft.Configuration{Change: 1}
 
-// Expect durably records that a group exists and lists this host, which has lost its data of it. The group is then in
+// Expect durably records that a group exists and lists this host, which has lost the group's data. The group is then in
 // Stored, and Join ignores its initial members. It needs Config.KeepFounders.
 func (h *Host) Expect(id raft.GroupID) error {
-	kept, _, err := directory.KeptFounders(h.log, id)
-	if err != nil || id >= directory.FoundersIDs || h.hasEntries(id) || kept.Change == bootstrapped.Change {
+	stored, _, err := directory.KeptFounders(h.log, id)
+	if err != nil || id >= directory.FoundersIDs || h.hasEntries(id) || stored.Change == bootstrapped.Change {
 		return err
 	}
-	err = h.saveFounders(id, directory.FoundersRecord(id, bootstrapped))
+	err = h.saveInitialMembers(id, directory.FoundersRecord(id, bootstrapped))
 	h.checkLog(err)
 	return err
 }

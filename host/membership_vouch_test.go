@@ -7,9 +7,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestVouch: a member that was away knows another one with the directory that this one had before it was removed and
-// added again. A voter vouches for the new directory. The member then accepts the directory as its leader, and for
-// nothing else, until its own configuration has it.
+// TestVouch: a member that was offline knows another one with the incarnation from before it was removed and added
+// again. A voter confirms the new incarnation. The member then accepts it as its leader, and for nothing else, until
+// its own configuration has it.
 func TestVouch(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
@@ -23,26 +23,26 @@ func TestVouch(t *testing.T) {
 	term := g.onShard.raft.Status().Term
 	index := g.onShard.raft.Status().CommitIndex + 7
 	if m.host.Admit(2, old) != nil || m.host.Admit(2, old+1) == nil {
-		t.Fatal("before anybody says so, another folder is let in")
+		t.Fatal("without a confirmation, another incarnation is admitted")
 	}
 	connected := true
-	m.host.transport = rechecked{post{m}, func() { connected = connected && m.host.Admit(2, old) == nil }}
+	m.host.transport = rechecked{testTransport{m}, func() { connected = connected && m.host.Admit(2, old) == nil }}
 
 	m.receive(3, raft.RequestVoteReply{Term: term, Leader: raft.Vouch{ID: 2, Incarnation: old + 1, Index: index}})
 	m.work()
 	if err := m.host.Admit(2, old+1); err != nil {
-		t.Errorf("the folder that a voter vouches for: %v", err)
+		t.Errorf("the confirmed incarnation: %v", err)
 	}
 	if m.host.Admit(2, old) == nil {
-		t.Error("the folder of before is let in, too")
+		t.Error("the previous incarnation is admitted, too")
 	}
 	if connected {
-		t.Error("the connection of the folder of before stays")
+		t.Error("the connection of the previous incarnation stays open")
 	}
 	m.receive(3, raft.RequestVoteReply{Term: term, Leader: raft.Vouch{ID: 2, Incarnation: old + 2, Index: index - 1}})
 	m.work()
 	if m.host.Admit(2, old+2) == nil {
-		t.Error("the word of an earlier configuration counts more than that of a later one")
+		t.Error("an earlier confirmation overrides a later one")
 	}
 
 	c.network = nil
@@ -51,25 +51,25 @@ func TestVouch(t *testing.T) {
 	})
 	m.work()
 	if got := g.onShard.raft.Status().Term; got != term {
-		t.Errorf("who is let in to lead asks for a vote, and the term is %d, want %d", got, term)
+		t.Errorf("a peer admitted only as leader asks for a vote, and the term is %d, want %d", got, term)
 	}
 	m.receive(2, raft.AppendEntries{Term: term + 1, LeaderID: 2, PrevLogIndex: 99, PrevLogTerm: term})
 	m.work()
 	if got := g.onShard.raft.Status(); got.Term != term+1 || got.Leader != 2 {
-		t.Errorf("who is let in to lead does not: %+v", got)
+		t.Errorf("a peer admitted as leader does not lead: %+v", got)
 	}
 
-	g.vouch.end(index - 1)
+	g.confirmations.expire(index - 1)
 	if m.host.Admit(2, old+1) != nil {
-		t.Error("the word is forgotten before its time")
+		t.Error("the confirmation expires too early")
 	}
-	g.vouch.end(index)
+	g.confirmations.expire(index)
 	if m.host.Admit(2, old) != nil || m.host.Admit(2, old+1) == nil {
-		t.Error("its own configuration is as new as what it was told, and does not count")
+		t.Error("its own configuration is as new as the confirmation, but is ignored")
 	}
 }
 
-// TestVouchForEach: two members came back with other directories by one configuration; one leads, and then the other.
+// TestVouchForEach: one configuration has re-added two members with new incarnations; one leads, and then the other.
 func TestVouchForEach(t *testing.T) {
 	c := newCluster(t, 5).startAll()
 	m := c.elect(1)
@@ -84,30 +84,30 @@ func TestVouchForEach(t *testing.T) {
 	}
 	for _, id := range []raft.NodeID{2, 3} {
 		if err := m.host.Admit(id, ms[id-1].Incarnation+1); err != nil {
-			t.Errorf("n%d may lead, and is refused: %v", id, err)
+			t.Errorf("n%d may lead, and is rejected: %v", id, err)
 		}
 	}
 }
 
-// rechecked is a transport that asks again whenever it is told to.
+// rechecked is a transport that calls a hook for each Recheck.
 type rechecked struct {
-	post
+	testTransport
 	recheck func()
 }
 
 func (r rechecked) Recheck() { r.recheck() }
 
-// TestVouchEndsWithItsConnection: a directory was accepted as leader on a voter's word, and was removed since. When
-// the member's own configuration says so, the connection is checked again, by that configuration. Otherwise
-// everything that the directory says would count.
+// TestVouchEndsWithItsConnection: an incarnation was accepted as leader on a voter's confirmation, and was removed
+// since. When the member's own configuration shows that, the connection is rechecked against it. Otherwise all messages
+// of that incarnation would count.
 func TestVouchEndsWithItsConnection(t *testing.T) {
 	for _, late := range []bool{false, true} {
-		vouchEndsWithItsConnection(t, late)
+		testConfirmationExpiry(t, late)
 	}
 }
 
-// late: that it is committed comes with another message.
-func vouchEndsWithItsConnection(t *testing.T, late bool) {
+// If late is set, the commit index arrives in a separate message.
+func testConfirmationExpiry(t *testing.T, late bool) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
 	c.settle()
@@ -118,9 +118,9 @@ func vouchEndsWithItsConnection(t *testing.T, late bool) {
 	m.work()
 	connected := m.host.Admit(2, old+1) == nil
 	if !connected {
-		t.Fatal("the folder that a voter vouches for is not let in")
+		t.Fatal("the confirmed incarnation is not admitted")
 	}
-	m.host.transport = rechecked{post{m}, func() { connected = connected && m.host.Admit(2, old+1) == nil }}
+	m.host.transport = rechecked{testTransport{m}, func() { connected = connected && m.host.Admit(2, old+1) == nil }}
 	es := []raft.Entry{{Term: term + 1, Index: last + 1}}
 	for i := range raft.Index(2) {
 		cfg := g.Configuration().Configuration
@@ -148,39 +148,39 @@ func vouchEndsWithItsConnection(t *testing.T, late bool) {
 		t.Error("its own configuration does not count")
 	}
 	if connected {
-		t.Error("the connection of the folder that was vouched for stays")
+		t.Error("the connection of the confirmed incarnation stays open")
 	}
 }
 
-// TestVouchEndsForOne: voters have vouched for two leaders. The member's own configuration is as new as the first
-// word, which ends, and not yet as new as the second, which goes on.
+// TestVouchEndsForOne: voters have confirmed two leaders. The member's own configuration is as new as the first
+// confirmation, which expires, but older than the second, which stays.
 func TestVouchEndsForOne(t *testing.T) {
-	var v vouch
-	v.keep(raft.Vouch{ID: 2, Incarnation: 22, Index: 5})
-	v.keep(raft.Vouch{ID: 3, Incarnation: 33, Index: 9})
-	expect(t, "the folder of n2, if any will do", v.folder(raft.Member{ID: 2}), 0)
-	expect(t, "ended before the first", v.end(4), false)
-	expect(t, "ended at the first", v.end(5), true)
-	expect(t, "the folder of n2", v.folder(raft.Member{ID: 2, Incarnation: 2}), 2)
-	expect(t, "the folder of n3", v.folder(raft.Member{ID: 3, Incarnation: 3}), 33)
-	expect(t, "ended at the second", v.end(9), true)
-	expect(t, "the folder of n3", v.folder(raft.Member{ID: 3, Incarnation: 3}), 3)
+	var v confirmations
+	v.set(raft.Vouch{ID: 2, Incarnation: 22, Index: 5})
+	v.set(raft.Vouch{ID: 3, Incarnation: 33, Index: 9})
+	expect(t, "the incarnation of n2, if any is accepted", v.incarnationOf(raft.Member{ID: 2}), 0)
+	expect(t, "expired before the first", v.expire(4), false)
+	expect(t, "expired at the first", v.expire(5), true)
+	expect(t, "the incarnation of n2", v.incarnationOf(raft.Member{ID: 2, Incarnation: 2}), 2)
+	expect(t, "the incarnation of n3", v.incarnationOf(raft.Member{ID: 3, Incarnation: 3}), 33)
+	expect(t, "expired at the second", v.expire(9), true)
+	expect(t, "the incarnation of n3", v.incarnationOf(raft.Member{ID: 3, Incarnation: 3}), 3)
 }
 
-// TestVouchOnceMore: a leader has come back with yet another directory, and a later word says so. When the member's
-// own configuration has that directory, the directory may do everything that members do, although the word has not
-// ended.
+// TestVouchOnceMore: a leader returns with yet another incarnation, which a later confirmation reports. Once the
+// member's own configuration has that incarnation, it counts as a full member, although the confirmation has not
+// expired.
 func TestVouchOnceMore(t *testing.T) {
 	g := newCluster(t, 3).startAll().member(1).group
 	c := g.Configuration()
 	c.Members = slices.Clone(c.Members)
-	folder := c.Members[1].Incarnation
+	base := c.Members[1].Incarnation
 	for i := range raft.Index(2) {
-		g.vouchedFor(raft.Vouch{ID: 2, Incarnation: folder + 1 + uint64(i), Index: 5 + i})
+		g.confirmLeader(raft.Vouch{ID: 2, Incarnation: base + 1 + uint64(i), Index: 5 + i})
 	}
-	expect(t, "the folder that is let in", g.vouch.folder(c.Members[1]), folder+2)
-	expect(t, "to lead only", g.leadsOnly(2), true)
-	c.Members[1].Incarnation = folder + 2
+	expect(t, "the admitted incarnation", g.confirmations.incarnationOf(c.Members[1]), base+2)
+	expect(t, "to lead only", g.admittedAsLeaderOnly(2), true)
+	c.Members[1].Incarnation = base + 2
 	g.configuration.Store(&c)
-	expect(t, "to lead only, when it is known", g.leadsOnly(2), false)
+	expect(t, "to lead only, when it is known", g.admittedAsLeaderOnly(2), false)
 }

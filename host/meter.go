@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Reports to the Meter. The shard knows the time of its step, so most of that needs no clock read.
+// Latency reports to the Meter. The shard knows the time of its step, so most of them need no clock read.
 
 // now is the shard's time for the other parts. It is zero if there is no Meter, and where a simulator steps the
 // parts.
@@ -21,10 +21,10 @@ func (h *Host) now() time.Duration {
 	return h.clock()
 }
 
-// tookSince reports to the Meter, if there is one, how long a part has taken. began is a time that now has returned.
-func (h *Host) tookSince(part trace.Part, peer raft.NodeID, began time.Duration) {
+// tookSince reports to the Meter, if there is one, the time elapsed since start, which is a result of now.
+func (h *Host) tookSince(part trace.Part, peer raft.NodeID, start time.Duration) {
 	if h.clock != nil {
-		h.config.Meter.Took(part, peer, h.clock()-began)
+		h.config.Meter.Took(part, peer, h.clock()-start)
 	}
 }
 
@@ -36,95 +36,95 @@ func (h *Host) observeTransfer(term raft.Term) {
 	}
 }
 
-// wait is for the log to reach an index: on this member's disk, on a quorum, or on a peer.
-type wait struct {
-	index raft.Index // zero: nothing is waited for
+// indexTimer times how long the log takes to reach an index: on this member's disk, on a quorum, or on a peer.
+type indexTimer struct {
+	index raft.Index // zero: the timer is not running
 	since time.Duration
 }
 
-// begin starts waiting for entries up to last, unless a wait is in progress.
-func (w *wait) begin(last raft.Index, now time.Duration) {
+// start starts timing the entries up to last, unless the timer is running.
+func (w *indexTimer) start(last raft.Index, now time.Duration) {
 	if w.index == 0 {
-		*w = wait{last, now}
+		*w = indexTimer{last, now}
 	}
 }
 
-// waits are what a leader measures. Owned by the shard.
-type waits struct {
-	term           raft.Term // of the leadership; zero while there is none
-	last           raft.Index
-	stored, agreed wait
-	acknowledged   []peerWait // in the order of the core's peers
+// leaderTimers are the timers of a leader. Owned by the shard.
+type leaderTimers struct {
+	term              raft.Term // the term in which this member leads; zero if it does not
+	last              raft.Index
+	stored, committed indexTimer
+	acknowledged      []peerTimer // in the order of the core's peers
 }
 
-type peerWait struct {
-	wait
+type peerTimer struct {
+	indexTimer
 	peer raft.NodeID
 }
 
 // measure compares the core's state with that after the previous step. Called by the shard.
 func (g *shardSide) measure(s *raft.Status) {
-	w := &g.waits
+	w := &g.timers
 	if s.Role != raft.Leader {
 		w.term = 0
 		return
 	}
 	now := g.host.shard.now
-	if w.term != s.Term { // what was waited for in another term may never come
-		*w = waits{term: s.Term, last: s.LastIndex}
+	if w.term != s.Term { // the indexes of another term's timers may never be reached
+		*w = leaderTimers{term: s.Term, last: s.LastIndex}
 	}
 	appended := s.LastIndex > w.last
 	w.last = s.LastIndex
 	g.reached(&w.stored, trace.Storing, 0, s.DurableIndex, now)
-	g.reached(&w.agreed, trace.Agreeing, 0, s.CommitIndex, now)
+	g.reached(&w.committed, trace.Agreeing, 0, s.CommitIndex, now)
 	if appended {
-		w.stored.begin(s.LastIndex, now)
-		w.agreed.begin(s.LastIndex, now)
+		w.stored.start(s.LastIndex, now)
+		w.committed.start(s.LastIndex, now)
 	}
 	for i := range s.Peers {
 		p := w.acknowledgedBy(i, s.Peers[i].ID)
-		g.reached(&p.wait, trace.Acknowledging, p.peer, s.Peers[i].MatchIndex, now)
+		g.reached(&p.indexTimer, trace.Acknowledging, p.peer, s.Peers[i].MatchIndex, now)
 		if appended {
-			p.begin(s.LastIndex, now)
+			p.start(s.LastIndex, now)
 		}
 	}
 }
 
-// acknowledgedBy returns the wait for the i-th peer. When the members change, the waits restart from the first
+// acknowledgedBy returns the timer of the i-th peer. After a membership change, the timers are reset from the first
 // peer that differs.
-func (w *waits) acknowledgedBy(i int, peer raft.NodeID) *peerWait {
+func (w *leaderTimers) acknowledgedBy(i int, peer raft.NodeID) *peerTimer {
 	if i == len(w.acknowledged) || w.acknowledged[i].peer != peer {
-		w.acknowledged = append(w.acknowledged[:i], peerWait{peer: peer})
+		w.acknowledged = append(w.acknowledged[:i], peerTimer{peer: peer})
 	}
 	return &w.acknowledged[i]
 }
 
-// reached ends a wait, and notifies the Meter, if the log has reached index at.
-func (g *shardSide) reached(w *wait, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
+// reached stops a timer and reports it to the Meter, if index at has reached the timer's index.
+func (g *shardSide) reached(w *indexTimer, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
 	if w.index > 0 && at >= w.index {
 		g.host.config.Meter.Took(part, peer, now-w.since)
 		w.index = 0
 	}
 }
 
-// gathering is the first of the proposals that wait to be given to the core together. Guarded by Group.mu.
-type gathering struct {
-	first *Proposal // nil: none waits
+// queueTimer times how long the oldest queued proposal waits before it is submitted to the core. Guarded by Group.mu.
+type queueTimer struct {
+	first *Proposal // nil: the timer is not running
 	since time.Duration
 }
 
-// gatherBegins is called, with mu held, with each proposal that starts to wait.
-func (g *Group) gatherBegins(p *Proposal) {
-	if g.gathering.first == nil {
-		g.gathering = gathering{p, g.host.now()}
+// startQueueTimer is called, with mu held, for each new proposal.
+func (g *Group) startQueueTimer(p *Proposal) {
+	if g.queueTimer.first == nil {
+		g.queueTimer = queueTimer{p, g.host.now()}
 	}
 }
 
-// gatherEnds is called, with mu held, with each proposal that is given to the core, or given up.
-func (g *Group) gatherEnds(p *Proposal) {
-	if g.gathering.first == p {
-		g.gathering.first = nil
-		g.host.tookSince(trace.Gathering, 0, g.gathering.since)
+// stopQueueTimer is called, with mu held, for each proposal that is submitted to the core or finished.
+func (g *Group) stopQueueTimer(p *Proposal) {
+	if g.queueTimer.first == p {
+		g.queueTimer.first = nil
+		g.host.tookSince(trace.Gathering, 0, g.queueTimer.since)
 	}
 }
 
@@ -133,7 +133,7 @@ func (g *Group) gatherEnds(p *Proposal) {
 func (s *Shard) measureStall(now time.Duration) {
 	for _, g := range s.groups {
 		stall := now - s.ticked
-		if g.onShard.waits.term > 0 && stall >= 2*time.Duration(g.onShard.raft.HeartbeatTicks())*s.tick {
+		if g.onShard.timers.term > 0 && stall >= 2*time.Duration(g.onShard.raft.HeartbeatTicks())*s.tick {
 			s.host.config.Meter.Took(trace.Stalling, 0, stall)
 			return
 		}
@@ -152,12 +152,11 @@ func (h *Host) hopEntries(g raft.GroupID, step trace.Step, es []raft.Entry) {
 	}
 }
 
-// hopEffects traces entries that are committed, and those that are handed out: what is to be saved is also
-// what is to be sent.
+// hopEffects traces the newly committed entries, and those that the core has released to be saved and sent.
 func (g *shardSide) hopEffects(e *raft.Effects) {
-	if commit := g.raft.Status().CommitIndex; commit > g.told {
-		g.host.hop(g.id, trace.Committed, g.told+1, commit)
-		g.told = commit
+	if commit := g.raft.Status().CommitIndex; commit > g.tracedCommit {
+		g.host.hop(g.id, trace.Committed, g.tracedCommit+1, commit)
+		g.tracedCommit = commit
 	}
 	if e.Save != nil {
 		g.host.hopEntries(g.id, trace.HandedOut, e.Save.Entries)
@@ -207,26 +206,25 @@ func (h *Host) Track(to raft.NodeID, p wire.Packet) (sending func()) {
 	return nil
 }
 
-// Observer is notified of what happens inside a host, at the moment that it happens, by the part that does it. It must
-// not block or call the host. It keeps nothing that it is given after the call, except entries, which never
-// change.
+// Observer is notified of events inside a host, synchronously, by the part in which they occur. It must not block or
+// call the host. It must not retain its arguments, except for entries, which are immutable.
 type Observer interface {
-	// Event reports what has happened inside a core. Called by the shard.
+	// Event reports an event of a core. Called by the shard.
 	Event(g raft.GroupID, e raft.Event)
-	// Saving says that a batch is about to be written: from now on a crash may leave it on disk. Called by the writer.
+	// Saving reports that a batch is about to be written, so a crash may leave it on disk. Called by the writer.
 	Saving(batch []wal.Save)
-	// Saved says that the batch is durable; the cores do not know it yet. Called by the writer.
+	// Saved reports that the batch is durable, before the cores learn of it. Called by the writer.
 	Saved(batch []wal.Save)
 }
 
-// Record has the group's core recorded on t, from the shard's next step on. The tape ends when the group stops, at the
-// latest. A quiescent group wakes once, and can quiesce again while it is recorded.
-func (g *Group) Record(t *recording.Tape) { g.wait(taping{t}) }
+// Record records the group's core on t, from the shard's next step on. The tape ends at the latest when the group
+// stops. A quiescent group wakes once, and can quiesce again while it is recorded.
+func (g *Group) Record(t *recording.Tape) { g.wait(recordRequest{t}) }
 
-// taping is a waiter that brings a tape to the core, and then waits for nothing.
-type taping struct{ tape *recording.Tape }
+// recordRequest is a waiter that passes a tape to the core, and completes immediately.
+type recordRequest struct{ tape *recording.Tape }
 
-func (t taping) begin(g *Group) { g.onShard.raft.Record(t.tape) }
-func (t taping) tick(*Group)    {}
-func (t taping) end(err error)  { t.tape.End(err) }
-func (t taping) ended() bool    { return true }
+func (t recordRequest) start(g *Group)     { g.onShard.raft.Record(t.tape) }
+func (t recordRequest) tick(*Group)        {}
+func (t recordRequest) complete(err error) { t.tape.End(err) }
+func (t recordRequest) isDone() bool       { return true }

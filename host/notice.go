@@ -12,20 +12,19 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// NoticeKind says what a Notice is about.
+// NoticeKind is the type of a Notice.
 type NoticeKind uint8
 
 const (
-	// NoticeLeader: another member leads, or the same one in a later term, or none is known any more.
+	// NoticeLeader: the leader or its term has changed, or the leader is no longer known.
 	NoticeLeader NoticeKind = iota + 1
 	// NoticeMembers: the configuration at Index is in force.
 	NoticeMembers
-	// NoticeDisk: Err says what is wrong with the disk. It is nil once nothing is.
+	// NoticeDisk: Err describes a disk problem. It is nil once the problem has cleared.
 	NoticeDisk
-	// NoticeLag: Err says how far this member is behind. It is nil once the member has caught up.
+	// NoticeLag: Err reports that this member lags. It is nil once the member has caught up.
 	NoticeLag
-	// NoticeSnapshotTaken: this member has written a snapshot of its own state at Index, or has failed to: then Err
-	// says why.
+	// NoticeSnapshotTaken: this member has written a local snapshot at Index, or has failed to with Err.
 	NoticeSnapshotTaken
 	// NoticeSnapshotReceived: the leader's snapshot at Index has replaced this member's log.
 	NoticeSnapshotReceived
@@ -35,32 +34,32 @@ const (
 	_ // balsa.EventPeer has this number
 )
 
-// Notice is a change of a group's state on this member that its program may want to know of.
+// Notice reports to the application a change of a group's state on this member.
 type Notice struct {
 	Kind   NoticeKind
 	Term   raft.Term
-	Leader raft.NodeID // of Term; zero while none is known
+	Leader raft.NodeID // the leader of Term; zero if unknown
 	Index  raft.Index
 	Err    error
 }
 
-// notify calls Config.Notify, if it is set. What the notice says is in Group.Status by then.
+// notify calls Config.Notify, if it is set. Group.Status must already reflect the change.
 func (g *Group) notify(kind NoticeKind, i raft.Index, err error) {
-	if tell := g.host.config.Notify; tell != nil {
-		tell(g.id, Notice{kind, raft.Term(g.term.Load()), raft.NodeID(g.leader.Load()), i, err})
+	if callback := g.host.config.Notify; callback != nil {
+		callback(g.id, Notice{kind, raft.Term(g.term.Load()), raft.NodeID(g.leader.Load()), i, err})
 	}
 }
 
-// outline is the core's state as last reported to the application. Owned by the shard.
-type outline struct {
+// notifiedState is the core's state as last reported to the application. Owned by the shard.
+type notifiedState struct {
 	leader     raft.NodeID
 	leaderTerm raft.Term  // zero without a leader
-	members    raft.Index // of the configuration
+	members    raft.Index // index of the configuration
 	disk       *error
 }
 
-func outlineOf(s *raft.Status) outline {
-	o := outline{leader: s.Leader, members: s.Configuration.Index}
+func notifiedStateOf(s *raft.Status) notifiedState {
+	o := notifiedState{leader: s.Leader, members: s.Configuration.Index}
 	if s.Leader != 0 {
 		o.leaderTerm = s.Term
 	}
@@ -76,13 +75,13 @@ var (
 		"start a member that has the state; if none has, restore a backup", ErrStateLost)
 )
 
-// notifyChanges notifies the program of what has changed since the last call. The shard calls it after each step of the
-// group, once others can see the state that the step has led to.
+// notifyChanges notifies the application of the changes since the last call. The shard calls it after each step of the
+// group, once the resulting state is published.
 func (g *shardSide) notifyChanges(events []raft.Event) {
 	if g.host.config.Notify == nil {
 		return
 	}
-	was, is := g.outline, outlineOf(&g.status) // only the shard writes status
+	was, is := g.notified, notifiedStateOf(&g.status) // only the shard writes status
 	if is.leader != was.leader || is.leaderTerm != was.leaderTerm {
 		g.notify(NoticeLeader, 0, nil)
 	}
@@ -102,20 +101,19 @@ func (g *shardSide) notifyChanges(events []raft.Event) {
 	if is.disk = g.diskError(); is.disk != was.disk {
 		g.notify(NoticeDisk, 0, valueOf(is.disk))
 	}
-	g.outline = is
-	if g.lag.follow(g.Group) {
+	g.notified = is
+	if g.lag.update(g.Group) {
 		g.notify(NoticeLag, g.lag.committed, g.lagError())
 	}
 }
 
-// diskError says what is wrong with the disk, though this member goes on: it is stuck, or the log has no free space for
-// files that it will need soon. Pointers are compared, because errors of an embedder's file system may not be
-// comparable.
+// diskError returns a disk problem that does not stop this member: the disk is stalled, or has no free space for the
+// next WAL segment. It returns a pointer, because the errors of an embedder's file system may not be comparable.
 func (g *Group) diskError() *error {
 	if g.diskStuck.Load() {
 		return &errDiskStuck
 	}
-	return g.host.unprepared.Load()
+	return g.host.prepareErr.Load()
 }
 
 func valueOf(err *error) error {
@@ -125,31 +123,31 @@ func valueOf(err *error) error {
 	return *err
 }
 
-// lag says whether this member applies what is committed within an election timeout.
+// lag tracks whether this member applies committed entries within an election timeout.
 type lag struct {
 	late atomic.Bool
 
 	// Owned by the shard.
-	committed raft.Index    // the last entry that is, as far as this member or its leader knows
-	awaited   raft.Index    // one that is committed, and was not applied at since; zero: there was none
+	committed raft.Index    // the highest commit index that this member or its leader knows
+	awaited   raft.Index    // an index that was committed but not applied at time since; zero if there was none
 	since     time.Duration // by the shard's clock
 	lateAt    time.Duration // when awaited was last late
 }
 
-// follow takes in how far this member is now. It reports whether late has changed. A member that is late again and
-// again is late all the time.
-func (l *lag) follow(g *Group) bool {
+// update records this member's progress, and reports whether late has changed. late is cleared only after two election
+// timeouts without lag, so that it does not flap.
+func (l *lag) update(g *Group) bool {
 	now, timeout := g.host.shard.now, time.Duration(g.onShard.raft.ElectionTicks())*g.host.config.Tick
 	l.committed = max(l.committed, g.status.CommitIndex)
-	if executed := g.Executed(); executed >= l.awaited {
+	if applied := g.Executed(); applied >= l.awaited {
 		l.awaited, l.since = 0, now
-		if l.committed > executed {
+		if l.committed > applied {
 			l.awaited = l.committed
 		}
 	}
 	late := l.late.Load()
 	switch {
-	case g.refill.lacks.Load(), l.awaited > 0 && now-l.since > timeout:
+	case g.recovery.stateLost.Load(), l.awaited > 0 && now-l.since > timeout:
 		l.lateAt, late = now, true
 	case now-l.lateAt > 2*timeout:
 		late = false
@@ -159,7 +157,7 @@ func (l *lag) follow(g *Group) bool {
 
 // lagError is nil unless this member lags.
 func (g *Group) lagError() error {
-	if g.refill.lacks.Load() {
+	if g.recovery.stateLost.Load() {
 		return errAwaitsState
 	}
 	if g.lag.late.Load() {
@@ -171,7 +169,7 @@ func (g *Group) lagError() error {
 // Outcomes counts proposals that were made on this member since the start, by their outcome.
 type Outcomes struct{ Applied, Refused, Unknown uint64 }
 
-// count takes in the outcome of one.
+// count records the outcome of one proposal.
 func (o *Outcomes) count(err error) {
 	switch {
 	case err == nil, errors.Is(err, ErrAnswerLost): // it was applied
@@ -230,63 +228,62 @@ func (p Progress) String() string {
 // reportProgress calls Config.Progress, if there is one.
 func (h *Host) reportProgress(phase Phase, done, total int64) {
 	if h.config.Progress != nil {
-		h.telling.Lock()
-		defer h.telling.Unlock()
+		h.progressMu.Lock()
+		defer h.progressMu.Unlock()
 		h.config.Progress(Progress{phase, done, total})
 	}
 }
 
-// execution is the progress of replaying the entries that were in the log at the start.
-type execution struct {
+// replayProgress is the progress of replaying the entries that were in the log at the start.
+type replayProgress struct {
 	after, last raft.Index
-	term        raft.Term // of the last one
-	over        bool
+	term        raft.Term // the term of entry last
+	done        bool
 }
 
-// awaitApply notes what was in the log at the start.
-func (g *applierSide) awaitApply(s raft.LogState) {
-	g.execution = execution{after: s.Applied, last: s.Last}
+// startReplay records the range of entries to replay.
+func (g *applierSide) startReplay(s raft.LogState) {
+	g.replay = replayProgress{after: s.Applied, last: s.Last}
 	if n := len(s.Runs); n > 0 {
-		g.execution.term = s.Runs[n-1].Term
+		g.replay.term = s.Runs[n-1].Term
 	}
 	if s.Last <= s.Applied {
-		g.execution.over = true
+		g.replay.done = true
 		g.host.reportProgress(ExecutingLog, 0, 0)
 	}
 }
 
 // reportReplayed reports to Config.Progress that all entries up to i, of term t, are applied.
 func (g *applierSide) reportReplayed(i raft.Index, t raft.Term) {
-	e := &g.execution
-	if e.over {
+	e := &g.replay
+	if e.done {
 		return
 	}
 	total := int64(e.last - e.after)
 	// An entry of a later term shows that the entries that are not applied yet were replaced.
-	if e.over = i >= e.last || t > e.term; e.over {
+	if e.done = i >= e.last || t > e.term; e.done {
 		g.host.reportProgress(ExecutingLog, total, total)
 		return
 	}
 	g.host.reportProgress(ExecutingLog, int64(i-e.after), total)
 }
 
-// counted is a snapshot's reader that reports how much was read.
-type counted struct {
+// progressReader wraps a snapshot's reader, and reports how much was read.
+type progressReader struct {
 	io.Reader
-	tell        func(phase Phase, done, total int64)
+	report      func(phase Phase, done, total int64)
 	done, total int64
 }
 
 // Read implements io.Reader.
-func (c *counted) Read(b []byte) (int, error) {
+func (c *progressReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.done += int64(n)
 	done := c.done
 	if r, ok := c.Reader.(*snapshot.Reader); ok && r.Meta().Compressed {
 		done = r.Offset() // total is the size of the file
 	}
-	// The end is not reported here, but when the state machine is restored. That may be long after the last byte
-	// was read.
-	c.tell(RestoringSnapshot, min(done, c.total-1), c.total)
+	// Completion is reported only when the state machine is restored, which may be long after the last byte was read.
+	c.report(RestoringSnapshot, min(done, c.total-1), c.total)
 	return n, err
 }

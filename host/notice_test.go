@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// notice is Config.Notify of a member. What a notice says is in the group's status already.
+// notice is a member's Config.Notify. It checks that the group's status already reflects the notice.
 func (m *member) notice(g raft.GroupID, n Notice) {
 	if m.group == nil || g != testGroup { // a test that has groups of its own
 		return
@@ -36,7 +36,7 @@ func (m *member) notice(g raft.GroupID, n Notice) {
 	}
 }
 
-// noticed returns what a member has noticed since the last call, without when.
+// noticed returns a member's notices since the last call, without their terms and indexes.
 func (m *member) noticed() string {
 	var all []string
 	for _, n := range m.notices {
@@ -53,7 +53,7 @@ func (m *member) noticed() string {
 	return strings.Join(all, ", ")
 }
 
-// TestNoticesOfLeaders: each member notices who leads, once, and that nobody does.
+// TestNoticesOfLeaders: each member gets one notice for each new leader, and one when there is none.
 func TestNoticesOfLeaders(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
@@ -61,7 +61,7 @@ func TestNoticesOfLeaders(t *testing.T) {
 	for _, m := range c.members {
 		expect(t, "at the start", m.noticed(), "leader n1")
 	}
-	leader.alone(60)
+	leader.tickIsolated(60)
 	expect(t, "alone", leader.noticed(), "leader n0")
 	c.pass(100)
 	if got := leader.noticed(); !strings.HasPrefix(got, "leader n") || got == "leader n0" {
@@ -69,7 +69,7 @@ func TestNoticesOfLeaders(t *testing.T) {
 	}
 }
 
-// TestNoticesOfMembers: a change of the members is noticed by all of them.
+// TestNoticesOfMembers: all members get a notice of a membership change.
 func TestNoticesOfMembers(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
@@ -89,7 +89,7 @@ func TestNoticesOfMembers(t *testing.T) {
 	}
 }
 
-// TestNoticesOfSnapshots: a member notices the snapshots that it takes, those that fail, and one that it is sent.
+// TestNoticesOfSnapshots: a member gets notices of the snapshots that it takes, fails to take, and receives.
 func TestNoticesOfSnapshots(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
@@ -104,7 +104,7 @@ func TestNoticesOfSnapshots(t *testing.T) {
 		return nil
 	})
 	c.fill(leader, 12, 10)
-	expect(t, "without room", leader.noticed(), "taken!")
+	expect(t, "without space", leader.noticed(), "taken!")
 	leader.fs.SetHook(nil)
 	c.fill(leader, 22, 50)
 	c.member(3).notices = nil
@@ -115,7 +115,7 @@ func TestNoticesOfSnapshots(t *testing.T) {
 	}
 }
 
-// TestNoticesOfTheDisk: a member notices that its disk is stuck, and that it goes on.
+// TestNoticesOfTheDisk: a member gets a notice when its disk stalls, and when it recovers.
 func TestNoticesOfTheDisk(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
@@ -133,7 +133,7 @@ func TestNoticesOfTheDisk(t *testing.T) {
 	}
 }
 
-// TestNoticesOfAFullDisk: a member notices that there is no room for the log's next file, and that there is again.
+// TestNoticesOfAFullDisk: a member gets a notice when there is no space for the next WAL segment, and when there is.
 func TestNoticesOfAFullDisk(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader, follower := c.elect(1), c.member(2)
@@ -146,21 +146,21 @@ func TestNoticesOfAFullDisk(t *testing.T) {
 		return nil
 	})
 	large := strings.Repeat("a", 20<<10)
-	for range 3 { // the log goes on to its next file, and prepares another one
+	for range 3 { // the WAL moves to its next segment, and preallocates another
 		leader.propose(large)
 		c.settle()
 	}
-	expect(t, "without room", follower.noticed(), "disk!")
+	expect(t, "without space", follower.noticed(), "disk!")
 	follower.fs.SetHook(nil)
 	for range 3 {
 		leader.propose(large)
 		c.settle()
 	}
-	expect(t, "with room again", follower.noticed(), "disk")
+	expect(t, "with space again", follower.noticed(), "disk")
 }
 
-// TestNoticesOfLag: a member notices that it applies too late, and that it has caught up; also if it is so late all
-// the time that there is always more to apply.
+// TestNoticesOfLag: a member gets a notice when it lags, and when it has caught up; also if it lags continuously, so
+// that there is always more to apply.
 func TestNoticesOfLag(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)

@@ -11,7 +11,6 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestOpenSaysWhatIsWrong: each error says what, to which directory, and nothing is left open.
 // flipBoth corrupts a metadata file and its copy.
 func flipBoth(fs *memfs.FS, name string, at int64) {
 	fs.Flip("data/"+name, at, 1)
@@ -41,7 +40,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		}},
 		{"data has a WAL or snapshots, but no identity file", func(fs *memfs.FS, _ *Config) {
 			fs.Remove("data/mirror/identity")
-			fs.Remove("data/identity") // a log without its identity is not taken for an empty log
+			fs.Remove("data/identity") // a log without its identity file is not mistaken for an empty one
 		}},
 		{"balsa: data/epoch: checksum mismatch", func(fs *memfs.FS, _ *Config) { flipBoth(fs, "epoch", 10) }},
 		{"balsa: data/epoch: it is not an epoch file", func(fs *memfs.FS, _ *Config) { flipBoth(fs, "epoch", 0) }},
@@ -53,7 +52,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		m.propose("a")
 		c.settle()
 		m.close()
-		m.starts++ // other randomness
+		m.starts++ // for different random numbers
 		config := m.config()
 		test.change(m.fs, &config)
 		h, err := Open(config)
@@ -61,7 +60,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 			h.Close()
 		}
 		if err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("Open says %v, want %q", err, test.want)
+			t.Errorf("Open returns %v, want %q", err, test.want)
 		}
 		if err != nil && strings.Count(err.Error(), "data/lock")+strings.Count(err.Error(), "data/identity") > 1 {
 			t.Errorf("Open repeats itself: %v", err)
@@ -69,13 +68,13 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestOpenWithEveryOperationFailing: whatever fails while a directory is opened, the directory is not left locked, and
-// opens when the disk is sound.
+// TestOpenWithEveryOperationFailing: whichever operation of Open fails, the directory is not left locked, and opens
+// once the disk works.
 func TestOpenWithEveryOperationFailing(t *testing.T) {
 	for _, made := range []bool{false, true} { // the directory is new, or has a log
 		for n, fired := 1, true; fired; n++ {
 			c := newCluster(t, 1)
-			c.raft.Configuration = raft.NewConfiguration(1) // its directory may be made by a later start
+			c.raft.Configuration = raft.NewConfiguration(1) // a later start may create its directory
 			m := c.member(1)
 			if made {
 				m.start()
@@ -87,7 +86,7 @@ func TestOpenWithEveryOperationFailing(t *testing.T) {
 			m.fs.SetHook(fault.Hook)
 			h, err := Open(m.config())
 			if fired = fault.Fired(); fired == (err == nil) {
-				t.Fatalf("operation %d of the start fails, and Open says %v", n, err)
+				t.Fatalf("operation %d of the start fails, and Open returns %v", n, err)
 			}
 			m.fs.SetHook(nil)
 			if h != nil {
@@ -102,19 +101,19 @@ func TestOpenWithEveryOperationFailing(t *testing.T) {
 			}
 			m.close()
 			if made {
-				expect(t, "executed", fmt.Sprint(m.machine.commands), "[a b]")
+				expect(t, "applied", fmt.Sprint(m.machine.commands), "[a b]")
 			}
 		}
 	}
 }
 
-// TestOpenAfterEveryCrash: the process may end at any moment while it makes its directory, and a later power failure
-// may take what was not synced. The directory still belongs to the same member, with everything that was durable.
+// TestOpenAfterEveryCrash: the process may die at any point while it creates its directory, and a later power failure
+// may lose unsynced writes. The directory still belongs to the same member, with everything that was durable.
 func TestOpenAfterEveryCrash(t *testing.T) {
 	for seed := range uint64(3) {
 		for n := 1; ; n++ {
 			c := newCluster(t, 1)
-			c.raft.Configuration = raft.NewConfiguration(1) // its directory may be made by a later start
+			c.raft.Configuration = raft.NewConfiguration(1) // a later start may create its directory
 			m := c.member(1)
 			fault := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 			m.fs.SetHook(fault.Hook)
@@ -125,7 +124,7 @@ func TestOpenAfterEveryCrash(t *testing.T) {
 			if !fault.Fired() {
 				break
 			}
-			m.kill() // the process alone: nothing has become durable
+			m.kill() // only the process: nothing becomes durable
 			m.start()
 			c.elect(1).propose("a")
 			c.settle()
@@ -135,7 +134,7 @@ func TestOpenAfterEveryCrash(t *testing.T) {
 			m.host, m.group = nil, nil
 			m.start() // fails the test if the directory cannot be opened
 			c.elect(1)
-			expect(t, fmt.Sprintf("executed after a crash at operation %d", n), fmt.Sprint(m.machine.commands), "[a]")
+			expect(t, fmt.Sprintf("applied after a crash at operation %d", n), fmt.Sprint(m.machine.commands), "[a]")
 		}
 	}
 }
@@ -154,7 +153,7 @@ func TestJoinRefuses(t *testing.T) {
 	}
 }
 
-// TestCloseTwice: the second time does nothing and says the same.
+// TestCloseTwice: the second Close does nothing, and returns the same error.
 func TestCloseTwice(t *testing.T) {
 	for _, started := range []bool{false, true} {
 		c := newCluster(t, 1)
@@ -169,7 +168,7 @@ func TestCloseTwice(t *testing.T) {
 			}
 		}
 		if lock, err := m.fs.Lock("data/lock"); err != nil {
-			t.Errorf("the folder is still locked: %v", err)
+			t.Errorf("the directory is still locked: %v", err)
 		} else {
 			lock.Close()
 		}

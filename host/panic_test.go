@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestPanicLeavesTheShard: a step that panics in the shard's own goroutine must end the program. A member that hung
-// instead would keep its connections, and nobody would start it again.
+// TestPanicLeavesTheShard: a step that panics in the shard's own goroutine must crash the process. A member that hung
+// instead would keep its connections, and would not be restarted.
 func TestPanicLeavesTheShard(t *testing.T) {
 	s := &Shard{host: &Host{}, tick: time.Second} // without an inbox its first step panics
 	left := make(chan any)

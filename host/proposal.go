@@ -12,58 +12,58 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// HeaderBytes is how much space a proposal's Data leaves at its front. The host writes there which member proposed
-// it, and under which number:
+// HeaderBytes is the space that a proposal's Data reserves at its front. The host writes the proposing member's origin
+// and the proposal's ID there:
 //
 //	origin u64 | id u64 | command
 //
-// The origin is drawn anew at every start of a member, so that a number is never taken for one of an earlier
-// start. It is never zero: see session_entry.go.
+// The origin is a new random number at every start of a member, so that an ID is never mistaken for one of an earlier
+// start. It is never zero: see internal/session/entry.go.
 const HeaderBytes = 16
 
-// Proposal is a command on its way through the log, and the handle on which its caller waits. Use it once.
+// Proposal is a command in flight, and the handle on which its caller waits. Use it once.
 //
-// Group.mu guards how far it is:
+// Group.mu guards its state:
 //
-//	held       term is zero. It waits in Group.held, or is on its way there. It has certainly not taken effect.
-//	given      term is set. The core was given it in that term: it may take effect.
-//	executing  It is not in Group.waiting any more: its entry is committed, and the applier has it.
+//	held       term is zero. It is in Group.held, or queued for it. It has certainly not taken effect.
+//	submitted  term is set. The core received it in that term: it may take effect.
+//	applying   It is no longer in Group.waiting: its entry is committed, and the applier has it.
 //	finished   It has its outcome.
 //
-// giveBatch, proposalOf and finish lead from each state to the next one, takeBack from given to held. It can be
-// finished in any state, because its caller may leave.
+// submitBatch, proposalOf and finish advance it from each state to the next, and resetForRetry moves it from submitted
+// back to held. It can be finished in any state, because its caller may abandon it.
 type Proposal struct {
 	// Data is HeaderBytes of reserved space, and then the command. It belongs to the host from Propose on.
 	Data []byte
-	// Owner is for the caller's Machine. The host does not look at it.
+	// Owner is for the caller's Machine. The host does not use it.
 	Owner any
 	// LeaderTerm, if set, rejects the proposal unless this member appends it as the leader of that term.
 	LeaderTerm raft.Term
 
-	session *sessionProposal // nil if it does not concern sessions
+	session *sessionProposal // nil unless it is a session entry
 	order   *Order           // nil if it may take effect before or after any other
 
-	done   chan struct{} // closed with the outcome; or, if pooled, given a token
-	pooled bool          // done is used again: see Do
+	done   chan struct{} // closed on completion; if pooled, it receives a token instead
+	pooled bool          // done is reused: see Do
 
 	// Guarded by Group.mu.
 	id       uint64
-	place    uint64 // in order
+	position uint64 // its position in order
 	term     raft.Term
 	finished bool
 	index    raft.Index
 	err      error
 }
 
-// proposalOverhead is about what a proposal occupies besides its data. If it did not count, empty commands could
-// fill the memory and stay within the limit.
+// proposalOverhead estimates a proposal's memory besides its data. Without it, empty commands could exhaust the memory
+// and stay within the limit.
 const proposalOverhead = 256
 
-// size is about what the proposal occupies while it waits.
+// size estimates the memory that a pending proposal uses.
 func (p *Proposal) size() int { return len(p.Data) + proposalOverhead }
 
-// Propose hands in a proposal. If it returns no error, Outcome has the outcome once the proposal is Done. A caller
-// that does not wait so long calls Abandon.
+// Propose submits a proposal. If it returns no error, Outcome has the result once Done is closed. A caller that stops
+// waiting earlier must call Abandon.
 func (g *Group) Propose(p *Proposal) error {
 	mark, header := 0, HeaderBytes
 	if p.session != nil {
@@ -85,15 +85,15 @@ func (g *Group) Propose(p *Proposal) error {
 	g.host.shard.inbox.EnqueueNoWake(input{group: g, kind: inputProposed})
 	switch {
 	case g.host.writer.busy.Load(): // the command would wait for the disk anyway, and the writer will wake the shard
-	case g.host.applier.ending.Load(): // the applier will wake the shard
+	case g.host.applier.completing.Load(): // the applier will wake the shard
 	default:
 		g.host.shard.wake(alone)
 	}
 	return nil
 }
 
-// register gives a proposal its id, writes its header, and lets it wait here. It reports whether it is the first that
-// the shard has not taken yet, and whether no other proposal waits here.
+// register assigns a proposal its ID, writes its header, and adds it to the pending ones. It reports whether it is the
+// first that the shard has not taken yet, and whether it is the only pending proposal.
 func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err error) {
 	if p.pooled {
 		p.done = g.host.pools.signal()
@@ -114,25 +114,25 @@ func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err err
 	g.pendingBytes += p.size()
 	g.host.pending.add(p.size())
 	if g.host.config.Meter != nil {
-		g.gatherBegins(p)
+		g.startQueueTimer(p)
 	}
 	return len(g.proposed) == 1, len(g.waiting) == 1, nil
 }
 
-// admit returns why the group cannot take a proposal now, or nil. Called with mu held.
+// admit returns an error if the group cannot accept a proposal now. Called with mu held.
 func (g *Group) admit(p *Proposal) error {
-	switch waits := g.pendingBytes; {
+	switch pending := g.pendingBytes; {
 	case g.stopped != nil:
 		return errorf("%w: %w", ErrNotCommitted, g.stopped)
 	case g.draining:
 		return errorf("%w: %w", ErrNotCommitted, ErrClosed)
-	case waits > 0 && waits+p.size() > g.host.config.PendingBytesMax:
+	case pending > 0 && pending+p.size() > g.host.config.PendingBytesMax:
 		return errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
-			ErrNotCommitted, ErrOverloaded, waits, g.host.config.PendingBytesMax)
-	case !g.host.pending.allows(waits, p.size()):
+			ErrNotCommitted, ErrOverloaded, pending, g.host.config.PendingBytesMax)
+	case !g.host.pending.allows(pending, p.size()):
 		return errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
 			"together, the limit is %d",
-			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
+			ErrNotCommitted, ErrOverloaded, pending, g.host.pending.used.Load(), g.host.pending.max)
 	}
 	return p.assignPosition()
 }
@@ -140,7 +140,7 @@ func (g *Group) admit(p *Proposal) error {
 // Done is closed when the outcome is known.
 func (p *Proposal) Done() <-chan struct{} { return p.done }
 
-// Outcome returns, for a proposal that is Done, its position in the log, or why it has none.
+// Outcome returns the log index or the error of a proposal that is Done.
 func (g *Group) Outcome(p *Proposal) (raft.Index, error) { return p.index, p.err }
 
 // Do proposes, and waits for the outcome. If ctx ends first, Do abandons the proposal. The caller must not use
@@ -152,7 +152,7 @@ func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
 	}
 	select {
 	case <-p.done:
-		g.host.pools.signals.Put(p.done) // its only token was taken: a proposal is finished once
+		g.host.pools.signals.Put(p.done) // the channel is empty again: a proposal is signaled only once
 		return p.index, p.err
 	case <-ctx.Done():
 		index, err := g.Abandon(p)
@@ -163,22 +163,21 @@ func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
 	}
 }
 
-// Abandon ends the wait for a proposal, and returns the outcome as far as it is known by now.
+// Abandon stops waiting for a proposal, and returns the outcome as far as it is known.
 func (g *Group) Abandon(p *Proposal) (raft.Index, error) {
 	g.mu.Lock()
 	if !p.finished {
-		g.finish(p, 0, g.undecided(p))
+		g.finish(p, 0, g.abandonedError(p))
 	}
 	g.mu.Unlock()
 	if !p.pooled {
-		<-p.done // endApplied may have decided it, and not signalled yet: the caller would have an outcome before Done
+		<-p.done // endApplied may have set the outcome without signaling yet; Done must be closed first
 	}
 	return p.index, p.err
 }
 
-// undecided returns the error for a proposal whose wait ends before it is known what becomes of it. Called with mu
-// held.
-func (g *Group) undecided(p *Proposal) error {
+// abandonedError returns the error for a proposal that is abandoned before its outcome is known. Called with mu held.
+func (g *Group) abandonedError(p *Proposal) error {
 	switch {
 	//mutant:false unknown-outcome-reported-as-failed
 	case p.term != 0:
@@ -189,15 +188,15 @@ func (g *Group) undecided(p *Proposal) error {
 	return ErrNotCommitted
 }
 
-// finish gives a proposal its outcome, once. Called with mu held.
+// finish sets a proposal's outcome and wakes its caller, once. Called with mu held.
 func (g *Group) finish(p *Proposal, i raft.Index, err error) {
-	if g.decide(p, i, err) {
+	if g.setOutcome(p, i, err) {
 		p.signal()
 	}
 }
 
-// decide is finish without the signal, which must follow if it reports true.
-func (g *Group) decide(p *Proposal, i raft.Index, err error) bool {
+// setOutcome is finish without the signal, which must follow if it reports true.
+func (g *Group) setOutcome(p *Proposal, i raft.Index, err error) bool {
 	if p.finished {
 		return false
 	}
@@ -207,10 +206,10 @@ func (g *Group) decide(p *Proposal, i raft.Index, err error) bool {
 	g.pendingBytes -= p.size()
 	g.host.pending.add(-p.size())
 	if g.host.config.Meter != nil {
-		g.gatherEnds(p)
+		g.stopQueueTimer(p)
 	}
 	if err != nil && p.order != nil {
-		g.breakOrder(p.order, p.place, err)
+		g.breakOrder(p.order, p.position, err)
 	}
 	return true
 }
@@ -234,7 +233,7 @@ func (g *shardSide) holdProposed() {
 	g.proposed = queue.Emptied(g.proposed)
 }
 
-// hold keeps a proposal until the core can be given it. Called by the shard.
+// hold queues a proposal until it can be submitted to the core. Called by the shard.
 func (g *shardSide) hold(p *Proposal) {
 	g.heldBytes += p.size()
 	g.heldFenced = g.heldFenced || p.LeaderTerm != 0
@@ -245,8 +244,8 @@ func (g *shardSide) hold(p *Proposal) {
 	g.held = append(g.held, p)
 }
 
-// dropFinished forgets held proposals whose callers have left, once they are most of what is held. Otherwise
-// callers that try again and again while there is no leader would fill the memory. Called by the shard.
+// dropFinished drops abandoned proposals once they make up most of the held bytes. Otherwise callers that keep retrying
+// while there is no leader would exhaust the memory. Called by the shard.
 func (g *shardSide) dropFinished() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -261,19 +260,18 @@ func (g *shardSide) dropFinished() {
 	})
 }
 
-// proposeBytesMax bounds the proposals that are given to the core at once, because a follower forwards them in one
+// proposeBytesMax bounds the proposals that are submitted to the core at once, because a follower forwards them in one
 // message. A single proposal may be larger.
 const proposeBytesMax = 1 << 20
 
-// proposeHeld gives the core the proposals that are held, if a leader is known that takes them. Called by the
-// shard.
+// proposeHeld submits the held proposals to the core, if a known leader accepts proposals. Called by the shard.
 func (g *shardSide) proposeHeld() {
 	g.rejectDeposed()
-	if g.leaderTakes() {
-		wait := g.apart()
-		defer func() { g.held = append(g.held, wait...) }()
+	if g.leaderAccepts() {
+		deferred := g.deferOutOfOrder()
+		defer func() { g.held = append(g.held, deferred...) }()
 	}
-	for len(g.held) > 0 && g.leaderTakes() {
+	for len(g.held) > 0 && g.leaderAccepts() {
 		n, size := 0, 0
 		g.batch = g.batch[:0]
 		g.mu.Lock()
@@ -283,9 +281,9 @@ func (g *shardSide) proposeHeld() {
 				size += p.size()
 			}
 		}
-		given := g.giveBatch(g.held[:n])
+		submitted := g.submitBatch(g.held[:n])
 		g.mu.Unlock()
-		if !given {
+		if !submitted {
 			return
 		}
 		for _, p := range g.held[:n] {
@@ -300,18 +298,18 @@ func (g *shardSide) proposeHeld() {
 	}
 }
 
-// leaderTakes reports whether a leader is known that takes proposals. Called by the shard.
-func (g *shardSide) leaderTakes() bool {
+// leaderAccepts reports whether there is a known leader that accepts proposals. Called by the shard.
+func (g *shardSide) leaderAccepts() bool {
 	return g.raft.Leader() != 0 && g.raft.Term() > max(g.rejectedTerm, g.pausedTerm)
 }
 
-// giveBatch proposes g.batch, which has those proposals of ps that are not finished. It reports false if the core
-// wants them later.
+// submitBatch proposes g.batch, which holds the unfinished proposals of ps. It reports false if they must be retried
+// later.
 //
-// It is called with mu held, from before the core has the proposals until their terms are set. Otherwise the
-// applier could apply an entry of a later term in between. It would not see that these proposals were given in an
-// earlier one, and would never take them back: see passed.
-func (g *shardSide) giveBatch(ps []*Proposal) bool {
+// mu must be held from before the core gets the proposals until their terms are set. Otherwise the applier could apply
+// an entry of a later term in between. It would not see that these proposals were submitted in an earlier term, and
+// would never retry them: see retryBefore.
+func (g *shardSide) submitBatch(ps []*Proposal) bool {
 	if len(g.batch) == 0 {
 		return true
 	}
@@ -329,29 +327,28 @@ func (g *shardSide) giveBatch(ps []*Proposal) bool {
 		case err != nil:
 			g.finish(p, 0, errLeaderOverloaded)
 		default:
-			p.wasGiven(term)
+			p.markSubmitted(term)
 			if g.host.config.Meter != nil {
-				g.gatherEnds(p)
+				g.stopQueueTimer(p)
 			}
 		}
 	}
 	return true
 }
 
-// takeBack takes in that the proposal, as it was given to the core, has certainly no effect, now or later. If it
-// reports true, the shard is to propose it again. Otherwise the proposal has ended, because its order is broken.
-// Called with mu held.
-func (g *Group) takeBack(p *Proposal) (again bool) {
+// resetForRetry records that the submitted proposal has had no effect, and never will. If it reports true, the shard
+// must propose it again. Otherwise the proposal has failed, because its Order is broken. Called with mu held.
+func (g *Group) resetForRetry(p *Proposal) (retry bool) {
 	p.term = 0
 	if p.order == nil {
 		return true
 	}
-	p.order.given = min(p.order.given, p.place-1)
-	return !g.endInBroken(p)
+	p.order.submitted = min(p.order.submitted, p.position-1)
+	return !g.failIfOrderBroken(p)
 }
 
-// refused takes back proposals that the leader did not append. Called by the shard.
-func (g *shardSide) refused(r raft.Refused) {
+// handleRejected retries or fails proposals that the leader did not append. Called by the shard.
+func (g *shardSide) handleRejected(r raft.Refused) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range r.IDs {
@@ -362,9 +359,9 @@ func (g *shardSide) refused(r raft.Refused) {
 		case r.Reason == raft.RefusedOverloaded:
 			g.finish(p, 0, errLeaderOverloaded)
 		default:
-			if g.takeBack(p) {
+			if g.resetForRetry(p) {
 				g.hold(p)
-				g.takenBack = true
+				g.retryNow = true
 			}
 			if r.Reason == raft.RefusedTransferring {
 				g.pausedTerm = max(g.pausedTerm, r.Term)
@@ -375,30 +372,30 @@ func (g *shardSide) refused(r raft.Refused) {
 	}
 }
 
-// proposalOf finds the proposal of a committed entry by the entry's header, if it was made here and its caller
-// still waits. From now on no entry of a later term takes it back. Called by the applier with mu held.
+// proposalOf finds the proposal of a committed entry by its header, if it was made on this member and its caller still
+// waits. From now on an entry of a later term does not cause a retry. Called by the applier with mu held.
 func (g *applierSide) proposalOf(header []byte) *Proposal {
 	//mutant:false result-of-another-members-proposal
 	if binary.LittleEndian.Uint64(header) != g.origin {
 		return nil
 	}
 	p := g.waiting[binary.LittleEndian.Uint64(header[8:])]
-	p.isCommitted()
+	p.markCommitted()
 	if p != nil {
 		delete(g.waiting, p.id)
 	}
 	return p
 }
 
-// passed takes back the proposals that were given in a term before t and have not been applied. An entry of term t
-// is being applied now, and the terms in a log never fall, so they never will be. The shard proposes them again.
-// Called by the applier with mu held.
-func (g *applierSide) passed(t raft.Term) []*Proposal {
+// retryBefore returns, for a retry, the unapplied proposals that were submitted in a term before t. An entry of term t
+// is being applied, and the terms in a log never decrease, so they can no longer commit. Called by the applier with mu
+// held.
+func (g *applierSide) retryBefore(t raft.Term) []*Proposal {
 	var ps []*Proposal
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		//mutant:boundary 2 proposal-retried-in-its-term
 		if p := g.waiting[id]; p.term != 0 && p.term < t {
-			if g.takeBack(p) {
+			if g.resetForRetry(p) {
 				ps = append(ps, p)
 			}
 		}
@@ -406,26 +403,26 @@ func (g *applierSide) passed(t raft.Term) []*Proposal {
 	return ps
 }
 
-// skipped takes in that the state machine has continued from a snapshot whose last entry is of term t. Proposals
-// that were given in term t or before may be part of the snapshot, and no entry will tell: they end with
-// ErrSkipped. Of a session's command the table in the snapshot shows what became of it. skipped returns the
-// proposals that have certainly had no effect. Called by the applier.
-func (g *applierSide) skipped(t raft.Term) (again []*Proposal) {
+// resolveSkipped resolves the pending proposals after a restore from a snapshot whose last entry has term t. Proposals
+// submitted in term t or earlier may be included in the snapshot, and no entry will show that, so they fail with
+// ErrSkipped. The outcome of a session's command is in the snapshot's session table. It returns the proposals that
+// certainly had no effect. Called by the applier.
+func (g *applierSide) resolveSkipped(t raft.Term) (retries []*Proposal) {
 	g.appliedTerm = max(g.appliedTerm, t)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		p := g.waiting[id]
 		switch {
-		case p == nil || p.term == 0 || p.term > t: // without p, its order was broken by one before it
-		case p.session.isCommand() && g.lookUp(p):
+		case p == nil || p.term == 0 || p.term > t: // nil: already failed by an earlier proposal of its Order
+		case p.session.isCommand() && g.completeFromTable(p):
 		case p.session.isCommand() && p.term < t: // it has no entry, or one that had no effect
-			if g.takeBack(p) {
-				again = append(again, p)
+			if g.resetForRetry(p) {
+				retries = append(retries, p)
 			}
 		default:
 			g.finish(p, 0, ErrSkipped)
 		}
 	}
-	return again
+	return retries
 }

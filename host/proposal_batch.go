@@ -12,43 +12,43 @@ import (
 // batcher delays commands so that batches get larger.
 //
 // A small batch costs nearly as much as a large one: an fsync on each member, and the messages between them. So a
-// leader follows Nagle's algorithm: while commands are in flight, new ones wait as long as they are fewer than those.
-// When the commands in flight are applied, their callers often have the next ones, and all of them go together.
-// Followers do the same with the commands that they forward. No command waits beyond the next tick.
+// leader follows Nagle's algorithm: new commands wait as long as there are fewer of them than commands in flight. When
+// those are applied, their callers often propose the next ones, and all go into one batch. Followers do the same with
+// the commands that they forward. No command waits beyond the next tick.
 type batcher struct {
-	forwards []forwarded // from other members; commands that were proposed here wait in Group.held
-	commands int         // in them
-	bytes    int         // of them
-	passed   uint64      // Shard.ticks when something was let through last
+	forwards  []forwarded // from other members; local proposals wait in Group.held
+	commands  int         // number of commands in forwards
+	bytes     int         // size of forwards
+	flushedAt uint64      // Shard.ticks at the last flush
 }
 
-// forwarded is a message that waits.
+// forwarded is a delayed message with forwarded proposals.
 type forwarded struct {
 	from    raft.NodeID
 	message raft.ForwardProposals
 }
 
-// gatherBytesMax bounds the delayed commands, with an overhead for each. A batch of this size is worth its own fsync.
-const gatherBytesMax = 1 << 20
+// batchBytesMax bounds the delayed commands, with an overhead for each. A batch of this size is worth its own fsync.
+const batchBytesMax = 1 << 20
 
 func (q *batcher) put(from raft.NodeID, m raft.ForwardProposals) {
 	q.forwards = append(q.forwards, forwarded{from: from, message: m})
 	q.commands += len(m.Commands)
-	q.bytes += proposalOverhead // else messages without commands could fill the memory
+	q.bytes += proposalOverhead // or messages without commands could exhaust the memory
 	for _, c := range m.Commands {
 		q.bytes += len(c) + proposalOverhead
 	}
 }
 
-// isBatching reports whether commands are to wait. Called by the shard.
+// isBatching reports whether new commands must wait. Called by the shard.
 func (g *shardSide) isBatching() bool {
 	q := &g.batcher
 	n := len(g.held) + q.commands
-	return q.passed == g.host.shard.ticks && g.heldBytes+q.bytes < gatherBytesMax && n < g.inFlight()
+	return q.flushedAt == g.host.shard.ticks && g.heldBytes+q.bytes < batchBytesMax && n < g.inFlight()
 }
 
-// inFlight returns how many commands are on their way to the state machine here: on a leader all, on other members
-// those that were proposed here.
+// inFlight returns the number of commands that are submitted but not applied: all of them on a leader, and the local
+// proposals on other members.
 func (g *shardSide) inFlight() int {
 	if g.raft.Leader() == g.host.config.ID {
 		return g.raft.UnderWay()
@@ -58,17 +58,17 @@ func (g *shardSide) inFlight() int {
 	return len(g.waiting) - len(g.held)
 }
 
-// proposeBatch gives the core all commands that wait here, unless they are to wait for more. Called by the shard.
+// proposeBatch submits all queued commands to the core, unless they must wait for more. Called by the shard.
 func (g *shardSide) proposeBatch() {
 	q := &g.batcher
 	if len(g.held)+len(q.forwards) == 0 {
-		q.passed = g.host.shard.ticks
+		q.flushedAt = g.host.shard.ticks
 		return
 	}
 	if g.isBatching() {
 		return
 	}
-	q.passed = g.host.shard.ticks
+	q.flushedAt = g.host.shard.ticks
 	g.limitUncommitted()
 	for _, f := range q.forwards {
 		g.host.shard.deliver(g.Group, f.from, f.message)
@@ -81,9 +81,9 @@ func (g *shardSide) proposeBatch() {
 // drainApplyMax bounds how long a drain waits for the state machine, whose restore or replay may take minutes.
 const drainApplyMax = 500 * time.Millisecond
 
-// drain is a wait until all proposals of a group have ended.
+// drain is a waiter that completes when the group has no pending proposals.
 type drain struct {
-	ending
+	future
 	ticks    int
 	applying time.Duration // how long committed entries have waited for the state machine
 }
@@ -94,43 +94,43 @@ type drain struct {
 //
 // From now on the member declines leadership transfers. If it is a candidate already, Drain also waits for the
 // election: if it stopped after the others had voted, they would have no leader for an election timeout.
-func (g *Group) Drain() { <-g.beginDrain().done }
+func (g *Group) Drain() { <-g.startDrain().done }
 
-func (g *Group) beginDrain() *drain {
+func (g *Group) startDrain() *drain {
 	g.mu.Lock()
 	g.draining = true
 	g.mu.Unlock()
-	d := &drain{ending: newEnding()}
+	d := &drain{future: newFuture()}
 	g.wait(d)
 	return d
 }
 
-// begin does nothing: the same step calls followDrains.
-func (d *drain) begin(*Group) {}
+// start does nothing: the same step calls completeDrains.
+func (d *drain) start(*Group) {}
 
-// tick ends the wait at the timeout. Drain does not report that.
+// tick completes the drain at the timeout. Drain does not report that.
 func (d *drain) tick(g *Group) {
 	if g.onShard.applied < g.onShard.raft.Status().CommitIndex {
 		d.applying += g.host.config.Tick
 	}
 	if d.ticks++; d.ticks >= g.onShard.raft.ElectionTicks() || d.applying >= drainApplyMax {
-		d.end(nil)
+		d.complete(nil)
 	}
 }
 
-// followDrains ends the drains if all proposals have ended. Called by the shard.
-func (g *shardSide) followDrains() {
+// completeDrains completes the drains if no proposal is pending. Called by the shard.
+func (g *shardSide) completeDrains() {
 	for d := range waitersOf[*drain](g.Group) {
 		g.mu.Lock()
 		drained := g.pendingBytes == 0
 		g.mu.Unlock()
 		if drained && g.raft.Status().Role != raft.Candidate {
-			d.end(nil)
+			d.complete(nil)
 		}
 	}
 }
 
-// declines reports whether m asks a member that is stopping to take over. The leader then tries another voter.
+// declines reports whether m is a leadership transfer to a draining member. The leader then tries another voter.
 func (g *Group) declines(m raft.Message) bool {
 	if _, ok := m.(raft.TimeoutNow); !ok {
 		return false
@@ -143,8 +143,8 @@ func (g *Group) declines(m raft.Message) bool {
 // ErrNotLeader rejects a proposal whose LeaderTerm is over.
 var ErrNotLeader = errors.New("this member is no longer the leader")
 
-// rejectDeposed ends the held proposals that must not reach another leader, or this one in another term. Those that the
-// core has are bound to their term already. Called by the shard.
+// rejectDeposed fails the held proposals that must not reach another leader, or this one in another term. Submitted
+// proposals are already bound to their term. Called by the shard.
 func (g *shardSide) rejectDeposed() {
 	leads, term := g.raft.Leader() == g.host.config.ID, g.raft.Term()
 	for i := 0; i < len(g.held) && g.heldFenced; i++ {
@@ -162,10 +162,10 @@ var errDeposed = errorf("%w: %w", ErrNotCommitted, ErrNotLeader)
 // Order is a sequence of one caller's proposals, which take effect in order. A proposal takes effect only if all before
 // it have.
 //
-// Within a term the core keeps the order itself: it forwards proposals to that term's leader in order, and a leader
-// that rejects one rejects all after it. Across terms it does not: what a leader has lost is proposed again, and would
-// come after newer proposals. So while the outcome of some proposals is unknown, the core gets later ones only in the
-// same term: see apart.
+// Within a term the core preserves the order: it forwards proposals to that term's leader in order, and a leader that
+// rejects one rejects all after it. Across terms it does not: proposals that a leader has lost are retried, and would
+// follow newer ones. So while the outcome of some proposals is unknown, later ones are submitted only in the same term:
+// see deferOutOfOrder.
 //
 // A proposal that fails breaks the sequence. Later ones that may be in a log continue, because they take effect only if
 // it has. The others fail, and no more are accepted.
@@ -173,17 +173,17 @@ var errDeposed = errorf("%w: %w", ErrNotCommitted, ErrNotLeader)
 // An Order belongs to one group. The zero Order is ready to use.
 type Order struct {
 	// Guarded by Group.mu. A proposal's position is its number in the sequence, from 1.
-	last     uint64    // the last that was handed in
-	given    uint64    // up to here the core was given them
-	term     raft.Term // in which it was given the last of these
-	executed uint64    // up to here they are committed
-	broken   uint64    // the first that has ended with an error; zero while none has
-	err      error     // that error
+	last      uint64    // the last position that was assigned
+	submitted uint64    // the last position that was submitted to the core
+	term      raft.Term // the term in which it was submitted
+	committed uint64    // the last position that is committed
+	broken    uint64    // the first position that has failed; zero if none has
+	err       error     // its error
 
 	// Owned by the shard.
 	held  uint64 // the highest position that was ever held
-	ready uint64 // scratch of apart
-	pass  uint64 // the call of apart that has set ready
+	ready uint64 // scratch for deferOutOfOrder
+	pass  uint64 // the call of deferOutOfOrder that set ready
 }
 
 // ProposeInOrder is Propose for the next proposal of a sequence. It must not be called concurrently for one Order.
@@ -201,14 +201,14 @@ func (g *Group) ProposeInOrder(o *Order, p *Proposal, wait func() bool) error {
 	return err
 }
 
-// BreakOrder breaks a row after the proposals that were handed in: the next one has failed before it could be.
+// BreakOrder breaks a sequence after the proposals made so far, because the next one failed before it was proposed.
 func (g *Group) BreakOrder(o *Order, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.breakOrder(o, o.last+1, err)
 }
 
-// failure is how the proposals end after the one that has failed.
+// failure returns the error for the proposals after the one that has failed.
 func (o *Order) failure() error {
 	return Outcome(ErrNotCommitted, errorf("an earlier command in the pipeline has failed: %w", o.err))
 }
@@ -223,56 +223,56 @@ func (p *Proposal) assignPosition() error {
 		return o.failure()
 	}
 	o.last++
-	p.place = o.last
+	p.position = o.last
 	return nil
 }
 
-// wasGiven records that the core received the proposal in this term. Called with mu held.
-func (p *Proposal) wasGiven(t raft.Term) {
+// markSubmitted records that the core received the proposal in this term. Called with mu held.
+func (p *Proposal) markSubmitted(t raft.Term) {
 	p.term = t
 	if p.order != nil {
-		p.order.given, p.order.term = p.place, t
+		p.order.submitted, p.order.term = p.position, t
 	}
 }
 
-// isCommitted records that the proposal's entry is committed. Called with mu held.
-func (p *Proposal) isCommitted() {
+// markCommitted records that the proposal's entry is committed. Called with mu held.
+func (p *Proposal) markCommitted() {
 	if p != nil && p.order != nil {
-		p.order.executed = p.place
+		p.order.committed = p.position
 	}
 }
 
 // breakOrder records that the proposal at a position has failed. Called with mu held.
-func (g *Group) breakOrder(o *Order, place uint64, err error) {
-	if o.broken != 0 && o.broken < place {
+func (g *Group) breakOrder(o *Order, position uint64, err error) {
+	if o.broken != 0 && o.broken < position {
 		return
 	}
-	o.broken, o.err = place, err
+	o.broken, o.err = position, err
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		if p := g.waiting[id]; p != nil && p.order == o {
-			g.endInBroken(p)
+			g.failIfOrderBroken(p)
 		}
 	}
 }
 
-// endInBroken ends a proposal that is in no log, if one before it has failed. It reports whether it did. Called with
-// mu held.
-func (g *Group) endInBroken(p *Proposal) bool {
+// failIfOrderBroken fails a proposal that is in no log, if an earlier one of its Order has failed. It reports whether
+// it did. Called with mu held.
+func (g *Group) failIfOrderBroken(p *Proposal) bool {
 	o := p.order
-	if o.broken == 0 || p.place < o.broken || p.term != 0 {
+	if o.broken == 0 || p.position < o.broken || p.term != 0 {
 		return false
 	}
 	g.finish(p, 0, o.failure())
 	return true
 }
 
-// holdInOrder is hold for a proposal of a row. Those that were taken back come before what is held of the row.
+// holdInOrder is hold for a proposal with an Order. A retry is inserted before the later proposals of its sequence.
 func (g *shardSide) holdInOrder(p *Proposal) {
 	at := len(g.held)
-	if o := p.order; p.place > o.held {
-		o.held = p.place
+	if o := p.order; p.position > o.held {
+		o.held = p.position
 	} else if after := slices.IndexFunc(g.held, func(q *Proposal) bool {
-		return q.order == o && q.place > p.place
+		return q.order == o && q.position > p.position
 	}); after >= 0 {
 		at = after
 	}
@@ -280,9 +280,9 @@ func (g *shardSide) holdInOrder(p *Proposal) {
 	g.ordered++
 }
 
-// apart takes those proposals out of held that the core must not be given yet, because one before them in their row
-// may still come after them. Called by the shard.
-func (g *shardSide) apart() (wait []*Proposal) {
+// deferOutOfOrder removes from held, and returns, the proposals that must not be submitted yet, because they could
+// overtake an earlier one of their sequence. Called by the shard.
+func (g *shardSide) deferOutOfOrder() (deferred []*Proposal) {
 	if g.ordered == 0 {
 		return nil
 	}
@@ -290,7 +290,7 @@ func (g *shardSide) apart() (wait []*Proposal) {
 	defer g.mu.Unlock()
 	g.passes++
 	g.ordered = 0
-	term, refuses := g.raft.Term(), g.raft.Refuses()
+	term, rejecting := g.raft.Term(), g.raft.Refuses()
 	g.held = slices.DeleteFunc(g.held, func(p *Proposal) bool {
 		o := p.order
 		if o == nil || p.finished {
@@ -298,18 +298,18 @@ func (g *shardSide) apart() (wait []*Proposal) {
 		}
 		g.ordered++
 		if o.pass != g.passes {
-			o.pass, o.ready = g.passes, o.given
+			o.pass, o.ready = g.passes, o.submitted
 		}
 		//mutant:true 3 pipeline-reordered-across-terms
-		if p.place == o.ready+1 && !refuses && (o.term == term || o.executed == o.given) {
-			o.ready = p.place
+		if p.position == o.ready+1 && !rejecting && (o.term == term || o.committed == o.submitted) {
+			o.ready = p.position
 			return false
 		}
-		wait = append(wait, p)
+		deferred = append(deferred, p)
 		return true
 	})
-	if refuses {
-		g.takenBack = true // so that they are checked again once it is known what was rejected
+	if rejecting {
+		g.retryNow = true // so that they are checked again once it is known what was rejected
 	}
-	return wait
+	return deferred
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// inFlight is a leader whose state machine has not applied the commands a and b yet.
+// inFlight returns a leader whose state machine has not applied the commands a and b yet.
 func inFlight(t *testing.T) (*cluster, *member) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -16,17 +16,17 @@ func inFlight(t *testing.T) (*cluster, *member) {
 	m.propose("a")
 	m.propose("b")
 	c.settle()
-	expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(3))
+	expect(t, "last index", m.group.Status().LastIndex, raft.Index(3))
 	return c, m
 }
 
-// TestFewCommandsWaitForThoseUnderWay: two commands are in flight. A new one waits for them, and goes together
-// with the next commands of their callers, and with the commands that came from other members.
+// TestFewCommandsWaitForThoseUnderWay: two commands are in flight. A new one waits for them, and is batched with their
+// callers' next commands, and with those that other members have forwarded.
 func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
 	c, m := inFlight(t)
 	c.member(2).propose("c")
 	c.settle()
-	expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(3))
+	expect(t, "last index", m.group.Status().LastIndex, raft.Index(3))
 	m.stalled[PartApplier] = false
 	m.step(PartApplier)
 	m.propose("d")
@@ -34,7 +34,7 @@ func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
 	m.host.config.Observer = watcher
 	c.settle()
 	expect(t, "entries in each batch", len(watcher.batches), 1)
-	c.expectExecuted("a", "b", "c", "d")
+	c.expectApplied("a", "b", "c", "d")
 	left := &m.group.onShard.batcher
 	expect(t, "messages, commands and bytes that still count",
 		fmt.Sprint(len(left.forwards), left.commands, left.bytes), "0 0 0")
@@ -46,16 +46,16 @@ func TestAsManyCommandsGoAtOnce(t *testing.T) {
 	c.settle()
 	m.propose("d")
 	c.settle()
-	expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(5))
+	expect(t, "last index", m.group.Status().LastIndex, raft.Index(5))
 }
 
-// TestMessagesThatAreGatheredAreBounded: those without commands, too.
+// TestMessagesThatAreGatheredAreBounded: delayed messages are bounded, even those without commands.
 func TestMessagesThatAreGatheredAreBounded(t *testing.T) {
 	_, m := inFlight(t)
-	for range 2 * gatherBytesMax / proposalOverhead {
+	for range 2 * batchBytesMax / proposalOverhead {
 		m.receive(2, raft.ForwardProposals{Term: m.term(), Stream: 1, Seq: 1 << 40})
 		m.step(PartShard)
-		if n := len(m.group.onShard.batcher.forwards); n > gatherBytesMax/proposalOverhead {
+		if n := len(m.group.onShard.batcher.forwards); n > batchBytesMax/proposalOverhead {
 			t.Fatalf("%d messages wait", n)
 		}
 	}
@@ -64,25 +64,25 @@ func TestMessagesThatAreGatheredAreBounded(t *testing.T) {
 func TestManyBytesGoAtOnce(t *testing.T) {
 	for _, at := range []raft.NodeID{1, 2} {
 		c, m := inFlight(t)
-		c.member(at).propose(strings.Repeat("c", gatherBytesMax))
+		c.member(at).propose(strings.Repeat("c", batchBytesMax))
 		c.settle()
-		expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(4))
+		expect(t, "last index", m.group.Status().LastIndex, raft.Index(4))
 	}
 }
 
-// TestACommandWaitsForATickAtMost: a state machine that takes long holds up nobody's log.
+// TestACommandWaitsForATickAtMost: a slow state machine does not delay replication.
 func TestACommandWaitsForATickAtMost(t *testing.T) {
 	for _, at := range []raft.NodeID{1, 2} {
 		c, m := inFlight(t)
 		c.member(at).propose("c")
 		c.settle()
-		expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(3))
+		expect(t, "last index", m.group.Status().LastIndex, raft.Index(3))
 		m.tick()
 		expect(t, "after a tick", m.group.Status().LastIndex, raft.Index(4))
 	}
 }
 
-// TestAFollowerGathersWhatItForwards: for those of its own callers that wait, and for nobody else's.
+// TestAFollowerGathersWhatItForwards: a follower's commands wait only for its own commands in flight.
 func TestAFollowerGathersWhatItForwards(t *testing.T) {
 	c, _ := inFlight(t)
 	m := c.member(2)
@@ -98,7 +98,8 @@ func TestAFollowerGathersWhatItForwards(t *testing.T) {
 	expect(t, "messages after a tick", len(take[raft.ForwardProposals](c, 1)), 1)
 }
 
-// TestANewLeaderGathersNothingBehindOldCommands: its callers have waited long enough.
+// TestANewLeaderGathersNothingBehindOldCommands: a new leader does not delay commands for those of earlier terms,
+// because its callers have already waited for the election.
 func TestANewLeaderGathersNothingBehindOldCommands(t *testing.T) {
 	c, _ := inFlight(t)
 	m := c.member(2)
@@ -106,5 +107,5 @@ func TestANewLeaderGathersNothingBehindOldCommands(t *testing.T) {
 	c.depose(1, 2)
 	m.propose("c")
 	m.work()
-	expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(5))
+	expect(t, "last index", m.group.Status().LastIndex, raft.Index(5))
 }

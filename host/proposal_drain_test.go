@@ -8,41 +8,41 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestDrain: a group that is drained takes nothing more, and waits for what it has taken, but not for ever.
+// TestDrain: a draining group rejects new proposals, and waits for the pending ones, up to a timeout.
 func TestDrain(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	for _, id := range []raft.NodeID{1, 2} { // a leader, and a follower that forwards
 		m := c.member(id)
 		under := m.propose("x")
-		d := m.group.beginDrain()
+		d := m.group.startDrain()
 		late := newProposal("late")
 		expect(t, "a proposal that comes later", describe(0, m.group.Propose(late)), "not committed, closed")
 		m.work()
-		expect(t, "the drain has ended", isClosed(d.done), false)
+		expect(t, "the drain has completed", isClosed(d.done), false)
 		c.settle()
-		expect(t, "the drain has ended", isClosed(d.done), true)
-		expect(t, "what was under way", firstWord(m.outcome(under)), "applied")
+		expect(t, "the drain has completed", isClosed(d.done), true)
+		expect(t, "the proposal in flight", firstWord(m.outcome(under)), "applied")
 	}
 
 	m := c.member(3)
 	m.propose("lost")
-	d := m.group.beginDrain()
+	d := m.group.startDrain()
 	for range c.raft.ElectionTicks - 1 {
 		m.tick()
 		c.network = nil
 	}
-	expect(t, "the drain has ended too early", isClosed(d.done), false)
+	expect(t, "the drain has completed too early", isClosed(d.done), false)
 	m.tick()
-	expect(t, "the drain has ended", isClosed(d.done), true)
+	expect(t, "the drain has completed", isClosed(d.done), true)
 
-	d = m.group.beginDrain()
+	d = m.group.startDrain()
 	m.close()
-	expect(t, "the drain of a host that is closed has ended", isClosed(d.done), true)
-	expect(t, "and one that comes after that", isClosed(m.group.beginDrain().done), true)
+	expect(t, "the drain of a host that is closed has completed", isClosed(d.done), true)
+	expect(t, "and one that comes after that", isClosed(m.group.startDrain().done), true)
 }
 
-// firstWord returns an outcome without its place in the log.
+// firstWord returns an outcome without its log index.
 func firstWord(s string) string {
 	w, _, _ := strings.Cut(s, " ")
 	return w
@@ -54,18 +54,18 @@ func TestDrainOfAStoppedGroup(t *testing.T) {
 	m := c.elect(1)
 	m.stalled[PartWriter] = true
 	m.propose("x")
-	before := m.group.beginDrain()
+	before := m.group.startDrain()
 	m.work()
-	expect(t, "a drain has ended", isClosed(before.done), false)
+	expect(t, "a drain has completed", isClosed(before.done), false)
 	m.group.onShard.fail(errors.New("out of luck"))
-	after := m.group.beginDrain()
+	after := m.group.startDrain()
 	m.work()
-	expect(t, "a drain that had begun has ended", isClosed(before.done), true)
-	expect(t, "one that begins has ended", isClosed(after.done), true)
+	expect(t, "an earlier drain has completed", isClosed(before.done), true)
+	expect(t, "a later one has completed", isClosed(after.done), true)
 }
 
-// TestTransferHoldsProposalsNoLongerThanItLasts: proposals that no leader takes during a transfer go to the next
-// leader as soon as it is known, and not at the next tick. That holds on the old leader and on the other members.
+// TestTransferHoldsProposalsNoLongerThanItLasts: proposals that are held during a leadership transfer go to the next
+// leader as soon as it is known, not at the next tick. That holds on the old leader and on the other members.
 func TestTransferHoldsProposalsNoLongerThanItLasts(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	old := c.elect(1)
@@ -84,8 +84,8 @@ func TestTransferHoldsProposalsNoLongerThanItLasts(t *testing.T) {
 	expect(t, "held by a follower", firstWord(c.member(3).outcome(second)), "applied")
 }
 
-// TestRefusalAfterTheNextLeaderIsKnown: a proposal that is rejected then is given to the next leader in the same
-// step.
+// TestRefusalAfterTheNextLeaderIsKnown: a proposal that is rejected after the next leader is known is forwarded to it
+// in the same step.
 func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	old, m := c.elect(1), c.member(3)
@@ -98,10 +98,10 @@ func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
 		c.deliver(l)
 	}
 	old.work()
-	refusal := take[raft.ForwardReply](c, 3)
+	rejection := take[raft.ForwardReply](c, 3)
 	c.deliver(ask[0])
-	var news []letter
-	for len(news) == 0 { // until n2 leads, and says so to n3
+	var news []message
+	for len(news) == 0 { // until n2 leads, and n3 knows it
 		c.member(1).work()
 		c.member(2).work()
 		if news = take[raft.AppendEntries](c, 3); len(news) > 0 && c.member(2).role() == raft.Leader {
@@ -113,24 +113,24 @@ func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
 		}
 	}
 	c.deliver(news[0])
-	c.deliver(refusal[0])
+	c.deliver(rejection[0])
 	m.step(PartShard)
 	expect(t, "forwards to the new leader", len(take[raft.ForwardProposals](c, 2)), 1)
 	expect(t, "the proposal", m.outcome(p), "waits")
 }
 
-// TestTransferEndsWithoutASuccessor: a leader transfers leadership, is cut off, and steps down. The caller of the
-// transfer is told that no other leader is known, or that the same member leads again. Otherwise it would wait for
-// ever, or take that for success.
+// TestTransferEndsWithoutASuccessor: a leader starts a leadership transfer, is partitioned, and steps down. The
+// transfer fails, because no other leader is known or the same member leads again. Otherwise its caller would wait
+// forever, or mistake that for success.
 func TestTransferEndsWithoutASuccessor(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
 	handed := m.group.Transfer(2)
-	m.alone(2*m.group.onShard.raft.ElectionTicks() - 1)
+	m.tickIsolated(2*m.group.onShard.raft.ElectionTicks() - 1)
 	expect(t, "n1", m.role() == raft.Leader, false)
-	expect(t, "the transfer has ended while there may yet be an answer", isClosed(handed.Done()), false)
-	m.alone(1)
-	expect(t, "the transfer has ended", isClosed(handed.Done()), true)
+	expect(t, "the transfer has completed while a response may still arrive", isClosed(handed.Done()), false)
+	m.tickIsolated(1)
+	expect(t, "the transfer has completed", isClosed(handed.Done()), true)
 	expect(t, "because no leader is known", errors.Is(handed.Err(), ErrNoLeader), true)
 
 	c = newCluster(t, 3).startAll()
@@ -144,9 +144,9 @@ func TestTransferEndsWithoutASuccessor(t *testing.T) {
 		c.member(id).host.Unreachable(1)
 	}
 	c.elect(1)
-	expect(t, "the transfer has ended", isClosed(handed.Done()), true)
+	expect(t, "the transfer has completed", isClosed(handed.Done()), true)
 	if err := handed.Err(); err == nil || !strings.Contains(err.Error(), "elected again") {
-		t.Errorf("n1 leads again, and the transfer has ended with %v", err)
+		t.Errorf("n1 leads again, and the transfer has completed with %v", err)
 	}
 }
 
@@ -154,11 +154,11 @@ func TestTransferEndsWithoutASuccessor(t *testing.T) {
 func TestStoppingMemberDeclinesLeadership(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
-	c.member(2).group.beginDrain()
+	c.member(2).group.startDrain()
 	c.settle()
 	handed := leader.group.Transfer(0)
 	c.pass(c.raft.ElectionTicks / 2)
-	expect(t, "the transfer has ended", isClosed(handed.Done()), true)
+	expect(t, "the transfer has completed", isClosed(handed.Done()), true)
 	expect(t, "its error", handed.Err(), nil)
 	expect(t, "the leader", leader.group.Status().Leader, 3)
 }
@@ -171,10 +171,10 @@ func TestDrainWaitsForItsElection(t *testing.T) {
 	leader.work()
 	c.deliver(take[raft.TimeoutNow](c, 2)[0])
 	target.step(PartShard)
-	d := target.group.beginDrain()
+	d := target.group.startDrain()
 	target.step(PartShard)
-	expect(t, "the drain has ended before the election", isClosed(d.done), false)
+	expect(t, "the drain has completed before the election", isClosed(d.done), false)
 	c.settle()
-	expect(t, "the drain has ended", isClosed(d.done), true)
+	expect(t, "the drain has completed", isClosed(d.done), true)
 	expect(t, "the target's role", target.role(), raft.Leader)
 }

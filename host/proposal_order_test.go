@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// inOrder hands in the next proposal of a row.
+// inOrder submits the next proposal of a sequence.
 func (m *member) inOrder(o *Order, command string) *Proposal {
 	m.c.t.Helper()
 	p := newProposal(command)
@@ -15,8 +15,8 @@ func (m *member) inOrder(o *Order, command string) *Proposal {
 	return p
 }
 
-// TestOrderOutlivesLeader: what was lost with a leader comes before what was proposed after that, although the new
-// leader could have the later command at once.
+// TestOrderOutlivesLeader: a proposal that was lost with a leader is applied before later ones, although the new leader
+// could accept the later command immediately.
 func TestOrderOutlivesLeader(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
@@ -25,9 +25,9 @@ func TestOrderOutlivesLeader(t *testing.T) {
 	c.settle()
 	b := m.inOrder(o, "b")
 	m.work()
-	c.network = nil // nobody hears of b
+	c.network = nil // b is lost
 	c.depose(1, 2)
-	m.stalled[PartApplier] = true // it learns who leads, and not yet what became of b
+	m.stalled[PartApplier] = true // it learns the new leader, but not yet the outcome of b
 	for range 100 {
 		if m.group.Status().Leader != 2 {
 			c.pass(1)
@@ -43,10 +43,10 @@ func TestOrderOutlivesLeader(t *testing.T) {
 			t.Errorf("%q has the outcome %s", p.Data[HeaderBytes:], got)
 		}
 	}
-	c.expectExecuted("a", "b", "c")
+	c.expectApplied("a", "b", "c")
 }
 
-// TestBrokenOrder: a proposal that is given up ends those after it that are in no log, and no others.
+// TestBrokenOrder: an abandoned proposal fails the later ones that are in no log, and no others.
 func TestBrokenOrder(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.isolate(1)
@@ -58,9 +58,9 @@ func TestBrokenOrder(t *testing.T) {
 	expect(t, "the one before it", m.outcome(all[0]), "waits")
 	expect(t, "the one after it", m.outcome(all[2]), "not committed, no leader")
 	if err := m.group.ProposeInOrder(o, newProposal("d"), func() bool { return false }); err == nil {
-		t.Error("the row goes on")
+		t.Error("the sequence continues")
 	}
 	c.elect(2)
 	c.pass(10)
-	c.expectExecuted("a")
+	c.expectApplied("a")
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestOutcomes: how a proposal ends for its caller, and how often it is applied. Each case begins with three
+// TestOutcomes: the outcome that a proposal's caller sees, and how often it is applied. Each case starts with three
 // members and nothing in flight, and n1 leads.
 func TestOutcomes(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster)
-		want string // the commands that everybody has applied in the end, and nothing else
+		want string // exactly the commands that all members have applied in the end
 	}{
 		{"at the leader", func(t *testing.T, c *cluster) {
 			p := c.member(1).propose("a")
@@ -36,7 +36,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "at once", describe(0, err), "not committed, too large")
 		}, ""},
 
-		{"abandoned before it was given to anybody", func(t *testing.T, c *cluster) {
+		{"abandoned before it was submitted", func(t *testing.T, c *cluster) {
 			p := c.member(1).propose("a")
 			i, err := c.member(1).group.Abandon(p)
 			expect(t, "abandoned", describe(i, err), "not committed")
@@ -51,7 +51,7 @@ func TestOutcomes(t *testing.T) {
 			c.join(m)
 		}, ""},
 
-		{"abandoned while nobody answers, and committed later", func(t *testing.T, c *cluster) {
+		{"abandoned without a response, and committed later", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			p := m.propose("a")
 			m.work()
@@ -63,7 +63,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "in the end", m.outcome(p), "unknown")
 		}, "a"},
 
-		{"abandoned while the machine executes it", func(t *testing.T, c *cluster) {
+		{"abandoned while the state machine applies it", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			p := m.propose("a")
 			m.machine.during = func() {
@@ -75,7 +75,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "bytes that wait", m.group.pendingBytes, 0)
 		}, "a"},
 
-		{"lost with its leadership, and given again", func(t *testing.T, c *cluster) {
+		{"lost with its leadership, and retried", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			p := m.propose("a")
 			m.work()
@@ -94,7 +94,7 @@ func TestOutcomes(t *testing.T) {
 			c.depose(1, 2)
 			m.stalled[PartApplier] = true
 			c.pass(3)
-			m.step(PartApplier) // it sees the new leader's entry; the shard does not hear of it yet
+			m.step(PartApplier) // it sees the new leader's entry; the shard does not know yet
 			i, err := m.group.Abandon(p)
 			expect(t, "abandoned", describe(i, err), "not committed")
 			m.stalled[PartApplier] = false
@@ -105,7 +105,7 @@ func TestOutcomes(t *testing.T) {
 			p := m.propose("a")
 			m.work()
 			take[raft.AppendEntries](c, 3)
-			for _, l := range take[raft.AppendEntries](c, 2) { // n2 has it, and n1 does not hear of it
+			for _, l := range take[raft.AppendEntries](c, 2) { // n2 has it, and n1 gets no response
 				c.deliver(l)
 			}
 			c.member(2).work()
@@ -115,7 +115,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "in the end", m.outcome(p), "applied at 2")
 		}, "a"},
 
-		{"refused late, when it is known to be lost and on its way again", func(t *testing.T, c *cluster) {
+		{"rejected late, when it is known to be lost and is being retried", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
@@ -125,9 +125,9 @@ func TestOutcomes(t *testing.T) {
 			c.pass(3)
 			c.deliver(forwarded[0])
 			c.member(1).work()
-			refusal := take[raft.ForwardReply](c, 2)
-			m.step(PartApplier) // it sees the new leader's entry; the shard does not hear of it before the refusal
-			c.deliver(refusal[0])
+			rejection := take[raft.ForwardReply](c, 2)
+			m.step(PartApplier) // it sees the new leader's entry; the shard gets the rejection first
+			c.deliver(rejection[0])
 			m.stalled[PartApplier] = false
 			c.pass(3)
 			expect(t, "in the end", m.outcome(p), "applied at 3")
@@ -154,19 +154,19 @@ func TestOutcomes(t *testing.T) {
 			c.pass(40)
 		}, "a"},
 
-		{"forwarded, and its answer lost", func(t *testing.T, c *cluster) {
+		{"forwarded, and its response lost", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
 			c.deliver(take[raft.ForwardProposals](c, 1)[0])
 			c.member(1).work()
-			expect(t, "answers", len(take[raft.ForwardReply](c, 2)), 1)
+			expect(t, "responses", len(take[raft.ForwardReply](c, 2)), 1)
 			c.settle()
 			expect(t, "in the end", m.outcome(p), "applied at 2")
-			c.pass(40) // it is forwarded again all the same
+			c.pass(40) // it is still forwarded again
 		}, "a"},
 
-		{"refused, and the refusal lost", func(t *testing.T, c *cluster) {
+		{"rejected, and the rejection lost", func(t *testing.T, c *cluster) {
 			l, m := c.member(1), c.member(2)
 			l.propose(strings.Repeat("x", 1000))
 			l.work()
@@ -176,9 +176,9 @@ func TestOutcomes(t *testing.T) {
 			m.work()
 			c.deliver(take[raft.ForwardProposals](c, 1)[0])
 			l.work()
-			expect(t, "refusals", len(take[raft.ForwardReply](c, 2)), 1)
+			expect(t, "rejections", len(take[raft.ForwardReply](c, 2)), 1)
 			c.network = entries
-			c.pass(40) // the leader has room by now, but it has said no, and must stay with that
+			c.pass(40) // the leader has capacity by now, but must repeat its rejection
 			expect(t, "in the end", m.outcome(p), "not committed, overloaded")
 		}, strings.Repeat("x", 1000)},
 
@@ -189,16 +189,16 @@ func TestOutcomes(t *testing.T) {
 				ps = append(ps, m.propose("a"))
 				m.work()
 			}
-			m.tick() // nothing waits longer than that for others
+			m.tick() // batching delays nothing longer than a tick
 			expect(t, "forwards", len(take[raft.ForwardProposals](c, 1)), 4)
-			expect(t, "commands that wait for room", len(m.group.onShard.held), 1)
+			expect(t, "commands that wait for the window", len(m.group.onShard.held), 1)
 			c.pass(40)
 			for i, p := range ps {
 				expect(t, "in the end", m.outcome(p), fmt.Sprintf("applied at %d", 2+i))
 			}
 		}, "a a a a a a a a a"},
 
-		{"forwarded and lost, and given again in the next term", func(t *testing.T, c *cluster) {
+		{"forwarded and lost, and retried in the next term", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
@@ -221,7 +221,7 @@ func TestOutcomes(t *testing.T) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
-			copies := append([]letter(nil), c.network...)
+			copies := append([]message(nil), c.network...)
 			c.settle()
 			c.depose(1, 3)
 			c.pass(3)
@@ -236,7 +236,7 @@ func TestOutcomes(t *testing.T) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
-			copies := append([]letter(nil), c.network...)
+			copies := append([]message(nil), c.network...)
 			c.settle()
 			c.member(1).kill()
 			c.member(1).start()
@@ -245,46 +245,46 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "in the end", m.outcome(p), "applied at 2")
 		}, "a"},
 
-		{"refused by who no longer leads, and given again", func(t *testing.T, c *cluster) {
+		{"rejected by a deposed leader, and retried", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
 			late := take[raft.ForwardProposals](c, 1)
 			c.depose(1, 3)
-			c.pass(3) // n2 knows by now that it is lost, and has given it again
+			c.pass(3) // n2 knows by now that it is lost, and has retried it
 			expect(t, "in the next term", m.outcome(p), "applied at 3")
 			c.network = append(late, late...)
 			c.settle()
 		}, "a"},
 
-		{"refused twice, the second time after it was given again", func(t *testing.T, c *cluster) {
+		{"rejected twice, the second time after it was retried", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			p := m.propose("a")
 			m.work()
 			late := take[raft.ForwardProposals](c, 1)
-			m.stalled[PartApplier] = true // so that it learns of its loss by the refusal alone
+			m.stalled[PartApplier] = true // so that only the rejection shows that it is lost
 			c.depose(1, 3)
 			c.pass(3)
 			c.deliver(late[0])
 			c.member(1).work()
-			refusals := take[raft.ForwardReply](c, 2)
-			expect(t, "refusals", len(refusals), 1)
-			c.deliver(refusals[0])
+			rejections := take[raft.ForwardReply](c, 2)
+			expect(t, "rejections", len(rejections), 1)
+			c.deliver(rejections[0])
 			m.work()
 			m.tick()
 			forwards := take[raft.ForwardProposals](c, 3)
 			expect(t, "forwards in the next term", len(forwards), 1)
 			m.stalled[PartApplier] = false
-			c.network = append(refusals, forwards...)
-			c.network = append(c.network, refusals...)
+			c.network = append(rejections, forwards...)
+			c.network = append(c.network, rejections...)
 			c.settle()
 			expect(t, "in the end", m.outcome(p), "applied at 3")
 		}, "a"},
 
-		{"refused, and held until there is a later term", func(t *testing.T, c *cluster) {
+		{"rejected, and held until there is a later term", func(t *testing.T, c *cluster) {
 			m := c.member(2)
-			p := m.refusedLate("a")
-			expect(t, "refusals", len(c.network), 1)
+			p := m.rejectedLate("a")
+			expect(t, "rejections", len(c.network), 1)
 			for range 5 {
 				c.settle()
 				m.tick()
@@ -295,24 +295,24 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "in the end", m.outcome(p), "applied at 3")
 		}, "a"},
 
-		{"refused, and abandoned while it is held", func(t *testing.T, c *cluster) {
+		{"rejected, and abandoned while it is held", func(t *testing.T, c *cluster) {
 			m := c.member(2)
-			p := m.refusedLate("a")
+			p := m.rejectedLate("a")
 			c.settle()
 			i, err := m.group.Abandon(p)
 			expect(t, "abandoned", describe(i, err), "not committed")
 		}, ""},
 
-		{"abandoned, and refused when nobody waits any more", func(t *testing.T, c *cluster) {
+		{"abandoned, and rejected afterwards", func(t *testing.T, c *cluster) {
 			m := c.member(2)
-			i, err := m.group.Abandon(m.refusedLate("a"))
+			i, err := m.group.Abandon(m.rejectedLate("a"))
 			expect(t, "abandoned", describe(i, err), "unknown")
-			expect(t, "refusals", len(c.network), 1)
+			expect(t, "rejections", len(c.network), 1)
 		}, ""},
 
-		{"abandoned while it is executed together with an entry of the next term", func(t *testing.T, c *cluster) {
+		{"abandoned while it is applied together with an entry of the next term", func(t *testing.T, c *cluster) {
 			m := c.member(1)
-			m.stalled[PartWriter] = true // so that both become durable here, and are applied, at once
+			m.stalled[PartWriter] = true // so that both become durable and are applied together
 			p := m.propose("a")
 			m.work()
 			take[raft.AppendEntries](c, 3)
@@ -342,7 +342,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "n3", c.member(3).outcome(r), "applied at 4")
 		}, "a b c"},
 
-		{"refused by an overloaded leader", func(t *testing.T, c *cluster) {
+		{"rejected by an overloaded leader", func(t *testing.T, c *cluster) {
 			l, m := c.member(1), c.member(2)
 			big := l.propose(strings.Repeat("x", 1000))
 			l.work()
@@ -353,9 +353,9 @@ func TestOutcomes(t *testing.T) {
 			take[raft.AppendEntries](c, 3)
 			c.deliver(forward[0])
 			l.work()
-			refusals := take[raft.ForwardReply](c, 2)
-			expect(t, "refusals", len(refusals), 1)
-			c.network = append(refusals, refusals...)
+			rejections := take[raft.ForwardReply](c, 2)
+			expect(t, "rejections", len(rejections), 1)
+			c.network = append(rejections, rejections...)
 			c.network = append(c.network, entries...)
 			c.settle()
 			expect(t, "in the end", m.outcome(p), "not committed, overloaded")
@@ -387,7 +387,7 @@ func TestOutcomes(t *testing.T) {
 			expect(t, "of its next life", m.outcome(p), "applied at 3")
 		}, "a b"},
 
-		{"while a refusal for an earlier life of its member is under way", func(t *testing.T, c *cluster) {
+		{"while a rejection for an earlier start of its member is in flight", func(t *testing.T, c *cluster) {
 			l, m := c.member(1), c.member(2)
 			l.propose(strings.Repeat("x", 1000))
 			l.work()
@@ -397,8 +397,8 @@ func TestOutcomes(t *testing.T) {
 			m.work()
 			c.deliver(take[raft.ForwardProposals](c, 1)[0])
 			l.work()
-			refusals := take[raft.ForwardReply](c, 2)
-			expect(t, "refusals", len(refusals), 1)
+			rejections := take[raft.ForwardReply](c, 2)
+			expect(t, "rejections", len(rejections), 1)
 			m.kill()
 			m.start()
 			c.network = append(c.network, entries...)
@@ -406,7 +406,7 @@ func TestOutcomes(t *testing.T) {
 			c.pass(3)
 			p := m.propose("b")
 			m.work() // it is forwarded in the same term
-			c.network = append(c.network, refusals...)
+			c.network = append(c.network, rejections...)
 			c.settle()
 			expect(t, "in the end", m.outcome(p), "applied at 3")
 		}, strings.Repeat("x", 1000) + " b"},
@@ -429,13 +429,13 @@ func TestOutcomes(t *testing.T) {
 		{"over the limit of what may wait", func(t *testing.T, c *cluster) {
 			m := c.isolate(3)
 			m.host.config.PendingBytesMax = 100
-			p := m.propose(strings.Repeat("x", 500)) // a single one is always taken
+			p := m.propose(strings.Repeat("x", 500)) // a single one is always accepted
 			err := m.group.Propose(newProposal("a"))
 			expect(t, "the next one", describe(0, err), "not committed, overloaded")
 			m.group.Abandon(p)
 			q := m.propose("b")
 			c.join(m)
-			expect(t, "when there is room again", m.outcome(q), "applied at 2")
+			expect(t, "when there is capacity again", m.outcome(q), "applied at 2")
 		}, "b"},
 
 		{"of a member that closes", func(t *testing.T, c *cluster) {
@@ -446,7 +446,7 @@ func TestOutcomes(t *testing.T) {
 			held := m.propose("b")
 			m.close()
 			expect(t, "given", m.outcome(given), "unknown, closed")
-			expect(t, "not given", m.outcome(held), "not committed, closed")
+			expect(t, "not submitted", m.outcome(held), "not committed, closed")
 			expect(t, "afterwards", describe(0, m.group.Propose(newProposal("c"))), "not committed, closed")
 		}, ""},
 	} {
@@ -457,7 +457,7 @@ func TestOutcomes(t *testing.T) {
 			test.do(t, c)
 			c.settle()
 			c.pass(50)
-			c.expectExecuted(strings.Fields(test.want)...)
+			c.expectApplied(strings.Fields(test.want)...)
 			for _, m := range c.members {
 				if m.host != nil {
 					expect(t, "proposals that wait", len(m.group.waiting), 0)
@@ -468,9 +468,9 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// refusedLate proposes a command on a member that follows n1. The command is forwarded, and rejected, because n1
-// has stepped down; the member does not hear of that. The refusal is on its way.
-func (m *member) refusedLate(command string) *Proposal {
+// rejectedLate proposes a command on a follower of n1. The command is forwarded, and rejected because n1 has stepped
+// down, which the follower does not know. The rejection is left in flight.
+func (m *member) rejectedLate(command string) *Proposal {
 	c := m.c
 	p := m.propose(command)
 	m.work()
@@ -481,9 +481,9 @@ func (m *member) refusedLate(command string) *Proposal {
 	return p
 }
 
-// TestWhatASnapshotSaysNothingOf: a snapshot takes the place of entries, and perhaps of the caller's command. But
-// it cannot have a command that no leader was given yet, or that was given in a later term than that of its last
-// entry. Those commands go on, and their callers are not left in doubt.
+// TestWhatASnapshotSaysNothingOf: a snapshot replaces entries, perhaps including the caller's command. But it cannot
+// include a command that was not submitted yet, or was submitted in a later term than its last entry's. Those commands
+// continue, and their outcome does not become unknown.
 func TestWhatASnapshotSaysNothingOf(t *testing.T) {
 	m := newCluster(t, 3).startAll().member(1)
 	var ps []*Proposal
@@ -491,9 +491,9 @@ func TestWhatASnapshotSaysNothingOf(t *testing.T) {
 		ps = append(ps, m.propose("a"))
 		ps[term].term = term
 	}
-	m.group.onApplier.skipped(2)
+	m.group.onApplier.resolveSkipped(2)
 	for term, want := range []string{"waits", "unknown", "unknown", "waits"} {
-		expect(t, fmt.Sprintf("given in term %d", term), m.outcome(ps[term]), want)
+		expect(t, fmt.Sprintf("submitted in term %d", term), m.outcome(ps[term]), want)
 	}
 }
 
@@ -503,7 +503,7 @@ func TestDoneAfterAbandon(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	p := m.propose("a")
 	m.group.mu.Lock()
-	m.group.decide(p, 2, nil)
+	m.group.setOutcome(p, 2, nil)
 	m.group.mu.Unlock()
 	go p.signal()
 	i, err := m.group.Abandon(p)

@@ -9,7 +9,7 @@ import (
 
 // Quiescence: an idle group is not ticked, and its members exchange no messages. The cores decide when a group may
 // quiesce, and what wakes it (raft/sleep.go). A quiescent leader sends no heartbeats, so hosts monitor each other
-// instead: see failureDetector. All of this file is called by the shard.
+// instead: see failureDetector. Only the shard calls the functions in this file.
 
 // quiescence is the shard's state of a group that may quiesce.
 type quiescence struct {
@@ -25,9 +25,9 @@ type quiescence struct {
 
 // awakeGroups returns the groups that are to be ticked.
 func (s *Shard) awakeGroups() []*Group {
-	if !s.detector.began {
-		s.detector.began = true
-		for _, g := range s.groups { // those that were joined before the start, and that nothing has come in for yet
+	if !s.detector.started {
+		s.detector.started = true
+		for _, g := range s.groups { // groups that were joined before the start and have had no input yet
 			s.unpark(g)
 		}
 	}
@@ -58,30 +58,30 @@ func (g *shardSide) noteQuiescence(messages []raft.Envelope) {
 	}
 }
 
-// stopped is called when a group stops on this host. Followers that this member has quiesced hear nothing of that, and
+// stopped is called when a group stops on this host. Followers that this member has quiesced would not notice, and
 // would never elect another leader. So the next beats make their hosts check on this one.
 func (s *Shard) stopped(g *Group) {
 	if g.onShard.quiescence.quiesced != 0 {
 		g.onShard.quiescence.quiesced = 0
 		s.detector.stops++
 	}
-	s.endPark(g)
+	s.clearParked(g)
 }
 
-// endPark takes a group out of the count of quiescent groups.
-func (s *Shard) endPark(g *Group) {
+// clearParked takes a group out of the count of quiescent groups.
+func (s *Shard) clearParked(g *Group) {
 	if g.onShard.quiescence.parked {
 		g.onShard.quiescence.parked = false
 		s.detector.countQuiescent(g, -1)
 	}
 }
 
-// unpark has a group ticked from now on. It is called before the group's core gets any input.
+// unpark resumes ticking a group. It is called before the group's core gets any input.
 func (s *Shard) unpark(g *Group) {
 	if g.onShard.raft.Asleep() {
 		g.onShard.raft.Wake(s.silenceFor(g))
 	}
-	s.endPark(g)
+	s.clearParked(g)
 	if !g.onShard.quiescence.ticked {
 		g.onShard.quiescence.ticked = true
 		s.awake = append(s.awake, g)
@@ -91,24 +91,24 @@ func (s *Shard) unpark(g *Group) {
 // mayQuiesce lets a group quiesce if it has no pending call. It is called after each tick of the group.
 func (s *Shard) mayQuiesce(g *Group) {
 	if after := s.host.config.Sleep; after > 0 && g.onShard.isIdle() {
-		g.onShard.raft.MaySleep(uint64(after/s.tick), s.watched)
+		g.onShard.raft.MaySleep(uint64(after/s.tick), s.monitor)
 	}
 }
 
-// isIdle reports whether no call waits here, and nothing else that needs ticks.
+// isIdle reports whether the group has no pending calls, and nothing else that needs ticks.
 func (g *shardSide) isIdle() bool {
 	g.mu.Lock()
 	calls := len(g.waiting) + len(g.waiters) + len(g.batcher.forwards)
 	g.mu.Unlock()
-	return calls == 0 && g.readsWaiting.Load() == 0 && !g.refill.lacks.Load() && !g.fetch.active
+	return calls == 0 && g.readsWaiting.Load() == 0 && !g.recovery.stateLost.Load() && !g.fetch.active
 }
 
-// park stops ticking a group whose core has quiesced. It is called when the core's effects are carried out.
+// park stops ticking a group whose core has quiesced. It is called after the core's effects are dispatched.
 func (s *Shard) park(g *Group) {
 	if g.onShard.raft.Asleep() && !g.onShard.quiescence.parked && g.onShard.isIdle() {
 		g.onShard.quiescence.parked, g.onShard.quiescence.since = true, s.ticks
 		s.detector.countQuiescent(g, 1)
-		s.lookAfter(g) // a host may have fallen silent before this, and would not be checked again
+		s.scheduleWake(g) // a host may have timed out already, and would not be checked again
 	}
 }
 
@@ -117,20 +117,21 @@ func (g *shardSide) staysQuiescent(in *input) bool {
 	return in.kind == inputMessage && g.raft.SleepsThrough(in.message)
 }
 
-// watched returns how long ago the host of another member has certainly heard this one. From now on the two watch
-// each other, if the other one can.
-func (s *Shard) watched(id raft.NodeID) uint64 {
+// monitor returns the ticks since another member's host last acknowledged a beat of this one. From now on the two hosts
+// monitor each other, if the other one supports it.
+func (s *Shard) monitor(id raft.NodeID) uint64 {
 	n := s.detector.peerHost(id)
-	n.asked = s.ticks
-	if n.echo < n.skipped {
-		// This host has been silent since. A follower that quiesced now could find it gone, and start an election.
+	n.neededAt = s.ticks
+	if n.acked < n.skipped {
+		// This host has skipped beats since. A follower that quiesced now could consider it down, and start an
+		// election.
 		return raft.NeverHeard
 	}
-	return s.since(n.echo)
+	return s.since(n.acked)
 }
 
-// mustWake reports whether a quiescent group has to wake up. If some group has stopped on the leader's host, a follower
-// wakes up as it does for a call: a leader that still runs responds long before the election timeout.
+// mustWake reports whether a quiescent group must wake up. If any group has stopped on the leader's host, a follower
+// wakes up as it does for a call: a live leader responds long before the election timeout.
 func (s *Shard) mustWake(g *Group) bool {
 	if leader := g.onShard.raft.Leader(); leader != s.host.config.ID &&
 		s.detector.peerHost(leader).stopped >= g.onShard.quiescence.since {
@@ -140,21 +141,21 @@ func (s *Shard) mustWake(g *Group) bool {
 }
 
 // silenceFor returns how long the hosts that a quiescent group depends on have been silent. A leader needs hosts that
-// hear it. A follower needs to hear the leader's host, and what that host said before a restart does not count.
+// acknowledge its beats. A follower needs beats from the leader's host, and those from before a restart do not count.
 func (s *Shard) silenceFor(g *Group) raft.Silence {
 	return func(id raft.NodeID) uint64 {
 		n := s.detector.peerHost(id)
 		switch {
 		case g.onShard.raft.Leader() == s.host.config.ID:
-			return s.since(n.echo)
-		case n.began >= g.onShard.quiescence.since:
+			return s.since(n.acked)
+		case n.restarted >= g.onShard.quiescence.since:
 			return raft.NeverHeard
 		}
 		return s.since(n.heard)
 	}
 }
 
-// since returns how many ticks ago a tick was. Zero is no tick.
+// since returns the ticks elapsed since tick, or raft.NeverHeard if tick is zero.
 func (s *Shard) since(tick uint64) uint64 {
 	if tick == 0 {
 		return raft.NeverHeard
@@ -169,34 +170,34 @@ func (s *Shard) since(tick uint64) uint64 {
 // Thousands of groups can depend on one host. Their wake-ups are spread over an election timeout, as their elections
 // would have been. A group that gets a call meanwhile wakes at once.
 type failureDetector struct {
-	began     bool // the first tick has passed
+	started   bool // the first tick has passed
 	peerHosts []*peerHost
 	stops     uint64 // how many groups have stopped here whose followers may be quiescent
 
-	due     []*Group // groups that are to wake
-	portion int      // so many of them do with each tick
-	looked  uint64   // Shard.ticks when the quiescent groups were last checked
+	due          []*Group // groups that are to wake
+	wakesPerTick int      // how many of them wake per tick
+	checkedAt    uint64   // Shard.ticks when the quiescent groups were last checked
 }
 
-// peerHost is another host. Times are Shard.ticks, and zero is never.
+// peerHost is the state of another host. Times are Shard.ticks, and zero means never.
 type peerHost struct {
-	id        raft.NodeID
-	quiescent int    // groups that rest here and have it as a member
-	asked     uint64 // when a group that is about to quiesce last needed it
-	wants     uint64 // when it last said that it needs beats
+	id          raft.NodeID
+	quiescent   int    // quiescent groups on this host that have it as a member
+	neededAt    uint64 // when a group that is about to quiesce last needed it
+	requestedAt uint64 // when it last requested beats
 
-	boot    uint64 // raft.Beat.Boot
-	began   uint64 // when its last restart was first heard of
-	stopped uint64 // when it was last heard to have stopped a group
-	at      uint64 // raft.Beat.At of its last beat
-	heard   uint64 // when that beat came
-	echo    uint64 // when the last beat was sent that it has heard from this host
-	skipped uint64 // when a beat to it was last left out
+	boot      uint64 // raft.Beat.Boot
+	restarted uint64 // when its last restart was detected
+	stopped   uint64 // when it last reported a stopped group
+	at        uint64 // raft.Beat.At of its last beat
+	heard     uint64 // when that beat arrived
+	acked     uint64 // when this host sent the last beat that it has acknowledged
+	skipped   uint64 // when a beat to it was last skipped
 
-	silent, deaf bool // whether heard and echo had timed out at the last check
+	silent, unacked bool // whether heard and acked had timed out at the last check
 }
 
-// peerHost returns what is known of a host.
+// peerHost returns the state of a host, and creates it if needed.
 func (l *failureDetector) peerHost(id raft.NodeID) *peerHost {
 	for _, n := range l.peerHosts {
 		if n.id == id {
@@ -217,9 +218,9 @@ func (l *failureDetector) countQuiescent(g *Group, by int) {
 	}
 }
 
-// watch is called with each tick. Heartbeats and election timeouts of hosts are those of their first group.
-func (s *Shard) watch() {
-	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a host that has failed says nothing
+// tickDetector runs the failure detector at each tick, with the heartbeat and election timeout of the first group.
+func (s *Shard) tickDetector() {
+	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a failed host sends no beats
 		return
 	}
 	l, first := &s.detector, &s.groups[0].onShard.raft
@@ -227,20 +228,20 @@ func (s *Shard) watch() {
 	changed, silent := false, false
 	for _, n := range l.peerHosts {
 		was := *n
-		n.silent, n.deaf = s.since(n.heard) >= timeout, s.since(n.echo) >= timeout
-		changed = changed || n.quiescent > 0 && (*n != was || max(n.began, n.stopped) == s.ticks-1)
-		silent = silent || n.quiescent > 0 && (n.silent || n.deaf)
+		n.silent, n.unacked = s.since(n.heard) >= timeout, s.since(n.acked) >= timeout
+		changed = changed || n.quiescent > 0 && (*n != was || max(n.restarted, n.stopped) == s.ticks-1)
+		silent = silent || n.quiescent > 0 && (n.silent || n.unacked)
 	}
-	if changed || silent && s.ticks-l.looked >= timeout {
-		l.looked = s.ticks
+	if changed || silent && s.ticks-l.checkedAt >= timeout {
+		l.checkedAt = s.ticks
 		for _, first := range []bool{true, false} {
 			for _, g := range s.groups {
-				if g.onShard.quiescence.parked && s.isNext(g) == first {
-					s.lookAfter(g)
+				if g.onShard.quiescence.parked && s.wakesFirst(g) == first {
+					s.scheduleWake(g)
 				}
 			}
 		}
-		l.portion = 1 + len(l.due)/int(timeout)
+		l.wakesPerTick = 1 + len(l.due)/int(timeout)
 	}
 	s.wakeDue()
 	if s.ticks%uint64(first.HeartbeatTicks()) == 0 {
@@ -248,33 +249,33 @@ func (s *Shard) watch() {
 	}
 }
 
-// isNext reports whether this host is the one that wakes a group first when the leader's host is gone. The others come
-// to the group later. So two hosts seldom stand for election at once, and each gets about as many groups to lead.
-func (s *Shard) isNext(g *Group) bool {
-	place, others := 0, 0
+// wakesFirst reports whether this host is the first to wake a group when the leader's host is down. The others wake it
+// later. So two hosts rarely campaign at once, and each leads about the same number of groups.
+func (s *Shard) wakesFirst(g *Group) bool {
+	rank, others := 0, 0
 	for _, id := range g.onShard.raft.Configuration().Voters() {
 		if id < s.host.config.ID && id != g.onShard.raft.Leader() {
-			place++
+			rank++
 		}
 		if id != g.onShard.raft.Leader() {
 			others++
 		}
 	}
-	return others == 0 || uint64(g.id)%uint64(others) == uint64(place)
+	return others == 0 || uint64(g.id)%uint64(others) == uint64(rank)
 }
 
-// lookAfter has a group wake soon if it rests and must not go on.
-func (s *Shard) lookAfter(g *Group) {
+// scheduleWake queues a quiescent group for a wake-up, if it needs one.
+func (s *Shard) scheduleWake(g *Group) {
 	if g.onShard.quiescence.parked && !g.onShard.quiescence.due && s.mustWake(g) {
 		g.onShard.quiescence.due = true
 		s.detector.due = append(s.detector.due, g)
 	}
 }
 
-// wakeDue wakes a portion of the groups that are to wake, if they still are.
+// wakeDue wakes the next few queued groups, if they still need it.
 func (s *Shard) wakeDue() {
 	l := &s.detector
-	n := min(max(1, l.portion), len(l.due))
+	n := min(max(1, l.wakesPerTick), len(l.due))
 	for _, g := range l.due[:n] {
 		g.onShard.quiescence.due = false
 		if g.onShard.quiescence.parked && g.Err() == nil && s.mustWake(g) {
@@ -284,12 +285,12 @@ func (s *Shard) wakeDue() {
 	l.due = slices.Delete(l.due, 0, n)
 }
 
-// beat sends a beat to each host that needs it, or that is needed here.
+// beat sends a beat to each host that has requested beats, or that this host monitors.
 func (s *Shard) beat(timeout uint64) {
 	epoch := s.host.config.Epoch
 	for _, n := range s.detector.peerHosts {
-		needed := n.quiescent > 0 || s.since(n.asked) < timeout
-		if needed || s.since(n.wants) < timeout {
+		needed := n.quiescent > 0 || s.since(n.neededAt) < timeout
+		if needed || s.since(n.requestedAt) < timeout {
 			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
 		} else {
@@ -298,41 +299,41 @@ func (s *Shard) beat(timeout uint64) {
 	}
 }
 
-// bootsApart is the least difference between the Beat.Boot of two starts. It is far below datadir.EpochStep, because a
-// host that has lost its data directory takes its epoch from the clock alone, and that may be near an earlier one.
-const bootsApart = 1 << 20
+// bootGapMin is the minimum difference between the Beat.Boot of two starts. It is far below datadir.EpochStep, because
+// a host that has lost its data directory takes its epoch from the clock alone, and that may be near an earlier one.
+const bootGapMin = 1 << 20
 
-// heardBeat handles a beat. It drops those of hosts that are in no group here, which could exhaust the memory.
-func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
+// handleBeat handles a beat. It drops beats from hosts that share no group with this one, which could exhaust memory.
+func (s *Shard) handleBeat(from raft.NodeID, b raft.Beat) {
 	hasPeer := func(g *Group) bool { _, ok := g.onShard.raft.Configuration().Member(from); return ok }
 	if !slices.ContainsFunc(s.groups, hasPeer) {
 		return
 	}
 	n := s.detector.peerHost(from)
 	switch {
-	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= bootsApart:
-		n.boot, n.began, n.at = b.Boot, s.ticks, 0
+	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= bootGapMin:
+		n.boot, n.restarted, n.at = b.Boot, s.ticks, 0
 	case b.Boot > n.boot:
 		n.boot, n.stopped = b.Boot, s.ticks
 	}
 	if b.At <= n.at {
-		return // a late copy proves nothing
+		return // a stale or duplicate beat proves nothing
 	}
 	n.at, n.heard = b.At, s.ticks
 	if b.Wants {
-		n.wants = s.ticks
+		n.requestedAt = s.ticks
 	}
-	// Of an earlier start of this host the number is smaller than all of this one.
+	// An acknowledgement of a beat from an earlier start of this host is below the epoch, and is ignored.
 	if sent := b.Heard - s.host.config.Epoch; b.Heard > s.host.config.Epoch && sent <= s.ticks {
-		n.echo = max(n.echo, sent)
+		n.acked = max(n.acked, sent)
 	}
 }
 
-// broke records that the connection to a host broke, or could not be made. The next beat proves that it is back.
-func (s *Shard) broke(id raft.NodeID) {
+// markUnreachable records a broken or failed connection to a host. Its next beat proves that it is back.
+func (s *Shard) markUnreachable(id raft.NodeID) {
 	for _, n := range s.detector.peerHosts {
 		if n.id == id {
-			n.heard, n.echo = 0, 0
+			n.heard, n.acked = 0, 0
 		}
 	}
 }

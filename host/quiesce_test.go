@@ -14,18 +14,18 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// crowd is three hosts that share many groups. Nothing happens by itself.
-type crowd struct {
+// multiCluster is three hosts that share many groups. Nothing happens by itself.
+type multiCluster struct {
 	t       *testing.T
-	hosts   []*crowdHost
+	hosts   []*multiHost
 	groups  int
-	network []crowdLetter
+	network []multiMessage
 	beats   int // delivered
-	packets int // delivered that are no beats
+	packets int // delivered, not counting beats
 }
 
-type crowdHost struct {
-	c      *crowd
+type multiHost struct {
+	c      *multiCluster
 	id     raft.NodeID
 	fs     *memfs.FS
 	starts uint64
@@ -34,20 +34,20 @@ type crowdHost struct {
 	groups []*Group
 }
 
-type crowdLetter struct {
+type multiMessage struct {
 	from, to raft.NodeID
 	packet   wire.Packet
 }
 
 const (
-	crowdElection  = 100
+	multiElection  = 100
 	crowdHeartbeat = 10
 )
 
-func newCrowd(t *testing.T, groups int) *crowd {
-	c := &crowd{t: t, groups: groups}
+func newMultiCluster(t *testing.T, groups int) *multiCluster {
+	c := &multiCluster{t: t, groups: groups}
 	for id := raft.NodeID(1); id <= 3; id++ {
-		c.hosts = append(c.hosts, &crowdHost{c: c, id: id, fs: memfs.New()})
+		c.hosts = append(c.hosts, &multiHost{c: c, id: id, fs: memfs.New()})
 	}
 	for _, h := range c.hosts {
 		h.start()
@@ -62,7 +62,7 @@ func newCrowd(t *testing.T, groups int) *crowd {
 	return c
 }
 
-func (h *crowdHost) start() {
+func (h *multiHost) start() {
 	h.starts++
 	var err error
 	h.host, err = Open(Config{
@@ -76,7 +76,7 @@ func (h *crowdHost) start() {
 	h.now, h.groups = 0, nil
 	for id := range h.c.groups {
 		config := raft.Config{
-			ElectionTicks: crowdElection, HeartbeatTicks: crowdHeartbeat, Configuration: raft.NewConfiguration(1, 2, 3),
+			ElectionTicks: multiElection, HeartbeatTicks: crowdHeartbeat, Configuration: raft.NewConfiguration(1, 2, 3),
 		}
 		preferred := id % 3
 		config.Configuration.Members[preferred].Priority = 1
@@ -89,11 +89,11 @@ func (h *crowdHost) start() {
 		}
 		h.groups = append(h.groups, g)
 	}
-	h.host.Connect(crowdPost{h})
+	h.host.Connect(multiTransport{h})
 }
 
-// kill ends the process. Its connections break, which the others are told of.
-func (h *crowdHost) kill() {
+// kill kills the process. Its connections break, and the other hosts are notified.
+func (h *multiHost) kill() {
 	h.host, h.fs = nil, h.fs.KillClone()
 	for _, o := range h.c.hosts {
 		if o.host != nil {
@@ -102,16 +102,16 @@ func (h *crowdHost) kill() {
 	}
 }
 
-type crowdPost struct{ h *crowdHost }
+type multiTransport struct{ h *multiHost }
 
-func (crowdPost) SetPeer(raft.NodeID, string) {}
-func (crowdPost) Recheck()                    {}
+func (multiTransport) SetPeer(raft.NodeID, string) {}
+func (multiTransport) Recheck()                    {}
 
-func (p crowdPost) Send(to raft.NodeID, packet wire.Packet) {
-	p.h.c.network = append(p.h.c.network, crowdLetter{p.h.id, to, packet})
+func (p multiTransport) Send(to raft.NodeID, packet wire.Packet) {
+	p.h.c.network = append(p.h.c.network, multiMessage{p.h.id, to, packet})
 }
 
-func (h *crowdHost) work() {
+func (h *multiHost) work() {
 	for again := true; again; {
 		again = false
 		for p := PartShard; p < PartCount; p++ {
@@ -123,8 +123,8 @@ func (h *crowdHost) work() {
 	}
 }
 
-// settle lets everybody work, and delivers what they send, until nothing happens any more.
-func (c *crowd) settle() {
+// settle steps all hosts and delivers their messages, until the cluster is idle.
+func (c *multiCluster) settle() {
 	for again := true; again; {
 		for _, h := range c.hosts {
 			h.work()
@@ -145,8 +145,8 @@ func (c *crowd) settle() {
 	}
 }
 
-// pass lets so many ticks pass, or fewer if done says so. It returns how many.
-func (c *crowd) pass(ticks int, done func() bool) int {
+// pass ticks all hosts up to the given number of times, until done reports true. It returns the ticks passed.
+func (c *multiCluster) pass(ticks int, done func() bool) int {
 	for n := range ticks {
 		if done() {
 			return n
@@ -164,8 +164,8 @@ func (c *crowd) pass(ticks int, done func() bool) int {
 
 func never() bool { return false }
 
-// count returns for how many groups on running hosts is holds.
-func (c *crowd) count(is func(*Group) bool) (n int) {
+// count returns the number of groups on running hosts that satisfy is.
+func (c *multiCluster) count(is func(*Group) bool) (n int) {
 	for _, h := range c.hosts {
 		for _, g := range h.groups {
 			if h.host != nil && is(g) {
@@ -176,11 +176,11 @@ func (c *crowd) count(is func(*Group) bool) (n int) {
 	return n
 }
 
-func isAsleep(g *Group) bool { return g.onShard.quiescence.parked }
-func leads(g *Group) bool    { return g.Status().Role == raft.Leader }
+func isQuiescent(g *Group) bool { return g.onShard.quiescence.parked }
+func leads(g *Group) bool       { return g.Status().Role == raft.Leader }
 
-// sleep lets time pass until all groups sleep.
-func (c *crowd) sleep() {
+// quiesce ticks until all groups are quiescent.
+func (c *multiCluster) quiesce() {
 	c.t.Helper()
 	up := 0
 	for _, h := range c.hosts {
@@ -188,17 +188,17 @@ func (c *crowd) sleep() {
 			up++
 		}
 	}
-	asleep := func() bool { return c.count(isAsleep) == up*c.groups }
-	if c.pass(20*crowdElection, asleep); !asleep() {
-		c.t.Fatalf("%d of %d groups sleep", c.count(isAsleep), up*c.groups)
+	quiescent := func() bool { return c.count(isQuiescent) == up*c.groups }
+	if c.pass(20*multiElection, quiescent); !quiescent() {
+		c.t.Fatalf("%d of %d groups are quiescent", c.count(isQuiescent), up*c.groups)
 	}
 }
 
-// TestCrowd has many groups on three hosts. They serve as soon as two hosts have joined them, sleep when nobody calls,
-// and wake when they must, and not all at once.
+// TestCrowd runs many groups on three hosts. They serve as soon as two hosts have joined them, quiesce when idle, and
+// wake when they must, but not all at once.
 func TestCrowd(t *testing.T) {
 	const groups = 90
-	c := newCrowd(t, groups)
+	c := newMultiCluster(t, groups)
 	c.pass(1, never)
 	for _, h := range c.hosts { // the first leaders
 		for i, g := range h.groups {
@@ -208,24 +208,24 @@ func TestCrowd(t *testing.T) {
 		}
 	}
 
-	c.sleep()
+	c.quiesce()
 	c.beats, c.packets = 0, 0
 	c.pass(10*crowdHeartbeat, never)
 	if c.packets != 0 || c.beats != 10*6 || len(c.hosts[0].host.shard.awakeGroups()) != 0 {
-		t.Errorf("%d groups that sleep cost %d packets and %d beats in 10 heartbeats, and %d are ticked",
+		t.Errorf("%d quiescent groups cost %d packets and %d beats in 10 heartbeats, and %d are ticked",
 			groups, c.packets, c.beats, len(c.hosts[0].host.shard.awakeGroups()))
 	}
 
-	// Without their leader's host a third of the groups wakes, one after the other.
+	// Without their leader's host, a third of the groups wake, one after the other.
 	c.hosts[0].kill()
 	most, before, awake := 0, c.count(leads), 0
-	took := c.pass(3*crowdElection, func() bool {
+	took := c.pass(3*multiElection, func() bool {
 		now := c.count(leads)
 		most, before = max(most, now-before), now
-		awake = max(awake, 2*groups-c.count(isAsleep))
+		awake = max(awake, 2*groups-c.count(isQuiescent))
 		return now == groups
 	})
-	if c.count(leads) != groups || took > 3*crowdElection/2 {
+	if c.count(leads) != groups || took > 3*multiElection/2 {
 		t.Errorf("%d of %d groups have a leader %d ticks after a third has lost it", c.count(leads), groups, took)
 	}
 	if most > groups/3/4 || awake > 2*groups/3 {
@@ -244,13 +244,13 @@ func TestCrowd(t *testing.T) {
 		}
 	}
 
-	// The others sleep without it, and bring it up to date when it is back.
-	// It leads those groups again that prefer it.
-	c.sleep()
+	// The others quiesce without it, and catch it up when it is back. It regains leadership of the groups that prefer
+	// it.
+	c.quiesce()
 	c.hosts[0].start()
 	most, before = 0, 0
 	elected := func() int { return c.count(func(g *Group) bool { return leads(g) && g.Status().Leader == 1 }) }
-	took = c.pass(10*crowdElection, func() bool {
+	took = c.pass(10*multiElection, func() bool {
 		now := elected()
 		most, before = max(most, now-before), now
 		return now == groups/3
@@ -258,27 +258,27 @@ func TestCrowd(t *testing.T) {
 	if most > groups/3/4 || elected() != groups/3 {
 		t.Errorf("the host that is back leads %d groups after %d ticks, and %d came in one tick", elected(), took, most)
 	}
-	c.sleep()
+	c.quiesce()
 	for i, g := range c.hosts[0].groups {
 		if s, o := g.Status(), c.hosts[1].groups[i].Status(); s.Term != o.Term || s.LastIndex != o.LastIndex {
 			t.Fatalf("group %d: %v and %v", i, s, o)
 		}
 	}
 
-	// Of a call for a group whose leader is gone the others need not hear from each other first.
+	// A call wakes a group whose leader is down immediately, without waiting for the failure detector.
 	c.hosts[1].kill()
 	g := c.hosts[2].groups[firstLedBy(c, 2)]
 	p := newProposal("x")
 	if err := g.Propose(p); err != nil {
 		t.Fatal(err)
 	}
-	took = c.pass(crowdElection, func() bool { return closed(p.Done()) })
+	took = c.pass(multiElection, func() bool { return closed(p.Done()) })
 	if !closed(p.Done()) || took > 3*crowdHeartbeat {
 		t.Errorf("a call for a group without its leader takes %d ticks: %v", took, g.Status())
 	}
 }
 
-func firstLedBy(c *crowd, id raft.NodeID) int {
+func firstLedBy(c *multiCluster, id raft.NodeID) int {
 	for i, g := range c.hosts[2].groups {
 		if g.Status().Leader == id {
 			return i
@@ -297,15 +297,15 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// TestStoppedGroupWakesOthers: a quiescent group stops on the host that leads it. The host goes on, and nothing tells
-// the others but its beats. They elect another leader for that group, and for no other.
+// TestStoppedGroupWakesOthers: a quiescent group stops on the host that leads it. The host keeps running, and only its
+// beats notify the others. They elect another leader for that group, and for no other.
 func TestStoppedGroupWakesOthers(t *testing.T) {
-	for name, stop := range map[string]func(*crowdHost, *Group){
-		"fails": func(h *crowdHost, g *Group) {
+	for name, stop := range map[string]func(*multiHost, *Group){
+		"fails": func(h *multiHost, g *Group) {
 			h.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: errors.New("broken")}, 0, 0)
 		},
-		"leaves": func(_ *crowdHost, g *Group) { g.Leave() },
-		"steps down and leaves": func(h *crowdHost, g *Group) {
+		"leaves": func(_ *multiHost, g *Group) { g.Leave() },
+		"steps down and leaves": func(h *multiHost, g *Group) {
 			h.host.Receive(2, []wire.Packet{{Group: g.id, Message: raft.AppendEntriesReply{Term: 2}}})
 			h.work()
 			h.c.network = nil
@@ -313,12 +313,12 @@ func TestStoppedGroupWakesOthers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCrowd(t, 30)
-			c.sleep()
+			c := newMultiCluster(t, 30)
+			c.quiesce()
 			stop(c.hosts[0], c.hosts[0].groups[0])
-			c.pass(4*crowdElection, never)
+			c.pass(4*multiElection, never)
 			if !leads(c.hosts[1].groups[0]) && !leads(c.hosts[2].groups[0]) {
-				t.Errorf("the others sleep without their leader: %v", c.hosts[1].groups[0].Status())
+				t.Errorf("the others are quiescent without their leader: %v", c.hosts[1].groups[0].Status())
 			}
 			if n := c.count(func(g *Group) bool { return g.id != 1 && g.Status().Term > 1 }); n > 0 {
 				t.Errorf("%d members of other groups have seen an election", n)
@@ -329,46 +329,46 @@ func TestStoppedGroupWakesOthers(t *testing.T) {
 
 // TestOrderlyStopWakesNoOtherGroup: a leader that transfers leadership first needs no other group to wake up.
 func TestOrderlyStopWakesNoOtherGroup(t *testing.T) {
-	c := newCrowd(t, 30)
-	c.sleep()
+	c := newMultiCluster(t, 30)
+	c.quiesce()
 	first := c.hosts[0].groups[0]
 	first.Transfer(0)
 	c.settle()
 	first.Leave()
-	otherIsAwake := func(g *Group) bool { return g.id != 1 && !isAsleep(g) }
-	if c.pass(3*crowdElection, func() bool { return c.count(otherIsAwake) > 0 }); c.count(otherIsAwake) > 0 {
+	otherIsAwake := func(g *Group) bool { return g.id != 1 && !isQuiescent(g) }
+	if c.pass(3*multiElection, func() bool { return c.count(otherIsAwake) > 0 }); c.count(otherIsAwake) > 0 {
 		t.Error("other groups wake up")
 	}
 }
 
-// TestWhoComesBackWakesOthers: a host removes a group that sleeps, and joins it again. The others do not know of it, so
-// the member has to wake them, or it would wait for its data until somebody calls.
+// TestWhoComesBackWakesOthers: a host removes a quiescent group, and joins it again. The others do not know, so the
+// member must wake them, or it would wait for its data until the next call.
 func TestWhoComesBackWakesOthers(t *testing.T) {
-	c := newCrowd(t, 3)
-	c.sleep()
+	c := newMultiCluster(t, 3)
+	c.quiesce()
 	h := c.hosts[2]
 	h.groups[0].Leave() // n1 leads it
 	h.work()
 	if err := h.host.Remove(1); err != nil {
 		t.Fatal(err)
 	}
-	g, err := h.host.Join(1, raft.Config{ElectionTicks: crowdElection, HeartbeatTicks: crowdHeartbeat}, &recorder{})
+	g, err := h.host.Join(1, raft.Config{ElectionTicks: multiElection, HeartbeatTicks: crowdHeartbeat}, &recorder{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.groups[0] = g
 	has := func() bool { return g.Status().LastIndex == c.hosts[0].groups[0].Status().LastIndex }
-	if took := c.pass(3*crowdElection, has); !has() {
+	if took := c.pass(3*multiElection, has); !has() {
 		t.Errorf("after %d ticks it is %v, and the leader %v", took, g.Status(), c.hosts[0].groups[0].Status())
 	}
-	c.sleep()
+	c.quiesce()
 }
 
-// TestNoSleepAmongOthers: a host that does not know beats never gets a message that it cannot read.
+// TestNoSleepAmongOthers: a host that does not support beats never gets a message that it cannot decode.
 func TestNoSleepAmongOthers(t *testing.T) {
-	c := newCrowd(t, 1)
+	c := newMultiCluster(t, 1)
 	c.hosts[2].host.config.Sleep = 0
-	c.pass(10*crowdElection, func() bool {
+	c.pass(10*multiElection, func() bool {
 		for _, l := range c.network {
 			m, isHeartbeat := l.packet.Message.(raft.AppendEntries)
 			if _, ok := l.packet.Message.(raft.Awake); ok || isHeartbeat && m.Sleep && l.to == 3 {
@@ -377,14 +377,14 @@ func TestNoSleepAmongOthers(t *testing.T) {
 		}
 		return false
 	})
-	if n := c.count(isAsleep); n != 0 {
-		t.Errorf("%d members sleep", n)
+	if n := c.count(isQuiescent); n != 0 {
+		t.Errorf("%d members are quiescent", n)
 	}
 }
 
 // TestAllGroupsAreTicked: a message for one group comes before the first tick of all.
 func TestAllGroupsAreTicked(t *testing.T) {
-	c := newCrowd(t, 3)
+	c := newMultiCluster(t, 3)
 	c.network = nil
 	vote := raft.RequestVote{Term: 1, CandidateID: 2, PreVote: true}
 	c.hosts[0].host.Receive(2, []wire.Packet{{Group: 2, Message: vote}})
@@ -395,31 +395,31 @@ func TestAllGroupsAreTicked(t *testing.T) {
 	}
 }
 
-// couriers is a network between hosts that run: a goroutine for each host takes it its packets.
-type couriers struct {
+// chanTransport is a network between running hosts: one goroutine for each host delivers its packets.
+type chanTransport struct {
 	from raft.NodeID
-	to   map[raft.NodeID]chan crowdLetter
+	to   map[raft.NodeID]chan multiMessage
 }
 
-func (couriers) SetPeer(raft.NodeID, string) {}
-func (couriers) Recheck()                    {}
+func (chanTransport) SetPeer(raft.NodeID, string) {}
+func (chanTransport) Recheck()                    {}
 
-func (c couriers) Send(to raft.NodeID, packet wire.Packet) {
-	c.to[to] <- crowdLetter{c.from, to, packet}
+func (c chanTransport) Send(to raft.NodeID, packet wire.Packet) {
+	c.to[to] <- multiMessage{c.from, to, packet}
 }
 
-// TestSleepOfRunningHosts: the same with the hosts' own goroutines, among which a race would show.
+// TestSleepOfRunningHosts tests quiescence with the hosts' own goroutines, to expose data races.
 func TestSleepOfRunningHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &crowd{t: t, groups: 5}
-		network := map[raft.NodeID]chan crowdLetter{}
+		c := &multiCluster{t: t, groups: 5}
+		network := map[raft.NodeID]chan multiMessage{}
 		for id := raft.NodeID(1); id <= 3; id++ {
-			h := &crowdHost{c: c, id: id, fs: memfs.New()}
+			h := &multiHost{c: c, id: id, fs: memfs.New()}
 			h.start()
-			c.hosts, network[id] = append(c.hosts, h), make(chan crowdLetter, 1<<12)
+			c.hosts, network[id] = append(c.hosts, h), make(chan multiMessage, 1<<12)
 		}
 		for _, h := range c.hosts {
-			h.host.Connect(couriers{h.id, network})
+			h.host.Connect(chanTransport{h.id, network})
 			h.host.Start()
 			go func() {
 				for l := range network[h.id] {
@@ -433,7 +433,7 @@ func TestSleepOfRunningHosts(t *testing.T) {
 			for _, h := range c.hosts {
 				for _, g := range h.groups {
 					if s := g.Status(); !s.Asleep {
-						t.Fatalf("nobody calls for 3 s, and a group is awake: %v", s)
+						t.Fatalf("a group is awake after 3 s without calls: %v", s)
 					}
 				}
 			}
@@ -455,24 +455,24 @@ func TestSleepOfRunningHosts(t *testing.T) {
 	})
 }
 
-// TestEchoBeforeAPauseOfTheBeats: a host does not count as watching because of a beat after which it was sent no more.
+// TestEchoBeforeAPauseOfTheBeats: a host's acknowledgement of a beat does not count if later beats to it were skipped.
 func TestEchoBeforeAPauseOfTheBeats(t *testing.T) {
 	s := newCluster(t, 3).startAll().elect(1).host.shard
 	n := s.detector.peerHost(2)
-	n.echo = s.ticks
+	n.acked = s.ticks
 	s.ticks++
-	s.beat(20) // nobody needs one
-	expect(t, "after a beat was left out", s.watched(2), raft.NeverHeard)
+	s.beat(20) // no host needs one
+	expect(t, "after a beat was left out", s.monitor(2), raft.NeverHeard)
 	s.ticks++
-	n.echo = s.ticks
-	expect(t, "after the echo of a later one", s.watched(2), 0)
+	n.acked = s.ticks
+	expect(t, "after the echo of a later one", s.monitor(2), 0)
 }
 
-// TestBeatOfAStartWithALowerEpoch: a host with a new data directory may count from just below its last start.
+// TestBeatOfAStartWithALowerEpoch: a host with a new data directory may have an epoch just below its previous one.
 func TestBeatOfAStartWithALowerEpoch(t *testing.T) {
 	s := newCluster(t, 3).startAll().elect(1).host.shard
 	for _, epoch := range []uint64{1 << 50, 1<<50 - uint64(time.Second)} {
-		s.heardBeat(2, raft.Beat{Boot: epoch, At: epoch + 1})
+		s.handleBeat(2, raft.Beat{Boot: epoch, At: epoch + 1})
 		expect(t, "the last beat", s.detector.peerHost(2).at, epoch+1)
 	}
 }

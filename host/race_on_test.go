@@ -2,5 +2,5 @@
 
 package host
 
-// The race detector makes tests of one goroutine slow and finds nothing in them, so they do less under it.
+// The race detector slows single-goroutine tests down and finds nothing in them, so they do less work under it.
 const raced = true

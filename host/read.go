@@ -15,32 +15,32 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Read is a wait until the state machine here is as fresh as a level demands. Use it once.
+// Read waits until the local state machine is fresh enough for a read consistency level. Use it once.
 type Read struct {
 	shared    *sharedRead
 	abandoned atomic.Bool
 }
 
-// sharedRead is the wait of all reads of one consistency that have started since the shard last looked. The shard
-// handles them as one, so a read costs it nothing and allocates nothing under load.
+// sharedRead is a batch of the reads of one consistency level that have started since the shard last took its inbox.
+// The shard handles them as one, so under load a read costs it no time and no allocation.
 type sharedRead struct {
-	group   *Group
-	level   Level
-	done    chan struct{} // closed at the end
-	callers int64         // set by openRead.replace; owned by the shard from closeRead on
-	left    atomic.Int64  // callers that do not wait any more, and still count in callers
+	group     *Group
+	level     Level
+	done      chan struct{} // closed on completion
+	callers   int64         // set by openRead.replace; owned by the shard from closeRead on
+	abandoned atomic.Int64  // callers that have abandoned the read, and still count in callers
 
 	// Written before done is closed.
 	index raft.Index
 	err   error
 }
 
-// openRead holds the sharedRead that further reads may join. It is in the shard's inbox: a read that joined one which
-// the shard has taken in could be confirmed by messages from before it started.
+// openRead holds the sharedRead that new reads may join. That one is still in the shard's inbox: a read that joined one
+// which the shard has already taken could be confirmed by messages from before the read started.
 type openRead struct {
 	mu      sync.Mutex
 	read    *sharedRead // nil if there is none
-	callers int64       // of read; counted here, so that callers write to one cache line less
+	callers int64       // callers of read; counted here, so that they write to one cache line fewer
 }
 
 // replace closes the open read, and opens r unless it is nil. Called with mu held.
@@ -54,24 +54,24 @@ func (o *openRead) replace(r *sharedRead) {
 // Done is closed when the state machine is fresh enough to be read, or when the read has failed.
 func (r *Read) Done() <-chan struct{} { return r.shared.done }
 
-// Index returns, after Done, an entry that the state machine has applied, with all entries before it.
+// Index returns, after Done, an index up to which the state machine has applied the log.
 func (r *Read) Index() (raft.Index, error) { return r.shared.index, r.shared.err }
 
-// Abandon says that the caller does not wait any more. The error says what the read has waited for.
+// Abandon stops waiting for the read. The error describes what the read was waiting for.
 func (r *Read) Abandon() error {
 	if !r.abandoned.Swap(true) {
-		r.shared.leave()
+		r.shared.abandon()
 	}
-	return r.shared.awaited()
+	return r.shared.waitError()
 }
 
-func (r *sharedRead) leave() {
-	r.left.Add(1)
+func (r *sharedRead) abandon() {
+	r.abandoned.Add(1)
 	r.group.readsAbandoned.Add(1)
 }
 
-// awaited returns an error that says what the read waits for.
-func (r *sharedRead) awaited() error {
+// waitError returns an error that describes what the read is waiting for.
+func (r *sharedRead) waitError() error {
 	switch behind := r.group.Behind(); {
 	case r.level.kind == monotonic && behind != nil:
 		return behind
@@ -87,15 +87,14 @@ func (r *sharedRead) awaited() error {
 var errNotConfirmed = errors.New("balsa: the leader did not confirm the read, or this member has not caught up with it")
 
 const (
-	// readsMax bounds the reads that wait in one group.
+	// readsMax bounds the pending reads of one group.
 	readsMax = 1 << 17
-	// readAsksMax bounds the pending read index requests to the core. While there are so many, further reads
-	// wait.
-	readAsksMax = 1 << 10
+	// readRequestsMax bounds the pending ReadIndex requests to the core. At the limit, further reads wait.
+	readRequestsMax = 1 << 10
 )
 
-// answered is the done channel of reads that need not wait.
-var answered = func() chan struct{} {
+// closedChan is the done channel of reads that need not wait.
+var closedChan = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
@@ -103,18 +102,18 @@ var answered = func() chan struct{} {
 
 // Read starts a read.
 func (g *Group) Read(level Level) (*Read, error) {
-	if i, is := g.isAnswered(level); is {
-		return &Read{shared: &sharedRead{group: g, level: level, done: answered, index: i}}, g.Err()
+	if i, ok := g.canServeNow(level); ok {
+		return &Read{shared: &sharedRead{group: g, level: level, done: closedChan, index: i}}, g.Err()
 	}
-	r, err := g.beginWaiting(level)
+	r, err := g.enqueueRead(level)
 	if err != nil {
 		return nil, err
 	}
 	return &Read{shared: r}, nil
 }
 
-// isAnswered reports whether a read of that consistency need not wait, and returns the last entry that is applied.
-func (g *Group) isAnswered(level Level) (raft.Index, bool) {
+// canServeNow reports whether a read at that consistency level need not wait, and returns the applied index.
+func (g *Group) canServeNow(level Level) (raft.Index, bool) {
 	i := g.Executed()
 	switch level.kind {
 	case local:
@@ -127,7 +126,7 @@ func (g *Group) isAnswered(level Level) (raft.Index, bool) {
 	return i, false
 }
 
-func (g *Group) beginWaiting(level Level) (*sharedRead, error) {
+func (g *Group) enqueueRead(level Level) (*sharedRead, error) {
 	if g.readsWaiting.Add(1) > readsMax {
 		g.readsWaiting.Add(-1)
 		return nil, errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
@@ -139,8 +138,8 @@ func (g *Group) beginWaiting(level Level) (*sharedRead, error) {
 		return nil, ErrClosed
 	case !first:
 	case level.kind == linearizable && g.rounds.Load() >= roundsBusy:
-		// The end of a round wakes the shard, which then asks for all reads that have come meanwhile. Reads of other
-		// levels may need no round.
+		// The end of a round wakes the shard, which then starts one round for all reads that have arrived meanwhile.
+		// Reads of other levels may need no round.
 	default:
 		g.host.shard.inbox.WakeIfIdle()
 	}
@@ -174,13 +173,12 @@ func (g *Group) closeRead(r *sharedRead) {
 	}
 }
 
-// DoRead starts a read, waits for its end, and returns what Index does. If ctx ends first, DoRead abandons the
-// read.
+// DoRead starts a read, waits for it, and returns the result of Index. If ctx is done first, DoRead abandons the read.
 func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
-	if i, is := g.isAnswered(level); is {
+	if i, ok := g.canServeNow(level); ok {
 		return i, g.Err()
 	}
-	r, err := g.beginWaiting(level)
+	r, err := g.enqueueRead(level)
 	if err != nil {
 		return 0, err
 	}
@@ -193,47 +191,47 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	case <-r.done:
 		return r.index, r.err
 	case <-ctx.Done():
-		r.leave()
-		return 0, errorf("%w: %w", r.awaited(), ctx.Err())
+		r.abandon()
+		return 0, errorf("%w: %w", r.waitError(), ctx.Err())
 	}
 }
 
 // Executed returns the applied index: the last entry that the state machine reflects.
-func (g *Group) Executed() raft.Index { return raft.Index(g.executed.Load()) }
+func (g *Group) Executed() raft.Index { return raft.Index(g.appliedIndex.Load()) }
 
-// readers are the reads that wait in a group. The shard owns them.
+// readers holds the pending reads of a group. The shard owns it.
 //
-// A read is held until the core is asked for a read index, on behalf of all reads that are held. It is asked until
-// the core has responded, and ready until the state machine has applied that index.
+// A read is held until the shard requests a read index from the core, for all held reads at once. It is then in
+// requests until the core responds, and in ready until the state machine has applied that index.
 type readers struct {
-	held   []*sharedRead // perhaps no leader is known
-	leased []*sharedRead // held, too; a lease may serve these
-	asked  map[raft.ReadID]asked
-	ready  readyReads
-	lastID raft.ReadID
-	spare  []*sharedRead // spare capacity for held or leased
+	held     []*sharedRead // not yet requested, for example because no leader is known
+	leased   []*sharedRead // like held, but a lease may serve these
+	requests map[raft.ReadID]readRequest
+	ready    readyReads
+	lastID   raft.ReadID
+	spare    []*sharedRead // spare capacity for held or leased
 
-	// Invariant: if fresh.known, the state machine reflects all that was committed anywhere before fresh.at.
+	// Invariant: if fresh.known, the state machine reflects everything committed anywhere before fresh.at.
 	fresh struct {
 		known bool
 		at    time.Duration
 	}
-	slept time.Duration // the clock may have stood still then: nobody knows how long ago earlier times are
+	suspendedAt time.Duration // when the last suspend was detected: the age of earlier times is unknown
 }
 
-// asked are reads that share one question to the core.
-type asked struct {
+// readRequest is a batch of reads that share one request to the core.
+type readRequest struct {
 	reads []*sharedRead
-	at    time.Duration // the time before the question
-	// lease: the response does not prove that the state machine is fresh. It may rest on a lease, and so on clocks
-	// that may be worse than they should be.
+	at    time.Duration // a time before the request
+	// lease is set if the response does not prove that the state machine is fresh. It may rely on a lease, and so on
+	// clocks that may drift more than assumed.
 	lease bool
 }
 
-// readsAt are reads that end once the state machine has applied an entry.
+// readsAt are reads that complete once the state machine has applied index.
 type readsAt struct {
 	index raft.Index
-	asked
+	readRequest
 }
 
 // readyReads is a heap with the smallest index first.
@@ -251,19 +249,19 @@ func (q *readyReads) Pop() any {
 	return last
 }
 
-// roundsBusy is how many rounds of reads must be in flight for others to wait for the end of one of them.
+// roundsBusy is the number of read rounds in flight at which new reads wait for one of them to complete.
 const roundsBusy = 2
 
-// beginRead takes a read in, which came before now.
-func (g *shardSide) beginRead(r *sharedRead, now time.Duration) {
+// startRead queues or serves a read that arrived before now.
+func (g *shardSide) startRead(r *sharedRead, now time.Duration) {
 	s := &g.readers
 	switch {
 	case r.level.kind == atLeast:
-		heap.Push(&s.ready, readsAt{r.level.index, asked{reads: []*sharedRead{r}, lease: true}})
-		g.endReady()
+		heap.Push(&s.ready, readsAt{r.level.index, readRequest{reads: []*sharedRead{r}, lease: true}})
+		g.completeReady()
 	//mutant:true 3 staleness-bound-ignored
 	case r.level.kind == atMostOld && s.fresh.known && now-s.fresh.at <= r.level.age:
-		g.endReads([]*sharedRead{r}, g.applied, nil)
+		g.completeReads([]*sharedRead{r}, g.applied, nil)
 	case r.level.kind == monotonic:
 		g.awaitCaughtUp(r)
 	case r.level.kind == lease:
@@ -273,22 +271,22 @@ func (g *shardSide) beginRead(r *sharedRead, now time.Duration) {
 	}
 }
 
-// askHeld asks the core for one read index on behalf of all held reads that no lease may serve, and for another
-// one on behalf of those that a lease may serve.
-func (g *shardSide) askHeld(now time.Duration) {
+// requestHeld requests one read index for all held reads that no lease may serve, and another for those that a lease
+// may serve.
+func (g *shardSide) requestHeld(now time.Duration) {
 	s := &g.readers
-	if g.ask(asked{reads: s.held, at: now}) {
+	if g.requestIndex(readRequest{reads: s.held, at: now}) {
 		s.held, s.spare = s.spare, nil
 	}
-	if g.ask(asked{reads: s.leased, at: now, lease: true}) {
+	if g.requestIndex(readRequest{reads: s.leased, at: now, lease: true}) {
 		s.leased, s.spare = s.spare, nil
 	}
 }
 
-// ask asks the core for a read index. It reports whether the reads need not be held any longer.
-func (g *shardSide) ask(a asked) bool {
+// requestIndex requests a read index from the core. It reports false if the reads must stay held.
+func (g *shardSide) requestIndex(a readRequest) bool {
 	s := &g.readers
-	if len(a.reads) == 0 || len(s.asked) >= readAsksMax {
+	if len(a.reads) == 0 || len(s.requests) >= readRequestsMax {
 		return false
 	}
 	s.lastID++
@@ -302,52 +300,52 @@ func (g *shardSide) ask(a asked) bool {
 	case errors.Is(err, raft.ErrNoLeader):
 		return false
 	case err != nil:
-		g.endReads(a.reads, 0, err)
+		g.completeReads(a.reads, 0, err)
 	default:
-		s.asked[s.lastID] = a
+		s.requests[s.lastID] = a
 	}
 	return true
 }
 
-// confirmed handles the core's response: a read index.
-func (g *shardSide) confirmed(ready raft.ReadReady) {
+// handleReadReady handles the core's response: a read index.
+func (g *shardSide) handleReadReady(ready raft.ReadReady) {
 	s := &g.readers
 	for _, id := range ready.IDs {
-		if !s.asked[id].lease {
+		if !s.requests[id].lease {
 			g.catchUp.to.CompareAndSwap(0, uint64(ready.Index))
 		}
-		heap.Push(&s.ready, readsAt{ready.Index, s.asked[id]})
-		delete(s.asked, id)
+		heap.Push(&s.ready, readsAt{ready.Index, s.requests[id]})
+		delete(s.requests, id)
 	}
-	g.endReady()
+	g.completeReady()
 }
 
-// aborted holds reads again that the core will not serve, because the leader that it asked is gone.
-func (g *shardSide) aborted(ids []raft.ReadID) {
+// handleAborted holds reads again that the core has aborted, because the leader that it asked is gone.
+func (g *shardSide) handleAborted(ids []raft.ReadID) {
 	s := &g.readers
 	for _, id := range ids {
-		if a := s.asked[id]; a.lease {
+		if a := s.requests[id]; a.lease {
 			s.leased = append(s.leased, a.reads...)
 		} else {
 			s.held = append(s.held, a.reads...)
 		}
-		delete(s.asked, id)
+		delete(s.requests, id)
 	}
 }
 
-// endReady ends the reads whose entry the state machine has applied.
-func (g *shardSide) endReady() {
+// completeReady completes the reads whose index the state machine has applied.
+func (g *shardSide) completeReady() {
 	s := &g.readers
 	//mutant:true 2 read-before-apply
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
 		r := heap.Pop(&s.ready).(readsAt)
-		if !r.lease && r.at >= s.slept && (!s.fresh.known || r.at > s.fresh.at) {
+		if !r.lease && r.at >= s.suspendedAt && (!s.fresh.known || r.at > s.fresh.at) {
 			s.fresh.known, s.fresh.at = true, r.at
 		}
 		if !r.lease {
 			g.caughtUp()
 		}
-		g.endReads(r.reads, g.applied, nil)
+		g.completeReads(r.reads, g.applied, nil)
 		if cap(r.reads) <= queue.SpareMax && cap(r.reads) > cap(s.spare) {
 			clear(r.reads)
 			s.spare = r.reads[:0]
@@ -355,28 +353,26 @@ func (g *shardSide) endReady() {
 	}
 }
 
-// sleptUntil takes in that the clock may have stood still before now. From now on nobody knows how long ago
-// earlier times are.
-func (g *shardSide) sleptUntil(now time.Duration) {
+// noteSuspend records that the clock may have stopped before now, so the age of earlier times is unknown.
+func (g *shardSide) noteSuspend(now time.Duration) {
 	//mutant:skip staleness-ignores-suspend
-	g.readers.fresh.known, g.readers.slept = false, now
+	g.readers.fresh.known, g.readers.suspendedAt = false, now
 }
 
-// dropAbandonedReads forgets reads whose callers have left, once they are most of those that wait. Otherwise
-// callers that try again and again while there is no leader, or that wait for an entry that never comes, would
-// fill the memory.
+// dropAbandonedReads drops abandoned reads once they are the majority. Otherwise callers that keep retrying while there
+// is no leader, or that wait for an index that is never reached, would exhaust the memory.
 func (g *shardSide) dropAbandonedReads() {
 	if n := g.readsAbandoned.Load(); n == 0 || 2*n < g.readsWaiting.Load() {
 		return
 	}
-	g.readsAbandoned.Store(0) // before looking: a caller that leaves meanwhile counts for the next time
+	g.readsAbandoned.Store(0) // before the scan, so that a read that is abandoned meanwhile counts next time
 	s := &g.readers
 	s.held, s.leased = g.withoutAbandoned(s.held), g.withoutAbandoned(s.leased)
 	g.catchUp.waiting = g.withoutAbandoned(g.catchUp.waiting)
-	for _, id := range slices.Sorted(maps.Keys(s.asked)) {
-		a := s.asked[id]
+	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
+		a := s.requests[id]
 		a.reads = g.withoutAbandoned(a.reads)
-		s.asked[id] = a
+		s.requests[id] = a
 	}
 	for i := range s.ready {
 		s.ready[i].reads = g.withoutAbandoned(s.ready[i].reads)
@@ -387,14 +383,14 @@ func (g *shardSide) dropAbandonedReads() {
 
 func (g *shardSide) withoutAbandoned(reads []*sharedRead) []*sharedRead {
 	return slices.DeleteFunc(reads, func(r *sharedRead) bool {
-		left := r.left.Swap(0)
-		r.callers -= left
-		g.readsWaiting.Add(-left)
+		abandoned := r.abandoned.Swap(0)
+		r.callers -= abandoned
+		g.readsWaiting.Add(-abandoned)
 		return r.callers == 0
 	})
 }
 
-func (g *Group) endReads(reads []*sharedRead, i raft.Index, err error) {
+func (g *Group) completeReads(reads []*sharedRead, i raft.Index, err error) {
 	for _, r := range reads {
 		g.readsWaiting.Add(-r.callers)
 		r.index, r.err = i, err
@@ -402,18 +398,18 @@ func (g *Group) endReads(reads []*sharedRead, i raft.Index, err error) {
 	}
 }
 
-// failReads ends all reads.
+// failReads fails all pending reads.
 func (g *shardSide) failReads(err error) {
 	s := &g.readers
-	g.endReads(s.held, 0, err)
-	g.endReads(s.leased, 0, err)
-	g.endReads(g.catchUp.waiting, 0, err)
-	for _, id := range slices.Sorted(maps.Keys(s.asked)) {
-		g.endReads(s.asked[id].reads, 0, err)
+	g.completeReads(s.held, 0, err)
+	g.completeReads(s.leased, 0, err)
+	g.completeReads(g.catchUp.waiting, 0, err)
+	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
+		g.completeReads(s.requests[id].reads, 0, err)
 	}
 	for _, r := range s.ready {
-		g.endReads(r.reads, 0, err)
+		g.completeReads(r.reads, 0, err)
 	}
 	s.held, s.leased, s.ready, g.catchUp.waiting = nil, nil, nil, nil
-	clear(s.asked)
+	clear(s.requests)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Level says how fresh a read must be. The zero Level is Linearizable. Levels can be compared.
+// Level is a read consistency level. The zero Level is Linearizable. Levels are comparable.
 type Level struct {
 	kind  levelKind
-	index raft.Index    // of AtLeast
-	age   time.Duration // of AtMostOld
+	index raft.Index    // for AtLeast
+	age   time.Duration // for AtMostOld
 }
 
 type levelKind uint8
@@ -27,7 +27,7 @@ const (
 	monotonic
 )
 
-// These are the levels without a number. See the root package for what they promise.
+// The levels without a parameter. Package balsa documents their guarantees.
 var (
 	Linearizable = Level{kind: linearizable}
 	Lease        = Level{kind: lease}
@@ -35,10 +35,10 @@ var (
 	Monotonic    = Level{kind: monotonic}
 )
 
-// AtLeast is the level of a state machine that has applied entry i.
+// AtLeast is read-your-writes consistency: the state machine has applied entry i.
 func AtLeast(i raft.Index) Level { return Level{kind: atLeast, index: i} }
 
-// AtMostOld is the level of a state machine that reflects everything committed anywhere up to age before the read
+// AtMostOld is bounded staleness: the state machine reflects everything committed anywhere up to age before the read
 // started, by this member's clock.
 func AtMostOld(age time.Duration) Level { return Level{kind: atMostOld, age: age} }
 
@@ -59,27 +59,27 @@ func (l Level) String() string {
 // that a quorum confirms does.
 type catchUp struct {
 	done atomic.Bool   // set by the shard, and never cleared: from then on the state only advances
-	to   atomic.Uint64 // the entry that such a read waits for; zero while none is known
+	to   atomic.Uint64 // the read index of that read; zero until it is known
 
 	// Owned by the shard.
-	waiting []*sharedRead // of level Monotonic
-	asked   bool          // a linearizable read has started on behalf of all of them
+	waiting   []*sharedRead // Monotonic reads
+	requested bool          // a linearizable read has started on behalf of all of them
 }
 
 var errNotLearned = errors.New("balsa: this member has not learned the commit index from the leader since its start, " +
 	"and could serve stale reads")
 
-// awaitCaughtUp lets a Monotonic read wait for the first read that a majority confirms. All Monotonic reads share
-// one such read. It is the group's own, so it stays when their callers leave.
+// awaitCaughtUp makes a Monotonic read wait for the first read that a quorum confirms. All Monotonic reads share one
+// such read. The group owns it, so it continues when they are abandoned.
 func (g *shardSide) awaitCaughtUp(r *sharedRead) {
 	c := &g.catchUp
 	if c.done.Load() {
-		g.endReads([]*sharedRead{r}, g.Executed(), nil)
+		g.completeReads([]*sharedRead{r}, g.Executed(), nil)
 		return
 	}
 	c.waiting = append(c.waiting, r)
-	if !c.asked {
-		c.asked = true
+	if !c.requested {
+		c.requested = true
 		g.readsWaiting.Add(1)
 		g.readers.held = append(g.readers.held, &sharedRead{group: g.Group, done: make(chan struct{}), callers: 1})
 	}
@@ -91,25 +91,25 @@ func (g *shardSide) caughtUp() {
 	if c.done.Swap(true) {
 		return
 	}
-	g.endReads(c.waiting, g.Executed(), nil)
+	g.completeReads(c.waiting, g.Executed(), nil)
 	c.waiting = nil
 }
 
-// Behind says why this member may reflect less than it has shown before it was started. It returns nil if that
-// cannot be, and from then on always; Monotonic reads need not wait then.
+// Behind returns an error while this member may have applied less than it served before its start. Once it returns nil
+// it always does, and Monotonic reads need not wait.
 func (g *Group) Behind() error {
 	c := &g.catchUp
 	if c.done.Load() { // first, because each serializable read of a server calls Behind
 		return nil
 	}
-	executed, to := g.Executed(), raft.Index(c.to.Load())
+	applied, to := g.Executed(), raft.Index(c.to.Load())
 	switch {
 	case g.leader.Load() == 0:
 		return errorf("%w: this member has not learned the commit index since its start, and could serve stale "+
 			"reads", ErrNoLeader)
-	case executed < to:
+	case applied < to:
 		return fmt.Errorf("balsa: this member is catching up after its start: it has applied entry %d, and could "+
-			"serve stale reads until entry %d", executed, to)
+			"serve stale reads until entry %d", applied, to)
 	}
 	return errNotLearned
 }
@@ -117,7 +117,7 @@ func (g *Group) Behind() error {
 // suspendDetector detects that the host was suspended, which invalidates leases. The monotonic clock stops during a
 // suspend and the wall clock does not, so their difference grows.
 type suspendDetector struct {
-	ahead time.Duration // how much more the wall clock shows than the monotonic one
+	ahead time.Duration // wall clock minus monotonic clock
 }
 
 // suspendMin exceeds the error from reading the two clocks one after the other. A wall clock that is set forward looks

@@ -21,19 +21,19 @@ func newLeasing(t *testing.T) *cluster {
 	return c
 }
 
-// TestLevels: when a read of each level ends, and what it then reflects. Entry 1 is the leader's first, and
-// nothing is in flight.
+// TestLevels: when a read of each consistency level completes, and what it then reflects. Entry 1 is the leader's
+// first, and nothing is in flight.
 func TestLevels(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster)
 	}{
 		{"local", func(t *testing.T, c *cluster) {
-			expect(t, "at once", answer(c.isolate(3).readAt(Local)), "as of 1")
+			expect(t, "at once", result(c.isolate(3).readAt(Local)), "as of 1")
 		}},
 
 		{"of an index that is there", func(t *testing.T, c *cluster) {
-			expect(t, "at once", answer(c.isolate(3).readAt(AtLeast(1))), "as of 1")
+			expect(t, "at once", result(c.isolate(3).readAt(AtLeast(1))), "as of 1")
 		}},
 
 		{"of an index that is on its way", func(t *testing.T, c *cluster) {
@@ -42,28 +42,28 @@ func TestLevels(t *testing.T) {
 			m.stalled[PartApplier] = true
 			c.member(1).propose("a")
 			c.settle()
-			expect(t, "before the machine has it", answer(next), "waits")
+			expect(t, "before the state machine has it", result(next), "waits")
 			m.stalled[PartApplier] = false
 			c.settle()
-			expect(t, "when the machine has it", answer(next), "as of 2")
-			expect(t, "the one after it", answer(later), "waits")
+			expect(t, "when the state machine has it", result(next), "as of 2")
+			expect(t, "the one after it", result(later), "waits")
 			c.member(1).propose("b")
 			c.settle()
-			expect(t, "in the end", answer(later), "as of 3")
+			expect(t, "in the end", result(later), "as of 3")
 		}},
 
 		{"of the result of a write, on another member", func(t *testing.T, c *cluster) {
 			p := c.member(2).propose("a")
 			c.settle()
 			i, _ := c.member(2).group.Outcome(p)
-			expect(t, "at once", answer(c.member(3).readAt(AtLeast(i))), "as of 2")
+			expect(t, "at once", result(c.member(3).readAt(AtLeast(i))), "as of 2")
 		}},
 
 		{"of an index that never comes", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			r := m.readAt(AtLeast(1 << 60))
 			c.pass(50)
-			expect(t, "after a while", answer(r), "waits")
+			expect(t, "after a while", result(r), "waits")
 			err := r.Abandon()
 			expect(t, "the reason", fmt.Sprint(err),
 				"balsa: this member has applied entry 1, and not yet entry 1152921504606846976")
@@ -77,9 +77,9 @@ func TestLevels(t *testing.T) {
 			m.readAt(Lease)
 			m.work()
 			s := &m.group.onShard.readers
-			ids := slices.Sorted(maps.Keys(s.asked))
-			expect(t, "asked for", len(ids), 2)
-			m.group.onShard.aborted(ids)
+			ids := slices.Sorted(maps.Keys(s.requests))
+			expect(t, "requests", len(ids), 2)
+			m.group.onShard.handleAborted(ids)
 			if len(s.held) != 1 || s.held[0].level != Linearizable || len(s.leased) != 1 || s.leased[0].level != Lease {
 				t.Errorf("held %v, and under a lease %v", s.held, s.leased)
 			}
@@ -89,7 +89,7 @@ func TestLevels(t *testing.T) {
 			m := c.member(1)
 			r := m.readAt(Lease)
 			m.work()
-			expect(t, "at once", answer(r), "as of 1")
+			expect(t, "at once", result(r), "as of 1")
 			expect(t, "messages", len(c.network), 0)
 		}},
 
@@ -99,7 +99,7 @@ func TestLevels(t *testing.T) {
 			m.work()
 			expect(t, "messages to the leader", len(c.network), 1)
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
 		{"under a lease that has run out", func(t *testing.T, c *cluster) {
@@ -107,9 +107,9 @@ func TestLevels(t *testing.T) {
 			m.now += 161 * time.Millisecond // without a tick: the process was paused
 			r := m.readAt(Lease)
 			m.work()
-			expect(t, "at once", answer(r), "waits")
+			expect(t, "at once", result(r), "waits")
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
 		{"under a lease, while the process is paused between clock and inbox", func(t *testing.T, c *cluster) {
@@ -119,10 +119,10 @@ func TestLevels(t *testing.T) {
 				r = m.readAt(Lease)
 				return m.now
 			})
-			expect(t, "in a step that looked at its clock before it came", answer(r), "waits")
+			expect(t, "in a step that read its clock before the read arrived", result(r), "waits")
 			m.now += 161 * time.Millisecond
 			m.work()
-			expect(t, "in the next", answer(r), "waits")
+			expect(t, "in the next", result(r), "waits")
 		}},
 
 		{"under a lease, while the process is paused and another read is in the inbox", func(t *testing.T, c *cluster) {
@@ -133,15 +133,15 @@ func TestLevels(t *testing.T) {
 				r = m.readAt(Lease)
 				return m.now
 			})
-			expect(t, "the read from before the step", answer(before), "as of 1")
-			expect(t, "the one that came after the clock was read", answer(r), "waits")
+			expect(t, "the read from before the step", result(before), "as of 1")
+			expect(t, "the one that came after the clock was read", result(r), "waits")
 		}},
 
 		{"together with one of another level", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			first, strict, last := m.readAt(Lease), m.read(), m.readAt(Lease)
 			m.work()
-			expect(t, "at once", answer(first)+", "+answer(strict)+", "+answer(last), "as of 1, waits, as of 1")
+			expect(t, "at once", result(first)+", "+result(strict)+", "+result(last), "as of 1, waits, as of 1")
 			c.settle()
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 0)
 		}},
@@ -154,66 +154,66 @@ func TestLevels(t *testing.T) {
 			m.tick()
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 1)
 			c.settle()
-			expect(t, "in the end", answer(stays), "as of 1")
+			expect(t, "in the end", result(stays), "as of 1")
 			expect(t, "reads that wait in the end", m.group.readsWaiting.Load(), 0)
 		}},
 
-		{"under a lease, when the machine has slept", func(t *testing.T, c *cluster) {
+		{"under a lease, after a suspend", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			m.host.Slept()
 			r := m.readAt(Lease)
 			m.work()
-			expect(t, "at once", answer(r), "waits")
+			expect(t, "at once", result(r), "waits")
 		}},
 
 		{"not old", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			r := m.readAt(AtMostOld(time.Second))
 			m.work()
-			expect(t, "the first, which asks the leader", answer(r), "waits")
+			expect(t, "the first, which asks the leader", result(r), "waits")
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 			m.now += time.Second
 			r = m.readAt(AtMostOld(time.Second))
 			m.work()
-			expect(t, "the next, a second later", answer(r), "as of 1")
+			expect(t, "the next, a second later", result(r), "as of 1")
 			m.now++
 			r = m.readAt(AtMostOld(time.Second))
 			m.work()
-			expect(t, "and a little later", answer(r), "waits")
+			expect(t, "and a little later", result(r), "waits")
 		}},
 
-		{"not old, measured from the question and not from the answer", func(t *testing.T, c *cluster) {
+		{"bounded staleness, measured from the request, not the response", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			r := m.read()
-			late := c.answerOf(m, 1)
+			late := c.responseTo(m, 1)
 			c.member(1).propose("a")
 			c.settle()
 			m.now += 20 * time.Millisecond
 			c.network = late
 			c.settle()
-			expect(t, "the one that took long", answer(r), "as of 2")
+			expect(t, "the one that took long", result(r), "as of 2")
 			r = m.readAt(AtMostOld(19 * time.Millisecond))
 			m.work()
-			expect(t, "one that may be less old", answer(r), "waits")
+			expect(t, "one with a tighter bound", result(r), "waits")
 			c.network = nil
 			r = m.readAt(AtMostOld(20 * time.Millisecond))
 			m.work()
-			expect(t, "one that may be as old", answer(r), "as of 2")
+			expect(t, "one with a sufficient bound", result(r), "as of 2")
 		}},
 
-		{"not old, when the machine has slept", func(t *testing.T, c *cluster) {
+		{"bounded staleness, after a suspend", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			r := m.read()
 			c.settle()
-			expect(t, "before", answer(r), "as of 1")
+			expect(t, "before", result(r), "as of 1")
 			before := m.read()
-			late := c.answerOf(m, 1)
+			late := c.responseTo(m, 1)
 			m.host.Slept()
 			r = m.readAt(AtMostOld(time.Hour))
 			m.now++
 			m.work()
-			expect(t, "afterwards", answer(r), "waits")
+			expect(t, "afterwards", result(r), "waits")
 			c.network = late
 			m.stalled[PartShard] = false
 			for _, l := range late {
@@ -221,27 +221,27 @@ func TestLevels(t *testing.T) {
 			}
 			c.network = nil
 			m.work()
-			expect(t, "one that was asked before", answer(before), "as of 1")
+			expect(t, "one that was asked before", result(before), "as of 1")
 			r = m.readAt(AtMostOld(time.Hour))
 			m.work()
-			expect(t, "which says nothing of how long that is ago", answer(r), "waits")
+			expect(t, "which does not prove freshness", result(r), "waits")
 		}},
 
-		{"not old, after one under a lease", func(t *testing.T, c *cluster) {
+		{"bounded staleness, after one under a lease", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			m.readAt(Lease)
 			m.work()
 			r := m.readAt(AtMostOld(time.Hour))
 			m.work()
-			expect(t, "which does not depend on clocks of others", answer(r), "waits")
+			expect(t, "which does not depend on clocks of others", result(r), "waits")
 		}},
 
-		{"not old, of a leader that was deposed", func(t *testing.T, c *cluster) {
+		{"bounded staleness, of a leader that was deposed", func(t *testing.T, c *cluster) {
 			leader, m := c.member(1), c.member(3)
 			r := m.read()
 			c.settle()
-			expect(t, "before", answer(r), "as of 1")
-			for range 15 { // n3 hears the heartbeats of n1, and n2 does not
+			expect(t, "before", result(r), "as of 1")
+			for range 15 { // n3 gets the heartbeats of n1, and n2 does not
 				leader.tick()
 				m.tick()
 				for _, l := range append(take[raft.AppendEntries](c, 3), take[raft.AppendEntriesReply](c, 1)...) {
@@ -252,23 +252,23 @@ func TestLevels(t *testing.T) {
 			}
 			r = m.readAt(AtMostOld(150 * time.Millisecond))
 			m.work()
-			expect(t, "while it is young enough", answer(r), "as of 1")
+			expect(t, "within the bound", result(r), "as of 1")
 			m.tick()
 			r = m.readAt(AtMostOld(150 * time.Millisecond))
 			m.work()
-			expect(t, "afterwards", answer(r), "waits")
+			expect(t, "afterwards", result(r), "waits")
 		}},
 
-		{"abandoned while the leader does not answer", func(t *testing.T, c *cluster) {
+		{"abandoned while the leader does not respond", func(t *testing.T, c *cluster) {
 			m := c.member(3)
-			for range 3 * readAsksMax {
+			for range 3 * readRequestsMax {
 				for _, level := range []Level{Linearizable, Lease, AtMostOld(0), AtLeast(99)} {
 					m.readAt(level).Abandon()
 				}
 				m.work()
 				c.network = nil
-				if n := len(m.group.onShard.readers.asked); n > readAsksMax {
-					t.Fatalf("%d questions to the core", n)
+				if n := len(m.group.onShard.readers.requests); n > readRequestsMax {
+					t.Fatalf("%d requests to the core", n)
 				}
 			}
 			m.tick()
@@ -285,23 +285,23 @@ func TestLevels(t *testing.T) {
 			for _, m := range c.members {
 				s := &m.group.onShard.readers
 				n := m.group.readsWaiting.Load()
-				if n != 0 || len(s.held)+len(s.leased)+len(s.asked)+len(s.ready) != 0 {
-					t.Errorf("n%d: %d reads wait: %d held, %d leased, %d asked, %d ready",
-						m.id, n, len(s.held), len(s.leased), len(s.asked), len(s.ready))
+				if n != 0 || len(s.held)+len(s.leased)+len(s.requests)+len(s.ready) != 0 {
+					t.Errorf("n%d: %d reads wait: %d held, %d leased, %d requested, %d ready",
+						m.id, n, len(s.held), len(s.leased), len(s.requests), len(s.ready))
 				}
 			}
 		})
 	}
 }
 
-// TestPromiseOutlivesConfiguration: a member has made a promise, and starts again without leases, or with shorter
+// TestPromiseOutlivesConfiguration: a member has made a lease promise, and restarts without leases, or with shorter
 // ones. It still keeps that promise.
 func TestPromiseOutlivesConfiguration(t *testing.T) {
 	for _, promise := range []time.Duration{0, 10 * time.Millisecond, 200 * time.Millisecond} {
 		c := newLeasing(t)
 		c.promise, c.lease = promise, promise/2
 		m := c.member(3)
-		m.cut()
+		m.cutPower()
 		m.start()
 		ask := func() {
 			m.receive(2, raft.RequestVote{Term: 9, CandidateID: 2, LastLogIndex: 9, LastLogTerm: 8})
@@ -318,8 +318,8 @@ func TestPromiseOutlivesConfiguration(t *testing.T) {
 	}
 }
 
-// TestSuspendDetector: if the wall clock gets ahead of the monotonic clock, the machine has slept. If the wall clock is
-// set back, or slowly set right, it has not.
+// TestSuspendDetector: if the wall clock jumps ahead of the monotonic clock, the host was suspended. If the wall clock
+// is set back, or slewed, it was not.
 func TestSuspendDetector(t *testing.T) {
 	const ms = time.Millisecond
 	w := suspendDetector{}
@@ -332,26 +332,26 @@ func TestSuspendDetector(t *testing.T) {
 		{2003 * ms, 4 * ms, false}, {2004 * ms, 7 * ms, true},
 	} {
 		if got := w.suspended(look.monotonic, look.wall); got != look.want {
-			t.Errorf("at %v, %v by the wall clock: slept %v, want %v", look.monotonic, look.wall, got, look.want)
+			t.Errorf("at %v, %v by the wall clock: suspended %v, want %v", look.monotonic, look.wall, got, look.want)
 		}
 	}
 }
 
-// TestOneSleepEndsOneLease: after a leader's machine has slept, the leader holds a lease again as soon as the
-// other members have promised one.
+// TestOneSleepEndsOneLease: after its host was suspended, a leader holds a lease again as soon as the other members
+// have promised one.
 func TestOneSleepEndsOneLease(t *testing.T) {
 	c := newCluster(t, 3)
 	c.promise, c.lease = 20*testTick, 15*testTick
 	m := c.startAll().elect(1)
 	c.pass(5)
-	for _, sleeps := range []bool{false, true} {
-		if sleeps {
+	for _, suspended := range []bool{false, true} {
+		if suspended {
 			m.host.Slept()
 			c.pass(5)
 		}
 		r := m.readAt(Lease)
 		m.work()
-		expect(t, fmt.Sprintf("a read under a lease, nobody asked; it has slept: %v", sleeps), answer(r), "as of 1")
+		expect(t, fmt.Sprintf("a read under a lease, without a round; suspended: %v", suspended), result(r), "as of 1")
 		c.settle()
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestMonotonic: after a start of its member a Monotonic read waits until the member has once caught up with the
-// cluster. Each case begins with three members. n1 leads, and all have applied entry 3, the second command. Then
-// n3 is started again: it has all entries on its disk, and does not know that they are committed.
+// TestMonotonic: after a restart, a Monotonic read waits until the member has caught up with the cluster once. Each
+// case starts with three members. n1 leads, and all have applied entry 3, the second command. Then n3 restarts: it has
+// all entries on disk, and does not know that they are committed.
 func TestMonotonic(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -19,73 +19,73 @@ func TestMonotonic(t *testing.T) {
 	}{
 		{"alone", func(t *testing.T, c *cluster, m *member) {
 			r := m.readAt(Monotonic)
-			expect(t, "what the machine has", answer(m.readAt(Local)), "as of 0")
-			m.alone(100)
-			expect(t, "without the others", answer(r), "waits")
+			expect(t, "what the state machine has", result(m.readAt(Local)), "as of 0")
+			m.tickIsolated(100)
+			expect(t, "without the others", result(r), "waits")
 			const why = "balsa: no leader: this member has not learned the commit index " +
 				"since its start, and could serve stale reads"
 			expect(t, "why", fmt.Sprint(m.group.Behind()), why)
-			expect(t, "what its caller is told", fmt.Sprint(r.Abandon()), why)
+			expect(t, "its caller's error", fmt.Sprint(r.Abandon()), why)
 			expect(t, "no leader, as a type", errors.Is(m.group.Behind(), ErrNoLeader), true)
 			another := m.readAt(Monotonic)
 			c.pass(100)
-			expect(t, "with the others", answer(another), "as of 3")
+			expect(t, "with the others", result(another), "as of 3")
 		}},
 
-		{"many, one after the other, share one question", func(t *testing.T, c *cluster, m *member) {
+		{"many, one after the other, share one request", func(t *testing.T, c *cluster, m *member) {
 			c.pass(3)
 			var rs []*Read
 			for range 100 {
 				rs = append(rs, m.readAt(Monotonic))
 				m.work()
 			}
-			expect(t, "questions to the core", len(m.group.onShard.readers.asked), 1)
-			expect(t, "questions to the leader", len(take[raft.ReadIndex](c, 1)), 1)
-			rs[0].Abandon() // the question is not its own
+			expect(t, "requests to the core", len(m.group.onShard.readers.requests), 1)
+			expect(t, "requests to the leader", len(take[raft.ReadIndex](c, 1)), 1)
+			rs[0].Abandon() // the ReadIndex request belongs to the group, not to this read
 			c.pass(10)
 			for _, r := range rs[1:] {
-				expect(t, "in the end", answer(r), "as of 3")
+				expect(t, "in the end", result(r), "as of 3")
 			}
 			expect(t, "why one waits", m.group.Behind(), nil)
 		}},
 
-		{"while the machine lags", func(t *testing.T, c *cluster, m *member) {
+		{"while the state machine lags", func(t *testing.T, c *cluster, m *member) {
 			m.stalled[PartApplier] = true
 			c.pass(3)
 			r := m.readAt(Monotonic)
 			c.settle()
-			expect(t, "before the machine has it", answer(r), "waits")
+			expect(t, "before the state machine has it", result(r), "waits")
 			expect(t, "why", fmt.Sprint(r.Abandon()), "balsa: this member is catching up after its start: "+
 				"it has applied entry 0, and could serve stale reads until entry 3")
 			another := m.readAt(Monotonic)
 			m.stalled[PartApplier] = false
 			c.settle()
-			expect(t, "when it has it", answer(another), "as of 3")
+			expect(t, "when it has it", result(another), "as of 3")
 		}},
 
 		{"once it has caught up, needs no leader", func(t *testing.T, c *cluster, m *member) {
 			c.pass(3)
 			r := m.readAt(Monotonic)
 			c.settle()
-			expect(t, "the first", answer(r), "as of 3")
+			expect(t, "the first", result(r), "as of 3")
 			c.isolate(3)
-			expect(t, "the next", answer(m.readAt(Monotonic)), "as of 3")
+			expect(t, "the next", result(m.readAt(Monotonic)), "as of 3")
 		}},
 
 		{"after a linearizable read, need not wait", func(t *testing.T, c *cluster, m *member) {
 			c.pass(3)
 			m.read()
 			c.settle()
-			expect(t, "at once", answer(m.readAt(Monotonic)), "as of 3")
+			expect(t, "at once", result(m.readAt(Monotonic)), "as of 3")
 		}},
 
 		{"after reads that need no majority, waits all the same", func(t *testing.T, c *cluster, m *member) {
 			c.pass(3)
 			under, index := m.readAt(Lease), m.readAt(AtLeast(1))
 			c.settle()
-			expect(t, "under a lease", answer(under), "as of 3")
-			expect(t, "of an index", answer(index), "as of 3")
-			expect(t, "at once", answer(m.readAt(Monotonic)), "waits")
+			expect(t, "under a lease", result(under), "as of 3")
+			expect(t, "of an index", result(index), "as of 3")
+			expect(t, "at once", result(m.readAt(Monotonic)), "waits")
 		}},
 
 		{"when the member is closed", func(t *testing.T, c *cluster, m *member) {
@@ -94,8 +94,8 @@ func TestMonotonic(t *testing.T) {
 			next := m.readAt(Monotonic) // still in the inbox
 			group := m.group
 			m.close()
-			expect(t, "one that waited", answer(r), "closed")
-			expect(t, "one that had just come", answer(next), "closed")
+			expect(t, "one that waited", result(r), "closed")
+			expect(t, "one that had just come", result(next), "closed")
 			expect(t, "reads that wait", group.readsWaiting.Load(), 0)
 		}},
 	} {
@@ -107,7 +107,7 @@ func TestMonotonic(t *testing.T) {
 			c.member(1).propose("b")
 			c.pass(3)
 			m := c.member(3)
-			expect(t, "before", answer(m.readAt(Local)), "as of 3")
+			expect(t, "before", result(m.readAt(Local)), "as of 3")
 			m.kill()
 			m.start()
 			test.do(t, c, m)
@@ -124,22 +124,22 @@ func TestMonotonic(t *testing.T) {
 	}
 }
 
-// TestMonotonicAlone: a cluster of one catches up by itself.
+// TestMonotonicAlone: a single-member cluster catches up by itself.
 func TestMonotonicAlone(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	m := c.elect(1)
 	m.propose("a")
 	c.settle()
-	m.cut()
+	m.cutPower()
 	m.start()
 	r := m.readAt(Monotonic)
-	expect(t, "at once", answer(r), "waits")
+	expect(t, "at once", result(r), "waits")
 	c.pass(100)
-	expect(t, "when it leads again", answer(r), "as of 3")
+	expect(t, "when it leads again", result(r), "as of 3")
 }
 
-// TestMonotonicReadsAreBounded: Monotonic reads that wait for a leader after a start count like all other reads,
-// and are forgotten when their callers have left.
+// TestMonotonicReadsAreBounded: Monotonic reads that wait for a leader after a start count like all other reads, and
+// are dropped when they are abandoned.
 func TestMonotonicReadsAreBounded(t *testing.T) {
 	c := newCluster(t, 3)
 	m := c.member(1)
@@ -154,7 +154,7 @@ func TestMonotonicReadsAreBounded(t *testing.T) {
 	for _, r := range rs {
 		r.Abandon()
 	}
-	m.alone(1)
+	m.tickIsolated(1)
 	// One is the group's own read, on behalf of all of them.
 	expect(t, "reads that wait when all have left", m.group.readsWaiting.Load(), 1)
 	expect(t, "of them, for it to catch up", len(m.group.catchUp.waiting), 0)

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestReads: when a read ends, and what it then reflects. Each case begins with three members. n1 leads, entry 1
-// is its first one, and nothing is in flight.
+// TestReads: when a read completes, and what it then reflects. Each case starts with three members. n1 leads, entry 1
+// is its first, and nothing is in flight.
 func TestReads(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -18,15 +18,15 @@ func TestReads(t *testing.T) {
 		{"at the leader", func(t *testing.T, c *cluster) {
 			r := c.member(1).read()
 			c.member(1).work()
-			expect(t, "before a majority answers", answer(r), "waits")
+			expect(t, "before a majority responds", result(r), "waits")
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
 		{"at a follower", func(t *testing.T, c *cluster) {
 			r := c.member(2).read()
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
 		{"many at once share one round", func(t *testing.T, c *cluster) {
@@ -38,21 +38,21 @@ func TestReads(t *testing.T) {
 			expect(t, "requests to the leader", len(c.network), 1)
 			c.settle()
 			for _, r := range rs {
-				expect(t, "in the end", answer(r), "as of 1")
+				expect(t, "in the end", result(r), "as of 1")
 			}
 		}},
 
-		{"after a write, while the machine lags", func(t *testing.T, c *cluster) {
+		{"after a write, while the state machine lags", func(t *testing.T, c *cluster) {
 			m := c.member(2)
 			m.stalled[PartApplier] = true
 			c.member(1).propose("a")
 			c.settle()
 			r := m.read()
 			c.settle()
-			expect(t, "before the machine has it", answer(r), "waits")
+			expect(t, "before the state machine has it", result(r), "waits")
 			m.stalled[PartApplier] = false
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 2")
+			expect(t, "in the end", result(r), "as of 2")
 		}},
 
 		{"at a leader that was deposed without hearing of it", func(t *testing.T, c *cluster) {
@@ -66,31 +66,31 @@ func TestReads(t *testing.T) {
 			m.work() // it asks the others for a confirmation that they do not give
 			c.settle()
 			c.pass(3)
-			expect(t, "in the end", answer(r), "as of 3")
+			expect(t, "in the end", result(r), "as of 3")
 		}},
 
-		{"at a leader that nobody answers any more", func(t *testing.T, c *cluster) {
+		{"at a leader that gets no more responses", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			r := m.read()
-			for range 60 { // it steps down meanwhile, and asks itself who leads
+			for range 60 { // it steps down meanwhile, and has no leader
 				m.tick()
 				c.network = nil
 			}
 			expect(t, "role", m.role(), raft.PreCandidate)
-			expect(t, "without a leader", answer(r), "waits")
+			expect(t, "without a leader", result(r), "waits")
 			c.depose(1, 2)
 			c.without(m, func() {
 				c.member(2).propose("a")
 				c.settle()
 			})
 			c.pass(3)
-			expect(t, "in the end", answer(r), "as of 3")
+			expect(t, "in the end", result(r), "as of 3")
 		}},
 
-		{"whose leader changes, and whose answer comes late", func(t *testing.T, c *cluster) {
+		{"whose leader changes, and whose response comes late", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			before := m.read()
-			late := c.answerOf(m, 1)
+			late := c.responseTo(m, 1)
 			c.depose(1, 2) // n3 asks again
 			c.without(m, func() {
 				c.member(2).propose("a")
@@ -103,11 +103,11 @@ func TestReads(t *testing.T) {
 			take[raft.ReadIndex](c, 2)
 			c.network = append(late, late...)
 			c.settle()
-			expect(t, "one that began before", answer(before), "as of 2")
-			expect(t, "one that began after", answer(after), "waits")
+			expect(t, "one that started before", result(before), "as of 2")
+			expect(t, "one that started after", result(after), "waits")
 			m.stalled[PartApplier] = false
 			c.pass(5)
-			expect(t, "in the end", answer(after), "as of 4")
+			expect(t, "in the end", result(after), "as of 4")
 		}},
 
 		{"whose request is lost", func(t *testing.T, c *cluster) {
@@ -115,42 +115,42 @@ func TestReads(t *testing.T) {
 			c.member(3).work()
 			expect(t, "requests", len(take[raft.ReadIndex](c, 1)), 1)
 			c.pass(5)
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
-		{"whose answer is lost", func(t *testing.T, c *cluster) {
+		{"whose response is lost", func(t *testing.T, c *cluster) {
 			r := c.member(3).read()
-			c.answerOf(c.member(3), 1)
-			expect(t, "without it", answer(r), "waits")
+			c.responseTo(c.member(3), 1)
+			expect(t, "without it", result(r), "waits")
 			c.pass(5)
-			expect(t, "in the end", answer(r), "as of 1")
+			expect(t, "in the end", result(r), "as of 1")
 		}},
 
-		{"whose answer comes twice, the second time to another one", func(t *testing.T, c *cluster) {
+		{"whose response comes twice, the second time to another one", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			first := m.read()
-			answers := c.answerOf(m, 1)
-			c.deliver(answers[0])
+			responses := c.responseTo(m, 1)
+			c.deliver(responses[0])
 			m.work()
-			expect(t, "the first", answer(first), "as of 1")
+			expect(t, "the first", result(first), "as of 1")
 			m.stalled[PartApplier] = true
 			c.member(1).propose("a")
 			c.settle()
 			second := m.read()
 			m.work()
 			take[raft.ReadIndex](c, 1)
-			c.network = answers
+			c.network = responses
 			c.settle()
-			expect(t, "the second, after a copy", answer(second), "waits")
+			expect(t, "the second, after a copy", result(second), "waits")
 			m.stalled[PartApplier] = false
 			c.pass(5)
-			expect(t, "in the end", answer(second), "as of 2")
+			expect(t, "in the end", result(second), "as of 2")
 		}},
 
 		{"of a member's earlier life", func(t *testing.T, c *cluster) {
 			m := c.member(3)
 			m.read()
-			late := c.answerOf(m, 1)
+			late := c.responseTo(m, 1)
 			m.kill()
 			c.member(1).propose("a")
 			c.settle()
@@ -161,10 +161,10 @@ func TestReads(t *testing.T) {
 			m.work()
 			c.network = append(late, c.network...)
 			c.settle()
-			expect(t, "after the late answer", answer(r), "waits")
+			expect(t, "after the late response", result(r), "waits")
 			m.stalled[PartApplier] = false
 			c.settle()
-			expect(t, "in the end", answer(r), "as of 2")
+			expect(t, "in the end", result(r), "as of 2")
 		}},
 
 		{"while the disks of all others are stuck", func(t *testing.T, c *cluster) {
@@ -172,7 +172,7 @@ func TestReads(t *testing.T) {
 			p, r := c.member(1).propose("a"), c.member(1).read()
 			c.settle()
 			expect(t, "the write", c.member(1).outcome(p), "waits")
-			expect(t, "the read, which needs no disk", answer(r), "as of 1")
+			expect(t, "the read, which needs no disk", result(r), "as of 1")
 			c.member(2).stalled[PartWriter], c.member(3).stalled[PartWriter] = false, false
 		}},
 
@@ -192,13 +192,13 @@ func TestReads(t *testing.T) {
 				l.work()
 			}
 			expect(t, "role", l.role(), raft.Leader)
-			c.network = nil // its first entry reaches nobody
+			c.network = nil // its first entry is not replicated
 			r := l.read()
 			l.work()
 			expect(t, "requests for a read that could be too early", len(c.network), 0)
-			expect(t, "before its first commit", answer(r), "waits")
+			expect(t, "before its first commit", result(r), "waits")
 			c.pass(5)
-			expect(t, "in the end", answer(r), "as of 3")
+			expect(t, "in the end", result(r), "as of 3")
 		}},
 
 		{"abandoned without a leader", func(t *testing.T, c *cluster) {
@@ -216,7 +216,7 @@ func TestReads(t *testing.T) {
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 1)
 			c.join(m)
 			c.settle()
-			expect(t, "the one that stayed", answer(rs[0]), "as of 1")
+			expect(t, "the one that stayed", result(rs[0]), "as of 1")
 		}},
 
 		{"over the limit", func(t *testing.T, c *cluster) {
@@ -226,7 +226,7 @@ func TestReads(t *testing.T) {
 			_, err := m.group.Read(Linearizable)
 			expect(t, "the next one", errors.Is(err, ErrOverloaded), true)
 			c.settle()
-			expect(t, "the last that was taken", answer(r), "as of 1")
+			expect(t, "the last that was taken", result(r), "as of 1")
 			m.group.readsWaiting.Add(-(readsMax - 1))
 		}},
 
@@ -244,7 +244,7 @@ func TestReads(t *testing.T) {
 			held := m.read() // still in the inbox
 			m.close()
 			for what, r := range map[string]*Read{"confirmed": ready, "asked": asked, "held": held} {
-				expect(t, what, answer(r), "closed")
+				expect(t, what, result(r), "closed")
 			}
 			_, err := m.group.Read(Linearizable)
 			expect(t, "afterwards", errors.Is(err, ErrClosed), true)
@@ -264,18 +264,18 @@ func TestReads(t *testing.T) {
 				}
 				s := &m.group.onShard.readers
 				n := m.group.readsWaiting.Load()
-				if n != 0 || len(s.held)+len(s.leased)+len(s.asked)+len(s.ready) != 0 {
-					t.Errorf("n%d: %d reads wait: %d held, %d asked, %d ready",
-						m.id, n, len(s.held), len(s.asked), len(s.ready))
+				if n != 0 || len(s.held)+len(s.leased)+len(s.requests)+len(s.ready) != 0 {
+					t.Errorf("n%d: %d reads wait: %d held, %d requested, %d ready",
+						m.id, n, len(s.held), len(s.requests), len(s.ready))
 				}
 			}
 		})
 	}
 }
 
-// answerOf lets a member's request for a read index reach the leader. It returns the answer, which it takes off
-// the network.
-func (c *cluster) answerOf(m *member, leader raft.NodeID) []letter {
+// responseTo delivers a member's ReadIndex request to the leader. It removes the response from the network, and returns
+// it.
+func (c *cluster) responseTo(m *member, leader raft.NodeID) []message {
 	c.t.Helper()
 	m.work()
 	for _, l := range take[raft.ReadIndex](c, leader) {
@@ -292,10 +292,10 @@ func (c *cluster) answerOf(m *member, leader raft.NodeID) []letter {
 			}
 		}
 	}
-	answers := take[raft.ReadIndexReply](c, m.id)
-	if len(answers) != 1 {
-		c.t.Fatalf("%d answers to n%d, want 1", len(answers), m.id)
+	responses := take[raft.ReadIndexReply](c, m.id)
+	if len(responses) != 1 {
+		c.t.Fatalf("%d responses to n%d, want 1", len(responses), m.id)
 	}
 	c.network = nil
-	return answers
+	return responses
 }

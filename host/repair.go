@@ -24,21 +24,21 @@ import (
 // A member repairs corruption in its data directory (ADR 24). How depends on when it is found:
 //
 //   - A running member has its state in memory, and rewrites the files from that: repair.go.
-//   - A starting member keeps what it can read (repair_wal.go, repair_wal.go), and writes a tombstone with what
-//     it had promised. It gets the rest from the leader or, if there is none, from any peer: repair_fetch.go.
+//   - A starting member keeps what it can read (repair_wal.go), and writes a tombstone with its term, vote and
+//     last index. It gets the rest from the leader or, if there is none, from any peer: repair_fetch.go.
 
 // repairs is the state of a host's repairs.
 type repairs struct {
 	found  atomic.Uint64         // corrupt files since the start
 	online atomic.Pointer[error] // the corruption that is being repaired from memory
-	// files is held to heal or drop metadata files, and for reading by those who change their own.
+	// files is write-locked to repair or drop metadata files, and read-locked by those who change their own files.
 	files sync.RWMutex
 
 	snapshotting map[raft.GroupID]bool // owned by the preparer: see maySnapshot
 
 	mu       sync.Mutex
 	pending  map[raft.GroupID]bool // groups with the tombstone of a repair
-	caughtUp []*Group              // those whose tombstones the preparer is to drop
+	caughtUp []*Group              // groups whose tombstones the preparer must drop
 }
 
 func (r *repairs) setPending(id raft.GroupID, pending bool) (left int) {
@@ -74,7 +74,7 @@ func (h *Host) reportCorruption(err error) {
 	h.logger.Error("found corruption in the data directory; repairing it", "error", err)
 }
 
-// repairError describes what this member is repairing of a group, or is nil.
+// repairError describes the group's repair in progress, or is nil.
 func (g *Group) repairError() error {
 	if err := g.fetch.err.Load(); err != nil {
 		return *err
@@ -89,16 +89,16 @@ func errLastCopy(cause error) error {
 		"Salvage what is readable, or restore a backup")
 }
 
-// beginRepair ends the staging of a start's changes (package stagefs), which would hold a whole WAL in memory. It is
-// called once it is certain that the repair goes ahead.
-func (h *Host) beginRepair() error {
+// startRepair commits the changes staged during startup (package stagefs), which would otherwise hold a whole WAL in
+// memory. It is called once it is certain that the repair goes ahead.
+func (h *Host) startRepair() error {
 	if staged, ok := h.config.FS.(interface{ Commit() error }); ok {
 		return staged.Commit()
 	}
 	return nil
 }
 
-// eachMirrored calls do for each file that is kept twice.
+// eachMirrored calls do for each file that has a mirror copy.
 func (h *Host) eachMirrored(tombstones bool, do func(f *datadir.File, dir string) error) error {
 	var names []string
 	for _, dir := range []string{datadir.RemovedDir, path.Join(datadir.MirrorDir, datadir.RemovedDir)} {
@@ -153,8 +153,8 @@ func (h *Host) dropStaleCopies() error {
 //
 // That fails only for unreadable entries that it has not applied. Then the host stops, and the next start repairs it.
 
-// foundOnline starts the repair of a corrupt file. Any part may call it.
-func (h *Host) foundOnline(err error) {
+// startOnlineRepair starts the repair of a corrupt file on a running member. Any part may call it.
+func (h *Host) startOnlineRepair(err error) {
 	if h.isWiped() {
 		return
 	}
@@ -167,7 +167,7 @@ func (h *Host) foundOnline(err error) {
 			g.Transfer(0) // more of this disk may be corrupt, and peers catch up from the leader's
 		}
 	}
-	h.preparer.poke()
+	h.preparer.wake()
 }
 
 // isWiped stops the host if its directory was emptied or exchanged. A repair would leave files without an identity, on
@@ -212,10 +212,10 @@ func (h *Host) hasLostDir() bool {
 	return err != nil
 }
 
-// foundSnapshot is foundOnline for a snapshot. Join repairs those of a group that is not running.
-func (h *Host) foundSnapshot(id raft.GroupID, err error) {
+// repairCorruptSnapshot is startOnlineRepair for a snapshot. Join repairs those of a group that is not running.
+func (h *Host) repairCorruptSnapshot(id raft.GroupID, err error) {
 	if h.Group(id) != nil {
-		h.foundOnline(err)
+		h.startOnlineRepair(err)
 	}
 }
 
@@ -257,34 +257,34 @@ func (p *Preparer) maySnapshot(g *Group) bool {
 	return true
 }
 
-// dropUnreadable has unreadable entries compacted.
+// dropUnreadable requests a compaction that removes unreadable entries.
 func (p *Preparer) dropUnreadable(r wal.Range, cause error) {
 	h := p.host
 	switch g, found := h.Group(r.Group), h.log.Group(r.Group); {
 	case found.FirstIndex == 0 || found.FirstIndex > r.Last:
 	case directory.IsFounders(found):
-		h.rewriteFounders(r.Group)
+		h.rewriteInitialMembers(r.Group)
 	case g == nil && h.registry.isClaimed(r.Group): // it is being joined, or is leaving
 	case g == nil || g.Err() != nil:
 		h.fail(cause)
 	case g.Status().AppliedIndex >= r.Last && p.maySnapshot(g):
-		gain{group: g, snapshot: true}.request(1)
+		compactable{group: g, snapshot: true}.request(1)
 	}
 }
 
-// rewriteFounders replaces an unreadable record of a group's initial members. One of 0.2.0 is not in the summary,
-// and is dropped: the group's log has the members too, from its first leader on.
-func (h *Host) rewriteFounders(at raft.GroupID) {
+// rewriteInitialMembers replaces an unreadable record of a group's initial members. A record written by 0.2.0 is not in
+// the summary, and is dropped: once the group has had a leader, its log has the members too.
+func (h *Host) rewriteInitialMembers(at raft.GroupID) {
 	h.repairs.files.Lock() // excludes Remove
 	defer h.repairs.files.Unlock()
-	h.joins.turn <- struct{}{} // excludes Join
-	defer func() { <-h.joins.turn }()
+	h.joins.writing <- struct{}{} // excludes Join
+	defer func() { <-h.joins.writing }()
 	if record := h.log.Summary(at).Members.Data; len(record) > 0 {
 		h.checkLog(h.log.Append([]wal.Save{directory.FoundersSave(at, record)}))
 	} else {
 		h.checkLog(h.log.Remove(at))
 	}
-	h.preparer.poke()
+	h.preparer.wake()
 }
 
 // replaceSnapshots replaces a group's corrupt snapshots, and reports whether that is still in progress.
@@ -298,7 +298,7 @@ func (p *Preparer) replaceSnapshots(g *Group) (pending bool) {
 		return h.removeCorrupt(corrupt) != nil
 	}
 	if p.maySnapshot(g) {
-		h.applier.put(applyWork{group: g, damaged: corrupt[len(corrupt)-1].Index})
+		h.applier.put(applyWork{group: g, corrupt: corrupt[len(corrupt)-1].Index})
 	}
 	return true
 }
@@ -316,17 +316,17 @@ const (
 	// scrubBytes is how much the scrubber reads in a step, and scrubPause the time between two steps.
 	scrubBytes = 8 << 20
 	scrubPause = time.Second
-	// checkInterval is how often it looks for files that were deleted or truncated, and checkedGroups at how many
-	// groups' snapshots each time.
+	// checkInterval is how often it checks for deleted or truncated files, and checkedGroups how many groups' snapshots
+	// each check covers.
 	checkInterval = 5 * time.Second
 	checkedGroups = 64
 )
 
-// scrubber reads all files of a host once per Config.ScrubInterval. A start has read them all, so the first pass can
-// wait as long. The WAL and the snapshot store report what is corrupt: see foundOnline.
+// scrubber reads all files of a host once per Config.ScrubInterval. Startup has read them all, so the first pass waits
+// a full interval. The WAL and the snapshot store report corruption: see startOnlineRepair.
 type scrubber struct {
 	host    *Host
-	began   time.Duration // the last pass
+	started time.Duration // start of the last pass
 	checked time.Duration
 	next    int // the group whose snapshots are checked next
 
@@ -345,12 +345,12 @@ func (s *scrubber) step(now time.Duration) {
 		s.checked = now
 		s.warn(s.checkFiles())
 	}
-	if s.log == nil && len(s.snapshots) == 0 && now-s.began >= h.config.ScrubInterval {
-		s.began, s.log = now, new(wal.Cursor)
+	if s.log == nil && len(s.snapshots) == 0 && now-s.started >= h.config.ScrubInterval {
+		s.started, s.log = now, new(wal.Cursor)
 		for _, id := range h.snapshots.Groups() {
 			s.snapshots = append(s.snapshots, h.snapshots.List(id)...)
 		}
-		s.warn(h.healMetadata(true, h.foundOnline))
+		s.warn(h.healMetadata(true, h.startOnlineRepair))
 	}
 	if s.log == nil {
 		s.scrubSnapshots()
@@ -376,11 +376,11 @@ func (s *scrubber) checkFiles() error {
 			}
 		}
 	}
-	return errors.Join(h.log.CheckFiles(), h.healMetadata(false, h.foundOnline))
+	return errors.Join(h.log.CheckFiles(), h.healMetadata(false, h.startOnlineRepair))
 }
 
 func (s *scrubber) scrubSnapshots() {
-	const openBytes = 64 << 10 // what a file counts at least, or thousands of small ones would be read at once
+	const openBytes = 64 << 10 // minimum cost of a file, or one step would read thousands of small ones
 	for left := int64(scrubBytes); left > 0 && len(s.snapshots) > 0; {
 		var n int64
 		var err error

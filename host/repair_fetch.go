@@ -13,19 +13,19 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own old WALs,
-// for the entries after its last one (raft/repair.go). A peer without a leader asks back, because it may be the only
-// one that can be elected, and lack entries that only the others have.
+// A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own old WALs, for
+// the entries after its last one (raft/repair.go). A peer without a leader sends a request in return, because it may be
+// the only one that can be elected, and be missing entries that only the others have.
 //
 // A request is an InstallSnapshotReply, which 0.1.0 and 0.2.0 ignore. It has the last entry's term, its index plus
-// fetchIndex, and as its offset the core's epoch: zero in a request that asks back.
+// fetchIndex, and the core's epoch as its offset. The offset of a request that is sent in return is zero.
 const (
 	fetchIndex raft.Index = 1 << 63
 	// fetchNothing is the index in a request that needs only the leader's last entry.
 	fetchNothing = raft.UnknownIndex - 1
-	// fetchBytes is about the size of a response.
+	// fetchBytes is the approximate size of a response.
 	fetchBytes = 1 << 20
-	// stuckTimeouts is after how many election timeouts a member warns that its repair has not completed.
+	// stuckTimeouts is the number of election timeouts between two warnings that a repair has not completed.
 	stuckTimeouts = 30
 )
 
@@ -33,24 +33,24 @@ func isFetch(m raft.InstallSnapshotReply) bool {
 	return m.LastIncludedIndex-fetchIndex < raft.UnknownIndex
 }
 
-// fetch is the repair of a group that has started without entries that it had.
+// fetch is the repair of a group that has started with entries missing from its log.
 type fetch struct {
-	err     atomic.Pointer[error]                // describes it, until the tombstone is gone
-	members atomic.Pointer[raft.ConfigurationAt] // of the lost log, until the log has caught up
+	err     atomic.Pointer[error]                // describes the repair, until the tombstone is removed
+	members atomic.Pointer[raft.ConfigurationAt] // the lost log's configuration, until the log has caught up
 
 	// Owned by the shard.
 	active bool
-	former raft.Former
+	lost   raft.Former
 	epoch  uint64
 	ticks  int
 	target raft.Index // the log's last entry when it had caught up; zero until then
 
-	kept    raft.Index // the state machine's applied index, until the core knows that it is committed
-	stalled int        // ticks for which this member has led meanwhile
+	applied raft.Index // the state machine's applied index, until the core knows that it is committed
+	stalled int        // ticks that this member has spent as leader meanwhile
 }
 
-// beginFetch starts the repair of a group that is being joined.
-func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
+// startFetch starts the repair of a group that is being joined.
+func (g *Group) startFetch(s raft.LogState, epoch uint64) error {
 	lost := fmt.Errorf("the log of group %d ends with entry %d, but had entries up to %d",
 		datadir.PublicID(g.id), s.Last, s.Former.LastIndex)
 	if s.Former.LastIndex == raft.UnknownIndex {
@@ -61,7 +61,7 @@ func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	}
 	err := errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
 	g.fetch.err.Store(&err)
-	g.fetch.active, g.fetch.former, g.fetch.epoch, g.fetch.kept = true, s.Former, epoch, g.onApplier.kept
+	g.fetch.active, g.fetch.lost, g.fetch.epoch, g.fetch.applied = true, s.Former, epoch, g.onApplier.resumeIndex
 	if len(s.Former.Members.Members) > 0 {
 		g.fetch.members.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
 	}
@@ -69,38 +69,38 @@ func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	return nil
 }
 
-// knownMembers returns the configuration by which peers are admitted. What is left of a corrupt log may have their
-// replaced data directories, and would reject all who can repair it.
+// knownMembers returns the configuration by which peers are admitted. The remains of a corrupt log may record outdated
+// incarnations, and would reject every peer that can repair it.
 func (g *Group) knownMembers() *raft.ConfigurationAt {
 	return cmp.Or(g.fetch.members.Load(), g.configuration.Load())
 }
 
-// outgrowMembers admits peers by the log again, once that has caught up. Called by the shard.
-func (g *shardSide) outgrowMembers() {
+// dropLostMembers returns to admitting peers by the log's configuration once it has caught up. Called by the shard.
+func (g *shardSide) dropLostMembers() {
 	if g.fetch.members.Load() != nil && !g.raft.LacksFormer() {
 		g.fetch.members.Store(nil)
 		g.recheck()
 	}
 }
 
-// withFormerMembers adds the members of the lost log, which what is left of the log may not know.
-func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
+// withLostMembers adds the members of the lost log, which the remaining log may not have.
+func (g *Group) withLostMembers(members []raft.Member) []raft.Member {
 	if !g.fetch.active || g.Err() != nil {
 		return members
 	}
-	all := slices.Clone(g.fetch.former.Members.Members)
+	all := slices.Clone(g.fetch.lost.Members.Members)
 	for _, m := range members {
-		if _, known := g.fetch.former.Members.Member(m.ID); !known {
+		if _, known := g.fetch.lost.Members.Member(m.ID); !known {
 			all = append(all, m)
 		}
 	}
 	return all
 }
 
-// tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.
+// tickFetch requests entries, and completes the repair once they are durable. Called by the shard.
 func (g *shardSide) tickFetch() {
 	f, h := &g.fetch, g.host
-	if f.kept != 0 {
+	if f.applied != 0 {
 		g.tickAhead()
 	}
 	if !f.active {
@@ -121,14 +121,14 @@ func (g *shardSide) tickFetch() {
 	f.active = false
 	h.followMembers(g.Group, s.Configuration.Members)
 	h.repairs.addCaughtUp(g.Group)
-	h.preparer.poke()
+	h.preparer.wake()
 }
 
 // tickAhead makes a repaired leader transfer leadership if it cannot commit. Its state machine is ahead of its commit
 // index, so it has no snapshot to send, and the members that need one may be needed for the quorum.
 func (g *shardSide) tickAhead() {
-	if f := &g.fetch; g.status.CommitIndex >= f.kept {
-		f.kept, f.stalled = 0, 0
+	if f := &g.fetch; g.status.CommitIndex >= f.applied {
+		f.applied, f.stalled = 0, 0
 	} else if g.raft.Leader() == g.host.config.ID {
 		f.stalled++
 	}
@@ -144,12 +144,12 @@ func (g *shardSide) askPeers() {
 	case f.ticks%(2*g.raft.HeartbeatTicks()) != 0:
 	case leader == 0:
 		g.askForEntries(g.host.config.ID)
-		for _, m := range g.withFormerMembers(g.raft.Configuration().Members) {
+		for _, m := range g.withLostMembers(g.raft.Configuration().Members) {
 			if m.ID != g.host.config.ID {
 				g.askForEntries(m.ID)
 			}
 		}
-	case f.former.LastIndex == raft.UnknownIndex:
+	case f.lost.LastIndex == raft.UnknownIndex:
 		g.askForEntries(leader)
 	}
 }
@@ -188,8 +188,8 @@ func (g *shardSide) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 	}
 }
 
-// fetched gives a response to the core, and asks the same peer for more if it was of use.
-func (s *Shard) fetched(g *Group, peer raft.NodeID, m raft.Repair) {
+// handleFetched passes a response to the core, and asks the same peer for more if it extended the log.
+func (s *Shard) handleFetched(g *Group, peer raft.NodeID, m raft.Repair) {
 	before := g.onShard.raft.Status().LastIndex
 	s.deliver(g, peer, m)
 	if g.onShard.raft.Status().LastIndex > before {
@@ -218,17 +218,17 @@ func (s *Sender) respond(g *Group, peer raft.NodeID, r raft.Repair) {
 	}
 }
 
-// entriesAfter returns the entries that follow the previous one of r, if a log contains that.
+// entriesAfter returns the entries after r.PrevLogIndex, if the log has that entry with term r.PrevLogTerm.
 func entriesAfter(source directory.EntrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
 	if term, ok := log.Term(r.PrevLogIndex); !ok || term != r.PrevLogTerm || r.PrevLogIndex == log.LastIndex {
 		return nil
 	}
 	r.Entries, _ = source.Entries(log.Group, r.PrevLogIndex+1, log.LastIndex, fetchBytes)
-	return agreeing(log, r) // the writer may have superseded them, and their predecessor, meanwhile
+	return matchingPrefix(log, r) // the writer may have superseded them, and their predecessor, meanwhile
 }
 
-// agreeing returns the entries of r up to the first that log has with another term.
-func agreeing(log wal.Recovered, r raft.Repair) []raft.Entry {
+// matchingPrefix returns the entries of r before the first one whose term conflicts with log.
+func matchingPrefix(log wal.Recovered, r raft.Repair) []raft.Entry {
 	for i, e := range r.Entries {
 		if term, ok := log.Term(e.Index); ok && term != e.Term {
 			return r.Entries[:i]
@@ -248,7 +248,7 @@ func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
 			best = log
 		}
 	}
-	r.Entries = agreeing(best, r)
+	r.Entries = matchingPrefix(best, r)
 	s.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: peer, message: r}, messageBytes(r), inboxBytesMax)
 }
 

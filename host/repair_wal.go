@@ -20,19 +20,19 @@ func (h *Host) walDir() string { return path.Join(h.config.Dir, datadir.WALDir) 
 // openLog opens the WAL, after a rebuild if it is corrupt or missing.
 func (h *Host) openLog(missing bool) (*wal.Log, error) {
 	fsys, options := h.config.FS, h.config.logOptions(h.Identity().Incarnation)
-	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, datadir.EvidenceDir, "segment")
+	options.Corrupt, options.Evidence = h.startOnlineRepair, path.Join(h.config.Dir, datadir.EvidenceDir, "segment")
 	summary, err := directory.UnfinishedRebuild(fsys, h.config.Dir)
 	switch {
 	case err != nil || summary != "":
 	//mutant:false deleted-wal-starts-empty
 	case missing: // without a summary, wal.Open would start a new log, and this member would vote with it
-		summary, err = h.beginRebuild(options, directory.MissingWAL(h.config.Dir))
+		summary, err = h.startRebuild(options, directory.MissingWAL(h.config.Dir))
 	default:
 		log, cause := wal.Open(fsys, h.walDir(), options)
 		if !errors.Is(cause, wal.ErrCorrupt) {
 			return log, cause
 		}
-		summary, err = h.beginRebuild(options, cause)
+		summary, err = h.startRebuild(options, cause)
 	}
 	if err != nil {
 		return nil, err
@@ -43,9 +43,9 @@ func (h *Host) openLog(missing bool) (*wal.Log, error) {
 	return wal.Open(fsys, h.walDir(), options)
 }
 
-// beginRebuild decides whether a corrupt WAL can be repaired. If so it writes the old WAL's summary, and returns its
-// name.
-func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error) {
+// startRebuild decides whether a corrupt WAL can be repaired. If so, it writes the old WAL's summary, and returns that
+// file's name.
+func (h *Host) startRebuild(o wal.Options, cause error) (summary string, _ error) {
 	fsys := h.config.FS
 	old, err := wal.Salvage(fsys, h.walDir(), o)
 	if err != nil {
@@ -55,10 +55,10 @@ func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error
 	if err != nil {
 		return "", err
 	}
-	lacks := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return p.former.Repair })
+	losesEntries := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return p.tombstone.Repair })
 	hasPeer := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return h.hasPeer(p) })
 	switch {
-	case (lacks || !old.Summarized) && !hasPeer && len(plans) > 0:
+	case (losesEntries || !old.Summarized) && !hasPeer && len(plans) > 0:
 		return "", errLastCopy(cause)
 	case !old.Summarized:
 		return "", datadir.PromisesLost(cause)
@@ -76,10 +76,10 @@ func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error
 }
 
 func (h *Host) hasPeer(p rebuildPlan) bool {
-	return !directory.IsFounders(p.Recovered) && !h.isAlone(p.former.Members)
+	return !directory.IsFounders(p.Recovered) && !h.isAlone(p.tombstone.Members)
 }
 
-// isAlone reports whether this member is the only one. An empty configuration stands for the cluster's first.
+// isAlone reports whether this member is the only one. An empty configuration means the initial one.
 func (h *Host) isAlone(c raft.Configuration) bool {
 	if len(c.Members) == 0 {
 		c, _ = datadir.Founders(h.config.FS, h.config.Dir, c)
@@ -87,48 +87,48 @@ func (h *Host) isAlone(c raft.Configuration) bool {
 	return len(c.Members) == 1 && c.Members[0].ID == h.config.ID
 }
 
-// rebuildPlan is the part of a group's log that the new WAL gets, and what the group had.
+// rebuildPlan is the part of a group's log that is copied to the new WAL, and the group's tombstone.
 type rebuildPlan struct {
 	wal.Recovered
-	former directory.Tombstone // with repair if that is more
+	tombstone directory.Tombstone // Repair is set if entries are lost
 }
 
 func (h *Host) planRebuild(old *wal.Salvaged) (plans []rebuildPlan, _ error) {
 	removed, _, err := directory.ReadRemoved(h.config.FS, h.config.Dir)
-	for _, had := range old.Groups() {
-		_, gone := slices.BinarySearch(removed, had.Group)
-		switch lost := old.Lost(had.Group); {
+	for _, summary := range old.Groups() {
+		_, gone := slices.BinarySearch(removed, summary.Group)
+		switch lost := old.Lost(summary.Group); {
 		case gone:
-		case !directory.IsFounders(had.Recovered):
-			plans = append(plans, h.planGroup(had, lost, old.Complete))
-		case len(lost) == 0 || had.Members.Index == 1:
-			plans = append(plans, rebuildPlan{Recovered: had.Recovered})
+		case !directory.IsFounders(summary.Recovered):
+			plans = append(plans, h.planGroup(summary, lost, old.Complete))
+		case len(lost) == 0 || summary.Members.Index == 1:
+			plans = append(plans, rebuildPlan{Recovered: summary.Recovered})
 		}
 	}
 	return plans, err
 }
 
-func (h *Host) planGroup(had wal.Summary, lost []wal.Range, complete bool) rebuildPlan {
-	p := rebuildPlan{Recovered: had.Recovered, former: h.promisesOf(had)}
+func (h *Host) planGroup(summary wal.Summary, lost []wal.Range, complete bool) rebuildPlan {
+	p := rebuildPlan{Recovered: summary.Recovered, tombstone: h.tombstoneFrom(summary)}
 	var newest snapshot.Meta
-	newest.Index, newest.Term = h.snapshots.End(had.Group)
-	if s := directory.LogState(had.Recovered); newest.Index >= s.First && !directory.Holds(s, newest) {
+	newest.Index, newest.Term = h.snapshots.End(summary.Group)
+	if s := directory.LogState(summary.Recovered); newest.Index >= s.First && !directory.Holds(s, newest) {
 		s, lost = directory.ResetTo(s, newest), nil
 		p.HardState, p.FirstIndex, p.BaseTerm, p.LastIndex = s.HardState, s.First, s.BaseTerm, s.Last
 	}
 	for _, r := range lost {
 		if r.First <= newest.Index { // the snapshot replaces these entries
 			p.FirstIndex = min(r.Last, newest.Index) + 1
-			p.BaseTerm, _ = had.Term(p.FirstIndex - 1)
+			p.BaseTerm, _ = summary.Term(p.FirstIndex - 1)
 		}
 		if r.Last > newest.Index {
-			p.LastIndex, p.former.Repair = max(r.First-1, newest.Index), true
+			p.LastIndex, p.tombstone.Repair = max(r.First-1, newest.Index), true
 			break
 		}
 	}
 	if !complete {
-		p.former.Advance(raft.UnknownIndex, p.former.CurrentTerm)
-		p.former.Repair = true
+		p.tombstone.Advance(raft.UnknownIndex, p.tombstone.CurrentTerm)
+		p.tombstone.Repair = true
 	}
 	return p
 }
@@ -141,7 +141,7 @@ func (h *Host) rebuild(o wal.Options, summary string) error {
 		summary = path.Join(dir, to)
 		return errors.Join(fsys.Rename(from, summary), fsys.SyncDir(dir))
 	}
-	if err := errors.Join(h.beginRepair(), fsys.MkdirAll(h.walDir())); err != nil {
+	if err := errors.Join(h.startRepair(), fsys.MkdirAll(h.walDir())); err != nil {
 		return err
 	}
 	if path.Base(summary) == directory.WhileMoving {
@@ -195,8 +195,8 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	var logs []wal.Recovered
 	for _, p := range plans {
 		//mutant:false repaired-member-forgets-lost-entries
-		if logs = append(logs, p.Recovered); p.former.Repair {
-			if err := h.markRepairing(p.Group, p.former); err != nil {
+		if logs = append(logs, p.Recovered); p.tombstone.Repair {
+			if err := h.markRepairing(p.Group, p.tombstone); err != nil {
 				return err
 			}
 		}
@@ -227,12 +227,12 @@ func (h *Host) removeEvidence(dir string) {
 	h.config.FS.Remove(dir) // not every file system can remove a directory
 }
 
-// repairSnapshots deals with a group's corrupt and missing snapshots before it is recovered. An older snapshot will do
-// if the log reaches back to it. Otherwise the log cannot be applied, and the member starts over without it.
-func (g *Group) repairSnapshots(founders raft.Configuration) error {
+// repairSnapshots handles a group's corrupt and missing snapshots before it is recovered. An older snapshot suffices if
+// the log reaches back to it. Otherwise the log cannot be applied, and the member starts over without it.
+func (g *Group) repairSnapshots(initial raft.Configuration) error {
 	h := g.host
-	had := h.log.Summary(g.id)
-	log := directory.LogState(had.Recovered)
+	summary := h.log.Summary(g.id)
+	log := directory.LogState(summary.Recovered)
 	usable, err := g.verifySnapshots(log.First - 1)
 	if err != nil {
 		return err
@@ -251,10 +251,10 @@ func (g *Group) repairSnapshots(founders raft.Configuration) error {
 		}
 		corrupt, _ = h.snapshots.Corrupt(g.id) // the copy may have replaced one
 	}
-	former := h.promisesOf(had)
-	members := former.Members
+	tombstone := h.tombstoneFrom(summary)
+	members := tombstone.Members
 	if len(members.Members) == 0 {
-		members = founders
+		members = initial
 	}
 	loses := !usable || received
 	if loses && h.isAlone(members) {
@@ -262,18 +262,18 @@ func (g *Group) repairSnapshots(founders raft.Configuration) error {
 	}
 	h.reportCorruption(cause)
 	if loses {
-		if err := h.markRepairing(g.id, former); err != nil {
+		if err := h.markRepairing(g.id, tombstone); err != nil {
 			return err
 		}
 	}
 	if !usable {
-		return h.setLogAside(had.Recovered)
+		return h.setLogAside(summary.Recovered)
 	}
 	return h.removeCorrupt(corrupt)
 }
 
-// verifySnapshots reads the snapshots that a log can follow which starts after base, and reports whether there is an
-// intact one, or none is needed. To find corruption during the restore would leave the state machine half restored.
+// verifySnapshots reads the snapshots at or after base, the index before the log's first entry. It reports whether one
+// is intact, or none is needed. Finding corruption during the restore would leave the state machine half restored.
 func (g *Group) verifySnapshots(base raft.Index) (usable bool, _ error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
@@ -299,34 +299,34 @@ func (h *Host) removeCorrupt(corrupt []snapshot.Meta) (err error) {
 	return errors.Join(err, h.config.FS.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
 }
 
-// asideDir has the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be the
-// only copies.
+// asideDir holds the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be
+// the only copies.
 func (h *Host) asideDir(id raft.GroupID) string {
 	return path.Join(h.config.Dir, datadir.EvidenceDir, "group-"+directory.RemovedName(id))
 }
 
-// setLogAside moves a group's log and snapshots to asideDir. Its tombstone is durable.
-func (h *Host) setLogAside(had wal.Recovered) error {
-	fsys, dir := h.config.FS, h.asideDir(had.Group)
-	if err := errors.Join(h.beginRepair(), h.removeAsideLog(dir)); err != nil {
+// setLogAside moves a group's log and snapshots to asideDir. Its tombstone must already be durable.
+func (h *Host) setLogAside(log wal.Recovered) error {
+	fsys, dir := h.config.FS, h.asideDir(log.Group)
+	if err := errors.Join(h.startRepair(), h.removeAsideLog(dir)); err != nil {
 		return err
 	}
 	aside, err := wal.Open(fsys, dir, h.oldWALOptions(dir))
 	if err == nil {
-		err = errors.Join(directory.CopyLogs(aside, h.log, []wal.Recovered{had}), aside.Close())
+		err = errors.Join(directory.CopyLogs(aside, h.log, []wal.Recovered{log}), aside.Close())
 	}
-	// The snapshots go first: a start would take an outdated one without a log for the whole state.
+	// Move the snapshots first: a start would mistake an outdated snapshot without a log for the whole state.
 	if err == nil {
-		err = h.setSnapshotsAside(had.Group)
-	}
-	if err == nil {
-		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
+		err = h.setSnapshotsAside(log.Group)
 	}
 	if err == nil {
-		err = h.log.Remove(had.Group)
+		err = errors.Join(h.deleteSnapshots(log.Group), fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
+	}
+	if err == nil {
+		err = h.log.Remove(log.Group)
 	}
 	if err != nil {
-		return errorf("balsa: move the log of group %d to %s: %w", datadir.PublicID(had.Group), dir, err)
+		return errorf("balsa: move the log of group %d to %s: %w", datadir.PublicID(log.Group), dir, err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestRepairedMemberProtectsLostEntry: an entry is committed on n1 and n3, and then corrupted in the WAL of n3. If n3
-// voted by the log that it has left, n2 would be elected without the entry.
+// voted by its remaining log, n2 would be elected without the entry.
 func TestRepairedMemberProtectsLostEntry(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	n1, n2, n3 := c.elect(1), c.member(2), c.member(3)
@@ -33,11 +33,11 @@ func TestRepairedMemberProtectsLostEntry(t *testing.T) {
 		}
 	})
 	c.pass(10 * c.raft.ElectionTicks)
-	c.expectExecuted("acknowledged")
+	c.expectApplied("acknowledged")
 }
 
-// TestMemberWithoutWALDoesNotStart: with an empty log and no record of its promises, a member would vote for a peer
-// that lacks committed entries.
+// TestMemberWithoutWALDoesNotStart: with an empty log and no record of its last entry, a member would vote for a peer
+// that is missing committed entries.
 func TestMemberWithoutWALDoesNotStart(t *testing.T) {
 	const summary = "data/" + datadir.SummaryName
 	for name, lose := range map[string]func(*member) error{

@@ -13,16 +13,15 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestC6_C7_StateAndPlaceAreOne: the power fails before any operation on the disk. The state that the member then
-// begins with belongs to the place in the log where it begins. So no command that was acknowledged is left out,
-// and none is applied twice.
+// TestC6_C7_StateAndPlaceAreOne: the power fails before each disk operation. The state that the member restarts with
+// matches its applied index. So no acknowledged command is skipped, and none is applied twice.
 func TestC6_C7_StateAndPlaceAreOne(t *testing.T) {
 	const commands = 32
 	stride := 2
 	if testing.Short() || raced {
 		stride = 17
 	}
-	began := false // after a snapshot, once at least
+	fromSnapshot := false // at least one restart was from a snapshot
 	for n, fired := 1, true; fired; n += stride {
 		c := compacting(t, 1)
 		m := c.member(1)
@@ -49,25 +48,25 @@ func TestC6_C7_StateAndPlaceAreOne(t *testing.T) {
 			m.fs = disk
 			m.start()
 			c.elect(1)
-			began = began || m.first() > 1
+			fromSnapshot = fromSnapshot || m.first() > 1
 			m.propose("after")
 			c.settle()
 			got := m.machine.commands
-			executed := len(got) - 1
-			if executed < acknowledged || executed > acknowledged+1 ||
-				!isNumbered(got[:executed]) || got[executed] != "after" {
-				t.Fatalf("crash before operation %d, disk %d: executed %q, and %d were acknowledged",
+			applied := len(got) - 1
+			if applied < acknowledged || applied > acknowledged+1 ||
+				!isNumbered(got[:applied]) || got[applied] != "after" {
+				t.Fatalf("crash before operation %d, disk %d: applied %q, and %d were acknowledged",
 					n, k, got, acknowledged)
 			}
 		}
 	}
-	if !began {
+	if !fromSnapshot {
 		t.Error("no start was behind a snapshot")
 	}
 }
 
-// TestN8_ChunksOfADeposedLeader: chunks of a snapshot come late, from a leader that was deposed. All of them are
-// dropped without an answer, and the messages that come after them are not.
+// TestN8_ChunksOfADeposedLeader: snapshot chunks arrive late, from a deposed leader. All are dropped without a
+// response, but the messages after them are not.
 func TestN8_ChunksOfADeposedLeader(t *testing.T) {
 	c := compacting(t, 3)
 	c.elect(1)
@@ -76,7 +75,7 @@ func TestN8_ChunksOfADeposedLeader(t *testing.T) {
 	m := c.member(3)
 	c.network = nil
 	for i := range uint64(4) {
-		c.deliver(letter{from: 1, to: 3, bytes: packetBytes(raft.InstallSnapshot{
+		c.deliver(message{from: 1, to: 3, bytes: packetBytes(raft.InstallSnapshot{
 			Term: 1, LeaderID: 1,
 			LastIncludedIndex: 90, LastIncludedTerm: 1,
 			Configuration: raft.AppendConfiguration(nil, c.raft.Configuration),
@@ -86,24 +85,23 @@ func TestN8_ChunksOfADeposedLeader(t *testing.T) {
 	p := m.propose("behind them")
 	m.work()
 	if n := len(take[raft.InstallSnapshotReply](c, 1)); n != 0 || m.group.incoming.receiver != nil {
-		t.Errorf("%d answers, and a part on disk: %v", n, m.group.incoming.receiver != nil)
+		t.Errorf("%d responses, and a part on disk: %v", n, m.group.incoming.receiver != nil)
 	}
 	c.pass(3)
 	expect(t, "what came behind them", m.outcome(p), "applied at 3")
 }
 
-// brittle is a machine whose Restore takes a part of the snapshot and fails.
-type brittle struct{ *recorder }
+// partialRestorer is a state machine whose Restore reads part of the snapshot and fails.
+type partialRestorer struct{ *recorder }
 
-func (b brittle) Restore(from io.Reader) error {
+func (b partialRestorer) Restore(from io.Reader) error {
 	half, _ := io.ReadAll(io.LimitReader(from, 20))
 	b.commands = strings.Split(string(half), "\n")
 	return errors.New("out of luck")
 }
 
-// TestN11_AFailedRestoreStops: a machine that has taken a part of a snapshot is no state of any member. Nothing is
-// applied on top of it, not even what waits after the snapshot already, and nothing is read. After a restart it
-// is restored whole.
+// TestN11_AFailedRestoreStops: a partially restored state machine has an invalid state. Nothing is applied on top of
+// it, not even entries that are already queued, and no read is served. A restart restores it completely.
 func TestN11_AFailedRestoreStops(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -111,7 +109,7 @@ func TestN11_AFailedRestoreStops(t *testing.T) {
 	m.kill()
 	c.fill(leader, 5, 60)
 	m.start()
-	m.group.machine = brittle{m.machine}
+	m.group.machine = partialRestorer{m.machine}
 	m.stalled[PartApplier] = true
 	c.pass(40)
 	p := m.propose("command 65")
@@ -127,38 +125,37 @@ func TestN11_AFailedRestoreStops(t *testing.T) {
 	}
 	c.fill(leader, 68, 10)
 	c.pass(10)
-	expect(t, "a read that waited", answer(r), "failed")
+	expect(t, "a read that waited", result(r), "failed")
 	expect(t, "a command that waited", m.outcome(p), "unknown, failed")
-	expect(t, "calls of the machine after Restore", m.machine.calls, 0)
+	expect(t, "calls of the state machine after Restore", m.machine.calls, 0)
 	m.close()
 	m.start()
 	c.pass(40)
 	c.sameState()
 }
 
-// TestN10_N13_NoSnapshotThatFits: the snapshot after which the log goes on is corrupt or gone, and perhaps there
-// is an older one. The member must not begin with a state that lacks something. It does not start, says so, and
-// removes nothing.
+// TestN10_N13_NoSnapshotThatFits: the snapshot that the log follows is corrupt or missing, and there may be an older
+// one. The member must not start with an incomplete state. It fails with an error, and removes nothing.
 func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
-	const folder = "data/snapshots"
+	const dir = "data/snapshots"
 	for _, test := range []struct {
 		name   string
 		change func(t *testing.T, now, before *memfs.FS, newest string)
 		want   string
 	}{
-		{"damaged", func(t *testing.T, now, _ *memfs.FS, newest string) {
-			now.Flip(path.Join(folder, newest), 70, 1)
+		{"corrupt", func(t *testing.T, now, _ *memfs.FS, newest string) {
+			now.Flip(path.Join(dir, newest), 70, 1)
 		}, "snapshot corrupt"},
 		{"gone", func(t *testing.T, now, _ *memfs.FS, newest string) {
-			now.Remove(path.Join(folder, newest))
+			now.Remove(path.Join(dir, newest))
 		}, "there is no snapshot"},
 		{"gone, with an older one", func(t *testing.T, now, before *memfs.FS, newest string) {
-			now.Remove(path.Join(folder, newest))
-			copyFiles(t, now, before, folder)
+			now.Remove(path.Join(dir, newest))
+			copyFiles(t, now, before, dir)
 		}, "the entries in between are lost"},
-		{"damaged, with an older one", func(t *testing.T, now, before *memfs.FS, newest string) {
-			now.Flip(path.Join(folder, newest), 70, 1)
-			copyFiles(t, now, before, folder)
+		{"corrupt, with an older one", func(t *testing.T, now, before *memfs.FS, newest string) {
+			now.Flip(path.Join(dir, newest), 70, 1)
+			copyFiles(t, now, before, dir)
 		}, "snapshot corrupt"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -168,7 +165,7 @@ func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
 			before := m.fs.KillClone()
 			c.fill(m, 20, 40)
 			m.kill()
-			names, _ := m.fs.List(folder)
+			names, _ := m.fs.List(dir)
 			newest := names[len(names)-1]
 			test.change(t, m.fs, before, newest)
 			files := describeFiles(t, m.fs)
@@ -182,21 +179,21 @@ func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
 				t.Errorf("it starts: %v, want %q", err, test.want)
 			}
 			if now := describeFiles(t, m.fs); now != files {
-				t.Errorf("its folder had\n%s\nand has\n%s", files, now)
+				t.Errorf("its directory had\n%s\nand has\n%s", files, now)
 			}
 		})
 	}
 }
 
 // copyFiles copies the files of a directory that the other disk does not have.
-func copyFiles(t *testing.T, to, from *memfs.FS, folder string) {
+func copyFiles(t *testing.T, to, from *memfs.FS, dir string) {
 	t.Helper()
-	names, err := from.List(folder)
+	names, err := from.List(dir)
 	if err != nil || len(names) == 0 {
-		t.Fatalf("%s has %q: %v", folder, names, err)
+		t.Fatalf("%s has %q: %v", dir, names, err)
 	}
 	for _, name := range names {
-		name = path.Join(folder, name)
+		name = path.Join(dir, name)
 		b := contents(t, from, name)
 		f, err := to.Create(name)
 		if err != nil {
@@ -222,28 +219,28 @@ func contents(t *testing.T, disk vfs.FS, name string) []byte {
 	return b
 }
 
-// describeFiles is the names and sizes of what a member has of snapshots and log.
+// describeFiles returns the names and sizes of a member's snapshot and WAL files.
 func describeFiles(t *testing.T, disk *memfs.FS) (text string) {
 	t.Helper()
-	for _, folder := range []string{"data/snapshots", "data/wal"} {
-		names, err := disk.List(folder)
+	for _, dir := range []string{"data/snapshots", "data/wal"} {
+		names, err := disk.List(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range names {
 			text += fmt.Sprintf("%s: %d bytes\n",
-				path.Join(folder, name), len(contents(t, disk, path.Join(folder, name))))
+				path.Join(dir, name), len(contents(t, disk, path.Join(dir, name))))
 		}
 	}
 	return text
 }
 
-// TestSnapshotAheadOfTheLog: the power fails when a member has a leader's snapshot on disk, and its log is not
-// reset to it yet. Perhaps the member has not heard of the leader's term, either.
+// TestSnapshotAheadOfTheLog: the power fails when a member has a leader's snapshot on disk, and its log is not reset to
+// it yet. The member may not have stored the leader's term either.
 //
-// The member starts from the snapshot, in the term of its last entry or a later one. Its vote in that term is the
-// one that it gave, or none. Otherwise the member would never start again: no log may end before what is applied,
-// or in a term that its server does not know.
+// The member starts from the snapshot, in the term of its last entry or a later one. Its vote in that term is the one
+// that it cast, or none. Otherwise the member could never start again: a log must not end before the applied index, or
+// in a term above the current one.
 func TestSnapshotAheadOfTheLog(t *testing.T) {
 	for _, test := range []struct {
 		leader, vote raft.NodeID
@@ -265,11 +262,11 @@ func TestSnapshotAheadOfTheLog(t *testing.T) {
 		m.stalled[PartWriter] = true
 		m.receive(test.leader, leader.sentCopy())
 		m.work()
-		m.cut()
+		m.cutPower()
 		m.stalled[PartWriter] = false
 		m.start()
 		if s := m.group.Status(); s.FirstIndex == 1 || s.Term != test.term || s.VotedFor != test.vote {
-			t.Errorf("it begins as %v, and has voted for n%d", s, s.VotedFor)
+			t.Errorf("it starts as %v, and has voted for n%d", s, s.VotedFor)
 		}
 		c.pass(40)
 		c.fill(leader, 40, 3)

@@ -17,39 +17,39 @@ import (
 // member sends the stamp of its latest durable batch with its packets, and each peer returns the highest one in every
 // handshake. If the WAL ends before that position, or another start wrote it, the directory has lost durable data.
 //
-// A member judges only itself, and only on proof: where its history does not reach, it passes.
+// A member checks only itself, and stops only on proof: a stamp that is older than its history passes.
 
 const (
 	// startsMax bounds the starts in the history. The oldest is dropped, and stamps of it are no longer checked.
 	startsMax = 256
 	// peerStampsMax bounds the peers whose stamps are kept. The first is dropped, until it sends another one.
 	peerStampsMax = 1 << 10
-	// historyRests is how many calls of Preparer.Rest pass between two writes of the history while the WAL is busy.
-	historyRests = 5
+	// historyPeriods is how many calls of Preparer.Rest pass between two writes of the history while the WAL is busy.
+	historyPeriods = 5
 )
 
 // history implements stamp.Tracker, and owns the files "history" and "stopped".
 type history struct {
 	host     *Host
 	starts   []datadir.Start // constant after Open; the last is this start
-	position atomic.Uint64   // of the writer's latest batch; zero before its first
+	position atomic.Uint64   // WAL position of the writer's latest batch; zero before the first
 
-	mu      sync.Mutex // never held during I/O
-	peers   []datadir.PeerStamp
-	commits []datadir.Commit
-	prints  []stamp.Fingerprint
-	forks   []fork
-	forked  atomic.Bool // forks may not be empty
-	theirs  []peerPrints
-	dirty   bool
+	mu         sync.Mutex // never held during I/O
+	peers      []datadir.PeerStamp
+	commits    []datadir.Commit
+	prints     []stamp.Fingerprint
+	forks      []fork
+	forked     atomic.Bool // forks may not be empty
+	peerPrints []peerPrints
+	dirty      bool
 
-	marking sync.Mutex // guards stopped, and its file
-	stopped datadir.Stopped
+	markerMu sync.Mutex // guards stopped, and its file
+	stopped  datadir.Stopped
 
 	diverged sync.Map // the incarnations of the peers that a majority has decided against, by raft.NodeID
 
 	// Owned by the preparer.
-	rests   int
+	periods int
 	failing bool
 }
 
@@ -87,7 +87,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 }
 
 // endHistoryAt records that no start has written the positions that a rebuilt WAL skips. Otherwise a directory that is
-// both reverted and corrupt, as a copy of a running member can be, would pass for current.
+// both reverted and corrupt, as a copy of a running member can be, would appear current.
 func (h *Host) endHistoryAt(position uint64) error {
 	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.Identity())
 	stored, err := datadir.ReadHistory(fsys, dir, id)
@@ -104,8 +104,8 @@ func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 	return append(starts[max(0, len(starts)+1-startsMax):], next)
 }
 
-// lacksBatch reports whether a WAL that ends at position certainly lacks the batch s.
-func lacksBatch(starts []datadir.Start, position uint64, s stamp.Stamp) bool {
+// isBatchMissing reports whether a WAL that ends at position certainly does not contain the batch s.
+func isBatchMissing(starts []datadir.Start, position uint64, s stamp.Stamp) bool {
 	//mutant:false reverted-disk-undetected
 	if s.Position > position {
 		return true
@@ -163,11 +163,11 @@ func (y *history) find(peer raft.NodeID, incarnation uint64) *datadir.PeerStamp 
 
 // Verify implements stamp.Tracker.
 func (y *history) Verify(peer raft.NodeID, s stamp.Stamp) error {
-	// The WAL itself is not asked: a handshake must not wait for a stalled disk.
+	// Do not query the WAL: a handshake must not wait for a stalled disk.
 	position := max(y.position.Load(), y.starts[len(y.starts)-1].Position)
-	y.marking.Lock()
-	defer y.marking.Unlock()
-	if len(y.stopped.Reverts) == 0 && lacksBatch(y.starts, position, s) {
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
+	if len(y.stopped.Reverts) == 0 && isBatchMissing(y.starts, position, s) {
 		y.stopOutdated(datadir.Revert{Peer: peer, Position: s.Position})
 	}
 	return y.revertError()
@@ -175,8 +175,8 @@ func (y *history) Verify(peer raft.NodeID, s stamp.Stamp) error {
 
 // Supersede implements stamp.Directories.
 func (y *history) Supersede(peer raft.NodeID) {
-	y.marking.Lock()
-	defer y.marking.Unlock()
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
 	if len(y.stopped.Reverts) == 0 {
 		y.stopOutdated(datadir.Revert{Peer: peer})
 	}
@@ -184,11 +184,11 @@ func (y *history) Supersede(peer raft.NodeID) {
 
 func (y *history) stopOutdated(r datadir.Revert) {
 	y.stopped.Reverts = []datadir.Revert{r}
-	y.mark() // first, because the application may exit as soon as the host has stopped
+	y.writeMarker() // first, because the application may exit as soon as the host has stopped
 	y.host.halt("stopped this member permanently", y.revertError())
 }
 
-func (y *history) mark() {
+func (y *history) writeMarker() {
 	h := y.host
 	if err := y.stopped.Write(h.config.FS, h.config.Dir, datadir.Identity(h.Identity())); err != nil {
 		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
@@ -200,21 +200,21 @@ func (y *history) revertError() error {
 	switch {
 	case len(y.stopped.Reverts) == 0:
 		return nil
-	case len(y.stopped.LostWrites) > 0: // ErrReplaced would have the directory replaced
+	case len(y.stopped.LostWrites) > 0: // ErrReplaced would cause the directory to be replaced
 		return y.stopped.LostWrites[0].Err(y.host.config.Dir)
 	}
 	return y.stopped.Reverts[0].Err(y.host.config.Dir, y.host.config.ID)
 }
 
-// rest is called periodically by the preparer. idle says that the WAL was not written since the last call.
-func (y *history) rest(idle bool) {
-	if y.rests++; y.host.Err() == nil && (idle || y.rests >= historyRests) {
-		y.rests = 0
+// maybeFlush is called periodically by the preparer. idle is true if the WAL was not written since the last call.
+func (y *history) maybeFlush(idle bool) {
+	if y.periods++; y.host.Err() == nil && (idle || y.periods >= historyPeriods) {
+		y.periods = 0
 		y.flush()
 	}
 }
 
-// close stores what is known at a shutdown. No part is running.
+// close writes the history at shutdown, when no part is running.
 func (y *history) close() {
 	if y.host.transport == nil || y.host.Err() != nil {
 		return

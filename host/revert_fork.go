@@ -14,9 +14,9 @@ import (
 )
 
 // A reverted member forgets its vote, so the next election often repeats a term. Both histories then have entries with
-// the same index and term, which Raft takes for equal. Nor does Raft notice if a snapshot of one replaces the other. So
-// each handshake compares some committed entries: the last one, and the no-op and the first command of recent terms. A
-// command's header has a random number, so it differs between two elections.
+// the same index and term, which Raft assumes to be equal. Nor does Raft notice if a snapshot of one replaces the
+// other. So each handshake compares some committed entries: the last one, and the no-op and the first command of recent
+// terms. A command's header has a random number, so it differs between two elections.
 
 // The kinds of fingerprints, in the upper half of Sum.
 const (
@@ -27,12 +27,12 @@ const (
 
 // fingerprinter finds the first entries of each term. Owned by the shard.
 type fingerprinter struct {
-	latest    stamp.Fingerprint // of a command
+	latest    stamp.Fingerprint // the latest fingerprint of a command
 	next      raft.Index        // if a command has this index, it is the first of its term
 	recovered raft.Index        // the end of the log at Join
 }
 
-// fork says that a peer has committed other entries of a group than this member.
+// fork records that a peer has committed different entries in a group than this member.
 type fork struct {
 	peer  raft.NodeID
 	group raft.GroupID
@@ -52,8 +52,8 @@ func fingerprintOf(group raft.GroupID, e *raft.Entry) stamp.Fingerprint {
 	return f
 }
 
-// excludes reports whether no log can have both entries.
-func excludes(a, b stamp.Fingerprint) bool {
+// conflicts reports whether no log can have both entries.
+func conflicts(a, b stamp.Fingerprint) bool {
 	switch {
 	case a.Group != b.Group:
 		return false
@@ -63,8 +63,8 @@ func excludes(a, b stamp.Fingerprint) bool {
 	return a.Sum != printCommit && a.Sum>>32 == b.Sum>>32 && a != b
 }
 
-// recallFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
-func (g *shardSide) recallFingerprint(last raft.Index) {
+// loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
+func (g *shardSide) loadFingerprint(last raft.Index) {
 	y := &g.host.history
 	if g.prints.recovered = last; last == 0 {
 		y.forget(g.id) // a crash after Remove may have left some
@@ -86,23 +86,24 @@ func (g *shardSide) fingerprint(entries []raft.Entry) {
 		case e.Term <= p.latest.Term:
 		case e.Type == raft.EntryNoop:
 			p.next = e.Index + 1
-			g.keepFingerprint(fingerprintOf(g.id, e))
+			g.recordFingerprint(fingerprintOf(g.id, e))
 		case e.Index == p.next && e.Type != raft.EntryCommand:
 			p.next++
 		case e.Index == p.next:
 			p.latest = fingerprintOf(g.id, e)
-			g.keepFingerprint(p.latest)
+			g.recordFingerprint(p.latest)
 		}
 	}
 }
 
-func (g *shardSide) keepFingerprint(f stamp.Fingerprint) {
+func (g *shardSide) recordFingerprint(f stamp.Fingerprint) {
 	if len(g.raft.Configuration().Members) > 1 {
 		g.host.history.storeFingerprint(f, f.Index <= g.prints.recovered)
 	}
 }
 
-// storeFingerprint adds f. If its entry was recovered from the WAL, a crash has kept it out of the handshakes.
+// storeFingerprint adds f. If its entry was recovered from the WAL, earlier handshakes missed it, so it is compared
+// now.
 func (y *history) storeFingerprint(f stamp.Fingerprint, recovered bool) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -110,8 +111,8 @@ func (y *history) storeFingerprint(f stamp.Fingerprint, recovered bool) {
 		return
 	}
 	y.prints, y.dirty = append(y.prints[max(0, len(y.prints)+1-stamp.FingerprintsMax/2):], f), true
-	for i := 0; recovered && i < len(y.theirs); i++ {
-		y.compare(f, &y.theirs[i])
+	for i := 0; recovered && i < len(y.peerPrints); i++ {
+		y.compare(f, &y.peerPrints[i])
 	}
 }
 
@@ -135,13 +136,13 @@ func (y *history) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 	for _, f := range own {
 		y.compare(f, &theirs)
 	}
-	y.theirs = slices.DeleteFunc(y.theirs, func(p peerPrints) bool { return p.peer == peer })
-	y.theirs = append(y.theirs[max(0, len(y.theirs)+1-peerStampsMax):], theirs)
+	y.peerPrints = slices.DeleteFunc(y.peerPrints, func(p peerPrints) bool { return p.peer == peer })
+	y.peerPrints = append(y.peerPrints[max(0, len(y.peerPrints)+1-peerStampsMax):], theirs)
 }
 
-// compare records a fork if own excludes one of theirs. The caller holds mu.
+// compare records a fork if own conflicts with one of theirs. The caller holds mu.
 func (y *history) compare(own stamp.Fingerprint, theirs *peerPrints) {
-	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return excludes(own, f) }) {
+	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return conflicts(own, f) }) {
 		theirs.prints = withoutGroup(theirs.prints, own.Group)
 		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group})
 		y.forked.Store(true)
@@ -165,9 +166,9 @@ func (g *shardSide) dropForks() {
 	y.forked.Store(len(y.forks) > 0)
 }
 
-// leadsFork reports whether m is from the leader of another history. Only the member that would follow stops, so one
-// of the two histories stays available.
-func (g *shardSide) leadsFork(from raft.NodeID, m raft.Message) bool {
+// isFromForkedLeader reports whether m is from the leader of another history. Only the member that would follow stops,
+// so one of the two histories stays available.
+func (g *shardSide) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 	request, ok := m.(raft.AppendEntries)
 	if !ok {
 		return false
@@ -183,11 +184,11 @@ func (g *shardSide) leadsFork(from raft.NodeID, m raft.Message) bool {
 	return g.host.history.forked.Load() && request.Term >= g.raft.Term() && g.isForkedFrom(from)
 }
 
-// A reverted member that meets only peers that cannot detect it may help to elect a leader without a committed entry.
-// A member that still has the entry must then keep it. The core rejects such a leader, but it forgets its commit index
-// at a restart. So the history has a recent one, which the host enforces until the core has caught up with it.
+// If none of its peers can detect it, a reverted member may help to elect a leader that is missing a committed entry. A
+// member that still has the entry must then keep it. The core rejects such a leader, but it forgets its commit index at
+// a restart. So the history stores a recent one, which the host enforces until the core has caught up with it.
 
-// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks.
+// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader is missing.
 var ErrLostWrite = datadir.ErrLostWrite
 
 // commitsMax bounds the groups whose commit index is stored. Further ones forget it at a restart.
@@ -205,8 +206,8 @@ func (y *history) findCommit(id raft.GroupID) (int, bool) {
 	})
 }
 
-// recallCommit loads the commit index from before this Join.
-func (g *shardSide) recallCommit(log raft.LogState) {
+// loadCommit loads the commit index from before this Join.
+func (g *shardSide) loadCommit(log raft.LogState) {
 	y := &g.host.history
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -240,13 +241,13 @@ func (y *history) storeCommit(c datadir.Commit) {
 	}
 }
 
-// contradicts reports whether m proves that a leader lacks an entry that was committed before this Join.
+// contradicts reports whether m proves that a leader is missing an entry that was committed before this Join.
 func (k *knownCommit) contradicts(m raft.Message) bool {
 	if k.log == nil {
 		return false
 	}
 	request, ok := m.(raft.AppendEntries)
-	if !ok || request.Term < k.KnownIn { // an earlier leader may lack it
+	if !ok || request.Term < k.KnownIn { // a leader of an earlier term need not have it
 		return false
 	}
 	differs := func(i raft.Index, t raft.Term) bool {
@@ -261,23 +262,23 @@ func isIncompleteLeader(err error) bool {
 	return errors.As(err, &violation) && violation.Property == "Leader Completeness"
 }
 
-// keepLostWrite stops the group, now and at all later starts, because leader lacks committed entries.
-func (g *shardSide) keepLostWrite(leader raft.NodeID) {
+// stopOnLostWrite stops the group, now and at all later starts, because leader is missing committed entries.
+func (g *shardSide) stopOnLostWrite(leader raft.NodeID) {
 	y := &g.host.history
 	lost := datadir.LostWrite{Group: g.id, Leader: leader, Committed: max(g.known.Index, g.raft.Status().CommitIndex)}
-	y.marking.Lock()
+	y.markerMu.Lock()
 	if len(y.stopped.LostWrites) < commitsMax {
 		y.stopped.LostWrites = append(y.stopped.LostWrites, lost)
-		y.mark()
+		y.writeMarker()
 	}
-	y.marking.Unlock()
+	y.markerMu.Unlock()
 	g.fail(lost.Err(y.host.config.Dir))
 }
 
-// checkLostWrite fails for a group that keepLostWrite has stopped.
+// checkLostWrite fails for a group that stopOnLostWrite has stopped.
 func (y *history) checkLostWrite(id raft.GroupID) error {
-	y.marking.Lock()
-	defer y.marking.Unlock()
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
 	for _, lost := range y.stopped.LostWrites {
 		if lost.Group == id {
 			return errorf("%w: %w", ErrFailed, lost.Err(y.host.config.Dir))
@@ -286,22 +287,22 @@ func (y *history) checkLostWrite(id raft.GroupID) error {
 	return nil
 }
 
-// forget drops what is known of a group that is removed.
+// forget drops the history of a removed group.
 func (y *history) forget(id raft.GroupID) {
 	y.mu.Lock()
 	if i, ok := y.findCommit(id); ok {
 		y.commits, y.dirty = slices.Delete(y.commits, i, i+1), true
 	}
 	y.prints = withoutGroup(y.prints, id)
-	for i := range y.theirs {
-		y.theirs[i].prints = withoutGroup(y.theirs[i].prints, id)
+	for i := range y.peerPrints {
+		y.peerPrints[i].prints = withoutGroup(y.peerPrints[i].prints, id)
 	}
 	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == id })
 	y.mu.Unlock()
-	y.marking.Lock()
-	defer y.marking.Unlock()
+	y.markerMu.Lock()
+	defer y.markerMu.Unlock()
 	if i := slices.IndexFunc(y.stopped.LostWrites, func(l datadir.LostWrite) bool { return l.Group == id }); i >= 0 {
 		y.stopped.LostWrites = slices.Delete(y.stopped.LostWrites, i, i+1)
-		y.mark()
+		y.writeMarker()
 	}
 }

@@ -26,8 +26,8 @@ func TestLacksBatch(t *testing.T) {
 		{"after a cold copy", 11, 9, true},
 		{"reverted with its memory", 31, 2, true},
 	} {
-		if got := lacksBatch(starts, 30, stamp.Stamp{Position: c.position, Start: c.start}); got != c.lacks {
-			t.Errorf("%s: lacks the batch: %v", c.name, got)
+		if got := isBatchMissing(starts, 30, stamp.Stamp{Position: c.position, Start: c.start}); got != c.lacks {
+			t.Errorf("%s: batch is missing: %v", c.name, got)
 		}
 	}
 }
@@ -75,7 +75,8 @@ func TestKnownCommitContradicts(t *testing.T) {
 	}
 }
 
-// TestLostWriteIsNeverReplaced: not even if the directory is reverted too. Only the group's removal ends that.
+// TestLostWriteIsNeverReplaced: a directory with a lost write is not replaced, even if it is also reverted. Only
+// removing the group clears that.
 func TestLostWriteIsNeverReplaced(t *testing.T) {
 	config := Config{FS: memfs.New(), Dir: "data", ID: 1, ClusterID: 1, Rand: rand.New(rand.NewPCG(1, 2))}
 	h, err := Open(config)

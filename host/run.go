@@ -10,48 +10,48 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/queue"
 )
 
-// shells are the goroutines that run the parts of a host. They hold no state and decide nothing: everything is in
-// the Steps.
-type shells struct {
+// runner controls the goroutines that run the parts of a host. They hold no state and make no decisions: all logic is
+// in the Step methods.
+type runner struct {
 	stop    chan struct{}
 	stopped sync.WaitGroup
-	turn    chan struct{} // a semaphore, held by the one of several snapshots that takes a rest
+	pausing chan struct{} // a semaphore, held by the snapshot that is pausing: see throttle
 }
 
-// Start sets the host going.
+// Start starts the host's goroutines.
 func (h *Host) Start() {
-	h.shells.stop, h.shells.turn = make(chan struct{}), make(chan struct{}, 1)
+	h.runner.stop, h.runner.pausing = make(chan struct{}), make(chan struct{}, 1)
 	h.applier.yield = runtime.Gosched
 	start := time.Now()
 	if h.config.Meter != nil {
 		h.clock = func() time.Duration { return time.Since(start) }
 	}
-	h.shells.stopped.Go(func() { h.shard.run(start) })
-	h.shells.stopped.Go(func() { h.loop(h.writer.inbox.Woken(), h.writer.Step) })
+	h.runner.stopped.Go(func() { h.shard.run(start) })
+	h.runner.stopped.Go(func() { h.loop(h.writer.inbox.Woken(), h.writer.Step) })
 	runPool(h, h.applier.pool)
-	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
-	h.shells.stopped.Go(func() { h.onceBound(h.preparer.run) })
-	h.shells.stopped.Go(func() { h.onceBound(func() { h.scrubber.run(start) }) })
-	h.snapshotter.rest = func(g *Group) func() error { return (&rest{group: g, since: time.Now()}).take }
+	h.runner.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
+	h.runner.stopped.Go(func() { h.onceBound(h.preparer.run) })
+	h.runner.stopped.Go(func() { h.onceBound(func() { h.scrubber.run(start) }) })
+	h.snapshotter.throttle = func(g *Group) func() error { return (&throttle{group: g, since: time.Now()}).pause }
 	runPool(h, h.snapshotter.pool)
-	h.shells.stopped.Go(h.sender.run)
-	h.shells.stopped.Go(func() { h.loop(h.receiver.inbox.Woken(), h.receiver.Step) })
+	h.runner.stopped.Go(h.sender.run)
+	h.runner.stopped.Go(func() { h.loop(h.receiver.inbox.Woken(), h.receiver.Step) })
 }
 
-// onceBound delays a part that writes by itself. Until Bind its writes would accumulate in memory.
+// onceBound delays a part that writes on its own until Bind. Before that, its writes would accumulate in memory.
 func (h *Host) onceBound(run func()) {
 	select {
 	case <-h.bound:
 		run()
-	case <-h.shells.stop:
+	case <-h.runner.stop:
 	}
 }
 
-// letGo yields to callers that have been notified of their outcomes.
-func (a *Applier) letGo(callers int) {
-	began := time.Now()
+// yieldToCallers yields to callers that have been notified of their outcomes.
+func (a *Applier) yieldToCallers(callers int) {
+	start := time.Now()
 	for range min((callers+yieldEvery-1)/yieldEvery, yieldsMax) {
-		if a.yield(); time.Since(began) > yieldTime {
+		if a.yield(); time.Since(start) > yieldTime {
 			return
 		}
 	}
@@ -61,7 +61,7 @@ func (a *Applier) letGo(callers int) {
 func (h *Host) loop(wake <-chan struct{}, step func() bool) {
 	for {
 		select {
-		case <-h.shells.stop:
+		case <-h.runner.stop:
 			return
 		case <-wake:
 		}
@@ -77,8 +77,8 @@ func (s *Shard) run(start time.Time) {
 	w := suspendDetector{}
 	clock := func() time.Duration {
 		t := time.Now()
-		now, wall := t.Sub(start), t.Round(0).Sub(start) // without its monotonic part a time is the wall clock's
-		s.slept = w.suspended(now, wall) || s.slept
+		now, wall := t.Sub(start), t.Round(0).Sub(start) // Round(0) strips the monotonic reading
+		s.suspended = w.suspended(now, wall) || s.suspended
 		return now
 	}
 	s.allowInline(clock)
@@ -95,15 +95,15 @@ func (s *Shard) run(start time.Time) {
 			timer.Reset(due - time.Since(start))
 		}
 		select {
-		case <-s.host.shells.stop:
+		case <-s.host.runner.stop:
 		case <-s.inbox.Woken():
 			armed = due
 		case <-timer.C:
 			armed = 0
 		}
 	}
-	s.allowInline(nil)  // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever
-	s.host.stopGroups() // else Close would wait for their restores, batches and snapshots
+	s.allowInline(nil)  // not deferred: a step that panics leaves the shard locked, and this would deadlock
+	s.host.stopGroups() // or Close would wait for their restores, batches and snapshots
 }
 
 // allowInline lets other goroutines step the shard, by the given clock. If clock is nil, none may.
@@ -113,8 +113,8 @@ func (s *Shard) allowInline(clock func() time.Duration) {
 	s.clock = clock
 }
 
-// wake has the shard stepped, after an EnqueueNoWake. A caller that is alone steps it itself. Otherwise the shard's own
-// goroutine looks a little later, and finds other inputs with this one.
+// wake has the shard stepped after an EnqueueNoWake. If alone is set, the caller steps it inline. Otherwise the shard's
+// goroutine runs a little later, and batches this input with others.
 func (s *Shard) wake(alone bool) {
 	switch {
 	case !s.inbox.ClaimWake():
@@ -126,14 +126,14 @@ func (s *Shard) wake(alone bool) {
 }
 
 // stepInline steps the shard in the caller's goroutine, unless another one is stepping it. The caller has put something
-// into the shard's inbox. When there is little to do this is faster than to wake the shard's own goroutine: a
-// command of a single caller takes several such steps, one after the other.
+// into the shard's inbox. Under low load this is faster than waking the shard's goroutine: a single caller's command
+// takes several such steps in sequence.
 func (s *Shard) stepInline() {
 	if !s.stepping.TryLock() {
 		s.inbox.Wake()
 		return
 	}
-	defer s.crash() // a panic leaves the shard locked: nobody steps it again
+	defer s.crash() // a panic leaves the shard locked, so it is never stepped again
 	more := s.clock == nil || s.Step(s.clock)
 	s.stepping.Unlock()
 	if more {
@@ -141,8 +141,8 @@ func (s *Shard) stepInline() {
 	}
 }
 
-// crash ends the program if a step has panicked, as a panic in the shard's own goroutine would. The caller's
-// goroutine may belong to a program that recovers from panics. This member would then neither work nor stop.
+// crash terminates the process if a step has panicked, as a panic in the shard's own goroutine would. The caller's
+// goroutine may belong to an application that recovers from panics. This member would then neither work nor stop.
 func (s *Shard) crash() {
 	if r := recover(); r != nil {
 		stack := debug.Stack()
@@ -153,37 +153,37 @@ func (s *Shard) crash() {
 
 func (h *Host) stopping() bool {
 	select {
-	case <-h.shells.stop:
+	case <-h.runner.stop:
 		return true
 	default:
 		return false
 	}
 }
 
-// Close stops the host, ends every wait, and interrupts restores and snapshots, also those of Join and RestoreGroup.
-// The caller closes the transport first, or messages go nowhere. Another Close waits for the first one, and returns the
-// same error.
+// Close stops the host, fails all pending calls, and interrupts restores and snapshots, including those of Join and
+// RestoreGroup. Close the transport first, or the messages that it delivers are lost. A second Close waits for the
+// first, and returns the same error.
 func (h *Host) Close() error {
 	h.closing.Do(func() {
 		h.registry.close()
-		if h.shells.stop != nil {
-			close(h.shells.stop)
-			h.shells.stopped.Wait()
+		if h.runner.stop != nil {
+			close(h.runner.stop)
+			h.runner.stopped.Wait()
 		}
 		h.closeErr = h.shutdown()
 	})
 	return h.closeErr
 }
 
-// restInterval is how often the log is asked to settle while it is idle.
-const restInterval = 2 * time.Second
+// maintenanceInterval is the time between two calls of Preparer.Rest.
+const maintenanceInterval = 2 * time.Second
 
 func (p *Preparer) run() {
-	ticker := time.NewTicker(restInterval)
+	ticker := time.NewTicker(maintenanceInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-p.host.shells.stop:
+		case <-p.host.runner.stop:
 			return
 		case <-p.inbox.Woken():
 			p.Step()
@@ -199,7 +199,7 @@ func (s *scrubber) run(start time.Time) {
 	defer ticker.Stop()
 	for {
 		select {
-		case <-s.host.shells.stop:
+		case <-s.host.runner.stop:
 			return
 		case <-ticker.C:
 			s.step(time.Since(start))
@@ -207,7 +207,7 @@ func (s *scrubber) run(start time.Time) {
 	}
 }
 
-// sendInterval is how often the sender is stepped while it has something to send, even if nothing has come in.
+// sendInterval is how often the sender is stepped while it has something to send, even without new input.
 const sendInterval = 20 * time.Millisecond
 
 func (s *Sender) run() {
@@ -215,12 +215,12 @@ func (s *Sender) run() {
 	ticker := time.NewTicker(sendInterval)
 	defer ticker.Stop()
 	for {
-		var tick <-chan time.Time // a ticker that nobody listens to wakes nobody
+		var tick <-chan time.Time // nil while idle: a ticker without a receiver causes no wake-ups
 		if s.Busy() {
 			tick = ticker.C
 		}
 		select {
-		case <-s.host.shells.stop:
+		case <-s.host.runner.stop:
 			s.close()
 			return
 		case <-s.inbox.Woken():
@@ -230,27 +230,26 @@ func (s *Sender) run() {
 	}
 }
 
-// rest is the pause between two pieces of a long piece of work for which nobody waits. It leaves the disk and the
-// CPUs to the work that callers wait for. Where these are slow or busy, each piece takes longer, and so does
-// the rest after it.
-type rest struct {
+// throttle pauses between the pieces of long background work. That leaves the disk and the CPUs to the work that
+// callers wait for. If they are slow or busy, each piece takes longer, and so does the pause after it.
+type throttle struct {
 	group *Group
-	since time.Time // when the piece of work before this rest started
+	since time.Time // when the current piece of work started
 }
 
 const (
-	// restShare is how many times longer a rest is than the piece before it.
-	restShare = 4
-	restMax   = 100 * time.Millisecond // else a piece during which the host was suspended would hold up the next one
+	// pauseFactor is the length of a pause as a multiple of the piece before it.
+	pauseFactor = 4
+	pauseMax    = 100 * time.Millisecond // or a piece during which the host was suspended would delay the next one
 )
 
-// take rests. It fails with ErrClosed once the group has stopped: work that is not finished by then never will be.
-func (r *rest) take() error {
-	length := min(restShare*time.Since(r.since), restMax)
-	turn := r.group.host.shells.turn
+// pause sleeps. It fails with ErrClosed once the group has stopped, because unfinished work is then abandoned.
+func (r *throttle) pause() error {
+	length := min(pauseFactor*time.Since(r.since), pauseMax)
+	pausing := r.group.host.runner.pausing
 	select {
-	case turn <- struct{}{}: // one at a time rests, so all together do no more than one would
-		defer func() { <-turn }()
+	case pausing <- struct{}{}: // pauses are serialized, so all snapshots together get the rate of one
+		defer func() { <-pausing }()
 	case <-r.group.halted:
 		return ErrClosed
 	}
@@ -267,5 +266,5 @@ func (r *rest) take() error {
 
 // runPool starts the first worker of a pool. Close waits for all its workers.
 func runPool[W any](h *Host, p *queue.Pool[W]) {
-	p.Start(func() { h.shells.stopped.Go(func() { p.Run(h.shells.stop) }) })
+	p.Start(func() { h.runner.stopped.Go(func() { p.Run(h.runner.stop) }) })
 }

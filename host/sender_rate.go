@@ -8,15 +8,15 @@ import (
 
 // tokenBucket limits the bytes per second that are sent or read.
 type tokenBucket struct {
-	bytes    int64 // available now; negative after a piece that was larger
+	bytes    int64 // available tokens; negative after an oversized charge
 	refilled time.Duration
 }
 
-// refill adds the tokens for the time since the last call. The burst is the bytes of 100 ms, or least if that is more.
-func (a *tokenBucket) refill(rate, least int64, now time.Duration) {
-	passed := min(now-a.refilled, time.Second/10)
+// refill adds the tokens for the time since the last call. The burst is 100 ms of the rate, but at least minBurst.
+func (a *tokenBucket) refill(rate, minBurst int64, now time.Duration) {
+	elapsed := min(now-a.refilled, time.Second/10)
 	a.refilled = now
-	a.bytes = min(a.bytes+rate*int64(passed)/int64(time.Second), max(rate/10, least))
+	a.bytes = min(a.bytes+rate*int64(elapsed)/int64(time.Second), max(rate/10, minBurst))
 }
 
 // growthRate measures how fast a counter increases.
@@ -28,23 +28,23 @@ type growthRate struct {
 
 const (
 	growthInterval = 200 * time.Millisecond
-	// growthLead is how many times faster than the log grows old entries are sent, at least. Otherwise a member
-	// that lacks them could never catch up.
-	growthLead = 2
-	// snapshotLead is the same for making a snapshot that a member needs, and for sending it. The log after it is kept
-	// until it is as large as the state. A snapshot that arrives later is of no use, and so is the next one.
-	snapshotLead = 8
+	// entryRateFactor is the minimum rate of old entries, as a multiple of the log's growth. Without it a lagging
+	// member could never catch up.
+	entryRateFactor = 2
+	// snapshotRateFactor is the same for writing and sending a snapshot that a member needs. The log after it is kept
+	// until it is as large as the state. A snapshot that arrives later is useless, and so is the next one.
+	snapshotRateFactor = 8
 	// snapshotBytesPerSecond is how fast snapshots are sent while the log grows slowly.
 	snapshotBytesPerSecond = 16 << 20
 )
 
 // rate returns the recent increase of total per second, or zero if the last sample is too old.
 func (g *growthRate) rate(total uint64, now time.Duration) int64 {
-	switch passed := now - g.sampled; {
-	case passed >= 10*growthInterval:
+	switch elapsed := now - g.sampled; {
+	case elapsed >= 10*growthInterval:
 		*g = growthRate{total: total, sampled: now}
-	case passed >= growthInterval:
-		*g = growthRate{total: total, sampled: now, current: int64(float64(total-g.total) / passed.Seconds())}
+	case elapsed >= growthInterval:
+		*g = growthRate{total: total, sampled: now, current: int64(float64(total-g.total) / elapsed.Seconds())}
 	}
 	return g.current
 }
@@ -74,15 +74,15 @@ const (
 	paceInterval = 100 * time.Millisecond
 	// slowCommit is the commit latency at which the rate is halved.
 	slowCommit = 25 * time.Millisecond
-	// paceIdle is how long after the last checkpoint or entry the pace ends.
+	// paceIdle is the idle time, after the last checkpoint or entry, at which pacing stops.
 	paceIdle = 2 * time.Second
-	// paceStart is the first rate. paceEnd keeps the token bucket from overflowing.
-	paceStart, paceEnd = 128 << 20, 16 << 30
-	// chunkBytesMax is where a checkpoint's chunks stop growing. A window of larger ones would not fit receiveBytesMax.
+	// paceStart is the initial rate. paceMax keeps the token bucket from overflowing.
+	paceStart, paceMax = 128 << 20, 16 << 30
+	// chunkBytesMax bounds a checkpoint's chunks. A window of larger ones would exceed receiveBytesMax.
 	chunkBytesMax = 1 << 20
 )
 
-// use starts the pace for a group, or extends it.
+// use starts or extends pacing for a group.
 func (p *commitPace) use(g *Group, now time.Duration) {
 	if p.group != g {
 		*p = commitPace{group: g, rate: paceStart, began: now}
@@ -90,13 +90,13 @@ func (p *commitPace) use(g *Group, now time.Duration) {
 	p.used = now
 }
 
-// chunkBytes returns the size of a checkpoint's chunks: 5 ms of the measured rate, within least and chunkBytesMax. The
-// window then keeps a fast link busy, and does not fill the queues of a slow one.
-func (p *commitPace) chunkBytes(least uint64) uint64 {
-	return max(least, min(uint64(p.sent)/200, 4*least, chunkBytesMax))
+// chunkBytes returns the size of a checkpoint's chunks: 5 ms of the measured rate, between minBytes and chunkBytesMax.
+// The window then keeps a fast link busy, and does not fill the queues of a slow one.
+func (p *commitPace) chunkBytes(minBytes uint64) uint64 {
+	return max(minBytes, min(uint64(p.sent)/200, 4*minBytes, chunkBytesMax))
 }
 
-// update returns the rate, which is zero while there is no pace.
+// update returns the rate, which is zero while nothing is paced.
 func (p *commitPace) update(now time.Duration) int64 {
 	if p.group == nil || now-p.used > paceIdle {
 		*p = commitPace{}
@@ -109,8 +109,8 @@ func (p *commitPace) update(now time.Duration) int64 {
 	return p.rate
 }
 
-// observe samples the log. A commit counts as slow only once it has happened: if the quorum needs the receiver, none
-// does, and the transfer should be as fast as possible.
+// observe samples the log. A commit counts as slow only once it has completed: if the quorum needs the receiver,
+// nothing commits, and the transfer should be as fast as possible.
 func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
 	if committed >= p.entry {
 		p.late = p.late || p.overdue
@@ -118,12 +118,12 @@ func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
 	} else if now-p.since >= slowCommit {
 		p.overdue = true
 	}
-	passed := now - p.began
-	if passed < paceInterval {
+	elapsed := now - p.began
+	if elapsed < paceInterval {
 		return
 	}
-	// The next rate follows from the measured one. A limit far above that could be halved without any effect.
-	p.sent = int64(float64(p.bytes) / passed.Seconds())
+	// Derive the next rate from the measured one. Halving a limit that is far above it would have no effect.
+	p.sent = int64(float64(p.bytes) / elapsed.Seconds())
 	switch sent := min(p.sent, p.rate); {
 	case p.late:
 		p.rate, p.slow = sent/2, true
@@ -132,6 +132,6 @@ func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
 	default:
 		p.rate = max(p.rate, 2*sent)
 	}
-	p.rate = min(max(p.rate, snapshotBytesPerSecond), paceEnd)
+	p.rate = min(max(p.rate, snapshotBytesPerSecond), paceMax)
 	p.began, p.bytes, p.late = now, 0, false
 }

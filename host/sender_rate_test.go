@@ -17,8 +17,8 @@ func TestTokenBucket(t *testing.T) {
 	}{
 		{50 * time.Millisecond, 0, 50},
 		{60 * time.Millisecond, 0, 60},
-		{80 * time.Millisecond, 500, -420}, // a piece is never cut
-		{280 * time.Millisecond, 0, -320},  // an idle time saves up a tenth of a second
+		{80 * time.Millisecond, 500, -420}, // a charge is never split
+		{280 * time.Millisecond, 0, -320},  // idle time accrues at most 100 ms of tokens
 		{380 * time.Millisecond, 0, -220},
 		{480 * time.Millisecond, 0, -120},
 		{580 * time.Millisecond, 0, -20},
@@ -41,7 +41,7 @@ func TestGrowth(t *testing.T) {
 		total uint64
 		want  int64
 	}{
-		{time.Hour, 1 << 40, 0}, // nobody has looked before
+		{time.Hour, 1 << 40, 0}, // the first sample
 		{time.Hour + 100*time.Millisecond, 1<<40 + 500, 0},
 		{time.Hour + 200*time.Millisecond, 1<<40 + 1000, 5000},
 		{time.Hour + 300*time.Millisecond, 1<<40 + 1000, 5000},
@@ -52,14 +52,14 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
-// TestOldEntriesAreReadAtABoundedRate: a member that lags is brought back at a rate that clients do not notice,
-// and faster where the log itself grows faster.
+// TestOldEntriesAreReadAtABoundedRate: a lagging member catches up at a rate that does not affect clients, and faster
+// if the log itself grows faster.
 func TestOldEntriesAreReadAtABoundedRate(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{EntryBytesPerSecond: 20_000}
 	c.startAll()
 	m := c.elect(1)
-	m.propose(strings.Repeat("x", 1000-HeaderBytes-32)) // entry 2, of 1000 bytes with what it occupies besides
+	m.propose(strings.Repeat("x", 1000-HeaderBytes-32)) // entry 2, of 1000 bytes including overhead
 	c.settle()
 	load := raft.Load{For: 2, From: 2, To: 2, MaxBytes: 1 << 20}
 	now := time.Minute
@@ -86,9 +86,9 @@ func TestOldEntriesAreReadAtABoundedRate(t *testing.T) {
 	expect(t, "where it has stopped to", second(0), 20_000)
 }
 
-// needingSnapshot returns a leader with a state of so many MiB, and a member that has just started and needs all of it.
+// needingSnapshot returns a leader with a state of mib MiB, and a member that has just started and needs all of it.
 func needingSnapshot(t *testing.T, mib int, rate int64) (leader, away *member) {
-	c := keepingAlone(t, 3)
+	c := newSoleCluster(t, 3)
 	c.compaction.ChunkBytes, c.compaction.BytesPerSecond = 0, rate
 	leader, away = c.startAll().elect(1), c.member(3)
 	away.kill()
@@ -98,12 +98,12 @@ func needingSnapshot(t *testing.T, mib int, rate int64) (leader, away *member) {
 	return leader, away
 }
 
-// TestSnapshotsOutrunTheLog: a snapshot is sent faster where the log grows fast, unless the rate was set. Otherwise the
-// log after it would be forgotten before it has arrived, again and again.
+// TestSnapshotsOutrunTheLog: a snapshot is sent faster if the log grows fast, unless the rate is configured. Otherwise
+// the log after it would be compacted before it arrives, every time.
 func TestSnapshotsOutrunTheLog(t *testing.T) {
 	ticks := func(rate int64, grows uint64) (n int) {
 		leader, away := needingSnapshot(t, 0, rate)
-		leader.keeper.padding = 12 << 20
+		leader.durable.padding = 12 << 20
 		for ; away.first() == 1 && n < 1000; n++ {
 			leader.host.writer.appended.Add(grows / uint64(time.Second/testTick))
 			leader.c.pass(1)
@@ -116,11 +116,11 @@ func TestSnapshotsOutrunTheLog(t *testing.T) {
 	}
 }
 
-// TestOffersOutrunTheLog: the writer of a snapshot for others rests only while it is well ahead of the log.
+// TestOffersOutrunTheLog: the writer of an outgoing snapshot pauses only while it is well ahead of the log.
 func TestOffersOutrunTheLog(t *testing.T) {
 	parked := func(growsInEach uint64) (n int) {
 		leader, away := needingSnapshot(t, 4, 0)
-		leader.host.snapshotter.rest = func(*Group) func() error {
+		leader.host.snapshotter.throttle = func(*Group) func() error {
 			return func() error {
 				n++
 				leader.host.writer.appended.Add(growsInEach)
@@ -132,6 +132,6 @@ func TestOffersOutrunTheLog(t *testing.T) {
 		return n
 	}
 	if calm, busy := parked(0), parked(pieceBytes); calm < 15 || busy > 3 {
-		t.Errorf("%d rests, and %d if the log grows by a piece in each", calm, busy)
+		t.Errorf("%d pauses, and %d if the log grows by a piece in each", calm, busy)
 	}
 }

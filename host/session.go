@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// SessionLimits bound the session table. They are in the log, so that all members have the same. Those of the last
-// registration are in force.
+// SessionLimits bound the session table. They are replicated in the log, so that all members use the same ones. Those
+// of the latest registration apply.
 type SessionLimits struct {
 	// SessionsMax is the maximum number of sessions; 65,536 by default. Beyond it the least recently used session is
 	// evicted.
@@ -43,10 +43,10 @@ const SessionHeaderBytes = session.CommandHeaderBytes
 // Answer is the stored response to a session's command. The state machine sets it when it applies the command.
 type Answer session.Response
 
-// Keep sets the response. The session table owns the bytes from then on.
+// Keep stores the response. The session table takes ownership of b.
 func (a *Answer) Keep(b []byte) { (*session.Response)(a).Keep(b) }
 
-// Lose records that there is a response, and that it cannot be stored.
+// Lose records that there is a response, but that it cannot be stored.
 func (a *Answer) Lose() { (*session.Response)(a).Lose() }
 
 // RegisterSession makes p the registration of a session. The session's ID is the index at which p is applied.
@@ -54,7 +54,7 @@ func (p *Proposal) RegisterSession(l SessionLimits) {
 	p.Data, p.session = session.EncodeRegister(session.Limits(l)), &sessionProposal{}
 }
 
-// EndSession makes p the end of a session.
+// EndSession makes p the entry that closes a session.
 func (p *Proposal) EndSession(id raft.Index) {
 	p.Data, p.session = session.EncodeEnd(id), &sessionProposal{}
 }
@@ -67,12 +67,12 @@ func (p *Proposal) InSession(c SessionCommand) {
 
 // sessionProposal is the part of a Proposal that only session entries need.
 type sessionProposal struct {
-	command SessionCommand // zero for a registration or an end
+	command SessionCommand // zero for an entry that registers or closes a session
 
 	// The response, if the command was applied before this proposal. Guarded by Group.mu.
-	answer   []byte
-	kept     bool // there is one
-	answered bool // the command is a duplicate
+	response    []byte
+	hasResponse bool // a response was stored
+	duplicate   bool // the command is a duplicate
 }
 
 func (s *sessionProposal) isCommand() bool { return s != nil && s.command.Session != 0 }
@@ -89,39 +89,39 @@ func SameSessions(a, b []byte) bool { return session.Equal(a, b) }
 type settled struct {
 	proposal *Proposal
 	index    raft.Index
-	answer   *session.Response
+	response *session.Response
 	err      error
 }
 
 // prepareSession lets the session table decide on an entry. Called by the applier with mu held.
 func (g *applierSide) prepareSession(e *raft.Entry) error {
-	s, what, a, err := g.sessions.Process(e)
+	s, verdict, a, err := g.sessions.Process(e)
 	if err != nil {
 		return err
 	}
 	p := g.proposalOf(e.Data[session.MarkBytes:])
 	if s.Kind == session.KindVersion {
-		if err := g.takeVersion(e.Index); err != nil {
+		if err := g.adoptVersion(e.Index); err != nil {
 			return err
 		}
 	}
 	switch {
 	case s.Kind != session.KindCommand:
 		g.settle(p, e.Index, nil, nil)
-	case what == session.Apply:
+	case verdict == session.Apply:
 		g.entries = append(g.entries, Entry{
 			Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a),
 		})
-	case what == session.Duplicate: // perhaps in this batch, so the response is read after it
+	case verdict == session.Duplicate: // perhaps in this batch, so the response is read after it
 		g.settle(p, a.Index(), a, nil)
 	default:
-		g.settle(p, 0, nil, rejection(what))
+		g.settle(p, 0, nil, rejection(verdict))
 	}
-	g.sessionsKnown.Store(int64(g.sessions.Len()))
+	g.sessionCount.Store(int64(g.sessions.Len()))
 	return nil
 }
 
-// rejection returns the error for a command that the table did not let through.
+// rejection returns the error for a command that the session table has rejected.
 func rejection(v session.Verdict) error {
 	switch v {
 	case session.Expired:
@@ -135,56 +135,56 @@ func rejection(v session.Verdict) error {
 
 func (g *applierSide) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if p != nil {
-		g.settled = append(g.settled, settled{proposal: p, index: i, answer: a, err: err})
+		g.settled = append(g.settled, settled{proposal: p, index: i, response: a, err: err})
 	}
 }
 
-// sessionAnswered stores the state machine's response to a session's command.
-func (g *applierSide) sessionAnswered(e *Entry) {
-	if e.Index <= g.kept {
+// storeResponse stores the state machine's response to a session's command.
+func (g *applierSide) storeResponse(e *Entry) {
+	if e.Index <= g.resumeIndex {
 		e.Answer.Lose() // the state machine has applied it before a restart
 	}
 	g.sessions.Store((*session.Response)(e.Answer))
 }
 
-// endSettled completes the proposals in g.settled. If the state machine has failed with err, they all fail with it: the
-// table's decisions may depend on commands that were not applied.
-func (g *applierSide) endSettled(err error) {
+// completeSettled completes the proposals in g.settled. If the state machine has failed with err, they all fail with
+// it: the table's decisions may depend on commands that were not applied.
+func (g *applierSide) completeSettled(err error) {
 	for _, s := range g.settled {
 		if err != nil {
 			s = settled{proposal: s.proposal, err: err}
 		}
-		g.endAnswered(s.proposal, s.index, s.answer, s.err)
+		g.completeDuplicate(s.proposal, s.index, s.response, s.err)
 	}
 	clear(g.settled)
 	g.settled = g.settled[:0]
 }
 
-// endAnswered completes the proposal of a duplicate command with the stored response.
-func (g *applierSide) endAnswered(p *Proposal, i raft.Index, a *session.Response, err error) {
+// completeDuplicate completes the proposal of a duplicate command with the stored response.
+func (g *applierSide) completeDuplicate(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if a != nil && a.Lost() {
 		err = ErrAnswerLost
 	}
 	if a != nil && !p.finished {
 		s := p.session
-		s.answer, s.kept = a.Stored() // the table may drop it at any time
-		s.answered = true
+		s.response, s.hasResponse = a.Stored() // the table may drop it at any time
+		s.duplicate = true
 	}
 	g.finish(p, i, err)
 }
 
-// lookUp completes the proposal of a session's command from the table. It reports false if the command was not applied.
-// Called with mu held.
-func (g *applierSide) lookUp(p *Proposal) bool {
-	switch what, a := g.sessions.Lookup(session.Tag(p.session.command)); what {
+// completeFromTable completes the proposal of a session's command from the session table. It reports false if the
+// command was not applied. Called with mu held.
+func (g *applierSide) completeFromTable(p *Proposal) bool {
+	switch verdict, a := g.sessions.Lookup(session.Tag(p.session.command)); verdict {
 	case session.Apply:
 		return false
 	case session.Duplicate:
-		g.endAnswered(p, a.Index(), a, nil)
-	case session.Expired: // it may have been applied while the session lived
+		g.completeDuplicate(p, a.Index(), a, nil)
+	case session.Expired: // it may have been applied before the session expired
 		g.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
 	default:
-		g.finish(p, 0, rejection(what))
+		g.finish(p, 0, rejection(verdict))
 	}
 	return true
 }
@@ -198,13 +198,13 @@ func (g *applierSide) restoreSessions(r io.Reader, i raft.Index) error {
 	if g.sessions, err = session.Decode(b); err != nil {
 		return err
 	}
-	g.sessionsKnown.Store(int64(g.sessions.Len()))
-	return g.takeVersion(i)
+	g.sessionCount.Store(int64(g.sessions.Len()))
+	return g.adoptVersion(i)
 }
 
 // Answer returns the stored response to a session's command that was applied before this proposal. Call it after Done,
-// and only if there was no error. kept is false if the state machine gave no response. answered is false if this
+// and only if there was no error. stored is false if the state machine gave no response. duplicate is false if this
 // proposal itself was applied: then Apply had the response.
-func (p *Proposal) Answer() (answer []byte, kept, answered bool) {
-	return p.session.answer, p.session.kept, p.session.answered
+func (p *Proposal) Answer() (response []byte, stored, duplicate bool) {
+	return p.session.response, p.session.hasResponse, p.session.duplicate
 }

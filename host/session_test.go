@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// register begins a session at a member, and waits for it.
+// register registers a session on a member, and waits for it.
 func (m *member) register(l SessionLimits) raft.Index {
 	m.c.t.Helper()
 	p := &Proposal{}
@@ -43,26 +43,26 @@ func (m *member) try(c SessionCommand, command string) *Proposal {
 	return p
 }
 
-// reply says how a command of a session has ended so far.
+// reply describes the outcome of a session's command so far.
 func (m *member) reply(p *Proposal) string {
 	outcome := m.outcome(p)
 	if !isClosed(p.Done()) {
 		return outcome
 	}
 	if i, err := m.group.Outcome(p); errors.Is(err, ErrAnswerLost) {
-		return fmt.Sprintf("executed at %d, answer lost", i)
+		return fmt.Sprintf("response lost, applied at %d", i)
 	}
-	switch b, kept, answered := p.Answer(); {
-	case kept:
+	switch b, stored, duplicate := p.Answer(); {
+	case stored:
 		return fmt.Sprintf("%s: %s", outcome, b)
-	case answered:
-		return outcome + " without an answer"
+	case duplicate:
+		return outcome + " without a response"
 	}
 	return outcome
 }
 
-// say tries a command of a session and returns how it ended.
-func (m *member) say(c SessionCommand, command string) string {
+// run proposes a session's command, and returns its outcome.
+func (m *member) run(c SessionCommand, command string) string {
 	m.c.t.Helper()
 	p := m.try(c, command)
 	m.c.settle()
@@ -73,35 +73,35 @@ func of(session raft.Index, serial, wanted uint64) SessionCommand {
 	return SessionCommand{Session: session, Serial: serial, Wanted: wanted}
 }
 
-// TestSessions: how the commands of sessions end for their callers, and how often they are applied. Each case
-// begins with three members and a session that was registered at entry 2, and n1 leads.
+// TestSessions: the outcomes that the callers of session commands see, and how often the commands are applied. Each
+// case starts with three members and a session that was registered at entry 2, and n1 leads.
 func TestSessions(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		do   func(t *testing.T, c *cluster)
-		want string // the commands that everybody has applied in the end, and nothing else
+		want string // exactly the commands that all members have applied in the end
 	}{
 		{"K1 tried again elsewhere", func(t *testing.T, c *cluster) {
-			expect(t, "at first", c.member(1).say(of(2, 1, 1), "a"), "applied at 3")
-			expect(t, "at n2", c.member(2).say(of(2, 1, 1), "a"), "applied at 3: a was number 1")
-			expect(t, "at n1", c.member(1).say(of(2, 1, 1), "a"), "applied at 3: a was number 1")
-			expect(t, "the next one", c.member(3).say(of(2, 2, 1), "b"), "applied at 6")
+			expect(t, "at first", c.member(1).run(of(2, 1, 1), "a"), "applied at 3")
+			expect(t, "at n2", c.member(2).run(of(2, 1, 1), "a"), "applied at 3: a was number 1")
+			expect(t, "at n1", c.member(1).run(of(2, 1, 1), "a"), "applied at 3: a was number 1")
+			expect(t, "the next one", c.member(3).run(of(2, 2, 1), "b"), "applied at 6")
 		}, "a b"},
 
-		// Without sessions the client of the figure, which hears nothing, would have its command applied twice.
-		{"K1, figure 6.2: its leader dies before it answers", func(t *testing.T, c *cluster) {
+		// Without sessions, the client in the figure, which gets no response, would have its command applied twice.
+		{"K1, figure 6.2: its leader dies before it responds", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			m.try(of(2, 1, 1), "a")
 			c.settle()
 			m.kill()
 			c.pass(30)
-			expect(t, "at another leader", c.member(2).say(of(2, 1, 1), "a"), "applied at 3: a was number 1")
+			expect(t, "at another leader", c.member(2).run(of(2, 1, 1), "a"), "applied at 3: a was number 1")
 			m.start()
 		}, "a"},
 
-		{"without an answer", func(t *testing.T, c *cluster) {
-			c.member(1).say(of(2, 1, 1), "-")
-			expect(t, "again", c.member(2).say(of(2, 1, 1), "-"), "applied at 3 without an answer")
+		{"without a response", func(t *testing.T, c *cluster) {
+			c.member(1).run(of(2, 1, 1), "-")
+			expect(t, "again", c.member(2).run(of(2, 1, 1), "-"), "applied at 3 without a response")
 		}, "-"},
 
 		{"tried twice at once", func(t *testing.T, c *cluster) {
@@ -117,72 +117,72 @@ func TestSessions(t *testing.T) {
 			late := take[raft.ForwardProposals](c, 1)
 			i, err := c.member(2).group.Abandon(p)
 			expect(t, "abandoned", describe(i, err), "unknown")
-			expect(t, "at n3", c.member(3).say(of(2, 1, 1), "a"), "applied at 3")
+			expect(t, "at n3", c.member(3).run(of(2, 1, 1), "a"), "applied at 3")
 			c.network = append(c.network, late...)
 			c.settle()
 		}, "a"},
 
-		{"several under way, in any order", func(t *testing.T, c *cluster) {
+		{"several in flight, in any order", func(t *testing.T, c *cluster) {
 			for _, serial := range []uint64{3, 1, 2, 3, 1} {
 				c.member(raft.NodeID(serial)).try(of(2, serial, 1), fmt.Sprint(serial))
 				c.settle()
 			}
-			expect(t, "2 again", c.member(1).say(of(2, 2, 1), "2"), "applied at 5: 2 was number 3")
+			expect(t, "2 again", c.member(1).run(of(2, 2, 1), "2"), "applied at 5: 2 was number 3")
 		}, "3 1 2"},
 
-		{"an answer that was given up", func(t *testing.T, c *cluster) {
-			c.member(1).say(of(2, 1, 1), "a")
-			c.member(1).say(of(2, 2, 2), "b")
-			expect(t, "1 again", c.member(1).say(of(2, 1, 1), "a"), "unknown")
-			expect(t, "2 again", c.member(2).say(of(2, 2, 2), "b"), "applied at 4: b was number 2")
-			expect(t, "a number that was left out", c.member(2).say(of(2, 5, 5), "c"), "applied at 7")
-			expect(t, "one that comes late", c.member(2).say(of(2, 4, 1), "d"), "unknown")
+		{"a released response", func(t *testing.T, c *cluster) {
+			c.member(1).run(of(2, 1, 1), "a")
+			c.member(1).run(of(2, 2, 2), "b")
+			expect(t, "1 again", c.member(1).run(of(2, 1, 1), "a"), "unknown")
+			expect(t, "2 again", c.member(2).run(of(2, 2, 2), "b"), "applied at 4: b was number 2")
+			expect(t, "a number that was left out", c.member(2).run(of(2, 5, 5), "c"), "applied at 7")
+			expect(t, "one that comes late", c.member(2).run(of(2, 4, 1), "d"), "unknown")
 		}, "a b c"},
 
-		{"too many answers that are wanted", func(t *testing.T, c *cluster) {
+		{"too many responses that are wanted", func(t *testing.T, c *cluster) {
 			id := c.member(1).register(SessionLimits{OpenMax: 2})
-			c.member(1).say(of(id, 1, 1), "a")
-			c.member(1).say(of(id, 2, 1), "b")
-			expect(t, "one more", c.member(1).say(of(id, 3, 1), "c"), "not committed, overloaded")
-			expect(t, "those that are there", c.member(2).say(of(id, 2, 1), "b"), "applied at 5: b was number 2")
-			expect(t, "when one is given up", c.member(2).say(of(id, 3, 2), "c"), "applied at 8")
-			expect(t, "a later one", c.member(2).say(of(id, 5, 3), "x"), "not committed, overloaded")
-			expect(t, "never kept out by later ones", c.member(2).say(of(id, 4, 3), "d"), "applied at 10")
+			c.member(1).run(of(id, 1, 1), "a")
+			c.member(1).run(of(id, 2, 1), "b")
+			expect(t, "one more", c.member(1).run(of(id, 3, 1), "c"), "not committed, overloaded")
+			expect(t, "those that are there", c.member(2).run(of(id, 2, 1), "b"), "applied at 5: b was number 2")
+			expect(t, "when one is released", c.member(2).run(of(id, 3, 2), "c"), "applied at 8")
+			expect(t, "a later one", c.member(2).run(of(id, 5, 3), "x"), "not committed, overloaded")
+			expect(t, "never starved by later ones", c.member(2).run(of(id, 4, 3), "d"), "applied at 10")
 		}, "a b c d"},
 
-		{"K5 more sessions than there can be", func(t *testing.T, c *cluster) {
+		{"K5 more sessions than the limit", func(t *testing.T, c *cluster) {
 			limits := SessionLimits{SessionsMax: 2}
 			a := c.member(1).register(limits)
-			c.member(1).say(of(a, 1, 1), "a")
-			b := c.member(2).register(limits) // in place of the one at 2
-			expect(t, "the first", c.member(1).say(of(2, 1, 1), "x"), "not committed, session expired")
-			c.member(2).say(of(b, 1, 1), "b")
-			expect(t, "of a, in use", c.member(3).say(of(a, 1, 1), "a"), "applied at 4: a was number 1")
-			c.member(3).register(limits) // in place of b, which was used before a
-			expect(t, "of b, again", c.member(1).say(of(b, 1, 1), "b"), "not committed, session expired")
-			expect(t, "of a, the next", c.member(1).say(of(a, 2, 2), "c"), "applied at 11")
+			c.member(1).run(of(a, 1, 1), "a")
+			b := c.member(2).register(limits) // evicts the one at 2
+			expect(t, "the first", c.member(1).run(of(2, 1, 1), "x"), "not committed, session expired")
+			c.member(2).run(of(b, 1, 1), "b")
+			expect(t, "of a, in use", c.member(3).run(of(a, 1, 1), "a"), "applied at 4: a was number 1")
+			c.member(3).register(limits) // evicts b, which was used less recently than a
+			expect(t, "of b, again", c.member(1).run(of(b, 1, 1), "b"), "not committed, session expired")
+			expect(t, "of a, the next", c.member(1).run(of(a, 2, 2), "c"), "applied at 11")
 		}, "a b c"},
 
-		{"more answers than there can be", func(t *testing.T, c *cluster) {
+		{"more responses than the limit", func(t *testing.T, c *cluster) {
 			limits := SessionLimits{OpenMax: 2, AnswersMax: 3}
 			a, b := c.member(1).register(limits), c.member(1).register(limits)
 			for serial := uint64(1); serial <= 2; serial++ {
-				c.member(1).say(of(a, serial, 1), fmt.Sprint("a", serial))
-				c.member(1).say(of(b, serial, 1), fmt.Sprint("b", serial))
+				c.member(1).run(of(a, serial, 1), fmt.Sprint("a", serial))
+				c.member(1).run(of(b, serial, 1), fmt.Sprint("b", serial))
 			}
-			expect(t, "of a", c.member(1).say(of(a, 3, 3), "x"), "not committed, session expired")
-			expect(t, "of b", c.member(1).say(of(b, 2, 1), "b2"), "applied at 8: b2 was number 4")
+			expect(t, "of a", c.member(1).run(of(a, 3, 3), "x"), "not committed, session expired")
+			expect(t, "of b", c.member(1).run(of(b, 2, 1), "b2"), "applied at 8: b2 was number 4")
 		}, "a1 b1 a2 b2"},
 
-		{"more bytes of answers than there can be", func(t *testing.T, c *cluster) {
+		{"more bytes of responses than the limit", func(t *testing.T, c *cluster) {
 			id := c.member(1).register(SessionLimits{AnswerBytesMax: 160}) // one has at most 20
 			for serial := uint64(1); serial <= 20; serial++ {
-				c.member(1).say(of(id, serial, 1), "a")
+				c.member(1).run(of(id, serial, 1), "a")
 			}
-			c.member(1).say(of(id, 21, 1), "a-long-one")
-			expect(t, "an old one", c.member(2).say(of(id, 9, 1), "a"), "executed at 12, answer lost")
-			expect(t, "the newest", c.member(2).say(of(id, 20, 1), "a"), "applied at 23: a was number 20")
-			expect(t, "a long one", c.member(2).say(of(id, 21, 1), "a-long-one"), "executed at 24, answer lost")
+			c.member(1).run(of(id, 21, 1), "a-long-one")
+			expect(t, "an old one", c.member(2).run(of(id, 9, 1), "a"), "response lost, applied at 12")
+			expect(t, "the newest", c.member(2).run(of(id, 20, 1), "a"), "applied at 23: a was number 20")
+			expect(t, "a long one", c.member(2).run(of(id, 21, 1), "a-long-one"), "response lost, applied at 24")
 			for _, m := range c.members {
 				if n := m.group.onApplier.sessions.Bytes(); n > 160 {
 					t.Errorf("n%d keeps %d bytes", m.id, n)
@@ -190,8 +190,8 @@ func TestSessions(t *testing.T) {
 			}
 		}, strings.Repeat("a ", 20) + "a-long-one"},
 
-		{"of a session that was ended", func(t *testing.T, c *cluster) {
-			c.member(1).say(of(2, 1, 1), "a")
+		{"of a session that was closed", func(t *testing.T, c *cluster) {
+			c.member(1).run(of(2, 1, 1), "a")
 			for range 2 {
 				p := &Proposal{}
 				p.EndSession(2)
@@ -201,11 +201,11 @@ func TestSessions(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			expect(t, "again", c.member(1).say(of(2, 1, 1), "a"), "not committed, session expired")
+			expect(t, "again", c.member(1).run(of(2, 1, 1), "a"), "not committed, session expired")
 		}, "a"},
 
 		{"of a session that there never was", func(t *testing.T, c *cluster) {
-			expect(t, "at once", c.member(1).say(of(77, 1, 1), "a"), "not committed, session expired")
+			expect(t, "at once", c.member(1).run(of(77, 1, 1), "a"), "not committed, session expired")
 		}, ""},
 
 		{"too large", func(t *testing.T, c *cluster) {
@@ -220,19 +220,19 @@ func TestSessions(t *testing.T) {
 			m.work()
 			c.network = nil
 			c.depose(1, 2)
-			expect(t, "at n3 meanwhile", c.member(3).say(of(2, 1, 1), "a"), "applied at 4")
-			c.pass(3) // n1 learns that its own was lost, and gives it again
+			expect(t, "at n3 meanwhile", c.member(3).run(of(2, 1, 1), "a"), "applied at 4")
+			c.pass(3) // n1 learns that its own was lost, and retries it
 			expect(t, "in the end", m.reply(p), "applied at 4: a was number 1")
 		}, "a"},
 
 		{"after a restart of everybody", func(t *testing.T, c *cluster) {
-			c.member(1).say(of(2, 1, 1), "a")
+			c.member(1).run(of(2, 1, 1), "a")
 			for _, m := range c.members {
 				m.kill()
 				m.start()
 			}
 			c.elect(2)
-			expect(t, "again", c.member(1).say(of(2, 1, 1), "a"), "applied at 3: a was number 1")
+			expect(t, "again", c.member(1).run(of(2, 1, 1), "a"), "applied at 3: a was number 1")
 		}, "a"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -242,7 +242,7 @@ func TestSessions(t *testing.T) {
 			test.do(t, c)
 			c.settle()
 			c.pass(50)
-			c.expectExecuted(strings.Fields(test.want)...)
+			c.expectApplied(strings.Fields(test.want)...)
 			c.sameTables()
 		})
 	}
@@ -259,96 +259,96 @@ func (c *cluster) sameTables() {
 	}
 }
 
-// TestK4_SessionsInSnapshots: a member that has the machine's state from a snapshot has the sessions from it, too.
+// TestK4_SessionsInSnapshots: a member that restores its state machine from a snapshot restores the sessions too.
 func TestK4_SessionsInSnapshots(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
 	id := leader.register(SessionLimits{})
-	expect(t, "at first", leader.say(of(id, 1, 1), "a"), "applied at 3")
+	expect(t, "at first", leader.run(of(id, 1, 1), "a"), "applied at 3")
 	c.member(3).kill()
 	c.fill(leader, 0, 100)
-	c.member(3).start() // what it lacks is only in a snapshot
+	c.member(3).start() // its missing entries are only in a snapshot
 	c.pass(40)
 	if c.member(3).first() <= 3 {
 		t.Fatalf("n3 was not brought back by a snapshot: %v", c.member(3).group.Status())
 	}
 	c.depose(1, 3)
 	c.pass(3)
-	expect(t, "again, at the new leader", c.member(3).say(of(id, 1, 1), "a"), "applied at 3: a was number 1")
+	expect(t, "again, at the new leader", c.member(3).run(of(id, 1, 1), "a"), "applied at 3: a was number 1")
 	for _, m := range c.members {
-		m.cut()
+		m.cutPower()
 		m.start()
 	}
 	c.elect(2)
-	expect(t, "again, after a restart of everybody", c.member(1).say(of(id, 1, 1), "a"), "applied at 3: a was number 1")
+	expect(t, "again, after a restart of everybody", c.member(1).run(of(id, 1, 1), "a"), "applied at 3: a was number 1")
 	c.pass(20)
 	c.sameState()
 	c.sameTables()
 }
 
-// TestK4_ProposalsThatWaitForASnapshot: a member is brought forward by a snapshot, while proposals of sessions
-// wait there. It knows from the snapshot which of them were applied.
+// TestK4_ProposalsThatWaitForASnapshot: a member installs a snapshot while session proposals are pending on it. The
+// snapshot shows which of them were applied.
 func TestK4_ProposalsThatWaitForASnapshot(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
 	id := leader.register(SessionLimits{SessionsMax: 2})
 	gone := leader.register(SessionLimits{SessionsMax: 2})
-	executed := m.try(of(id, 1, 1), "a")
+	applied := m.try(of(id, 1, 1), "a")
 	expired := m.try(of(gone, 1, 1), "x")
 	given := m.try(of(id, 4, 1), "d")
 	plain := m.propose("plain")
 	m.work()
 	forwards := c.network
 	c.network = nil
-	lost := m.try(of(id, 2, 1), "b") // in a later term it is given again
+	lost := m.try(of(id, 2, 1), "b") // it is retried in a later term
 	m.work()
 	c.network = forwards
-	c.without(m, func() { // it hears nothing of what becomes of them
+	c.without(m, func() { // it does not learn their outcomes
 		c.settle()
-		leader.say(of(id, 3, 1), "c")
+		leader.run(of(id, 3, 1), "c")
 		leader.register(SessionLimits{SessionsMax: 2})
-		leader.say(of(id, 3, 1), "c") // so that it is the other one that is forgotten
+		leader.run(of(id, 3, 1), "c") // so that the other session is the one that is evicted
 		c.fill(leader, 0, 100)
 		leader.group.Transfer(2)
 		c.settle()
 		c.fill(c.member(2), 100, 30)
 	})
-	if m.outcome(executed) != "waits" {
+	if m.outcome(applied) != "waits" {
 		t.Fatal("nothing has an outcome yet")
 	}
 	c.pass(100)
 	if m.first() <= 3 {
 		t.Fatalf("n3 was not brought back by a snapshot: %v", m.group.Status())
 	}
-	expect(t, "executed", m.reply(executed), "applied at 4: a was number 1")
-	expect(t, "executed, too", m.reply(given), "applied at 6: d was number 3")
-	expect(t, "of a session that was forgotten", m.reply(expired), "unknown, session expired")
-	expect(t, "lost, and given again", strings.HasPrefix(m.reply(lost), "applied at 1"), true)
+	expect(t, "applied", m.reply(applied), "applied at 4: a was number 1")
+	expect(t, "applied, too", m.reply(given), "applied at 6: d was number 3")
+	expect(t, "of a session that was evicted", m.reply(expired), "unknown, session expired")
+	expect(t, "lost, and retried", strings.HasPrefix(m.reply(lost), "applied at 1"), true)
 	expect(t, "of no session", m.outcome(plain), "unknown")
 	c.pass(20)
 	c.sameState()
 	c.sameTables()
 	for _, command := range []string{"a", "b", "c", "d", "x", "plain"} {
 		n := 0
-		for _, executed := range m.machine.commands {
-			if executed == command {
+		for _, got := range m.machine.commands {
+			if got == command {
 				n++
 			}
 		}
-		expect(t, "executions of "+command, n, 1)
+		expect(t, "applications of "+command, n, 1)
 	}
 }
 
-// TestSessionsOfADurableMachine: a state machine that has kept its state applies nothing again. So after a restart it
-// is known there that earlier commands were applied, and their answers are not.
+// TestSessionsOfADurableMachine: a durable state machine does not reapply entries. So after a restart the member knows
+// that earlier commands were applied, but not their responses.
 func TestSessionsOfADurableMachine(t *testing.T) {
-	c := keeping(t, 3).startAll()
+	c := newDurableCluster(t, 3).startAll()
 	leader := c.elect(1)
 	id := leader.register(SessionLimits{})
-	leader.say(of(id, 1, 1), "a")
+	leader.run(of(id, 1, 1), "a")
 	c.fill(leader, 0, 60) // with snapshots
-	leader.say(of(id, 2, 1), "b")
-	leader.say(of(id, 1, 1), "a")
+	leader.run(of(id, 2, 1), "b")
+	leader.run(of(id, 1, 1), "a")
 	m := c.member(2)
 	m.kill()
 	m.start()
@@ -357,15 +357,15 @@ func TestSessionsOfADurableMachine(t *testing.T) {
 		t.Fatalf("the newest snapshot is at %d, %v: this proves nothing", newest.Index, err)
 	}
 	c.pass(20)
-	expect(t, "in the snapshot", m.say(of(id, 1, 1), "a"), "applied at 3: a was number 1")
-	expect(t, "behind it", m.say(of(id, 2, 1), "b"), "executed at 64, answer lost")
-	expect(t, "behind it, at n3", c.member(3).say(of(id, 2, 1), "b"), "applied at 64: b was number 62")
-	expect(t, "the next", m.say(of(id, 3, 1), "c"), "applied at 69")
+	expect(t, "in the snapshot", m.run(of(id, 1, 1), "a"), "applied at 3: a was number 1")
+	expect(t, "behind it", m.run(of(id, 2, 1), "b"), "response lost, applied at 64")
+	expect(t, "behind it, at n3", c.member(3).run(of(id, 2, 1), "b"), "applied at 64: b was number 62")
+	expect(t, "the next", m.run(of(id, 3, 1), "c"), "applied at 69")
 	c.pass(20)
 	c.sameState()
 }
 
-// TestUnknownSessionEntries: what a newer version may have written stops the group, and is not skipped.
+// TestUnknownSessionEntries: an entry that a newer version may have written stops the group, and is not skipped.
 func TestUnknownSessionEntries(t *testing.T) {
 	for _, data := range [][]byte{
 		make([]byte, HeaderBytes),
@@ -387,7 +387,7 @@ func TestUnknownSessionEntries(t *testing.T) {
 		p.Data = p.Data[:len(data)] // as it will be in the log
 		c.settle()
 		if m.group.Err() == nil {
-			t.Errorf("after an entry %x the group goes on", data)
+			t.Errorf("after an entry %x the group keeps running", data)
 		}
 	}
 }
@@ -435,8 +435,8 @@ func TestGoldenSessions(t *testing.T) {
 	}
 }
 
-// TestSessionsOfAFailedMachine: a command comes twice in the batch in which the machine fails. Neither was
-// applied, and the second caller must not be told that the first command was.
+// TestSessionsOfAFailedMachine: a command occurs twice in the batch in which the state machine fails. Neither was
+// applied, and the second caller must not be told that the first was.
 func TestSessionsOfAFailedMachine(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	id := m.register(SessionLimits{})
@@ -445,14 +445,14 @@ func TestSessionsOfAFailedMachine(t *testing.T) {
 	m.work()
 	expect(t, "the first", m.outcome(p), "unknown, failed")
 	expect(t, "the second", m.outcome(q), "unknown, failed")
-	m.c.expectExecuted()
+	m.c.expectApplied()
 }
 
 // TestRestoreRejectsBadSessionTable: a member must not restore the state machine from a snapshot whose session table
 // it cannot read.
 func TestRestoreRejectsBadSessionTable(t *testing.T) {
 	m := newCluster(t, 1).startAll().member(1)
-	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.onApplier.machineAt}
+	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.onApplier.appliedConfig}
 	work := snapshotWork{group: m.group, write: func(w io.Writer) error {
 		_, err := w.Write(append([]byte(session.Magic), make([]byte, session.TableHeadBytes)...))
 		return err
@@ -462,6 +462,6 @@ func TestRestoreRejectsBadSessionTable(t *testing.T) {
 	}
 	err := m.group.onApplier.restore(meta)
 	if err == nil || !strings.Contains(err.Error(), "format 0") || m.machine.commands != nil {
-		t.Errorf("a snapshot with a table that cannot be read: %v; the machine has %q", err, m.machine.commands)
+		t.Errorf("a snapshot with a table that cannot be read: %v; the state machine has %q", err, m.machine.commands)
 	}
 }

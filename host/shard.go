@@ -13,21 +13,21 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// inputKind says what has come in.
+// inputKind is the type of an input.
 type inputKind uint8
 
 const (
 	inputMessage  inputKind = iota + 1
 	inputProposed           // callers have put proposals into Group.proposed
-	inputRetry              // one is to be proposed again
+	inputRetry              // a proposal must be retried
 	inputRead
 	inputPersisted   // the writer has made a save durable
 	inputApplied     // the applier has applied entries, or restored a snapshot
-	inputRefilled    // the applier has restored a state machine that had lost its state
+	inputRecovered   // the applier has restored a state machine that had lost its state
 	inputLoaded      // old entries were read back from the log
-	inputUnreachable // the connection to a peer broke, or could not be made
+	inputUnreachable // the connection to a peer broke, or could not be established
 	inputWaiter
-	inputChangeAbandoned // the caller of a change of the members has left
+	inputChangeAbandoned // the caller has abandoned a membership change
 	inputConfigured      // a configuration was applied
 	inputIntroduced      // a member has presented its incarnation, which the configuration does not have yet
 	inputRejected        // a peer rejects this member because of its data directory
@@ -36,13 +36,13 @@ const (
 	inputFailed
 	inputJoined // a group was joined while the host is running
 	inputLeave  // a group leaves the host
-	inputBeat   // another host gives a sign of life
+	inputBeat   // a host-level heartbeat has arrived
 
-	inputVersion // a learner was asked for its command version
+	inputVersion // a learner has responded with its command version
 	inputDigests // another member has sent its digests
 )
 
-// input is one thing that has come in for a group. Its kind says which of the fields after the first two are set.
+// input is one item in the shard's inbox. Its kind determines which of the fields after the first two are set.
 type input struct {
 	kind  inputKind
 	group *Group // nil for inputUnreachable, and for an inputFailed of the whole host
@@ -54,12 +54,12 @@ type input struct {
 	waiter        waiter
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
-	incarnation   uint64                // inputIntroduced: of the data directory of from
-	version       uint32                // inputVersion: that from knows; zero if it did not respond
+	incarnation   uint64                // inputIntroduced: the incarnation of from
+	version       uint32                // inputVersion: the version that from supports; zero if it did not respond
 	seq           uint64                // inputPersisted: raft.Save.Seq of the last save that is durable
-	applied       raft.Index            // inputApplied, inputRefilled: the last entry that was applied
-	compact       raft.Index            // inputSnapshotted: up to here the log can go
-	spare         spare                 // inputSnapshotted: see Group.compact
+	applied       raft.Index            // inputApplied, inputRecovered: the applied index
+	compact       raft.Index            // inputSnapshotted: the log can be compacted up to this index
+	retention     retention             // inputSnapshotted: see Group.compact
 	load          raft.Load             // inputLoaded
 	entries       []raft.Entry          // inputLoaded
 	err           error                 // inputFailed, inputRejected
@@ -69,7 +69,7 @@ type input struct {
 type Shard struct {
 	host   *Host
 	inbox  *queue.Inbox[input]
-	groups []*Group // in the order in which it has heard of them
+	groups []*Group // in the order in which the shard learned of them
 
 	stepping sync.Mutex           // held by the goroutine that steps the shard: see stepInline
 	clock    func() time.Duration // for steps in other goroutines; nil if there must be none
@@ -81,62 +81,62 @@ type Shard struct {
 	scheduled      int // the position of scheduleSnapshots in groups
 
 	batch  []input  // scratch
-	active []*Group // those that may have effects to carry out
+	active []*Group // groups that may have effects to dispatch
 
-	flusher     batchsend.Sender // of the host's transport; nil if it has none
+	flusher     batchsend.Sender // the transport's batching interface; nil if it has none
 	unflushed   []unflushed
 	onlyApplied bool // the current step has no tick, and no input but inputApplied
 
-	tick   time.Duration // how long a tick is
-	ticked time.Duration // when the last tick was
-	ticks  uint64        // how many there were
-	now    time.Duration // when the current step started
-	slept  bool          // the clock may have stood still since the last step
-	idle   idleState
+	tick      time.Duration // the tick interval
+	ticked    time.Duration // the time of the last tick
+	ticks     uint64        // the number of ticks so far
+	now       time.Duration // when the current step started
+	suspended bool          // the clock may have stopped since the last step
+	idle      idleState
 
-	warnAt  time.Duration // the next warning of an ignored message comes no sooner
-	leftOut int           // messages that were ignored since the last warning
+	warnAt     time.Duration // the earliest time for the next warning about an ignored message
+	suppressed int           // messages that were ignored since the last warning
 }
 
-// Step gives the cores all that has come in, and the time, and carries out their effects. It reports whether there
-// is more to do. clock returns the time since some fixed moment, and never goes back.
+// Step feeds the cores all queued inputs and the time, and dispatches their effects. It reports whether there is more
+// to do. clock must be monotonic.
 func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	s.take()
 	if s.host.config.Tracer != nil && len(s.batch) > 0 {
 		s.host.hop(0, trace.Taken, 0, 0)
 	}
-	// The clock is read after the inbox. Suppose it was read before, and the process paused between the two. What
-	// came during the pause would then be handled at a time before it came: a read could be served under a lease
-	// that has ended, and a promise would start before the request that it responds to.
+	// Read the clock after the inbox. Otherwise, if the process paused between the two, inputs that arrived during the
+	// pause would be handled at a time before their arrival: a read could be served under an expired lease, and a lease
+	// promise would start before the request that it responds to.
 	s.now = clock()
-	if s.slept {
-		s.wakeUp()
+	if s.suspended {
+		s.handleSuspend()
 	}
-	s.catchUp()
+	s.deliverSkippedTicks()
 	for i := range s.batch {
 		s.noteInput(&s.batch[i])
-		s.accept(&s.batch[i])
+		s.handleInput(&s.batch[i])
 	}
-	s.passTime(s.now)
+	s.maybeTick(s.now)
 	for _, g := range s.active {
 		g.onShard.active = false
 		if g.Err() == nil {
 			g.onShard.proposeBatch()
-			g.onShard.askHeld(s.now)
+			g.onShard.requestHeld(s.now)
 			s.carryOut(g)
-			s.giveAgain(g)
-			g.onShard.followDrains()
+			s.retryRejected(g)
+			g.onShard.completeDrains()
 			s.park(g)
 		}
 	}
 	s.flush()
 	clear(s.active)
 	s.active = s.active[:0]
-	return s.endsSleep() || !s.inbox.Empty()
+	return s.leavesIdle() || !s.inbox.Empty()
 }
 
-// take makes what has come in the batch. No read joins the batch afterwards: it would count as if it had started before
-// the clock was read.
+// take moves the inbox into the batch. No read may join the batch afterwards: it would count as if it had started
+// before the clock was read.
 func (s *Shard) take() {
 	s.batch, s.onlyApplied = s.inbox.Take(s.batch), true
 	for i := range s.batch {
@@ -148,10 +148,10 @@ func (s *Shard) take() {
 	}
 }
 
-// passTime gives the cores a tick, if it is time for one. Step gives them messages first. So after a pause of the
-// process they hear what arrived meanwhile before they conclude from the time that nobody has spoken. For the same
-// reason a long pause counts as one tick, besides those that catchUp has delivered.
-func (s *Shard) passTime(now time.Duration) {
+// maybeTick ticks the cores if a tick is due. Step delivers messages first, so that after a process pause the cores see
+// what arrived meanwhile before their timeouts fire. For the same reason a long pause counts as one tick, besides those
+// that deliverSkippedTicks has delivered.
+func (s *Shard) maybeTick(now time.Duration) {
 	if now < s.ticked+s.tick {
 		return
 	}
@@ -169,7 +169,7 @@ func (s *Shard) tickGroups() {
 	s.onlyApplied = false
 	s.host.dropPeers()
 	s.followReplacedHosts()
-	s.watch()
+	s.tickDetector()
 	s.checkDigests()
 	for _, g := range s.awakeGroups() {
 		if g.Err() == nil {
@@ -180,8 +180,8 @@ func (s *Shard) tickGroups() {
 }
 
 func (s *Shard) tickGroup(g *Group) {
-	waits := g.onShard.awaitsTick()
-	if waits {
+	pending := g.onShard.hasPendingWork()
+	if pending {
 		s.idle.busy = s.ticks
 		s.activate(g)
 	} else {
@@ -197,74 +197,75 @@ func (s *Shard) tickGroup(g *Group) {
 	g.onShard.recordCommit()
 	g.onShard.checkRemoval()
 	g.onShard.tickRejoin()
-	g.onShard.askForState()
+	g.onShard.requestState()
 	g.onShard.tickFetch()
 	s.mayQuiesce(g)
-	if !waits && !g.onShard.raft.IsIdle() {
+	if !pending && !g.onShard.raft.IsIdle() {
 		s.noteEffects(g)
-		s.enlist(g) // not activate, which would wake a group that has just quiesced
+		s.markActive(g) // not activate, which would wake a group that has just quiesced
 	}
 }
 
-// awaitsTick reports whether anything waits here that the next step may bring forward, though nothing comes in.
-func (g *shardSide) awaitsTick() bool {
+// hasPendingWork reports whether the group has work that the next step may advance even without input.
+func (g *shardSide) hasPendingWork() bool {
 	r := &g.readers
-	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+len(r.held)+len(r.leased)+len(r.asked)+len(r.ready) > 0 ||
-		g.lag.awaited > 0 || g.lag.late.Load() || g.refill.lacks.Load() || g.raft.Asleep()
+	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+
+		len(r.held)+len(r.leased)+len(r.requests)+len(r.ready) > 0 ||
+		g.lag.awaited > 0 || g.lag.late.Load() || g.recovery.stateLost.Load() || g.raft.Asleep()
 }
 
-// giveAgain gives the core the proposals that have just been rejected, if another leader is known by now.
-func (s *Shard) giveAgain(g *Group) {
-	if g.onShard.takenBack {
-		g.onShard.takenBack = false
+// retryRejected resubmits the proposals that have just been rejected, if another leader is known by now.
+func (s *Shard) retryRejected(g *Group) {
+	if g.onShard.retryNow {
+		g.onShard.retryNow = false
 		g.onShard.proposeHeld()
 		s.carryOut(g)
 	}
 }
 
-// activate has the group's effects carried out at the end of this step. It comes before any input to the group's
-// core, which thus knows the time of the step.
+// activate schedules the group's effects for the end of this step. It must precede any input to the group's core,
+// because it also sets the core's clock.
 func (s *Shard) activate(g *Group) {
 	if !g.onShard.active {
-		s.enlist(g)
+		s.markActive(g)
 		g.onShard.raft.Clock(raft.Nanos(s.now))
 		s.unpark(g)
 	}
 }
 
-func (s *Shard) enlist(g *Group) {
+func (s *Shard) markActive(g *Group) {
 	g.onShard.active = true
 	s.active = append(s.active, g)
 }
 
-// wakeUp takes in that the clock may have stood still: nobody knows how much time has passed since the last step.
-func (s *Shard) wakeUp() {
-	s.slept = false
+// handleSuspend handles a possible stop of the clock: the time since the last step is unknown.
+func (s *Shard) handleSuspend() {
+	s.suspended = false
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
 		case g.onShard.quiescence.parked: // its core has no lease
-			g.onShard.sleptUntil(s.now)
+			g.onShard.noteSuspend(s.now)
 		default:
 			s.activate(g)
 			g.onShard.raft.Slept()
-			g.onShard.sleptUntil(s.now)
+			g.onShard.noteSuspend(s.now)
 		}
 	}
 }
 
-func (s *Shard) accept(in *input) {
+func (s *Shard) handleInput(in *input) {
 	g := in.group
 	switch {
 	case g == nil:
-		s.acceptForAll(in)
+		s.handleHostInput(in)
 		return
 	case in.kind == inputLeave: // also if the group has stopped by itself
 		g.onShard.recordCommit()
 		s.leave(g)
 		return
 	case g.Err() != nil:
-		in.refuse(g.Err())
+		in.reject(g.Err())
 		return
 	case in.kind == inputDigests: // before activate, which would wake a quiescent group
 		g.onShard.receiveDigests(in.from, in.message.(raft.Digests))
@@ -283,9 +284,9 @@ func (s *Shard) accept(in *input) {
 	case inputRetry:
 		g.onShard.hold(in.proposal)
 	case inputRead:
-		g.onShard.beginRead(in.read, s.now)
+		g.onShard.startRead(in.read, s.now)
 	case inputWaiter:
-		g.onShard.beginWaiter(in.waiter)
+		g.onShard.startWaiter(in.waiter)
 	case inputChangeAbandoned:
 		in.change.abandon(g)
 	case inputConfigured:
@@ -303,17 +304,17 @@ func (s *Shard) accept(in *input) {
 		g.onShard.applied = in.applied
 		g.onShard.reportMachine()
 		g.onShard.raft.Applied(in.applied)
-		g.onShard.endReady()
-	case inputRefilled:
+		g.onShard.completeReady()
+	case inputRecovered:
 		g.onShard.applied = in.applied
 		g.onShard.reportMachine()
-		g.onShard.endReady()
+		g.onShard.completeReady()
 	case inputVersion:
 		g.onShard.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
 		g.onShard.raft.Loaded(in.load, in.entries)
 	case inputSnapshotted:
-		g.compact(in.compact, in.spare)
+		g.compact(in.compact, in.retention)
 	case inputSnapshotSent:
 		g.onShard.raft.SnapshotSent(in.from)
 	case inputFailed:
@@ -321,18 +322,18 @@ func (s *Shard) accept(in *input) {
 	}
 }
 
-func (s *Shard) acceptForAll(in *input) {
+func (s *Shard) handleHostInput(in *input) {
 	switch in.kind {
 	case inputBeat:
-		s.heardBeat(in.from, in.message.(raft.Beat))
+		s.handleBeat(in.from, in.message.(raft.Beat))
 		return
 	case inputUnreachable:
-		s.broke(in.from)
+		s.markUnreachable(in.from)
 	}
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
-		case in.kind == inputUnreachable && g.onShard.quiescence.parked: // watch wakes it, if it must wake
+		case in.kind == inputUnreachable && g.onShard.quiescence.parked: // tickDetector wakes it if needed
 		case in.kind == inputUnreachable:
 			s.activate(g)
 			g.onShard.raft.Unreachable(in.from)
@@ -342,14 +343,14 @@ func (s *Shard) acceptForAll(in *input) {
 	}
 }
 
-// refuse ends the call that has come in, if it is one, because its group has stopped. Proposals ended when the
-// group stopped.
-func (in *input) refuse(err error) {
+// reject fails the input's call, if it is one, because its group has stopped. Proposals were failed when the group
+// stopped.
+func (in *input) reject(err error) {
 	switch in.kind {
 	case inputWaiter:
-		in.waiter.end(err)
+		in.waiter.complete(err)
 	case inputRead:
-		in.group.endReads([]*sharedRead{in.read}, 0, err)
+		in.group.completeReads([]*sharedRead{in.read}, 0, err)
 	}
 }
 
@@ -362,7 +363,7 @@ func (s *Shard) receive(g *Group, in *input) {
 		g.onShard.serveFetch(in.from, m)
 		return
 	case raft.Repair:
-		s.fetched(g, in.from, m)
+		s.handleFetched(g, in.from, m)
 		return
 	case raft.TimeoutNow:
 		s.host.observeTransfer(m.Term + 1)
@@ -371,14 +372,14 @@ func (s *Shard) receive(g *Group, in *input) {
 			s.host.observeTransfer(m.Term)
 		}
 	}
-	if !g.onShard.leadsTwice(in.from, in.message) && !g.declines(in.message) {
+	if !g.onShard.checkDuplicateBootstrap(in.from, in.message) && !g.declines(in.message) {
 		s.deliver(g, in.from, in.message)
 	}
 }
 
 func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
-	if g.onShard.known.contradicts(m) || g.onShard.leadsFork(from, m) {
-		g.onShard.keepLostWrite(from)
+	if g.onShard.known.contradicts(m) || g.onShard.isFromForkedLeader(from, m) {
+		g.onShard.stopOnLostWrite(from)
 		return
 	}
 	err := g.onShard.raft.Receive(from, m)
@@ -391,13 +392,13 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	var bad *raft.BadMessageError
 	switch {
 	case errors.As(err, &bad):
-		s.ignored(g, err)
+		s.warnIgnored(g, err)
 	case err != nil && isIncompleteLeader(err):
-		g.onShard.keepLostWrite(from)
+		g.onShard.stopOnLostWrite(from)
 	case err != nil:
 		g.onShard.fail(err)
-	case g.onShard.raft.HearsLeader(): // asked now, because the leader's connection may have broken by the next tick
-		g.onShard.silence, g.onShard.stranger = 0, 0
+	case g.onShard.raft.HearsLeader(): // check now: the leader's connection may have broken by the next tick
+		g.onShard.silentTicks, g.onShard.removalReporter = 0, 0
 	}
 }
 
@@ -405,17 +406,17 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 // too.
 const warnEvery = time.Minute
 
-func (s *Shard) ignored(g *Group, err error) {
+func (s *Shard) warnIgnored(g *Group, err error) {
 	if s.now < s.warnAt {
-		s.leftOut++
+		s.suppressed++
 		return
 	}
-	s.host.logger.Warn("ignored an invalid message", "group", uint64(g.id), "error", err, "leftOut", s.leftOut)
-	s.warnAt, s.leftOut = s.now+warnEvery, 0
+	s.host.logger.Warn("ignored an invalid message", "group", uint64(g.id), "error", err, "leftOut", s.suppressed)
+	s.warnAt, s.suppressed = s.now+warnEvery, 0
 }
 
-// carryOut starts everything that the core wants done. Disk and network work in parallel (§10.2.1): the core
-// itself withholds what must wait for the disk.
+// carryOut starts all work that the core has requested. Disk and network run in parallel (§10.2.1): the core itself
+// withholds the messages that must wait for the disk.
 func (s *Shard) carryOut(g *Group) {
 	if s.host.config.Tracer != nil {
 		s.host.hop(g.id, trace.Stepped, 0, 0)
@@ -424,24 +425,24 @@ func (s *Shard) carryOut(g *Group) {
 	if s.host.config.Tracer != nil {
 		g.onShard.hopEffects(&e)
 	}
-	for _, ev := range e.Events { // first: the Observer hears of an election before the messages that follow from it
+	for _, ev := range e.Events { // first, so that the Observer sees an election before the resulting messages
 		s.host.observe(g, ev)
 	}
-	if e.Configuration != nil || g.vouch.words.Load() != nil { // before the messages: some may be to new members
+	if e.Configuration != nil || g.confirmations.list.Load() != nil { // before the messages: some may be to new members
 		g.onShard.followConfiguration(e.Configuration)
 	}
-	g.onShard.outgrowMembers()
+	g.onShard.dropLostMembers()
 	if e.Stranger != 0 {
-		g.onShard.unknownTo(e.Stranger)
+		g.onShard.reportedRemoved(e.Stranger)
 	}
 	if e.Vouch.ID != 0 {
-		g.vouchedFor(e.Vouch)
+		g.confirmLeader(e.Vouch)
 	}
 	for _, peer := range e.AskVersion {
 		g.onShard.askVersion(peer)
 	}
 	for _, a := range e.Changes {
-		g.changeAnswered(a)
+		g.handleChangeResponse(a)
 	}
 	g.onShard.noteQuiescence(e.Messages)
 	g.onShard.markCommit()
@@ -458,7 +459,7 @@ func (s *Shard) carryOut(g *Group) {
 		g.onShard.fingerprint(e.Apply)
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
 	}
-	if e.Save != nil { // after the applier: Go runs the goroutine first that was woken last
+	if e.Save != nil { // after the applier: Go runs the most recently woken goroutine first
 		s.host.writer.put(g, e.Save)
 	}
 	for _, l := range e.Load {
@@ -469,40 +470,40 @@ func (s *Shard) carryOut(g *Group) {
 		}
 	}
 	for _, r := range e.Reads {
-		g.onShard.confirmed(r)
+		g.onShard.handleReadReady(r)
 	}
 	for _, r := range e.Refused {
-		g.onShard.refused(r)
+		g.onShard.handleRejected(r)
 	}
 	if len(e.Aborted) > 0 {
-		g.onShard.aborted(e.Aborted)
+		g.onShard.handleAborted(e.Aborted)
 	}
 	g.onShard.publish()
 	g.onShard.notifyChanges(e.Events)
-	for _, ev := range e.Events { // after publish: the caller of a transfer may ask at once who leads
-		g.followTransfers(ev)
+	for _, ev := range e.Events { // after publish: the caller of a transfer may read the leader immediately
+		g.updateTransfers(ev)
 	}
 }
 
-// close ends all calls that wait. Proposals have ended before.
+// close fails all pending calls. Proposals have been failed before.
 func (s *Shard) close(err error) {
 	s.inbox.Close()
 	for _, g := range s.groups {
-		g.onShard.endCalls(err)
+		g.onShard.failCalls(err)
 	}
 	s.take()
 	for i := range s.batch {
-		s.batch[i].refuse(err)
+		s.batch[i].reject(err)
 	}
 }
 
 // unflushed is a peer for which the current step has queued messages.
 type unflushed struct {
 	peer    raft.NodeID
-	mayWait bool // all of them only announce a commit that nobody is known to wait for
+	mayWait bool // all of them only announce a commit that no caller is known to wait for
 }
 
-// send passes a message to the transport. It leaves by the end of the step: see flush.
+// send passes a message to the transport. It is sent by the end of the step: see flush.
 func (s *Shard) send(g *Group, m raft.Envelope) {
 	if g.isFenced(m.To) {
 		return
@@ -513,7 +514,7 @@ func (s *Shard) send(g *Group, m raft.Envelope) {
 		return
 	}
 	s.flusher.Queue(m.To, p)
-	// A peer that waits for a commit gets it at once. What follows from Applied alone is for the others.
+	// A peer that waits for a commit is notified immediately. Messages caused by Applied alone go to the other peers.
 	request, ok := m.Message.(raft.AppendEntries)
 	mayWait := s.onlyApplied && ok && len(request.Entries) == 0
 	if i := slices.IndexFunc(s.unflushed, func(u unflushed) bool { return u.peer == m.To }); i >= 0 {

@@ -14,13 +14,13 @@ import (
 type idleState struct {
 	busy      uint64        // the last work other than a heartbeat
 	heartbeat uint64        // the last one that was sent or received
-	until     time.Duration // up to here ticks are skipped on purpose; zero if none are
+	until     time.Duration // ticks are skipped on purpose until this time; zero if none are
 }
 
 // idleHeartbeats is how many heartbeat intervals without work make a host idle.
 const idleHeartbeats = 2
 
-// nextStep returns when the shard has to be stepped if nothing comes in.
+// nextStep returns when the shard must be stepped if there is no input.
 func (s *Shard) nextStep() time.Duration {
 	if s.idle.until == 0 && s.isIdle() {
 		r := &s.groups[0].onShard.raft
@@ -46,9 +46,9 @@ func (s *Shard) isIdle() bool {
 		s.ticks-s.idle.busy > idleHeartbeats*heartbeat && s.ticks-s.idle.heartbeat < 2*heartbeat
 }
 
-// catchUp delivers the skipped ticks, except for the last, which is passTime's. It comes before the inputs: they would
-// otherwise seem older than they are.
-func (s *Shard) catchUp() {
+// deliverSkippedTicks delivers the skipped ticks, except for the last, which maybeTick delivers. It must precede the
+// inputs, which would otherwise seem older than they are.
+func (s *Shard) deliverSkippedTicks() {
 	for s.ticked+2*s.tick <= min(s.now, s.idle.until) {
 		s.ticked += s.tick
 		s.tickGroups()
@@ -83,9 +83,9 @@ func (s *Shard) noteEffects(g *Group) {
 	s.idle.heartbeat = s.ticks
 }
 
-// endsSleep reports whether this step has found work while ticks are being skipped. It may have run in another
+// leavesIdle reports whether this step has found work while ticks are being skipped. It may have run in another
 // goroutine, so the shard's own has to be woken.
-func (s *Shard) endsSleep() bool {
+func (s *Shard) leavesIdle() bool {
 	if s.idle.until == 0 || s.ticks-s.idle.busy > 1 {
 		return false
 	}

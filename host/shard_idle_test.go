@@ -8,9 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// passAsleep lets time pass as the shell does: a shard is stepped only for an input, or when it is due. It returns how
+// passIdle advances time as Shard.run does: a shard is stepped only for an input, or when it is due. It returns how
 // often each was due.
-func (c *cluster) passAsleep(ticks int) (wakeups [3]int) {
+func (c *cluster) passIdle(ticks int) (wakeups [3]int) {
 	for range ticks {
 		for i, m := range c.members {
 			if m.host == nil {
@@ -31,16 +31,16 @@ func newIdleCluster(t *testing.T) *cluster {
 	c := newCluster(t, 3)
 	c.raft.HeartbeatTicks, c.raft.ElectionTicks = 10, 100
 	c.startAll().elect(1).propose("a")
-	c.passAsleep(100)
+	c.passIdle(100)
 	return c
 }
 
 func TestIdleHostWakesOncePerHeartbeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // the wall clock stands on a multiple of the heartbeat interval
+	synctest.Test(t, func(t *testing.T) { // the wall clock is at a multiple of the heartbeat interval
 		c := newIdleCluster(t)
 		leader := c.member(1)
 		term, ticks := leader.term(), leader.host.shard.ticks
-		if wakeups := c.passAsleep(1000); wakeups != [3]int{100, 100, 100} {
+		if wakeups := c.passIdle(1000); wakeups != [3]int{100, 100, 100} {
 			t.Errorf("in 100 heartbeat intervals the members wake %v times", wakeups)
 		}
 		if got := leader.host.shard.ticks - ticks; got != 1000 || leader.term() != term {
@@ -48,7 +48,7 @@ func TestIdleHostWakesOncePerHeartbeat(t *testing.T) {
 		}
 		leader.propose("b")
 		c.settle()
-		if wakeups := c.passAsleep(10); wakeups != [3]int{10, 10, 10} {
+		if wakeups := c.passIdle(10); wakeups != [3]int{10, 10, 10} {
 			t.Errorf("in 10 ticks after a write the members wake %v times", wakeups)
 		}
 	})
@@ -57,17 +57,17 @@ func TestIdleHostWakesOncePerHeartbeat(t *testing.T) {
 func TestIdleFollowersTickAfterMissedHeartbeats(t *testing.T) {
 	c := newIdleCluster(t)
 	c.member(1).close()
-	c.passAsleep(4 * c.raft.HeartbeatTicks)
-	if wakeups := c.passAsleep(10); wakeups != [3]int{0, 10, 10} {
+	c.passIdle(4 * c.raft.HeartbeatTicks)
+	if wakeups := c.passIdle(10); wakeups != [3]int{0, 10, 10} {
 		t.Errorf("in 10 ticks without a leader the members wake %v times", wakeups)
 	}
-	if c.passAsleep(4 * c.raft.ElectionTicks); c.member(2).role() != raft.Leader && c.member(3).role() != raft.Leader {
+	if c.passIdle(4 * c.raft.ElectionTicks); c.member(2).role() != raft.Leader && c.member(3).role() != raft.Leader {
 		t.Error("no leader was elected")
 	}
 }
 
-// TestPauseOfIdleHostIsOneTick: only the ticks that were skipped on purpose are made up for. Otherwise a follower whose
-// process was paused would campaign before it reads the heartbeats that have arrived.
+// TestPauseOfIdleHostIsOneTick: only the ticks that were skipped on purpose are delivered later. Otherwise a follower
+// whose process was paused would campaign before it reads the heartbeats that have arrived.
 func TestPauseOfIdleHostIsOneTick(t *testing.T) {
 	m := newIdleCluster(t).member(2)
 	ticks := m.host.shard.ticks

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/queue"
 )
 
-// TestStepInline: a goroutine that brings the only thing that there is to do does it itself. Otherwise the shard's
-// goroutine is woken.
+// TestStepInline: a goroutine that brings the shard its only work steps it inline. Otherwise the shard's goroutine is
+// woken.
 func TestStepInline(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	s := m.host.shard
@@ -50,8 +50,8 @@ func TestStepInline(t *testing.T) {
 	propose("when the goroutines have ended", false)
 }
 
-// TestYield: commands that come while callers are told their outcomes wake nobody, and wait only for those
-// callers.
+// TestYield: commands that arrive while callers are notified of their outcomes do not wake the shard, and wait only for
+// those callers.
 func TestYield(t *testing.T) { synctest.Test(t, testYield) }
 
 func testYield(t *testing.T) {
@@ -86,11 +86,11 @@ func testYield(t *testing.T) {
 		yields++
 		time.Sleep(yieldTime * 3 / 4) // others keep the CPUs busy
 	}
-	m.host.applier.letGo(10 * yieldEvery)
+	m.host.applier.yieldToCallers(10 * yieldEvery)
 	expect(t, "yields that take long", yields, 2)
 }
 
-// TestCrash: a step that panics ends the program, even in the goroutine of a caller that recovers from panics.
+// TestCrash: a step that panics crashes the process, even in the goroutine of a caller that recovers from panics.
 func TestCrash(t *testing.T) {
 	const mark = "BALSA_TEST_CRASH"
 	if os.Getenv(mark) != "" {
@@ -107,6 +107,6 @@ func TestCrash(t *testing.T) {
 	out, err := c.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "panic: the step is broken") ||
 		!strings.Contains(string(out), "TestCrash") {
-		t.Errorf("the program ends with %v, and says: %s", err, out)
+		t.Errorf("the process exits with %v, and prints: %s", err, out)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// flushes is a batchsend.Sender that notes its calls of Flush.
+// flushes is a batchsend.Sender that records its calls of Flush.
 type flushes struct {
 	Transport
 	seen []string

@@ -39,23 +39,23 @@ func entryOf(m snapshot.Meta) checkpoint.Entry {
 
 // checkpointWork is a request for a checkpoint. It goes from the sender to the applier, and back with the result.
 type checkpointWork struct {
-	least  raft.Index // it must be of this entry or a later one
-	synced bool       // the snapshotter has synced the state machine for it
+	minIndex raft.Index // the lowest acceptable index
+	synced   bool       // the snapshotter has synced the state machine for it
 
 	meta   snapshot.Meta
-	source *checkpoint.Source // nil without an error: there can be none yet
+	source *checkpoint.Source // nil without an error: no checkpoint is possible yet
 	err    error
 }
 
-var errKeepsSnapshots = errors.New("the state machine needs full snapshots")
+var errNeedsFullSnapshots = errors.New("the state machine needs full snapshots")
 
 // checkpoint takes a checkpoint of the last applied entry.
 func (a *Applier) checkpoint(g *Group, w *checkpointWork) {
-	_, alone := g.sole.KeepsAlone()
+	_, metadataOnly := g.sole.KeepsAlone()
 	switch {
-	case g.onApplier.taken < max(g.onApplier.kept, w.least) || g.refill.lacks.Load():
-	case !alone: // the receiver would be left with a metadata-only snapshot, and could not be downgraded
-		w.err = errKeepsSnapshots
+	case g.onApplier.processed < max(g.onApplier.resumeIndex, w.minIndex) || g.recovery.stateLost.Load():
+	case !metadataOnly: // the receiver would be left with a metadata-only snapshot, and could not be downgraded
+		w.err = errNeedsFullSnapshots
 	case !w.synced && !g.onApplier.compaction.busy.Load():
 		// Nothing is applied while the checkpoint flushes the state machine, so most of that is done beforehand.
 		w.synced = true
@@ -63,27 +63,27 @@ func (a *Applier) checkpoint(g *Group, w *checkpointWork) {
 		return
 	default:
 		at := &g.onApplier
-		w.meta = snapshot.Meta{Group: g.id, Index: at.taken, Term: at.termTaken(), Configuration: at.machineAt}
+		w.meta = snapshot.Meta{Group: g.id, Index: at.processed, Term: at.lastTerm(), Configuration: at.appliedConfig}
 		if w.source, w.err = g.onApplier.takeCheckpoint(w.meta); w.err == nil {
-			g.onApplier.noteOutgoing(g.onApplier.taken)
+			g.onApplier.noteOutgoing(g.onApplier.processed)
 		}
 	}
 	a.host.sender.inbox.Put(sendWork{group: g, checkpoint: w}, 0, 0)
 }
 
 func (g *applierSide) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
-	applied := g.place
-	if !g.placed {
+	applied := g.position
+	if !g.hasPosition {
 		if applied.Index, applied.Term, err = g.durable.Applied(); err != nil {
 			return nil, err
 		}
 	}
-	files, err := g.files.Checkpoint()
+	files, err := g.checkpoints.Checkpoint()
 	if err != nil {
 		return nil, err
 	}
 	source, err := checkpoint.NewSource(checkpoint.Header{
-		Format: g.files.CheckpointFormat(), Cluster: g.host.Identity().ClusterID, Entry: entryOf(m),
+		Format: g.checkpoints.CheckpointFormat(), Cluster: g.host.Identity().ClusterID, Entry: entryOf(m),
 		Applied: applied.Index, AppliedTerm: applied.Term, Sender: g.host.config.ID, Epoch: g.host.config.Epoch,
 		Configuration: m.Configuration, Sessions: g.sessions.Pin().Encode(),
 	}, files)
@@ -97,25 +97,25 @@ func (g *applierSide) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err
 func (g *applierSide) restoreCheckpoint(m snapshot.Meta) error {
 	files, err := g.host.checkpoints().Open(entryOf(m))
 	if files == nil {
-		return cmp.Or(err, errorf("%w: its checkpoint lacks a file or a valid header", snapshot.ErrCorrupt))
+		return cmp.Or(err, errorf("%w: its checkpoint is missing a file or a valid header", snapshot.ErrCorrupt))
 	}
 	// The state gets the applied index that the snapshot records, which the next start expects. If this member
 	// wrote the snapshot itself, the sender's may differ by entries that are not commands.
-	had, err := directory.ReadApplied(g.host.snapshots, m)
+	applied, err := directory.ReadApplied(g.host.snapshots, m)
 	if err != nil {
 		return err
 	}
-	g.placed = false
-	if err := restoreMachine(g.machine, files, had.Index, had.Term); err != nil {
+	g.hasPosition = false
+	if err := restoreMachine(g.machine, files, applied.Index, applied.Term); err != nil {
 		return err
 	}
-	g.place, g.placed = had, true
+	g.position, g.hasPosition = applied, true
 	return nil
 }
 
 // receivedWith returns the checkpoint that belongs to a snapshot, or nil if there is none.
 func (g *Group) receivedWith(m snapshot.Meta) (*checkpoint.Received, error) {
-	if !m.Small || g.files == nil {
+	if !m.Small || g.checkpoints == nil {
 		return nil, nil
 	}
 	return g.host.checkpoints().Open(entryOf(m))
@@ -127,15 +127,15 @@ func (g *applierSide) needsCheckpoint(m snapshot.Meta, files *checkpoint.Receive
 	if files == nil {
 		return false, nil
 	}
-	had, err := directory.ReadApplied(g.host.snapshots, m)
-	if err != nil || g.place.CanResume(had, m) == nil {
+	required, err := directory.ReadApplied(g.host.snapshots, m)
+	if err != nil || g.position.CanResume(required, m) == nil {
 		return false, err
 	}
 	for i := range files.Files {
 		if err := g.interrupted(); err != nil {
 			return false, err
 		}
-		if err := files.Verify(g.files, i); err != nil {
+		if err := files.Verify(g.checkpoints, i); err != nil {
 			var io *fs.PathError
 			if errors.As(err, &io) {
 				return false, err
@@ -149,12 +149,13 @@ func (g *applierSide) needsCheckpoint(m snapshot.Meta, files *checkpoint.Receive
 }
 
 // releaseCheckpoints has the receiver remove the checkpoints that the snapshot m makes obsolete. The state machine was
-// synced at m or later. resumed says that it has continued from m, and not written it.
+// synced at m or later. resumed is true if it was restored from m, and false if it wrote m.
 func (s *Snapshotter) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool) {
-	if g.files == nil {
+	if g.checkpoints == nil {
 		return
 	}
-	// Until the log is reset to m, only the checkpoint tells a start that m was received, and the log was not lost.
+	// Until the log is reset to m, only the checkpoint shows a start that m was received, and that the log was not
+	// lost.
 	//mutant:false 2 checkpoint-released-before-log-reset
 	if !resumed || !directory.Holds(directory.LogState(s.host.log.Group(g.id)), m) {
 		m.Index--
@@ -167,8 +168,8 @@ func (s *Snapshotter) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool
 // respondToProbe reports to a sender the format of the checkpoints that this member can restore.
 func (r *Receiver) respondToProbe(g *Group, from raft.NodeID, term raft.Term) {
 	reply := raft.InstallSnapshotReply{Term: term, LastIncludedIndex: checkpoint.ProbeIndex}
-	if g.files != nil {
-		reply.Offset = g.files.CheckpointFormat()
+	if g.checkpoints != nil {
+		reply.Offset = g.checkpoints.CheckpointFormat()
 	}
 	r.host.transport.Send(from, wire.Packet{Group: g.id, Message: reply})
 }
@@ -182,7 +183,7 @@ func (r *Receiver) writeCheckpoint(g *Group, meta snapshot.Meta, c *raft.Install
 	in, key, size := &g.incoming, checkpoint.Key{Entry: entryOf(meta), ID: id}, c.Size&^checkpoint.SizeFlag
 	if in.files == nil || in.files.Key() != key {
 		in.drop()
-		in.meta, in.began = meta, r.host.now()
+		in.meta, in.started = meta, r.host.now()
 		if has, err := r.has(g, meta); has || err != nil {
 			return size, err
 		}
@@ -201,7 +202,7 @@ func (r *Receiver) writeCheckpoint(g *Group, meta snapshot.Meta, c *raft.Install
 		return 0, err
 	}
 	in.files = nil
-	r.forgetOvertaken(g, meta)
+	r.removeIfSuperseded(g, meta)
 	return size, nil
 }
 
@@ -224,7 +225,7 @@ func (r *Receiver) has(g *Group, meta snapshot.Meta) (bool, error) {
 	return files != nil, err
 }
 
-// receiveCheckpoint starts or resumes a transfer, in place of any other.
+// receiveCheckpoint starts or resumes a transfer, and replaces any other.
 func (r *Receiver) receiveCheckpoint(
 	g *Group, meta snapshot.Meta, key checkpoint.Key, size int64,
 ) (*checkpoint.Receiver, error) {
@@ -232,7 +233,7 @@ func (r *Receiver) receiveCheckpoint(
 		return nil, err
 	}
 	r.host.logger.Info("receiving checkpoint", "group", uint64(g.id), "index", uint64(meta.Index), "bytes", size)
-	return r.host.checkpoints().Receive(key, size, g.files, func(h *checkpoint.Header) error {
+	return r.host.checkpoints().Receive(key, size, g.checkpoints, func(h *checkpoint.Header) error {
 		if h.Cluster != r.host.Identity().ClusterID || !bytes.Equal(h.Configuration, meta.Configuration) {
 			return fmt.Errorf("it belongs to cluster %x, or to another configuration", h.Cluster)
 		}
@@ -248,8 +249,8 @@ func (r *Receiver) receiveCheckpoint(
 	})
 }
 
-// removeUnfinished removes what other transfers than that of key have left. A checkpoint with a snapshot may still have
-// to be restored, unless it is of the same entry: then has would have found it.
+// removeUnfinished removes the leftovers of all transfers but that of key. A checkpoint with a snapshot may still have
+// to be restored, unless it is of the same entry: in that case Receiver.has would have found it.
 func (r *Receiver) removeUnfinished(g *Group, key checkpoint.Key) error {
 	return r.host.checkpoints().Remove(g.id, func(k checkpoint.Key) bool {
 		_, finished := r.snapshotOf(k.Entry)
@@ -257,7 +258,7 @@ func (r *Receiver) removeUnfinished(g *Group, key checkpoint.Key) error {
 	})
 }
 
-// writeSmall writes the metadata-only snapshot of a checkpoint. One that this member has of the same entry is as good.
+// writeSmall writes the metadata-only snapshot of a checkpoint. An existing snapshot of the same entry serves as well.
 func (r *Receiver) writeSmall(m snapshot.Meta, h *checkpoint.Header) error {
 	m.Small = true
 	w, err := r.host.snapshots.Create(m)
@@ -279,7 +280,7 @@ func (r *Receiver) writeSmall(m snapshot.Meta, h *checkpoint.Header) error {
 
 // release removes the checkpoints up to an entry, complete or not.
 func (r *Receiver) release(g *Group, upTo raft.Index) {
-	if g.files == nil || g.Err() != nil { // the group may have been joined again, and the files be its successor's
+	if g.checkpoints == nil || g.Err() != nil { // after a rejoin the files may be the new member's
 		return
 	}
 	if in := &g.incoming; in.files != nil && in.meta.Index <= upTo {
@@ -291,16 +292,16 @@ func (r *Receiver) release(g *Group, upTo raft.Index) {
 	}
 }
 
-// probe is what the sender knows about a member that is waiting for an outgoing snapshot. It is forgotten when a stream
+// probe asks a member that waits for an outgoing snapshot whether it accepts checkpoints. It is dropped when a stream
 // ends, because the member may have been restarted with another binary or store.
 type probe struct {
-	group  *Group
-	peer   raft.NodeID
-	least  raft.Index    // see begin
-	wanted time.Duration // when begin was last called
-	resend time.Duration // from then on it is sent again
+	group       *Group
+	peer        raft.NodeID
+	minIndex    raft.Index    // see startStream
+	requestedAt time.Duration // when startStream was last called
+	resend      time.Duration // when to resend the probe
 
-	answered, accepts bool
+	responded, accepts bool
 }
 
 func (s *Sender) probeOf(g *Group, peer raft.NodeID) *probe {
@@ -310,11 +311,11 @@ func (s *Sender) probeOf(g *Group, peer raft.NodeID) *probe {
 	return nil
 }
 
-// acceptsCheckpoint reports whether a member can restore this member's checkpoints. It fails with errNoOffer until the
-// member has responded.
-func (s *Sender) acceptsCheckpoint(st *stream, least raft.Index, now time.Duration) (bool, error) {
+// acceptsCheckpoint reports whether a member can restore this member's checkpoints. It fails with errNoOutgoing until
+// the member has responded.
+func (s *Sender) acceptsCheckpoint(st *stream, minIndex raft.Index, now time.Duration) (bool, error) {
 	g := st.group
-	if g.files == nil {
+	if g.checkpoints == nil {
 		return false, nil
 	}
 	p := s.probeOf(g, st.peer)
@@ -322,7 +323,7 @@ func (s *Sender) acceptsCheckpoint(st *stream, least raft.Index, now time.Durati
 		p = &probe{group: g, peer: st.peer}
 		s.probes = append(s.probes, p)
 	}
-	if p.least, p.wanted = least, now; p.answered {
+	if p.minIndex, p.requestedAt = minIndex, now; p.responded {
 		return p.accepts, nil
 	}
 	if now >= p.resend && s.host.Err() == nil && g.Err() == nil {
@@ -331,43 +332,43 @@ func (s *Sender) acceptsCheckpoint(st *stream, least raft.Index, now time.Durati
 			Term: st.term, LeaderID: st.leader, LastIncludedIndex: checkpoint.ProbeIndex, LastIncludedTerm: st.term,
 		}})
 	}
-	return false, errNoOffer
+	return false, errNoOutgoing
 }
 
-// probed handles the response to a probe.
-func (s *Sender) probed(g *Group, peer raft.NodeID, format uint64, now time.Duration) {
-	if p := s.probeOf(g, peer); p != nil && !p.answered {
-		p.answered, p.accepts = true, format == g.files.CheckpointFormat()
+// handleProbeReply handles the response to a probe.
+func (s *Sender) handleProbeReply(g *Group, peer raft.NodeID, format uint64, now time.Duration) {
+	if p := s.probeOf(g, peer); p != nil && !p.responded {
+		p.responded, p.accepts = true, format == g.checkpoints.CheckpointFormat()
 		s.resume(p, now)
 	}
 }
 
-// resume goes on with the transfer that a probe has waited for, unless the member has caught up meanwhile: a delayed
-// rejection would cost a copy of the whole store. A member that has the log and lacks the state asks again.
+// resume continues the transfer that waited for a probe, unless the member has caught up meanwhile: a delayed rejection
+// would cost a copy of the whole store. A member that has the log but has lost its state asks again.
 func (s *Sender) resume(p *probe, now time.Duration) {
-	caughtUp := func(o raft.PeerStatus) bool { return o.ID == p.peer && o.MatchIndex >= p.least }
+	caughtUp := func(o raft.PeerStatus) bool { return o.ID == p.peer && o.MatchIndex >= p.minIndex }
 	if !slices.ContainsFunc(p.group.Status().Peers, caughtUp) {
-		s.begin(p.group, p.peer, p.least, now)
+		s.startStream(p.group, p.peer, p.minIndex, now)
 	}
 }
 
 // requestCheckpoint asks the applier for a checkpoint, unless a request is in flight.
-func (s *Sender) requestCheckpoint(g *Group, least raft.Index) {
+func (s *Sender) requestCheckpoint(g *Group, minIndex raft.Index) {
 	if !g.checkpointing {
 		g.checkpointing = true
-		s.host.applier.put(applyWork{group: g, checkpoint: &checkpointWork{least: least}})
+		s.host.applier.put(applyWork{group: g, checkpoint: &checkpointWork{minIndex: minIndex}})
 	}
 }
 
-// checkpointed handles the result of requestCheckpoint. After an error the waiting members get a full snapshot.
-func (s *Sender) checkpointed(g *Group, w *checkpointWork, now time.Duration) {
+// handleCheckpoint handles the result of requestCheckpoint. After an error the waiting members get a full snapshot.
+func (s *Sender) handleCheckpoint(g *Group, w *checkpointWork, now time.Duration) {
 	g.checkpointing = false
 	switch {
 	case w.source != nil:
-		s.offers = append(s.offers, &outgoing{group: g, meta: w.meta, source: w.source, wanted: now})
+		s.prepared = append(s.prepared, &outgoing{group: g, meta: w.meta, source: w.source, lastUsed: now})
 	case w.err == nil:
 		return
-	case !errors.Is(w.err, errKeepsSnapshots):
+	case !errors.Is(w.err, errNeedsFullSnapshots):
 		s.host.logger.Warn("failed to take checkpoint; sending a full snapshot instead",
 			"group", uint64(g.id), "error", w.err)
 	}
@@ -388,15 +389,15 @@ type checkpointFile struct {
 func (f checkpointFile) Meta() snapshot.Meta { return f.meta }
 func (f checkpointFile) Close() error        { return nil }
 
-// answeredCheckpoint is answered for the stream of a checkpoint.
-func (s *Sender) answeredCheckpoint(st *stream, offset uint64, now time.Duration) {
+// handleCheckpointReply is handleReply for the stream of a checkpoint.
+func (s *Sender) handleCheckpointReply(st *stream, offset uint64, now time.Duration) {
 	switch {
-	case offset > st.there:
-		st.there, st.sent, st.moved = offset, max(st.sent, offset), now
-	case offset < st.there:
+	case offset > st.acked:
+		st.acked, st.sent, st.ackedAt = offset, max(st.sent, offset), now
+	case offset < st.acked:
 		// The member was restarted, or has rejected a file. Without the pause it would reject it again at full speed.
 		s.verifyInFlight(st)
-		st.there, st.sent, st.paused = offset, offset, now+streamRetry
+		st.acked, st.sent, st.paused = offset, offset, now+streamRetry
 	case offset >= st.resent:
 		// A chunk was lost. Retransmissions cause duplicate responses too, so those are ignored as in TCP's NewReno.
 		// Otherwise each would cause the next, and waste half of the bandwidth from then on.
@@ -406,15 +407,15 @@ func (s *Sender) answeredCheckpoint(st *stream, offset uint64, now time.Duration
 
 // verifyInFlight verifies the files that a member may have rejected. If one is corrupt, the checkpoint is removed.
 func (s *Sender) verifyInFlight(st *stream) {
-	if err := st.offer.source.VerifyRange(int64(st.there), int64(st.sent)); err != nil {
+	if err := st.outgoing.source.VerifyRange(int64(st.acked), int64(st.sent)); err != nil {
 		s.host.logger.Error("failed to verify outgoing checkpoint", "group", uint64(st.group.id), "error", err)
-		s.removeOutgoing(st.offer)
+		s.removeOutgoing(st.outgoing)
 	}
 }
 
 // checkCheckpoints closes the checkpoints that their state machines cannot keep any longer.
 func (s *Sender) checkCheckpoints(now time.Duration) {
-	for _, o := range slices.Clone(s.offers) {
+	for _, o := range slices.Clone(s.prepared) {
 		if o.source == nil || now-o.checked < paceInterval {
 			continue
 		}

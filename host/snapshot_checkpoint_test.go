@@ -18,9 +18,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// filesKeeper is a soleKeeper with checkpoints. Their files are the parts of its snapshot, each with a checksum.
-type filesKeeper struct {
-	soleKeeper
+// filesMachine is a soleMachine with checkpoints. Their files are the parts of its snapshot, each with a checksum.
+type filesMachine struct {
+	soleMachine
 	format          uint64
 	taken, restored int // checkpoints, over all starts
 	open            []*testCheckpoint
@@ -28,11 +28,11 @@ type filesKeeper struct {
 	spaceErr        error
 }
 
-func (k *filesKeeper) Checkpoints() checkpoint.Store { return k }
-func (k *filesKeeper) CheckpointFormat() uint64      { return k.format }
-func (k *filesKeeper) CheckSpace(int64) error        { return k.spaceErr }
+func (k *filesMachine) Checkpoints() checkpoint.Store { return k }
+func (k *filesMachine) CheckpointFormat() uint64      { return k.format }
+func (k *filesMachine) CheckSpace(int64) error        { return k.spaceErr }
 
-func (k *filesKeeper) Checkpoint() (checkpoint.Checkpoint, error) {
+func (k *filesMachine) Checkpoint() (checkpoint.Checkpoint, error) {
 	if k.takeErr != nil {
 		return nil, k.takeErr
 	}
@@ -51,7 +51,7 @@ func (k *filesKeeper) Checkpoint() (checkpoint.Checkpoint, error) {
 	return c, err
 }
 
-func (k *filesKeeper) VerifyFile(f checkpoint.File, content io.ReaderAt) error {
+func (k *filesMachine) VerifyFile(f checkpoint.File, content io.ReaderAt) error {
 	b, err := io.ReadAll(io.NewSectionReader(content, 0, f.Size))
 	if n := len(b) - 4; err == nil && crc32.Checksum(b[:n], castagnoli) != binary.LittleEndian.Uint32(b[n:]) {
 		return errors.New("checksum mismatch")
@@ -59,10 +59,10 @@ func (k *filesKeeper) VerifyFile(f checkpoint.File, content io.ReaderAt) error {
 	return err
 }
 
-func (k *filesKeeper) RestoreAt(r io.Reader, i raft.Index, t raft.Term) error {
+func (k *filesMachine) RestoreAt(r io.Reader, i raft.Index, t raft.Term) error {
 	files, ok := r.(*checkpoint.Received)
 	if !ok {
-		return k.soleKeeper.RestoreAt(r, i, t)
+		return k.soleMachine.RestoreAt(r, i, t)
 	}
 	var state bytes.Buffer
 	for i, f := range files.Files {
@@ -76,11 +76,11 @@ func (k *filesKeeper) RestoreAt(r io.Reader, i raft.Index, t raft.Term) error {
 		}
 	}
 	k.restored++
-	return k.soleKeeper.RestoreAt(&state, i, t)
+	return k.soleMachine.RestoreAt(&state, i, t)
 }
 
 type testCheckpoint struct {
-	of      *filesKeeper
+	of      *filesMachine
 	files   []checkpoint.File
 	content map[string][]byte
 	err     error
@@ -110,9 +110,9 @@ const checkpointCommands = 60
 
 // lagBehind returns a cluster with checkpoints, whose third member is down and will need a snapshot.
 func lagBehind(t *testing.T) (c *cluster, leader, away *member) {
-	c = keepingAlone(t, 3)
+	c = newSoleCluster(t, 3)
 	for _, m := range c.members {
-		m.files = &filesKeeper{format: 1}
+		m.files = &filesMachine{format: 1}
 	}
 	leader, away = c.startAll().elect(1), c.member(3)
 	c.fill(leader, 0, 5)
@@ -162,7 +162,7 @@ func (m *member) hasFiles(n int) func() bool {
 
 func (m *member) caughtUp() bool { return len(m.machine.commands) == checkpointCommands }
 
-// expectCheckpointed checks that a member has caught up from a checkpoint, and that nothing of it is left.
+// expectCheckpointed checks that a member has caught up from a checkpoint, and that its files are removed.
 func (c *cluster) expectCheckpointed(m *member) {
 	c.t.Helper()
 	c.stepUntil(m.caughtUp, nil)
@@ -172,7 +172,7 @@ func (c *cluster) expectCheckpointed(m *member) {
 		c.t.Errorf("n%d has restored %d checkpoints, and has the files %v", m.id, m.files.restored, m.receivedFiles())
 	}
 	for _, m := range c.members {
-		expect(c.t, "full snapshots", m.keeper.snapshots, 0)
+		expect(c.t, "full snapshots", m.durable.snapshots, 0)
 	}
 }
 
@@ -193,7 +193,7 @@ func TestCheckpoint(t *testing.T) {
 	if !bytes.Equal(away.group.onApplier.sessions.Pin().Encode(), leader.group.onApplier.sessions.Pin().Encode()) {
 		t.Error("the session tables differ")
 	}
-	away.cut()
+	away.cutPower()
 	away.start()
 	away.expectRestores(0)
 	c.fill(leader, checkpointCommands, 30)
@@ -207,7 +207,7 @@ func TestCheckpointFallsBack(t *testing.T) {
 		"the receiver has no files":      func(_, away *member) { away.files = nil },
 		"the receiver has other files":   func(_, away *member) { away.files.format = 2 },
 		"the checkpoint fails":           func(leader, _ *member) { leader.files.takeErr = syscall.EIO },
-		"the cluster may be rolled back": func(leader, _ *member) { leader.keeper.wantsWhole = true },
+		"the cluster may be rolled back": func(leader, _ *member) { leader.durable.wantsFull = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, leader, away := lagBehind(t)
@@ -280,7 +280,7 @@ func TestCheckpointCrashesAnywhere(t *testing.T) {
 	}
 }
 
-// TestCheckpointDiskErrors: any operation on the received files fails once, and the transfer succeeds all the same.
+// TestCheckpointDiskErrors: each operation on the received files fails once, and the transfer still succeeds.
 func TestCheckpointDiskErrors(t *testing.T) {
 	for n := 1; ; n++ {
 		c, _, away := lagBehind(t)
@@ -331,7 +331,7 @@ func TestCheckpointOfNextLeader(t *testing.T) {
 	c.stepUntil(func() bool { return !slices.Contains(away.receivedFiles(), first) }, nil)
 	expect(t, "restores before the old files were removed", away.files.restored, 0)
 	c.expectCheckpointed(away)
-	c.member(1).now += offerTimeout
+	c.member(1).now += outgoingTimeout
 	c.pass(1)
 	expect(t, "checkpoints that the old leader keeps", len(c.member(1).files.open), 0)
 }
@@ -352,7 +352,7 @@ func TestCheckpointCorruptInFlight(t *testing.T) {
 	}
 }
 
-// TestCheckpointIsReplaced: the sender drops a checkpoint that is corrupt, or that its disk cannot afford.
+// TestCheckpointIsReplaced: the sender drops a checkpoint that is corrupt, or that takes too much disk space.
 func TestCheckpointIsReplaced(t *testing.T) {
 	for name, harm := range map[string]func(*testCheckpoint){
 		"corrupt":   func(c *testCheckpoint) { c.content["file3"][9] ^= 1 },
@@ -393,13 +393,13 @@ func TestCheckpointRefills(t *testing.T) {
 	own, _, _ := lost.host.snapshots.Latest(testGroup)
 	expect(t, "its snapshot", own.Index, leader.group.Executed())
 	lost.kill()
-	if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+	if err := (&diskMachine{disk: lost.fs}).reset(diskState{}); err != nil {
 		t.Fatal(err)
 	}
 	lost.start()
 	expect(t, "lacks state", lost.group.Status().LacksState, true)
 	c.expectCheckpointed(lost)
-	lost.cut()
+	lost.cutPower()
 	lost.start()
 	expect(t, "lacks state", lost.group.Status().LacksState, false)
 	lost.expectRestores(0)
@@ -412,7 +412,7 @@ func TestLoadFolderWithCheckpoint(t *testing.T) {
 	away.stalled[PartApplier] = true
 	c.stepUntil(func() bool { return away.first() > 20 }, nil)
 	away.kill()
-	k := &filesKeeper{soleKeeper: soleKeeper{&keeper{disk: away.fs}}}
+	k := &filesMachine{soleMachine: soleMachine{&diskMachine{disk: away.fs}}}
 	if _, err := LoadFolder(away.fs, "data", testGroup, k, nil); err != nil || len(k.commands) != checkpointCommands {
 		t.Errorf("loaded %d commands: %v", len(k.commands), err)
 	}
@@ -425,8 +425,8 @@ func TestCommitPace(t *testing.T) {
 		latency time.Duration
 		want    int64
 	}{
-		{"fast commits", time.Millisecond, paceEnd},
-		{"no quorum", time.Hour, paceEnd},
+		{"fast commits", time.Millisecond, paceMax},
+		{"no quorum", time.Hour, paceMax},
 		{"slow commits", 2 * slowCommit, snapshotBytesPerSecond},
 	} {
 		p := commitPace{rate: paceStart}

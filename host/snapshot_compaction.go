@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// CompactionOptions say when the log is compacted. The zero value is good.
+// CompactionOptions control when the log is compacted. The zero value selects the defaults.
 type CompactionOptions struct {
 	// LogBytes is the minimum growth of the log between two snapshots; 64 MiB by default. If the last snapshot was
 	// larger, its size counts instead. So a large state is not rewritten for a few commands, and the log never grows
@@ -20,18 +20,18 @@ type CompactionOptions struct {
 	TailEntries uint64
 	// ChunkBytes is how much of a snapshot one message carries; 256 KiB by default.
 	ChunkBytes int
-	// BytesPerSecond bounds what is sent of snapshots. By default it is 16 MiB, or eight times the growth of the log
-	// if that is more.
+	// BytesPerSecond limits the rate at which snapshots are sent. By default it is 16 MiB, or eight times the growth of
+	// the log if that is more.
 	BytesPerSecond int64
-	// EntryBytesPerSecond bounds what is read back from the log for members that lag; 8 MiB by default. If the log
-	// itself grows more than half as fast, the bound is twice its growth.
+	// EntryBytesPerSecond limits the rate at which old entries are read for lagging members; 8 MiB by default. If the
+	// log itself grows more than half as fast, the limit is twice its growth.
 	EntryBytesPerSecond int64
-	// SharedTimes is how many times LogBytes the WAL of all groups takes on disk, about; by default there is no such
-	// bound. To stay within it, those with the most log write snapshots early, and keep no tail: see wal.go.
+	// SharedTimes bounds the WAL of all groups on disk to about this multiple of LogBytes; by default there is no
+	// bound. To stay within it, the groups with the largest logs take snapshots early, and keep no tail: see wal.go.
 	SharedTimes int64
 	// Entries, if set, also triggers a snapshot once a command is that many entries after the newest one.
 	Entries uint64
-	// Interval, if set, also triggers a snapshot that long after the first command that the newest one lacks.
+	// Interval, if set, also triggers a snapshot that long after the first command that is not in the newest one.
 	Interval time.Duration
 	// Compress compresses the full snapshots that this member writes.
 	Compress bool
@@ -58,17 +58,17 @@ func (o CompactionOptions) withDefaults() CompactionOptions {
 // compaction decides when a group's log is compacted, and up to where. Owned by the applier, except for what the
 // snapshotter reports.
 type compaction struct {
-	options CompactionOptions
-	total   int64  // bytes of entries applied since start
-	since   int64  // total at the last snapshot
-	asked   int64  // total when a SoleKeeper last wanted no small one
-	small   int64  // the log between two metadata-only snapshots; zero: smallLogBytes
-	marks   []mark // log positions, TailBytes/8 apart, back to the start of the tail
-	share   int64  // how much log the group may keep, for the next snapshot alone; zero: as much as ever
+	options  CompactionOptions
+	total    int64  // bytes of entries applied since start
+	since    int64  // total at the last snapshot
+	declined int64  // total when a SoleKeeper last declined a metadata-only snapshot
+	small    int64  // log bytes between two metadata-only snapshots; zero: smallLogBytes
+	marks    []mark // log positions, TailBytes/8 apart, back to the start of the tail
+	quota    int64  // log bytes that the group may keep, for the next snapshot only; zero: the default
 
 	busy         atomic.Bool  // a snapshot is being written
-	snapshotSize atomic.Int64 // of the last one
-	squeezing    atomic.Bool  // the applier has yet to handle a request of the preparer: see wal.go
+	snapshotSize atomic.Int64 // size of the last snapshot
+	quotaPending atomic.Bool  // the applier has yet to handle a request from the preparer: see wal.go
 }
 
 type mark struct {
@@ -99,11 +99,11 @@ const smallLogShare = 4
 
 // dueSmall reports whether a metadata-only snapshot is due.
 func (c *compaction) dueSmall() bool {
-	return c.total-max(c.since, c.asked) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.busy.Load()
+	return c.total-max(c.since, c.declined) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.busy.Load()
 }
 
-// fit sets the interval of metadata-only snapshots for the size of a state.
-func (c *compaction) fit(stateBytes int64) {
+// setSmallInterval sets the interval of metadata-only snapshots for the size of a state.
+func (c *compaction) setSmallInterval(stateBytes int64) {
 	c.small = min(max(stateBytes/smallLogShare, smallLogBytes), c.options.LogBytes)
 }
 
@@ -112,40 +112,40 @@ func (c *compaction) due() bool {
 	return c.total-c.since >= max(c.options.LogBytes, c.snapshotSize.Load()) && !c.busy.Load()
 }
 
-// begin starts a snapshot. It returns the index up to which the log can be compacted once the snapshot is written, or
+// start starts a snapshot. It returns the index up to which the log can be compacted once the snapshot is written, or
 // zero if the whole log is tail.
-func (c *compaction) begin() raft.Index {
+func (c *compaction) start() raft.Index {
 	c.busy.Store(true)
-	c.since, c.share = c.total, 0
+	c.since, c.quota = c.total, 0
 	if len(c.marks) > 0 && c.total-c.marks[0].total >= c.options.TailBytes {
 		return c.marks[0].index
 	}
 	return 0
 }
 
-// beginSmall is begin for a metadata-only snapshot. If those are further apart than usual, the tail reaches back to the
-// previous one: see chooseSnapshot. It is no longer than that, because each start reads the whole log.
-func (c *compaction) beginSmall(previous raft.Index) raft.Index {
-	if c.small <= smallLogBytes || c.share > 0 {
-		return c.begin()
+// startSmall is start for a metadata-only snapshot. If those are further apart than usual, the tail reaches back to the
+// previous one: see chooseSnapshot. It is no longer than that, because startup reads the whole log.
+func (c *compaction) startSmall(previous raft.Index) raft.Index {
+	if c.small <= smallLogBytes || c.quota > 0 {
+		return c.start()
 	}
-	return min(c.begin(), previous)
+	return min(c.start(), previous)
 }
 
-// squeeze has the log forget all before the next snapshot, of entry i. Other members that lack some of it are spared a
-// snapshot as long as the group's log is smaller than its share.
-func (c *compaction) squeeze(i raft.Index, share int64) {
-	c.share = share
+// setQuota makes the next snapshot, at index i, compact the log without a tail. Entries that a peer still needs are
+// retained as long as the group's log is smaller than quota.
+func (c *compaction) setQuota(i raft.Index, quota int64) {
+	c.quota = quota
 	c.marks = []mark{{index: i, total: c.total - c.options.TailBytes}}
 }
 
-// postpone is called when no snapshot could be taken: the next attempt comes after as much log again.
+// postpone is called when no snapshot could be taken. The next attempt follows a full interval later.
 func (c *compaction) postpone() { c.since = c.total }
 
 // restart resets the counts when a snapshot has replaced the log.
 func (c *compaction) restart() { c.since, c.marks = c.total, nil }
 
-// done is called by the snapshotter when a snapshot is written, or given up; then size is zero.
+// done is called by the snapshotter when a snapshot is written, or with size zero when it has failed.
 func (c *compaction) done(size int64) {
 	if size > 0 {
 		c.snapshotSize.Store(size)
@@ -169,12 +169,12 @@ func (g *Group) CompactSoon() {
 // snapshotSchedule is a group's state for these triggers.
 type snapshotSchedule struct {
 	// Owned by the shard.
-	newest raft.Index    // of the newest snapshot, at the last check
+	newest raft.Index    // index of the newest snapshot, at the last check
 	since  time.Duration // when a command after newest was first seen, or the last request was made; zero: never
 
 	// Owned by the applier.
 	writing  bool       // a scheduled snapshot was started after the last outgoing one
-	outgoing raft.Index // Applier.outgoing was called with this while that snapshot was being written
+	outgoing raft.Index // minIndex of a takeOutgoing call that waits for that snapshot
 
 	command   atomic.Uint64 // the index of the last applied command
 	attempted atomic.Uint64 // the index of the last attempt, or a failed one would be repeated at every tick
@@ -238,17 +238,17 @@ func (a *Applier) takeScheduled(g *Group) {
 	s, c := &g.schedule, &g.onApplier.compaction
 	defer s.requested.Store(false)
 	if s.outgoing > 0 { // first, or continuous snapshots would starve a lagging member
-		a.outgoing(g, s.outgoing)
+		a.takeOutgoing(g, s.outgoing)
 	}
 	if !g.onApplier.canPin() {
 		return
 	}
 	newest, _ := g.host.snapshots.End(g.id)
-	s.attempted.Store(uint64(g.onApplier.taken))
+	s.attempted.Store(uint64(g.onApplier.processed))
 	if g.sole == nil {
 		// Without this, a member that receives a large snapshot would find the log compacted again each time.
-		c.share = c.snapshotSize.Load()
+		c.quota = c.snapshotSize.Load()
 	}
 	a.snapshotNow(g, newest+1)
-	c.share, s.writing = 0, true
+	c.quota, s.writing = 0, true
 }

@@ -10,7 +10,7 @@ import (
 
 // TestCompressedCatchUp: a member without the setting gets a compressed snapshot, unless it rejects that format.
 func TestCompressedCatchUp(t *testing.T) {
-	for _, prepare := range []func(*testing.T, int) *cluster{newCluster, keepingAlone} {
+	for _, prepare := range []func(*testing.T, int) *cluster{newCluster, newSoleCluster} {
 		for _, rejects := range []bool{false, true} {
 			c := prepare(t, 3)
 			c.compaction = CompactionOptions{LogBytes: 600, TailBytes: 200, Compress: true}
@@ -20,7 +20,7 @@ func TestCompressedCatchUp(t *testing.T) {
 			c.compaction.Compress = false
 			away.start()
 			if rejects {
-				leader.host.transport = rejectCompressed{post{leader}}
+				leader.host.transport = rejectCompressed{testTransport{leader}}
 			}
 			for i := 0; i < 3000 && len(away.machine.commands) < 200; i++ {
 				c.pass(1)
@@ -35,11 +35,11 @@ func TestCompressedCatchUp(t *testing.T) {
 }
 
 // rejectCompressed makes the header of each compressed snapshot unreadable for its receiver.
-type rejectCompressed struct{ post }
+type rejectCompressed struct{ testTransport }
 
 func (r rejectCompressed) Send(to raft.NodeID, p wire.Packet) {
 	if m, ok := p.Message.(raft.InstallSnapshot); ok && m.Offset == 0 && m.Data[8] == 3 {
 		m.Data[8]++
 	}
-	r.post.Send(to, p)
+	r.testTransport.Send(to, p)
 }

@@ -22,99 +22,99 @@ import (
 
 // outgoing is a full snapshot or a checkpoint that was taken for other members. Owned by the sender.
 type outgoing struct {
-	group  *Group
-	meta   snapshot.Meta
-	owed   []raft.NodeID // those that have asked for it and do not have all of it
-	wanted time.Duration // when one of them last asked, or when its stream ended
+	group     *Group
+	meta      snapshot.Meta
+	receivers []raft.NodeID // members that have requested it and have not received all of it
+	lastUsed  time.Duration // when one of them last requested it, or when its stream ended
 
 	source  *checkpoint.Source // nil: it is a snapshot
 	checked time.Duration      // see checkCheckpoints
 	removed bool
 }
 
-// offerTimeout is how long an outgoing snapshot is kept for members that have part of it and are silent. One that has
+// outgoingTimeout is how long an outgoing snapshot is kept for unresponsive members that have part of it. One that has
 // restarted meanwhile resumes where it stopped.
-const offerTimeout = 10 * time.Minute
+const outgoingTimeout = 10 * time.Minute
 
 var (
-	errSmall   = errors.New("the newest snapshot has only metadata")
-	errNoOffer = errors.New("there is no full snapshot to send")
+	errSmall      = errors.New("the newest snapshot has only metadata")
+	errNoOutgoing = errors.New("there is no full snapshot to send")
 )
 
 // openOutgoing creates the directory for outgoing snapshots, and removes those of an earlier start.
 func (h *Host) openOutgoing() error {
 	h.opening.Lock()
 	defer h.opening.Unlock()
-	if h.offers.Load() != nil {
+	if h.outgoing.Load() != nil {
 		return nil
 	}
 	dir := path.Join(h.config.Dir, datadir.OutgoingDir)
 	if err := directory.RemoveFiles(h.config.FS, dir); err != nil {
 		return err
 	}
-	offers, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.Identity().ClusterID})
+	store, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.Identity().ClusterID})
 	if err == nil {
-		h.offers.Store(offers)
+		h.outgoing.Store(store)
 	}
 	return err
 }
 
-// openOutgoing gives a stream the group's outgoing snapshot or checkpoint. If there is none at index least or later, it
+// openOutgoing gives a stream the group's outgoing snapshot or checkpoint. If there is none at minIndex or later, it
 // asks the applier for one.
-func (s *Sender) openOutgoing(st *stream, least raft.Index, now time.Duration) error {
-	isCheckpoint, err := s.acceptsCheckpoint(st, least, now)
+func (s *Sender) openOutgoing(st *stream, minIndex raft.Index, now time.Duration) error {
+	isCheckpoint, err := s.acceptsCheckpoint(st, minIndex, now)
 	if err != nil {
 		return err
 	}
 	g := st.group
 	o := s.outgoingOf(g, isCheckpoint)
-	if o != nil && (o.meta.Index < max(least, g.Status().FirstIndex-1) || g.wouldBeRejected(o.meta)) {
-		s.removeOutgoing(o) // who continued from it would need another one
+	if o != nil && (o.meta.Index < max(minIndex, g.Status().FirstIndex-1) || g.wouldBeRejected(o.meta)) {
+		s.removeOutgoing(o) // a member that restored it would need another one
 		o = nil
 	}
 	switch {
 	case o == nil && isCheckpoint:
-		s.requestCheckpoint(g, least)
-		return errNoOffer
+		s.requestCheckpoint(g, minIndex)
+		return errNoOutgoing
 	case o == nil:
-		s.requestSnapshot(g, least, now)
-		return errNoOffer
+		s.requestSnapshot(g, minIndex, now)
+		return errNoOutgoing
 	case isCheckpoint:
 		st.file = checkpointFile{o.source, o.meta}
 	default:
-		if st.file, err = s.host.offers.Load().Stream(o.meta); err != nil {
+		if st.file, err = s.host.outgoing.Load().Stream(o.meta); err != nil {
 			s.removeOutgoing(o)
 			return err
 		}
 	}
-	if !slices.Contains(o.owed, st.peer) {
-		o.owed = append(o.owed, st.peer)
+	if !slices.Contains(o.receivers, st.peer) {
+		o.receivers = append(o.receivers, st.peer)
 	}
-	st.offer, o.wanted = o, now
+	st.outgoing, o.lastUsed = o, now
 	return nil
 }
 
 // requestSnapshot asks the applier for a full snapshot, at most once per repairPause.
-func (s *Sender) requestSnapshot(g *Group, least raft.Index, now time.Duration) {
-	work := applyWork{group: g, outgoing: least}
-	if s.host.offers.Load() == nil { // this member takes full snapshots for itself, and a new one will do
-		work = applyWork{group: g, damaged: least}
+func (s *Sender) requestSnapshot(g *Group, minIndex raft.Index, now time.Duration) {
+	work := applyWork{group: g, outgoing: minIndex}
+	if s.host.outgoing.Load() == nil { // this member takes full snapshots for itself, and a new one will do
+		work = applyWork{group: g, corrupt: minIndex}
 	}
-	if now >= g.repairAgain {
-		g.repairAgain = now + repairPause
+	if now >= g.nextRepair {
+		g.nextRepair = now + repairPause
 		s.host.applier.put(work)
 	}
 }
 
-// hears reports whether a peer has responded to this leader within an election timeout, or is the leader.
-func (g *Group) hears(peer raft.NodeID) bool {
+// isPeerActive reports whether a peer has responded to this leader within an election timeout, or is the leader.
+func (g *Group) isPeerActive(peer raft.NodeID) bool {
 	s := g.Status()
 	isActive := func(p raft.PeerStatus) bool { return p.ID == peer && p.Active }
 	return s.Leader == peer || slices.ContainsFunc(s.Peers, isActive)
 }
 
 func (s *Sender) outgoingOf(g *Group, isCheckpoint bool) *outgoing {
-	for _, o := range s.offers {
+	for _, o := range s.prepared {
 		if o.group == g && (o.source != nil) == isCheckpoint {
 			return o
 		}
@@ -122,12 +122,12 @@ func (s *Sender) outgoingOf(g *Group, isCheckpoint bool) *outgoing {
 	return nil
 }
 
-// outgoing registers an outgoing snapshot that the snapshotter has written.
-func (s *Sender) outgoing(g *Group, m snapshot.Meta, now time.Duration) {
+// addOutgoing registers an outgoing snapshot that the snapshotter has written.
+func (s *Sender) addOutgoing(g *Group, m snapshot.Meta, now time.Duration) {
 	if o := s.outgoingOf(g, false); o != nil {
 		s.removeOutgoing(o)
 	}
-	s.offers = append(s.offers, &outgoing{group: g, meta: m, wanted: now})
+	s.prepared = append(s.prepared, &outgoing{group: g, meta: m, lastUsed: now})
 }
 
 // outgoingSent handles the end of a stream, which may have been that of an outgoing snapshot.
@@ -137,21 +137,21 @@ func (s *Sender) outgoingSent(st *stream, now time.Duration) {
 	if o == nil || o.meta.Index != st.file.Meta().Index {
 		return
 	}
-	o.wanted = now
-	if st.there >= st.size() {
-		o.owed = slices.DeleteFunc(o.owed, func(id raft.NodeID) bool { return id == st.peer })
-		if len(o.owed) == 0 {
+	o.lastUsed = now
+	if st.acked >= st.size() {
+		o.receivers = slices.DeleteFunc(o.receivers, func(id raft.NodeID) bool { return id == st.peer })
+		if len(o.receivers) == 0 {
 			s.removeOutgoing(o)
 		}
 	}
 }
 
-// verifyOutgoing is look for the stream of an outgoing snapshot. A corrupt one is removed, and the member asks again.
+// verifyOutgoing is verifyRejected for an outgoing snapshot. A corrupt one is removed, and the member asks again.
 func (s *Sender) verifyOutgoing(st *stream, now time.Duration) {
 	meta := st.file.Meta()
 	o := s.outgoingOf(st.group, false)
 	if o != nil && o.meta.Index == meta.Index {
-		err := st.group.verify(s.host.offers.Load(), meta)
+		err := st.group.verify(s.host.outgoing.Load(), meta)
 		if err == nil || st.group.Err() != nil {
 			return
 		}
@@ -159,15 +159,15 @@ func (s *Sender) verifyOutgoing(st *stream, now time.Duration) {
 			"group", uint64(st.group.id), "error", err)
 		s.removeOutgoing(o)
 	}
-	st.giveUp(now)
+	st.abort(now)
 }
 
 // expireOutgoing removes the outgoing snapshots and the probes that have timed out.
 func (s *Sender) expireOutgoing(now time.Duration) {
-	s.probes = slices.DeleteFunc(s.probes, func(p *probe) bool { return now-p.wanted > streamTimeout })
-	for _, o := range slices.Clone(s.offers) {
+	s.probes = slices.DeleteFunc(s.probes, func(p *probe) bool { return now-p.requestedAt > streamTimeout })
+	for _, o := range slices.Clone(s.prepared) {
 		inUse := slices.ContainsFunc(s.streams, func(st *stream) bool { return st.group == o.group })
-		if !inUse && now-o.wanted > offerTimeout {
+		if !inUse && now-o.lastUsed > outgoingTimeout {
 			s.removeOutgoing(o)
 		}
 	}
@@ -176,7 +176,7 @@ func (s *Sender) expireOutgoing(now time.Duration) {
 // forgetOutgoing removes all that was prepared for the members of a group that is leaving.
 func (s *Sender) forgetOutgoing(g *Group) {
 	s.probes = slices.DeleteFunc(s.probes, func(p *probe) bool { return p.group == g })
-	for _, o := range slices.Clone(s.offers) {
+	for _, o := range slices.Clone(s.prepared) {
 		if o.group == g {
 			s.removeOutgoing(o)
 		}
@@ -186,15 +186,15 @@ func (s *Sender) forgetOutgoing(g *Group) {
 	}
 }
 
-// removeOutgoing removes an outgoing snapshot. If it is still being sent, its file goes when that ends. The streams of
-// a checkpoint end at once.
+// removeOutgoing removes an outgoing snapshot. If it is still being sent, its file is deleted afterwards. The streams
+// of a checkpoint end immediately.
 func (s *Sender) removeOutgoing(o *outgoing) {
-	s.offers = slices.DeleteFunc(s.offers, func(other *outgoing) bool { return other == o })
+	s.prepared = slices.DeleteFunc(s.prepared, func(other *outgoing) bool { return other == o })
 	if o.removed = true; o.source != nil {
 		o.source.Close()
 		return
 	}
-	if err := s.host.offers.Load().Remove(o.meta); err != nil {
+	if err := s.host.outgoing.Load().Remove(o.meta); err != nil {
 		s.host.logger.Warn("failed to remove outgoing snapshot",
 			"group", uint64(o.group.id), "index", uint64(o.meta.Index), "error", err)
 	}
@@ -209,25 +209,25 @@ func (s *Sender) removeOutgoing(o *outgoing) {
 // Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads anyway,
 // because no voter has state, it gets the snapshot from a learner.
 
-// refill tracks the recovery of a state machine that has lost its state. Its values are atomic.
-type refill struct {
-	lacks atomic.Bool // there is no state; set before the start, and cleared by the applier
-	comes atomic.Bool // a snapshot for it is here; set by the receiver, and cleared by the applier if it is too old
+// stateRecovery tracks the recovery of a state machine that has lost its state.
+type stateRecovery struct {
+	stateLost atomic.Bool // set before the start, and cleared by the applier
+	received  atomic.Bool // a snapshot has arrived; set by the receiver
 
 	// Owned by the shard.
-	least raft.Index // the snapshot must be of this entry, or of a later one
-	ticks int        // since the leader was last asked
+	minIndex raft.Index // the lowest acceptable snapshot index
+	ticks    int        // ticks since the last request
 }
 
-// lose records that the state machine has lost what it had at a metadata-only snapshot.
-func (g *applierSide) lose(newest snapshot.Meta) {
-	g.refill.lacks.Store(true)
-	g.refill.least = newest.Index
+// markStateLost records that the state machine has lost the state that a metadata-only snapshot refers to.
+func (g *applierSide) markStateLost(newest snapshot.Meta) {
+	g.recovery.stateLost.Store(true)
+	g.recovery.minIndex = newest.Index
 }
 
-// checkOthers returns an error if the state is lost, and there is no other member that could have it.
-func (g *Group) checkOthers(s *raft.LogState) error {
-	if !g.refill.lacks.Load() {
+// checkRecoverable returns an error if the state is lost, and there is no other member that could have it.
+func (g *Group) checkRecoverable(s *raft.LogState) error {
+	if !g.recovery.stateLost.Load() {
 		return nil
 	}
 	members := s.Base.Configuration.Members
@@ -243,14 +243,14 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 			"restore a backup", g.host.config.Dir, lost)
 	}
 	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
-		"group", uint64(g.id), "had", uint64(g.refill.least), "error", lost)
+		"group", uint64(g.id), "had", uint64(g.recovery.minIndex), "error", lost)
 	return nil
 }
 
-// askForState periodically requests a snapshot while the state is lost. Called by the shard at each tick.
-func (g *shardSide) askForState() {
-	r := &g.refill
-	if !r.lacks.Load() || r.comes.Load() {
+// requestState periodically requests a snapshot while the state is lost. Called by the shard at each tick.
+func (g *shardSide) requestState() {
+	r := &g.recovery
+	if !r.stateLost.Load() || r.received.Load() {
 		return
 	}
 	if r.ticks++; r.ticks < g.raft.ElectionTicks() {
@@ -259,28 +259,28 @@ func (g *shardSide) askForState() {
 	r.ticks = 0
 	holder := g.raft.Leader()
 	if holder == g.host.config.ID {
-		holder = g.raft.StateHolder(r.least)
+		holder = g.raft.StateHolder(r.minIndex)
 	}
 	if holder != 0 {
 		// An unsolicited reply, with the lowest index that is wanted. 0.1.0 ignores it, and so does 0.2.0 unless it
 		// leads.
 		g.host.transport.Send(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
-			Term: g.raft.Term(), Offset: uint64(r.least),
+			Term: g.raft.Term(), Offset: uint64(r.minIndex),
 		}})
 	}
 }
 
-// arrived records that a full snapshot is on this member's disk. Called by the receiver.
-func (g *Group) arrived(m snapshot.Meta) {
-	if g.refill.lacks.Load() && m.Index >= g.refill.least {
-		g.refill.comes.Store(true)
-		g.host.applier.put(applyWork{group: g, refill: &m})
+// noteReceived records that a full snapshot is on this member's disk. Called by the receiver.
+func (g *Group) noteReceived(m snapshot.Meta) {
+	if g.recovery.stateLost.Load() && m.Index >= g.recovery.minIndex {
+		g.recovery.received.Store(true)
+		g.host.applier.put(applyWork{group: g, recovery: &m})
 	}
 }
 
-// refill restores a state machine that has lost its state. The host's own state continues from where it is.
-func (a *Applier) refill(g *Group, m snapshot.Meta) {
-	if !g.refill.lacks.Load() {
+// recoverState restores a state machine that has lost its state. The host's own state is not affected.
+func (a *Applier) recoverState(g *Group, m snapshot.Meta) {
+	if !g.recovery.stateLost.Load() {
 		return // the core has reset the log to the snapshot meanwhile
 	}
 	g.digests.reset()
@@ -288,10 +288,10 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 		a.fail(g, err)
 		return
 	}
-	g.onApplier.kept = m.Index
-	g.executed.Store(uint64(m.Index))
-	g.refilled()
-	a.host.shard.inbox.Put(input{kind: inputRefilled, group: g, applied: g.onApplier.taken}, 0, 0)
+	g.onApplier.resumeIndex = m.Index
+	g.appliedIndex.Store(uint64(m.Index))
+	g.markRecovered()
+	a.host.shard.inbox.Put(input{kind: inputRecovered, group: g, applied: g.onApplier.processed}, 0, 0)
 	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the state machine
 	held := g.onApplier.unapplied
 	g.onApplier.unapplied = nil
@@ -302,9 +302,9 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	}
 }
 
-// refilled records that the state machine is restored.
-func (g *Group) refilled() {
-	if g.refill.lacks.Swap(false) {
+// markRecovered records that the state machine is restored.
+func (g *Group) markRecovered() {
+	if g.recovery.stateLost.Swap(false) {
 		g.host.logger.Info("state machine restored from snapshot", "group", uint64(g.id))
 	}
 }
@@ -315,7 +315,7 @@ func (g *applierSide) restoreMachine(m snapshot.Meta) error {
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
-	state := &counted{Reader: r, tell: g.host.reportProgress, total: r.Size()}
+	state := &progressReader{Reader: r, report: g.host.reportProgress, total: r.Size()}
 	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
 	if r.Meta().Small {
 		err = g.restoreCheckpoint(m)

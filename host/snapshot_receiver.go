@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Receiver writes the chunks of snapshots that leaders send. It gives the core a snapshot once that is whole and
+// Receiver writes the snapshot chunks that leaders send. It passes a snapshot to the core once it is complete and
 // durable.
 type Receiver struct {
 	host  *Host
@@ -30,18 +30,18 @@ type receiveWork struct {
 	barrier bool // see group_leave.go
 }
 
-// receiveBytesMax bounds the chunks that wait here. Chunks over it are dropped, and are sent again.
+// receiveBytesMax bounds the queued chunks. Further chunks are dropped, and the sender retransmits them.
 const receiveBytesMax = 8 << 20
 
-// incoming is a snapshot that a group is being sent. Owned by the receiver.
+// incoming is a snapshot that a group is receiving. Owned by the receiver.
 type incoming struct {
 	meta     snapshot.Meta
-	receiver *snapshot.Receiver // this and files are nil when it is whole
+	receiver *snapshot.Receiver // this and files are nil once it is complete
 	files    *checkpoint.Receiver
-	began    time.Duration // by Host.clock
+	started  time.Duration // by Host.clock
 }
 
-// Step writes what has come in. It reports whether there is more to do.
+// Step writes the queued chunks. It reports whether there is more to do.
 func (r *Receiver) Step() (more bool) {
 	r.batch = r.inbox.Take(r.batch)
 	for i := range r.batch {
@@ -51,13 +51,13 @@ func (r *Receiver) Step() (more bool) {
 		case work.release > 0:
 			r.release(work.group, work.release)
 		default:
-			r.take(work)
+			r.handleChunk(work)
 		}
 	}
 	return !r.inbox.Empty()
 }
 
-func (r *Receiver) take(work *receiveWork) {
+func (r *Receiver) handleChunk(work *receiveWork) {
 	g, c := work.group, &work.chunk
 	if g.Err() != nil || r.host.Err() != nil || c.Term < raft.Term(g.term.Load()) {
 		return // this member has stopped, or the leader was deposed
@@ -69,7 +69,7 @@ func (r *Receiver) take(work *receiveWork) {
 	meta := snapshot.Meta{
 		Group: g.id, Index: c.LastIncludedIndex, Term: c.LastIncludedTerm, Configuration: c.Configuration,
 	}
-	whole := g.incoming.isWhole(meta)
+	wasComplete := g.incoming.isComplete(meta)
 	offset, err := r.write(g, meta, c)
 	if err != nil && r.host.interrupted(g.id) != nil {
 		g.incoming.drop()
@@ -78,18 +78,18 @@ func (r *Receiver) take(work *receiveWork) {
 	if err != nil {
 		r.host.logger.Warn("failed to receive snapshot; the leader will retry",
 			"group", uint64(g.id), "index", uint64(meta.Index), "error", err)
-		r.host.tookSince(trace.ReceivingFailed, work.from, g.incoming.began)
+		r.host.tookSince(trace.ReceivingFailed, work.from, g.incoming.started)
 		g.incoming.drop()
 		offset = 0
 	}
 	r.host.transport.Send(work.from, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 		Term: c.Term, LastIncludedIndex: meta.Index, Offset: offset,
 	}})
-	if err == nil && g.incoming.isWhole(meta) {
-		if !whole {
-			r.host.tookSince(trace.Receiving, work.from, g.incoming.began)
+	if err == nil && g.incoming.isComplete(meta) {
+		if !wasComplete {
+			r.host.tookSince(trace.Receiving, work.from, g.incoming.started)
 		}
-		g.arrived(meta)
+		g.noteReceived(meta)
 		if c.LeaderID == r.host.config.ID {
 			return // this member asked for it as the leader, and only its state machine needs it
 		}
@@ -99,7 +99,7 @@ func (r *Receiver) take(work *receiveWork) {
 	}
 }
 
-// drop ends a transfer that is not completed. What has come of it stays on disk, so that it can be resumed.
+// drop aborts an incomplete transfer. The received data stays on disk, so that the transfer can be resumed.
 func (in *incoming) drop() {
 	if in.receiver != nil {
 		in.receiver.Close()
@@ -110,17 +110,17 @@ func (in *incoming) drop() {
 	*in = incoming{}
 }
 
-func (in *incoming) isWhole(meta snapshot.Meta) bool {
+func (in *incoming) isComplete(meta snapshot.Meta) bool {
 	return in.meta.Index == meta.Index && in.meta.Term == meta.Term && in.receiver == nil && in.files == nil
 }
 
-// write adds a chunk, and returns how many bytes of the snapshot there are.
+// write appends a chunk, and returns how many bytes of the snapshot have been received.
 func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) (offset uint64, err error) {
 	in := &g.incoming
-	if in.isWhole(meta) {
+	if in.isComplete(meta) {
 		return c.Size, nil // complete already: the response was lost
 	}
-	if c.Size&checkpoint.SizeFlag != 0 && g.files != nil {
+	if c.Size&checkpoint.SizeFlag != 0 && g.checkpoints != nil {
 		return r.writeCheckpoint(g, meta, c)
 	}
 	if in.meta.Index != meta.Index || in.meta.Term != meta.Term || in.files != nil {
@@ -128,7 +128,7 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 		if err := r.removeUnfinished(g, checkpoint.Key{}); err != nil {
 			return 0, err
 		}
-		in.meta, in.began = meta, r.host.now()
+		in.meta, in.started = meta, r.host.now()
 		in.receiver, err = r.host.snapshots.Receive(meta, int64(c.Size))
 		if errors.Is(err, snapshot.ErrExists) {
 			return c.Size, nil // it was received before a restart, or this member wrote it itself
@@ -151,14 +151,14 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 		return 0, err
 	}
 	in.receiver = nil
-	r.forgetOvertaken(g, meta)
+	r.removeIfSuperseded(g, meta)
 	return offset, nil
 }
 
-// forgetOvertaken is called when a received snapshot is complete. It removes that snapshot if this member has a newer
-// one of entries that it has applied itself. Otherwise it would keep both until it wrote the next. If the newer one's
-// entries are not applied yet, the received one may still be needed.
-func (r *Receiver) forgetOvertaken(g *Group, meta snapshot.Meta) {
+// removeIfSuperseded is called when a received snapshot is complete. It removes that snapshot if this member has a
+// newer one of entries that it has applied itself. Otherwise it would keep both until it wrote the next. If the newer
+// one's entries are not applied yet, the received one may still be needed.
+func (r *Receiver) removeIfSuperseded(g *Group, meta snapshot.Meta) {
 	newest, ok, err := r.host.snapshots.Latest(g.id)
 	if err == nil && ok && newest.Index > meta.Index && newest.Index <= g.Executed() {
 		r.host.pruneSnapshots(g, newest.Index)

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestFailedTransferBeginsAnew: a snapshot could not be received, because the disk was full for a moment. It does
-// not count as received, and comes again.
+// TestFailedTransferBeginsAnew: a snapshot could not be received, because the disk was briefly full. It does not count
+// as received, and is sent again.
 func TestFailedTransferBeginsAnew(t *testing.T) {
 	for _, op := range []memfs.Op{memfs.OpCreate, memfs.OpWriteAt, memfs.OpRename} {
 		c := compacting(t, 3)
@@ -27,7 +27,7 @@ func TestFailedTransferBeginsAnew(t *testing.T) {
 				return nil
 			}
 			failed = true
-			return errors.New("there is no room")
+			return errors.New("there is no space")
 		})
 		c.pass(200)
 		if !failed || m.first() == 1 {
@@ -37,7 +37,7 @@ func TestFailedTransferBeginsAnew(t *testing.T) {
 	}
 }
 
-// sentCopy is the newest snapshot of a member as one message.
+// sentCopy returns a member's newest snapshot as one message.
 func (m *member) sentCopy() raft.InstallSnapshot {
 	t := m.c.t
 	t.Helper()
@@ -60,8 +60,8 @@ func (m *member) sentCopy() raft.InstallSnapshot {
 	}
 }
 
-// TestSnapshotThatWasOvertaken: a snapshot becomes whole after its receiver has written a newer one itself. It is
-// not kept.
+// TestSnapshotThatWasOvertaken: a transfer completes after the receiver has written a newer snapshot itself. The
+// received one is removed.
 func TestSnapshotThatWasOvertaken(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -69,7 +69,7 @@ func TestSnapshotThatWasOvertaken(t *testing.T) {
 	first := leader.sentCopy()
 	second := first
 	first.Data, second.Data, second.Offset = first.Data[:50], first.Data[50:], 50
-	c.fill(leader, 30, 30) // nobody has the first snapshot any more
+	c.fill(leader, 30, 30) // no member has the first snapshot any more
 	expect(t, "snapshots", countSnapshots(t, m), 1)
 	m.receive(1, first)
 	m.work()
@@ -87,8 +87,8 @@ func TestSnapshotThatWasOvertaken(t *testing.T) {
 	c.sameState()
 }
 
-// TestOlderSnapshotIsStillWanted: a snapshot came from a leader whose term was over, and was not installed. It
-// does not take the place of an older one that the next leader sends.
+// TestOlderSnapshotIsStillWanted: a snapshot came from a deposed leader, and was not installed. It does not supersede
+// an older one that the next leader sends.
 func TestOlderSnapshotIsStillWanted(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -103,22 +103,21 @@ func TestOlderSnapshotIsStillWanted(t *testing.T) {
 	older.Term, older.LeaderID = newer.Term+1, 2
 	m.receive(2, raft.AppendEntries{Term: older.Term, LeaderID: 2})
 	m.receive(1, newer)
-	m.step(PartReceiver) // the report that it is whole comes after the next term
+	m.step(PartReceiver) // the transfer completes after the next term has started
 	m.work()
 	expect(t, "snapshots", countSnapshots(t, m), 1)
 	if at := m.group.Executed(); at >= older.LastIncludedIndex {
-		t.Fatalf("n3 has executed up to %d", at)
+		t.Fatalf("n3 has applied up to %d", at)
 	}
 	m.receive(2, older)
 	m.work()
-	expect(t, "the last that is executed", m.group.Executed(), older.LastIncludedIndex)
+	expect(t, "applied index", m.group.Executed(), older.LastIncludedIndex)
 	if err := m.group.Err(); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestChangeThatASnapshotBrings: a caller that waits for a change of the members also hears of its end if that is
-// in a snapshot.
+// TestChangeThatASnapshotBrings: a membership change also completes if its final configuration arrives in a snapshot.
 func TestChangeThatASnapshotBrings(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -135,9 +134,9 @@ func TestChangeThatASnapshotBrings(t *testing.T) {
 	expect(t, "the change is at its end", isClosed(ch.Done()), true)
 }
 
-// TestSnapshotThatIsThereAlready: a member has a whole snapshot on its disk, and its process ends before it can
-// say so. After its restart it is sent the same one, and says that it has it. Otherwise its leader would send the
-// snapshot for ever, and nothing of what follows it.
+// TestSnapshotThatIsThereAlready: a member has received a complete snapshot, and dies before it acknowledges it. After
+// its restart it is sent the same one, and acknowledges it. Otherwise its leader would send the snapshot forever, and
+// none of the entries after it.
 func TestSnapshotThatIsThereAlready(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -158,15 +157,15 @@ func TestSnapshotThatIsThereAlready(t *testing.T) {
 	m.stalled[PartReceiver] = false
 	m.start()
 	if m.first() == 1 {
-		t.Fatalf("it does not begin behind the snapshot: %v", m.group.Status())
+		t.Fatalf("it does not start after the snapshot: %v", m.group.Status())
 	}
 	c.fill(leader, 105, 3)
 	c.pass(200)
 	c.sameState()
 }
 
-// TestLateAnswersToChunks: an answer about another snapshot, or from an earlier leadership, says nothing about the
-// snapshot that is being sent. Otherwise parts of it would be taken for sent.
+// TestLateAnswersToChunks: a response about another snapshot, or from an earlier term, is ignored. Otherwise parts of
+// the current snapshot would count as received.
 func TestLateAnswersToChunks(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -188,18 +187,18 @@ func TestLateAnswersToChunks(t *testing.T) {
 	}{{leader.term() - 1, at, 0}, {leader.term(), at - 1, 0}, {leader.term(), at, 64}, {leader.term(), at, 64}} {
 		leader.receive(3, raft.InstallSnapshotReply{Term: test.term, LastIncludedIndex: test.index, Offset: 64})
 		leader.step(PartSender)
-		what := fmt.Sprintf("bytes that are there, after an answer in term %d of the snapshot at %d",
+		what := fmt.Sprintf("acknowledged bytes, after a response in term %d of the snapshot at %d",
 			test.term, test.index)
-		expect(t, what, s.streams[0].there, test.want)
+		expect(t, what, s.streams[0].acked, test.want)
 	}
 
-	s.streams[0].term-- // as if this member had been elected again since: nobody would take the rest
+	s.streams[0].term-- // as if this member had been reelected since: the receiver would drop the rest
 	leader.step(PartSender)
 	expect(t, "streams of an earlier leadership", len(s.streams), 0)
 }
 
-// TestSnapshotsAreSentWithinBounds: a member that lags is sent a few chunks ahead of its answers, and only so many
-// bytes a second, or clients would notice. If the snapshot cannot be read, the stream ends, and not the sender.
+// TestSnapshotsAreSentWithinBounds: a lagging member is sent only a window of unacknowledged chunks, at a limited rate,
+// to protect clients. If the snapshot cannot be read, the stream is aborted, and the sender keeps running.
 func TestSnapshotsAreSentWithinBounds(t *testing.T) {
 	const rate = 640
 	c := newCluster(t, 3)
@@ -215,13 +214,13 @@ func TestSnapshotsAreSentWithinBounds(t *testing.T) {
 	if len(s.streams) != 1 || s.streams[0].size() < 4*rate {
 		t.Fatal("it is not being sent a snapshot that takes some time")
 	}
-	expect(t, "bytes that are sent without an answer", s.streams[0].sent, streamWindow*64)
+	expect(t, "bytes that are sent without a response", s.streams[0].sent, streamWindow*64)
 	m.stalled[PartReceiver] = false
 	c.pass(100)
 	if len(s.streams) == 0 {
 		t.Fatal("all of it is sent within a second")
 	}
-	if there := s.streams[0].there; there < rate/2 || there > 2*rate {
+	if there := s.streams[0].acked; there < rate/2 || there > 2*rate {
 		t.Errorf("after a second %d bytes are there, at %d a second", there, rate)
 	}
 	leader.fs.SetHook(failing(memfs.OpReadAt))

@@ -19,38 +19,38 @@ import (
 // directly, a slow reader would block other snapshots, and the log would grow. The file is removed when the caller has
 // read it, and at the next start.
 
-// Taking is a call of Compact or Copy.
+// Taking is a snapshot request: a call of Compact or Copy.
 type Taking struct {
-	ending
-	group   *Group
-	least   raft.Index // the snapshot must be of this entry or a later one
-	reads   bool       // the caller of Copy reads it
-	streams bool       // the caller writes the state itself: see pinStream
+	future
+	group    *Group
+	minIndex raft.Index // the lowest acceptable snapshot index
+	isCopy   bool       // a call of Copy, whose caller reads the snapshot
+	streams  bool       // the caller writes the state itself: see pinStream
 
 	mu     sync.Mutex
-	state  takingState
-	failed error            // why there is no snapshot, once it is over
-	meta   snapshot.Meta    // of the snapshot
-	reader *snapshot.Reader // of a copy
+	state  requestPhase
+	failed error            // why there is no snapshot, in state requestDone
+	meta   snapshot.Meta    // the resulting snapshot
+	reader *snapshot.Reader // for a copy
 	pinned *archive.Pinned  // until the caller takes it
-	left   atomic.Bool      // the caller needs nothing any more
+	closed atomic.Bool      // the caller has called Close
 }
 
-// takingState is how far a Taking is.
-type takingState uint8
+// requestPhase is the progress of a Taking.
+type requestPhase uint8
 
 const (
-	takingWaits takingState = iota // until the state machine can take a snapshot
-	takingAsked                    // the applier and the snapshotter have it
-	takingOver
+	requestWaiting requestPhase = iota // until the state machine can take a snapshot
+	requestRunning                     // the applier and the snapshotter have it
+	requestDone
 )
 
-// copiesMax is how many copies callers can have at a time. Each one is a file of the size of the state.
+// copiesMax bounds the copies that callers can have open. Each is a file as large as the state.
 const copiesMax = 4
 
 // Compact requests a snapshot of everything applied so far, and then a log compaction, except for the usual tail. Done
 // is closed when the snapshot is durable. If such a snapshot exists, none is written.
-func (g *Group) Compact() *Taking { return g.take(g.Executed(), false) }
+func (g *Group) Compact() *Taking { return g.requestSnapshot(g.Executed(), false) }
 
 // Copy requests a full snapshot for the caller, at index least or later. It waits until at least one entry is applied,
 // because no cluster could be restored from less. After Done, Read reads the copy. The caller must call Close, or the
@@ -60,19 +60,19 @@ func (g *Group) Copy(least raft.Index) (*Taking, error) {
 		g.copies.Add(-1)
 		return nil, errorf("%w: %d backups of this member are already in progress", ErrOverloaded, copiesMax)
 	}
-	return g.take(max(least, 1), true), nil
+	return g.requestSnapshot(max(least, 1), true), nil
 }
 
-func (g *Group) take(least raft.Index, reads bool) *Taking {
-	t := &Taking{ending: newEnding(), group: g, least: least, reads: reads}
+func (g *Group) requestSnapshot(minIndex raft.Index, isCopy bool) *Taking {
+	t := &Taking{future: newFuture(), group: g, minIndex: minIndex, isCopy: isCopy}
 	g.wait(t)
 	return t
 }
 
-// Done is closed when the snapshot is there, or when there will be none.
+// Done is closed when the snapshot is ready, or has failed.
 func (t *Taking) Done() <-chan struct{} { return t.done }
 
-// Err says, after Done, why there is no snapshot; nil if there is one.
+// Err returns, after Done, nil if the snapshot is ready, and otherwise the reason.
 func (t *Taking) Err() error { return t.err }
 
 // Index returns the snapshot's index, after Done. After Compact it is below the applied index if no command came after
@@ -83,20 +83,20 @@ func (t *Taking) Index() raft.Index { return t.meta.Index }
 // error.
 func (t *Taking) Read(b []byte) (int, error) { return t.reader.Read(b) }
 
-// Close ends the call. Nothing is left of a copy then, and one that is being written is interrupted.
+// Close releases the request. A copy is deleted, or interrupted if it is still being written.
 func (t *Taking) Close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.left.Swap(true) {
+	if t.closed.Swap(true) {
 		return
 	}
-	if t.reads {
+	if t.isCopy {
 		t.group.copies.Add(-1)
 	}
 	t.drop()
 }
 
-// drop gives the copy back, if there is one. The caller holds mu.
+// drop releases the copy, if there is one. The caller holds mu.
 func (t *Taking) drop() {
 	if t.pinned != nil {
 		t.pinned.Write(directory.FailingWriter{Err: ErrClosed})
@@ -111,66 +111,66 @@ func (t *Taking) drop() {
 	}
 }
 
-// begin implements waiter.
-func (t *Taking) begin(g *Group) { t.tick(g) }
+// start implements waiter.
+func (t *Taking) start(g *Group) { t.tick(g) }
 
 // tick implements waiter. It asks the applier again if the state machine could not take a snapshot the last time.
 func (t *Taking) tick(g *Group) {
 	t.mu.Lock()
-	state, left, err := t.state, t.left.Load(), t.failed
-	if state == takingWaits {
-		t.state = takingAsked
+	state, closed, err := t.state, t.closed.Load(), t.failed
+	if state == requestWaiting {
+		t.state = requestRunning
 	}
 	t.mu.Unlock()
 	switch {
-	case left:
-		t.end(ErrClosed)
-	case state == takingOver:
-		t.end(err)
-	case state == takingWaits:
-		g.host.applier.put(applyWork{group: g, taking: t})
+	case closed:
+		t.complete(ErrClosed)
+	case state == requestDone:
+		t.complete(err)
+	case state == requestWaiting:
+		g.host.applier.put(applyWork{group: g, request: t})
 	}
 }
 
-// putOff has the shard ask again at its next tick. Called by the applier.
-func (t *Taking) putOff() {
+// postpone has the shard retry at its next tick. Called by the applier.
+func (t *Taking) postpone() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.state = takingWaits
+	t.state = requestWaiting
 }
 
-// settle ends the work for the call. The shard notifies the caller at its next tick. r is the caller's, or nil.
+// settle records the result. The shard notifies the caller at its next tick. r is the copy's reader, or nil.
 func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.state, t.meta, t.reader, t.failed = takingOver, m, r, err
-	if t.left.Load() {
+	t.state, t.meta, t.reader, t.failed = requestDone, m, r, err
+	if t.closed.Load() {
 		t.drop()
 	}
 }
 
-// take has the snapshotter make what a caller asks for.
-func (a *Applier) take(g *Group, t *Taking) {
+// handleRequest has the snapshotter write the snapshot that a caller has requested.
+func (a *Applier) handleRequest(g *Group, t *Taking) {
 	newest, _, _ := g.host.snapshots.Latest(g.id)
 	switch {
-	case !t.reads && !t.streams && newest.Index >= t.least:
+	case !t.isCopy && !t.streams && newest.Index >= t.minIndex:
 		t.settle(newest, nil, nil)
 		return
-	case !g.onApplier.canPin() || g.onApplier.taken < t.least:
-		t.putOff()
+	case !g.onApplier.canPin() || g.onApplier.processed < t.minIndex:
+		t.postpone()
 		return
 	}
-	i, term := g.onApplier.taken, g.onApplier.termTaken()
-	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.onApplier.machineAt}); {
+	i, term := g.onApplier.processed, g.onApplier.lastTerm()
+	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.onApplier.appliedConfig}); {
 	case t.streams:
 		a.pinStream(g, t, m)
 		return
-	case t.reads:
+	case t.isCopy:
 		a.pinCopy(g, t, m)
 		return
 	}
 	if g.sole != nil && a.pinSmall(g, i, term) {
-		if !g.onApplier.placed { // nothing was applied since the restore, and there is no other snapshot
+		if !g.onApplier.hasPosition { // nothing was applied since the restore, and there is no other snapshot
 			t.settle(newest, nil, nil)
 			return
 		}
@@ -178,11 +178,11 @@ func (a *Applier) take(g *Group, t *Taking) {
 		t.settle(newest, nil, err)
 		return
 	}
-	// The snapshotter comes to this after the snapshot.
-	a.host.snapshotter.put(snapshotWork{group: g, taking: t})
+	// The snapshotter handles this after the snapshot.
+	a.host.snapshotter.put(snapshotWork{group: g, request: t})
 }
 
-// pinCopy has the snapshotter write a copy of the state as it is now, that of entry m.Index.
+// pinCopy has the snapshotter write a copy of the current state, at index m.Index.
 func (a *Applier) pinCopy(g *Group, t *Taking, m snapshot.Meta) {
 	write, err := g.machine.Snapshot()
 	if err != nil {
@@ -190,23 +190,25 @@ func (a *Applier) pinCopy(g *Group, t *Taking, m snapshot.Meta) {
 		return
 	}
 	g.onApplier.compaction.busy.Store(true)
-	work := snapshotWork{group: g, meta: m, write: directory.WithSessions(g.onApplier.sessions.Pin(), write), taking: t}
+	work := snapshotWork{
+		group: g, meta: m, write: directory.WithSessions(g.onApplier.sessions.Pin(), write), request: t,
+	}
 	a.host.snapshotter.put(work)
 }
 
-// take ends a Taking: it writes the copy, or looks for the snapshot that was written just before.
-func (s *Snapshotter) take(work *snapshotWork) {
+// finishRequest completes a Taking: it writes the copy, or looks up the snapshot that was just written.
+func (s *Snapshotter) finishRequest(work *snapshotWork) {
 	if work.write == nil {
 		newest, _, _ := s.host.snapshots.Latest(work.group.id)
-		work.taking.settle(newest, nil, work.group.unwritten)
+		work.request.settle(newest, nil, work.group.snapshotErr)
 		return
 	}
 	r, err := s.copy(work)
 	work.group.onApplier.compaction.done(0)
-	work.taking.settle(work.meta, r, err)
+	work.request.settle(work.meta, r, err)
 }
 
-// copy writes a copy. It is gone when the reader is closed.
+// copy writes a copy, whose file is deleted when the reader is closed.
 func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
 	in, number, err := s.copies.next(s.host)
 	if err != nil {
@@ -224,16 +226,16 @@ func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
 	return r, err
 }
 
-// copies is where the copies of all groups are.
+// copies stores the copies of all groups.
 type copies struct {
 	mu    sync.Mutex
 	store *snapshot.Store // nil: there has been no copy
 	last  raft.Index      // the number of the last one
 }
 
-// next returns where a copy is written, and its number. Each copy has one of its own instead of its entry, because
-// there may be several of one entry. No start uses a number of an earlier one: what that has not closed yet would take
-// the new file with it.
+// next returns the store for a copy, and its number. Copies are numbered instead of named by index, because there may
+// be several of one index. Numbers are not reused across starts: closing a reader of an earlier start would delete the
+// new file.
 func (c *copies) next(h *Host) (in *snapshot.Store, number raft.Index, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

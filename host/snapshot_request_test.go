@@ -12,10 +12,10 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// copy asks for a copy of the member's state, which the caller has to close.
-func (m *member) copy(least raft.Index) *Taking {
+// copy requests a copy of the member's state, which the caller must close.
+func (m *member) copy(minIndex raft.Index) *Taking {
 	m.c.t.Helper()
-	t, err := m.group.Copy(least)
+	t, err := m.group.Copy(minIndex)
 	if err != nil {
 		m.c.t.Fatal(err)
 	}
@@ -50,13 +50,13 @@ func (m *member) expectCopies(want int) {
 	}
 }
 
-// TestCopy: any member writes a copy of its state, whatever its machine keeps. While nobody reads the copy the member
-// goes on, and compacts its log.
+// TestCopy: any member can write a copy of its state, with any kind of state machine. While the copy is unread, the
+// member keeps running, and compacts its log.
 func TestCopy(t *testing.T) {
 	for name, prepare := range map[string]func(*testing.T, int) *cluster{
 		"in memory": compacting,
-		"durable":   func(t *testing.T, n int) *cluster { return keeping(t, n).startAll() },
-		"alone":     func(t *testing.T, n int) *cluster { return keepingAlone(t, n).startAll() },
+		"durable":   func(t *testing.T, n int) *cluster { return newDurableCluster(t, n).startAll() },
+		"alone":     func(t *testing.T, n int) *cluster { return newSoleCluster(t, n).startAll() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := prepare(t, 3)
@@ -68,7 +68,7 @@ func TestCopy(t *testing.T) {
 			c.fill(leader, 10, 190)
 			c.pass(5)
 			if now := follower.first(); now < first+100 {
-				t.Errorf("the log began with %d, and begins with %d after 190 entries", first, now)
+				t.Errorf("the log started with %d, and starts with %d after 190 entries", first, now)
 			}
 			expect(t, "commands in the copy", taken.numbered(t), 10)
 			again := follower.copy(follower.group.Executed())
@@ -83,7 +83,7 @@ func TestCopy(t *testing.T) {
 	}
 }
 
-// TestCopyAwaits: a copy waits for the entry that it must have, and for a snapshot that is being written.
+// TestCopyAwaits: a copy waits for its minimum index, and for a snapshot that is being written.
 func TestCopyAwaits(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.member(1)
@@ -92,7 +92,7 @@ func TestCopyAwaits(t *testing.T) {
 	c.elect(1)
 	c.fill(m, 0, 3)
 	c.pass(3)
-	expect(t, "it begins with an entry", earliest.Index() > 0, true)
+	expect(t, "it starts with an entry", earliest.Index() > 0, true)
 	later := m.copy(m.group.Executed() + 1)
 	m.stalled[PartSnapshotter] = true
 	first := m.copy(1)
@@ -133,8 +133,8 @@ func TestCopiesAreBounded(t *testing.T) {
 	m.expectCopies(copiesMax)
 }
 
-// TestCopyThatFails: the disk has no room for the copy, its process ends, or its caller has left. The member goes on,
-// and nothing stays.
+// TestCopyThatFails: the disk has no space for the copy, the process dies, or the caller abandons it. The member keeps
+// running, and no file is left.
 func TestCopyThatFails(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
@@ -149,7 +149,7 @@ func TestCopyThatFails(t *testing.T) {
 	failed := m.copy(1)
 	c.pass(3)
 	if !isClosed(failed.Done()) || !errors.Is(failed.Err(), syscall.ENOSPC) {
-		t.Fatalf("without room the copy ends with %v", failed.Err())
+		t.Fatalf("without space the copy ends with %v", failed.Err())
 	}
 	m.expectCopies(0)
 	full = false
@@ -162,7 +162,7 @@ func TestCopyThatFails(t *testing.T) {
 	m.expectCopies(0)
 	c.fill(m, 5, 100)
 	if m.first() < 50 {
-		t.Errorf("the log begins with %d after 105 entries", m.first())
+		t.Errorf("the log starts with %d after 105 entries", m.first())
 	}
 	m.copy(1)
 	c.pass(3)
@@ -178,10 +178,10 @@ func TestCopyThatFails(t *testing.T) {
 	}
 }
 
-// TestCompact: once Compact has ended the power can fail, and the next start begins with that snapshot.
+// TestCompact: once Compact has completed, a start after a power failure uses that snapshot.
 func TestCompact(t *testing.T) {
 	for name, prepare := range map[string]func(*testing.T, int) *cluster{
-		"in memory": newCluster, "durable": keeping, "alone": keepingAlone,
+		"in memory": newCluster, "durable": newDurableCluster, "alone": newSoleCluster,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := prepare(t, 1)
@@ -199,28 +199,28 @@ func TestCompact(t *testing.T) {
 				}
 			}
 			if m.first() < 40 {
-				t.Errorf("the log begins with %d", m.first())
+				t.Errorf("the log starts with %d", m.first())
 			}
 			had := m.group.Executed()
-			m.cut()
+			m.cutPower()
 			m.start()
-			expect(t, "the next start begins with entry", m.group.Executed(), had)
+			expect(t, "applied index after the restart", m.group.Executed(), had)
 			c.elect(1)
 			c.fill(m, 50, 1)
 			if got := m.machine.commands; len(got) != 51 || !isNumbered(got) {
-				t.Errorf("it has executed %q", got)
+				t.Errorf("it has applied %q", got)
 			}
 		})
 	}
 }
 
-// TestCompactAfterARestore: a state machine that keeps its state alone was restored, and has applied nothing since.
-// There is no new snapshot, and an earlier failure is not taken for one of this call.
+// TestCompactAfterARestore: a SoleKeeper was restored, and has applied nothing since. There is no new snapshot, and an
+// earlier failure is not reported as this call's.
 func TestCompactAfterARestore(t *testing.T) {
-	c := keepingAlone(t, 1).startAll()
+	c := newSoleCluster(t, 1).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 5)
-	m.group.onApplier.placed, m.group.unwritten = false, syscall.ENOSPC
+	m.group.onApplier.hasPosition, m.group.snapshotErr = false, syscall.ENOSPC
 	taken := m.group.Compact()
 	c.pass(3)
 	if !isClosed(taken.Done()) || taken.Err() != nil {
@@ -228,12 +228,12 @@ func TestCompactAfterARestore(t *testing.T) {
 	}
 }
 
-// TestCompactThatFails: the caller hears why there is no snapshot, and the log is kept.
+// TestCompactThatFails: the caller gets the snapshot's error, and the log is kept.
 func TestCompactThatFails(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 5)
-	out := fmt.Errorf("%w: no room", syscall.ENOSPC)
+	out := fmt.Errorf("%w: no space", syscall.ENOSPC)
 	m.fs.SetHook(func(op memfs.Op, name string) error {
 		if op == memfs.OpWriteAt && strings.HasPrefix(name, "data/snapshots/") {
 			return out
@@ -249,6 +249,6 @@ func TestCompactThatFails(t *testing.T) {
 	taken = m.group.Compact()
 	c.pass(3)
 	if !isClosed(taken.Done()) || taken.Err() != nil {
-		t.Errorf("with room it ends with %v", taken.Err())
+		t.Errorf("with space it ends with %v", taken.Err())
 	}
 }

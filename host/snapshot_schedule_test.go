@@ -14,14 +14,14 @@ func snapshotIndex(g *Group) raft.Index {
 // withEachMachine runs test on a single member with each kind of state machine.
 func withEachMachine(t *testing.T, o CompactionOptions, test func(*testing.T, *cluster, *member)) {
 	for name, prepare := range map[string]func(*testing.T, int) *cluster{
-		"memory": newCluster, "Durable": keeping, "SoleKeeper": keepingAlone,
+		"memory": newCluster, "Durable": newDurableCluster, "SoleKeeper": newSoleCluster,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := prepare(t, 1)
 			c.compaction = o
 			m := c.startAll().elect(1)
 			test(t, c, m)
-			m.expectSmall(c.alone)
+			m.expectSmall(c.soleCopy)
 		})
 	}
 }
@@ -30,7 +30,7 @@ func TestScheduleByEntries(t *testing.T) {
 	withEachMachine(t, CompactionOptions{Entries: 20, Compress: true}, func(t *testing.T, c *cluster, m *member) {
 		for last := raft.Index(0); last < 60; last += 20 {
 			c.fill(m, 0, 10)
-			m.cut()
+			m.cutPower()
 			m.start()
 			c.elect(1)
 			for m.group.Executed() < last+20 {
@@ -56,7 +56,7 @@ func TestScheduleByTime(t *testing.T) {
 			c.pass(10)
 			last = m.group.Executed()
 			expect(t, "snapshot after the interval", snapshotIndex(m.group), last)
-			m.cut()
+			m.cutPower()
 			m.start()
 			c.elect(1)
 		}
@@ -64,19 +64,19 @@ func TestScheduleByTime(t *testing.T) {
 }
 
 func TestScheduleWhileQuiescent(t *testing.T) {
-	c := newCrowd(t, 10)
+	c := newMultiCluster(t, 10)
 	for _, h := range c.hosts {
 		h.host.config.Compaction.Interval = 1000 * testTick
 	}
-	c.sleep()
+	c.quiesce()
 	for _, g := range c.hosts[0].groups[:4] {
 		g.Propose(newProposal("command"))
 	}
 	c.pass(500, never)
 	hasSnapshot := func(g *Group) bool { return snapshotIndex(g) > 0 }
-	expect(t, "quiescent before", c.count(isAsleep), 30)
+	expect(t, "quiescent before", c.count(isQuiescent), 30)
 	expect(t, "snapshots before", c.count(hasSnapshot), 0)
 	c.pass(700, never)
 	expect(t, "snapshots", c.count(hasSnapshot), 12)
-	expect(t, "quiescent", c.count(isAsleep), 30)
+	expect(t, "quiescent", c.count(isQuiescent), 30)
 }

@@ -46,9 +46,9 @@ func (g *applierSide) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m 
 		if !m.Small {
 			return m, true, nil
 		}
-		had, err := directory.ReadApplied(g.host.snapshots, m)
+		required, err := directory.ReadApplied(g.host.snapshots, m)
 		if err == nil {
-			err = g.place.CanResume(had, m)
+			err = g.position.CanResume(required, m)
 		}
 		switch {
 		case err == nil:
@@ -60,12 +60,12 @@ func (g *applierSide) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m 
 	if s.First == 1 {
 		return snapshot.Meta{}, false, nil
 	}
-	g.lose(newest)
+	g.markStateLost(newest)
 	return newest, true, nil
 }
 
-// pruneBefore returns the index before which snapshots are removed when m was written. Of small ones, the last before m
-// stays: see chooseSnapshot.
+// pruneBefore returns the index before which snapshots are removed once m is written. The last metadata-only snapshot
+// before m is kept: see chooseSnapshot.
 func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 	all := s.host.snapshots.List(m.Group)
 	i := slices.IndexFunc(all, func(o snapshot.Meta) bool { return o.Index >= m.Index })
@@ -80,30 +80,30 @@ func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	stateBytes, yes := g.sole.KeepsAlone()
 	if !yes {
-		g.onApplier.compaction.asked = g.onApplier.compaction.total
+		g.onApplier.compaction.declined = g.onApplier.compaction.total
 		return false
 	}
-	g.onApplier.compaction.fit(stateBytes)
-	if !g.onApplier.placed {
+	g.onApplier.compaction.setSmallInterval(stateBytes)
+	if !g.onApplier.hasPosition {
 		// The state machine was restored, and its applied index is unknown until it applies a command.
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
-		if g.onApplier.compaction.share == 1 && g.host.repairs.online.Load() != nil { // so would the repair
+		if g.onApplier.compaction.quota == 1 && g.host.repairs.online.Load() != nil { // the repair would wait too
 			return false
 		}
 		g.onApplier.compaction.postpone()
 		return true
 	}
 	c := &g.onApplier.compaction
-	keep := spare{upTo: cmp.Or(c.share, max(c.options.LogBytes, stateBytes)), after: g.onApplier.outgoingAt}
+	keep := retention{upTo: cmp.Or(c.quota, max(c.options.LogBytes, stateBytes)), after: g.onApplier.outgoingAt}
 	previous, _ := g.host.snapshots.End(g.id)
 	a.host.snapshotter.put(snapshotWork{
-		group:   g,
-		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.machineAt, Small: true},
-		write:   directory.WithSessions(g.onApplier.sessions.Pin(), g.onApplier.place.Write),
-		compact: g.onApplier.compaction.beginSmall(previous),
-		spare:   keep,
+		group:     g,
+		meta:      snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.appliedConfig, Small: true},
+		write:     directory.WithSessions(g.onApplier.sessions.Pin(), g.onApplier.position.Write),
+		compact:   g.onApplier.compaction.startSmall(previous),
+		retention: keep,
 	})
 	return true
 }
@@ -122,10 +122,10 @@ func (g *Group) canSendNewest() bool {
 	return !file.Former()
 }
 
-// spare says how much of the log is kept to spare other members a snapshot.
-type spare struct {
+// retention says how much of the log is kept so that lagging members need no snapshot.
+type retention struct {
 	upTo  int64         // bytes of log
-	after [2]raft.Index // of outgoing snapshots, ascending
+	after [2]raft.Index // indexes of outgoing snapshots, ascending
 }
 
 // noteOutgoing records that a peer will continue from entry i. An earlier index that is still in the log is kept too:
@@ -137,10 +137,10 @@ func (g *applierSide) noteOutgoing(i raft.Index) {
 	g.outgoingAt[1] = i
 }
 
-// compact compacts the log up to i. While the log is smaller than spare allows, it retains what a peer still needs;
-// beyond that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the
-// entries after it are retained until the log has grown that much again.
-func (g *Group) compact(i raft.Index, s spare) {
+// compact compacts the log up to i. While the log is smaller than s.upTo, it retains what a peer still needs; beyond
+// that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the entries
+// after it are retained until the log has grown that much again.
+func (g *Group) compact(i raft.Index, s retention) {
 	status := g.onShard.raft.Status()
 	if s.upTo != 1 { // a repair must drop an unreadable entry, however recent
 		i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
@@ -156,15 +156,15 @@ func (g *Group) compact(i raft.Index, s spare) {
 	g.onShard.raft.Compact(g.holdForArchive(i, s))
 }
 
-// The newest metadata-only snapshot of each group is kept twice. Without that small file, an intact log and an intact
-// state machine are of no use.
+// The newest metadata-only snapshot of each group has a mirror copy. Without that small file, an intact log and an
+// intact state machine are useless.
 
 // snapshotMirror returns the store of the copies, and opens it at the first call.
 func (h *Host) snapshotMirror() (_ *snapshot.Store, err error) {
 	h.opening.Lock()
 	defer h.opening.Unlock()
 	if h.mirror == nil {
-		options := snapshot.Options{ClusterID: h.Identity().ClusterID, Former: h.former}
+		options := snapshot.Options{ClusterID: h.Identity().ClusterID, Former: h.previousIDs}
 		h.mirror, err = snapshot.Open(h.config.FS, h.snapshotMirrorDir(), options)
 	}
 	return h.mirror, err
@@ -185,7 +185,7 @@ func (h *Host) mirrorSnapshot(id raft.GroupID) {
 		err = errors.Join(h.config.FS.MkdirAll(h.snapshotMirrorDir()), copySnapshot(mirror, h.snapshots, m),
 			mirror.Prune(id, m.Index))
 	}
-	// The snapshotter and the scrubber may both be here.
+	// The snapshotter and the scrubber may run this concurrently.
 	if err != nil && !errors.Is(err, snapshot.ErrBusy) && !errors.Is(err, snapshot.ErrExists) {
 		h.logger.Warn("failed to copy the snapshot", "group", uint64(id), "error", err)
 	}

@@ -10,24 +10,24 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// soleKeeper is a keeper that wants small snapshots, as long as its cluster says so.
-type soleKeeper struct{ *keeper }
+// soleMachine is a diskMachine that uses metadata-only snapshots, unless wantsFull is set.
+type soleMachine struct{ *diskMachine }
 
-func (k soleKeeper) KeepsAlone() (stateBytes int64, yes bool) { return k.stateBytes, !k.wantsWhole }
+func (k soleMachine) KeepsAlone() (stateBytes int64, yes bool) { return k.stateBytes, !k.wantsFull }
 
-func (k soleKeeper) RestoreAt(r io.Reader, i raft.Index, _ raft.Term) error {
+func (k soleMachine) RestoreAt(r io.Reader, i raft.Index, _ raft.Term) error {
 	k.restoredAt = i
 	return k.Restore(r)
 }
 
-// keepingAlone prepares members whose machines want small snapshots.
-func keepingAlone(t *testing.T, n int) *cluster {
-	c := keeping(t, n)
-	c.alone = true
+// newSoleCluster returns a cluster whose state machines use metadata-only snapshots.
+func newSoleCluster(t *testing.T, n int) *cluster {
+	c := newDurableCluster(t, n)
+	c.soleCopy = true
 	return c
 }
 
-// newest returns the newest snapshot of a member: its index, and whether it is small.
+// expectSmall checks whether a member's newest snapshot has only metadata.
 func (m *member) expectSmall(want bool) {
 	m.c.t.Helper()
 	newest, ok, err := m.host.snapshots.Latest(testGroup)
@@ -39,31 +39,31 @@ func (m *member) expectSmall(want bool) {
 	}
 }
 
-// TestSmallSnapshots: the log is cut without whole snapshots, members go on from their own state, and one that was
-// away for long is sent a whole one.
+// TestSmallSnapshots: the log is compacted without full snapshots, members resume from their own state, and one that
+// was down for long is sent a full snapshot.
 func TestSmallSnapshots(t *testing.T) {
-	c := keepingAlone(t, 3).startAll()
+	c := newSoleCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
 	c.fill(leader, 0, 10)
 	away.kill()
 	c.fill(leader, 10, 190)
 	for _, m := range c.members[:2] {
 		m.expectSmall(true)
-		if m.first() < 150 || m.keeper.snapshots > 0 {
-			t.Errorf("n%d: the log begins with %d, and %d snapshots were taken", m.id, m.first(), m.keeper.snapshots)
+		if m.first() < 150 || m.durable.snapshots > 0 {
+			t.Errorf("n%d: the log starts with %d, and %d snapshots were taken", m.id, m.first(), m.durable.snapshots)
 		}
 	}
 	away.start()
 	c.pass(100)
 	away.expectRestores(1)
 	c.expectNumbered(200)
-	if n := len(leader.host.offers.Load().List(testGroup)); n != 0 || leader.keeper.snapshots != 1 {
-		t.Errorf("the leader still has %d snapshots for others, of %d", n, leader.keeper.snapshots)
+	if n := len(leader.host.outgoing.Load().List(testGroup)); n != 0 || leader.durable.snapshots != 1 {
+		t.Errorf("the leader still has %d snapshots for others, of %d", n, leader.durable.snapshots)
 	}
 	c.fill(leader, 200, 50)
 	away.expectSmall(true)
 	for _, m := range c.members {
-		m.cut()
+		m.cutPower()
 		m.start()
 		m.expectRestores(0)
 	}
@@ -71,40 +71,40 @@ func TestSmallSnapshots(t *testing.T) {
 	c.expectNumbered(260)
 }
 
-// expectOffers checks how many whole snapshots a member has for others, in files too.
-func (m *member) expectOffers(want int) {
+// expectOutgoing checks how many outgoing snapshots a member has, in its store and on disk.
+func (m *member) expectOutgoing(want int) {
 	m.c.t.Helper()
 	files, err := m.fs.List("data/offers")
-	if n := len(m.host.offers.Load().List(testGroup)); err != nil || n != want || len(files) != want {
+	if n := len(m.host.outgoing.Load().List(testGroup)); err != nil || n != want || len(files) != want {
 		m.c.t.Errorf("n%d has %d snapshots for others, in %v (%v), want %d", m.id, n, files, err, want)
 	}
 }
 
-// TestLogIsKeptForPeers: as long as the log is smaller than the state, a leader keeps what a member lacks that is away.
+// TestLogIsKeptForPeers: while the log is smaller than the state, a leader keeps the entries that a down member needs.
 func TestLogIsKeptForPeers(t *testing.T) {
-	c := keepingAlone(t, 3).startAll()
+	c := newSoleCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
 	for _, m := range c.members {
-		m.keeper.stateBytes = 10_000
+		m.durable.stateBytes = 10_000
 	}
 	c.fill(leader, 0, 10)
 	away.kill()
 	c.fill(leader, 10, 90)
 	if leader.first() > 20 || c.member(2).first() < 50 {
-		t.Errorf("the leader's log begins with %d, and that of a follower with %d", leader.first(), c.member(2).first())
+		t.Errorf("the leader's log starts with %d, and that of a follower with %d", leader.first(), c.member(2).first())
 	}
 	away.start()
 	c.pass(50)
 	away.expectRestores(0)
 	c.fill(leader, 100, 50)
 	if leader.first() < 100 {
-		t.Errorf("the log that was kept is not forgotten: it begins with %d", leader.first())
+		t.Errorf("the retained log is not compacted: it starts with %d", leader.first())
 	}
 
 	away.kill()
 	c.fill(leader, 150, 400)
 	if leader.first() < 200 {
-		t.Errorf("the log is larger than the state, and begins with %d", leader.first())
+		t.Errorf("the log is larger than the state, and starts with %d", leader.first())
 	}
 	away.start()
 	c.pass(100)
@@ -112,10 +112,10 @@ func TestLogIsKeptForPeers(t *testing.T) {
 	c.expectNumbered(550)
 }
 
-// TestOfferIsShared: two members need a snapshot, and get the same one, while writes go on. One of them is cut off in
-// the middle, and goes on where it stopped.
+// TestOfferIsShared: two members need a snapshot, and share one outgoing snapshot, while writes continue. One of them
+// is partitioned midway, and resumes where it stopped.
 func TestOfferIsShared(t *testing.T) {
-	c := keepingAlone(t, 5)
+	c := newSoleCluster(t, 5)
 	c.compaction.BytesPerSecond = 6000
 	c.startAll()
 	leader := c.elect(1)
@@ -136,12 +136,12 @@ func TestOfferIsShared(t *testing.T) {
 		}
 	}
 	before := has()
-	leader.expectOffers(1)
+	leader.expectOutgoing(1)
 	c.without(c.member(3), func() {
 		c.fill(leader, 200, 5)
 		c.pass(int(streamTimeout/testTick) + 10)
 	})
-	outgoing, err := leader.host.offers.Load().Stream(leader.host.offers.Load().List(testGroup)[0])
+	outgoing, err := leader.host.outgoing.Load().Stream(leader.host.outgoing.Load().List(testGroup)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,14 +163,14 @@ func TestOfferIsShared(t *testing.T) {
 	}
 	c.expectNumbered(205)
 	outgoing.Close()
-	expect(t, "whole snapshots that were taken", leader.keeper.snapshots, 1)
-	leader.expectOffers(0)
+	expect(t, "full snapshots that were taken", leader.durable.snapshots, 1)
+	leader.expectOutgoing(0)
 }
 
-// TestOfferEnds: a member that has taken a part of an offer does not come back. The offer is removed after a while, and
-// so is one that an earlier start has left.
+// TestOfferEnds: a member that has received part of an outgoing snapshot does not come back. The snapshot is removed
+// after a timeout, and so is one that an earlier start has left.
 func TestOfferEnds(t *testing.T) {
-	c := keepingAlone(t, 3)
+	c := newSoleCluster(t, 3)
 	c.compaction.BytesPerSecond = 1000
 	c.startAll()
 	leader, away := c.elect(1), c.member(3)
@@ -179,39 +179,39 @@ func TestOfferEnds(t *testing.T) {
 	away.start()
 	c.pass(30)
 	away.kill()
-	c.pass(30) // until the leader takes it for dead
-	leader.expectOffers(1)
+	c.pass(30) // until the leader considers it down
+	leader.expectOutgoing(1)
 	leader.now += streamTimeout
 	c.pass(2)
-	leader.expectOffers(1)
-	leader.now += offerTimeout
+	leader.expectOutgoing(1)
+	leader.now += outgoingTimeout
 	c.pass(2)
-	leader.expectOffers(0)
+	leader.expectOutgoing(0)
 
 	away.start()
 	for range 300 {
-		if c.pass(1); len(c.elect(1).host.offers.Load().List(testGroup)) > 0 {
+		if c.pass(1); len(c.elect(1).host.outgoing.Load().List(testGroup)) > 0 {
 			break
 		}
 	}
-	leader.expectOffers(1)
+	leader.expectOutgoing(1)
 	leader.kill()
 	leader.start()
-	leader.expectOffers(0)
+	leader.expectOutgoing(0)
 }
 
-// TestLostStateComesFromTheLog: a machine lacks the last of what it had synced. Its own member brings it forward.
+// TestLostStateComesFromTheLog: a state machine has lost its latest synced writes. It catches up from the local log.
 func TestLostStateComesFromTheLog(t *testing.T) {
-	c := keepingAlone(t, 1)
-	c.compaction.TailBytes = 1200 // it reaches to the small snapshot before the last
+	c := newSoleCluster(t, 1)
+	c.compaction.TailBytes = 1200 // it reaches back to the previous metadata-only snapshot
 	m := c.member(1)
 	m.start()
 	c.elect(1)
-	var older keeperState
+	var older diskState
 	for i := 0; i < 100; i++ {
 		small := m.host.snapshots.List(testGroup)
 		if len(small) == 2 && older.Index == 0 && i > 40 {
-			older = keeperState{Index: m.keeper.Index, Term: m.keeper.Term, Commands: slices.Clone(m.machine.commands)}
+			older = diskState{Index: m.durable.Index, Term: m.durable.Term, Commands: slices.Clone(m.machine.commands)}
 		}
 		if older.Index > 0 && small[len(small)-1].Index > older.Index {
 			break
@@ -220,8 +220,8 @@ func TestLostStateComesFromTheLog(t *testing.T) {
 	}
 	n := len(m.machine.commands)
 	m.kill()
-	k := &keeper{disk: m.fs}
-	if err := k.begin(older); err != nil {
+	k := &diskMachine{disk: m.fs}
+	if err := k.reset(older); err != nil {
 		t.Fatal(err)
 	}
 	m.start()
@@ -230,14 +230,14 @@ func TestLostStateComesFromTheLog(t *testing.T) {
 	c.expectNumbered(n + 3)
 }
 
-// TestLostStateComesFromTheLeader: all that a machine had is gone. Until it has a state again its member answers no
-// read that waits for an entry, does not become leader, and makes no snapshots.
+// TestLostStateComesFromTheLeader: a state machine has lost its whole state. Until it is restored, its member serves no
+// read that waits for an entry, does not become leader, and takes no snapshots.
 func TestLostStateComesFromTheLeader(t *testing.T) {
-	c := keepingAlone(t, 3).startAll()
+	c := newSoleCluster(t, 3).startAll()
 	c.fill(c.elect(1), 0, 100)
 	lost := c.member(1)
 	lost.kill()
-	if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+	if err := (&diskMachine{disk: lost.fs}).reset(diskState{}); err != nil {
 		t.Fatal(err)
 	}
 	lost.start()
@@ -246,7 +246,7 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	}
 	read := lost.readAt(AtLeast(5))
 	lost.tick()
-	expect(t, "a read of an empty machine", answer(read), "waits")
+	expect(t, "a read of an empty state machine", result(read), "waits")
 	lost.stalled[PartReceiver] = true
 	c.pass(100)
 	for _, m := range c.members {
@@ -268,13 +268,13 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	}
 	lost.host.applier.put(applyWork{group: lost.group, outgoing: 1})
 	lost.work()
-	lost.expectOffers(0)
+	lost.expectOutgoing(0)
 	lost.stalled[PartReceiver] = false
 	c.pass(200)
 	if s := lost.group.Status(); s.LacksState || s.Role == raft.Leader {
 		t.Errorf("it has come to %+v", s)
 	}
-	if got := answer(read); got == "waits" {
+	if got := result(read); got == "waits" {
 		t.Errorf("the read %s", got)
 	}
 	lost.expectRestores(1)
@@ -290,13 +290,13 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 // TestLostStateComesFromALearner: the only voter has lost its state. It can change the members meanwhile, and it stays
 // the leader of its term while it receives the learner's snapshot.
 func TestLostStateComesFromALearner(t *testing.T) {
-	c := keepingAlone(t, 2)
+	c := newSoleCluster(t, 2)
 	members := c.raft.Configuration.Members
 	members[1].Suffrage, members[1].Target = raft.Learner, raft.Learner
 	lost := c.startAll().elect(1)
 	c.fill(lost, 0, 100)
 	lost.kill()
-	if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+	if err := (&diskMachine{disk: lost.fs}).reset(diskState{}); err != nil {
 		t.Fatal(err)
 	}
 	lost.start()
@@ -304,7 +304,7 @@ func TestLostStateComesFromALearner(t *testing.T) {
 	change := lost.group.ChangeMembers(raft.Change{Members: members})
 	c.pass(30)
 	if s := lost.group.Status(); !isClosed(change.Done()) || change.Err() != nil || !errors.Is(s.Lag, ErrStateLost) {
-		t.Fatalf("the change has ended: %v, with %v; the lag is %v", isClosed(change.Done()), change.Err(), s.Lag)
+		t.Fatalf("the change has completed: %v, with %v; the lag is %v", isClosed(change.Done()), change.Err(), s.Lag)
 	}
 	term := lost.term()
 	lost.stalled[PartReceiver] = false
@@ -316,9 +316,9 @@ func TestLostStateComesFromALearner(t *testing.T) {
 	expect(t, "the term", lost.term(), term)
 }
 
-// TestDamagedOfferIsReplaced: a snapshot that was made for others rots on the leader's disk. The leader makes another.
+// TestDamagedOfferIsReplaced: an outgoing snapshot is corrupted on the leader's disk. The leader takes another.
 func TestDamagedOfferIsReplaced(t *testing.T) {
-	c := keepingAlone(t, 3).startAll()
+	c := newSoleCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
 	away.kill()
 	c.fill(leader, 0, 200)
@@ -335,21 +335,21 @@ func TestDamagedOfferIsReplaced(t *testing.T) {
 	away.stalled[PartReceiver] = false
 	c.pass(1500)
 	c.expectNumbered(200)
-	expect(t, "whole snapshots that were taken", leader.keeper.snapshots, 2)
+	expect(t, "full snapshots that were taken", leader.durable.snapshots, 2)
 }
 
-// TestCorruptSnapshotOfARestoredKeeper: the leader has applied no command since its restore, so it cannot take a small
-// snapshot. It replaces a corrupt one with a whole one.
+// TestCorruptSnapshotOfARestoredKeeper: the leader has applied no command since its restore, so it cannot take a
+// metadata-only snapshot. It replaces a corrupt one with a full one.
 func TestCorruptSnapshotOfARestoredKeeper(t *testing.T) {
-	c := keepingAlone(t, 3).startAll()
+	c := newSoleCluster(t, 3).startAll()
 	first, restored, away := c.elect(1), c.member(2), c.member(3)
 	away.kill()
 	c.fill(first, 0, 200)
-	restored.keeper.wantsWhole = true
+	restored.durable.wantsFull = true
 	restored.group.CompactSoon()
 	c.pass(1)
 	restored.kill()
-	if err := (&keeper{disk: restored.fs}).begin(keeperState{}); err != nil {
+	if err := (&diskMachine{disk: restored.fs}).reset(diskState{}); err != nil {
 		t.Fatal(err)
 	}
 	restored.start()
@@ -367,42 +367,42 @@ func TestCorruptSnapshotOfARestoredKeeper(t *testing.T) {
 	away.expectRestores(1)
 }
 
-// TestRefusedOfferHoldsNoLog: a leader that can make no offer, again and again, compacts its log all the same.
+// TestRefusedOfferHoldsNoLog: a leader whose outgoing snapshots keep failing still compacts its log.
 func TestRefusedOfferHoldsNoLog(t *testing.T) {
-	c := keepingAlone(t, 1).startAll()
+	c := newSoleCluster(t, 1).startAll()
 	m := c.elect(1)
-	m.keeper.snapshotErr = errors.New("no room")
+	m.durable.snapshotErr = errors.New("no space")
 	for i := range 100 {
 		m.host.applier.put(applyWork{group: m.group, outgoing: 1})
 		c.fill(m, i, 1)
 	}
 	if m.first() < 50 {
-		t.Errorf("the log begins with %d", m.first())
+		t.Errorf("the log starts with %d", m.first())
 	}
 }
 
-// TestLostStateComesFromAnyLeader: the leader takes whole snapshots for itself, and has none that is new enough. It
-// takes one, though nothing is written any more.
+// TestLostStateComesFromAnyLeader: the leader takes full snapshots for itself, and has none that is new enough. It
+// takes one, although there are no more writes.
 func TestLostStateComesFromAnyLeader(t *testing.T) {
 	for _, logBytes := range []int64{5000, 1 << 20} { // it has an old one, or none
-		c := keepingAlone(t, 3)
+		c := newSoleCluster(t, 3)
 		leader, lost := c.member(1), c.member(3)
 		c.member(2).start()
 		lost.start()
 		small := c.compaction
-		c.alone, c.compaction.LogBytes = false, logBytes
+		c.soleCopy, c.compaction.LogBytes = false, logBytes
 		leader.start()
-		c.alone, c.compaction = true, small
+		c.soleCopy, c.compaction = true, small
 		c.fill(c.elect(1), 0, 150)
 		lost.kill()
-		if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+		if err := (&diskMachine{disk: lost.fs}).reset(diskState{}); err != nil {
 			t.Fatal(err)
 		}
 		lost.start()
 		c.pass(1500)
 		c.expectNumbered(150)
-		if lost.keeper.restoredAt != leader.group.Executed() {
-			t.Errorf("the machine was told that its new state is that of entry %d", lost.keeper.restoredAt)
+		if lost.durable.restoredAt != leader.group.Executed() {
+			t.Errorf("the state machine was restored at index %d", lost.durable.restoredAt)
 		}
 	}
 }
@@ -410,12 +410,12 @@ func TestLostStateComesFromAnyLeader(t *testing.T) {
 // TestTailOfLargeState: with a large state the log reaches back to the previous snapshot, and no further.
 func TestTailOfLargeState(t *testing.T) {
 	c := compaction{options: CompactionOptions{}.withDefaults()}
-	c.fit(1 << 30)
+	c.setSmallInterval(1 << 30)
 	entry, previous := raft.Entry{Data: make([]byte, 1<<20)}, raft.Index(0)
 	for range 300 {
 		entry.Index++
 		if c.count([]raft.Entry{entry}); c.dueSmall() {
-			expect(t, "compacted up to", c.beginSmall(previous), previous)
+			expect(t, "compacted up to", c.startSmall(previous), previous)
 			c.done(0)
 			previous = entry.Index
 		}

@@ -20,7 +20,7 @@ func compacting(t *testing.T, n int) *cluster {
 	return c.startAll()
 }
 
-// fill proposes so many commands at a member and sees them applied.
+// fill proposes n commands on a member, and waits until they are applied.
 func (c *cluster) fill(m *member, from, n int) {
 	c.t.Helper()
 	for i := range n {
@@ -40,7 +40,7 @@ func (c *cluster) sameState() {
 	want := strings.Join(c.members[0].machine.commands, ",")
 	for _, m := range c.members {
 		if got := strings.Join(m.machine.commands, ","); got != want {
-			c.t.Errorf("n%d has executed %s, n1 %s", m.id, got, want)
+			c.t.Errorf("n%d has applied %s, n1 %s", m.id, got, want)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestSnapshotBringsAMemberBack(t *testing.T) {
 	c.sameState()
 }
 
-// TestNoSnapshotForAMemberThatIsDown: the leader neither starts a stream nor resends chunks until the member answers.
+// TestNoSnapshotForAMemberThatIsDown: the leader neither starts a stream nor resends chunks until the member responds.
 func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
 	for _, silentFirst := range []bool{true, false} {
 		c := compacting(t, 3)
@@ -103,8 +103,8 @@ func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
 	}
 }
 
-// TestSnapshotsThatAreSentAreNotKept: a member lags again and again, and applies too little in between for a
-// snapshot of its own. It keeps only the last snapshot that it was sent.
+// TestSnapshotsThatAreSentAreNotKept: a member lags repeatedly, and applies too little in between to take a snapshot of
+// its own. It keeps only the last snapshot that it received.
 func TestSnapshotsThatAreSentAreNotKept(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -144,11 +144,11 @@ func TestN5_RestartsContinueFromTheSnapshot(t *testing.T) {
 	c.fill(c.elect(1), 0, 60)
 	for round := range 5 {
 		for _, m := range c.members {
-			m.cut()
+			m.cutPower()
 			m.start()
 		}
 		if at := c.member(1).group.Status().AppliedIndex; at < 30 {
-			t.Errorf("n1 begins at %d, not behind a snapshot", at)
+			t.Errorf("n1 starts at %d, not after a snapshot", at)
 		}
 		c.fill(c.elect(raft.NodeID(round%3+1)), 60+10*round, 10)
 	}
@@ -178,21 +178,21 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 		c.member(3).start()
 		c.pass(200)
 		if now, _, err := leader.host.snapshots.Latest(testGroup); err != nil || now.Index <= newest.Index {
-			t.Errorf("damaged at %d: the newest snapshot is at %d, it was at %d: %v", at, now.Index, newest.Index, err)
+			t.Errorf("corrupt at %d: the newest snapshot is at %d, it was at %d: %v", at, now.Index, newest.Index, err)
 		}
 		c.sameState()
 	}
 }
 
-// TestDamagedSnapshotIsReplacedByItsLike: the leader's newest snapshot is corrupt, and nothing can be committed
-// before the member that lacks the snapshot has it. So the leader writes another one of the same entry.
+// TestDamagedSnapshotIsReplacedByItsLike: the leader's newest snapshot is corrupt, and nothing can be committed until
+// the lagging member has received it. So the leader writes another one at the same index.
 func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
 	c.member(3).kill()
 	newest, _, err := leader.host.snapshots.Latest(testGroup)
-	isOfTheLast := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
-	for n := 0; err == nil && (!isOfTheLast() || leader.first() == 1); n++ {
+	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
+	for n := 0; err == nil && (!isAtLastIndex() || leader.first() == 1); n++ {
 		if n == 1000 {
 			t.Fatalf("the newest snapshot is at %d, the last entry is %d", newest.Index, leader.group.Executed())
 		}
@@ -219,8 +219,8 @@ func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotOnAFullDisk: a leader cannot replace a corrupt snapshot. It does not try again each time that
-// the member which needs the snapshot asks. Once it can replace it, it does.
+// TestDamagedSnapshotOnAFullDisk: a leader cannot replace a corrupt snapshot. It does not retry for every request of
+// the lagging member, but replaces the snapshot once it can.
 func TestDamagedSnapshotOnAFullDisk(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
@@ -256,7 +256,7 @@ func TestDamagedSnapshotOnAFullDisk(t *testing.T) {
 	c.sameState()
 }
 
-// streamToTwo starts n3 and n4, and has them sent a snapshot that they do not take in yet.
+// streamToTwo starts n3 and n4, and has the leader send them a snapshot that they do not process yet.
 func (c *cluster) streamToTwo(leader *member) {
 	c.t.Helper()
 	for _, m := range []*member{c.member(3), c.member(4)} {
@@ -279,8 +279,8 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 	c.member(3).kill()
 	c.member(4).kill()
 	newest, _, err := leader.host.snapshots.Latest(testGroup)
-	isOfTheLast := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
-	for n := 0; err == nil && (!isOfTheLast() || leader.first() == 1); n++ {
+	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
+	for n := 0; err == nil && (!isAtLastIndex() || leader.first() == 1); n++ {
 		if n == 1000 {
 			t.Fatal("there is no snapshot of the last entry")
 		}
@@ -303,8 +303,8 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 		t.Fatalf("not replaced: %v, n3 at %d", err, c.member(3).group.Executed())
 	}
 	c.member(4).stalled[PartReceiver] = false
-	begun := 0
-	for range 200_000 { // letters, over 200 s
+	starts := 0
+	for range 200_000 { // messages, over 200 s
 		for _, m := range c.members {
 			if m.host != nil {
 				m.work()
@@ -321,7 +321,7 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 		l := c.network[0]
 		c.network = c.network[1:]
 		if m, ok := l.message(t).(raft.InstallSnapshot); ok && l.to == 4 && m.Offset == 0 {
-			begun++
+			starts++
 			for _, m := range c.members {
 				if m.host != nil {
 					m.tick()
@@ -330,26 +330,26 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 		}
 		c.deliver(l)
 	}
-	if got := c.member(4).group.Executed(); got < newest.Index || begun > 10 {
-		t.Errorf("the snapshot was begun %d times, and n4 is at %d of %d; leader %v",
-			begun, got, newest.Index, leader.group.Status().Role)
+	if got := c.member(4).group.Executed(); got < newest.Index || starts > 10 {
+		t.Errorf("the snapshot was started %d times, and n4 is at %d of %d; leader %v",
+			starts, got, newest.Index, leader.group.Status().Role)
 	}
 }
 
-// TestDamagedSnapshotOfWhatWasKept: a machine has kept its state to the end of the log, its member starts again,
-// and then the newest snapshot is corrupt. It is replaced, although nothing may ever be applied after it.
+// TestDamagedSnapshotOfWhatWasKept: a durable state machine has applied the whole log, its member restarts, and then
+// the newest snapshot is corrupted. It is replaced, although nothing may ever be applied after it.
 func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
-	c := keeping(t, 3).startAll()
+	c := newDurableCluster(t, 3).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 64)
 	m.kill()
-	m.startAgain()
+	m.restart()
 	m.tick()
 	before, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || before.Index == 0 || m.group.onApplier.taken < m.group.onApplier.kept ||
-		m.group.onApplier.kept <= before.Index {
-		t.Fatalf("the newest snapshot is at %d (%v), it has taken %d and kept %d",
-			before.Index, err, m.group.onApplier.taken, m.group.onApplier.kept)
+	if err != nil || before.Index == 0 || m.group.onApplier.processed < m.group.onApplier.resumeIndex ||
+		m.group.onApplier.resumeIndex <= before.Index {
+		t.Fatalf("the newest snapshot is at %d (%v), it has processed %d and resumed at %d",
+			before.Index, err, m.group.onApplier.processed, m.group.onApplier.resumeIndex)
 	}
 	names, err := m.fs.List("data/snapshots")
 	if err != nil {
@@ -359,11 +359,12 @@ func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
 	if err := m.fs.Flip(newest, 150, 1); err != nil {
 		t.Fatal(err)
 	}
-	m.host.applier.put(applyWork{group: m.group, damaged: before.Index})
+	m.host.applier.put(applyWork{group: m.group, corrupt: before.Index})
 	m.work()
 	meta, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || meta.Index < m.group.onApplier.kept {
-		t.Fatalf("the newest snapshot is at %d: %v; the machine has kept %d", meta.Index, err, m.group.onApplier.kept)
+	if err != nil || meta.Index < m.group.onApplier.resumeIndex {
+		t.Fatalf("the newest snapshot is at %d: %v; the state machine resumed at %d",
+			meta.Index, err, m.group.onApplier.resumeIndex)
 	}
 	r, err := m.host.snapshots.Read(meta)
 	if err != nil {
@@ -375,7 +376,7 @@ func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
 	}
 }
 
-// TestSnapshotResumes: chunks are lost, a member restarts in the middle, and the transfer goes on.
+// TestSnapshotResumes: chunks are lost, a member restarts midway, and the transfer resumes.
 func TestSnapshotResumes(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
@@ -406,17 +407,16 @@ func TestSnapshotResumes(t *testing.T) {
 	c.sameState()
 }
 
-// TestWhoAnswersGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not
-// answer. The other one is sent every second chunk, however the token bucket grows.
+// TestWhoAnswersGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not respond.
+// The other one gets every second chunk, however the token bucket fills.
 func TestWhoAnswersGetsItsShare(t *testing.T) {
-	for _, answers := range []raft.NodeID{3, 4} { // the one that was served first, and the other one
-		whoAnswersGetsItsShare(t, answers)
+	for _, responder := range []raft.NodeID{3, 4} { // the one that was served first, and the other one
+		testFairShare(t, responder)
 	}
 }
 
-func whoAnswersGetsItsShare(t *testing.T, answers raft.NodeID) {
-	// So many bytes a second are a chunk every 32 ticks. That is less than what is sent again to the member that
-	// does not answer.
+func testFairShare(t *testing.T, responder raft.NodeID) {
+	// This rate is one chunk every 32 ticks. That is less than the retransmissions to the unresponsive member.
 	const rate, chunk = 200, 64
 	c := newCluster(t, 5)
 	c.compaction = CompactionOptions{LogBytes: 600, TailBytes: 200, ChunkBytes: chunk, BytesPerSecond: rate}
@@ -430,13 +430,13 @@ func whoAnswersGetsItsShare(t *testing.T, answers raft.NodeID) {
 		t.Fatal(err)
 	}
 	c.streamToTwo(leader)
-	c.member(answers).stalled[PartReceiver] = false
+	c.member(responder).stalled[PartReceiver] = false
 	size := leader.host.sender.streams[0].size()
 	fair := time.Duration(2*size+8*chunk) * time.Second / rate
 	c.pass(int(fair / testTick))
-	if at := c.member(answers).group.Executed(); at < newest.Index {
-		t.Errorf("after %v n%d has executed entry %d, and the snapshot of %d bytes goes to %d",
-			fair, answers, at, size, newest.Index)
+	if at := c.member(responder).group.Executed(); at < newest.Index {
+		t.Errorf("after %v n%d has applied entry %d, and the snapshot of %d bytes goes to %d",
+			fair, responder, at, size, newest.Index)
 	}
 }
 
@@ -457,7 +457,7 @@ func TestTransfer(t *testing.T) {
 	c.pass(2)
 	_, err := leader.group.Outcome(held)
 	if err != nil || c.member(3).machine.commands[0] != "while it is handed over" {
-		t.Errorf("a command that came meanwhile: %v; n3 has executed %v", err, c.member(3).machine.commands)
+		t.Errorf("a command that came meanwhile: %v; n3 has applied %v", err, c.member(3).machine.commands)
 	}
 }
 
@@ -465,21 +465,21 @@ func TestTransferRefuses(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
 	for to, want := range map[raft.NodeID]string{1: "it is already the leader", 9: "not a voter"} {
-		refused := leader.group.Transfer(to)
+		rejected := leader.group.Transfer(to)
 		c.settle()
-		<-refused.Done()
-		if err := refused.Err(); err == nil || !strings.Contains(err.Error(), want) {
+		<-rejected.Done()
+		if err := rejected.Err(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("transfer to n%d: %v, want %q", to, err, want)
 		}
 	}
-	refused := c.member(2).group.Transfer(0)
+	rejected := c.member(2).group.Transfer(0)
 	c.settle()
-	if <-refused.Done(); refused.Err() == nil {
+	if <-rejected.Done(); rejected.Err() == nil {
 		t.Error("a follower handed over")
 	}
 }
 
-// TestE26_TransferEnds: the target never answers; the leader goes on, and loses nothing that was proposed meanwhile.
+// TestE26_TransferEnds: the target never responds; the leader stays, and loses no proposal that was made meanwhile.
 func TestE26_TransferEnds(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
@@ -505,8 +505,8 @@ func TestE26_TransferEnds(t *testing.T) {
 	}
 }
 
-// TestSnapshotsAreWrittenInPieces: between two pieces the log has the disk to itself. A member that closes does
-// not wait for the remaining pieces.
+// TestSnapshotsAreWrittenInPieces: between two pieces the WAL has the disk to itself. Close does not wait for the
+// remaining pieces.
 func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	c := newCluster(t, 1)
 	c.compaction = CompactionOptions{LogBytes: 4*pieceBytes + 1}
@@ -517,32 +517,32 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		parked = append(parked, 0)
 		return nil
 	}
-	m.host.snapshotter.rest = func(*Group) func() error { return rest }
+	m.host.snapshotter.throttle = func(*Group) func() error { return rest }
 	for range 5 {
 		c.fill(m, 0, 1)
 		m.propose(strings.Repeat("x", pieceBytes))
 		c.settle()
 	}
-	expect(t, "rests within a snapshot of four pieces and more", len(parked), 4)
+	expect(t, "pauses within a snapshot of four pieces and more", len(parked), 4)
 	latest, _, err := m.host.snapshots.Latest(testGroup)
 	if err != nil || latest.Index == 0 {
 		t.Fatalf("the newest is %v: %v", latest, err)
 	}
 
-	m.host.snapshotter.rest = func(*Group) func() error { return func() error { return ErrClosed } }
+	m.host.snapshotter.throttle = func(*Group) func() error { return func() error { return ErrClosed } }
 	for range 5 {
 		m.propose(strings.Repeat("x", pieceBytes))
 		c.settle()
 	}
 	again, _, err := m.host.snapshots.Latest(testGroup)
-	expect(t, "the newest after one that was given up", again.Index, latest.Index)
+	expect(t, "the newest after an aborted one", again.Index, latest.Index)
 	if err != nil {
 		t.Error(err)
 	}
 	expect(t, "being written", m.group.onApplier.compaction.busy.Load(), false)
 }
 
-// TestTermOfTheSnapshotAtAStart: a member that has applied nothing since its start knows the term of its
+// TestTermOfTheSnapshotAtAStart: a member that has applied nothing since its start knows the term of its state
 // machine's last entry. A snapshot that it takes then has that term.
 func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	c := compacting(t, 1)
@@ -554,12 +554,12 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	if m.group.onShard.applied == 0 {
 		t.Fatal("there was no snapshot")
 	}
-	expect(t, "term of what is executed", m.group.onApplier.appliedTerm, term)
+	expect(t, "applied term", m.group.onApplier.appliedTerm, term)
 }
 
-// TestPlaceOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the entry
-// and the term of the state. It may then take a snapshot in place of a corrupt one. With another entry in it, a
-// member that continues from the snapshot would apply commands twice.
+// TestPlaceOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the index
+// and the term of the state. It may then take a snapshot to replace a corrupt one. With a wrong index in it, a member
+// that restores the snapshot would apply commands twice.
 func TestPlaceOfARestoredMachine(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
@@ -572,32 +572,33 @@ func TestPlaceOfARestoredMachine(t *testing.T) {
 	snapshot := c.member(2).sentCopy()
 	m.receive(2, snapshot)
 	m.work()
-	expect(t, "executed", m.group.Executed(), snapshot.LastIncludedIndex)
-	expect(t, "the entry that its machine is at", m.group.onApplier.taken, snapshot.LastIncludedIndex)
+	expect(t, "applied", m.group.Executed(), snapshot.LastIncludedIndex)
+	expect(t, "the entry that its state machine is at", m.group.onApplier.processed, snapshot.LastIncludedIndex)
 	expect(t, "its term", m.group.onApplier.appliedTerm, 2)
 	// Without that, reads wait for the next command.
-	expect(t, "what the core knows to be executed", m.group.Status().AppliedIndex, snapshot.LastIncludedIndex)
+	expect(t, "the core's applied index", m.group.Status().AppliedIndex, snapshot.LastIncludedIndex)
 }
 
-// TestNoSnapshotBeforeTheMachinesPlace: a machine that has kept its state is ahead of the entries that the host
-// goes over again. Until the host has come as far, the state is not that of the host's last entry. So no snapshot
-// is taken, not even in place of a corrupt one.
+// TestNoSnapshotBeforeTheMachinesPlace: a durable state machine is ahead of the entries that the host replays. Until
+// the replay reaches it, the state does not match the host's last entry. So no snapshot is taken, not even to replace a
+// corrupt one.
 func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
-	c := keeping(t, 3).startAll()
+	c := newDurableCluster(t, 3).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 64)
 	m.kill()
-	m.startAgain()
-	if m.group.onApplier.taken >= m.group.onApplier.kept {
-		t.Fatalf("it begins at %d, and has kept its state up to %d", m.group.onApplier.taken, m.group.onApplier.kept)
+	m.restart()
+	if m.group.onApplier.processed >= m.group.onApplier.resumeIndex {
+		t.Fatalf("it starts at %d, and its state machine is at %d",
+			m.group.onApplier.processed, m.group.onApplier.resumeIndex)
 	}
-	m.step(PartSnapshotter) // what is left to do of the start
-	m.host.applier.put(applyWork{group: m.group, damaged: m.group.onApplier.taken})
+	m.step(PartSnapshotter) // the remaining startup work
+	m.host.applier.put(applyWork{group: m.group, corrupt: m.group.onApplier.processed})
 	m.step(PartApplier)
 	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.Queued()), 0)
 }
 
-// full is a machine that cannot take a snapshot.
+// full is a state machine that cannot take a snapshot.
 type full struct {
 	*recorder
 	asked int
@@ -608,8 +609,8 @@ func (f *full) Snapshot() (func(io.Writer) error, error) {
 	return nil, syscall.ENOSPC
 }
 
-// TestAMachineWithoutSnapshots: a machine cannot take a snapshot. It is asked again after as much log as between
-// two snapshots, and not after each batch: every attempt may stop it for a while.
+// TestAMachineWithoutSnapshots: a state machine fails to take a snapshot. The next attempt comes after a full snapshot
+// interval, not after each batch, because every attempt may stall it.
 func TestAMachineWithoutSnapshots(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)

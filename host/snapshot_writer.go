@@ -16,9 +16,9 @@ import (
 type Snapshotter struct {
 	host *Host
 	pool *queue.Pool[snapshotWork]
-	// rest returns what is called between two pieces of a snapshot. That fails once the group has stopped. If rest is
-	// nil, there are no rests.
-	rest func(*Group) func() error
+	// throttle returns the function that pauses between two pieces of a snapshot, and fails once the group has stopped.
+	// If throttle is nil, there are no pauses.
+	throttle func(*Group) func() error
 
 	copies copies
 }
@@ -36,20 +36,20 @@ func newSnapshotter(h *Host) *Snapshotter {
 func (s *Snapshotter) put(work snapshotWork) { s.pool.Put(&work.group.toSnapshot, work) }
 
 type snapshotWork struct {
-	group    *Group
-	meta     snapshot.Meta
-	write    func(io.Writer) error // nil: the snapshot exists, and the state machine continues from it
-	compact  raft.Index            // the last entry that the log can forget afterwards; zero: none
-	spare    spare                 // see Group.compact
-	outgoing bool                  // it is for other members
-	taking   *Taking               // a caller waits for it: see snapshot_request.go
+	group     *Group
+	meta      snapshot.Meta
+	write     func(io.Writer) error // nil: the snapshot exists, and the state machine continues from it
+	compact   raft.Index            // the log can be compacted up to this index afterwards; zero: no compaction
+	retention retention             // see Group.compact
+	outgoing  bool                  // it is for other members
+	request   *Taking               // a caller waits for it: see snapshot_request.go
 
 	checkpoint *checkpointWork // instead of a snapshot: the state machine is synced, and the applier continues
 
 	barrier bool // see group_leave.go
 }
 
-// Step writes what waits. It reports whether there is more to do.
+// Step writes the queued snapshots. It reports whether there is more to do.
 func (s *Snapshotter) Step() (more bool) { return s.pool.Step() }
 
 func (s *Snapshotter) do(work *snapshotWork) {
@@ -58,7 +58,7 @@ func (s *Snapshotter) do(work *snapshotWork) {
 		return
 	}
 	if err := work.group.Err(); err != nil {
-		s.giveUp(work, err)
+		s.abort(work, err)
 		return
 	}
 	s.write(work)
@@ -70,18 +70,18 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	case work.outgoing:
 		s.writeOutgoing(work)
 		return
-	case work.taking != nil:
-		s.take(work)
+	case work.request != nil:
+		s.finishRequest(work)
 		return
 	}
-	hasState := !g.refill.lacks.Load() // otherwise the sync does nothing
-	// This comes before the snapshot exists. Once the snapshot is the newest, a durable state machine's own state
-	// counts only if it is at least as new.
+	hasState := !g.recovery.stateLost.Load() // otherwise the sync does nothing
+	// Sync before the snapshot exists. Once the snapshot is the newest, a durable state machine's own state counts only
+	// if it is at least as new.
 	//mutant:skip compaction-before-state-machine-sync
 	//mutant:false state-machine-sync-error-ignored
 	if err := g.sync(); err != nil {
-		g.unwritten = err
-		s.giveUp(work, err)
+		g.snapshotErr = err
+		s.abort(work, err)
 		s.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
@@ -97,14 +97,14 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		}
 		return
 	}
-	began := s.host.now()
+	start := s.host.now()
 	size, err := s.store(s.host.snapshots, m, work)
 	if err == nil {
-		s.host.tookSince(trace.Snapshotting, 0, began)
+		s.host.tookSince(trace.Snapshotting, 0, start)
 	} else if last, _ := s.host.snapshots.End(g.id); errors.Is(err, snapshot.ErrExists) && last == m.Index {
-		err = nil // nothing was applied since that snapshot, and the log can be compacted up to it all the same
+		err = nil // nothing was applied since that snapshot, and the log can still be compacted up to it
 	}
-	g.unwritten = err
+	g.snapshotErr = err
 	if err != nil || m.Small {
 		g.onApplier.compaction.done(0)
 	} else {
@@ -115,24 +115,24 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	g.notify(NoticeSnapshotTaken, m.Index, err)
 	if err != nil {
-		s.host.logger.Warn("snapshot could not be written; the log is not compacted",
+		s.host.logger.Warn("failed to write snapshot; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 		return
 	}
 	s.host.logger.Debug("wrote snapshot", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
 	s.host.mirrorSnapshot(g.id)
-	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
+	in := input{kind: inputSnapshotted, group: g, compact: work.compact, retention: work.retention}
 	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
 	s.releaseCheckpoints(g, m, false)
 }
 
-// writeOutgoing writes a snapshot for members that lack what the log has forgotten.
+// writeOutgoing writes a snapshot for members that need compacted entries.
 func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 	g, m := work.group, work.meta
 	s.host.logger.Info("taking a full snapshot for lagging members",
 		"group", uint64(g.id), "index", uint64(m.Index))
-	size, err := s.store(s.host.offers.Load(), m, work)
+	size, err := s.store(s.host.outgoing.Load(), m, work)
 	if err != nil {
 		size = 0
 	}
@@ -140,7 +140,7 @@ func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 	switch {
 	case errors.Is(err, ErrClosed):
 	case err != nil:
-		s.host.logger.Warn("full snapshot for lagging members could not be written; will retry",
+		s.host.logger.Warn("failed to write a full snapshot for lagging members; will retry",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 	default:
 		s.host.sender.inbox.Put(sendWork{group: g, outgoing: &m}, 0, 0)
@@ -154,26 +154,26 @@ func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
 	}
 }
 
-// giveUp lets the state machine release what it has pinned.
-func (s *Snapshotter) giveUp(work *snapshotWork, err error) {
+// abort lets the state machine release the state that it has pinned.
+func (s *Snapshotter) abort(work *snapshotWork, err error) {
 	if work.write != nil {
 		work.write(directory.FailingWriter{Err: err})
 		work.group.onApplier.compaction.done(0)
 	}
 }
 
-// close gives up what waits.
+// close aborts all queued snapshots.
 func (s *Snapshotter) close() {
 	for l, work := s.pool.Take(); l != nil; l, work = s.pool.Take() {
 		for i := range work {
-			s.giveUp(&work[i], ErrClosed)
+			s.abort(&work[i], ErrClosed)
 		}
 	}
 }
 
 // interrupted returns ErrClosed if the snapshot is no longer needed.
 func (w *snapshotWork) interrupted() error {
-	if w.group.Err() != nil || w.taking != nil && w.taking.left.Load() {
+	if w.group.Err() != nil || w.request != nil && w.request.closed.Load() {
 		return ErrClosed
 	}
 	return nil
@@ -185,11 +185,11 @@ func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotW
 	if err != nil {
 		return 0, errors.Join(err, work.write(directory.FailingWriter{Err: err}))
 	}
-	counted := pieceWriter{w: w, interrupted: work.interrupted}
-	if s.rest != nil {
-		counted.rest = s.rest(work.group)
-		if in == s.host.offers.Load() {
-			counted.rest = s.whileAhead(counted.rest)
+	counted := throttledWriter{w: w, interrupted: work.interrupted}
+	if s.throttle != nil {
+		counted.pause = s.throttle(work.group)
+		if in == s.host.outgoing.Load() {
+			counted.pause = s.whileAhead(counted.pause)
 		}
 	}
 	// A state machine may ignore the writer's error. The log must not be compacted for a truncated snapshot.
@@ -201,36 +201,37 @@ func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotW
 	return counted.n, w.Commit()
 }
 
-// whileAhead leaves out the rests after pieces that were not written snapshotLead times as fast as the log grows.
-func (s *Snapshotter) whileAhead(rest func() error) func() error {
+// whileAhead skips the pause after a piece unless the snapshot is written snapshotRateFactor times as fast as the log
+// grows.
+func (s *Snapshotter) whileAhead(pause func() error) func() error {
 	appended := &s.host.writer.appended
 	allowed := appended.Load()
 	return func() error {
-		if allowed += pieceBytes / snapshotLead; appended.Load() > allowed {
+		if allowed += pieceBytes / snapshotRateFactor; appended.Load() > allowed {
 			return nil
 		}
-		return rest()
+		return pause()
 	}
 }
 
-// pieceBytes is how much of a snapshot is written between two rests.
+// pieceBytes is how much of a snapshot is written between two pauses.
 const pieceBytes = 256 << 10
 
-// pieceWriter counts what is written, and takes a rest after each piece.
-type pieceWriter struct {
-	w      io.Writer
-	n      int64
-	rest   func() error
-	rested int64 // n at the last rest
+// throttledWriter counts the bytes written, and pauses after each piece.
+type throttledWriter struct {
+	w        io.Writer
+	n        int64
+	pause    func() error
+	pausedAt int64 // n at the last pause
 
 	interrupted func() error
-	err         error // of interrupted or rest; all further writes fail with it
+	err         error // from interrupted or pause; all further writes fail with it
 }
 
-func (p *pieceWriter) Write(b []byte) (written int, err error) {
+func (p *throttledWriter) Write(b []byte) (written int, err error) {
 	for len(b) > 0 && err == nil {
-		if p.err = cmp.Or(p.err, p.interrupted()); p.err == nil && p.n-p.rested >= pieceBytes && p.rest != nil {
-			p.err, p.rested = p.rest(), p.n
+		if p.err = cmp.Or(p.err, p.interrupted()); p.err == nil && p.n-p.pausedAt >= pieceBytes && p.pause != nil {
+			p.err, p.pausedAt = p.pause(), p.n
 		}
 		if p.err != nil {
 			return written, p.err

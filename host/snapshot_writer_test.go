@@ -16,13 +16,13 @@ func TestLogOutlivesAFailedSnapshot(t *testing.T) {
 		m := c.elect(1)
 		m.fs.SetHook(func(is memfs.Op, name string) error {
 			if is == op && strings.HasPrefix(name, "data/snapshots") {
-				return errors.New("there is no room")
+				return errors.New("there is no space")
 			}
 			return nil
 		})
 		c.fill(m, 0, 60)
 		if m.first() > 1 {
-			t.Errorf("%v fails, and the log begins with entry %d", op, m.first())
+			t.Errorf("%v fails, and the log starts with entry %d", op, m.first())
 		}
 		if names, err := m.fs.List("data/snapshots"); err != nil || len(names) > 0 {
 			t.Errorf("%v fails, and the disk fills up with %q: %v", op, names, err)
@@ -30,14 +30,14 @@ func TestLogOutlivesAFailedSnapshot(t *testing.T) {
 		m.kill()
 		m.start()
 		c.fill(c.elect(1), 60, 60)
-		expect(t, "commands that were executed", len(m.machine.commands), 120)
+		expect(t, "commands that were applied", len(m.machine.commands), 120)
 		if m.first() == 1 {
-			t.Errorf("%v fails no more, and the log still begins with entry 1", op)
+			t.Errorf("%v no longer fails, and the log still starts with entry 1", op)
 		}
 	}
 }
 
-// halfway is a machine that fails while it writes its state.
+// halfway is a state machine that fails while it writes its state.
 type halfway struct{ *recorder }
 
 func (halfway) Snapshot() (func(io.Writer) error, error) {
@@ -47,8 +47,8 @@ func (halfway) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
-// TestHalfOfASnapshotIsRemoved: a machine cannot write its state, and leaves neither a snapshot nor a part of one.
-// Otherwise each attempt would take room on the disk.
+// TestHalfOfASnapshotIsRemoved: a state machine fails to write its state, and no partial snapshot is left. Otherwise
+// each attempt would use disk space.
 func TestHalfOfASnapshotIsRemoved(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
@@ -61,7 +61,7 @@ func TestHalfOfASnapshotIsRemoved(t *testing.T) {
 	expect(t, "the first entry", m.first(), 1)
 }
 
-// TestOneSnapshotAtATime: while the disk is slow a machine does not have to keep its state for more and more snapshots.
+// TestOneSnapshotAtATime: while the disk is slow, a state machine does not have to pin more and more snapshots.
 func TestOneSnapshotAtATime(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
@@ -71,6 +71,6 @@ func TestOneSnapshotAtATime(t *testing.T) {
 	m.stalled[PartSnapshotter] = false
 	c.fill(m, 100, 30)
 	if m.first() < 100 {
-		t.Errorf("the disk goes on, and the log still begins with entry %d", m.first())
+		t.Errorf("the disk has recovered, and the log still starts with entry %d", m.first())
 	}
 }

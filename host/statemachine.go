@@ -19,12 +19,11 @@ type Machine interface {
 	// are immutable. An error stops the group. Once the group has stopped, Apply may abandon its batch and return
 	// Group.Err. That is not a failure, and no entry of the batch counts as applied.
 	Apply(batch []Entry) error
-	// Snapshot pins the state as it is between two batches. The function that it returns writes that state while
-	// Apply goes on; it is called exactly once. An error means that there is no snapshot this time: the log is
-	// kept, and it is tried again later.
+	// Snapshot pins the current state, between two batches. The returned function writes that state concurrently with
+	// Apply, and is called exactly once. After an error the log is kept, and the snapshot is retried later.
 	Snapshot() (write func(io.Writer) error, err error)
-	// Restore replaces the state by what a snapshot holds. An error stops the group. r fails once the group has
-	// stopped, as does the writer of a snapshot.
+	// Restore replaces the state with a snapshot's. An error stops the group. r fails once the group has stopped, as
+	// does the writer of a snapshot.
 	Restore(r io.Reader) error
 }
 
@@ -33,26 +32,26 @@ type Entry struct {
 	Index    raft.Index
 	Term     raft.Term
 	Command  []byte
-	Proposal *Proposal // whose caller waits here for the result; nil for others' commands
-	// Answer receives the response to a session's command, if it has one. Apply sets it alike on every member. It is
-	// nil for other commands.
+	Proposal *Proposal // the local proposal that waits for the result, or nil
+	// Answer receives the response to a session's command, if it has one. Apply must set it identically on every
+	// member. It is nil for other commands.
 	Answer *Answer
 	// Digest may be set by Apply. Members compare digests to detect divergence.
 	Digest Digest
 }
 
-// Durable is a Machine that keeps its state on disk. At a start it resumes from there, and does not receive the entries
-// again that its state reflects.
+// Durable is an on-disk state machine. At startup it resumes from its own state, and does not receive the entries that
+// it has already applied.
 //
 // The host has replicated state of its own, such as the session table. At a start that comes from the newest snapshot,
 // and from the entries up to the state machine's applied index, which are processed without passing them to it. So the
 // log is compacted only up to a snapshot, as for any other state machine.
 type Durable interface {
-	// Applied returns the last entry that the state on disk reflects, or zeros if there is none. Join calls it
-	// before anything else.
+	// Applied returns the index and term of the last entry that the state on disk reflects, or zeros if there is none.
+	// Join calls it first.
 	Applied() (raft.Index, raft.Term, error)
-	// Sync makes durable what Apply and Restore had done when it was called. The snapshotter calls it while they
-	// go on. An error stops the group.
+	// Sync makes the effects of all earlier calls of Apply and Restore durable. The snapshotter calls it concurrently
+	// with them. An error stops the group.
 	Sync() error
 }
 
@@ -62,7 +61,7 @@ type RestorerAt interface {
 	RestoreAt(r io.Reader, i raft.Index, t raft.Term) error
 }
 
-// restoreMachine restores a state machine from the state after an entry.
+// restoreMachine restores a state machine from its state at index i and term t.
 func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 	if at, ok := m.(RestorerAt); ok {
 		return at.RestoreAt(r, i, t)
@@ -70,8 +69,8 @@ func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 	return m.Restore(r)
 }
 
-// askApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
-func (g *applierSide) askApplied(s *raft.LogState, newest snapshot.Meta) error {
+// readApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
+func (g *applierSide) readApplied(s *raft.LogState, newest snapshot.Meta) error {
 	var ok bool
 	if g.durable, ok = g.machine.(Durable); !ok {
 		if newest.Small {
@@ -91,7 +90,7 @@ func (g *applierSide) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 	if err != nil {
 		return errorf("balsa: read the state machine's applied index: %w", err)
 	}
-	switch err := belongs(s, index, term); {
+	switch err := checkInLog(s, index, term); {
 	case err == nil, g.mayBeAhead && !s.IsOutgrown():
 	case g.mayBeAhead: // a new cluster was forced during the repair
 		return errorf("%w: %s: the state machine is at entry %d, which the log has lost: keep its files, which "+
@@ -100,33 +99,33 @@ func (g *applierSide) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 		return datadir.Mismatch(errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this "+
 			"log: %w; the two were not copied or restored together", g.host.config.Dir, index, term, err))
 	}
-	g.place, g.placed = directory.Position{Index: index, Term: term}, true
+	g.position, g.hasPosition = directory.Position{Index: index, Term: term}, true
 	return nil
 }
 
-// keep decides whether the state machine resumes from its own state. from is the snapshot that the log follows, or
-// zero.
-func (g *applierSide) keep(s *raft.LogState, from snapshot.Meta) error {
-	if g.durable == nil || g.refill.lacks.Load() {
+// chooseResumeIndex decides whether the state machine resumes from its own state. from is the snapshot that the log
+// follows, or zero.
+func (g *applierSide) chooseResumeIndex(s *raft.LogState, from snapshot.Meta) error {
+	if g.durable == nil || g.recovery.stateLost.Load() {
 		return nil
 	}
-	index := g.place.Index
+	index := g.position.Index
 	if index < from.Index && !from.Small {
-		same, err := g.isStateOf(s, index, from.Index)
+		same, err := g.isSameState(s, index, from.Index)
 		if !same {
 			return err // without an error it is restored from the snapshot
 		}
 	}
 	index = max(index, from.Index)
-	if g.kept = index; belongs(s, g.place.Index, g.place.Term) == nil { // otherwise a repair has yet to fetch it
+	if g.resumeIndex = index; checkInLog(s, g.position.Index, g.position.Term) == nil { // else a repair must fetch it
 		s.Committed = index
 	}
 	return nil
 }
 
-// belongs returns an error if this log cannot have produced a state at the given entry: only entries that are
-// committed, and durable here, are applied.
-func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
+// checkInLog returns an error if this log cannot have produced a state at the given entry: only entries that are
+// committed and locally durable are applied.
+func checkInLog(s *raft.LogState, index raft.Index, term raft.Term) error {
 	switch {
 	case (index == 0) != (term == 0):
 		return errors.New("indexes and terms start at 1")
@@ -141,9 +140,9 @@ func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
 	return nil
 }
 
-// isStateOf reports whether the state after entry i is also that after a later one, because no entry between them
-// is a command. If the log no longer has them all, one may be.
-func (g *applierSide) isStateOf(s *raft.LogState, i, later raft.Index) (same bool, err error) {
+// isSameState reports whether the state at index i equals that at a later index, because no entry between them is a
+// command. It reports false if the log no longer has them all.
+func (g *applierSide) isSameState(s *raft.LogState, i, later raft.Index) (same bool, err error) {
 	if i < s.First-1 {
 		return false, nil
 	}
@@ -155,8 +154,8 @@ func (g *applierSide) isStateOf(s *raft.LogState, i, later raft.Index) (same boo
 	return same && err == nil, err
 }
 
-// lacking returns the entries of g.entries that the state machine's state does not reflect yet.
-func (g *applierSide) lacking() []Entry { return after(g.entries, g.kept) }
+// entriesToApply returns the entries of g.entries that the state machine has not applied yet.
+func (g *applierSide) entriesToApply() []Entry { return after(g.entries, g.resumeIndex) }
 
 // after returns the entries of a batch that come after entry i.
 func after(batch []Entry, i raft.Index) []Entry {
@@ -173,7 +172,7 @@ func (g *Group) sync() error {
 	if g.durable == nil {
 		return nil
 	}
-	if g.refill.lacks.Load() { // nothing was applied, and a sync may delete the last copy of the state
+	if g.recovery.stateLost.Load() { // nothing was applied, and a sync may delete the last copy of the state
 		return nil
 	}
 	if err := g.durable.Sync(); err != nil {
@@ -203,29 +202,29 @@ func (p *Proposal) SetCommandVersion(v uint32) {
 // CommandVersion returns the newest command version that the log has announced, as far as this member has applied it.
 func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load()) }
 
-// takeVersion publishes the session table's command version. It fails if the state machine does not support it.
-func (g *applierSide) takeVersion(i raft.Index) error {
-	if err := knows(g.machine, g.sessions.Version(), i); err != nil {
+// adoptVersion publishes the session table's command version. It fails if the state machine does not support it.
+func (g *applierSide) adoptVersion(i raft.Index) error {
+	if err := checkVersion(g.machine, g.sessions.Version(), i); err != nil {
 		return err
 	}
 	g.commandVersion.Store(g.sessions.Version())
 	return nil
 }
 
-func knownVersion(m Machine) uint32 {
+func supportedVersion(m Machine) uint32 {
 	if v, ok := m.(Versioned); ok {
 		return v.CommandVersion()
 	}
 	return 1
 }
 
-// knows returns an error unless a state machine supports a command version, which the cluster uses from entry i on.
-func knows(m Machine, version uint32, i raft.Index) error {
-	known := knownVersion(m)
+// checkVersion returns an error unless a state machine supports a command version that the cluster uses from index i.
+func checkVersion(m Machine, version uint32, i raft.Index) error {
+	supported := supportedVersion(m)
 	//mutant:true unknown-command-version-applied
-	if version <= known {
+	if version <= supported {
 		return nil
 	}
 	return fmt.Errorf("at entry %d the cluster uses commands of version %d, and this binary supports version %d: "+
-		"start this member with the newer binary", i, version, known)
+		"start this member with the newer binary", i, version, supported)
 }

@@ -14,34 +14,34 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// keeping prepares members whose machines keep their state, with a snapshot about every ten commands.
-func keeping(t *testing.T, n int) *cluster {
+// newDurableCluster returns a cluster with durable state machines, and a snapshot about every ten commands.
+func newDurableCluster(t *testing.T, n int) *cluster {
 	c := newCluster(t, n)
 	c.durable = true
 	c.compaction = CompactionOptions{LogBytes: 600, TailBytes: 200, ChunkBytes: 64}
 	return c
 }
 
-// expectRestores checks how often a member's machine was restored since it was started.
+// expectRestores checks how often a member's state machine was restored since its start.
 func (m *member) expectRestores(want int) {
 	m.c.t.Helper()
-	expect(m.c.t, fmt.Sprintf("n%d: restores", m.id), m.keeper.restores, want)
+	expect(m.c.t, fmt.Sprintf("n%d: restores", m.id), m.durable.restores, want)
 }
 
-// TestDurableGoesOn: a start restores nothing, and gives the machine only what it does not have.
+// TestDurableGoesOn: a start restores nothing, and passes the state machine only the entries that it is missing.
 func TestDurableGoesOn(t *testing.T) {
-	c := keeping(t, 3).startAll()
+	c := newDurableCluster(t, 3).startAll()
 	c.fill(c.elect(1), 0, 64)
 	for round := range 6 {
 		for _, m := range c.members {
 			if round%2 == 0 {
 				m.kill()
 			} else {
-				m.cut()
+				m.cutPower()
 			}
-			had := m.startAgain()
-			if m.keeper.Index != had || had < 60 {
-				t.Errorf("n%d begins at %d, was at %d", m.id, m.keeper.Index, had)
+			had := m.restart()
+			if m.durable.Index != had || had < 60 {
+				t.Errorf("n%d starts at %d, was at %d", m.id, m.durable.Index, had)
 			}
 			m.expectRestores(0)
 		}
@@ -55,9 +55,9 @@ func TestDurableGoesOn(t *testing.T) {
 	c.expectNumbered(124)
 }
 
-// startAgain starts the member, and returns how far its machine's disk says that it is.
-func (m *member) startAgain() raft.Index {
-	k, err := openKeeper(m.fs)
+// restart starts the member, and returns the applied index on its state machine's disk.
+func (m *member) restart() raft.Index {
+	k, err := openDiskMachine(m.fs)
 	if err != nil {
 		m.c.t.Fatal(err)
 	}
@@ -72,12 +72,12 @@ func (c *cluster) expectNumbered(n int) {
 	for i := range n {
 		want = append(want, fmt.Sprintf("command %d", i))
 	}
-	c.expectExecuted(want...)
+	c.expectApplied(want...)
 }
 
-// TestDurableCrashesAnywhere: the power fails before any operation on the disk, whether of the log, the snapshots
-// or the machine, and any part of what was not synced is lost. Nothing that was acknowledged is lost, nothing is
-// applied twice, and the state machine is never older than the newest snapshot.
+// TestDurableCrashesAnywhere: the power fails before each disk operation of the WAL, the snapshots or the state
+// machine, and any part of the unsynced writes is lost. No acknowledged command is lost, none is applied twice, and the
+// state machine is never older than the newest snapshot.
 func TestDurableCrashesAnywhere(t *testing.T) {
 	const commands = 32
 	stride := 1
@@ -85,7 +85,7 @@ func TestDurableCrashesAnywhere(t *testing.T) {
 		stride = 7
 	}
 	for n, fired := 1, true; fired; n += stride {
-		c := keeping(t, 1)
+		c := newDurableCluster(t, 1)
 		m := c.member(1)
 		m.start()
 		c.elect(1)
@@ -119,10 +119,10 @@ func TestDurableCrashesAnywhere(t *testing.T) {
 			m.propose("after")
 			c.settle()
 			got := m.machine.commands
-			executed := len(got) - 1
-			if executed < acknowledged || executed > acknowledged+1 ||
-				!isNumbered(got[:executed]) || got[executed] != "after" {
-				t.Errorf("crash before operation %d, disk %d: executed %q, and %d were acknowledged",
+			applied := len(got) - 1
+			if applied < acknowledged || applied > acknowledged+1 ||
+				!isNumbered(got[:applied]) || got[applied] != "after" {
+				t.Errorf("crash before operation %d, disk %d: applied %q, and %d were acknowledged",
 					n, k, got, acknowledged)
 			}
 		}
@@ -153,8 +153,8 @@ func isNumbered(commands []string) bool {
 	return true
 }
 
-// TestDurableInstallCrashes: a member that was away is brought back by a snapshot, and its disk ends at any
-// operation of that. The member comes to the same state, at the latest when it is started again.
+// TestDurableInstallCrashes: a lagging member installs a snapshot, and crashes at each disk operation of that. It
+// reaches the same state, at the latest after a restart.
 func TestDurableInstallCrashes(t *testing.T) {
 	stride := 1
 	if testing.Short() || raced {
@@ -162,7 +162,7 @@ func TestDurableInstallCrashes(t *testing.T) {
 	}
 	restored := false
 	for n, fired := 1, true; fired; n += stride {
-		c := keeping(t, 3).startAll()
+		c := newDurableCluster(t, 3).startAll()
 		leader, away := c.elect(1), c.member(3)
 		c.fill(leader, 0, 3)
 		away.kill()
@@ -182,12 +182,12 @@ func TestDurableInstallCrashes(t *testing.T) {
 		away.start()
 		c.fill(leader, 43, 3)
 		for i := 0; i < 300 && len(away.machine.commands) < 46; i++ {
-			c.pass(1) // a stream that broke goes on after a second
+			c.pass(1) // an interrupted stream resumes after a second
 		}
 		c.expectNumbered(46)
-		restored = restored || away.keeper.restores > 0
+		restored = restored || away.durable.restores > 0
 		if t.Failed() {
-			t.Fatalf("the disk ended at operation %d: %v, %v\n%s",
+			t.Fatalf("the disk crashed at operation %d: %v, %v\n%s",
 				n, away.group.Status(), leader.group.Status(), away.log.String())
 		}
 	}
@@ -198,14 +198,14 @@ func TestDurableInstallCrashes(t *testing.T) {
 
 // TestDurableIsSyncedOnceRestored: a restart right after a snapshot was installed restores nothing again.
 func TestDurableIsSyncedOnceRestored(t *testing.T) {
-	c := keeping(t, 3).startAll()
+	c := newDurableCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
 	away.kill()
 	c.fill(leader, 0, 40)
 	away.start()
 	c.pass(10)
 	away.expectRestores(1)
-	away.cut()
+	away.cutPower()
 	away.start()
 	away.expectRestores(0)
 	c.pass(200)
@@ -217,14 +217,14 @@ func TestDurableIsSyncedOnceRestored(t *testing.T) {
 	away.stalled[PartSnapshotter] = true
 	c.pass(200)
 	away.expectRestores(1)
-	syncs := away.keeper.syncs
-	away.close() // what waits to be synced is not snapshots that could be given up
-	expect(t, "syncs", away.keeper.syncs, syncs)
+	syncs := away.durable.syncs
+	away.close() // a queued sync is not a snapshot that Close has to abort
+	expect(t, "syncs", away.durable.syncs, syncs)
 }
 
-// TestDurableNeedsNoLeader: what the machine has kept is committed, and the host goes over it by itself.
+// TestDurableNeedsNoLeader: the state machine's applied index is committed, so the host replays up to it by itself.
 func TestDurableNeedsNoLeader(t *testing.T) {
-	c := keeping(t, 3)
+	c := newDurableCluster(t, 3)
 	c.compaction = CompactionOptions{}
 	c.startAll()
 	c.fill(c.elect(1), 0, 10)
@@ -234,47 +234,47 @@ func TestDurableNeedsNoLeader(t *testing.T) {
 	}
 	m.start()
 	m.tick()
-	if s := m.group.Status(); s.AppliedIndex != m.keeper.Index || s.CommitIndex != m.keeper.Index {
-		t.Errorf("the machine is at %d, and the host at %v", m.keeper.Index, s)
+	if s := m.group.Status(); s.AppliedIndex != m.durable.Index || s.CommitIndex != m.durable.Index {
+		t.Errorf("the state machine is at %d, and the host at %v", m.durable.Index, s)
 	}
 }
 
-// TestDurableElsewhere: what a machine has kept is put beside a log that it does not come from, or is taken away.
+// TestDurableElsewhere: a state machine's state is combined with a log that it does not come from, or is deleted.
 func TestDurableElsewhere(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		snapshot bool // the log is compacted
-		change   func(k *keeperState, first, last raft.Index)
+		change   func(k *diskState, first, last raft.Index)
 		want     string // in the error; empty: it starts
 		restores int
 	}{
-		{"its own", true, func(*keeperState, raft.Index, raft.Index) {}, "", 0},
-		{"empty, whole log", false, func(k *keeperState, _, _ raft.Index) { *k = keeperState{} }, "", 0},
-		{"empty, compacted log", true, func(k *keeperState, _, _ raft.Index) { *k = keeperState{} }, "", 1},
-		{"older than the log's beginning", true, func(k *keeperState, _, _ raft.Index) {
-			*k = keeperState{Index: 2, Term: k.Term, Commands: k.Commands[:1]}
+		{"its own", true, func(*diskState, raft.Index, raft.Index) {}, "", 0},
+		{"empty, whole log", false, func(k *diskState, _, _ raft.Index) { *k = diskState{} }, "", 0},
+		{"empty, compacted log", true, func(k *diskState, _, _ raft.Index) { *k = diskState{} }, "", 1},
+		{"older than the first index", true, func(k *diskState, _, _ raft.Index) {
+			*k = diskState{Index: 2, Term: k.Term, Commands: k.Commands[:1]}
 		}, "", 1},
-		{"older than the snapshot, in the log", true, func(k *keeperState, first, _ raft.Index) {
-			*k = keeperState{Index: first, Term: k.Term, Commands: k.Commands[:1]}
+		{"older than the snapshot, in the log", true, func(k *diskState, first, _ raft.Index) {
+			*k = diskState{Index: first, Term: k.Term, Commands: k.Commands[:1]}
 		}, "", 1},
-		{"older, whole log", false, func(k *keeperState, _, _ raft.Index) {
-			*k = keeperState{Index: 4, Term: k.Term, Commands: k.Commands[:3]}
+		{"older, whole log", false, func(k *diskState, _, _ raft.Index) {
+			*k = diskState{Index: 4, Term: k.Term, Commands: k.Commands[:3]}
 		}, "", 0},
-		{"ahead of the log", true, func(k *keeperState, _, last raft.Index) { k.Index = last + 1 },
+		{"ahead of the log", true, func(k *diskState, _, last raft.Index) { k.Index = last + 1 },
 			"the log ends with entry", 0},
-		{"of another history", true, func(k *keeperState, _, _ raft.Index) { k.Term++ }, "another term", 0},
-		{"of another history, whole log", false, func(k *keeperState, _, _ raft.Index) { k.Term++ }, "another term", 0},
-		{"of another history, before the snapshot", true, func(k *keeperState, first, _ raft.Index) {
+		{"of another history", true, func(k *diskState, _, _ raft.Index) { k.Term++ }, "another term", 0},
+		{"of another history, whole log", false, func(k *diskState, _, _ raft.Index) { k.Term++ }, "another term", 0},
+		{"of another history, before the snapshot", true, func(k *diskState, first, _ raft.Index) {
 			k.Index, k.Term = first, k.Term+1
 		}, "another term", 0},
-		{"of another history, before the log", true, func(k *keeperState, _, _ raft.Index) {
+		{"of another history, before the log", true, func(k *diskState, _, _ raft.Index) {
 			k.Index, k.Term = 2, k.Term+1
 		}, "with the earlier term", 0},
-		{"without a term", true, func(k *keeperState, _, _ raft.Index) { k.Term = 0 }, "start at 1", 0},
-		{"without an entry", true, func(k *keeperState, _, _ raft.Index) { k.Index = 0 }, "start at 1", 0},
+		{"without a term", true, func(k *diskState, _, _ raft.Index) { k.Term = 0 }, "start at 1", 0},
+		{"without an entry", true, func(k *diskState, _, _ raft.Index) { k.Index = 0 }, "start at 1", 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c := keeping(t, 1)
+			c := newDurableCluster(t, 1)
 			if !test.snapshot {
 				c.compaction = CompactionOptions{}
 			}
@@ -283,17 +283,17 @@ func TestDurableElsewhere(t *testing.T) {
 			c.fill(c.elect(1), 0, 30)
 			s := m.group.Status()
 			if s.FirstIndex > 5 != test.snapshot {
-				t.Fatalf("the log begins with %d", s.FirstIndex)
+				t.Fatalf("the log starts with %d", s.FirstIndex)
 			}
-			state := keeperState{Index: m.keeper.Index, Term: m.keeper.Term, Commands: slices.Clone(m.machine.commands)}
+			state := diskState{Index: m.durable.Index, Term: m.durable.Term, Commands: slices.Clone(m.machine.commands)}
 			test.change(&state, s.FirstIndex, s.LastIndex)
 			m.kill()
-			k := &keeper{disk: m.fs}
-			if err := k.begin(state); err != nil {
+			k := &diskMachine{disk: m.fs}
+			if err := k.reset(state); err != nil {
 				t.Fatal(err)
 			}
 			if test.want != "" {
-				err := m.refused()
+				err := m.startError()
 				if err == nil || !strings.Contains(err.Error(), test.want) ||
 					!strings.Contains(err.Error(), "replace this member") {
 					t.Errorf("it starts: %v, want %q", err, test.want)
@@ -308,14 +308,14 @@ func TestDurableElsewhere(t *testing.T) {
 	}
 }
 
-// refused tries to start the member, and returns why it does not.
-func (m *member) refused() error {
+// startError tries to start the member, and returns the error.
+func (m *member) startError() error {
 	h, err := Open(m.config())
 	if err != nil {
 		m.c.t.Fatal(err)
 	}
 	defer h.Close()
-	k, err := openKeeper(m.fs)
+	k, err := openDiskMachine(m.fs)
 	if err != nil {
 		m.c.t.Fatal(err)
 	}
@@ -323,10 +323,10 @@ func (m *member) refused() error {
 	return err
 }
 
-// TestDurableAheadIsNotPinned: while the host goes over the entries whose state the machine has kept, that state
-// is of a later entry than the host's. It is not taken for a snapshot of the host's entry.
+// TestDurableAheadIsNotPinned: while the host replays entries that the state machine has already applied, the state is
+// ahead of the host's index. It is not used for a snapshot at that index.
 func TestDurableAheadIsNotPinned(t *testing.T) {
-	c := keeping(t, 1)
+	c := newDurableCluster(t, 1)
 	c.compaction = CompactionOptions{}
 	c.raft.ApplyBytesMax = 100 // about two commands at once
 	m := c.member(1)
@@ -335,7 +335,7 @@ func TestDurableAheadIsNotPinned(t *testing.T) {
 	m.kill()
 	c.compaction = CompactionOptions{LogBytes: 600, TailBytes: 200}
 	m.start()
-	at := m.keeper.Index
+	at := m.durable.Index
 	m.tick()
 	for range 200 {
 		if m.group.Status().AppliedIndex == at {
@@ -345,16 +345,16 @@ func TestDurableAheadIsNotPinned(t *testing.T) {
 	}
 	newest, ok, err := m.host.snapshots.Latest(testGroup)
 	if !ok || err != nil || newest.Index < at {
-		t.Errorf("the newest snapshot is %v, %v, %v, and the machine was at %d", newest, ok, err, at)
+		t.Errorf("the newest snapshot is %v, %v, %v, and the state machine was at %d", newest, ok, err, at)
 	}
 	m.expectRestores(0)
 }
 
-// TestSnapshotSizeIsRemembered: after a restart, too, the next snapshot comes after as much log as the last one
-// was large.
+// TestSnapshotSizeIsRemembered: even after a restart, the next snapshot waits until the log is as large as the last
+// one.
 func TestSnapshotSizeIsRemembered(t *testing.T) {
 	for _, durable := range []bool{false, true} {
-		c := keeping(t, 1)
+		c := newDurableCluster(t, 1)
 		c.durable = durable
 		m := c.member(1)
 		m.start()
@@ -363,7 +363,7 @@ func TestSnapshotSizeIsRemembered(t *testing.T) {
 		c.fill(m, 0, 3)
 		before, _, _ := m.host.snapshots.Latest(testGroup)
 		for range 10 {
-			m.cut()
+			m.cutPower()
 			m.start()
 			c.fill(c.elect(1), 3, 1)
 		}
@@ -377,34 +377,34 @@ func TestSnapshotSizeIsRemembered(t *testing.T) {
 	}
 }
 
-// TestDurableSyncFails: nothing is known of the machine's disk then. The member stops, and has not compacted its log.
+// TestDurableSyncFails: after a failed Sync the state on disk is unknown. The member stops without compacting its log.
 func TestDurableSyncFails(t *testing.T) {
-	c := keeping(t, 1)
+	c := newDurableCluster(t, 1)
 	m := c.member(1)
 	m.start()
 	c.elect(1)
 	broken := errors.New("the disk is broken")
-	m.keeper.syncErr = broken
+	m.durable.syncErr = broken
 	for i := 0; i < 40 && m.group.Err() == nil; i++ {
 		m.propose(fmt.Sprintf("command %d", i))
 		c.settle()
 	}
-	if err := m.group.Err(); !errors.Is(err, broken) || !errors.Is(err, ErrFailed) || len(m.ended) != 1 {
-		t.Errorf("the member says %v", err)
+	if err := m.group.Err(); !errors.Is(err, broken) || !errors.Is(err, ErrFailed) || len(m.stopErrs) != 1 {
+		t.Errorf("the error is %v", err)
 	}
-	if _, ok, _ := m.host.snapshots.Latest(testGroup); ok || m.first() != 1 || m.keeper.pinned != 0 {
-		t.Errorf("there is a snapshot: %v; the log begins with %d; %d are pinned", ok, m.first(), m.keeper.pinned)
+	if _, ok, _ := m.host.snapshots.Latest(testGroup); ok || m.first() != 1 || m.durable.pinned != 0 {
+		t.Errorf("there is a snapshot: %v; the log starts with %d; %d are pinned", ok, m.first(), m.durable.pinned)
 	}
-	executed := len(m.machine.commands)
-	m.cut()
+	applied := len(m.machine.commands)
+	m.cutPower()
 	m.start()
-	c.fill(c.elect(1), executed, 3)
-	c.expectNumbered(executed + 3)
+	c.fill(c.elect(1), applied, 3)
+	c.expectNumbered(applied + 3)
 }
 
-// TestDurableCannotSay: a machine that does not know its place is not given anything.
+// TestDurableCannotSay: a state machine that cannot report its applied index gets no entries.
 func TestDurableCannotSay(t *testing.T) {
-	c := keeping(t, 1)
+	c := newDurableCluster(t, 1)
 	m := c.member(1)
 	h, err := Open(m.config())
 	if err != nil {
@@ -412,13 +412,13 @@ func TestDurableCannotSay(t *testing.T) {
 	}
 	defer h.Close()
 	broken := errors.New("no such table")
-	if _, err := h.Join(testGroup, c.raft, &keeper{disk: m.fs, wantErr: broken}); !errors.Is(err, broken) {
+	if _, err := h.Join(testGroup, c.raft, &diskMachine{disk: m.fs, wantErr: broken}); !errors.Is(err, broken) {
 		t.Errorf("it joins: %v", err)
 	}
 }
 
-// TestPinnedIsReleased: a snapshot was pinned and is not written yet when the host closes or its group fails. Its
-// machine is made to give it up.
+// TestPinnedIsReleased: a snapshot is pinned but not yet written when the host closes or its group fails. The state
+// machine is made to release it.
 func TestPinnedIsReleased(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -433,13 +433,13 @@ func TestPinnedIsReleased(t *testing.T) {
 			c.settle()
 		}},
 	} {
-		c := keeping(t, 1)
+		c := newDurableCluster(t, 1)
 		m := c.member(1)
 		m.start()
 		c.elect(1)
 		m.stalled[PartSnapshotter] = true
 		c.fill(m, 0, 15)
-		k := m.keeper
+		k := m.durable
 		expect(t, test.name+": pinned before", k.pinned, 1)
 		test.end(c, m)
 		expect(t, test.name+": pinned after", k.pinned, 0)
@@ -447,8 +447,8 @@ func TestPinnedIsReleased(t *testing.T) {
 	}
 }
 
-// TestIsStateOf: the state after an entry is also that after a later one if no entry between them is a command,
-// whatever the later one is.
+// TestIsStateOf: the state at an index equals that at a later one if no entry between them is a command, whatever the
+// later entry is.
 func TestIsStateOf(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	g := &Group{id: testGroup + 1, host: c.member(1).host}
@@ -467,27 +467,27 @@ func TestIsStateOf(t *testing.T) {
 		i, later raft.Index
 		want     bool
 	}{{1, 2, true}, {2, 3, false}, {2, 4, false}, {1, 5, false}, {3, 3, true}, {3, 5, true}} {
-		same, err := g.onApplier.isStateOf(&s, test.i, test.later)
+		same, err := g.onApplier.isSameState(&s, test.i, test.later)
 		if same != test.want || err != nil {
 			t.Errorf("the state of entry %d is that of entry %d: %v, %v", test.i, test.later, same, err)
 		}
 	}
 }
 
-// TestUnreadableEntriesMayBeCommands: a machine is older than the newest snapshot, and the entries between them
-// cannot be read. Its state does not count as that of the snapshot, because there may be commands among them.
+// TestUnreadableEntriesMayBeCommands: a state machine is older than the newest snapshot, and the entries between them
+// cannot be read. Its state does not count as the snapshot's, because there may be commands among them.
 func TestUnreadableEntriesMayBeCommands(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	m := c.elect(1)
 	m.kill()
-	m.start() // so that there is nothing but blank entries
+	m.start() // so that there are only no-op entries
 	c.elect(1)
 	state := directory.LogState(m.host.log.Group(testGroup))
-	if same, err := m.group.onApplier.isStateOf(&state, 1, 2); !same || err != nil {
+	if same, err := m.group.onApplier.isSameState(&state, 1, 2); !same || err != nil {
 		t.Fatalf("of blank entries: %v, %v", same, err)
 	}
 	m.fs.SetHook(failing(memfs.OpReadAt))
-	if same, err := m.group.onApplier.isStateOf(&state, 1, 2); same || err == nil {
+	if same, err := m.group.onApplier.isSameState(&state, 1, 2); same || err == nil {
 		t.Errorf("of entries that cannot be read: %v, %v", same, err)
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// versionedRecorder knows commands of version 2.
+// versionedRecorder supports command version 2.
 type versionedRecorder struct{ *recorder }
 
 func (versionedRecorder) CommandVersion() uint32 { return 2 }
 
-// TestUnknownVersion: a member stops before the first command of a version that its machine does not know. It does not
-// start with a snapshot that may have such commands, and neither does a program that reads the directory.
+// TestUnknownVersion: a member stops before the first command of a version that its state machine does not support. It
+// does not start from a snapshot that may include such commands, and LoadFolder fails too.
 func TestUnknownVersion(t *testing.T) {
 	c := newCluster(t, 3)
 	c.versioned = func(id raft.NodeID) bool { return id != 3 }
@@ -33,25 +33,25 @@ func TestUnknownVersion(t *testing.T) {
 	expect(t, "the version", m.group.CommandVersion(), 2)
 	if got := strings.Join(old.machine.commands, " "); got != "old" || old.group.Err() == nil ||
 		!strings.Contains(old.group.Err().Error(), "version 2") {
-		t.Errorf("the old program has executed %q, and has stopped with: %v", got, old.group.Err())
+		t.Errorf("the old binary has applied %q, and has stopped with: %v", got, old.group.Err())
 	}
-	expect(t, "what the new program has executed", strings.Join(m.machine.commands, " "), "old new")
+	expect(t, "what the new binary has applied", strings.Join(m.machine.commands, " "), "old new")
 
 	table := m.group.onApplier.sessions.Pin().Encode()
 	old.group.machine = old.machine
 	if err := old.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9); err == nil {
-		t.Error("the old program begins with a snapshot of the new one")
+		t.Error("the old binary starts with a snapshot of the new one")
 	}
 	m.group.commandVersion.Store(0)
 	err := m.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9)
 	if v := m.group.CommandVersion(); err != nil || v != 2 {
-		t.Errorf("the new program begins with its snapshot at version %d, %v", v, err)
+		t.Errorf("the new binary starts with its snapshot at version %d, %v", v, err)
 	}
 	m.close()
 	if _, err := LoadFolder(m.fs, "data", testGroup, &recorder{}, nil); err == nil {
-		t.Error("the old program reads the new one's folder")
+		t.Error("the old binary reads the new one's directory")
 	}
 	if _, err := LoadFolder(m.fs, "data", testGroup, versionedRecorder{&recorder{}}, nil); err != nil {
-		t.Errorf("the new program does not read its own folder: %v", err)
+		t.Errorf("the new binary does not read its own directory: %v", err)
 	}
 }

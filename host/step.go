@@ -15,8 +15,8 @@ const (
 	PartApplier
 	PartReader
 	PartPreparer
-	// PartRest is no part of its own. It is what the preparer and the scrubber do now and then, whether or not
-	// something has come in.
+	// PartRest is periodic maintenance, not a separate part: what the preparer and the scrubber do on a timer, with or
+	// without input.
 	PartRest
 	PartSnapshotter
 	PartSender
@@ -30,9 +30,8 @@ func (p Part) String() string {
 	}[p]
 }
 
-// Step lets one part do what has come in for it. It replaces the goroutines of Start, and must not be called by
-// two goroutines at once. now is the time since some fixed moment, and never goes back. Step reports whether the
-// part has more to do.
+// Step has one part process its inbox. It replaces the goroutines of Start, and must not be called concurrently. now is
+// a monotonic time. Step reports whether the part has more to do.
 func (h *Host) Step(p Part, now time.Duration) (more bool) {
 	switch p {
 	case PartShard:
@@ -58,12 +57,11 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 	return false
 }
 
-// Slept is called before a step of the shard if the clock may have stood still since the last one, as it does
-// while a machine is suspended.
-func (h *Host) Slept() { h.shard.slept = true }
+// Slept reports a suspend. Call it before a step of the shard if the clock may have stopped since the last one.
+func (h *Host) Slept() { h.shard.suspended = true }
 
-// Idle reports whether nothing has come in for the part. Because time passes, three parts have to be stepped now
-// and then all the same: the shard, PartRest, and the sender while the host is Sending.
+// Idle reports whether the part has no input. Three parts must be stepped periodically even then: the shard, PartRest,
+// and the sender while the host is Sending.
 func (h *Host) Idle(p Part) bool {
 	switch p {
 	case PartShard:
@@ -84,14 +82,14 @@ func (h *Host) Idle(p Part) bool {
 	return p == PartRest || len(h.preparer.inbox.Woken()) == 0
 }
 
-// Sending reports whether snapshots or old entries are on their way to members. PartSender then has to be stepped
-// now and then.
+// Sending reports whether snapshots or old entries are being sent to members. If so, PartSender must be stepped
+// periodically.
 func (h *Host) Sending() bool { return h.sender.Busy() }
 
-// pools have what callers of this host have waited with, for others to use again. No two hosts share it: a channel that
-// was made in a bubble of testing/synctest can be used only there.
+// pools recycles the channels on which this host's callers wait. Hosts do not share it: a channel that was created in a
+// testing/synctest bubble can be used only there.
 type pools struct {
-	signals sync.Pool // channels of proposals that have ended
+	signals sync.Pool // channels of completed proposals
 }
 
 func (p *pools) signal() chan struct{} {

@@ -9,41 +9,41 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// waiter is a call that waits for something that its group does: a Transfer, a MembersChange, a drain. The shard
-// owns it from begin to end.
+// waiter is a call that waits for an event in its group: a Transfer, a MembersChange, a drain. The shard owns it from
+// start to completion.
 //
-// Every waiter ends. Whatever stops a group or the host also ends the waiters that the group has, and those that
-// are still in the shard's inbox. A new kind of waiter only needs its type, and Group.wait to hand it over.
+// Every waiter completes. Whatever stops a group or the host also fails the group's waiters, including those that are
+// still in the shard's inbox. A new kind of waiter only needs its type, and a call of Group.wait.
 //
-// Two kinds of calls are no waiters:
+// Two kinds of calls are not waiters:
 //
-//   - A Proposal is ended by the applier, or by its caller, and not by the shard. It waits in Group.waiting.
-//   - A Read is one of thousands. It waits together with others, in a list that says what for. See readers.
+//   - A Proposal is completed by the applier or by its caller, not by the shard. It waits in Group.waiting.
+//   - Reads come in thousands, so they wait in batches, with one list for each stage. See readers.
 type waiter interface {
-	// begin is called when the shard takes the call in. The call may end at once.
-	begin(g *Group)
+	// start is called when the shard takes the call from its inbox. The call may complete immediately.
+	start(g *Group)
 	// tick is called with each tick from then on.
 	tick(g *Group)
-	// end ends the call, once. err is nil if what the call waits for has come.
-	end(err error)
-	// ended reports whether the call has ended.
-	ended() bool
+	// complete completes the call, once. err is nil on success.
+	complete(err error)
+	// isDone reports whether the call has completed.
+	isDone() bool
 }
 
-// ending is what a waiter's caller sees of its end. Each kind of waiter embeds one.
-type ending struct {
+// future is the result of a waiter, as its caller sees it. Each kind of waiter embeds one.
+type future struct {
 	done chan struct{}
 	err  error // written before done is closed
 }
 
-func newEnding() ending { return ending{done: make(chan struct{})} }
+func newFuture() future { return future{done: make(chan struct{})} }
 
-func (e *ending) end(err error) {
+func (e *future) complete(err error) {
 	e.err = err
 	close(e.done)
 }
 
-func (e *ending) ended() bool {
+func (e *future) isDone() bool {
 	select {
 	case <-e.done:
 		return true
@@ -52,108 +52,107 @@ func (e *ending) ended() bool {
 	}
 }
 
-// wait hands a waiter to the shard.
+// wait passes a waiter to the shard.
 func (g *Group) wait(w waiter) {
 	if !g.host.shard.inbox.Put(input{kind: inputWaiter, group: g, waiter: w}, 0, 0) {
-		w.end(ErrClosed)
+		w.complete(ErrClosed)
 	}
 }
 
-// beginWaiter takes a waiter in. Called by the shard, as all that follows.
-func (g *shardSide) beginWaiter(w waiter) {
-	w.begin(g.Group)
-	if !w.ended() {
+// startWaiter starts and registers a waiter. Called by the shard, like the functions below.
+func (g *shardSide) startWaiter(w waiter) {
+	w.start(g.Group)
+	if !w.isDone() {
 		g.waiters = append(g.waiters, w)
 	}
 }
 
-// waitersOf yields the waiters of one kind that have not ended. They may end meanwhile.
+// waitersOf yields the pending waiters of one type. They may complete during the iteration.
 func waitersOf[W waiter](g *Group) iter.Seq[W] {
 	return func(yield func(W) bool) {
 		for _, w := range g.onShard.waiters {
-			if w, ok := w.(W); ok && !w.ended() && !yield(w) {
+			if w, ok := w.(W); ok && !w.isDone() && !yield(w) {
 				return
 			}
 		}
 	}
 }
 
-// tickWaiters lets a tick pass for the waiters, and drops those that have ended.
+// tickWaiters ticks the waiters, and drops those that have completed.
 func (g *shardSide) tickWaiters() {
 	for w := range waitersOf[waiter](g.Group) {
 		w.tick(g.Group)
 	}
-	g.waiters = slices.DeleteFunc(g.waiters, waiter.ended)
+	g.waiters = slices.DeleteFunc(g.waiters, waiter.isDone)
 }
 
-// endWaiters ends all waiters.
-func (g *shardSide) endWaiters(err error) {
+// failWaiters fails all waiters.
+func (g *shardSide) failWaiters(err error) {
 	for w := range waitersOf[waiter](g.Group) {
-		w.end(err)
+		w.complete(err)
 	}
 	g.waiters = nil
 }
 
-// Transfer is an attempt to hand the lead over (thesis §3.10). Use it once.
+// Transfer is a leadership transfer (thesis §3.10). Use it once.
 type Transfer struct {
-	ending
+	future
 	to raft.NodeID
 
 	// Owned by the shard.
-	term  raft.Term // in which it started
-	ticks int       // since then
+	term  raft.Term // the term in which it started
+	ticks int       // ticks since the start
 }
 
-// Transfer asks this member, which leads, to hand the lead over to another member; if to is zero, it chooses one,
-// and another if that fails. The outcome comes with Done, within two election timeouts.
+// Transfer transfers leadership from this member to another. If to is zero, the leader chooses the target, and tries
+// another if that fails. Done is closed within two election timeouts.
 func (g *Group) Transfer(to raft.NodeID) *Transfer {
-	t := &Transfer{ending: newEnding(), to: to}
+	t := &Transfer{future: newFuture(), to: to}
 	g.wait(t)
 	return t
 }
 
-// Done is closed when another member leads, when it is certain that this member goes on, or when no leader has
-// been known for too long.
+// Done is closed when another member leads, when it is certain that this member remains the leader, or when no leader
+// has been known for too long.
 func (t *Transfer) Done() <-chan struct{} { return t.done }
 
-// Err says, after Done, why leadership was not transferred; nil if it was.
+// Err returns, after Done, nil if leadership was transferred, and otherwise the reason.
 func (t *Transfer) Err() error { return t.err }
 
-func (t *Transfer) begin(g *Group) {
+func (t *Transfer) start(g *Group) {
 	if err := g.onShard.raft.TransferLeadership(t.to); err != nil {
-		t.end(err)
+		t.complete(err)
 		return
 	}
 	t.term = g.onShard.raft.Term()
 }
 
-// tick gives up a transfer whose end this member does not hear of: it has given up the lead, and no message says
-// who leads.
+// tick times out a transfer whose result this member never learns: it has stepped down, and no message names the new
+// leader.
 func (t *Transfer) tick(g *Group) {
 	if t.ticks++; t.ticks >= 2*g.onShard.raft.ElectionTicks() {
-		t.end(errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
+		t.complete(errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
 	}
 }
 
-// followTransfers ends the transfers that an event shows to have come to an end.
-func (g *Group) followTransfers(e raft.Event) {
+// updateTransfers completes the transfers that an event decides.
+func (g *Group) updateTransfers(e raft.Event) {
 	for t := range waitersOf[*Transfer](g) {
-		t.follow(e)
+		t.update(e)
 	}
 }
 
-// follow ends the transfer if the event says that it is over. An event of the transfer's own term, or of an
-// earlier one, may be older than the transfer: it may say that this member was elected, or that it followed
-// another leader until then.
-func (t *Transfer) follow(e raft.Event) {
+// update completes the transfer if the event decides it. An event of the transfer's own term, or of an earlier one, may
+// predate the transfer: it may report that this member was elected, or that it followed another leader until then.
+func (t *Transfer) update(e raft.Event) {
 	switch {
 	case e.Kind == raft.EventTransferEnded:
-		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable, too slow or without state; this "+
+		t.complete(fmt.Errorf("balsa: member %x did not take over: it is unreachable, too slow or without state; this "+
 			"member remains the leader", uint64(e.Node)))
 	case e.Term <= t.term:
 	case e.Kind == raft.EventLeader:
-		t.end(errors.New("balsa: this member stepped down, and was elected again"))
+		t.complete(errors.New("balsa: this member stepped down, and was elected again"))
 	case e.Kind == raft.EventFollower && e.Node != 0:
-		t.end(nil)
+		t.complete(nil)
 	}
 }

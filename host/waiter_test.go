@@ -8,28 +8,28 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// newKind is a kind of waiter that the package does not know. It waits until something ends it.
-type newKind struct{ ending }
+// newKind is a waiter type that the package does not know. It waits until it is completed from outside.
+type newKind struct{ future }
 
-func (*newKind) begin(*Group) {}
+func (*newKind) start(*Group) {}
 func (*newKind) tick(*Group)  {}
 
 // calls are the ways to wait for a group.
 var calls = []struct {
 	name string
-	kind any // what callers hold while they wait; nil if nothing
-	// begin begins a call that does not end while no other member answers. done is closed when the call ends.
-	begin func(m *member) (done <-chan struct{})
+	kind any // the handle that callers wait on; nil if there is none
+	// start starts a call that stays pending while no other member responds. done is closed when it completes.
+	start func(m *member) (done <-chan struct{})
 }{
 	{"a new kind of waiter", nil, func(m *member) <-chan struct{} {
-		w := &newKind{newEnding()}
+		w := &newKind{newFuture()}
 		m.group.wait(w)
 		return w.done
 	}},
 	{"a transfer", &Transfer{}, func(m *member) <-chan struct{} { return m.group.Transfer(2).Done() }},
 	{"a drain", nil, func(m *member) <-chan struct{} {
 		m.group.Propose(newProposal("under way"))
-		return m.group.beginDrain().done
+		return m.group.startDrain().done
 	}},
 	{"a change of the members", &MembersChange{}, func(m *member) <-chan struct{} {
 		return m.group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2).Members}).Done()
@@ -42,28 +42,27 @@ var calls = []struct {
 	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
 		t, err := m.group.Copy(1 << 40)
 		if err != nil {
-			return answered
+			return closedChan
 		}
 		return t.Done()
 	}},
 	{"a read", &Read{}, func(m *member) <-chan struct{} {
 		r, err := m.group.Read(Linearizable)
 		if err != nil {
-			return answered
+			return closedChan
 		}
 		return r.Done()
 	}},
 	{"a proposal", &Proposal{}, func(m *member) <-chan struct{} {
 		p := newProposal("x")
 		if m.group.Propose(p) != nil {
-			return answered
+			return closedChan
 		}
 		return p.Done()
 	}},
 }
 
-// TestEveryCallEnds: no caller waits for a group that has stopped, whatever the kind of its call, and whenever the
-// call came.
+// TestEveryCallEnds: no caller waits for a group that has stopped, whatever the kind and the timing of its call.
 func TestEveryCallEnds(t *testing.T) {
 	for _, stop := range []struct {
 		name string
@@ -79,22 +78,22 @@ func TestEveryCallEnds(t *testing.T) {
 		for _, call := range calls {
 			t.Run(call.name+", and "+stop.name, func(t *testing.T) {
 				m := newCluster(t, 3).startAll().elect(1)
-				before := call.begin(m)
+				before := call.start(m)
 				m.step(PartShard)
-				meanwhile := call.begin(m)
-				expect(t, "it has ended by itself", isClosed(before), false)
+				meanwhile := call.start(m)
+				expect(t, "it has completed by itself", isClosed(before), false)
 				stop.do(m)
-				after := call.begin(m)
+				after := call.start(m)
 				m.step(PartShard)
-				expect(t, "it has ended", isClosed(before), true)
-				expect(t, "one that the shard has not looked at has ended", isClosed(meanwhile), true)
-				expect(t, "one that comes later has ended", isClosed(after), true)
+				expect(t, "it has completed", isClosed(before), true)
+				expect(t, "one that the shard has not seen has completed", isClosed(meanwhile), true)
+				expect(t, "one that comes later has completed", isClosed(after), true)
 			})
 		}
 	}
 }
 
-// TestEveryCallIsListed: whatever has a method Done and is given to a group, or comes from it, has a row in calls.
+// TestEveryCallIsListed: every type with a Done method that a method of Group takes or returns has a row in calls.
 func TestEveryCallIsListed(t *testing.T) {
 	listed := map[reflect.Type]bool{
 		reflect.TypeFor[*Leaving](): true, // it outlasts the group: see TestLeaveEnds
@@ -102,7 +101,7 @@ func TestEveryCallIsListed(t *testing.T) {
 	for _, call := range calls {
 		listed[reflect.TypeOf(call.kind)] = true
 	}
-	listed[reflect.TypeFor[*Leaving]()] = true // it ends the others: see TestLeave
+	listed[reflect.TypeFor[*Leaving]()] = true // it fails the others: see TestLeave
 	group, waits := reflect.TypeFor[*Group](), reflect.TypeFor[interface{ Done() <-chan struct{} }]()
 	for i := range group.NumMethod() {
 		f := group.Method(i).Type

@@ -18,21 +18,21 @@ import (
 // durable.
 type Preparer struct {
 	host    *Host
-	inbox   *queue.Inbox[struct{}] // only its wake is used
-	appends uint64                 // when Rest was last called
-	failing bool                   // the last try failed, and that was reported
+	inbox   *queue.Inbox[struct{}] // only its wake-up is used
+	appends uint64                 // the WAL's append count at the last Rest
+	failing bool                   // the last attempt failed, and that was logged
 
-	// See wal.go.
-	relieveAt int64
-	parked    uint64 // calls of Rest since the last append
+	// See enforceLimit.
+	nextCheck   int64
+	idlePeriods uint64 // calls of Rest since the last append
 }
 
-func (p *Preparer) poke() { p.inbox.Wake() }
+func (p *Preparer) wake() { p.inbox.Wake() }
 
-// Step prepares what the log will need next.
+// Step does the pending background work.
 func (p *Preparer) Step() {
 	select {
-	case <-p.inbox.Woken(): // if Step is called without reading it; a poke from here on wakes the part again
+	case <-p.inbox.Woken(): // in case the caller did not consume it; a later wake-up steps the part again
 	default:
 	}
 	if p.host.Err() != nil {
@@ -40,7 +40,7 @@ func (p *Preparer) Step() {
 	}
 	err := p.prepare()
 	if errors.Is(err, wal.ErrFailed) {
-		p.host.fail(err) // the log has stopped, and would say so only at the next write
+		p.host.fail(err) // the WAL has failed, and would report that only at the next write
 		return
 	}
 	if err != nil && !p.failing {
@@ -48,17 +48,17 @@ func (p *Preparer) Step() {
 			"error", err)
 	}
 	if p.failing = err != nil; p.failing {
-		p.host.unprepared.CompareAndSwap(nil, &err)
+		p.host.prepareErr.CompareAndSwap(nil, &err)
 	} else {
-		p.host.unprepared.Store(nil)
+		p.host.prepareErr.Store(nil)
 	}
-	p.relieve()
+	p.enforceLimit()
 	p.repairOnline()
 	p.host.finishFetches()
 }
 
-// Rest is called periodically. If nothing was appended since the last call, the WAL records that its last batch is
-// durable. Until then corruption in that batch is indistinguishable from a torn write.
+// Rest does the periodic maintenance. If nothing was appended since the last call, the WAL records that its last batch
+// is durable. Until then corruption in that batch is indistinguishable from a torn write.
 func (p *Preparer) Rest() {
 	if p.host.hasLostDir() {
 		return
@@ -66,11 +66,11 @@ func (p *Preparer) Rest() {
 	appends := p.host.log.Stats().Appends
 	idle := appends == p.appends
 	p.appends = appends
-	p.relieveAtRest(idle)
-	defer p.host.history.rest(idle)
+	p.recheckLimit(idle)
+	defer p.host.history.maybeFlush(idle)
 	p.host.repairs.snapshotting = nil
 	if p.host.repairs.online.Load() != nil || len(p.host.repairs.pendingGroups()) > 0 {
-		p.poke()
+		p.wake()
 	}
 	if !idle || p.host.Err() != nil {
 		return
@@ -94,7 +94,7 @@ type loadWork struct {
 	load  raft.Load
 }
 
-// Step reads everything that is asked for. It reports whether there is more to do.
+// Step reads all requested entries. It reports whether there is more to do.
 func (r *Reader) Step() (more bool) {
 	r.batch = r.inbox.Take(r.batch)
 	for _, w := range r.batch {
@@ -103,7 +103,7 @@ func (r *Reader) Step() (more bool) {
 	return !r.inbox.Empty()
 }
 
-// load reads entries back for the core, and returns how many bytes they have.
+// load reads entries from the WAL for the core, and returns their size in bytes.
 func (h *Host) load(w loadWork) (bytes int64) {
 	if h.Err() != nil {
 		return 0
@@ -127,15 +127,15 @@ func (h *Host) load(w loadWork) (bytes int64) {
 type Writer struct {
 	host     *Host
 	inbox    *queue.Inbox[saveWork]
-	bytesMax int           // of a batch, unless a single save is larger
-	appended atomic.Uint64 // bytes that were ever put
+	bytesMax int           // bounds a batch, unless a single save is larger
+	appended atomic.Uint64 // total bytes ever queued
 	busy     atomic.Bool   // a batch is being made durable; cleared before the shard is notified
 
 	batch []saveWork // being made durable, or durable and to be reported
 	saves []wal.Save // scratch
 	saved bool       // batch is durable
 
-	unpoked int64 // about how many bytes of the WAL were written since the preparer was last woken
+	sinceWake int64 // approximate WAL bytes written since the preparer was last woken
 }
 
 type saveWork struct {
@@ -144,12 +144,12 @@ type saveWork struct {
 	save  wal.Save
 	bytes int
 
-	onlyAppends bool // it frees nothing at the front of the log
+	onlyAppends bool // it compacts nothing
 	barrier     bool // see group_leave.go; there is nothing to save
 }
 
-// writeBytesMax bounds a batch. While the disk is stuck more than that may pile up, and a batch that does not fit
-// into the log's next segment has to wait until a larger one is made.
+// writeBytesMax bounds a batch. More than that may pile up while the disk is stalled, and a batch that does not fit
+// into the next WAL segment has to wait until a larger one is created.
 const writeBytesMax = 8 << 20
 
 func (w *Writer) put(g *Group, s *raft.Save) {
@@ -169,9 +169,9 @@ func walSave(g raft.GroupID, s *raft.Save) wal.Save {
 	}
 }
 
-// Step makes everything that waits durable, of all groups, with one write and one sync. The next Step reports it.
-// These are two steps because time passes between them, in which the shard may hand out what supersedes the batch.
-// Step reports whether there is more to do.
+// Step makes the queued saves of all groups durable, with one write and one fsync. The next Step reports them. These
+// are two steps because time passes between them, in which the shard may queue saves that supersede the batch. Step
+// reports whether there is more to do.
 func (w *Writer) Step() (more bool) {
 	if w.saved {
 		w.report()
@@ -248,47 +248,48 @@ func (w *Writer) report() {
 	case !idle:
 	case w.inbox.Empty():
 		w.host.shard.stepInline()
-	default: // the next batch comes first: the disk would be idle while this goroutine steps the shard
+	default: // the next batch has priority: the disk would be idle while this goroutine steps the shard
 		w.host.shard.inbox.Wake()
 	}
-	w.pokePreparer()
+	w.wakePreparer()
 }
 
-// pokeBytes is how much of the WAL is written between two steps of the preparer, unless its segments are tiny. To wake
-// it for each batch would cost a lone caller a twentieth of its CPU time.
-const pokeBytes = 32 << 10
+// preparerWakeBytes is how much of the WAL is written between two steps of the preparer, unless its segments are tiny.
+// Waking it for each batch would add 5% to the CPU time of a single caller.
+const preparerWakeBytes = 32 << 10
 
-// pokePreparer wakes the preparer if the batch may have left it something to do.
-func (w *Writer) pokePreparer() {
-	const blockBytes = 4 << 10 // what a batch takes at least
-	w.unpoked += blockBytes
+// wakePreparer wakes the preparer if the batch may have created work for it.
+func (w *Writer) wakePreparer() {
+	const blockBytes = 4 << 10 // the minimum size of a batch on disk
+	w.sinceWake += blockBytes
 	urgent := false
 	for i := range w.batch {
-		w.unpoked += int64(w.batch[i].bytes)
+		w.sinceWake += int64(w.batch[i].bytes)
 		urgent = urgent || !w.batch[i].onlyAppends
 	}
 	segment := w.host.config.Log.SegmentBytes
-	if urgent || w.unpoked >= pokeBytes || segment > 0 && 8*w.unpoked >= segment {
-		w.unpoked = 0
-		w.host.preparer.poke()
+	if urgent || w.sinceWake >= preparerWakeBytes || segment > 0 && 8*w.sinceWake >= segment {
+		w.sinceWake = 0
+		w.host.preparer.wake()
 	}
 }
 
-// A group writes a snapshot when its own log is long enough for one. With thousands of groups the disk would be full of
-// logs by then. So the WAL has a bound, too (CompactionOptions.SharedTimes). Half of it is for live entries. The rest
-// is for dead ones and for spare segments, and the WAL keeps to that itself (wal.Options.BytesMax).
+// A group takes a snapshot when its own log is long enough. With thousands of groups the logs would fill the disk
+// before that. So the WAL has a bound too (CompactionOptions.SharedTimes). Half of it is the limit for live entries.
+// The rest is for dead entries and spare segments, and the WAL enforces that itself (wal.Options.BytesMax).
 //
-// When the live entries exceed their half, the groups with the most log compact it early, until an eighth is free
-// again. They keep what a lagging follower needs, unless that has let the entries grow by another quarter.
+// When the live entries exceed their limit, the groups with the largest logs compact early, until an eighth is free
+// again. They retain what a lagging follower needs, unless that has let the entries grow by another quarter.
 
 const (
-	relieveShare = 8  // the part of the limit that is freed at a time
-	relieveAgain = 16 // the part of it that is written before anybody looks again
-	laggingShare = 4  // the part of it by which lagging followers may exceed it
-	logShareMin  = 64 << 10
+	reclaimDivisor = 8  // 1/8 of the limit is freed at a time
+	recheckDivisor = 16 // the next check comes after 1/16 of the limit is written
+	laggingDivisor = 4  // lagging followers may exceed the limit by 1/4
+	logQuotaMin    = 64 << 10
 )
 
-// prepare calls Prepare of the WAL. No append may follow to bring an idle WAL within its bound, so it repeats itself.
+// prepare calls the WAL's Prepare. It reschedules itself while that makes progress, because an idle WAL gets no append
+// that would bring it within its bound.
 func (p *Preparer) prepare() error {
 	log := p.host.log
 	if p.host.config.Compaction.SharedTimes == 0 && p.host.repairs.online.Load() == nil {
@@ -298,90 +299,90 @@ func (p *Preparer) prepare() error {
 	err := log.Prepare()
 	if after := log.Stats(); err == nil && (after.Moved != before.Moved || after.Bytes != before.Bytes ||
 		after.Recycled != before.Recycled) {
-		p.poke()
+		p.wake()
 	}
 	return err
 }
 
-// relieveAtRest has relieve look again although little was written: groups may have been busy the last time. It backs
-// off exponentially while the WAL is idle, because each attempt wakes quiescent groups.
-func (p *Preparer) relieveAtRest(idle bool) {
-	if p.parked++; !idle {
-		p.parked = 0
+// recheckLimit has enforceLimit check again although little was written, because groups may have been busy the last
+// time. It backs off exponentially while the WAL is idle, because each attempt wakes quiescent groups.
+func (p *Preparer) recheckLimit(idle bool) {
+	if p.idlePeriods++; !idle {
+		p.idlePeriods = 0
 	}
-	if p.relieveAt > 0 && p.parked&(p.parked-1) == 0 {
-		p.relieveAt = 0
-		p.poke()
+	if p.nextCheck > 0 && p.idlePeriods&(p.idlePeriods-1) == 0 {
+		p.nextCheck = 0
+		p.wake()
 	}
 }
 
-// gain is a group whose log can be compacted.
-type gain struct {
+// compactable is a group whose log can be compacted.
+type compactable struct {
 	id       raft.GroupID
 	group    *Group     // nil: it is not joined
-	bytes    int64      // of its log
-	upTo     raft.Index // up to here a snapshot has replaced the log already; zero: none has
-	snapshot bool       // it is to write one for the rest
+	bytes    int64      // size of its log
+	upTo     raft.Index // an existing snapshot covers the log up to this index; zero if none does
+	snapshot bool       // it should take a snapshot for the rest
 }
 
-// relieve is called when the log was written to.
-func (p *Preparer) relieve() {
+// enforceLimit compacts the largest logs if the live entries exceed their limit. It is called after writes.
+func (p *Preparer) enforceLimit() {
 	h := p.host
-	most, written := h.config.Compaction.sharedBytes()/2, int64(h.writer.appended.Load())
-	if most == 0 || written < p.relieveAt {
+	limit, written := h.config.Compaction.sharedBytes()/2, int64(h.writer.appended.Load())
+	if limit == 0 || written < p.nextCheck {
 		return
 	}
 	live := h.log.Live()
-	if live <= most {
+	if live <= limit {
 		return
 	}
-	p.relieveAt = written + most/relieveAgain + 1
-	gains, total := h.gains()
-	// What cannot be compacted may exceed the limit by itself. The other groups keep a little log all the same, or they
-	// would write snapshots without end, and send one to each follower that is an entry behind.
-	excess := min(live-most+most/relieveShare, total-most/relieveShare)
-	share := max(2*most/int64(len(gains)+1), logShareMin)
-	if min(live-most, total) > most/laggingShare {
-		share = 1
+	p.nextCheck = written + limit/recheckDivisor + 1
+	logs, total := h.compactableLogs()
+	// The logs that cannot be compacted may exceed the limit by themselves. The other groups still keep a little log,
+	// or they would take snapshots endlessly, and send one to each follower that is one entry behind.
+	excess := min(live-limit+limit/reclaimDivisor, total-limit/reclaimDivisor)
+	quota := max(2*limit/int64(len(logs)+1), logQuotaMin)
+	if min(live-limit, total) > limit/laggingDivisor {
+		quota = 1
 	}
 	var closed []raft.GroupID
-	for i := 0; i < len(gains) && excess > 0; i++ {
-		excess -= gains[i].bytes
-		if gains[i].group == nil {
-			closed = append(closed, gains[i].id)
+	for i := 0; i < len(logs) && excess > 0; i++ {
+		excess -= logs[i].bytes
+		if logs[i].group == nil {
+			closed = append(closed, logs[i].id)
 		} else {
-			gains[i].request(share)
+			logs[i].request(quota)
 		}
 	}
 	h.trim(closed)
 }
 
 // request has a joined group compact its log.
-func (n gain) request(share int64) {
+func (n compactable) request(quota int64) {
 	g := n.group
 	if n.upTo > 0 {
-		in := input{kind: inputSnapshotted, group: g, compact: n.upTo, spare: spare{upTo: share}}
+		in := input{kind: inputSnapshotted, group: g, compact: n.upTo, retention: retention{upTo: quota}}
 		g.host.shard.inbox.Put(in, 0, 0)
 	}
 	if n.snapshot {
-		g.onApplier.compaction.squeezing.Store(true)
-		g.host.applier.put(applyWork{group: g, share: share})
+		g.onApplier.compaction.quotaPending.Store(true)
+		g.host.applier.put(applyWork{group: g, quota: quota})
 	}
 }
 
-// gains returns the groups whose logs can be compacted, the largest first, and the size of these logs.
-func (h *Host) gains() (gains []gain, total int64) {
+// compactableLogs returns the groups whose logs can be compacted, the largest first, and the total size of these logs.
+func (h *Host) compactableLogs() (gains []compactable, total int64) {
 	for _, found := range h.log.Groups() {
-		if n, ok := h.gainOf(found); ok {
+		if n, ok := h.checkCompactable(found); ok {
 			gains, total = append(gains, n), total+n.bytes
 		}
 	}
-	slices.SortStableFunc(gains, func(a, b gain) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortStableFunc(gains, func(a, b compactable) int { return cmp.Compare(b.bytes, a.bytes) })
 	return gains, total
 }
 
-func (h *Host) gainOf(found wal.Recovered) (n gain, ok bool) {
-	n = gain{id: found.Group, group: h.Group(found.Group), bytes: h.log.GroupBytes(found.Group)}
+func (h *Host) checkCompactable(found wal.Recovered) (n compactable, ok bool) {
+	n = compactable{id: found.Group, group: h.Group(found.Group), bytes: h.log.GroupBytes(found.Group)}
 	newest, trims := h.trimPoint(found)
 	if n.group == nil {
 		return n, trims
@@ -395,16 +396,16 @@ func (h *Host) gainOf(found wal.Recovered) (n gain, ok bool) {
 	}
 	// A snapshot that is larger than the log that it replaces is not worth its cost.
 	worth := newest.Small || applied > newest.Index && n.bytes > c.snapshotSize.Load()
-	n.snapshot = worth && !c.squeezing.Load() && !c.busy.Load()
+	n.snapshot = worth && !c.quotaPending.Load() && !c.busy.Load()
 	return n, n.snapshot || n.upTo > 0
 }
 
-// trimPoint returns a group's newest snapshot, and whether the log has entries that it replaces. A metadata-only one
-// does not count: after a crash the state machine may have been rebuilt from these entries, and not synced since.
+// trimPoint returns a group's newest snapshot, and whether the log has entries that it covers. A metadata-only one does
+// not count: after a crash the state machine may have been rebuilt from these entries, and not synced since.
 func (h *Host) trimPoint(found wal.Recovered) (newest snapshot.Meta, trims bool) {
 	newest, ok, err := h.snapshots.Latest(found.Group)
-	whole := ok && err == nil && !newest.Small
-	return newest, whole && newest.Index >= found.FirstIndex && directory.Holds(directory.LogState(found), newest)
+	full := ok && err == nil && !newest.Small
+	return newest, full && newest.Index >= found.FirstIndex && directory.Holds(directory.LogState(found), newest)
 }
 
 // trim compacts the logs of groups that are not joined up to their snapshots.
@@ -425,14 +426,14 @@ func (h *Host) trim(ids []raft.GroupID) {
 		}
 	}
 	h.checkLog(h.log.Append(saves))
-	h.preparer.poke()
+	h.preparer.wake()
 }
 
-// squeeze has a snapshot written of the state as it is, and the log forget what is before it.
-func (a *Applier) squeeze(g *Group, share int64) {
-	defer g.onApplier.compaction.squeezing.Store(false)
-	if g.onApplier.taken > 0 && g.onApplier.canPin() {
-		g.onApplier.compaction.squeeze(g.onApplier.taken, share)
+// compactToQuota takes a snapshot of the current state, and has the log before it compacted.
+func (a *Applier) compactToQuota(g *Group, quota int64) {
+	defer g.onApplier.compaction.quotaPending.Store(false)
+	if g.onApplier.processed > 0 && g.onApplier.canPin() {
+		g.onApplier.compaction.setQuota(g.onApplier.processed, quota)
 		a.snapshotNow(g, 1)
 	}
 }

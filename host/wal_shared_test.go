@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// TestLogOfManyGroups: no group has so much log that it would write a snapshot, and all together have too much. Those
-// that are written to no more give their part back, too.
+// TestLogOfManyGroups: no single group has enough log for a snapshot, but all together exceed the shared bound. Idle
+// groups are compacted too.
 func TestLogOfManyGroups(t *testing.T) {
 	const groups, commands, bytes, most = 60, 4, 20 << 10, 2 << 20
-	c := newCrowd(t, groups)
+	c := newMultiCluster(t, groups)
 	for _, h := range c.hosts {
 		o := &h.host.config.Compaction
 		o.SharedTimes, o.LogBytes = 1, most
@@ -23,12 +23,12 @@ func TestLogOfManyGroups(t *testing.T) {
 			}
 			c.settle()
 			if !closed(p.Done()) {
-				t.Fatalf("group %d has not executed a command", i)
+				t.Fatalf("group %d has not applied a command", i)
 			}
 		}
 	}
 	for _, h := range c.hosts {
-		if live := h.host.log.Live(); live > most+most/relieveAgain {
+		if live := h.host.log.Live(); live > most+most/recheckDivisor {
 			t.Errorf("of %d bytes, n%d has %d in its log", groups*commands*bytes, h.id, live)
 		}
 	}

@@ -26,16 +26,16 @@ type History struct {
 
 type RunningSum struct {
 	Index raft.Index
-	term  raft.Term // of the first command from index on; zero in the first sum
+	term  raft.Term // the term of the first command from Index on; zero in the first sum
 	sum   uint64
 }
 
 const (
 	// SumDensity is how many sums are kept for each doubling of their distance from the last entry.
 	SumDensity = 16
-	// HistorySumsMax bounds the sums in a report. thin leaves fewer, and a report with more is dropped.
+	// HistorySumsMax bounds the sums in a report. Thin leaves fewer, and a report with more is dropped.
 	HistorySumsMax = 64 * SumDensity
-	// thinEvery is the number of entries between two calls of thin.
+	// thinEvery is the number of entries between two calls of Thin.
 	thinEvery = 128
 )
 
@@ -86,7 +86,7 @@ func (h *History) Thin() {
 	h.Sums = kept
 }
 
-// Range is the entries after index after, up to and including last.
+// Range is the entries in (After, Last].
 type Range struct{ After, Last raft.Index }
 
 func (r Range) String() string {
@@ -128,7 +128,7 @@ func (h *History) Agrees(o *History, r Range) bool {
 		!slices.ContainsFunc(differing, func(d Range) bool { return d.After < r.Last && r.After < d.Last })
 }
 
-// Report is the content of a raft.Digests. docs/internals/formats.md has its bytes.
+// Report is the content of a raft.Digests. docs/internals/formats.md describes the format.
 type Report struct {
 	Kind  byte
 	Acked raft.Index // in a response: the last index of the request

@@ -30,17 +30,17 @@ import (
 // Beginning is the bootstrap data of a member of a new cluster. It is the same on all initial members, except for ID.
 type Beginning struct {
 	Group raft.GroupID
-	ID    raft.NodeID // this member's
+	ID    raft.NodeID // this member's ID
 	// ClusterID is the ID in the members' Config. The directory opens with it, although the cluster gets another ID.
 	ClusterID uint64
 	Members   raft.Configuration
-	// Index is the last entry that the state reflects; the log goes on after it. 1 by default.
+	// Index is the last entry that the state reflects; the log continues after it. 1 by default.
 	Index raft.Index
-	// Term is that entry's; 1 by default. A Durable state machine may have it in its state.
+	// Term is the term of that entry; 1 by default. A Durable state machine may store it in its state.
 	Term raft.Term
-	// State writes what Machine.Restore reads. It is called exactly once, whatever happens.
+	// State writes what Machine.Restore reads. It is called exactly once, even after an error.
 	State func(io.Writer) error
-	// WithSessions says that State writes the table of sessions first. By default there are no sessions.
+	// WithSessions is set if State writes the session table first. By default there are no sessions.
 	WithSessions bool
 	// Check, if set, verifies the state as it is read back. An error fails the bootstrap.
 	Check func(io.Reader) error
@@ -61,18 +61,18 @@ func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 	written := false
 	state := b.State
 	b.State = func(w io.Writer) error { written = true; return state(w) }
-	id, err := b.begin(fsys, dir)
-	if !written { // it must be called all the same, because it may have something to release
+	id, err := b.bootstrap(fsys, dir)
+	if !written { // it must still be called, because it may have something to release
 		state(FailingWriter{err})
 	}
 	return id, err
 }
 
-func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
+func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return Identity{}, errorf("balsa: create the data directory: %w", err)
 	}
-	if err := checkEmpty(fsys, dir); err != nil { // locking would make a file
+	if err := checkEmpty(fsys, dir); err != nil { // before locking, which would create a file
 		return Identity{}, err
 	}
 	lock, err := datadir.Lock(fsys, dir)
@@ -141,9 +141,9 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return errorf("balsa: list %s: %w", dir, err)
 	}
-	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
-	mayBe := []string{datadir.LockName, datadir.IdentityName + ".new", datadir.LostAndFound}
-	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
+	// The first two are left by a Begin that stopped before it wrote anything; the third is on every new disk.
+	allowed := []string{datadir.LockName, datadir.IdentityName + ".new", datadir.LostAndFound}
+	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(allowed, name) }); i >= 0 {
 		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
 	}
 	return nil
@@ -232,14 +232,14 @@ func (b *Beginning) index() raft.Index { return max(b.Index, 1) }
 func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
 	all := binary.LittleEndian.AppendUint64(stateSum, b.ClusterID)
 	all = binary.LittleEndian.AppendUint64(all, uint64(b.index()))
-	if b.Term > 1 { // releases that know no Term have computed the id without it
+	if b.Term > 1 { // older releases, which have no Term, computed the ID without it
 		all = binary.LittleEndian.AppendUint64(all, uint64(b.Term))
 	}
 	if len(b.Members.Members) == 1 {
 		all = binary.LittleEndian.AppendUint64(all, incarnation)
 	}
 	sum := sha256.Sum256(raft.AppendConfiguration(all, b.Members))
-	return binary.LittleEndian.Uint64(sum[:]) | 1 // zero is no cluster
+	return binary.LittleEndian.Uint64(sum[:]) | 1 // zero means no cluster
 }
 
 // Adopt prepares an empty directory for a member of a cluster that another system has run so far, and that keeps its
@@ -269,9 +269,9 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 	}
 	if b.Index == 0 {
 		// Without a lost log position, two such members would elect each other, and start a cluster without the state.
-		former := Tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
+		lost := Tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
 		removed := path.Join(dir, datadir.RemovedDir)
-		return errors.Join(fsys.MkdirAll(removed), former.Write(fsys, removed, RejoinedName(b.Group)))
+		return errors.Join(fsys.MkdirAll(removed), lost.Write(fsys, removed, RejoinedName(b.Group)))
 	}
 	return b.writeMetadata(fsys, dir, b.ClusterID, id.Incarnation)
 }
@@ -297,7 +297,7 @@ func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation u
 }
 
 // FillSnapshot replaces the metadata-only snapshot of a restored member that has never run with a full one, so that a
-// state machine that is no SoleKeeper can start from it. In any other directory it does nothing.
+// state machine that is not a SoleKeeper can start from it. In any other directory it does nothing.
 func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
 	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
 		f, err := readDir(fsys, dir, o)
@@ -315,8 +315,7 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 	return filled, err
 }
 
-// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the previous
-// clusters.
+// Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
 func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 	return WithDir(fsys, dir, func(o datadir.Manifest) error {
 		o.Former, o.ClusterID = append(o.Former, former[max(0, len(former)+1-datadir.FormerMax):]...), cluster
@@ -324,8 +323,7 @@ func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 	})
 }
 
-// Rand is where a host's randomness comes from. *rand.Rand of math/rand/v2 satisfies it. One goroutine at a time
-// uses it.
+// Rand is a host's source of randomness. *rand.Rand of math/rand/v2 satisfies it. One goroutine at a time uses it.
 type Rand interface {
 	raft.Rand
 	Uint64() uint64

@@ -34,7 +34,7 @@ var ErrNothingToSave = errors.New("its log is empty")
 // It acts once for consecutive starts that request it, because a flag may be left in place: if the last start requested
 // it too, nothing changes and done is false. See ForgetNewCluster.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
-	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // locking would make a file
+	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before locking, which would create a file
 		return false, err
 	}
 	lock, err := datadir.Lock(fsys, dir)
@@ -49,7 +49,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if o.Forced {
 		return o.Unfinished, FinishNewCluster(fsys, dir, &o)
 	}
-	// Corruption must show now: later there is no way back to the old cluster.
+	// Detect corruption now: afterwards there is no way back to the old cluster.
 	f, err := readDir(fsys, dir, o)
 	if err != nil {
 		return false, err
@@ -61,7 +61,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
 	}
 	if len(o.Former) == datadir.FormerMax {
-		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit",
+		return false, fmt.Errorf("balsa: %s was forced into a new cluster %d times, which is the limit",
 			dir, datadir.FormerMax)
 	}
 	if err := check(f); err != nil {
@@ -82,7 +82,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	return true, FinishNewCluster(fsys, dir, &o)
 }
 
-// ForgetNewCluster notes that this start does not ask for a new cluster. So the next start that asks gets one.
+// ForgetNewCluster records that this start does not force a new cluster, so that the next start that does takes effect.
 func ForgetNewCluster(fsys vfs.FS, dir string) error {
 	if o, err := datadir.ReadManifest(fsys, dir); err != nil || !o.Forced {
 		return err
@@ -108,8 +108,8 @@ func FinishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if !o.Unfinished {
 		return nil
 	}
-	// The process that replaced the identity may have been killed before that was durable. If the entry became
-	// durable first, a loss of power could bring the old id back beside it.
+	// The process that replaced the identity may have been killed before that was durable. If the entry became durable
+	// first, a power failure could bring the old ID back beside it.
 	if err := fsys.SyncDir(dir); err != nil {
 		return errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
@@ -124,12 +124,12 @@ func FinishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if err != nil {
 		return err
 	}
-	var batch []wal.Save // one batch is durable as a whole, or not at all
+	var batch []wal.Save // a batch is atomic
 	for _, g := range f.Groups {
-		// A host that still waits for its first entry or snapshot of a group is no survivor of it: it would serve an
-		// empty state. The group of all hosts has no state, and without it no host could be added.
+		// Skip a group whose first entry or snapshot this host has not received: it would serve an empty state. The
+		// group of all hosts is an exception. It has no state, and without it no host could be added.
 		if _, member := g.Configuration.Member(o.Member); member || g.Log.Last > 0 || g.ID == math.MaxUint64 {
-			batch = append(batch, g.alone(Identity(o.Identity)))
+			batch = append(batch, g.singleMemberSave(Identity(o.Identity)))
 		}
 	}
 	if err := errors.Join(log.Append(batch), log.Close()); err != nil {

@@ -29,7 +29,7 @@ func CheckGap(dir string, s raft.LogState, newest snapshot.Meta, ok bool) error 
 	return nil
 }
 
-// recoveredLog is a log that was opened: a wal.Log, or a wal.Reader.
+// recoveredLog is an open WAL: a wal.Log or a wal.Reader.
 type recoveredLog interface {
 	Groups() []wal.Recovered
 	Group(id raft.GroupID) wal.Recovered
@@ -74,9 +74,9 @@ func EachEntry(log recoveredLog, id raft.GroupID, from, to raft.Index, visit fun
 	return nil
 }
 
-// LogState returns what the log has of a group.
+// LogState converts a group's recovered WAL state to a raft.LogState.
 func LogState(found wal.Recovered) raft.LogState {
-	if found.FirstIndex == 0 { // nothing
+	if found.FirstIndex == 0 { // the WAL has no data for the group
 		return raft.LogState{First: 1}
 	}
 	return raft.LogState{
@@ -121,19 +121,20 @@ func StoredGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 			ids = append(ids, found.Group)
 		}
 	}
-	// A group with entries outranks the record with its lower bits, which 0.2.0 may have left of a mistaken Join.
-	outranked := map[raft.GroupID]bool{}
+	// A group with entries takes precedence over the record with its lower bits, which 0.2.0 may have left after a
+	// mistaken Join.
+	shadowed := map[raft.GroupID]bool{}
 	for _, id := range ids {
 		if id < FoundersIDs {
-			outranked[FoundersID(id)] = true
+			shadowed[FoundersID(id)] = true
 		}
 	}
 	for i := 0; i < len(records) && err == nil; i++ {
-		if outranked[records[i]] {
+		if shadowed[records[i]] {
 			continue
 		}
 		var id raft.GroupID
-		if id, _, err = readFoundersRecord(log, records[i]); id != 0 {
+		if id, _, err = readMembersRecord(log, records[i]); id != 0 {
 			ids = append(ids, id)
 		}
 	}
@@ -159,7 +160,7 @@ type Position struct {
 	Term  raft.Term
 }
 
-const placeBytes = 16
+const positionBytes = 16
 
 // Write writes index and term, which a metadata-only snapshot has instead of the state.
 func (p Position) Write(w io.Writer) error {
@@ -179,7 +180,7 @@ func ReadApplied(snapshots *snapshot.Store, m snapshot.Meta) (p Position, err er
 	if err == nil {
 		b, err = io.ReadAll(r) // to the end, where the last checksum is
 	}
-	if err == nil && len(b) != placeBytes {
+	if err == nil && len(b) != positionBytes {
 		err = fmt.Errorf("the snapshot's applied index has %d bytes", len(b))
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
@@ -189,17 +190,17 @@ func ReadApplied(snapshots *snapshot.Store, m snapshot.Meta) (p Position, err er
 	return Position{raft.Index(le.Uint64(b)), raft.Term(le.Uint64(b[8:]))}, nil
 }
 
-// CanResume returns an error unless a state machine at this index can resume from a metadata-only snapshot that was
-// taken when it was at had. No command came between had and the snapshot.
-func (p Position) CanResume(had Position, m snapshot.Meta) error {
+// CanResume returns an error unless a state machine at this position can resume from the metadata-only snapshot m,
+// which recorded the position synced. There is no command between synced and the snapshot.
+func (p Position) CanResume(synced Position, m snapshot.Meta) error {
 	switch {
 	//mutant:true lost-state-undetected
-	case p == had || p.Index > m.Index:
+	case p == synced || p.Index > m.Index:
 		return nil
-	case p.Index < had.Index:
-		return errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, had.Index, p.Index)
+	case p.Index < synced.Index:
+		return errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, synced.Index, p.Index)
 	}
-	return fmt.Errorf("the state machine is at entry %d, term %d, and had synced entry %d, term %d: it is of another "+
+	return fmt.Errorf("the state machine is at entry %d, term %d, and had synced entry %d, term %d: it has another "+
 		"history; put back the state that belongs to this data directory, or replace this member",
-		p.Index, p.Term, had.Index, had.Term)
+		p.Index, p.Term, synced.Index, synced.Term)
 }

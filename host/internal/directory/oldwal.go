@@ -13,11 +13,11 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// A WAL that is corrupt at a start moves to corrupt/wal-N, and a new one is built from each group's entries up to the
-// first that is lost. The entries after that stay readable in the old one, because they may be the last copies.
+// A WAL that is corrupt at startup moves to corrupt/wal-N, and a new one is built from each group's entries up to the
+// first that is lost. Later entries stay readable in the old one, because they may be the last copies.
 //
-// The old WAL gets its summary first. The name of that file says how far the rebuild is, so a start after a crash
-// resumes it.
+// The old WAL's summary is written first. The name of that file records the progress of the rebuild, so that a start
+// after a crash resumes it.
 const (
 	WhileMoving     = "summary.moving"     // some segments may still be in the directory wal
 	WhileRebuilding = "summary.rebuilding" // the directory wal has a part of the new WAL
@@ -62,13 +62,13 @@ func UnfinishedRebuild(fsys vfs.FS, dir string) (string, error) {
 	return "", err
 }
 
-// WithFounders reads the records of initial members from the summary. No peer has those.
+// WithFounders reads the records of initial members from the summary, because they cannot be fetched from a peer.
 type WithFounders struct{ *wal.Salvaged }
 
-// Entries implements entrySource.
+// Entries implements EntrySource.
 func (s WithFounders) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
-	if had := s.Group(g); IsFounders(had.Recovered) && had.Members.Index == 1 {
-		return FoundersSave(g, had.Members.Data).Entries, nil
+	if summary := s.Group(g); IsFounders(summary.Recovered) && summary.Members.Index == 1 {
+		return FoundersSave(g, summary.Members.Data).Entries, nil
 	}
 	return s.Salvaged.Entries(g, from, to, bytesMax)
 }

@@ -25,8 +25,8 @@ func (f Folder) hasEntries() bool {
 	return false
 }
 
-// alone returns the save that makes a member the only one of its group.
-func (d GroupData) alone(id Identity) wal.Save {
+// singleMemberSave returns the save that makes a member the only one of its group.
+func (d GroupData) singleMemberSave(id Identity) wal.Save {
 	self, _ := d.Configuration.Member(id.Member) // for its address and priority
 	self.ID, self.Incarnation = id.Member, id.Incarnation
 	self.Suffrage, self.Old, self.Target = raft.Voter, raft.NonMember, raft.Voter
@@ -48,14 +48,14 @@ func (d GroupData) alone(id Identity) wal.Save {
 // Folder describes the contents of a data directory.
 type Folder struct {
 	Identity
-	Former []uint64    // clusters that it belonged to before, oldest first
+	Former []uint64    // its previous cluster IDs, oldest first
 	Groups []GroupData // ascending by ID
 }
 
-// GroupData is what a data directory has of one group.
+// GroupData describes one group in a data directory.
 type GroupData struct {
 	ID            raft.GroupID
-	Log           raft.LogState // as the next start will find it; it has a Former while it is being repaired
+	Log           raft.LogState // as the next start will find it; Former is set during a repair
 	Snapshot      snapshot.Meta // the newest one; its Index is zero if there is none
 	Configuration raft.ConfigurationAt
 }
@@ -63,12 +63,12 @@ type GroupData struct {
 // LastTerm returns the term of the last entry.
 func (d GroupData) LastTerm() raft.Term { return d.Log.LastTerm() }
 
-// Incomplete returns an error that wraps ErrCorrupt if the log lacks entries that it had, and nil otherwise.
+// Incomplete returns an error that wraps ErrCorrupt if the log has lost entries, and nil otherwise.
 func (d GroupData) Incomplete() error {
 	if d.Log.IsOutgrown() {
 		return nil
 	}
-	return errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
+	return errorf(`%w: the log of group %d is being repaired, and is missing entries after %d: start this member with `+
 		`its peers, or keep what is readable with "balsa recover `+
 		`plan"`, datadir.ErrCorrupt, datadir.PublicID(d.ID), d.Log.Last)
 }
@@ -85,7 +85,7 @@ func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
 
 // WithDir locks dir, if it is a data directory, and calls do.
 func WithDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
-	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before the lock, which would make a file in dir
+	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before locking, which would create a file in dir
 		return err
 	}
 	lock, err := datadir.Lock(fsys, dir)
@@ -104,7 +104,7 @@ func WithDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
 type Stored struct {
 	Fsys      vfs.FS
 	Dir       string
-	Log       *wal.Reader // the caller of openStored closes it
+	Log       *wal.Reader // the caller of OpenStored closes it
 	Snapshots *snapshot.Store
 }
 
@@ -114,9 +114,9 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	} else if summary != "" {
 		return Stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", datadir.ErrCorrupt, dir)
 	}
-	if lacks, err := datadir.LacksWAL(fsys, dir, o.Incarnation); err != nil {
+	if missing, err := datadir.LacksWAL(fsys, dir, o.Incarnation); err != nil {
 		return Stored{}, err
-	} else if lacks { // without a summary, it would read as an empty log
+	} else if missing { // without a summary, it would read as an empty log
 		return Stored{}, MarkCorrupt(MissingWAL(dir))
 	}
 	log, err := wal.Read(fsys, path.Join(dir, datadir.WALDir), wal.Options{
@@ -175,10 +175,10 @@ func (c Stored) ReadGroups(f *Folder) error {
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		if _, gone := slices.BinarySearch(removed, id); gone {
-			continue // a crash has left something of it
+			continue // leftovers of a removal that a crash interrupted
 		}
 		d, err := readGroup(c.Dir, id, log, snapshots)
-		// The initial members say nothing of a group that has had a log here before.
+		// The initial members are outdated for a group that had a log here before.
 		if _, back := slices.BinarySearch(rejoined, id); err == nil && !back && len(d.Configuration.Members) == 0 {
 			d.Configuration.Configuration, _, err = KeptFounders(log, id)
 		}
@@ -217,7 +217,7 @@ func (c Stored) addHostsGroup(f *Folder) error {
 	return nil
 }
 
-// readGroup puts a group's log and newest snapshot together, as Group.recover does.
+// readGroup combines a group's log and newest snapshot, as Group.recover does.
 func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapshot.Store) (GroupData, error) {
 	d := GroupData{ID: id, Log: LogState(log.Group(id))}
 	newest, ok, err := snapshots.Latest(id)
@@ -258,7 +258,7 @@ type Identity struct {
 	Incarnation uint64
 }
 
-// Checkpoints returns where a data directory has its received checkpoints.
+// Checkpoints returns the directory of received checkpoints.
 func (c Stored) Checkpoints() checkpoint.Dir {
 	return checkpoint.Dir{FS: c.Fsys, Path: path.Join(c.Dir, datadir.SnapshotsDir)}
 }

@@ -33,26 +33,26 @@ func ReadRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 		return nil, nil, errorf("balsa: list removed groups: %w", err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see datadir.File
+		if strings.HasSuffix(name, ".new") { // a temporary file that a crash has left: see datadir.File
 			continue
 		}
-		of := &removed
+		list := &removed
 		number, joined := strings.CutSuffix(name, rejoinedSuffix)
 		if joined {
-			of = &rejoined
+			list = &rejoined
 		}
 		id, err := strconv.ParseUint(number, 16, 64)
 		if err != nil || RemovedName(raft.GroupID(id)) != number {
-			return nil, nil, fmt.Errorf("balsa: %s is not the name of a group",
+			return nil, nil, fmt.Errorf("balsa: %s is not a valid tombstone file name",
 				path.Join(dir, datadir.RemovedDir, name))
 		}
-		*of = append(*of, raft.GroupID(id))
+		*list = append(*list, raft.GroupID(id))
 	}
 	return removed, rejoined, nil
 }
 
-// Tombstone is what a host keeps of a removed group: the term, vote and last entry that its member has promised to the
-// others. If the group is joined again, the new member honours them (raft/former.go).
+// Tombstone is what a host keeps of a removed group: the term, vote and last entry that its member has reported to the
+// others. If the group is joined again, the new member honors them (raft/former.go).
 type Tombstone struct {
 	raft.HardState
 	raft.Former
@@ -70,7 +70,7 @@ func TombstoneFile(name string) *datadir.File {
 
 const (
 	tombstoneBytes = 4 * 8
-	repairMagic    = "BALSARP1" // of the tombstone of a repair
+	repairMagic    = "BALSARP1" // marks the tombstone of a repair
 )
 
 func (r *Tombstone) IsEmpty() bool { return r.HardState == raft.HardState{} && r.LastIndex == 0 }
@@ -126,12 +126,12 @@ func ReadTombstone(fsys vfs.FS, dir, name string) (r Tombstone, err error) {
 	return r, nil
 }
 
-// Merge adds what the member has promised since.
+// Merge adds a later term, vote and last entry.
 func (r *Tombstone) Merge(now Tombstone) {
 	if now.CurrentTerm > r.CurrentTerm || now.CurrentTerm == r.CurrentTerm && r.VotedFor == 0 {
 		r.HardState = now.HardState
 	}
-	// The members of a shorter log may be from before this one was added, and it would not vote.
+	// The configuration of a shorter log may predate this member's addition, and it would then not vote.
 	r.Advance(now.LastIndex, now.LastTerm)
 	if r.LastIndex == now.LastIndex && r.LastTerm == now.LastTerm && len(now.Members.Members) > 0 {
 		r.Members = now.Members

@@ -11,11 +11,11 @@ import (
 
 // Inbox is a multi-producer, single-consumer queue. The consumer takes all items at once, as a batch.
 type Inbox[T any] struct {
-	wake chan struct{} // holds a token when the consumer should look
+	wake chan struct{} // holds a token when the consumer should check the queue
 
 	mu       sync.Mutex
 	items    []T
-	bytes    int  // of the items, as their producers count them
+	bytes    int  // size of the items, as their producers count it
 	notified bool // the consumer was woken since it last took the items
 	closed   bool
 }
@@ -143,7 +143,7 @@ func (q *Inbox[T]) Empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	must.Be1(len(q.items) > 0 || q.bytes == 0,
-		"%d bytes are in a queue where nothing waits: it would refuse what comes, sooner or later", q.bytes)
+		"an empty queue counts %d bytes, and would eventually reject new items", q.bytes)
 	return len(q.items) == 0
 }
 

@@ -45,9 +45,9 @@ func TestInbox(t *testing.T) {
 	}
 	burst := q.Take(nil)
 	q.Take(burst)
-	expect(t, "room kept after a burst", cap(q.items), 0)
+	expect(t, "capacity kept after a burst", cap(q.items), 0)
 	q.Take(make([]int, 3, SpareMax))
-	expect(t, "room kept", cap(q.items), SpareMax)
+	expect(t, "capacity kept", cap(q.items), SpareMax)
 	q.Close()
 	expect(t, "closed", q.Put(7, 0, 0), false)
 }

@@ -30,7 +30,7 @@ type Pool[W any] struct {
 type FIFO[W any] struct {
 	work      []W
 	scheduled bool // it is in ready, or a worker is serving it
-	ending    bool // its remaining work does not wait for a turn: see Finish
+	finishing bool // its remaining work does not wait for a free worker: see Finish
 }
 
 const (
@@ -64,7 +64,7 @@ func (p *Pool[W]) Put(q *FIFO[W], w W) {
 // else on the caller's goroutine.
 func (p *Pool[W]) Finish(q *FIFO[W], w W) {
 	p.mu.Lock()
-	q.work, q.ending = append(q.work, w), true
+	q.work, q.finishing = append(q.work, w), true
 	p.waiting++
 	i := slices.Index(p.ready, q)
 	if i >= 0 {
@@ -100,8 +100,8 @@ func (p *Pool[W]) wakeAndUnlock() {
 	}
 }
 
-// arrive is called by a worker that was spawned or woken, before it looks for work.
-func (p *Pool[W]) arrive() {
+// markStarted is called by a worker that was spawned or woken, before it looks for work.
+func (p *Pool[W]) markStarted() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.starting = false
@@ -124,8 +124,8 @@ func (p *Pool[W]) Take() (q *FIFO[W], work []W) {
 	return q, work
 }
 
-// done releases a FIFO whose work has run, and recycles the slice. For a FIFO that is ending it returns the remaining
-// work instead of scheduling it.
+// done releases a FIFO whose work has run, and recycles the slice. For a FIFO that is finishing it returns the
+// remaining work instead of scheduling it.
 func (p *Pool[W]) done(q *FIFO[W], work []W) (remaining []W) {
 	clear(work)
 	p.mu.Lock()
@@ -134,7 +134,7 @@ func (p *Pool[W]) done(q *FIFO[W], work []W) (remaining []W) {
 		p.spare = append(p.spare, work[:0])
 	}
 	switch q.scheduled = len(q.work) > 0; {
-	case q.ending:
+	case q.finishing:
 		remaining, q.work = q.work, nil
 		p.waiting -= len(remaining)
 	case q.scheduled:
@@ -179,7 +179,7 @@ func (p *Pool[W]) Idle() bool {
 
 // park is called by a worker that found no work. It reports whether the worker must wait for a wake-up, or exit. If
 // neither, work has arrived in the meantime.
-func (p *Pool[W]) park() (wait, end bool) {
+func (p *Pool[W]) park() (wait, exit bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -205,19 +205,19 @@ func (p *Pool[W]) Start(spawn func()) {
 
 // Run is a worker. It returns when stop is closed, or when it has no work and another worker is parked.
 func (p *Pool[W]) Run(stop <-chan struct{}) {
-	p.arrive()
+	p.markStarted()
 	for !isClosed(stop) {
 		if p.work() {
 			continue
 		}
-		wait, end := p.park()
-		if end {
+		wait, exit := p.park()
+		if exit {
 			return
 		}
 		if wait {
 			select {
 			case <-p.wake:
-				p.arrive()
+				p.markStarted()
 			case <-stop:
 			}
 		}

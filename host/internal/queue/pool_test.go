@@ -18,10 +18,10 @@ func TestPoolSpawnsOneAtATime(t *testing.T) {
 		p.Put(&queues[i], 0)
 	}
 	expect(t, "goroutines for a hundred queues", spawned, 1)
-	p.arrive()
+	p.markStarted()
 	for i := range 100 * len(queues) {
 		p.work()
-		expect(t, "goroutines when work begins", spawnedAtWork, 2)
+		expect(t, "goroutines when work starts", spawnedAtWork, 2)
 		p.Put(&queues[i%len(queues)], 0)
 	}
 	if len(p.ready) > 2*len(queues) {
@@ -33,12 +33,12 @@ func TestPoolSpawnsOneAtATime(t *testing.T) {
 func TestPoolIsBounded(t *testing.T) {
 	var running sync.WaitGroup
 	stop := make(chan struct{})
-	letGo, begun := make(chan struct{}), make(chan struct{})
+	release, started := make(chan struct{}), make(chan struct{})
 	var order []int
 	p := NewPool(func(i *int) {
 		if *i < 0 {
-			begun <- struct{}{}
-			<-letGo
+			started <- struct{}{}
+			<-release
 			return
 		}
 		order = append(order, *i)
@@ -49,7 +49,7 @@ func TestPoolIsBounded(t *testing.T) {
 		p.Put(&queues[i], -1)
 	}
 	for range 3 {
-		<-begun
+		<-started
 	}
 	count := func() int {
 		p.mu.Lock()
@@ -60,9 +60,9 @@ func TestPoolIsBounded(t *testing.T) {
 	for i := range 10 {
 		p.Put(&queues[0], i)
 	}
-	close(letGo)
+	close(release)
 	for range 2 {
-		<-begun
+		<-started
 	}
 	for !p.Idle() || count() > 1 {
 		runtime.Gosched()

@@ -41,7 +41,7 @@ const (
 type Entry struct {
 	Kind    Kind
 	Limits  Limits
-	Tag     Tag // of kindEnd the Session alone
+	Tag     Tag // for KindEnd, only Session is set
 	Command []byte
 	Version uint32
 }
@@ -51,7 +51,7 @@ func IsEntry(data []byte) bool { return binary.LittleEndian.Uint64(data) == 0 }
 
 func decodeEntry(e *raft.Entry) (s Entry, err error) {
 	if len(e.Data) < HeadBytes {
-		return s, fmt.Errorf("entry %d has a header of %d bytes", e.Index, len(e.Data))
+		return s, fmt.Errorf("entry %d has a truncated session header of %d bytes", e.Index, len(e.Data))
 	}
 	s.Kind = Kind(e.Data[HeadBytes-1])
 	f := e.Data[HeadBytes:len(e.Data):len(e.Data)]
@@ -75,7 +75,7 @@ func decodeEntry(e *raft.Entry) (s Entry, err error) {
 	case s.Kind == KindVersion && len(f) == versionBytes:
 		s.Version = binary.LittleEndian.Uint32(f)
 	default:
-		// A newer version may know it. A member that skipped it would differ from those that can read it.
+		// A newer version may support it. A member that skipped it would diverge from those that can read it.
 		return s, fmt.Errorf("entry %d is a session entry of kind %d with %d bytes, which this version does not "+
 			"support",
 			e.Index, s.Kind, len(f))
@@ -102,7 +102,7 @@ func EncodeRegister(l Limits) []byte {
 	return binary.LittleEndian.AppendUint64(b, l.AnswerBytesMax)
 }
 
-// EncodeEnd returns the data of an entry that ends a session.
+// EncodeEnd returns the data of an entry that closes a session.
 func EncodeEnd(id raft.Index) []byte {
 	return binary.LittleEndian.AppendUint64(newEntry(KindEnd, endBytes), uint64(id))
 }

@@ -112,7 +112,7 @@ func Read(r io.Reader) ([]byte, error) {
 	if length > 1<<62 {
 		return nil, fmt.Errorf("invalid session table length of %d bytes", length)
 	}
-	var b bytes.Buffer // grows with the bytes that come: a wrong length alone must not take memory
+	var b bytes.Buffer // grows as data arrives, so that a corrupt length cannot cause a huge allocation
 	if _, err := io.CopyN(&b, r, int64(length)); err != nil {
 		return nil, fmt.Errorf("session table, after %d of %d bytes: %w", b.Len(), length, err)
 	}
@@ -196,9 +196,9 @@ func (d *decoder) session() *session {
 	s.responses = make([]*Response, 0, n)
 	serial := s.wanted
 	for i := range n {
-		more := d.Number(1<<64 - 1)
-		a := &Response{serial: serial + more, index: raft.Index(d.Number(1<<64 - 1))}
-		if a.serial < serial || more == 0 && i > 0 || a.index == 0 {
+		delta := d.Number(1<<64 - 1)
+		a := &Response{serial: serial + delta, index: raft.Index(d.Number(1<<64 - 1))}
+		if a.serial < serial || delta == 0 && i > 0 || a.index == 0 {
 			d.Fail("response %d at entry %d follows %d", a.serial, a.index, serial)
 		}
 		serial = a.serial

@@ -18,8 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Limits bound the table. They are in the log, so that all members have the same. The fields are those of
-// host.SessionLimits, which documents them.
+// Limits bound the table. They are replicated in the log, so that all members use the same ones. host.SessionLimits
+// documents the fields.
 type Limits struct {
 	SessionsMax    uint32
 	OpenMax        uint32
@@ -63,8 +63,8 @@ type Table struct {
 	limits         Limits
 	byID           map[raft.Index]*session
 	oldest, newest *session
-	responses      int         // of all sessions
-	bytes          uint64      // of them
+	responses      int         // number of responses in all sessions
+	bytes          uint64      // their total size
 	order          []*Response // those with bytes, in apply order; some may be evicted
 	version        uint32      // the newest command version; zero means 1
 }
@@ -80,7 +80,7 @@ type session struct {
 // Response records that a command was applied, and what the state machine replied.
 type Response struct {
 	serial  uint64
-	index   raft.Index // of the entry that was applied
+	index   raft.Index // the entry at which the command was applied
 	state   responseState
 	bytes   []byte
 	evicted bool
@@ -94,10 +94,10 @@ const (
 	responseLost // it was too large, or is not known on this member
 )
 
-// Keep sets the response. The table owns the bytes from then on.
+// Keep stores the response. The table takes ownership of b.
 func (a *Response) Keep(b []byte) { a.state, a.bytes = responseKept, b }
 
-// Lose records that there is a response, and that it cannot be stored.
+// Lose records that there is a response, but that it cannot be stored.
 func (a *Response) Lose() { a.state, a.bytes = responseLost, nil }
 
 // Index returns the index of the entry at which the command was applied.
@@ -250,7 +250,7 @@ func (t *Table) Lookup(c Tag) (Verdict, *Response) {
 // Store accounts for a response that the state machine has set, and drops the oldest ones beyond the limit.
 func (t *Table) Store(a *Response) {
 	if a.evicted || a.state != responseKept {
-		return // there is nothing to keep: only a proposal that waits here may still want it
+		return // nothing to store: only a pending local proposal may still need it
 	}
 	if uint64(len(a.bytes)) > t.limits.AnswerBytesMax/8 {
 		a.Lose()
@@ -259,7 +259,7 @@ func (t *Table) Store(a *Response) {
 	t.bytes += uint64(len(a.bytes))
 	t.order = append(t.order, a)
 	for t.bytes > t.limits.AnswerBytesMax {
-		must.Be1(len(t.order) > 0, "answers of %d bytes are in order", t.bytes)
+		must.Be1(len(t.order) > 0, "%d bytes of responses are counted, so the eviction list must not be empty", t.bytes)
 		if oldest := t.order[0]; !oldest.evicted {
 			t.bytes -= uint64(len(oldest.bytes))
 			oldest.Lose()
@@ -273,9 +273,9 @@ func (t *Table) Store(a *Response) {
 }
 
 // Process applies a session entry to the table. For a command it also returns the verdict and the response.
-func (t *Table) Process(e *raft.Entry) (s Entry, what Verdict, a *Response, err error) {
+func (t *Table) Process(e *raft.Entry) (s Entry, verdict Verdict, a *Response, err error) {
 	if s, err = decodeEntry(e); err != nil {
-		return s, what, nil, err
+		return s, verdict, nil, err
 	}
 	switch s.Kind {
 	case KindRegister:
@@ -285,9 +285,9 @@ func (t *Table) Process(e *raft.Entry) (s Entry, what Verdict, a *Response, err 
 	case KindVersion:
 		t.version = max(t.version, s.Version)
 	case KindCommand:
-		what, a = t.Admit(e.Index, s.Tag)
+		verdict, a = t.Admit(e.Index, s.Tag)
 	}
-	return s, what, a, nil
+	return s, verdict, a, nil
 }
 
 // Len returns the number of sessions.

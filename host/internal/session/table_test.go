@@ -13,8 +13,8 @@ import (
 
 func of(id raft.Index, serial, wanted uint64) Tag { return Tag{id, serial, wanted} }
 
-// TestSessionTable compares the table with a plain one, in random runs, and checks that it can be read back from
-// its bytes at any moment.
+// TestSessionTable compares the table with a reference model in random runs, and checks that it can be encoded and
+// decoded at any point.
 func TestSessionTable(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -64,7 +64,7 @@ func TestSessionTable(t *testing.T) {
 	}
 }
 
-// check compares the table's sums with what is in it.
+// check compares the table's counters with its contents.
 func (t *Table) check(test *testing.T) {
 	test.Helper()
 	n, responses, size := 0, 0, uint64(0)
@@ -79,21 +79,21 @@ func (t *Table) check(test *testing.T) {
 		}
 	}
 	if n != len(t.byID) || responses != t.responses || size != t.bytes || size > t.limits.AnswerBytesMax {
-		test.Fatalf("%d sessions, %d answers, %d bytes; counted are %d, %d and %d",
+		test.Fatalf("%d sessions, %d responses, %d bytes; the counters are %d, %d and %d",
 			n, responses, size, len(t.byID), t.responses, t.bytes)
 	}
 }
 
-// plainTable does by searching what sessions does by keeping count.
+// plainTable is the reference model: it searches where Table keeps counters.
 type plainTable struct {
 	limits   Limits
-	sessions []*plainSession // the one that was used the longest ago comes first
+	sessions []*plainSession // least recently used first
 }
 
 type plainSession struct {
-	id       raft.Index
-	wanted   uint64
-	executed map[uint64]raft.Index
+	id      raft.Index
+	wanted  uint64
+	applied map[uint64]raft.Index
 }
 
 func (p *plainTable) find(id raft.Index) int {
@@ -101,18 +101,18 @@ func (p *plainTable) find(id raft.Index) int {
 }
 
 func (p *plainTable) at(c Tag) raft.Index {
-	return p.sessions[p.find(c.Session)].executed[c.Serial]
+	return p.sessions[p.find(c.Session)].applied[c.Serial]
 }
 
 func (p *plainTable) responses() (n int) {
 	for _, s := range p.sessions {
-		n += len(s.executed)
+		n += len(s.applied)
 	}
 	return n
 }
 
 func (p *plainTable) Register(i raft.Index) {
-	p.sessions = append(p.sessions, &plainSession{id: i, executed: map[uint64]raft.Index{}})
+	p.sessions = append(p.sessions, &plainSession{id: i, applied: map[uint64]raft.Index{}})
 	for len(p.sessions) > int(p.limits.SessionsMax) {
 		p.sessions = p.sessions[1:]
 	}
@@ -126,12 +126,12 @@ func (p *plainTable) Admit(i raft.Index, c Tag) Verdict {
 	s := p.sessions[n]
 	p.sessions = append(slices.Delete(p.sessions, n, n+1), s)
 	s.wanted = max(s.wanted, c.Wanted)
-	for serial := range s.executed {
+	for serial := range s.applied {
 		if serial < s.wanted {
-			delete(s.executed, serial)
+			delete(s.applied, serial)
 		}
 	}
-	_, known := s.executed[c.Serial]
+	_, known := s.applied[c.Serial]
 	switch {
 	case c.Serial < s.wanted:
 		return Released
@@ -140,15 +140,15 @@ func (p *plainTable) Admit(i raft.Index, c Tag) Verdict {
 	case c.Serial >= s.wanted+uint64(p.limits.OpenMax):
 		return WindowFull
 	}
-	s.executed[c.Serial] = i
+	s.applied[c.Serial] = i
 	for p.responses() > int(p.limits.AnswersMax) && p.sessions[0] != s {
 		p.sessions = p.sessions[1:]
 	}
 	return Apply
 }
 
-// FuzzDecodeSessions: no bytes make it panic, or take more memory than they could fill. What it can read is what
-// would be written.
+// FuzzDecodeSessions: no input causes a panic, or an allocation beyond what its size justifies. Valid input
+// round-trips.
 func FuzzDecodeSessions(f *testing.F) {
 	limits := Limits{}.WithDefaults()
 	table := NewTable()
@@ -173,7 +173,7 @@ func FuzzDecodeSessions(f *testing.F) {
 	})
 }
 
-// TestSameSessions: tables are compared but for answers that were lost.
+// TestSameSessions: tables are compared except for lost responses.
 func TestSameSessions(t *testing.T) {
 	table := func(wanted uint64, responses ...func(*Response)) []byte {
 		s := NewTable()
@@ -191,16 +191,16 @@ func TestSameSessions(t *testing.T) {
 		other []byte
 		want  bool
 	}{
-		"itself":         {table(1, keep("a"), keep("b")), true},
-		"one is lost":    {table(1, lost, keep("b")), true},
-		"both are lost":  {table(1, lost, lost), true},
-		"another answer": {table(1, keep("a"), keep("c")), false},
-		"lost, another":  {table(1, lost, keep("c")), false},
-		"no answer":      {table(1, none, keep("b")), false},
-		"fewer":          {table(1, keep("a")), false},
-		"other numbers":  {table(2, keep("a"), keep("b")), false},
-		"no sessions":    {new(Table).Pin().Encode()[TableHeadBytes:], false},
-		"rot":            {[]byte{1}, false},
+		"itself":           {table(1, keep("a"), keep("b")), true},
+		"one is lost":      {table(1, lost, keep("b")), true},
+		"both are lost":    {table(1, lost, lost), true},
+		"another response": {table(1, keep("a"), keep("c")), false},
+		"lost, another":    {table(1, lost, keep("c")), false},
+		"no response":      {table(1, none, keep("b")), false},
+		"fewer":            {table(1, keep("a")), false},
+		"other numbers":    {table(2, keep("a"), keep("b")), false},
+		"no sessions":      {new(Table).Pin().Encode()[TableHeadBytes:], false},
+		"corrupt":          {[]byte{1}, false},
 	} {
 		if got := Equal(table(1, keep("a"), keep("b")), c.other); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
@@ -208,8 +208,7 @@ func TestSameSessions(t *testing.T) {
 	}
 }
 
-// TestAnswersThatAreGoneAreForgotten: clients that give up each answer with their next command leave nothing
-// behind.
+// TestAnswersThatAreGoneAreForgotten: clients that release each response with their next command leak no memory.
 func TestAnswersThatAreGoneAreForgotten(t *testing.T) {
 	table := NewTable()
 	table.Register(1, Limits{}.WithDefaults())
@@ -219,28 +218,28 @@ func TestAnswersThatAreGoneAreForgotten(t *testing.T) {
 		table.Store(a)
 	}
 	if n := len(table.order); n > 100 {
-		t.Errorf("one answer is wanted, and %d are kept", n)
+		t.Errorf("one response is wanted, and %d are kept", n)
 	}
 }
 
-// TestBadSessionTables: a table that no correct member has written, or that only a newer one can read, is rejected
-// with a reason. A member that began with a part of it would apply commands again that the others do not.
+// TestBadSessionTables: a table that is invalid, or has a newer format, is rejected with a reason. A member that
+// started with part of it would reapply commands that the others deduplicate.
 func TestBadSessionTables(t *testing.T) {
-	good := []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 1, 5, 0} // a session 3 with two answers
+	good := []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 1, 5, 0} // session 3 with two responses
 	for _, test := range []struct {
 		name    string
 		numbers []uint64
 		want    string
 	}{
 		{"good", good, ""},
-		{"more sessions than there can be", []uint64{1, 4, 5, 600, 2, 3, 1, 0, 4, 1, 0},
+		{"more sessions than the limit", []uint64{1, 4, 5, 600, 2, 3, 1, 0, 4, 1, 0},
 			"2 sessions exceed the limit of 1"},
 		{"a session 0", []uint64{9, 4, 5, 600, 1, 0, 1, 0}, "invalid or duplicate session 0"},
 		{"a session twice", []uint64{9, 4, 5, 600, 2, 3, 1, 0, 3, 1, 0}, "invalid or duplicate session 3"},
-		{"an answer of no entry", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 0, 0}, "response 1 at entry 0"},
-		{"an answer twice", []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 0, 5, 0}, "response 1 at entry 5 follows 1"},
-		{"an answer of a newer version", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 4, 9}, "has state 9"},
-		{"an answer without its state", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 300}, "response 1 ends before its state"},
+		{"a response of no entry", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 0, 0}, "response 1 at entry 0"},
+		{"a response twice", []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 0, 5, 0}, "response 1 at entry 5 follows 1"},
+		{"a response of a newer version", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 4, 9}, "has state 9"},
+		{"a truncated response", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 300}, "response 1 ends before its state"},
 		{"with a version of commands", append(slices.Clone(good), 300), ""},
 		{"more than a table", append(slices.Clone(good), 0), "1 trailing bytes"},
 		{"more than a version", append(slices.Clone(good), 2, 2), "1 trailing bytes"},
