@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// made applies changes, all of which must be possible.
-func made(t testing.TB, s *State, changes ...Change) *State {
+// mustChange applies changes, all of which must succeed.
+func mustChange(t testing.TB, s *State, changes ...Change) *State {
 	t.Helper()
 	for _, c := range changes {
 		next, err := s.Change(&c)
@@ -25,24 +25,24 @@ func grant(role, key, end string, a Access) Change {
 	return Change{Op: RoleGrantPermission, Role: role, Permission: Permission{key, end, a}}
 }
 
-// enabled has users root and ann. Ann has the roles "a" and "b" with the permissions given.
-func enabled(t testing.TB, a, b []Permission) *State {
-	s := made(t, New(),
+// enabledState returns a state with users root and ann. Ann has the roles "a" and "b" with the given permissions.
+func enabledState(t testing.TB, a, b []Permission) *State {
+	s := mustChange(t, New(),
 		Change{Op: UserAdd, User: Root, Hash: []byte("#root")}, Change{Op: UserGrantRole, User: Root, Role: Root},
 		Change{Op: UserAdd, User: "ann", Hash: []byte("#ann")},
 		Change{Op: RoleAdd, Role: "a"}, Change{Op: RoleAdd, Role: "b"},
 		Change{Op: UserGrantRole, User: "ann", Role: "b"}, Change{Op: UserGrantRole, User: "ann", Role: "a"})
 	for _, p := range a {
-		s = made(t, s, grant("a", p.Key, p.RangeEnd, p.Access))
+		s = mustChange(t, s, grant("a", p.Key, p.RangeEnd, p.Access))
 	}
 	for _, p := range b {
-		s = made(t, s, grant("b", p.Key, p.RangeEnd, p.Access))
+		s = mustChange(t, s, grant("b", p.Key, p.RangeEnd, p.Access))
 	}
-	return made(t, s, Change{Op: Enable})
+	return mustChange(t, s, Change{Op: Enable})
 }
 
 func TestRights(t *testing.T) {
-	s := enabled(t,
+	s := enabledState(t,
 		[]Permission{{"a", "m", Read}, {"one", "", ReadWrite}, {"x", "z", Write}},
 		[]Permission{{"m", "n", ReadWrite}, {"zz", "\x00", Read}, {"b", "c", Write}})
 	for _, test := range []struct {
@@ -53,7 +53,7 @@ func TestRights(t *testing.T) {
 		{"a", "n", true, false}, // merged over both roles
 		{"a", "n\x00", false, false},
 		{"b", "c", true, true},
-		{"b", "b", true, true}, // holds no keys
+		{"b", "b", true, true}, // an empty range
 		{"b", "a", true, true},
 		{"n", "", false, false},
 		{"one", "", true, true},
@@ -81,7 +81,7 @@ func TestRights(t *testing.T) {
 }
 
 func TestAllKeys(t *testing.T) {
-	s := enabled(t, []Permission{{"\x00", "\x00", Read}}, nil)
+	s := enabledState(t, []Permission{{"\x00", "\x00", Read}}, nil)
 	for _, key := range []string{"", "\x00", "a", "\xff"} {
 		for _, end := range []string{"", "\x00", "z"} {
 			if err := s.MayRead(Caller{"ann", s.Revision()}, []byte(key), []byte(end)); err != nil {
@@ -91,7 +91,7 @@ func TestAllKeys(t *testing.T) {
 	}
 }
 
-// TestRules goes through etcd's rules, each with the error that it gives.
+// TestRules checks each of etcd's rules, and the error that it returns.
 func TestRules(t *testing.T) {
 	permission := Permission{"k", "", Read}
 	s := New()
@@ -160,12 +160,12 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestCallers: who is rejected, and how.
+// TestCallers: which callers are rejected, and with which error.
 func TestCallers(t *testing.T) {
-	old := enabled(t, []Permission{{"k", "", Read}}, nil)
-	s := made(t, old, Change{Op: UserAdd, User: "bob"})
+	old := enabledState(t, []Permission{{"k", "", Read}}, nil)
+	s := mustChange(t, old, Change{Op: UserAdd, User: "bob"})
 	now := s.Revision()
-	s = made(t, s, Change{Op: UserChangePassword, User: "bob", Hash: []byte("#new")})
+	s = mustChange(t, s, Change{Op: UserChangePassword, User: "bob", Hash: []byte("#new")})
 	for _, test := range []struct {
 		c           Caller
 		read, admin error
@@ -187,15 +187,15 @@ func TestCallers(t *testing.T) {
 			t.Errorf("%+v administers: %v", test.c, err)
 		}
 	}
-	s = made(t, s, Change{Op: Disable})
+	s = mustChange(t, s, Change{Op: Disable})
 	if err := errors.Join(s.MayWrite(Caller{}, nil, nil), s.MayAdminister(Caller{})); err != nil {
 		t.Errorf("while authentication is off: %v", err)
 	}
 }
 
-// TestOlderStatesStay: a State is asked while the next ones are made.
+// TestOlderStatesStay: a State is not affected by the changes that derive later states from it.
 func TestOlderStatesStay(t *testing.T) {
-	s := enabled(t, []Permission{{"k", "", ReadWrite}}, nil)
+	s := enabledState(t, []Permission{{"k", "", ReadWrite}}, nil)
 	ann, k := Caller{"ann", s.Revision()}, []byte("k")
 	for _, c := range []Change{
 		{Op: UserRevokeRole, User: "ann", Role: "a"},
@@ -204,7 +204,7 @@ func TestOlderStatesStay(t *testing.T) {
 		grant("a", "k", "", Read),
 		{Op: UserDelete, User: "ann"},
 	} {
-		next := made(t, s, c)
+		next := mustChange(t, s, c)
 		if s.MayWrite(ann, k, nil) != nil || next.MayWrite(ann, k, nil) == nil || s.MayWrite(ann, k, nil) != nil {
 			t.Errorf("%+v changed the state before it, or nothing", c)
 		}
@@ -217,20 +217,21 @@ func TestOlderStatesStay(t *testing.T) {
 	}
 }
 
-// TestQuestionsWhileStatesAreMade: states share what is equal, and goroutines ask them while the next one is made.
+// TestQuestionsWhileStatesAreMade: states share their unchanged parts, and goroutines check permissions on them while
+// the next one is built.
 func TestQuestionsWhileStatesAreMade(t *testing.T) {
-	s := enabled(t, []Permission{{"a", "c", ReadWrite}}, []Permission{{"c", "e", Read}})
+	s := enabledState(t, []Permission{{"a", "c", ReadWrite}}, []Permission{{"c", "e", Read}})
 	var asked sync.WaitGroup
 	for i := range 200 {
 		now, ann := s, Caller{"ann", s.Revision()}
 		for range 2 {
 			asked.Go(func() {
 				if now.MayRead(ann, []byte("a"), []byte("e")) != nil || now.MayWrite(ann, []byte("c"), nil) == nil {
-					t.Errorf("state %d answers wrongly", i)
+					t.Errorf("state %d returns a wrong result", i)
 				}
 			})
 		}
-		s = made(t, s, Change{Op: RoleAdd, Role: fmt.Sprint(i)}, grant("b", "x", "", Read),
+		s = mustChange(t, s, Change{Op: RoleAdd, Role: fmt.Sprint(i)}, grant("b", "x", "", Read),
 			Change{Op: UserGrantRole, User: "ann", Role: fmt.Sprint(i)})
 	}
 	asked.Wait()

@@ -6,23 +6,23 @@ import (
 	"unicode/utf8"
 )
 
-// Op is what a Change does. The names are those of etcd's calls.
+// Op is the operation of a Change. The names are those of etcd's RPCs.
 type Op byte
 
-// What can be changed, and which fields of Change say how.
+// The operations, and the fields of Change that each uses.
 const (
 	Enable               Op = iota + 1
-	Disable                 // a change of nothing if authentication is off; forgets the TokenKey
+	Disable                 // a no-op if authentication is disabled; discards the TokenKey
 	UserAdd                 // User, Hash, NoPassword
 	UserDelete              // User
-	UserChangePassword      // User, Hash, which counts for nothing if the user has NoPassword
-	UserGrantRole           // User, Role; a change of nothing if the user has the role
+	UserChangePassword      // User, Hash, which is ignored if the user has NoPassword
+	UserGrantRole           // User, Role; a no-op if the user has the role
 	UserRevokeRole          // User, Role
 	RoleAdd                 // Role
-	RoleDelete              // Role, which all users lose
-	RoleGrantPermission     // Role, Permission, which replaces one of the same range: etcd may keep both
-	RoleRevokePermission    // Role, Permission, of which the Access counts for nothing
-	SetTokenKey             // Key; a change of nothing if there is one, so that all members have the same
+	RoleDelete              // Role, which is also revoked from all users
+	RoleGrantPermission     // Role, Permission, which replaces one for the same range; etcd may keep both
+	RoleRevokePermission    // Role, Permission, whose Access is ignored
+	SetTokenKey             // Key; a no-op if a key is already set, so that all members use the same one
 	opEnd
 )
 
@@ -30,25 +30,25 @@ const (
 type Change struct {
 	Op         Op
 	User, Role string
-	Hash       []byte // belongs to the State from then on
+	Hash       []byte // the State takes ownership
 	NoPassword bool
 	Permission Permission
-	Key        []byte // belongs to the State from then on
+	Key        []byte // the State takes ownership
 }
 
-// These bound what a State holds. Members with other bounds would come to other states, so another value needs a new
-// level of commands. bbolt, which has etcd's data, takes no longer names.
+// Limits of a State. Members with different limits would diverge, so changing one requires a new feature level. The
+// name limit is the maximum key length of bbolt, where etcd stores its data.
 const (
 	nameBytesMax     = 32768
 	tokenKeyBytesMax = 64
 	stateBytesMax    = 64 << 20
-	entryBytes       = 64 // what a user, a role or a permission counts for besides its strings
+	entryBytes       = 64 // fixed overhead of a user, a role or a permission
 )
 
-// Known reports whether this version of the package knows what the Op does.
+// Known reports whether this version of the package supports the Op.
 func (o Op) Known() bool { return o >= Enable && o < opEnd }
 
-// Check returns the error that any State has for the change, or nil.
+// Check returns the error for a change that is invalid in every State, or nil.
 func (c *Change) Check() error {
 	switch {
 	case !c.Op.Known():
@@ -69,8 +69,8 @@ func (c *Change) Check() error {
 
 func validName(name string) bool { return len(name) <= nameBytesMax && utf8.ValidString(name) }
 
-// Change returns the state after a change. It returns an error if the change cannot be, and s itself if it changes
-// nothing.
+// Change returns the state after a change. It returns an error if the change is rejected, and s itself if the change is
+// a no-op.
 func (s *State) Change(c *Change) (*State, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (s *State) enable() (changed bool, err error) {
 		return false, ErrRootRoleNotExist
 	}
 	s.enabled = true
-	s.revision-- // etcd does not count it
+	s.revision-- // etcd does not increment the revision for Enable
 	return true, nil
 }
 
@@ -130,7 +130,7 @@ func (s *State) setTokenKey(key []byte) (changed bool) {
 		return false
 	}
 	s.tokenKey = key
-	s.revision-- // etcd has none
+	s.revision-- // etcd has no such change, so it must not affect the revision
 	return true
 }
 
@@ -185,7 +185,7 @@ func (s *State) changeUser(c *Change) (changed bool, err error) {
 	return true, nil
 }
 
-// without returns a copy of the list that lacks element i, and nil if that leaves none.
+// without returns a copy of the list without element i, or nil if the result is empty.
 func without[E any](list []E, i int) []E { return append(append([]E(nil), list[:i]...), list[i+1:]...) }
 
 func (s *State) addRole(name string) error {
@@ -261,7 +261,7 @@ func (s *State) putUser(u User) {
 	s.users = s.users.with(&user{User: &u})
 }
 
-// putRole adds a role, or replaces the one of the same name. The users that have it get new rights.
+// putRole adds a role, or replaces the one of the same name. It invalidates the cached rights of the role's users.
 func (s *State) putRole(r Role) {
 	if old := s.roles.get(r.Name); old != nil {
 		s.bytes -= old.bytes()
@@ -272,7 +272,7 @@ func (s *State) putRole(r Role) {
 	s.replaceHolders(r.Name, func(u *User) *User { return u })
 }
 
-// replaceHolders has the rights of all users that have a role merged again, and replaces the users.
+// replaceHolders replaces each user that has the role with the result of next, which drops its cached rights.
 func (s *State) replaceHolders(role string, next func(*User) *User) {
 	copied := false
 	for i, old := range s.users {

@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// TestAsEtcd goes through what testdata/record.go has recorded: random changes, what etcd 3.7.3 said to them, and whom
-// it would have let read, write and administer in between.
+// TestAsEtcd replays a recording by testdata/record.go: random changes, the responses of etcd 3.7.3, and its read,
+// write and admin decisions in between.
 func TestAsEtcd(t *testing.T) {
 	f, err := os.Open("testdata/etcd.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	r := recorded{State: New()}
+	r := replayer{State: New()}
 	lines := bufio.NewScanner(f)
 	for n := 1; lines.Scan(); n++ {
 		var kind, got string
@@ -34,17 +34,17 @@ func TestAsEtcd(t *testing.T) {
 		}
 	}
 	if r.allowed < 100 || r.denied < 100 {
-		t.Errorf("%d ranges were allowed and %d denied: these are too few to tell anything", r.allowed, r.denied)
+		t.Errorf("%d ranges were allowed and %d denied: too few for a meaningful test", r.allowed, r.denied)
 	}
 }
 
-// recorded says what etcd has said, in the same words.
-type recorded struct {
+// replayer replays the recorded lines, and formats its results as the recording does.
+type replayer struct {
 	*State
 	allowed, denied int
 }
 
-func (r *recorded) change(line string) string {
+func (r *replayer) change(line string) string {
 	var c Change
 	p := &c.Permission
 	fmt.Sscanf(line, "change %d %q %q %q %q %d:", &c.Op, &c.User, &c.Role, &p.Key, &p.RangeEnd, &p.Access)
@@ -56,7 +56,7 @@ func (r *recorded) change(line string) string {
 		c.Op, c.User, c.Role, p.Key, p.RangeEnd, p.Access, r.Revision(), message(err))
 }
 
-func (r *recorded) may(line string) string {
+func (r *replayer) may(line string) string {
 	var user, key, end string
 	fmt.Sscanf(line, "may %q %q %q:", &user, &key, &end)
 	by := Caller{user, r.Revision()}

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestStateIsBounded: a full state takes nothing that makes it grow, and lets go.
+// TestStateIsBounded: a full state rejects changes that grow it, and accepts those that shrink it.
 func TestStateIsBounded(t *testing.T) {
-	s := made(t, New(), Change{Op: RoleAdd, Role: "r"},
+	s := mustChange(t, New(), Change{Op: RoleAdd, Role: "r"},
 		Change{Op: RoleAdd, Role: strings.Repeat("s", nameBytesMax)})
 	big := strings.Repeat("k", 1<<20)
 	for i := range stateBytesMax >> 20 {
@@ -21,7 +21,7 @@ func TestStateIsBounded(t *testing.T) {
 			s = next
 		}
 	}
-	made(t, s, Change{Op: RoleRevokePermission, Role: "r", Permission: Permission{Key: "0" + big}},
+	mustChange(t, s, Change{Op: RoleRevokePermission, Role: "r", Permission: Permission{Key: "0" + big}},
 		Change{Op: RoleAdd, Role: "t"})
 }
 
@@ -55,12 +55,12 @@ func BenchmarkQuestion(b *testing.B) {
 	}
 }
 
-// BenchmarkChange is a change of a role that all users have, and the first question after it.
+// BenchmarkChange measures a change of a role that all users have, and the first permission check after it.
 func BenchmarkChange(b *testing.B) {
 	s := large(b)
 	key := []byte("role0500/x")
 	for b.Loop() {
-		s = made(b, s, grant("role0000", "new", "", Read))
+		s = mustChange(b, s, grant("role0000", "new", "", Read))
 		if err := s.MayWrite(Caller{"ann", s.Revision()}, key, nil); err != nil {
 			b.Fatal(err)
 		}

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// model is what the package does, written so plainly that it can be read: maps, and every question asks every
-// permission.
+// model is a naive reference implementation of State: it uses maps, and each check scans all permissions.
 type model struct {
 	revision uint64
 	enabled  bool
@@ -109,7 +108,7 @@ func (m *model) change(c *Change) error {
 	return nil
 }
 
-// may asks for each key at which the result can change: the first of the range, and those right after a permission.
+// may checks each key at which the result can change: the first of the range, and those right after a permission.
 func (m *model) may(c Caller, key, end string, not Access) error {
 	u := m.users[c.User]
 	switch {
@@ -129,7 +128,7 @@ func (m *model) may(c Caller, key, end string, not Access) error {
 	}
 	keys := []string{key}
 	if end == "\x00" {
-		keys = append(keys, "\xff\xff") // stands for what comes after all permissions that have an end
+		keys = append(keys, "\xff\xff") // represents the keys after all bounded permissions
 	}
 	has := func(key string) (has bool) {
 		for _, role := range u.Roles {
@@ -159,7 +158,7 @@ func (m *model) may(c Caller, key, end string, not Access) error {
 	return nil
 }
 
-// input deals the bytes of a fuzz test out as choices.
+// input turns the bytes of a fuzz input into choices.
 type input []byte
 
 func (in *input) pick(of ...string) string { return of[in.number(len(of))] }
@@ -186,7 +185,7 @@ func (in *input) change() *Change {
 	}
 }
 
-// checkChanged compares what has changed with what both states have.
+// checkChanged checks the result of State.Changed against the contents of both states.
 func checkChanged(t *testing.T, before, now *State) {
 	users, roles := now.Changed(before)
 	for _, name := range []string{"ann", "bob", Root, "r", "s", "t"} {
@@ -204,7 +203,7 @@ func checkChanged(t *testing.T, before, now *State) {
 	}
 }
 
-// FuzzChanges has the State and the model go through the same changes, and asks both the same questions.
+// FuzzChanges applies the same changes to a State and the model, and compares their permission checks.
 func FuzzChanges(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
@@ -230,7 +229,7 @@ func FuzzChanges(f *testing.F) {
 				t.Fatalf("%+v: revision %d, on: %v, want %d, %v", c, s.revision, s.enabled, m.revision, m.enabled)
 			}
 		}
-		for _, c := range []Change{ // so that the questions are worth asking
+		for _, c := range []Change{ // so that the checks have something to decide
 			{Op: UserAdd, User: Root}, {Op: UserGrantRole, User: Root, Role: Root}, {Op: Enable},
 			{Op: RoleAdd, Role: "r"}, {Op: RoleAdd, Role: "s"}, {Op: UserAdd, User: "ann"},
 			{Op: UserGrantRole, User: "ann", Role: "r"}, {Op: UserGrantRole, User: "ann", Role: "s"},

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Parts are what a State consists of.
+// Parts is the exported content of a State.
 type Parts struct {
 	Revision uint64
 	Enabled  bool
@@ -15,14 +15,14 @@ type Parts struct {
 	Roles    []Role
 }
 
-// Parts returns what the state consists of, by name.
+// Parts returns the content of the state, with users and roles sorted by name.
 func (s *State) Parts() Parts { return Parts{s.revision, s.enabled, s.tokenKey, s.Users(), s.Roles()} }
 
-// Restore makes a State of its parts, in any order. It also takes what etcd keeps, where a role may have two
-// permissions for one range: together they are one.
+// Restore builds a State from its parts, which need not be sorted. It also accepts etcd's data, where a role may have
+// two permissions for one range, and merges those.
 //
-// It fails for a revision of 0, and for names and permissions that no Change would have made. A user may have a role
-// that does not exist: until there is one, it allows nothing.
+// It fails for a revision of 0, and for names and permissions that no Change could have produced. A user may have a
+// role that does not exist: that role grants nothing until it is created.
 func Restore(p Parts) (*State, error) {
 	s := &State{revision: p.Revision, enabled: p.Enabled}
 	if len(p.TokenKey) > 0 {
@@ -45,10 +45,10 @@ func Restore(p Parts) (*State, error) {
 		s.users = append(s.users, &user{User: &u})
 		s.bytes += u.bytes()
 	}
-	if name, twice := s.roles.sort(); twice {
+	if name, duplicate := s.roles.sort(); duplicate {
 		return nil, fmt.Errorf("auth: duplicate role %q", name)
 	}
-	if name, twice := s.users.sort(); twice {
+	if name, duplicate := s.users.sort(); duplicate {
 		return nil, fmt.Errorf("auth: duplicate user %q", name)
 	}
 	return s, nil
@@ -82,7 +82,7 @@ func (u *User) restore(revision uint64) error {
 	case u.Name == "" || !validName(u.Name):
 		return fmt.Errorf("auth: user %.100q: %w", u.Name, ErrInvalidName)
 	case u.Since > revision:
-		return fmt.Errorf("auth: user %.100q is of revision %d, after %d", u.Name, u.Since, revision)
+		return fmt.Errorf("auth: user %.100q has revision %d, ahead of the auth revision %d", u.Name, u.Since, revision)
 	}
 	for _, role := range u.Roles {
 		if role == "" || !validName(role) {
@@ -94,8 +94,8 @@ func (u *User) restore(revision uint64) error {
 	return nil
 }
 
-// sort returns a name that two elements have, if there is one.
-func (t table[E]) sort() (name string, twice bool) {
+// sort sorts the table by name, and returns a duplicate name if there is one.
+func (t table[E]) sort() (name string, duplicate bool) {
 	slices.SortFunc(t, func(a, b E) int { return cmp.Compare(a.name(), b.name()) })
 	for i := 1; i < len(t); i++ {
 		if t[i].name() == t[i-1].name() {

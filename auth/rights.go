@@ -6,17 +6,17 @@ import (
 	"sort"
 )
 
-// Caller is who makes a request.
+// Caller identifies the user that makes a request.
 type Caller struct {
 	User string
-	// Revision is State.Revision when the caller proved to be the user, with a password or a certificate. 0 stands for
-	// a caller that has proved nothing.
+	// Revision is State.Revision at the time the caller authenticated, with a password or a certificate. It is 0 for an
+	// unauthenticated caller.
 	Revision uint64
 }
 
-// MayRead returns nil if the caller may read, watch or compare a range of keys, or if authentication is off. A range is
-// that of a request: without a rangeEnd it is the key alone, and a rangeEnd of "\x00" stands for no end. Whoever may
-// read [a, m) and [m, z) may read [a, z). For a range that holds no keys it is the right on its key that counts.
+// MayRead returns nil if the caller may read, watch or compare a range of keys, or if authentication is off. As in a
+// request, an empty rangeEnd selects the single key, and "\x00" means no upper bound. Adjacent permissions combine: [a,
+// m) and [m, z) allow [a, z). An empty range requires the permission for key.
 //
 // The error is ErrUserEmpty, ErrAuthOldRevision or ErrPermissionDenied.
 func (s *State) MayRead(c Caller, key, rangeEnd []byte) error {
@@ -28,9 +28,9 @@ func (s *State) MayWrite(c Caller, key, rangeEnd []byte) error {
 	return s.may(c, key, rangeEnd, (*rights).writes)
 }
 
-// Authenticated returns nil if the caller has proved to be somebody, or if authentication is off. Otherwise it returns
-// ErrUserEmpty or ErrAuthOldRevision. As in etcd, a certificate may name somebody who is no user, and may do nothing
-// that needs a right.
+// Authenticated returns nil if the caller is authenticated, or if authentication is off. Otherwise it returns
+// ErrUserEmpty or ErrAuthOldRevision. As in etcd, a certificate may name a user that does not exist. Such a caller is
+// authenticated, but has no permissions.
 func (s *State) Authenticated(c Caller) error {
 	if !s.enabled {
 		return nil
@@ -58,7 +58,8 @@ func (s *State) MayAdminister(c Caller) error {
 	return nil
 }
 
-// caller returns nil for a user that does not exist, and never did since the caller's revision.
+// caller looks up the caller's user. It returns nil without an error if the user does not exist, and the state has not
+// changed since the caller authenticated.
 func (s *State) caller(c Caller) (*user, error) {
 	if c.User == "" || c.Revision == 0 {
 		return nil, ErrUserEmpty
@@ -71,7 +72,7 @@ func (s *State) caller(c Caller) (*user, error) {
 	return u, nil
 }
 
-func (s *State) may(c Caller, key, rangeEnd []byte, of func(*rights) spans) error {
+func (s *State) may(c Caller, key, rangeEnd []byte, allowed func(*rights) spans) error {
 	if !s.enabled {
 		return nil
 	}
@@ -79,20 +80,20 @@ func (s *State) may(c Caller, key, rangeEnd []byte, of func(*rights) spans) erro
 	if err != nil {
 		return err
 	}
-	if u != nil && (u.Has(Root) || of(s.rightsOf(u)).cover(key, rangeEnd)) {
+	if u != nil && (u.Has(Root) || allowed(s.rightsOf(u)).cover(key, rangeEnd)) {
 		return nil
 	}
 	return ErrPermissionDenied
 }
 
-// rights are the keys that somebody may read, and those that somebody may write.
+// rights are the readable and the writable key ranges of a user or role.
 type rights struct{ read, write spans }
 
 func (r *rights) reads() spans  { return r.read }
 func (r *rights) writes() spans { return r.write }
 
-// rightsOf returns what the roles of a user allow together. Goroutines that ask at the same time may all merge them:
-// they get the same.
+// rightsOf returns the merged rights of a user's roles, and caches them. Concurrent callers may each compute them, with
+// the same result.
 func (s *State) rightsOf(u *user) *rights {
 	if r := u.rights.Load(); r != nil {
 		return r
@@ -133,7 +134,7 @@ func (r *role) merged() *rights {
 	return &all
 }
 
-// span is the keys in [from, end). An empty end stands for no end.
+// span is the key range [from, end). An empty end means no upper bound.
 type span struct{ from, end string }
 
 func (p *Permission) span() span {
@@ -146,13 +147,13 @@ func (p *Permission) span() span {
 	return span{p.Key, p.RangeEnd}
 }
 
-// noEnd is the end of a range in a request that has none.
+// noEnd is the RangeEnd that means no upper bound.
 const noEnd = "\x00"
 
-// spans are in order, and there are keys between any two of them.
+// spans are sorted, and neither overlap nor touch.
 type spans []span
 
-// merge makes spans of any list. It reuses the list.
+// merge sorts a list of spans and coalesces those that overlap or touch, in place.
 func merge(all []span) spans {
 	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	merged := all[:0]
@@ -173,12 +174,12 @@ func merge(all []span) spans {
 	return slices.Clip(merged)
 }
 
-// cover reports whether the spans have all keys of a range, and its first key even if the range is empty.
+// cover reports whether the spans contain a whole range. They must contain key even if the range is empty.
 func (s spans) cover(key, rangeEnd []byte) bool {
 	if len(key) == 0 {
-		key = []byte{0} // the first key that there can be
+		key = []byte{0} // the smallest possible key
 	}
-	// The last span that starts at the key or before it is the only one that can have it.
+	// Only the last span that starts at or before the key can contain it.
 	i := sort.Search(len(s), func(i int) bool { return s[i].from > string(key) }) - 1
 	switch {
 	case i < 0:

@@ -9,59 +9,59 @@ import (
 // Root is the name of the user and of the role that may do everything.
 const Root = "root"
 
-// State is all users and roles, and whether authentication is on. Slices that its methods return belong to it: do not
-// change them.
+// State holds all users and roles, and whether authentication is enabled. Do not modify the slices that its methods
+// return.
 type State struct {
 	revision uint64
 	enabled  bool
 	tokenKey []byte
 	users    table[*user]
 	roles    table[*role]
-	bytes    int64 // what users and roles take together
+	bytes    int64 // total size of users and roles
 }
 
-// User is somebody who may authenticate.
+// User is an account that can authenticate.
 type User struct {
 	Name       string
-	Hash       []byte   // bcrypt's hash of the password
+	Hash       []byte   // bcrypt hash of the password
 	NoPassword bool     // the user authenticates with a certificate, and never with a password
-	Roles      []string // in order
-	// Since is the revision at which the user was added or got this password. Callers that proved earlier to be the
-	// user have to do so again.
+	Roles      []string // sorted
+	// Since is the revision at which the user was added or its password last changed. Callers that authenticated
+	// earlier must authenticate again.
 	Since uint64
 }
 
-// Role is a set of permissions, in the order of their keys, and then of their ends.
+// Role is a set of permissions, sorted by Key and then by RangeEnd.
 type Role struct {
 	Name        string
 	Permissions []Permission
 }
 
-// Permission is access to a range of keys. Without a RangeEnd it is the key alone, and a RangeEnd of "\x00" stands for
-// no end.
+// Permission grants access to a range of keys. An empty RangeEnd selects the single key, and "\x00" means no upper
+// bound.
 type Permission struct {
 	Key, RangeEnd string
 	Access        Access
 }
 
-// Access is what a Permission allows. The values are etcd's.
+// Access is the type of a Permission. The values are etcd's.
 type Access int32
 
-// What a permission allows.
+// The permission types.
 const (
 	Read Access = iota
 	Write
 	ReadWrite
 )
 
-// user is a User, and what the roles allow together. The rights are merged when they are asked for first. Whatever
-// changes them replaces the user.
+// user is a User with a lazily filled cache of its merged rights. A change that affects the rights replaces the user,
+// which invalidates the cache.
 type user struct {
 	*User  // never changes
 	rights atomic.Pointer[rights]
 }
 
-// role is a Role, and what it allows.
+// role is a Role with a lazily filled cache of its merged rights.
 type role struct {
 	*Role  // never changes
 	rights atomic.Pointer[rights]
@@ -73,17 +73,17 @@ func (r *role) name() string { return r.Name }
 // New returns the state of a new cluster: no users, authentication is off, revision 1.
 func New() *State { return &State{revision: 1} }
 
-// Revision counts the changes. As in etcd it starts with 1, and Enable does not change it.
+// Revision returns the auth revision, which counts changes. As in etcd, it starts at 1, and Enable does not change it.
 func (s *State) Revision() uint64 { return s.revision }
 
 // Enabled reports whether authentication is on.
 func (s *State) Enabled() bool { return s.enabled }
 
-// TokenKey is the secret with which members sign tokens, so that each knows those of the others. It is nil as long as
-// no member has set one.
+// TokenKey returns the shared secret that signs tokens, so that any member can verify another's. It is nil until a
+// member sets one.
 func (s *State) TokenKey() []byte { return s.tokenKey }
 
-// WithoutTokenKey returns the state without its TokenKey, so that no token that was signed with it counts.
+// WithoutTokenKey returns the state without its TokenKey, which invalidates all tokens signed with that key.
 func (s *State) WithoutTokenKey() *State {
 	next := *s
 	next.tokenKey = nil
@@ -98,8 +98,9 @@ func (s *State) User(name string) (User, bool) {
 	return User{}, false
 }
 
-// Role returns a role, and false if there is none of this name. Role root has the permissions that it was given. It may
-// do everything without them, which etcd shows as one permission: read and write, Key "", RangeEnd "\x00".
+// Role returns a role, and false if there is none of this name. For role root it returns only the explicitly granted
+// permissions, although root may do everything. etcd shows that as one permission: read and write, Key "", RangeEnd
+// "\x00".
 func (s *State) Role(name string) (Role, bool) {
 	if r := s.roles.get(name); r != nil {
 		return *r.Role, true
@@ -107,7 +108,7 @@ func (s *State) Role(name string) (Role, bool) {
 	return Role{}, false
 }
 
-// Users returns all users, by name.
+// Users returns all users, sorted by name.
 func (s *State) Users() []User {
 	users := make([]User, len(s.users))
 	for i, u := range s.users {
@@ -116,7 +117,7 @@ func (s *State) Users() []User {
 	return users
 }
 
-// Roles returns all roles, by name.
+// Roles returns all roles, sorted by name.
 func (s *State) Roles() []Role {
 	roles := make([]Role, len(s.roles))
 	for i, r := range s.roles {
@@ -125,13 +126,13 @@ func (s *State) Roles() []Role {
 	return roles
 }
 
-// Changed returns the names of the users and roles that have changed since an earlier state, were added or are gone.
+// Changed returns the names of the users and roles that were added, modified or deleted since an earlier state.
 func (s *State) Changed(since *State) (users, roles []string) {
 	return changed(since.users, s.users, func(a, b *user) bool { return a.User == b.User }),
 		changed(since.roles, s.roles, func(a, b *role) bool { return a.Role == b.Role })
 }
 
-// changed goes through both tables in the order of their names.
+// changed returns the names of the elements that differ between two tables, in order.
 func changed[E element](before, now table[E], same func(a, b E) bool) (names []string) {
 	for len(before) > 0 || len(now) > 0 {
 		switch {
@@ -157,8 +158,8 @@ func (u *User) Has(role string) bool {
 	return ok
 }
 
-// table is a list by name. It is copied for each change: that takes microseconds for thousands of pointers, and whoever
-// reads the old one is not disturbed.
+// table is a copy-on-write list, sorted by name. A copy takes microseconds for thousands of pointers, and does not
+// disturb readers of the old table.
 type table[E element] []E
 
 type element interface {
