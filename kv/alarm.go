@@ -7,33 +7,33 @@ import (
 	"slices"
 )
 
-// AlarmType is what an alarm says of a member; its values are etcd's.
+// AlarmType is the kind of an alarm; its values are etcd's.
 type AlarmType int32
 
 // The types of alarms.
 const (
-	// AlarmNoSpace: the member's store is full. While there is such an alarm, no member takes what makes the store
-	// grow.
+	// AlarmNoSpace: the member's store is full. While this alarm is active, all members reject commands that would grow
+	// the store.
 	AlarmNoSpace AlarmType = 1
-	// AlarmCorrupt: the member's data differ from the others'. While there is such an alarm, no member changes any
-	// data.
+	// AlarmCorrupt: the member's data differs from the other members'. While this alarm is active, no member changes
+	// any data.
 	AlarmCorrupt AlarmType = 2
 )
 
-// Alarm says that something is wrong with a member, and holds for the whole cluster.
+// Alarm reports a problem of one member. It affects the whole cluster.
 type Alarm struct {
 	Type   AlarmType
 	Member uint64
 }
 
-// AlarmRequest raises an alarm, or ends it. It is no error if that is so already.
+// AlarmRequest activates or deactivates an alarm. It is idempotent.
 //
-// An alarm can have two causes: a person, or a program that acts for one, and the member's quota. It lasts as long
-// as it has one of them. A quota ends only what it has raised itself. A person ends the alarm whatever its causes.
+// An alarm can have two causes: an operator's request, and the member's quota. It stays active while either cause
+// remains. The quota clears only its own cause, and an operator clears both.
 type AlarmRequest struct {
 	Alarm
 	Off   bool
-	Quota bool // it is the quota that asks
+	Quota bool // the request comes from the quota check, not from an operator
 }
 
 // alarmsMax bounds the alarms, because a request can name any number as a member.
@@ -43,27 +43,27 @@ const alarmsMax = 1000
 type alarmCauses byte
 
 const (
-	causedByHand alarmCauses = 1 << iota
+	causedByOperator alarmCauses = 1 << iota
 	causedByQuota
 	causesEnd
 )
 
-// alarms is what the store knows of alarms.
+// alarms is the store's alarm table.
 type alarms struct {
-	requests uint64 // how many there were, also those that changed nothing: the log has them
-	on       map[Alarm]alarmCauses
+	requests uint64 // number of requests in the log, including those that changed nothing
+	active   map[Alarm]alarmCauses
 }
 
 func (r *AlarmRequest) cause() alarmCauses {
 	if r.Quota {
 		return causedByQuota
 	}
-	return causedByHand
+	return causedByOperator
 }
 
-// after returns the causes that the alarm has after the request.
-func (a *alarms) after(r *AlarmRequest) alarmCauses {
-	switch causes := a.on[r.Alarm]; {
+// causesAfter returns the causes that the alarm would have after the request.
+func (a *alarms) causesAfter(r *AlarmRequest) alarmCauses {
+	switch causes := a.active[r.Alarm]; {
 	case !r.Off:
 		return causes | r.cause()
 	case r.Quota:
@@ -73,29 +73,28 @@ func (a *alarms) after(r *AlarmRequest) alarmCauses {
 	}
 }
 
-// ask applies an AlarmRequest that has passed Check.
-func (a *alarms) ask(r *AlarmRequest) error {
+// apply applies an AlarmRequest that has passed Check.
+func (a *alarms) apply(r *AlarmRequest) error {
 	a.requests++
-	switch causes := a.after(r); {
+	switch causes := a.causesAfter(r); {
 	case causes == 0:
-		delete(a.on, r.Alarm)
-	case a.on[r.Alarm] == 0 && len(a.on) >= alarmsMax:
+		delete(a.active, r.Alarm)
+	case a.active[r.Alarm] == 0 && len(a.active) >= alarmsMax:
 		return ErrTooManyAlarms
 	default:
-		a.on[r.Alarm] = causes
+		a.active[r.Alarm] = causes
 	}
 	return nil
 }
 
-// reject returns the error with which the alarms reject a command, or nil. The texts are etcd's, and so is what
-// they forbid.
+// reject returns the error with which the active alarms reject a command, or nil. The rules and texts are etcd's.
 func (a *alarms) reject(c *Command) error {
-	if len(a.on) == 0 {
+	if len(a.active) == 0 {
 		return nil
 	}
-	ofClients := c.Put != nil || c.DeleteRange != nil || c.Txn != nil || c.Compact != nil ||
+	fromClient := c.Put != nil || c.DeleteRange != nil || c.Txn != nil || c.Compact != nil ||
 		c.LeaseGrant != nil || c.LeaseRevoke != nil
-	if ofClients && a.any(AlarmCorrupt) {
+	if fromClient && a.any(AlarmCorrupt) {
 		return ErrCorrupt
 	}
 	if a.any(AlarmNoSpace) && c.Growth() > 0 {
@@ -105,7 +104,7 @@ func (a *alarms) reject(c *Command) error {
 }
 
 func (a *alarms) any(t AlarmType) bool {
-	for alarm := range a.on {
+	for alarm := range a.active {
 		if alarm.Type == t {
 			return true
 		}
@@ -115,57 +114,57 @@ func (a *alarms) any(t AlarmType) bool {
 
 // sorted returns the alarms by type, and then by member.
 func (a *alarms) sorted() []Alarm {
-	return slices.SortedFunc(maps.Keys(a.on), compareAlarms)
+	return slices.SortedFunc(maps.Keys(a.active), compareAlarms)
 }
 
 func compareAlarms(a, b Alarm) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Member, b.Member))
 }
 
-func (a *alarms) copy() alarms { return alarms{requests: a.requests, on: maps.Clone(a.on)} }
+func (a *alarms) copy() alarms { return alarms{requests: a.requests, active: maps.Clone(a.active)} }
 
-// Alarms returns the alarms that are on, by type and then by member.
+// Alarms returns the active alarms, sorted by type and then by member.
 func (s *Store) Alarms() []Alarm {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownAlarms().sorted()
+	return s.visibleAlarms().sorted()
 }
 
-// QuotaAlarms returns the members whose quota has raised AlarmNoSpace and has not ended it, in order.
+// QuotaAlarms returns the sorted IDs of the members with an active AlarmNoSpace that their quota has raised.
 func (s *Store) QuotaAlarms() (members []uint64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, a := range s.shownAlarms().sorted() {
-		if a.Type == AlarmNoSpace && s.shownAlarms().on[a]&causedByQuota != 0 {
+	for _, a := range s.visibleAlarms().sorted() {
+		if a.Type == AlarmNoSpace && s.visibleAlarms().active[a]&causedByQuota != 0 {
 			members = append(members, a.Member)
 		}
 	}
 	return members
 }
 
-// AlarmIs reports whether an AlarmRequest would change nothing.
+// AlarmIs reports whether the alarm is already in the requested state, so that the request would be a no-op.
 func (s *Store) AlarmIs(r AlarmRequest) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownAlarms().after(&r) == s.shownAlarms().on[r.Alarm]
+	return s.visibleAlarms().causesAfter(&r) == s.visibleAlarms().active[r.Alarm]
 }
 
 // Refuses returns the error with which the active alarms would reject the command, ErrNoSpace or ErrCorrupt,
 // or nil.
 func (s *Store) Refuses(c Command) error {
-	if !s.glance.alarmed.Load() {
+	if !s.gauges.alarmed.Load() {
 		return nil
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownAlarms().reject(&c)
+	return s.visibleAlarms().reject(&c)
 }
 
-// leaseGrowth is what a lease counts for in Growth.
+// leaseGrowth is the estimated size of a lease, for Growth.
 const leaseGrowth = 64
 
-// Growth returns about how many bytes the store grows at most by the command. It is 0 for a command that a full
-// store takes.
+// Growth returns an approximate upper bound on the bytes that the command adds to the store. It is 0 for a command that
+// a full store accepts.
 func (c Command) Growth() int64 {
 	switch {
 	case c.Put != nil:
@@ -201,9 +200,9 @@ func (r *TxnRequest) growth() int64 {
 // append appends the payload of the alarms block.
 func (a *alarms) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, a.requests)
-	b = binary.AppendUvarint(b, uint64(len(a.on)))
+	b = binary.AppendUvarint(b, uint64(len(a.active)))
 	for _, alarm := range a.sorted() {
-		b = append(appendAlarm(b, alarm), byte(a.on[alarm]))
+		b = append(appendAlarm(b, alarm), byte(a.active[alarm]))
 	}
 	return b
 }
@@ -220,7 +219,7 @@ func (d *decoder) alarm() Alarm {
 func (l *loader) alarmsBlock(d *decoder) {
 	a := &l.alarms
 	if a.requests = d.uvarint(); d.err == nil && (a.requests == 0 || a.requests > numberMax) {
-		d.fail("%d requests for alarms are out of range", a.requests)
+		d.fail("alarm request count %d is out of range", a.requests)
 	}
 	var last Alarm
 	n := d.count(3)
@@ -238,9 +237,9 @@ func (l *loader) alarmsBlock(d *decoder) {
 			d.fail("alarm %d of member %x has invalid causes %d", alarm.Type, alarm.Member, causes)
 			return
 		}
-		last, a.on[alarm] = alarm, causes
+		last, a.active[alarm] = alarm, causes
 	}
 	if d.err == nil && (n > alarmsMax || uint64(n) > a.requests) {
-		d.fail("%d alarms after %d requests are too many", n, a.requests)
+		d.fail("too many alarms: %d after %d requests", n, a.requests)
 	}
 }

@@ -7,23 +7,23 @@ import (
 	"testing"
 )
 
-func raise(of AlarmType, member uint64) Command {
-	return Command{Alarm: &AlarmRequest{Alarm: Alarm{of, member}}}
+func raise(typ AlarmType, member uint64) Command {
+	return Command{Alarm: &AlarmRequest{Alarm: Alarm{typ, member}}}
 }
 
-func end(of AlarmType, member uint64) Command {
-	return Command{Alarm: &AlarmRequest{Alarm: Alarm{of, member}, Off: true}}
+func disarm(typ AlarmType, member uint64) Command {
+	return Command{Alarm: &AlarmRequest{Alarm: Alarm{typ, member}, Off: true}}
 }
 
 func quotaRaises(member uint64) Command {
 	return Command{Alarm: &AlarmRequest{Alarm: Alarm{AlarmNoSpace, member}, Quota: true}}
 }
 
-func quotaEnds(member uint64) Command {
+func quotaDisarms(member uint64) Command {
 	return Command{Alarm: &AlarmRequest{Alarm: Alarm{AlarmNoSpace, member}, Off: true, Quota: true}}
 }
 
-// TestAlarmsRefuse tries each kind of command under each alarm, and again after its end.
+// TestAlarmsRefuse tries each kind of command under each alarm, and again after it is disarmed.
 func TestAlarmsRefuse(t *testing.T) {
 	nested := func(o Op) Command {
 		return Command{Txn: &TxnRequest{Compare: []Compare{{Key: []byte("a")}},
@@ -43,7 +43,7 @@ func TestAlarmsRefuse(t *testing.T) {
 		{"delete", del("a"), nil, ErrCorrupt},
 		{"compact", Command{Compact: &CompactRequest{Revision: 2}}, nil, ErrCorrupt},
 		{"revoke", revoke(1), nil, ErrCorrupt},
-		{"keep", keep(1, 1, 0), nil, nil},
+		{"keep", claimLessor(1, 1, 0), nil, nil},
 		{"publish", Command{Publish: &MemberAttributes{ID: 1}}, nil, nil},
 		{"forget", Command{Forget: &ForgetMember{ID: 1}}, nil, nil},
 	} {
@@ -54,15 +54,15 @@ func TestAlarmsRefuse(t *testing.T) {
 			if !errors.Is(got.Err, want) || want != nil && (got != Response{Err: want} || s.Hash() != before) {
 				t.Errorf("%s under alarm %d: %+v, want %v", test.name, alarm, got, want)
 			}
-			applyOne(s, end(alarm, 7))
+			applyOne(s, disarm(alarm, 7))
 			if got := applyOne(s, test.command).Err; want != nil && got != nil {
-				t.Errorf("%s after the end of alarm %d: %v", test.name, alarm, got)
+				t.Errorf("%s after alarm %d is disarmed: %v", test.name, alarm, got)
 			}
 		}
 	}
 }
 
-// TestAlarmCauses: an alarm lasts as long as it has a cause. A person can end it whatever its causes are.
+// TestAlarmCauses: an alarm is active as long as it has a cause. An operator can disarm it whatever its causes are.
 func TestAlarmCauses(t *testing.T) {
 	full := Alarm{AlarmNoSpace, 7}
 	for _, test := range []struct {
@@ -71,11 +71,11 @@ func TestAlarmCauses(t *testing.T) {
 	}{
 		{[]Command{raise(AlarmNoSpace, 7)}, true, false},
 		{[]Command{quotaRaises(7)}, true, true},
-		{[]Command{quotaRaises(7), quotaEnds(7)}, false, false},
-		{[]Command{raise(AlarmNoSpace, 7), quotaEnds(7)}, true, false},
-		{[]Command{raise(AlarmNoSpace, 7), quotaRaises(7), quotaEnds(7)}, true, false},
-		{[]Command{raise(AlarmNoSpace, 7), quotaRaises(7), end(AlarmNoSpace, 7)}, false, false},
-		{[]Command{quotaRaises(7), quotaEnds(8), end(AlarmNoSpace, 8), end(AlarmCorrupt, 7)}, true, true},
+		{[]Command{quotaRaises(7), quotaDisarms(7)}, false, false},
+		{[]Command{raise(AlarmNoSpace, 7), quotaDisarms(7)}, true, false},
+		{[]Command{raise(AlarmNoSpace, 7), quotaRaises(7), quotaDisarms(7)}, true, false},
+		{[]Command{raise(AlarmNoSpace, 7), quotaRaises(7), disarm(AlarmNoSpace, 7)}, false, false},
+		{[]Command{quotaRaises(7), quotaDisarms(8), disarm(AlarmNoSpace, 8), disarm(AlarmCorrupt, 7)}, true, true},
 	} {
 		for name, s := range map[string]*Store{"applied": storeOf(test.log...),
 			"restored": restored(t, snapshotOf(t, storeOf(test.log...)))} {
@@ -83,19 +83,19 @@ func TestAlarmCauses(t *testing.T) {
 				t.Errorf("%s: after %s the alarms are %v, the quotas' %v",
 					name, show(test.log), s.Alarms(), s.QuotaAlarms())
 			}
-			for _, c := range []Command{raise(AlarmNoSpace, 7), end(AlarmNoSpace, 7), quotaRaises(7), quotaEnds(7)} {
+			for _, c := range []Command{raise(AlarmNoSpace, 7), disarm(AlarmNoSpace, 7),
+				quotaRaises(7), quotaDisarms(7)} {
 				again := restored(t, snapshotOf(t, s))
-				is, before := again.AlarmIs(*c.Alarm), fmt.Sprint(again.alarms.on)
-				if applyOne(again, c); is != (fmt.Sprint(again.alarms.on) == before) {
-					t.Errorf("%s: after %s it is said that %+v changes nothing: %v", name, show(test.log), *c.Alarm, is)
+				is, before := again.AlarmIs(*c.Alarm), fmt.Sprint(again.alarms.active)
+				if applyOne(again, c); is != (fmt.Sprint(again.alarms.active) == before) {
+					t.Errorf("%s: after %s AlarmIs(%+v) is wrong: %v", name, show(test.log), *c.Alarm, is)
 				}
 			}
 		}
 	}
 }
 
-// TestAlarmsAreBounded: alarms of numbers that belong to no member do not fill the memory, and each alarm can
-// still be ended.
+// TestAlarmsAreBounded: alarms for nonexistent member IDs cannot exhaust memory, and each alarm can still be disarmed.
 func TestAlarmsAreBounded(t *testing.T) {
 	s := New()
 	for i := range uint64(alarmsMax) {
@@ -106,7 +106,7 @@ func TestAlarmsAreBounded(t *testing.T) {
 	for _, test := range []struct {
 		command Command
 		want    error
-	}{{raise(AlarmNoSpace, alarmsMax), ErrTooManyAlarms}, {raise(AlarmNoSpace, 5), nil}, {end(AlarmNoSpace, 5), nil},
+	}{{raise(AlarmNoSpace, alarmsMax), ErrTooManyAlarms}, {raise(AlarmNoSpace, 5), nil}, {disarm(AlarmNoSpace, 5), nil},
 		{raise(AlarmNoSpace, alarmsMax), nil}} {
 		if err := applyOne(s, test.command).Err; err != test.want || len(s.Alarms()) > alarmsMax {
 			t.Errorf("%+v: %v, want %v; %d alarms", *test.command.Alarm, err, test.want, len(s.Alarms()))

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestAllocations holds what a command allocates on a store on a disk. Every member pays it, in the goroutine that
-// bounds the cluster's throughput.
+// TestAllocations bounds the allocations per command in an on-disk store. Every member pays for them, in the goroutine
+// that limits the cluster's throughput.
 func TestAllocations(t *testing.T) {
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 30}, 1<<30)
 	mustApply(s.Store, put("first", "is written at once"))

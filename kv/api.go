@@ -48,12 +48,12 @@ const (
 	SortByValue
 )
 
-// RangeResponse is the response to RangeRequest. Revision is the store's at the time, not the one asked for.
+// RangeResponse is the response to RangeRequest. Revision is the store's current revision, not the requested one.
 type RangeResponse struct {
 	Revision int64
 	KVs      []KeyValue
 	More     bool
-	Count    int64 // all keys in the range, whatever Limit and filters leave
+	Count    int64 // all keys in the range, regardless of Limit and filters
 }
 
 // PutRequest writes a key.
@@ -71,7 +71,7 @@ type PutResponse struct {
 	PrevKV   *KeyValue
 }
 
-// DeleteRangeRequest deletes the keys in [Key, RangeEnd), read as in RangeRequest.
+// DeleteRangeRequest deletes the keys in [Key, RangeEnd). RangeEnd is interpreted as in RangeRequest.
 type DeleteRangeRequest struct {
 	Key, RangeEnd []byte
 	PrevKV        bool
@@ -84,7 +84,7 @@ type DeleteRangeResponse struct {
 	PrevKVs  []KeyValue
 }
 
-// CompareResult is how a compare relates the key's field to its own; its values are etcd's.
+// CompareResult is the comparison operator of a Compare; its values are etcd's.
 type CompareResult int32
 
 // The compare results.
@@ -124,7 +124,7 @@ type Op struct {
 	Txn         *TxnRequest
 }
 
-// TxnRequest does Success if every Compare holds, else Failure, as one change of one revision.
+// TxnRequest runs Success if every Compare holds, and otherwise Failure, atomically and in one revision.
 type TxnRequest struct {
 	Compare          []Compare
 	Success, Failure []Op
@@ -145,7 +145,7 @@ type TxnResponse struct {
 	Responses []OpResponse
 }
 
-// CompactRequest forgets the versions that were superseded at or before Revision.
+// CompactRequest discards the versions that were superseded at or before Revision.
 type CompactRequest struct {
 	Revision int64
 }
@@ -155,9 +155,9 @@ type CompactResponse struct {
 	Revision int64
 }
 
-// LeaseGrantRequest makes a lease.
+// LeaseGrantRequest creates a lease.
 type LeaseGrantRequest struct {
-	ID  int64 // not 0: if the client names none, the server draws one
+	ID  int64 // never 0: if the client specifies no ID, the server picks one
 	TTL int64 // in seconds, at least 1
 }
 
@@ -166,11 +166,11 @@ type LeaseGrantResponse struct {
 	Revision int64
 }
 
-// LeaseRevokeRequest ends a lease and deletes the keys that are attached to it, in their order, as one revision.
+// LeaseRevokeRequest revokes a lease and deletes its attached keys, in key order and in one revision.
 type LeaseRevokeRequest struct {
 	ID     int64
-	Grant  uint64 // if not 0: only if the lease is still of this grant (Lease.Grant)
-	Keeper uint64 // if not 0: only while this is the primary lessor's token (Keeper.Token)
+	Grant  uint64 // if not 0, revoke only if Lease.Grant matches
+	Keeper uint64 // if not 0, revoke only if this is the primary lessor's token (Keeper.Token)
 }
 
 // LeaseRevokeResponse is the response to LeaseRevokeRequest.
@@ -182,14 +182,14 @@ type LeaseRevokeResponse struct {
 // have expired.
 type KeepLeasesRequest struct {
 	Member uint64
-	Token  uint64 // drawn by the member for this attempt, never 0
+	Token  uint64 // fencing token that the member picks for this attempt; never 0
 	After  uint64 // the previous primary's token, 0 for none; rejected if the primary has changed
 }
 
 // Lease is a lease as it was granted.
 type Lease struct {
 	ID, TTL int64
-	Grant   uint64 // the number of its grant, from 1; a later grant, even of the same id, has a higher one
+	Grant   uint64 // sequence number of the grant, from 1; granting the same ID again yields a higher one
 }
 
 // Keeper is the primary lessor: the member that renews and expires leases.
@@ -197,8 +197,7 @@ type Keeper struct {
 	Member, Token uint64
 }
 
-// MemberAttributes is what a member publishes about itself for other members to show, and where its peers reach
-// it.
+// MemberAttributes is the name and client URLs that a member publishes to the cluster, and its peer URLs.
 type MemberAttributes struct {
 	ID         uint64
 	Name       string
@@ -206,7 +205,7 @@ type MemberAttributes struct {
 	PeerURLs   []string // set by MemberPeerURLs; Publish leaves them as they are
 }
 
-// MemberPeerURLs records all URLs at which a member's peers reach it.
+// MemberPeerURLs sets a member's peer URLs.
 type MemberPeerURLs struct {
 	ID   uint64
 	URLs []string
@@ -217,7 +216,7 @@ type ForgetMember struct {
 	ID uint64
 }
 
-// Command is what is replicated. Exactly one field is set, beside Caller.
+// Command is a replicated command. Exactly one field is set, apart from Caller.
 type Command struct {
 	Put         *PutRequest
 	DeleteRange *DeleteRangeRequest
@@ -232,14 +231,14 @@ type Command struct {
 	Alarm       *AlarmRequest
 	Auth        *auth.Change
 
-	// Caller is who asks for the command. It is set while authentication is on (Store.Auth), and nil otherwise, or if
-	// the server itself asks. Rights may change on the way through the log, so that the store checks them again when it
-	// applies the command: see Permits.
+	// Caller is the user that issued the command. It is nil if authentication is disabled (Store.Auth), or if the
+	// server itself issued the command. Permissions may change before the command commits, so the store checks them
+	// again when it applies the command: see Permits.
 	Caller *auth.Caller
 }
 
-// Response is the result of a Command: Err is one of this package's errors or, about users and rights, of package auth,
-// or the field of the command's kind is set.
+// Response is the result of a Command. Either Err is an error of this package or of package auth, or the field that
+// matches the command's kind is set.
 type Response struct {
 	Put         *PutResponse
 	DeleteRange *DeleteRangeResponse

@@ -6,56 +6,56 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// nobody is what a store has that never had users.
-var nobody = auth.New()
+// emptyAuth is the auth state of a store that has never had users.
+var emptyAuth = auth.New()
 
-// Auth returns the users and their rights, and whether authentication is on. It waits for nothing, and is never nil.
+// Auth returns the users and roles, and whether authentication is enabled. It never blocks, and never returns nil.
 //
-// A right may be taken away at any time, and what is written after that is not for the caller's eyes. So whoever reads
-// for a caller asks Auth for the right before the read, and again after it if Auth has changed: it returns another
-// pointer then. What a read shows is never newer than what Auth returns after it.
+// A permission may be revoked at any time, and the user must not see later writes. So check the permission before a
+// read, and again after it if Auth returns a different pointer. The result of a read is never newer than the state that
+// Auth returns after it.
 func (s *Store) Auth() *auth.State {
-	if a := s.shownAuth.Load(); a != nil {
+	if a := s.visibleAuth.Load(); a != nil {
 		return a
 	}
-	return nobody
+	return emptyAuth
 }
 
-// Permits returns nil if Command.Caller may run the command, or if authentication is off. A server asks
-// before it proposes a command, so that nobody fills the log with commands that will be rejected. But only the response
-// to the command counts: this member may lag, and there may be a lease with keys that the caller may not write.
+// Permits returns nil if Command.Caller may run the command, or if authentication is off. A server calls it before it
+// proposes a command, to keep commands that will be rejected out of the log. But only the check at apply time is
+// authoritative: this member may lag, and a lease may have keys that the caller may not write.
 //
 // The rules are etcd's:
-//   - Put, DeleteRange and Txn need the rights to all that they read and write, previous values and both branches of a
-//     transaction among it. A put under a lease also needs the right to write all keys of that lease.
-//   - LeaseRevoke needs the right to write all keys of the lease. The primary lessor needs none.
-//   - LeaseGrant needs to be a user's.
-//   - Auth needs role root, and so do Compact and Alarm if they have a Caller. Without one it is the server that asks.
-//   - Everything else is for everybody.
+//   - Put, DeleteRange and Txn require permission for everything that they read and write, including previous values
+//     and both branches of a transaction. A put with a lease also requires write permission for all keys of that lease.
+//   - LeaseRevoke requires write permission for all keys of the lease. The primary lessor is exempt.
+//   - LeaseGrant requires an authenticated caller.
+//   - Auth requires role root, and so do Compact and Alarm if they have a Caller. Without one, the server issued them.
+//   - All other commands require no permission.
 func Permits(a *auth.State, c *Command) error {
-	return (&permission{auth: a}).command(c)
+	return (&permissionCheck{auth: a}).command(c)
 }
 
 // permits is Permits for the command being applied.
 func (v *view) permits(c *Command) error {
 	s := v.s
 	if s.auth == nil {
-		s.auth = nobody // also if the command is rejected, because the log has it: see Level
+		s.auth = emptyAuth // even if the command is rejected, because it is in the log: see Level
 	}
 	if !s.auth.Enabled() {
-		return nil // without an allocation
+		return nil // avoids an allocation
 	}
-	return (&permission{auth: s.auth, view: v}).command(c)
+	return (&permissionCheck{auth: s.auth, view: v}).command(c)
 }
 
-// permission checks the rights of one command.
-type permission struct {
+// permissionCheck checks the rights of one command.
+type permissionCheck struct {
 	auth   *auth.State
 	caller auth.Caller
-	view   *view // nil: keys that leases have are not looked at
+	view   *view // nil: skip the check of a lease's keys
 }
 
-func (p *permission) command(c *Command) error {
+func (p *permissionCheck) command(c *Command) error {
 	if !p.auth.Enabled() {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (p *permission) command(c *Command) error {
 		return p.deleteRange(c.DeleteRange)
 	case c.Txn != nil:
 		if err := p.auth.Authenticated(p.caller); err != nil {
-			return err // it may do nothing, but it fills the log
+			return err // even an empty transaction takes space in the log
 		}
 		return p.txn(c.Txn, txnDepthMax)
 	case c.LeaseRevoke != nil && c.LeaseRevoke.Keeper == 0:
@@ -85,7 +85,7 @@ func (p *permission) command(c *Command) error {
 	return nil
 }
 
-func (p *permission) put(r *PutRequest) error {
+func (p *permissionCheck) put(r *PutRequest) error {
 	if err := p.auth.MayWrite(p.caller, r.Key, nil); err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (p *permission) put(r *PutRequest) error {
 	return p.lease(r.Lease)
 }
 
-func (p *permission) deleteRange(r *DeleteRangeRequest) error {
+func (p *permissionCheck) deleteRange(r *DeleteRangeRequest) error {
 	if err := p.auth.MayWrite(p.caller, r.Key, r.RangeEnd); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (p *permission) deleteRange(r *DeleteRangeRequest) error {
 	return nil
 }
 
-func (p *permission) txn(r *TxnRequest, depthMax int) error {
+func (p *permissionCheck) txn(r *TxnRequest, depthMax int) error {
 	if depthMax == 0 {
 		return ErrTooManyOps
 	}
@@ -126,7 +126,7 @@ func (p *permission) txn(r *TxnRequest, depthMax int) error {
 	return nil
 }
 
-func (p *permission) op(o *Op, depthMax int) error {
+func (p *permissionCheck) op(o *Op, depthMax int) error {
 	switch {
 	case o.Range != nil:
 		return p.auth.MayRead(p.caller, o.Range.Key, o.Range.RangeEnd)
@@ -140,9 +140,9 @@ func (p *permission) op(o *Op, depthMax int) error {
 	return nil
 }
 
-// lease returns nil if the caller may write all keys of a lease. Otherwise the end of the lease would delete what the
-// caller may not delete.
-func (p *permission) lease(id int64) error {
+// lease returns nil if the caller may write all keys of a lease. Without this check, revoking the lease could delete
+// keys that the caller may not delete.
+func (p *permissionCheck) lease(id int64) error {
 	if id == 0 || p.view == nil {
 		return nil
 	}
@@ -150,11 +150,11 @@ func (p *permission) lease(id int64) error {
 	if l == nil {
 		return nil
 	}
-	now := leaseWriter{p.caller.User, p.auth.Revision()}
-	if l.writer != nil && *l.writer == now {
+	writer := leaseWriter{p.caller.User, p.auth.Revision()}
+	if l.writer != nil && *l.writer == writer {
 		return nil
 	}
-	l.writer = nil // whoever may write everything attaches other keys
+	l.writer = nil // an administrator may attach keys that the cached user may not write
 	if p.auth.MayAdminister(p.caller) == nil {
 		return nil
 	}
@@ -164,16 +164,16 @@ func (p *permission) lease(id int64) error {
 		return err == nil
 	})
 	if err == nil {
-		l.writer = &now
+		l.writer = &writer
 	}
 	return err
 }
 
-// leaseWriter is the last user that was found to have the right to write all keys of a lease. That stays so until
-// somebody else attaches a key, or until users and rights change. It saves a search of all keys for each new one.
+// leaseWriter caches the last user that was verified to have write permission for all keys of a lease. It is valid
+// until another user attaches a key, or the auth state changes. It saves a scan of all keys for each new one.
 type leaseWriter struct {
 	user     string
-	revision uint64 // of users and rights
+	revision uint64 // auth revision
 }
 
 // leased calls visit with the keys that are attached to a lease before the command being applied, until visit returns
@@ -192,7 +192,7 @@ func (v *view) leased(l *lease, visit func(key []byte) bool) {
 	})
 }
 
-// leasedBefore is view.leased.
+// leasedBefore implements view.leased for an on-disk store.
 func (d *onDisk) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
 	more, changed := true, d.pendingKeys()
 	d.read(v, v.current, func(r DiskReader) error {
@@ -208,7 +208,7 @@ func (d *onDisk) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
 	}
 }
 
-// authRevision is 0 if there has never been a command about users.
+// authRevision returns 0 if there has never been an auth command.
 func (s *state) authRevision() uint64 {
 	if s.auth == nil {
 		return 0
@@ -216,7 +216,7 @@ func (s *state) authRevision() uint64 {
 	return s.auth.Revision()
 }
 
-// changeAuth applies a change of users or rights.
+// changeAuth applies a change of users or roles.
 func (s *Store) changeAuth(c *auth.Change) error {
 	next, err := s.auth.Change(c)
 	if err == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Users and roles are encoded alike in commands, snapshots and notes. The auth block has all of them, and a store on a
-// disk has a note for each, so that a change writes little.
+// Users and roles have the same encoding in commands, snapshots and notes. A snapshot has all of them in its auth
+// block. An on-disk store has one note for each, so that a change writes little.
 
 const (
 	changeNoPassword uint64 = 1 << iota
@@ -53,13 +53,13 @@ func appendChange(b []byte, c *auth.Change) []byte {
 func (d *decoder) change() *auth.Change {
 	c := &auth.Change{Op: auth.Op(d.byte())}
 	if d.err == nil && !c.Op.Known() {
-		d.fail("change %d of users and roles is unknown: a newer member wrote it; upgrade this one", c.Op)
+		d.fail("auth operation %d is unknown: a newer member wrote it; upgrade this one", c.Op)
 	}
 	flags := d.flags(changeFlags)
 	c.NoPassword = flags&changeNoPassword != 0
 	c.User, c.Role = string(d.bytes()), string(d.bytes())
 	if flags&changeHash != 0 {
-		c.Hash = bytes.Clone(d.bytes()) // the store keeps it, and not all that is around it
+		c.Hash = bytes.Clone(d.bytes()) // the store retains it, and must not retain the whole buffer
 	}
 	if flags&changePermission != 0 {
 		c.Permission = d.permission()
@@ -78,7 +78,7 @@ func (d *decoder) permission() auth.Permission {
 	return auth.Permission{Key: string(d.bytes()), RangeEnd: string(d.bytes()), Access: auth.Access(d.int32())}
 }
 
-// appendAuth appends what is neither a user nor a role.
+// appendAuth appends the auth revision, the flags and the token key, but no users or roles.
 func appendAuth(b []byte, a *auth.State) []byte {
 	b = binary.AppendUvarint(b, a.Revision())
 	b = binary.AppendUvarint(b, flag(a.Enabled(), authEnabled)|flag(len(a.TokenKey()) > 0, authTokenKey))
@@ -93,7 +93,7 @@ func (d *decoder) auth(p *auth.Parts) {
 		p.TokenKey = bytes.Clone(d.bytes())
 	}
 	if d.err == nil && p.Revision > numberMax {
-		d.fail("revision %d of users and roles is out of range", p.Revision)
+		d.fail("auth revision %d is out of range", p.Revision)
 	}
 }
 

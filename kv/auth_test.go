@@ -11,30 +11,30 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-func users(c auth.Change) Command { return Command{Auth: &c} }
+func authChange(c auth.Change) Command { return Command{Auth: &c} }
 
-func by(user string, c Command) Command {
+func asUser(user string, c Command) Command {
 	c.Caller = &auth.Caller{User: user, Revision: numberMax}
 	return c
 }
 
-// somebody is changes after which user root may do everything, and ann may read [a, d) and write [b, e).
-func somebody() []Command {
+// setupUsers returns commands after which user root may do everything, and ann may read [a, d) and write [b, e).
+func setupUsers() []Command {
 	return []Command{
-		users(auth.Change{Op: auth.UserAdd, User: auth.Root, Hash: b("#root")}),
-		users(auth.Change{Op: auth.UserGrantRole, User: auth.Root, Role: auth.Root}),
-		users(auth.Change{Op: auth.UserAdd, User: "ann", Hash: b("#ann")}),
-		users(auth.Change{Op: auth.RoleAdd, Role: "r"}),
-		users(auth.Change{Op: auth.RoleGrantPermission, Role: "r",
+		authChange(auth.Change{Op: auth.UserAdd, User: auth.Root, Hash: b("#root")}),
+		authChange(auth.Change{Op: auth.UserGrantRole, User: auth.Root, Role: auth.Root}),
+		authChange(auth.Change{Op: auth.UserAdd, User: "ann", Hash: b("#ann")}),
+		authChange(auth.Change{Op: auth.RoleAdd, Role: "r"}),
+		authChange(auth.Change{Op: auth.RoleGrantPermission, Role: "r",
 			Permission: auth.Permission{Key: "a", RangeEnd: "d"}}),
-		users(auth.Change{Op: auth.RoleGrantPermission, Role: "r",
+		authChange(auth.Change{Op: auth.RoleGrantPermission, Role: "r",
 			Permission: auth.Permission{Key: "b", RangeEnd: "e", Access: auth.Write}}),
-		users(auth.Change{Op: auth.UserGrantRole, User: "ann", Role: "r"}),
+		authChange(auth.Change{Op: auth.UserGrantRole, User: "ann", Role: "r"}),
 	}
 }
 
-// open turns authentication off, whether there is a user who may do that or not.
-func open(t *testing.T, s *Store) {
+// disableAuth disables authentication, whether or not there is a user who may do that.
+func disableAuth(t *testing.T, s *Store) {
 	t.Helper()
 	p := s.Auth().Parts()
 	p.Enabled = false
@@ -42,41 +42,42 @@ func open(t *testing.T, s *Store) {
 	if s.auth, err = auth.Restore(p); err != nil {
 		t.Fatal(err)
 	}
-	s.show()
+	s.makeVisible()
 }
 
-// authCommand changes users and rights. Mostly authentication is off, because many commands are rejected while it is
-// on.
+// authCommand returns a random change of users or roles. Authentication mostly stays off, because many commands are
+// rejected while it is on.
 func (g *generator) authCommand() Command {
 	if g.chance(3) {
-		return by(auth.Root, users(auth.Change{Op: auth.Disable}))
+		return asUser(auth.Root, authChange(auth.Change{Op: auth.Disable}))
 	}
-	all := append(somebody(),
-		users(auth.Change{Op: auth.Enable}), users(auth.Change{Op: auth.Enable}), users(auth.Change{Op: auth.Enable}),
-		users(auth.Change{Op: auth.RoleDelete, Role: "r"}),
-		users(auth.Change{Op: auth.UserDelete, User: "ann"}),
-		users(auth.Change{Op: auth.UserRevokeRole, User: "ann", Role: "r"}),
-		users(auth.Change{Op: auth.UserChangePassword, User: "ann", Hash: b("#new")}),
-		users(auth.Change{Op: auth.SetTokenKey, Key: b("key")}),
+	all := append(setupUsers(),
+		authChange(auth.Change{Op: auth.Enable}), authChange(auth.Change{Op: auth.Enable}),
+		authChange(auth.Change{Op: auth.Enable}),
+		authChange(auth.Change{Op: auth.RoleDelete, Role: "r"}),
+		authChange(auth.Change{Op: auth.UserDelete, User: "ann"}),
+		authChange(auth.Change{Op: auth.UserRevokeRole, User: "ann", Role: "r"}),
+		authChange(auth.Change{Op: auth.UserChangePassword, User: "ann", Hash: b("#new")}),
+		authChange(auth.Change{Op: auth.SetTokenKey, Key: b("key")}),
 	)
-	return g.asked(all[g.Intn(len(all))])
+	return g.withCaller(all[g.Intn(len(all))])
 }
 
-// asked adds the caller of a command. Half of them may do everything.
-func (g *generator) asked(c Command) Command {
+// withCaller adds a caller to a command. Half of the callers may do everything.
+func (g *generator) withCaller(c Command) Command {
 	switch g.Intn(8) {
 	case 0:
 		return c
 	case 1, 2:
-		return by("ann", c)
+		return asUser("ann", c)
 	case 3:
 		c.Caller = &auth.Caller{User: "ann", Revision: uint64(g.Intn(20))}
 		return c
 	}
-	return by(auth.Root, c)
+	return asUser(auth.Root, c)
 }
 
-// permits is what Permits does, in the order of what a command does.
+// permits is the model of Permits. It checks in the order of the command's operations.
 func (m *model) permits(c Command) error {
 	if !m.auth.Enabled() {
 		return nil
@@ -155,37 +156,39 @@ func (m *model) changeAuth(c *auth.Change) error {
 	return err
 }
 
-// TestPermits: what each kind of command needs, also after rights have changed on the way through the log.
+// TestPermits: the permissions that each kind of command needs, even if they change between proposal and apply.
 func TestPermits(t *testing.T) {
-	leased := []Command{grant(1, 60), grant(2, 60), putUnder(1, "b"), putUnder(2, "x")}
-	on := slices.Concat(leased, somebody(), []Command{users(auth.Change{Op: auth.Enable})})
+	leased := []Command{grant(1, 60), grant(2, 60), putLeased(1, "b"), putLeased(2, "x")}
+	on := slices.Concat(leased, setupUsers(), []Command{authChange(auth.Change{Op: auth.Enable})})
 	for _, test := range []struct {
 		name string
 		c    Command
 		err  error
 	}{
-		{"a put", by("ann", put("d", "1")), nil},
-		{"a put elsewhere", by("ann", put("a", "1")), auth.ErrPermissionDenied},
-		{"a put of nobody", put("d", "1"), auth.ErrUserEmpty},
-		{"a put that reads", by("ann", Command{Put: &PutRequest{Key: b("d"), PrevKV: true}}), auth.ErrPermissionDenied},
-		{"one that may", by("ann", Command{Put: &PutRequest{Key: b("c"), PrevKV: true}}), nil},
-		{"a put that reads, in a transaction",
-			by("ann", txn(TxnRequest{Failure: []Op{{Put: &PutRequest{Key: b("d"), PrevKV: true}}}})),
+		{"a put", asUser("ann", put("d", "1")), nil},
+		{"a put elsewhere", asUser("ann", put("a", "1")), auth.ErrPermissionDenied},
+		{"an unauthenticated put", put("d", "1"), auth.ErrUserEmpty},
+		{"a put that reads", asUser("ann", Command{Put: &PutRequest{Key: b("d"), PrevKV: true}}),
 			auth.ErrPermissionDenied},
-		{"a put under a lease", by("ann", putUnder(1, "c")), nil},
-		{"a put under a lease of others", by("ann", putUnder(2, "c")), auth.ErrPermissionDenied},
-		{"a delete", by("ann", del("b", "e")), nil},
-		{"a delete of more", by("ann", del("b", "e\x00")), auth.ErrPermissionDenied},
-		{"a compare", by("ann", txn(TxnRequest{Compare: []Compare{{Key: b("d")}}})), auth.ErrPermissionDenied},
-		{"an empty transaction of nobody", txn(TxnRequest{}), auth.ErrUserEmpty},
-		{"the end of a lease", by("ann", revoke(1)), nil},
-		{"the end of a lease of others", by("ann", revoke(2)), auth.ErrPermissionDenied},
-		{"a compaction", by("ann", compact(2)), auth.ErrPermissionDenied},
+		{"one that may", asUser("ann", Command{Put: &PutRequest{Key: b("c"), PrevKV: true}}), nil},
+		{"a put that reads, in a transaction",
+			asUser("ann", txn(TxnRequest{Failure: []Op{{Put: &PutRequest{Key: b("d"), PrevKV: true}}}})),
+			auth.ErrPermissionDenied},
+		{"a put under a lease", asUser("ann", putLeased(1, "c")), nil},
+		{"a put under a lease of others", asUser("ann", putLeased(2, "c")), auth.ErrPermissionDenied},
+		{"a delete", asUser("ann", del("b", "e")), nil},
+		{"a delete of more", asUser("ann", del("b", "e\x00")), auth.ErrPermissionDenied},
+		{"a compare", asUser("ann", txn(TxnRequest{Compare: []Compare{{Key: b("d")}}})), auth.ErrPermissionDenied},
+		{"an unauthenticated empty transaction", txn(TxnRequest{}), auth.ErrUserEmpty},
+		{"the end of a lease", asUser("ann", revoke(1)), nil},
+		{"the end of a lease of others", asUser("ann", revoke(2)), auth.ErrPermissionDenied},
+		{"a compaction", asUser("ann", compact(2)), auth.ErrPermissionDenied},
 		{"a compaction by the server", compact(2), nil},
-		{"a lease", by("ann", grant(9, 9)), nil},
-		{"a lease of nobody", grant(9, 9), auth.ErrUserEmpty},
-		{"another user", by("ann", users(auth.Change{Op: auth.UserAdd, User: "bob"})), auth.ErrPermissionDenied},
-		{"another user by root", by(auth.Root, users(auth.Change{Op: auth.UserAdd, User: "bob"})), nil},
+		{"a lease", asUser("ann", grant(9, 9)), nil},
+		{"an unauthenticated lease grant", grant(9, 9), auth.ErrUserEmpty},
+		{"another user", asUser("ann", authChange(auth.Change{Op: auth.UserAdd, User: "bob"})),
+			auth.ErrPermissionDenied},
+		{"another user by root", asUser(auth.Root, authChange(auth.Change{Op: auth.UserAdd, User: "bob"})), nil},
 	} {
 		s := storeOf(on...)
 		if r := applyOne(s, test.c); r.Err != test.err {
@@ -198,21 +201,21 @@ func TestPermits(t *testing.T) {
 	}
 }
 
-// TestRightsOfALease: the store remembers who may write the keys of a lease, until somebody else attaches one.
+// TestRightsOfALease: the store caches who may write the keys of a lease, until another user attaches one.
 func TestRightsOfALease(t *testing.T) {
-	s := storeOf(append(append(somebody(), grant(1, 60)), users(auth.Change{Op: auth.Enable}))...)
+	s := storeOf(append(append(setupUsers(), grant(1, 60)), authChange(auth.Change{Op: auth.Enable}))...)
 	for i, step := range []struct {
 		c   Command
 		err error
 	}{
-		{by("ann", putUnder(1, "b")), nil},
-		{by("ann", putUnder(1, "c")), nil},
-		{by(auth.Root, putUnder(1, "x")), nil},
-		{by("ann", putUnder(1, "d")), auth.ErrPermissionDenied},
-		{by(auth.Root, del("x")), nil},
-		{by("ann", putUnder(1, "d")), nil},
-		{by(auth.Root, users(auth.Change{Op: auth.UserRevokeRole, User: "ann", Role: "r"})), nil},
-		{by("ann", revoke(1)), auth.ErrPermissionDenied},
+		{asUser("ann", putLeased(1, "b")), nil},
+		{asUser("ann", putLeased(1, "c")), nil},
+		{asUser(auth.Root, putLeased(1, "x")), nil},
+		{asUser("ann", putLeased(1, "d")), auth.ErrPermissionDenied},
+		{asUser(auth.Root, del("x")), nil},
+		{asUser("ann", putLeased(1, "d")), nil},
+		{asUser(auth.Root, authChange(auth.Change{Op: auth.UserRevokeRole, User: "ann", Role: "r"})), nil},
+		{asUser("ann", revoke(1)), auth.ErrPermissionDenied},
 	} {
 		if r := applyOne(s, step.c); r.Err != step.err {
 			t.Errorf("step %d: %v, want %v", i, r.Err, step.err)
@@ -220,11 +223,11 @@ func TestRightsOfALease(t *testing.T) {
 	}
 }
 
-// TestRightsComeFirst: whoever sees a key also sees the rights from before its put.
+// TestRightsComeFirst: a reader that sees a key also sees the auth changes from before its put.
 func TestRightsComeFirst(t *testing.T) { eachStore(t, rightsComeFirst) }
 
 func rightsComeFirst(t *testing.T, s *Store) {
-	for _, c := range somebody() {
+	for _, c := range setupUsers() {
 		mustApply(s, c)
 	}
 	var done atomic.Bool
@@ -238,7 +241,7 @@ func rightsComeFirst(t *testing.T, s *Store) {
 				if err != nil {
 					t.Error(err)
 				} else if len(found.KVs) > 0 && string(found.KVs[0].Value) > fmt.Sprintf("%06d", seen) {
-					t.Errorf("the key is of revision %s, and the rights are of revision %d", found.KVs[0].Value, seen)
+					t.Errorf("the key has auth revision %s, but Auth returns revision %d", found.KVs[0].Value, seen)
 				}
 				reads.Add(1)
 			}
@@ -247,7 +250,7 @@ func rightsComeFirst(t *testing.T, s *Store) {
 	first := s.Auth().Revision()
 	for i := range uint64(300) {
 		batch := []Command{
-			users(auth.Change{Op: auth.UserChangePassword, User: "ann", Hash: b("#")}),
+			authChange(auth.Change{Op: auth.UserChangePassword, User: "ann", Hash: b("#")}),
 			put("revision", fmt.Sprintf("%06d", first+i+1)),
 		}
 		if err := s.Apply(slices.Values(entries(batch))); err != nil {

@@ -23,7 +23,7 @@ func entries(commands []Command) []balsa.Entry[Command, Response] {
 	return batch
 }
 
-// benchPut measures Apply in batches of 64 puts of 256 bytes, decoded from their bytes, over keys that are there.
+// benchPut measures Apply in batches of 64 decoded puts of 256 bytes, which overwrite existing keys.
 func benchPut(b *testing.B, keys int, compactEvery int) {
 	s := New()
 	value := make([]byte, 256)

@@ -5,43 +5,41 @@ import (
 	"sort"
 )
 
-// version is what one change made of a key. Once it is in a chain it never changes, nor do the bytes of its value.
+// version is the state of a key after one change. Once it is in a chain, it and its value are immutable.
 type version struct {
 	value  []byte
 	create int64 // revision of the put that created the key; zero in a tombstone
 	mod    int64 // revision of the change
-	number int64 // etcd's version: 1 at creation, one more with each put; zero says that this is a tombstone
+	number int64 // etcd's version: 1 at creation, incremented by each put; zero in a tombstone
 	lease  int64
-	sub    int32 // which change of its revision, from 0
-	// elsewhere is how many bytes the value has if it is on disk only, and was not read. Then value is nil.
-	elsewhere int32
+	sub    int32 // sub-revision: the index of the change within its revision
+	// unloaded is the length of a value that has not been read from disk. If it is not zero, value is nil.
+	unloaded int32
 }
 
 func (v *version) tombstone() bool { return v.number == 0 }
 
-// length is that of the value, whether it was read or not.
-func (v *version) length() int { return len(v.value) + int(v.elsewhere) }
+// length returns the length of the value, whether it is loaded or not.
+func (v *version) length() int { return len(v.value) + int(v.unloaded) }
 
-// moment says when a version was made: at which revision, and by which change of that revision. No two versions
-// have the same moment.
-type moment struct {
+// position identifies a change in the history by its revision and sub-revision. No two versions have the same position.
+type position struct {
 	mod int64
 	sub int32
 }
 
-func (m moment) next() moment { return moment{m.mod, m.sub + 1} }
+func (m position) next() position { return position{m.mod, m.sub + 1} }
 
-func (m moment) before(n moment) bool { return m.mod < n.mod || m.mod == n.mod && m.sub < n.sub }
+func (m position) before(n position) bool { return m.mod < n.mod || m.mod == n.mod && m.sub < n.sub }
 
-func (v *version) moment() moment { return moment{v.mod, v.sub} }
+func (v *version) position() position { return position{v.mod, v.sub} }
 
-func (v *version) before(m moment) bool { return v.moment().before(m) }
+func (v *version) before(m position) bool { return v.position().before(m) }
 
-// bytes is what the version counts for in Store.Size.
+// bytes returns the version's contribution to Store.Size.
 func (v *version) bytes() int64 { return versionBytes + int64(len(v.value)) }
 
-// versionBytes and chainBytes are about how much memory a version and a key take besides the bytes of the value
-// and the key.
+// versionBytes and chainBytes are the approximate memory overhead of a version and of a key.
 const (
 	versionBytes = 80
 	chainBytes   = 160
@@ -89,8 +87,8 @@ func (c *chain) oldest() *version {
 	return &c.latest
 }
 
-// from yields the versions that were made at the moment or later, oldest first.
-func (c *chain) from(m moment) iter.Seq[*version] {
+// from yields the versions at or after a position, oldest first.
+func (c *chain) from(m position) iter.Seq[*version] {
 	return func(yield func(*version) bool) {
 		block, i := c.older.seek(m)
 		for ; block < len(c.older.blocks); block, i = block+1, 0 {
@@ -106,33 +104,33 @@ func (c *chain) from(m moment) iter.Seq[*version] {
 	}
 }
 
-// firstKept returns the moment from which on versions are part of the store's state after a compaction at the
-// revision. Earlier versions are superfluous, whether they have been freed or not.
-func (c *chain) firstKept(compacted int64) moment {
+// firstKept returns the position from which versions survive a compaction at the revision. Earlier versions are
+// obsolete, whether they have been freed or not.
+func (c *chain) firstKept(compacted int64) position {
 	v := c.newest(compacted)
 	switch {
 	case v == nil:
-		return moment{}
+		return position{}
 	case v.tombstone() && v.mod < compacted:
-		return v.moment().next()
+		return v.position().next()
 	}
-	return v.moment()
+	return v.position()
 }
 
-// trim drops versions that no read at floor or later sees. It keeps a tombstone if that is what a read at floor
-// finds. It stops when it has dropped enough versions, and then there may be more to drop.
-func (c *chain) trim(floor int64, enough int) (freed int64, versions int) {
+// trim drops versions that no read at floor or later sees. It keeps a tombstone that a read at floor finds. It stops
+// after about limit versions, so more may remain.
+func (c *chain) trim(floor int64, limit int) (freed int64, versions int) {
 	if c.latest.mod <= floor {
-		return c.older.dropUpTo(len(c.older.blocks), 0, enough)
+		return c.older.dropUpTo(len(c.older.blocks), 0, limit)
 	}
-	return c.older.trim(floor, enough)
+	return c.older.trim(floor, limit)
 }
 
-// history is the versions of a key that have been superseded, in ascending order. They are in blocks, so that
-// little has to be moved when a version is added to, or dropped from, a key that has millions.
+// history holds the superseded versions of a key, in ascending order. They are stored in blocks, so that adding or
+// dropping a version moves little memory, even if the key has millions.
 type history struct {
 	blocks [][]version // none is empty
-	bytes  int64       // of all versions; adding them up would take long for a key that has millions
+	bytes  int64       // total size, cached because a key may have millions of versions
 }
 
 const versionsPerBlock = 512
@@ -147,7 +145,7 @@ func (h *history) push(v version) {
 	h.bytes += v.bytes()
 }
 
-// find returns the position of the newest version that is not newer than the revision, and false if there is none.
+// find locates the newest version at or before the revision. It returns false if there is none.
 func (h *history) find(revision int64) (block, i int, ok bool) {
 	block = sort.Search(len(h.blocks), func(i int) bool { return h.blocks[i][0].mod > revision }) - 1
 	if block < 0 {
@@ -158,9 +156,8 @@ func (h *history) find(revision int64) (block, i int, ok bool) {
 	return block, i, true
 }
 
-// seek returns the position of the oldest version that was made at the moment or later. The position is beyond the end
-// if there is none.
-func (h *history) seek(m moment) (block, i int) {
+// seek locates the oldest version at or after a position. If there is none, block is len(h.blocks).
+func (h *history) seek(m position) (block, i int) {
 	block = sort.Search(len(h.blocks), func(i int) bool {
 		versions := h.blocks[i]
 		return !versions[len(versions)-1].before(m)
@@ -180,23 +177,23 @@ func (h *history) newest(revision int64) *version {
 	return &h.blocks[block][i]
 }
 
-// trim drops what comes before the newest version that is not newer than floor: see chain.trim.
-func (h *history) trim(floor int64, enough int) (freed int64, versions int) {
+// trim drops the versions that precede the newest one at or before floor: see chain.trim.
+func (h *history) trim(floor int64, limit int) (freed int64, versions int) {
 	block, i, ok := h.find(floor)
 	if !ok {
 		return 0, 0
 	}
-	return h.dropUpTo(block, i, enough)
+	return h.dropUpTo(block, i, limit)
 }
 
-// dropUpTo drops what comes before a position. If that is more than enough versions, it drops only as many whole
-// blocks as it takes.
-func (h *history) dropUpTo(block, i, enough int) (freed int64, versions int) {
+// dropUpTo drops the versions before index i of a block. If there are more than limit, it drops only as many whole
+// blocks as are needed to reach the limit.
+func (h *history) dropUpTo(block, i, limit int) (freed int64, versions int) {
 	n := 0
-	for ; n < block && versions < enough; n++ {
+	for ; n < block && versions < limit; n++ {
 		versions += len(h.blocks[n])
 	}
-	if freed = h.dropBlocks(n); versions < enough {
+	if freed = h.dropBlocks(n); versions < limit {
 		freed, versions = freed+h.dropFirst(i), versions+i
 	}
 	return freed, versions
@@ -207,7 +204,7 @@ func (h *history) dropBlocks(n int) (freed int64) {
 	for _, block := range h.blocks[:n] {
 		freed += bytesOf(block)
 	}
-	clear(h.blocks[:n]) // otherwise the array under the slice would keep them alive
+	clear(h.blocks[:n]) // otherwise the backing array would keep them alive
 	h.blocks = h.blocks[n:]
 	if len(h.blocks) == 0 {
 		h.blocks = nil

@@ -35,7 +35,7 @@ func TestChain(t *testing.T) {
 						break
 					}
 					if versions >= enough+versionsPerBlock {
-						t.Fatalf("%d versions are dropped, and %d were enough", versions, enough)
+						t.Fatalf("%d versions are dropped, but the limit is %d", versions, enough)
 					}
 				}
 				if n := countUpTo(list, floor); n > 0 {
@@ -63,7 +63,7 @@ func compareChain(t *testing.T, c *chain, list []version, size, revision int64) 
 	t.Helper()
 	var got []version
 	var gotSize int64
-	for v := range c.from(moment{}) {
+	for v := range c.from(position{}) {
 		got = append(got, *v)
 		gotSize += v.bytes()
 	}
@@ -78,23 +78,23 @@ func compareChain(t *testing.T, c *chain, list []version, size, revision int64) 
 		t.Fatalf("at %d there is %+v, want number %d of %d", revision, v, n, len(list))
 	}
 	if len(list) > 0 && revision > 0 {
-		some := list[int(revision)%len(list)].moment()
-		compareFrom(t, c, list, []moment{some, some.next(), {revision, 0}}[revision%3])
+		some := list[int(revision)%len(list)].position()
+		compareFrom(t, c, list, []position{some, some.next(), {revision, 0}}[revision%3])
 	}
 	if v := c.at(revision); n > 0 && (v == nil) != list[n-1].tombstone() {
 		t.Fatalf("at %d there is %+v, want %+v", revision, v, list[n-1])
 	}
 }
 
-func compareFrom(t *testing.T, c *chain, list []version, m moment) {
+func compareFrom(t *testing.T, c *chain, list []version, m position) {
 	t.Helper()
-	var got, want []moment
+	var got, want []position
 	for v := range c.from(m) {
-		got = append(got, v.moment())
+		got = append(got, v.position())
 	}
 	for _, v := range list {
 		if !v.before(m) {
-			want = append(want, v.moment())
+			want = append(want, v.position())
 		}
 	}
 	if !slices.Equal(got, want) {

@@ -2,19 +2,19 @@ package kv
 
 import "github.com/tidwall/btree"
 
-// txnDepthMax bounds how deep transactions nest, counting the outermost. etcd has no such bound. But there each
-// level, except an empty one, uses up at least one of the operations that its limit allows, 128 by default.
+// txnDepthMax bounds the nesting depth of transactions, counting the outermost. etcd has no explicit bound, but each
+// non-empty level uses up at least one operation of its limit, which is 128 by default.
 const txnDepthMax = 129
 
-// Limits are what a server is configured to accept. They are checked before a command is proposed, and never when
-// it is applied: members may be configured differently, and must not differ in what they apply.
+// Limits are a server's configured request limits. They are checked before a command is proposed, and never when it is
+// applied: members may be configured differently, and must not diverge.
 type Limits struct {
-	// TxnOpsMax bounds the compares of a Txn, and the operations of each branch. A nested Txn gets what its parent
-	// has left. Zero is etcd's default, 128.
+	// TxnOpsMax bounds the compares of a Txn, and the operations of each branch. A nested Txn gets the remainder of its
+	// parent's limit. The default is 128, as in etcd.
 	TxnOpsMax int
 }
 
-// Check returns the error that etcd returns for the command before it looks at the data, or nil.
+// Check validates the command without reading the store. It returns the same error as etcd, or nil.
 func (c Command) Check(limits Limits) error {
 	if err := c.checkKind(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func exactlyOne(set ...bool) error {
 	return nil
 }
 
-// Check returns the error that etcd returns for the request before it looks at the data, or nil.
+// Check validates the request without reading the store. It returns the same error as etcd, or nil.
 func (r *RangeRequest) Check() error {
 	if len(r.Key) == 0 {
 		return ErrEmptyKey
@@ -69,7 +69,7 @@ func (r *RangeRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd returns for the request before it looks at the data, or nil.
+// Check validates the request without reading the store. It returns the same error as etcd, or nil.
 func (r *PutRequest) Check() error {
 	switch {
 	case len(r.Key) == 0:
@@ -82,7 +82,7 @@ func (r *PutRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd returns for the request before it looks at the data, or nil.
+// Check validates the request without reading the store. It returns the same error as etcd, or nil.
 func (r *DeleteRangeRequest) Check() error {
 	if len(r.Key) == 0 {
 		return ErrEmptyKey
@@ -90,7 +90,7 @@ func (r *DeleteRangeRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd returns for the request before it looks at the data, or nil.
+// Check validates the request without reading the store. It returns the same error as etcd, or nil.
 func (r *TxnRequest) Check(limits Limits) error {
 	opsMax := limits.TxnOpsMax
 	if opsMax == 0 {
@@ -99,10 +99,10 @@ func (r *TxnRequest) Check(limits Limits) error {
 	if err := r.check(opsMax, txnDepthMax); err != nil {
 		return err
 	}
-	// After the limits, which bound what the search for duplicates costs.
+	// The limits are checked first, because they bound the cost of the search for duplicates.
 	for _, branch := range [][]Op{r.Success, r.Failure} {
 		if !mayConflict(branch) {
-			continue // the usual transaction, for which the sets would be most of the check
+			continue // the common case; building the sets would dominate the cost of Check
 		}
 		if _, _, err := checkDuplicates(branch); err != nil {
 			return err
@@ -125,7 +125,7 @@ func mayConflict(ops []Op) bool {
 	return false
 }
 
-// Check returns the error that etcd returns for the request before it looks at the data, or nil.
+// Check validates the request without reading the store. It returns the same error as etcd, or nil.
 func (r *LeaseGrantRequest) Check() error {
 	switch {
 	case r.TTL > leaseTTLMax:
@@ -144,7 +144,7 @@ func (r *KeepLeasesRequest) Check() error {
 	return nil
 }
 
-// Check returns ErrInvalidAlarm if there is no such type of alarm.
+// Check returns ErrInvalidAlarm if the alarm type is unknown.
 func (r *AlarmRequest) Check() error {
 	if r.Type != AlarmNoSpace && r.Type != AlarmCorrupt {
 		return ErrInvalidAlarm
@@ -152,8 +152,8 @@ func (r *AlarmRequest) Check() error {
 	return nil
 }
 
-// ReadOnly reports whether the transaction writes nothing, however its compares go. As in etcd, a transaction that
-// contains another one does not count as read-only.
+// ReadOnly reports whether neither branch of the transaction writes. As in etcd, a transaction with a nested
+// transaction does not count as read-only.
 func (r *TxnRequest) ReadOnly() bool {
 	for _, branch := range [][]Op{r.Success, r.Failure} {
 		for i := range branch {
@@ -283,50 +283,50 @@ func checkNested(txn *TxnRequest, puts map[string]struct{}, deletes *intervals) 
 	return nil
 }
 
-// intervals is a set of keys, stored as intervals [begin, end) that do not touch each other.
+// intervals is a set of keys, stored as intervals [start, end) that do not touch each other.
 type intervals struct {
-	ends btree.Map[string, string] // end by begin
+	ends btree.Map[string, string] // maps each interval's start to its end
 }
 
-// add adds the keys of a delete, as etcd's search for duplicates sees it.
+// add adds the range of a delete, interpreted as in etcd's check for duplicates.
 func (s *intervals) add(key, rangeEnd []byte) {
-	begin, end := string(key), string(rangeEnd)
+	start, end := string(key), string(rangeEnd)
 	if end == "" {
-		end = begin + "\x00"
+		end = start + "\x00"
 	}
-	if begin < end {
-		s.addInterval(begin, end)
+	if start < end {
+		s.addInterval(start, end)
 	}
 }
 
-func (s *intervals) addInterval(begin, end string) {
+func (s *intervals) addInterval(start, end string) {
 	// Merge the intervals that overlap or touch this one: at most one that starts before it, and all that start
 	// inside it.
-	var swallowed []string
-	s.ends.Descend(begin, func(b, e string) bool {
-		if e >= begin {
-			swallowed = append(swallowed, b)
-			begin, end = b, max(e, end)
+	var merged []string
+	s.ends.Descend(start, func(b, e string) bool {
+		if e >= start {
+			merged = append(merged, b)
+			start, end = b, max(e, end)
 		}
 		return false
 	})
-	s.ends.Ascend(begin, func(b, e string) bool {
+	s.ends.Ascend(start, func(b, e string) bool {
 		if b > end {
 			return false
 		}
-		swallowed = append(swallowed, b)
+		merged = append(merged, b)
 		end = max(e, end)
 		return true
 	})
-	for _, b := range swallowed {
+	for _, b := range merged {
 		s.ends.Delete(b)
 	}
-	s.ends.Set(begin, end)
+	s.ends.Set(start, end)
 }
 
 func (s *intervals) addAll(other *intervals) {
-	other.ends.Scan(func(begin, end string) bool {
-		s.addInterval(begin, end)
+	other.ends.Scan(func(start, end string) bool {
+		s.addInterval(start, end)
 		return true
 	})
 }

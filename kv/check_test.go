@@ -113,7 +113,7 @@ func repeatCompare(n int) []Compare {
 	return compares
 }
 
-// TestErrorTexts pins the texts, because clients tell errors apart by them.
+// TestErrorTexts pins the texts, because clients recognize errors by them.
 func TestErrorTexts(t *testing.T) {
 	for err, want := range map[error]string{
 		ErrEmptyKey:          "key is not provided",

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// docs/internals/formats.md describes the bytes of a command. Fields that are zero are left out, and flags say which
-// fields are there. So a decoder that does not know a flag rejects the command, and does not misread it.
+// docs/internals/formats.md describes the encoding of a command. Zero fields are omitted, and flags say which fields
+// are present. So a decoder that does not know a flag rejects the command instead of misreading it.
 const commandFormat = 1
 
 // The kinds of commands.
@@ -26,7 +26,7 @@ const (
 	kindKeepLeases
 	kindAlarm
 	kindAuth
-	kindCaller // who asks, and then the kind and body of what for
+	kindCaller // the caller, followed by the kind and body of the actual command
 )
 
 // The kinds of operations in a transaction.
@@ -77,8 +77,8 @@ const (
 	compareFlags           = iota
 )
 
-// AppendBinary appends the command's bytes to b. It fails for a command that does not set exactly one field,
-// whose transactions nest too deep, or whose change of users is unknown.
+// AppendBinary appends the encoded command to b. It fails if the command does not set exactly one field, if its
+// transactions nest too deep, or if its auth operation is unknown.
 func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	if err := c.checkKind(); err != nil {
 		return b, err
@@ -109,7 +109,7 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	case c.KeepLeases != nil:
 		return appendKeepLeases(append(b, kindKeepLeases), c.KeepLeases), nil
 	case c.Auth != nil && !c.Auth.Op.Known():
-		return b, auth.ErrInvalidChange // a member that reads it stops
+		return b, auth.ErrInvalidChange // a member that decoded it would stop
 	case c.Auth != nil:
 		return appendChange(append(b, kindAuth), c.Auth), nil
 	default:
@@ -117,10 +117,10 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	}
 }
 
-// Level says which members can read the command's bytes: those that know its level. A command must not be proposed
-// before every member knows its level, because a member that cannot read it stops. Level 1 has puts, deletes,
-// transactions, compactions and what members publish. Level 2 adds leases and alarms. Level 3 adds users, and
-// commands that say who asks for them.
+// Level returns the feature level that a member needs to decode the command. A command must not be proposed before
+// every member supports its level, because a member that cannot decode it stops. Level 1 has puts, deletes,
+// transactions, compactions and member attributes. Level 2 adds leases and alarms. Level 3 adds auth changes, and
+// commands with a Caller.
 func (c Command) Level() int {
 	if c.Auth != nil || c.Caller != nil {
 		return 3
@@ -139,7 +139,7 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// flag returns bit if it is set.
+// flag returns bit if set is true, and otherwise 0.
 func flag(set bool, bit uint64) uint64 {
 	if set {
 		return bit
@@ -156,7 +156,7 @@ func appendPut(b []byte, p *PutRequest) []byte {
 	return appendNonZero(b, p.Lease)
 }
 
-// appendNonZero appends a field if it is not zero. A flag says whether it is there.
+// appendNonZero appends a field unless it is zero. The caller records its presence in a flag.
 func appendNonZero(b []byte, v int64) []byte {
 	if v == 0 {
 		return b
@@ -276,10 +276,10 @@ func appendAlarmRequest(b []byte, r *AlarmRequest) []byte {
 	return appendAlarm(binary.AppendUvarint(b, flag(r.Off, alarmOff)|flag(r.Quota, alarmQuota)), r.Alarm)
 }
 
-// UnmarshalBinary reads a command from all of b. From then on the command's keys and values refer to b.
+// UnmarshalBinary decodes a command from all of b. The command's keys and values alias b.
 //
-// Bytes that this version of Balsa does not understand are an error, and not a command that is rejected. Members
-// that understand them apply the command. A member that does not must stop before its state differs.
+// An encoding that this version of Balsa does not support is a decoding error, not a rejected command. Members that
+// support it apply the command, so a member that does not must stop before it diverges.
 func (c *Command) UnmarshalBinary(b []byte) error {
 	d := decoder{rest: b}
 	format, kind := d.byte(), d.byte()
@@ -329,7 +329,7 @@ func (c *Command) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// decoder takes fields from the front of rest. After the first error it takes nothing more and returns zeros.
+// decoder consumes fields from the front of rest. After the first error it consumes nothing and returns zeros.
 type decoder struct {
 	rest []byte
 	err  error
@@ -381,12 +381,12 @@ func (d *decoder) int32() int32 {
 	return int32(v)
 }
 
-// bytes returns a part of the input, or nil if its length is 0. The capacity ends with the part, so that no append
-// can write beyond it.
+// bytes returns a subslice of the input, or nil if its length is 0. Its capacity is clipped, so that an append cannot
+// overwrite the input.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
 	if n > uint64(len(d.rest)) {
-		d.fail("%d bytes are announced, %d left", n, len(d.rest))
+		d.fail("length %d exceeds the remaining %d bytes", n, len(d.rest))
 		return nil
 	}
 	if n == 0 {
@@ -407,12 +407,12 @@ func (d *decoder) flags(n int) uint64 {
 	return v
 }
 
-// count reads the number of elements that follow, of which each has at least bytesMin bytes. So memory is
-// allocated only for what can be there.
+// count reads the number of elements that follow, each of at least bytesMin bytes. It rejects a count that the input
+// cannot hold, so that corrupt input causes no large allocation.
 func (d *decoder) count(bytesMin int) int {
 	n := d.uvarint()
 	if n > uint64(len(d.rest)/bytesMin) {
-		d.fail("%d elements are announced, %d bytes left", n, len(d.rest))
+		d.fail("element count %d is too large for the remaining %d bytes", n, len(d.rest))
 		return 0
 	}
 	return int(n)

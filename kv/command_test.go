@@ -36,7 +36,7 @@ var golden = []struct {
 	{"forget", Command{Forget: &ForgetMember{ID: 300}}, "0107ac02"},
 	{"grant a lease", Command{LeaseGrant: &LeaseGrantRequest{ID: 300, TTL: 60}}, "0108" + "d804" + "78"},
 	{"revoke a lease", Command{LeaseRevoke: &LeaseRevokeRequest{ID: -2}}, "0109" + "03" + "00" + "00"},
-	{"revoke a lease as its keeper", Command{LeaseRevoke: &LeaseRevokeRequest{ID: 1, Grant: 300, Keeper: 1<<64 - 1}},
+	{"revoke a lease as the lessor", Command{LeaseRevoke: &LeaseRevokeRequest{ID: 1, Grant: 300, Keeper: 1<<64 - 1}},
 		"0109" + "02" + "ac02" + "ffffffffffffffffff01"},
 	{"keep the leases", Command{KeepLeases: &KeepLeasesRequest{Member: 300, Token: 1, After: 2}},
 		"010a" + "ac02" + "01" + "02"},
@@ -126,12 +126,12 @@ func TestCommandErrors(t *testing.T) {
 		{"02010001", "newer member"},
 		{"010e", "kind 14 is unknown"},
 		{"010d" + "0161" + "01" + "0d", "kind 13 is unknown"},
-		{"010c" + "0d" + "00" + "0000", "change 13 of users and roles is unknown"},
+		{"010c" + "0d" + "00" + "0000", "auth operation 13 is unknown"},
 		{"010110016b00", "flags 0x10 are unknown"},
-		{"0103ffffffff7f0000", "announced"},
-		{"010300ffffffff7f00", "announced"},
+		{"0103ffffffff7f0000", "the remaining"},
+		{"010300ffffffff7f00", "the remaining"},
 		{"01030001050000000000", "operation 5 is unknown"},
-		{"0101" + "00" + "ffffffffffffffffff01" + "6b", "announced"},
+		{"0101" + "00" + "ffffffffffffffffff01" + "6b", "the remaining"},
 		{"0101" + "00" + "ffffffffffffffffffff01" + "6b", "too large"},
 		{"0103" + strings.Repeat("000104", 200) + "0000", "nest deeper"},
 	} {
@@ -170,12 +170,12 @@ func FuzzCommand(f *testing.F) {
 			t.Fatalf("%x encodes in two ways", b)
 		}
 		c.Check(Limits{})
-		s := storeOf(grant(1, 1), putUnder(1, "a"), put("b", "1"), put("a", "2"), putUnder(1, "c"), del("b"),
+		s := storeOf(grant(1, 1), putLeased(1, "a"), put("b", "1"), put("a", "2"), putLeased(1, "c"), del("b"),
 			compact(3))
-		for range 2 { // whatever is in the log must not panic
+		for range 2 { // no command in the log may cause a panic
 			before := s.Hash()
 			if r := applyOne(s, c); r.Err != nil && s.Hash() != before {
-				t.Fatalf("%x is refused with %v and changes the store", b, r.Err)
+				t.Fatalf("%x is rejected with %v but changes the store", b, r.Err)
 			}
 		}
 	})

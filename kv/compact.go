@@ -2,9 +2,9 @@ package kv
 
 import "fmt"
 
-// A compaction takes effect at once, by its revision alone: from then on, every member rejects older revisions.
-// What the compaction makes superfluous is freed later, a little with each batch that is applied and with each
-// call of Trim. How far that has come shows only in Size.
+// A compaction takes effect logically at once: from then on, every member rejects reads of older revisions. The
+// obsolete versions are freed later and incrementally, with each applied batch and each call of Trim. Only Size shows
+// that progress.
 
 // change is an entry of the change log: the chain that got a version at a revision.
 type change struct {
@@ -12,7 +12,7 @@ type change struct {
 	chain    *chain
 }
 
-// changeLog has the changes since the last compaction, in order. With it trim finds what to free without searching
+// changeLog holds the changes since the last compaction, in order. It lets trim find obsolete versions without scanning
 // all keys.
 type changeLog struct {
 	blocks  [][]change // all are full except the last; the first head entries of the first are gone
@@ -72,14 +72,14 @@ func (s *Store) compact(r *CompactRequest) (*CompactResponse, error) {
 }
 
 const (
-	// trimPerBatch is how much Apply trims at least with each batch, and how much Trim does: about 100 us.
+	// trimPerBatch is the number of trim steps per call of Trim, and the minimum per applied batch: about 100 us.
 	trimPerBatch = 1024
 	// versionsPerStep is how many versions of one key are dropped in a step. A key may have millions.
 	versionsPerStep = 8
 )
 
-// Trim frees a part of what compactions have made superfluous, and reports whether there is more. Otherwise that
-// would wait for the next commands. It holds the lock for about 100 us. Leave others some time between two calls.
+// Trim frees some of the versions that compactions have made obsolete, and reports whether more remain. Without it they
+// are freed only as further commands are applied. It holds the lock for about 100 us, so pause between calls.
 func (s *Store) Trim() (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,15 +89,15 @@ func (s *Store) Trim() (more bool) {
 	return s.trim(trimPerBatch)
 }
 
-// trim frees, in about n steps, what the last compaction made superfluous and no read in progress still needs. It
-// reports whether there is more.
+// trim frees, in about n steps, versions that the last compaction made obsolete and that no read in progress still
+// needs. It reports whether more remain.
 //
-// Every change up to the floor is handled twice. First its chain is cut to what a read at the floor sees. Then, if
-// the change is older than the floor, it leaves the log. If it was a delete, its tombstone goes too, which by then
-// is the oldest version of its chain. A tombstone exactly at the floor stays, because a watch from there still
+// Every change up to the floor is handled twice. First its chain is cut to what a read at the floor sees. Then, if the
+// change is older than the floor, it is removed from the log. For a delete, the tombstone is removed too; by then it is
+// the oldest version of its chain. A tombstone exactly at the floor stays, because a watch from that revision still
 // reports it.
 func (s *Store) trim(n int) (more bool) {
-	defer s.glance.take(&s.state)
+	defer s.gauges.update(&s.state)
 	floor := s.pins.floor(s.compacted)
 	log := &s.changes
 	for n > 0 && log.trimmed < log.len {
@@ -105,10 +105,10 @@ func (s *Store) trim(n int) (more bool) {
 		if c.revision > floor {
 			break
 		}
-		enough := versionsPerStep * n
-		freed, versions := c.chain.trim(floor, enough)
+		limit := versionsPerStep * n
+		freed, versions := c.chain.trim(floor, limit)
 		s.bytes -= freed
-		if versions < enough {
+		if versions < limit {
 			log.trimmed++
 		}
 		n -= 1 + versions/versionsPerStep
@@ -124,7 +124,8 @@ func (s *Store) trim(n int) (more bool) {
 	return n <= 0
 }
 
-// dropTombstone drops the change's version if it is a tombstone, and the chain with its last version.
+// dropTombstone drops the change's version if it is a tombstone. If that was the chain's last version, it removes the
+// chain too.
 func (s *Store) dropTombstone(c change) {
 	v := c.chain.oldest()
 	if !v.tombstone() || v.mod != c.revision {
@@ -141,9 +142,9 @@ func (s *Store) dropTombstone(c change) {
 	c.chain.latest = version{}
 }
 
-// Raise adds so much to the current revision, and everything before counts as compacted. It is for clients that
-// know another store, and may have seen revisions up to there: they cannot mistake what happens from now on for
-// what they know. It is called before anything else uses the store.
+// Raise bumps the current revision by the given amount, and marks all earlier revisions as compacted. Clients that have
+// seen those revisions in another store then cannot confuse new changes with the ones they know. Call it before
+// anything else uses the store.
 func (s *Store) Raise(by int64) error {
 	if by < 0 || by > numberMax-s.current {
 		return fmt.Errorf("kv: cannot bump revision %d by %d: the amount must be between 0 and %d",
@@ -152,7 +153,7 @@ func (s *Store) Raise(by int64) error {
 	if by > 0 {
 		s.current += by
 		s.compacted = s.current
-		if err := s.settle(nil); err != nil {
+		if err := s.commitOffline(nil); err != nil {
 			return err
 		}
 		for s.Trim() {

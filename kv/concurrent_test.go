@@ -42,7 +42,7 @@ func readersDuringApply(t *testing.T, s *Store, rounds int) {
 	}
 	running.Go(func() {
 		for !done.Load() {
-			s.Trim() // on a disk, Apply leaves most of that
+			s.Trim() // for an on-disk store, Apply does little trimming
 			runtime.Gosched()
 		}
 	})
@@ -66,7 +66,7 @@ func readersDuringApply(t *testing.T, s *Store, rounds int) {
 		if err := s.Apply(slices.Values(entries(batch))); err != nil {
 			t.Error(err)
 		}
-		for reads.Load() < int64(round) { // so that reads and writes do meet, whatever the scheduler thinks
+		for reads.Load() < int64(round) { // so that reads and writes overlap, regardless of scheduling
 			s.Apply(slices.Values([]balsa.Entry[Command, Response]{}))
 		}
 	}
@@ -118,10 +118,10 @@ func readAll(t *testing.T, s *Store, keys int64) {
 // TestApplyLetsReadersIn: a read does not wait for the end of a batch, however long the batch is.
 func TestApplyLetsReadersIn(t *testing.T) {
 	s := New()
-	var begun, read atomic.Bool
+	var started, read atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
-		for !begun.Load() {
+		for !started.Load() {
 			runtime.Gosched()
 		}
 		s.Revision()
@@ -130,7 +130,7 @@ func TestApplyLetsReadersIn(t *testing.T) {
 	n := 0
 	s.Apply(func(yield func(balsa.Entry[Command, Response]) bool) {
 		until := time.Now().Add(30 * time.Second) // a busy host may not schedule the reader
-		for begun.Store(true); !read.Load() && time.Now().Before(until); n++ {
+		for started.Store(true); !read.Load() && time.Now().Before(until); n++ {
 			runtime.Gosched()
 			yield(balsa.Entry[Command, Response]{Command: del("nothing")})
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
-// TestConformance: the store keeps to the contract of balsa.StateMachine.
+// TestConformance: the store satisfies the contract of balsa.StateMachine.
 func TestConformance(t *testing.T) {
 	balsatest.StateMachine(t,
 		func() balsa.StateMachine[Command, Response] { return New() },

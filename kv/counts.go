@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Counts is what a store holds, and what it has done since it was made.
+// Counts is the number of keys and leases in a store, and of the operations since the Store was created.
 type Counts struct {
 	Keys, Leases int
 
@@ -15,12 +15,12 @@ type Counts struct {
 	PutBytes                    uint64 // keys and values
 }
 
-// counters are the part of Counts that is not in the state. Reads count too, each in its own goroutine.
+// counters are the operation counts of Counts. They are atomic because concurrent reads update them too.
 type counters struct {
 	ranges, puts, deletes, txns, putBytes atomic.Uint64
 }
 
-// Counts returns the counts as they are now.
+// Counts returns the current counts.
 func (s *Store) Counts() Counts {
 	c := Counts{
 		Ranges: s.counters.ranges.Load(), Puts: s.counters.puts.Load(), Deletes: s.counters.deletes.Load(),
@@ -28,20 +28,19 @@ func (s *Store) Counts() Counts {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	c.Keys, c.Leases = s.shownKeys, s.shownLeases().byGrant.Len()
+	c.Keys, c.Leases = s.visibleKeys, s.visibleLeases().byGrant.Len()
 	return c
 }
 
-// Observe has f called with each command that is applied, the error with which it was rejected, and how long it
-// took. It is set before the store is given to a node. f must not block or call the store, and keeps nothing of
-// the command.
+// Observe registers f to be called with each applied command, the error with which it was rejected, if any, and its
+// duration. Call it before the store is passed to a node. f must not block, call the store, or retain the command.
 func (s *Store) Observe(f func(c Command, rejection error, took time.Duration)) { s.observer = f }
 
-// observe reports a command to the observer. The times are counted from began, the start of the batch. The command
-// before this one ended at previous, and this one ends at the time that observe returns. So the clock is read once for
-// each command, and only the monotonic clock: time.Now would read the wall clock too. The clock decides nothing here.
-func (s *Store) observe(c Command, rejection error, began time.Time, previous time.Duration) time.Duration {
-	ended := time.Since(began)
-	s.observer(c, rejection, ended-previous)
-	return ended
+// observe reports a command to the observer, and returns the time at which the command finished. That time and
+// previous, the finish time of the preceding command, are relative to start, the start of the batch. So each command
+// costs one read of the monotonic clock; time.Now would read the wall clock too. The clock never affects the state.
+func (s *Store) observe(c Command, rejection error, start time.Time, previous time.Duration) time.Duration {
+	finished := time.Since(start)
+	s.observer(c, rejection, finished-previous)
+	return finished
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestCounts: a store knows how many keys it has, also after a restore, and notifies an observer of each command.
+// TestCounts: a store counts its keys, even after a restore, and notifies an observer of each command.
 func TestCounts(t *testing.T) {
 	s := New()
 	var rejections []error
@@ -23,7 +23,7 @@ func TestCounts(t *testing.T) {
 	commands := []Command{
 		{Put: a}, {Put: a}, {Put: b}, {LeaseGrant: &LeaseGrantRequest{ID: 1, TTL: 9}},
 		{Put: &PutRequest{Key: []byte("c"), Lease: 1}},
-		{Put: &PutRequest{Key: []byte("d"), Lease: 2}}, // there is none
+		{Put: &PutRequest{Key: []byte("d"), Lease: 2}}, // no such lease
 		{Txn: &TxnRequest{Success: []Op{{Put: b}, {Range: &RangeRequest{Key: []byte("a")}}}}},
 		{DeleteRange: &DeleteRangeRequest{Key: []byte("a")}},
 		{LeaseRevoke: &LeaseRevokeRequest{ID: 1}},
@@ -47,7 +47,7 @@ func TestCounts(t *testing.T) {
 		}
 	}
 	if len(rejections) != len(commands) {
-		t.Errorf("told of %d commands, not %d", len(rejections), len(commands))
+		t.Errorf("observed %d commands, want %d", len(rejections), len(commands))
 	}
 	write, err := s.Snapshot()
 	var snapshot bytes.Buffer

@@ -1,55 +1,58 @@
 package kv
 
-// Detach forgets the cluster in which the store was: what its members have published, their alarms, and which of
-// them keeps the leases. Keys, leases, users and revisions stay, though not the tokens that users have. It is called
-// before anything else uses the store. If the store is on a disk that fails, so does what comes next.
+// Detach removes all state that ties the store to its cluster: member attributes, alarms and the primary lessor. Keys,
+// leases, users and revisions are kept, but auth tokens become invalid. Call it before anything else uses the store. A
+// disk error is reported by the next operation.
 func (s *Store) Detach() {
-	was := s.state
+	old := s.state
 	s.state = newState()
-	s.current, s.compacted, s.keys, s.changes, s.bytes = was.current, was.compacted, was.keys, was.changes, was.bytes
-	s.leases, s.disk = was.leases, was.disk
-	s.leases.keeper = Keeper{}
-	if s.auth = was.auth; s.auth != nil {
+	s.current, s.compacted, s.keys, s.changes, s.bytes = old.current, old.compacted, old.keys, old.changes, old.bytes
+	s.leases, s.disk = old.leases, old.disk
+	s.leases.lessor = Keeper{}
+	if s.auth = old.auth; s.auth != nil {
 		s.auth = s.auth.WithoutTokenKey()
 	}
-	// A note about alarms says that there has been one, so it is removed.
+	// The alarms note exists only in a store that has had an alarm, so delete it.
 	changed := []DiskNote{{Name: noteMembers}, {Name: noteAlarms}}
-	if s.leases.empty() { // write leaves that note alone, with the old cluster's lessor in it
+	if s.leases.empty() { // encodeNotes would skip that note, which names the old cluster's lessor
 		changed = append(changed, DiskNote{Name: noteGrants})
 	}
-	_ = s.settle(append(changed, s.write(notes{grants: true, auth: was.auth})...)) // the error is kept
+	_ = s.commitOffline(append(changed,
+		s.encodeNotes(dirtyNotes{grants: true, auth: old.auth})...)) // the store records the error
 }
 
-// ForgetUsers forgets all users and roles, and turns authentication off. It is called as Detach is.
+// ForgetUsers deletes all users and roles, and disables authentication. Like Detach, call it before anything else uses
+// the store.
 func (s *Store) ForgetUsers() {
-	was := s.auth
-	if was == nil {
+	old := s.auth
+	if old == nil {
 		return
 	}
-	s.auth = nobody
-	_ = s.settle(s.write(notes{auth: was})) // the error is kept
+	s.auth = emptyAuth
+	_ = s.commitOffline(s.encodeNotes(dirtyNotes{auth: old})) // the store records the error
 }
 
-// settle has readers see a state that was changed while nothing else uses the store. On a disk it commits that.
-func (s *Store) settle(changed []DiskNote) error {
+// commitOffline makes a change visible that was made outside Apply, while nothing else uses the store. An on-disk store
+// also writes it to the disk.
+func (s *Store) commitOffline(changed []DiskNote) error {
 	if d := s.disk; d != nil {
 		if d.unfinished {
 			if err := d.undoUnfinished(); err != nil {
 				return err
 			}
 		}
-		d.shown.current = false
+		d.visible.upToDate = false
 		d.state.Current, d.state.Compacted = s.current, s.compacted
 		d.backlog.add(d.state, d.end, changed, 0)
 		if err := d.writeBacklog(); err != nil {
 			return err
 		}
 	}
-	s.show()
+	s.makeVisible()
 	return nil
 }
 
-// OnDisk returns the store as what Open has returned, and false if the store is in memory.
+// OnDisk returns the store as a DurableStore, and false if the store is in memory.
 func (s *Store) OnDisk() (DurableStore, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// TestDetachAndRaiseOnDisk: a store on a disk that was detached and raised is as one in memory, also when it is opened
-// again.
+// TestDetachAndRaiseOnDisk: after Detach and Raise, an on-disk store equals an in-memory one, even after it is
+// reopened.
 func TestDetachAndRaiseOnDisk(t *testing.T) {
 	for name, used := range map[string]testDisk{"simple": simpleDisk(), "pebble": pebbleDisk()} {
 		t.Run(name, func(t *testing.T) {
@@ -45,8 +45,8 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 				applyOne(on.Store, c)
 			}
 			for _, s := range []*Store{memory, on.Store} {
-				mustApply(s, by(auth.Root, users(auth.Change{Op: auth.UserAdd, User: "new"})))
-				mustApply(s, by(auth.Root, users(auth.Change{Op: auth.SetTokenKey, Key: []byte("key")})))
+				mustApply(s, asUser(auth.Root, authChange(auth.Change{Op: auth.UserAdd, User: "new"})))
+				mustApply(s, asUser(auth.Root, authChange(auth.Change{Op: auth.SetTokenKey, Key: []byte("key")})))
 				s.Detach()
 				if err := s.Raise(1000); err != nil {
 					t.Fatal(err)
@@ -64,7 +64,7 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 					t.Errorf("users %v, token key %q", a.Users(), a.TokenKey())
 				}
 				if len(on.Members()) > 0 || on.Keeper() != (Keeper{}) {
-					t.Errorf("members %v, keeper %v", on.Members(), on.Keeper())
+					t.Errorf("members %v, lessor %v", on.Members(), on.Keeper())
 				}
 				if err := on.Close(); err != nil {
 					t.Fatal(err)

@@ -78,10 +78,10 @@ func (s *Store) takeDigest() balsa.Digest {
 	d.number(uint64(s.keys.present))
 	d.number(uint64(len(s.leases.byID)))
 	d.number(s.leases.granted)
-	d.number(s.leases.keeper.Member)
-	d.number(s.leases.keeper.Token)
-	d.number(uint64(len(s.alarms.on)))
-	d.number(cmp.Or(s.auth, nobody).Revision())
+	d.number(s.leases.lessor.Member)
+	d.number(s.leases.lessor.Token)
+	d.number(uint64(len(s.alarms.active)))
+	d.number(cmp.Or(s.auth, emptyAuth).Revision())
 	sum := d.sum
 	d.sum = 0
 	return balsa.Digest{Version: digestVersion, Sum: sum}

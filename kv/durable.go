@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// DurableStore is a Store that has its state on a disk, and only a part of it in memory. At a start it goes on from
-// there, with the commands that came later.
+// DurableStore is a Store that keeps its state on disk, and only a part of it in memory. After a restart it resumes
+// from the applied index on the disk.
 type DurableStore struct{ *Store }
 
 var (
@@ -18,8 +18,8 @@ var (
 	_ balsa.RestorerAt                      = DurableStore{}
 )
 
-// Open opens the store on a disk, which belongs to the store from then on. The metadata of recently used keys, and
-// the values that were read, are kept in memory, up to cacheBytes.
+// Open opens the store on a disk, and takes ownership of the disk. The store caches the metadata of recently used keys,
+// and values that were read, up to cacheBytes.
 func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
 	s, err := openState(disk, cacheBytes)
 	if err != nil {
@@ -28,28 +28,28 @@ func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
 	return DurableStore{newStore(s)}, nil
 }
 
-// openState returns the state that a disk has.
+// openState loads the state from a disk.
 func openState(disk Disk, cacheBytes int64) (state, error) {
-	on := disk.State()
+	stored := disk.State()
 	s := newState()
-	s.current, s.compacted, s.keys.present, s.bytes = on.Current, on.Compacted, int(on.Keys), on.Bytes
+	s.current, s.compacted, s.keys.present, s.bytes = stored.Current, stored.Compacted, int(stored.Keys), stored.Bytes
 	s.disk = newOnDisk(disk, cacheBytes)
 	if err := s.readNotes(disk); err != nil {
 		return state{}, err
 	}
 	if s.disk.unfinished {
 		for id := range s.leases.byID {
-			s.leases.moved(id, s.current+1)
+			s.leases.markChanged(id, s.current+1)
 		}
 	}
 	return s, nil
 }
 
-// Applied implements balsa.Durable. When it returns, the disk has all commands that were applied.
+// Applied implements balsa.Durable. It first writes all applied commands to the disk.
 func (s DurableStore) Applied() (balsa.Index, balsa.Term, error) {
-	_ = s.disk.writeBacklog() // the store keeps the error, and the disk's state is right without the backlog
-	on := s.disk.disk.State()
-	return balsa.Index(on.Index), balsa.Term(on.Term), nil
+	_ = s.disk.writeBacklog() // the store records the error; the disk is consistent without the backlog
+	stored := s.disk.disk.State()
+	return balsa.Index(stored.Index), balsa.Term(stored.Term), nil
 }
 
 // RestoreAt implements balsa.RestorerAt.
@@ -61,7 +61,7 @@ func (s DurableStore) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error 
 func (s DurableStore) Sync() error {
 	s.mu.RLock()
 	d := s.disk
-	open := d.hold()
+	open := d.acquire()
 	s.mu.RUnlock()
 	if !open {
 		return errClosed
@@ -78,17 +78,17 @@ func (s DurableStore) Sync() error {
 	return nil
 }
 
-// KeepsAlone implements balsa.SoleKeeper. As long as members may go back to a release that has its keys in memory, they
-// need whole snapshots.
+// KeepsAlone implements balsa.SoleKeeper: it reports whether log compaction can do without a full snapshot. Full
+// snapshots are needed as long as members can be downgraded to a release that keeps its keys in memory.
 func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), s.Level() > 1 }
 
-// Close closes the disk once all reads have ended. Hashes and Revisions.Each fail at once. Nothing may use the store
-// after that. It is synced before, so that the next start need not apply commands again.
+// Close syncs the store, so that the next start need not reapply commands, and closes the disk once all reads have
+// finished. Hashes and Revisions.Each in progress fail at once. Nothing may use the store afterwards.
 func (s DurableStore) Close() error {
 	s.disk.closing.Store(true)
 	d, ok := s.disk.disk.(interface{ Untouched() bool })
 	if untouched := ok && d.Untouched(); !untouched && s.disk.failed() == nil { // a rejected start changes no file
-		_ = s.Sync() // the error is kept
+		_ = s.Sync() // the store records the error
 	}
 	s.disk.release()
 	<-s.disk.done

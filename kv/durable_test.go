@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// openOn opens the store that a disk has now.
+// openOn opens the store on a disk.
 func openOn(t *testing.T, open func() (Disk, error)) DurableStore {
 	t.Helper()
 	disk, err := open()
@@ -24,7 +24,7 @@ func openOn(t *testing.T, open func() (Disk, error)) DurableStore {
 	return s
 }
 
-// putAt applies a put as the entry 7 of term 3.
+// putAt applies a put at index 7, term 3.
 func putAt(t *testing.T, s DurableStore) {
 	t.Helper()
 	entry := balsa.NewEntry(7, 3, put("a", "1"), func(Response) {})
@@ -33,8 +33,8 @@ func putAt(t *testing.T, s DurableStore) {
 	}
 }
 
-// TestPowerCutOnDisk: the log is compacted once Sync has returned, so the store alone has the writes from then on. It
-// also has to know which entries it contains, or they are applied twice or never.
+// TestPowerCutOnDisk: the log is compacted once Sync has returned, so from then on only the store has the writes. It
+// must also persist its applied index, or entries are applied twice or never.
 func TestPowerCutOnDisk(t *testing.T) { eachDisk(t, powerCutOnDisk) }
 
 func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
@@ -50,7 +50,7 @@ func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if disk.crash(); name != "Close" {
-			s.Close() // what it still writes is lost
+			s.Close() // its remaining writes are lost
 		}
 		s = openOn(t, disk.open)
 		if index, term, err := s.Applied(); index != 7 || term != 3 || err != nil {
@@ -63,7 +63,7 @@ func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
 	}
 }
 
-// unsyncable is a disk whose first Sync fails. What a later one has made durable is unknown.
+// unsyncable is a disk whose first Sync fails. After that it is unknown what is durable.
 type unsyncable struct {
 	Disk
 	syncs int
@@ -76,7 +76,7 @@ func (d *unsyncable) Sync() error {
 	return nil
 }
 
-// TestFailedSyncIsReported: a Sync that has made nothing durable never looks like one that has.
+// TestFailedSyncIsReported: a failed Sync is never reported as a success.
 func TestFailedSyncIsReported(t *testing.T) {
 	disk := &unsyncable{Disk: newMemDisk()}
 	s := openOn(t, func() (Disk, error) { return disk, nil })

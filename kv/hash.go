@@ -15,20 +15,20 @@ type HashKVResponse struct {
 	Hash            uint32
 	HashRevision    int64 // the revision that was hashed
 	CompactRevision int64 // of the last compaction; -1: none
-	Revision        int64 // the store's at the time
+	Revision        int64 // the store's current revision
 }
 
-// hashed is a version that goes into a hash.
-type hashed struct {
+// hashedVersion is a version that is input to a hash.
+type hashedVersion struct {
 	key string
 	version
 	kept bool // a compaction at the hashed revision would keep it
 }
 
-// HashKV hashes the keys' history up to a revision, 0 for the latest, bit by bit as etcd's HashKV does. Two
-// members, or a member of Balsa and one of etcd, have the same hash if they have the same history up to there and
-// the same last compaction. HashKV reads and sorts all versions, and takes memory for all of them. Its errors are
-// ErrCompacted and ErrFutureRevision.
+// HashKV hashes the keys' history up to a revision, 0 for the latest, exactly as etcd's HashKV does. Two members, or a
+// Balsa member and an etcd member, have the same hash if they have the same history up to that revision and the same
+// last compaction. HashKV reads and sorts all versions, and needs memory for all of them. Its errors are ErrCompacted
+// and ErrFutureRevision.
 func (s *Store) HashKV(revision int64) (HashKVResponse, error) {
 	v := s.begin()
 	defer v.end()
@@ -50,7 +50,7 @@ func (v *view) hashKV(revision int64) (HashKVResponse, error) {
 		}
 	} else {
 		versions, anyKept := v.history(revision)
-		slices.SortFunc(versions, func(a, b hashed) int {
+		slices.SortFunc(versions, func(a, b hashedVersion) int {
 			return cmp.Or(cmp.Compare(a.mod, b.mod), cmp.Compare(a.sub, b.sub))
 		})
 		sum.anyKept = anyKept
@@ -63,7 +63,7 @@ func (v *view) hashKV(revision int64) (HashKVResponse, error) {
 	}, nil
 }
 
-// historySum hashes versions in the order in which they were made.
+// historySum hashes versions in revision order.
 type historySum struct {
 	hash.Hash32
 	compacted int64
@@ -71,14 +71,14 @@ type historySum struct {
 	buf       []byte
 }
 
-func (s *historySum) add(h *hashed) {
+func (s *historySum) add(h *hashedVersion) {
 	// Up to the last compaction, etcd leaves out what a compaction at the hashed revision would remove, unless that
 	// would remove everything.
 	if h.mod <= s.compacted && s.anyKept && !h.kept {
 		return
 	}
-	// A delete exactly at the last compaction is always left out, because some versions of etcd forget it and others
-	// do not.
+	// A delete exactly at the last compaction is always left out, because some etcd releases discard it and others do
+	// not.
 	if h.mod == s.compacted && h.tombstone() {
 		return
 	}
@@ -86,16 +86,16 @@ func (s *historySum) add(h *hashed) {
 	s.Write(s.buf)
 }
 
-// history collects the versions up to a revision, without those that the last compaction made superfluous, whether
-// they are freed or not. It reports whether any of them would be kept.
-func (v *view) history(revision int64) (versions []hashed, anyKept bool) {
+// history collects the versions up to a revision, except those that the last compaction made obsolete, whether they are
+// freed or not. It reports whether a compaction at that revision would keep any of them.
+func (v *view) history(revision int64) (versions []hashedVersion, anyKept bool) {
 	v.chains("", func(c *chain) bool {
 		now := c.at(revision)
 		for ver := range c.from(c.firstKept(v.compacted)) {
 			if ver.mod > revision {
 				break
 			}
-			versions = append(versions, hashed{key: c.key, version: *ver, kept: ver == now})
+			versions = append(versions, hashedVersion{key: c.key, version: *ver, kept: ver == now})
 			anyKept = anyKept || ver == now
 		}
 		return true
@@ -104,7 +104,7 @@ func (v *view) history(revision int64) (versions []hashed, anyKept bool) {
 }
 
 // appendEtcd appends what etcd hashes of a version: its revision, and the protocol buffer of the key and value.
-func (h *hashed) appendEtcd(b []byte) []byte {
+func (h *hashedVersion) appendEtcd(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(h.mod))
 	b = append(b, '_')
 	b = binary.BigEndian.AppendUint64(b, uint64(h.sub))
@@ -116,13 +116,13 @@ func (h *hashed) appendEtcd(b []byte) []byte {
 	return exported.AppendKeyValue(b, h.key)
 }
 
-// AppendKeyValue appends the protocol buffer of the key with this version: etcd's mvccpb.KeyValue.
+// AppendKeyValue appends the key and this version, encoded as etcd's mvccpb.KeyValue protocol buffer.
 func (v *Version) AppendKeyValue(b []byte, key string) []byte {
 	return keyvalue.Append(b, key, (*keyvalue.Version)(v))
 }
 
-// Hash hashes everything on which members must agree: the keys' history, the revisions, the leases, the alarms and
-// what members have published. Members that have applied the same commands have the same hash.
+// Hash hashes everything on which members must agree: the keys' history, the revisions, the leases, the alarms and the
+// member attributes. Members that have applied the same commands have the same hash.
 func (s *Store) Hash() uint32 {
 	p := s.snapshot()
 	s.mu.RLock()
@@ -130,8 +130,8 @@ func (s *Store) Hash() uint32 {
 	sum := crc32.New(castagnoli)
 	kv, err := p.view.hashKV(0)
 	if err != nil {
-		// The latest revision is never compacted, so a disk has failed or is closed, and the member stops. Members
-		// compare themselves by HashKV, which returns the error, so this is not taken for corrupt data.
+		// The latest revision is never compacted, so the disk has failed or is closed, and the member is stopping.
+		// Corruption checks use HashKV, which returns the error, so this 0 is not mistaken for corrupt data.
 		return 0
 	}
 	writeNumbers(sum, uint64(kv.Hash), uint64(kv.Revision), uint64(kv.CompactRevision))

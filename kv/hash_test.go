@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// hashKey spreads keys the way etcd's own test of its hash does, so that its expected numbers can be compared with.
+// hashKey distributes keys as etcd's own hash test does, so that the expected hashes are the same.
 func hashKey(i int64) string {
 	switch {
 	case i%142 == 30:

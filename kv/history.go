@@ -9,9 +9,9 @@ import (
 // Event is one change of a key, as watchers receive it. Its values belong to the store and must not be
 // changed.
 //
-// Now is the version that the change made. For a delete it has only a ModRevision. Before is the version at the
-// revision before, unless a compaction has forgotten it. Its Version is 0 if there is none, as for a put that
-// creates the key.
+// Now is the version that the change created. For a delete it has only a ModRevision. Before is the version at the
+// previous revision, unless a compaction has discarded it. Its Version is 0 if there is none, as for a put that creates
+// the key.
 type Event struct {
 	Key         string
 	Now, Before Version
@@ -26,25 +26,25 @@ type Version struct {
 	Lease          int64
 }
 
-// Previous says of which keys the value before a change is wanted. For other keys Event.Before may lack its value: a
-// store on a disk would have to read it. nil wants all. It is called as visit is.
+// Previous reports whether the caller needs the previous value of a key. For other keys Event.Before may have no value,
+// which saves an on-disk store a read. A nil Previous selects all keys. It has the same restrictions as visit.
 type Previous func(key string) bool
 
 func (p Previous) wants(key string) bool { return p == nil || p(key) }
 
-// Events calls visit with the changes of the revisions [from, to], both included, in the order in which they were
-// made, until visit returns false. Later commands change nothing in what it reports. Revisions that have not
-// happened yet have no changes.
+// Events calls visit with the changes of the revisions [from, to], in the order in which they were made, until visit
+// returns false. Concurrent commands do not affect the result. Future revisions have no changes.
 //
-// If from is older than the last compaction, Events fails with ErrCompacted before it calls visit. Of the changes at
-// the compaction's own revision, there is still the last one of each key. The store's lock may be held while visit
-// runs, so visit must be quick, and must not call the store.
+// If from is older than the last compaction, Events fails with ErrCompacted before it calls visit. At the compaction
+// revision itself, only the last change of each key remains. The store's lock may be held while visit runs, so visit
+// must be quick, and must not call the store.
 func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) bool) error {
 	return s.EventsOf(nil, from, to, previous, visit)
 }
 
-// EventsOf is Events for a caller that wants only some keys; nil wants all. The events of other keys are visited too,
-// so that the caller can stop, but may have only Key and Now.ModRevision. wanted is called as visit is.
+// EventsOf is Events for a caller that needs only the keys that wanted selects; nil selects all. The events of other
+// keys are visited too, so that the caller can stop, but may have only Key and Now.ModRevision. wanted has the same
+// restrictions as visit.
 func (s *Store) EventsOf(
 	wanted func(key string) bool, from, to int64, previous Previous, visit func(*Event) bool,
 ) error {
@@ -58,14 +58,14 @@ func (s *Store) EventsOf(
 	return v.err
 }
 
-// events calls visit with the changes of the revisions [from, to]. At the revision thinned, a compaction may have
-// left only some of the changes. thinned is not after from.
-func (v *view) events(from, to, thinned int64, previous Previous, visit func(*Event) bool) {
+// events calls visit with the changes of the revisions [from, to]. At revision compacted, which is at most from, a
+// compaction may have left only some of the changes.
+func (v *view) events(from, to, compacted int64, previous Previous, visit func(*Event) bool) {
 	if v.disk != nil {
-		v.disk.events(v, from, to, thinned, previous, visit)
+		v.disk.events(v, from, to, compacted, previous, visit)
 		return
 	}
-	changes := v.s.changes // as they are now: the view's pin keeps what later commands would trim
+	changes := v.s.changes // a copy: the view's pin keeps later commands from trimming these changes
 	to = min(to, v.current)
 	i := sort.Search(changes.len, func(i int) bool { return changes.at(i).revision >= from })
 	for n := 1; i < changes.len; n++ {
@@ -78,7 +78,7 @@ func (v *view) events(from, to, thinned int64, previous Previous, visit func(*Ev
 			end++
 		}
 		emit := v.revisionEvents
-		if revision == thinned {
+		if revision == compacted {
 			emit = v.compactedEvents
 		}
 		if !emit(&changes, i, end, visit) {
@@ -90,13 +90,13 @@ func (v *view) events(from, to, thinned int64, previous Previous, visit func(*Ev
 	}
 }
 
-// revisionEvents calls visit with the changes of one revision, which are in the log from first to end.
+// revisionEvents calls visit with the changes of one revision, which are at [first, end) in the change log.
 func (v *view) revisionEvents(changes *changeLog, first, end int, visit func(*Event) bool) bool {
 	for i := first; i < end; i++ {
 		c := changes.at(i)
-		ver := c.chain.made(moment{c.revision, int32(i - first)})
+		ver := c.chain.versionAt(position{c.revision, int32(i - first)})
 		e := Event{Key: c.chain.key, Now: ver.toVersion()}
-		// A transaction can delete a key and put it anew. There is no version before a put that creates the key.
+		// A transaction can delete a key and recreate it. A put that creates the key has no previous version.
 		if before := c.chain.at(c.revision - 1); before != nil && ver.number != 1 {
 			e.Before = before.toVersion()
 		}
@@ -117,15 +117,15 @@ func (v *view) compactedEvents(changes *changeLog, first, end int, visit func(*E
 	for i := first; i < end; i++ {
 		chains[changes.at(i).chain] = struct{}{}
 	}
-	type made struct {
+	type lastChange struct {
 		key string
 		*version
 	}
-	var all []made
+	var all []lastChange
 	for c := range chains {
-		all = append(all, made{c.key, c.newest(v.compacted)})
+		all = append(all, lastChange{c.key, c.newest(v.compacted)})
 	}
-	slices.SortFunc(all, func(a, b made) int { return cmp.Compare(a.sub, b.sub) })
+	slices.SortFunc(all, func(a, b lastChange) int { return cmp.Compare(a.sub, b.sub) })
 	for _, m := range all {
 		if !visit(&Event{Key: m.key, Now: m.toVersion()}) {
 			return false
@@ -134,9 +134,9 @@ func (v *view) compactedEvents(changes *changeLog, first, end int, visit func(*E
 	return true
 }
 
-// made returns the version that was made at the moment.
-func (c *chain) made(m moment) *version {
-	if c.latest.moment() == m {
+// versionAt returns the version at a position.
+func (c *chain) versionAt(m position) *version {
+	if c.latest.position() == m {
 		return &c.latest
 	}
 	for v := range c.from(m) {
@@ -145,7 +145,7 @@ func (c *chain) made(m moment) *version {
 	return nil
 }
 
-// toVersion returns the version in the form in which watchers get it.
+// toVersion converts the version to its exported form.
 func (v *version) toVersion() Version {
 	return Version{
 		Value:          v.value[:len(v.value):len(v.value)],
@@ -156,22 +156,22 @@ func (v *version) toVersion() Version {
 	}
 }
 
-// Follower reads the history as it grows. No compaction forgets what it has not read. Only one goroutine at a time
-// may use it.
+// Follower is a cursor that reads new changes as they are applied. Changes that it has not read survive compactions.
+// Only one goroutine at a time may use it.
 type Follower interface {
 	// Next calls visit with the changes since the last call, as Store.Events does, and returns the store's
 	// revision. A nil visit skips the changes, at no cost.
 	//
-	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the
-	// changes. It returns the revision then, too, and the next call goes on from there.
+	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes. It
+	// still returns the revision, and the next call continues from there.
 	Next(previous Previous, visit func(*Event)) (revision int64, err error)
 }
 
-// follower is a Follower of a Store. A pin at its revision keeps trim away from what it has not read.
+// follower implements Follower. It pins its revision, so that trim does not free unread changes.
 type follower struct {
 	s    *Store
 	at   int64  // the revision up to which it has read
-	keys *index // the index of the state that it has read; a Restore makes another one
+	keys *index // identifies the state that it has read; a Restore replaces the index
 }
 
 // Follow returns a Follower that starts after the store's current revision.
@@ -206,20 +206,20 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 	return f.at, cmp.Or(err, v.err)
 }
 
-// Notify has the store put a token into c, if c is not full, after each batch of commands and each Restore,
-// because there may be something new to read.
+// Notify registers c for a non-blocking send after each batch of commands and each Restore, when there may be new
+// changes to read.
 func (s *Store) Notify(c chan<- struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listeners = append(s.listeners, c)
 }
 
-// notify gives each listener a token. The caller holds the lock.
+// notify signals each listener. The caller holds the lock.
 func (s *Store) notify() {
 	for _, c := range s.listeners {
 		select {
 		case c <- struct{}{}:
-		default: // the last token has not been taken yet
+		default: // a notification is already pending
 		}
 	}
 }

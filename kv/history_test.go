@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// events are what watchers receive for the revisions: the changes that etcd has on disk for them.
+// events returns what watchers receive for the revisions: the changes that etcd would have on disk for them.
 func (m *model) events(from, to int64) (events []Event) {
 	for _, c := range m.disk {
 		if c.main < from || c.main > to {
@@ -92,7 +92,7 @@ func TestEventsEndEarly(t *testing.T) {
 func TestNotify(t *testing.T) {
 	s, c := New(), make(chan struct{}, 1)
 	s.Notify(c)
-	for range 3 { // tokens that are not taken hold nothing up
+	for range 3 { // unconsumed notifications block nothing
 		if err := s.Apply(func(func(balsa.Entry[Command, Response]) bool) {}); err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +111,7 @@ func TestFollower(t *testing.T) {
 	}
 }
 
-// TestFollowerOnDisk: the same if the changes are in memory no more, and all is trimmed that may be.
+// TestFollowerOnDisk: the same holds if the changes are no longer in memory, and the disk is fully trimmed.
 func TestFollowerOnDisk(t *testing.T) { eachDisk(t, followerOnDisk) }
 
 func followerOnDisk(t *testing.T, newDisk func() testDisk) {
@@ -128,7 +128,7 @@ func followerOnDisk(t *testing.T, newDisk func() testDisk) {
 	}
 }
 
-// follow applies random commands, and now and then calls meanwhile and asks a follower.
+// follow applies random commands, and occasionally calls meanwhile and reads from a follower.
 func follow(t *testing.T, seed int64, s *Store, meanwhile func()) {
 	g, m := &generator{Rand: rand.New(rand.NewSource(seed))}, newModel()
 	f, at := s.Follow(), int64(1)

@@ -2,16 +2,16 @@ package kv
 
 import "github.com/tidwall/btree"
 
-// index finds chains: by key, which is what most operations need, in a hash map, and in the order of keys in a
-// tree. Overwrites and deletes change neither. Only a key's first put and its last trim do.
+// index maps keys to chains. A hash map serves lookups, which most operations need, and a B-tree serves ordered scans.
+// Overwrites and deletes change neither: only a key's first put and its last trim do.
 type index struct {
 	byKey  map[string]*chain
 	sorted btree.Map[string, *chain]
 
-	present int // keys that are there at the newest revision
+	present int // number of keys that exist at the newest revision
 }
 
-// presence counts a key by its latest version.
+// presence returns 1 if a key with this latest version exists, and 0 if it is deleted.
 func presence(latest *version) int {
 	if latest.tombstone() {
 		return 0
@@ -26,13 +26,12 @@ func (x *index) add(c *chain) {
 	x.sorted.Set(c.key, c)
 }
 
-// load adds a chain whose key is greater than all others. The chain cannot be found by its key before loaded is
-// called.
+// load adds a chain whose key is greater than all others. find does not return the chain until finishLoad is called.
 func (x *index) load(c *chain) { x.sorted.Load(c.key, c) }
 
-// loaded ends a series of loads. It builds the map only now, when the number of chains is known. Growing the map
-// step by step would take half the time of a restore.
-func (x *index) loaded() {
+// finishLoad builds the hash map after a series of loads, now that the number of chains is known. Growing the map
+// incrementally would take half the time of a restore.
+func (x *index) finishLoad() {
 	x.byKey = make(map[string]*chain, x.sorted.Len())
 	x.ascend("", func(c *chain) bool {
 		x.byKey[c.key] = c

@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// kindLevels is the level of each kind of commands, from 1 on. Members of a release cannot read a kind that came
-// after it, and would stop at its entry. So a new kind has a level that no release has, and Command.Level says it.
+// kindLevels is the feature level of each command kind, starting at kind 1. An older release cannot decode a newer
+// kind, and would stop at its entry. So a new kind needs a level that no release has, and Command.Level must return it.
 var kindLevels = []int{1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3}
 
-// TestEveryKindHasALevelAndAGoldenCommand: a kind without them works until two releases meet.
+// TestEveryKindHasALevelAndAGoldenCommand: a kind without them would fail only in a mixed-version cluster.
 func TestEveryKindHasALevelAndAGoldenCommand(t *testing.T) {
 	have := map[int]bool{}
 	for _, g := range golden {

@@ -6,38 +6,37 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// leaseTTLMax is etcd's longest time to live, in seconds.
+// leaseTTLMax is etcd's maximum lease TTL, in seconds.
 const leaseTTLMax = 9_000_000_000
 
-// leases is what the store knows about leases: which there are, which keys are attached to them, and which member
-// keeps them. It does not have the time that is left of a lease. The log has no clock, so the primary lessor counts the
-// time, and revokes the lease when it is over.
+// leases is the store's lease state: the leases, their attached keys, and the primary lessor. It does not include the
+// remaining TTLs. The log has no clock, so the primary lessor tracks them, and revokes a lease when it expires.
 type leases struct {
 	leaseTable
-	byID map[int64]*lease
-	left []leftKey // taken from their leases by the command being applied
+	byID     map[int64]*lease
+	detached []detachedKey // keys that the command being applied has detached from their leases
 }
 
-// leaseTable is the part that is in snapshots. Everything else follows from it and from the keys' versions.
+// leaseTable is the part of leases that snapshots contain. The rest is derived from it and from the keys' versions.
 type leaseTable struct {
-	granted uint64 // how many leases were granted, which is the number of the last grant
-	keeper  Keeper
+	granted uint64 // number of grants so far, which is also the last grant's sequence number
+	lessor  Keeper
 	byGrant *btree.Map[uint64, *lease]
 }
 
 // lease is a lease with its keys.
 type lease struct {
-	Lease // does not change
-	// Invariant: every key that is attached at the latest revision is in keys. There may be more keys, which the
-	// command being applied has attached to the lease or taken from it: see LeaseKeys.
+	Lease // immutable
+	// Invariant: keys contains every key that is attached at the latest revision. It may also contain keys that the
+	// command being applied has attached or detached: see LeaseKeys.
 	keys   btree.Map[string, *chain]
-	writer *leaseWriter // nil: nobody was checked
-	// changed is the last revision at which a key may have joined or left, if the keys are on a disk.
+	writer *leaseWriter // nil: no permission check is cached
+	// changed is the last revision at which a key may have been attached or detached. Only an on-disk store uses it.
 	changed atomic.Int64
 }
 
-// leftKey is a key that has been taken from a lease.
-type leftKey struct {
+// detachedKey is a key that has been detached from a lease.
+type detachedKey struct {
 	lease int64
 	chain *chain
 }
@@ -53,35 +52,35 @@ func (l *leases) add(granted Lease) {
 	l.byGrant.Set(granted.Grant, added)
 }
 
-func (l *leases) remove(ended *lease) {
-	delete(l.byID, ended.ID)
-	l.byGrant.Delete(ended.Grant)
+func (l *leases) remove(revoked *lease) {
+	delete(l.byID, revoked.ID)
+	l.byGrant.Delete(revoked.Grant)
 }
 
-// move takes a key from one lease and attaches it to another. 0 stands for no lease.
+// move detaches a key from one lease and attaches it to another. 0 means no lease.
 func (l *leases) move(c *chain, from, to int64) {
 	if to != 0 {
 		l.byID[to].keys.Set(c.key, c)
 	}
 	if from != 0 {
-		l.left = append(l.left, leftKey{from, c})
+		l.detached = append(l.detached, detachedKey{from, c})
 	}
 }
 
-// copy returns a copy that does not change. Although it only reads, the caller must hold the lock for writing,
-// because a tree notes that it is shared.
+// copy returns a copy-on-write clone. The caller must hold the write lock, because cloning a B-tree marks the original
+// as shared.
 func (t *leaseTable) copy() leaseTable {
 	c := *t
 	c.byGrant = t.byGrant.Copy()
 	return c
 }
 
-// forgetLeft removes from the leases the keys that the last command has taken from them. By now readers see that
-// command, and no longer look for the keys there.
-func (s *Store) forgetLeft() {
-	left := s.leases.left
-	for i, k := range left {
-		// The key may have come back, and the lease may have ended.
+// removeDetached removes the keys that the last command has detached from their leases. That command is now visible, so
+// readers no longer look for the keys there.
+func (s *Store) removeDetached() {
+	detached := s.leases.detached
+	for i, k := range detached {
+		// The key may have been reattached, and the lease may have been revoked.
 		if l := s.leases.byID[k.lease]; l != nil && k.chain.latest.lease != k.lease {
 			l.keys.Delete(k.chain.key)
 		}
@@ -89,9 +88,9 @@ func (s *Store) forgetLeft() {
 			s.yield()
 		}
 	}
-	clear(left)
-	if s.leases.left = left[:0]; cap(left) > scanChunk {
-		s.leases.left = nil
+	clear(detached)
+	if s.leases.detached = detached[:0]; cap(detached) > scanChunk {
+		s.leases.detached = nil
 	}
 }
 
@@ -102,17 +101,17 @@ func (s *Store) grantLease(r *LeaseGrantRequest) (*LeaseGrantResponse, error) {
 	}
 	s.leases.granted++
 	s.leases.add(Lease{ID: r.ID, TTL: r.TTL, Grant: s.leases.granted})
-	s.noteLease(s.leases.granted)
+	s.markLease(s.leases.granted)
 	s.digester.lease(s.leases.byID[r.ID])
 	return &LeaseGrantResponse{Revision: s.current}, nil
 }
 
-// revokeLease applies a LeaseRevokeRequest. It removes the lease after the last of its keys, and keeps the lock in
+// revokeLease applies a LeaseRevokeRequest. It removes the lease after its last key, without releasing the lock in
 // between. So readers see the lease with all its keys, or not at all.
 func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) {
 	leases := &v.s.leases
 	//mutant:false kv-lease-revoked-by-a-stale-lessor
-	if r.Keeper != 0 && r.Keeper != leases.keeper.Token {
+	if r.Keeper != 0 && r.Keeper != leases.lessor.Token {
 		return nil, ErrNotKeeper
 	}
 	l := leases.byID[r.ID]
@@ -129,13 +128,13 @@ func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) 
 	leases.remove(l)
 	v.s.digester.lease(l)
 	if v.disk != nil {
-		v.disk.shown.revoked(l)
+		v.disk.visible.retainRevoked(l)
 	}
-	v.s.noteLease(l.Grant)
+	v.s.markLease(l.Grant)
 	return &LeaseRevokeResponse{Revision: v.current}, nil
 }
 
-// attached calls visit with the keys that are attached to a lease for the command being applied, in order.
+// attached calls visit with the keys attached to a lease, in order, as the command being applied sees them.
 func (v *view) attached(l *lease, visit func(*chain)) {
 	if v.disk != nil {
 		v.disk.attached(v, l.ID, visit)
@@ -151,33 +150,32 @@ func (v *view) attached(l *lease, visit func(*chain)) {
 	})
 }
 
-// keepLeases applies a KeepLeasesRequest that has passed Check.
-func (s *Store) keepLeases(r *KeepLeasesRequest) error {
-	if r.After != s.leases.keeper.Token {
+// setLessor applies a KeepLeasesRequest that has passed Check.
+func (s *Store) setLessor(r *KeepLeasesRequest) error {
+	if r.After != s.leases.lessor.Token {
 		return ErrNotKeeper
 	}
-	s.leases.keeper = Keeper{Member: r.Member, Token: r.Token}
+	s.leases.lessor = Keeper{Member: r.Member, Token: r.Token}
 	return nil
 }
 
-// Lease returns a lease, and false if there is none with the id.
+// Lease returns a lease, and false if there is none with the ID.
 func (s *Store) Lease(id int64) (Lease, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if l := s.shownLease(id); l != nil {
+	if l := s.visibleLease(id); l != nil {
 		return l.Lease, true
 	}
 	return Lease{}, false
 }
 
-// LeasesAfter returns the first n leases that were granted after a grant, in the order in which they were granted.
-// Grant 0 starts at the first lease. Commands wait meanwhile, so ask for a few hundred, and then for those after
-// the last one.
+// LeasesAfter returns the first n leases whose Lease.Grant is greater than grant, in grant order. Grant 0 starts at the
+// first lease. The call blocks Apply, so read in pages of a few hundred.
 func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var found []Lease
-	s.shownLeases().byGrant.Ascend(grant, func(_ uint64, l *lease) bool {
+	s.visibleLeases().byGrant.Ascend(grant, func(_ uint64, l *lease) bool {
 		if len(found) >= n {
 			return false
 		}
@@ -189,7 +187,8 @@ func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 	return found
 }
 
-// CountLeaseKeys returns about how many keys are attached to a lease: a command that is being applied may count.
+// CountLeaseKeys returns the number of keys attached to a lease. It is approximate: it may include the effects of a
+// command that is being applied.
 func (s *Store) CountLeaseKeys(id int64) (n int64) {
 	v := s.begin()
 	defer v.end()
@@ -218,8 +217,8 @@ func (s *Store) LeaseKeys(id int64) (found [][]byte) {
 func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 	var keys btree.Map[string, *chain]
 	var l *lease
-	v := s.beginAlone(func() {
-		if l = s.shownLease(id); l != nil {
+	v := s.beginExclusive(func() {
+		if l = s.visibleLease(id); l != nil {
 			keys = *l.keys.Copy()
 		}
 	})
@@ -244,5 +243,5 @@ func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 func (s *Store) Keeper() Keeper {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownLeases().keeper
+	return s.visibleLeases().lessor
 }

@@ -7,11 +7,11 @@ import "encoding/binary"
 
 // empty reports whether there has never been a lease or a primary lessor. Then a snapshot has no leases block, so that
 // members that do not know leases can read it.
-func (t *leaseTable) empty() bool { return t.granted == 0 && t.keeper == Keeper{} }
+func (t *leaseTable) empty() bool { return t.granted == 0 && t.lessor == Keeper{} }
 
 // append appends the payload of the leases block.
 func (t *leaseTable) append(b []byte) []byte {
-	for _, n := range [...]uint64{t.granted, t.keeper.Member, t.keeper.Token, uint64(t.byGrant.Len())} {
+	for _, n := range [...]uint64{t.granted, t.lessor.Member, t.lessor.Token, uint64(t.byGrant.Len())} {
 		b = binary.AppendUvarint(b, n)
 	}
 	last := uint64(0)
@@ -28,16 +28,16 @@ func (t *leaseTable) append(b []byte) []byte {
 // leaseTable reads the leases block.
 func (l *loader) leaseTable(d *decoder) {
 	t := &l.leases
-	t.granted, t.keeper = d.uvarint(), Keeper{Member: d.uvarint(), Token: d.uvarint()}
+	t.granted, t.lessor = d.uvarint(), Keeper{Member: d.uvarint(), Token: d.uvarint()}
 	switch {
 	case d.err != nil:
 		return
 	case t.granted > numberMax:
-		d.fail("%d grants are out of range", t.granted)
+		d.fail("grant count %d is out of range", t.granted)
 	case t.empty():
 		d.fail("the lease section has neither a lease nor a lessor")
-	case (t.keeper.Member == 0) != (t.keeper.Token == 0):
-		d.fail("invalid primary lessor: member %x with token %d", t.keeper.Member, t.keeper.Token)
+	case (t.lessor.Member == 0) != (t.lessor.Token == 0):
+		d.fail("invalid primary lessor: member %x with token %d", t.lessor.Member, t.lessor.Token)
 	}
 	last := uint64(0)
 	for range d.count(3) {
@@ -57,7 +57,7 @@ func (l *loader) leaseTable(d *decoder) {
 	}
 }
 
-// attach attaches l.chain to the lease of its last version v. An older version may name a lease that has ended.
+// attach attaches l.chain to the lease of v, if v is its last version. An older version may refer to a revoked lease.
 func (l *loader) attach(d *decoder, v *version, last bool) {
 	if v.lease == 0 {
 		return
@@ -67,9 +67,9 @@ func (l *loader) attach(d *decoder, v *version, last bool) {
 	case attached == nil && last:
 		d.fail("%q is attached to lease %d, which does not exist", l.chain.key, v.lease)
 	case attached == nil:
-		l.ended[v.lease] = struct{}{}
-		if ended := l.leases.granted - uint64(l.leases.byGrant.Len()); uint64(len(l.ended)) > ended {
-			d.fail("a version of %q refers to invalid lease %d: %d leases have ended", l.chain.key, v.lease, ended)
+		l.missingLeases[v.lease] = struct{}{}
+		if revoked := l.leases.granted - uint64(l.leases.byGrant.Len()); uint64(len(l.missingLeases)) > revoked {
+			d.fail("a version of %q refers to invalid lease %d: only %d were revoked", l.chain.key, v.lease, revoked)
 		}
 	case last && l.disk == nil:
 		attached.keys.Load(l.chain.key, l.chain)

@@ -17,11 +17,11 @@ func grant(id, ttl int64) Command { return Command{LeaseGrant: &LeaseGrantReques
 
 func revoke(id int64) Command { return Command{LeaseRevoke: &LeaseRevokeRequest{ID: id}} }
 
-func keep(member, token, after uint64) Command {
+func claimLessor(member, token, after uint64) Command {
 	return Command{KeepLeases: &KeepLeasesRequest{Member: member, Token: token, After: after}}
 }
 
-func putUnder(lease int64, key string) Command {
+func putLeased(lease int64, key string) Command {
 	return Command{Put: &PutRequest{Key: b(key), Lease: lease}}
 }
 
@@ -36,13 +36,14 @@ func leasesOf(s *Store) string {
 		words = append(words, fmt.Sprintf("%d/%d#%d[%s]", l.ID, l.TTL, l.Grant, keys))
 	}
 	if k := s.Keeper(); k != (Keeper{}) {
-		words = append(words, fmt.Sprintf("keeper %d.%d", k.Member, k.Token))
+		words = append(words, fmt.Sprintf("lessor %d.%d", k.Member, k.Token))
 	}
 	return strings.Join(words, " ")
 }
 
 func TestLeases(t *testing.T) {
-	start := []Command{grant(7, 60), grant(-5, 10), putUnder(7, "b"), putUnder(7, "a"), putUnder(-5, "c"), put("d", "")}
+	start := []Command{grant(7, 60), grant(-5, 10), putLeased(7, "b"), putLeased(7, "a"), putLeased(-5, "c"),
+		put("d", "")}
 	const before = "7/60#1[a b] -5/10#2[c]"
 	for _, test := range []struct {
 		name    string
@@ -59,37 +60,39 @@ func TestLeases(t *testing.T) {
 			"a b c d"},
 		{"granted for no time", []Command{grant(8, 0)}, ErrInvalidLease, 5, before, "a b c d"},
 		{"granted without an id", []Command{grant(0, 1)}, ErrInvalidLease, 5, before, "a b c d"},
-		{"put under no lease", []Command{putUnder(8, "a")}, ErrLeaseNotFound, 5, before, "a b c d"},
+		{"put under no lease", []Command{putLeased(8, "a")}, ErrLeaseNotFound, 5, before, "a b c d"},
 		{"put without the lease", []Command{put("a", "")}, nil, 6, "7/60#1[b] -5/10#2[c]", "a b c d"},
-		{"put under another lease", []Command{putUnder(-5, "a")}, nil, 6, "7/60#1[b] -5/10#2[a c]", "a b c d"},
-		{"put under the same lease", []Command{putUnder(7, "a")}, nil, 6, before, "a b c d"},
+		{"put under another lease", []Command{putLeased(-5, "a")}, nil, 6, "7/60#1[b] -5/10#2[a c]", "a b c d"},
+		{"put under the same lease", []Command{putLeased(7, "a")}, nil, 6, before, "a b c d"},
 		{"put with the lease kept", []Command{{Put: &PutRequest{Key: b("a"), IgnoreLease: true}}}, nil, 6, before,
 			"a b c d"},
 		{"deleted", []Command{del("a", "c")}, nil, 6, "7/60#1[] -5/10#2[c]", "c d"},
 		{"moved there and back at once", []Command{txn(TxnRequest{Success: []Op{
-			{Put: putUnder(-5, "a").Put},
-			txnOp(TxnRequest{Success: []Op{{Put: putUnder(7, "a").Put}}})}})}, nil, 6, before, "a b c d"},
+			{Put: putLeased(-5, "a").Put},
+			txnOp(TxnRequest{Success: []Op{{Put: putLeased(7, "a").Put}}})}})}, nil, 6, before, "a b c d"},
 		{"revoked", []Command{revoke(7)}, nil, 6, "-5/10#2[c]", "c d"},
 		{"revoked without keys", []Command{put("c", ""), revoke(-5)}, nil, 6, "7/60#1[a b]", "a b c d"},
 		{"revoked twice", []Command{revoke(7), revoke(7)}, ErrLeaseNotFound, 6, "-5/10#2[c]", "c d"},
-		{"revoked and granted anew", []Command{revoke(7), grant(7, 5), putUnder(7, "x")}, nil, 7,
+		{"revoked and granted again", []Command{revoke(7), grant(7, 5), putLeased(7, "x")}, nil, 7,
 			"-5/10#2[c] 7/5#3[x]", "c d x"},
 		{"revoked as another grant", []Command{{LeaseRevoke: &LeaseRevokeRequest{ID: 7, Grant: 2}}}, ErrLeaseNotFound,
 			5, before, "a b c d"},
 		{"revoked as its grant", []Command{{LeaseRevoke: &LeaseRevokeRequest{ID: 7, Grant: 1}}}, nil, 6, "-5/10#2[c]",
 			"c d"},
-		{"revoked by nobody's keeper", []Command{{LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 1}}}, ErrNotKeeper,
+		{"revoked without a lessor", []Command{{LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 1}}}, ErrNotKeeper,
 			5, before, "a b c d"},
-		{"revoked by the keeper", []Command{keep(1, 11, 0), {LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 11}}},
+		{"revoked by the lessor",
+			[]Command{claimLessor(1, 11, 0), {LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 11}}},
 			nil, 6,
-			"-5/10#2[c] keeper 1.11", "c d"},
-		{"revoked by the keeper before",
-			[]Command{keep(1, 11, 0), keep(2, 22, 11), {LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 11}}},
-			ErrNotKeeper, 5, before + " keeper 2.22", "a b c d"},
-		{"kept after another than the keeper", []Command{keep(1, 11, 0), keep(2, 22, 0)}, ErrNotKeeper, 5,
-			before + " keeper 1.11", "a b c d"},
-		{"kept with the token before", []Command{keep(1, 11, 0), keep(1, 11, 11)}, ErrInvalidLease, 5,
-			before + " keeper 1.11", "a b c d"},
+			"-5/10#2[c] lessor 1.11", "c d"},
+		{"revoked by the previous lessor",
+			[]Command{claimLessor(1, 11, 0), claimLessor(2, 22, 11),
+				{LeaseRevoke: &LeaseRevokeRequest{ID: 7, Keeper: 11}}},
+			ErrNotKeeper, 5, before + " lessor 2.22", "a b c d"},
+		{"lessor claimed with a stale token", []Command{claimLessor(1, 11, 0), claimLessor(2, 22, 0)}, ErrNotKeeper, 5,
+			before + " lessor 1.11", "a b c d"},
+		{"kept with the token before", []Command{claimLessor(1, 11, 0), claimLessor(1, 11, 11)}, ErrInvalidLease, 5,
+			before + " lessor 1.11", "a b c d"},
 	} {
 		s := storeOf(start...)
 		var r Response
@@ -117,7 +120,7 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-// leasesWellFormed checks that each lease has exactly the keys whose latest version is under it.
+// leasesWellFormed checks that each lease has exactly the keys whose latest version is attached to it.
 func leasesWellFormed(t *testing.T, s *Store) {
 	t.Helper()
 	attached := map[int64]int{}
@@ -125,7 +128,7 @@ func leasesWellFormed(t *testing.T, s *Store) {
 		if id := c.latest.lease; id != 0 {
 			attached[id]++
 			if l := s.leases.byID[id]; l == nil {
-				t.Fatalf("%q is under lease %d, which there is not", c.key, id)
+				t.Fatalf("%q is attached to lease %d, which does not exist", c.key, id)
 			} else if found, _ := l.keys.Get(c.key); found != c {
 				t.Fatalf("lease %d does not have %q", id, c.key)
 			}
@@ -134,18 +137,18 @@ func leasesWellFormed(t *testing.T, s *Store) {
 	})
 	s.leases.byGrant.Scan(func(grant uint64, l *lease) bool {
 		if l.keys.Len() != attached[l.ID] || grant != l.Grant || grant > s.leases.granted || s.leases.byID[l.ID] != l {
-			t.Fatalf("lease %v has %d keys, %d are under it; %d were granted",
+			t.Fatalf("lease %v has %d keys, %d are attached to it; %d were granted",
 				l.Lease, l.keys.Len(), attached[l.ID], s.leases.granted)
 		}
 		return true
 	})
-	if len(s.leases.byID) != s.leases.byGrant.Len() || len(s.leases.left) > 0 {
-		t.Fatalf("%d leases by id, %d by grant; %d keys are to be forgotten",
-			len(s.leases.byID), s.leases.byGrant.Len(), len(s.leases.left))
+	if len(s.leases.byID) != s.leases.byGrant.Len() || len(s.leases.detached) > 0 {
+		t.Fatalf("%d leases by id, %d by grant; %d keys are still in detached",
+			len(s.leases.byID), s.leases.byGrant.Len(), len(s.leases.detached))
 	}
 }
 
-// TestLeasesAfter reads leases in pieces.
+// TestLeasesAfter reads leases in pages.
 func TestLeasesAfter(t *testing.T) {
 	s := storeOf(grant(9, 1), grant(5, 1), grant(7, 1), grant(1, 1), revoke(5))
 	var ids []int64
@@ -197,7 +200,7 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 	var attach, detach TxnRequest
 	for i := range keys {
 		key := fmt.Sprintf("k%06d", i)
-		attach.Success = append(attach.Success, Op{Put: putUnder(1, key).Put})
+		attach.Success = append(attach.Success, Op{Put: putLeased(1, key).Put})
 		detach.Success = append(detach.Success, putOp(key, ""))
 	}
 	mustApply(s, grant(1, 1))
@@ -221,7 +224,7 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 	}
 }
 
-// BenchmarkLeases measures what a lease costs from its grant to its end, with its keys.
+// BenchmarkLeases measures what a lease with keys costs, from grant to revocation.
 func BenchmarkLeases(b *testing.B) {
 	for _, keys := range []int{1, 100_000} {
 		b.Run(fmt.Sprintf("keys=%d", keys), func(b *testing.B) {

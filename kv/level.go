@@ -1,13 +1,13 @@
 package kv
 
-// LevelMax is the highest level that this version reads: see Command.Level.
+// LevelMax is the highest feature level that this version supports: see Command.Level.
 const LevelMax = 3
 
-// Level says which members can read the store's snapshot, as Command.Level does for a command. It is 2 once there
-// has been a lease or an alarm, and 3 once there has been a command about users or with a Caller. It never falls:
-// members that know only a lower level cannot come back.
+// Level returns the feature level that a member needs to read the store's snapshot: see Command.Level. It is 2 once
+// there has been a lease or an alarm, and 3 once there has been an auth command or a command with a Caller. It never
+// decreases, so members cannot be downgraded to a release that supports only a lower level.
 func (s *Store) Level() int {
-	if s.shownAuth.Load() != nil {
+	if s.visibleAuth.Load() != nil {
 		return 3
 	}
 	s.mu.RLock()

@@ -6,8 +6,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// TestLevel: a store has the highest level of the commands that changed it. It keeps that level after its last
-// lease or alarm has ended, and its snapshots carry the level to other members.
+// TestLevel: a store has the highest feature level of the commands that changed it. It keeps that level after its last
+// lease or alarm is gone, and its snapshots carry the level to other members.
 func TestLevel(t *testing.T) {
 	type step struct {
 		command Command
@@ -20,9 +20,9 @@ func TestLevel(t *testing.T) {
 		{Command{LeaseRevoke: &LeaseRevokeRequest{ID: 7}}, 2},
 	}, {
 		{raise(AlarmNoSpace, 1), 2},
-		{end(AlarmNoSpace, 1), 2},
+		{disarm(AlarmNoSpace, 1), 2},
 	}, {
-		{end(AlarmNoSpace, 1), 2}, // which ends nothing, but the log has it
+		{disarm(AlarmNoSpace, 1), 2}, // a no-op, but it is in the log
 	}} {
 		s := New()
 		for _, step := range steps {
@@ -31,7 +31,7 @@ func TestLevel(t *testing.T) {
 				t.Errorf("after %+v: level %d, want %d", step.command, got, step.want)
 			}
 			if step.command.Level() > LevelMax {
-				t.Errorf("%+v is of level %d, and %d is the highest", step.command, step.command.Level(), LevelMax)
+				t.Errorf("%+v has level %d; LevelMax is %d", step.command, step.command.Level(), LevelMax)
 			}
 		}
 		if got := restored(t, snapshotOf(t, s)).Level(); got != 2 {

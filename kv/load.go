@@ -10,26 +10,26 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Loader makes a Store from a history that comes in the order in which it was made. Revisions.Each and etcd have
-// it in this order. First come the leases and the users, then the changes.
+// Loader builds a Store from a history in revision order, as Revisions.Each and etcd provide it. Add the leases and the
+// users first, and then the changes.
 //
-// The Loader accepts only what commands could have made. Its errors say what is impossible. After an error it is
-// of no use.
+// The Loader accepts only a history that commands could have produced, and its errors describe the inconsistency. It
+// must not be used after an error.
 type Loader struct {
 	state
-	last  moment             // when the last change was made
-	ended map[int64]struct{} // leases that versions name and that do not exist
-	onto  *ontoDisk          // nil: the store is made in memory
+	last          position           // of the last change
+	missingLeases map[int64]struct{} // leases that versions refer to, but that do not exist
+	target        *diskTarget        // nil: the store is built in memory
 }
 
 // NewLoader returns a loader of a history whose last compaction was at a revision, or -1 if there was none.
 func NewLoader(compacted int64) *Loader {
-	l := &Loader{state: newState(), ended: map[int64]struct{}{}}
+	l := &Loader{state: newState(), missingLeases: map[int64]struct{}{}}
 	l.compacted = compacted
 	return l
 }
 
-// Lease adds a lease. Its keys come later, and name it.
+// Lease adds a lease. The keys that are attached to it are added later.
 func (l *Loader) Lease(id, ttl int64) error {
 	r := LeaseGrantRequest{ID: id, TTL: ttl}
 	if err := r.Check(); err != nil {
@@ -42,7 +42,7 @@ func (l *Loader) Lease(id, ttl int64) error {
 	return nil
 }
 
-// Auth sets the users and their rights, and whether authentication is on. nil stands for a store that never had users.
+// Auth sets the users and roles, and whether authentication is enabled. nil means that the store never had users.
 func (l *Loader) Auth(a *auth.State) { l.auth = a }
 
 func (l *Loader) grant(id, ttl int64) {
@@ -50,8 +50,8 @@ func (l *Loader) grant(id, ttl int64) {
 	l.leases.add(Lease{ID: id, TTL: ttl, Grant: l.leases.granted})
 }
 
-// Add adds a change, and copies what it keeps of it. It keeps no versions that the last compaction has made
-// superfluous, so the caller may leave them out or not.
+// Add adds a change, and copies the data that it retains. It discards versions that the last compaction has made
+// obsolete, so the caller may include or omit them.
 func (l *Loader) Add(c *Change) error {
 	v := version{
 		create: c.Now.CreateRevision, mod: c.Now.ModRevision, sub: c.Sub, number: c.Now.Version, lease: c.Now.Lease,
@@ -60,11 +60,11 @@ func (l *Loader) Add(c *Change) error {
 		return loadError(c.Key, &v, err)
 	}
 	if v.lease != 0 && l.leases.byID[v.lease] == nil {
-		l.ended[v.lease] = struct{}{}
+		l.missingLeases[v.lease] = struct{}{}
 	}
-	l.last, l.current = v.moment(), v.mod
-	if l.onto != nil && l.onto.sorter != nil {
-		return l.onto.sorter.add(c.Key, &v, c.Now.Value)
+	l.last, l.current = v.position(), v.mod
+	if l.target != nil && l.target.sorter != nil {
+		return l.target.sorter.add(c.Key, &v, c.Now.Value)
 	}
 	before, err := l.latest(c.Key)
 	if err == nil {
@@ -74,8 +74,8 @@ func (l *Loader) Add(c *Change) error {
 		return loadError(c.Key, &v, err)
 	}
 	v.value = bytes.Clone(c.Now.Value)
-	if l.onto != nil {
-		return l.onto.put(l, c.Key, &before, &v)
+	if l.target != nil {
+		return l.target.put(l, c.Key, &before, &v)
 	}
 	l.add(c.Key, v)
 	return nil
@@ -85,10 +85,10 @@ func loadError(key string, v *version, err error) error {
 	return fmt.Errorf("kv: load change %d of revision %d, of %q: %w", v.sub, v.mod, key, err)
 }
 
-// latest returns the newest version of a key, or none, which is a tombstone.
+// latest returns the newest version of a key. If there is none it returns the zero version, which is a tombstone.
 func (l *Loader) latest(key string) (version, error) {
-	if l.onto != nil {
-		return l.onto.latest(key)
+	if l.target != nil {
+		return l.target.latest(key)
 	}
 	if c := l.keys.byKey[key]; c != nil {
 		return c.latest, nil
@@ -98,21 +98,21 @@ func (l *Loader) latest(key string) (version, error) {
 
 // add adds a version to the keys in memory.
 func (l *Loader) add(key string, v version) {
-	at := l.keys.byKey[key]
-	if at == nil {
-		at = &chain{key: key}
-		l.keys.byKey[at.key] = at
-		l.bytes += chainBytes + int64(len(at.key))
+	c := l.keys.byKey[key]
+	if c == nil {
+		c = &chain{key: key}
+		l.keys.byKey[c.key] = c
+		l.bytes += chainBytes + int64(len(c.key))
 	}
-	if at.latest.mod != 0 && v.mod <= l.compacted {
-		l.bytes -= at.latest.bytes()
-		at.latest = v
+	if c.latest.mod != 0 && v.mod <= l.compacted {
+		l.bytes -= c.latest.bytes()
+		c.latest = v
 	} else {
-		at.push(v)
+		c.push(v)
 	}
 	l.bytes += v.bytes()
 	if v.mod >= l.compacted {
-		l.changes.push(change{v.mod, at})
+		l.changes.push(change{v.mod, c})
 	}
 }
 
@@ -123,16 +123,16 @@ func (l *Loader) check(key string, v *version) error {
 		return ErrEmptyKey
 	case v.mod < 2 || v.mod > numberMax || v.sub < 0:
 		return errors.New("invalid change")
-	case !l.last.before(v.moment()):
+	case !l.last.before(v.position()):
 		return fmt.Errorf("it comes after change %d of revision %d", l.last.sub, l.last.mod)
-	case v.mod > l.compacted && v.moment() != l.last.next() &&
-		v.moment() != moment{mod: max(l.current, l.compacted) + 1}:
+	case v.mod > l.compacted && v.position() != l.last.next() &&
+		v.position() != position{mod: max(l.current, l.compacted) + 1}:
 		return fmt.Errorf("the changes between it and change %d of revision %d are missing", l.last.sub, l.last.mod)
 	}
 	return nil
 }
 
-// checkNext checks that the version can follow the one before, which is a tombstone if there is none. With gaps, a
+// checkNext checks that v can follow before, which is a tombstone if there is no previous version. If gaps is true, a
 // compaction may have removed versions since the key was created.
 func checkNext(before, v *version, gaps bool) error {
 	possible := v.number >= 1 && v.number <= numberMax && v.create >= 2 && v.create <= v.mod &&
@@ -157,27 +157,27 @@ func checkNext(before, v *version, gaps bool) error {
 	return nil
 }
 
-// Abort ends a loader that makes no store. Until then its disk, if it has one, cannot be closed.
+// Abort releases a loader without building a store. Until then its disk, if it has one, cannot be closed.
 func (l *Loader) Abort() {
-	if l.onto != nil {
-		_ = l.onto.reader.end() // nothing that was read is of any use
-		if l.onto.sorter != nil {
-			l.onto.sorter.Close()
+	if l.target != nil {
+		_ = l.target.reader.close() // the load is abandoned, so an error does not matter
+		if l.target.sorter != nil {
+			l.target.sorter.Close()
 		}
 	}
 }
 
 // Store returns the store. Its revision is that of the last change or of the last compaction, whichever is higher.
 //
-// If the lease of a key is missing, the store gets that lease back, with a time to live of one minute. So the history
-// is that of the source, and the key expires as its owner meant it to. etcd keeps such a key, and its lock, for ever.
+// If a key refers to a missing lease, the lease is recreated with a TTL of one minute. So the history matches the
+// source, and the key expires as its owner intended. etcd keeps such a key, and its lock, forever.
 func (l *Loader) Store() (*Store, error) {
 	if l.compacted < -1 || l.compacted > numberMax {
 		return nil, fmt.Errorf("kv: load: invalid compaction revision %d", l.compacted)
 	}
 	l.current = max(l.current, l.compacted)
-	if l.onto != nil {
-		return l.onto.store(l)
+	if l.target != nil {
+		return l.target.store(l)
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.keys.byKey)) {
 		c := l.keys.byKey[key]
@@ -189,21 +189,21 @@ func (l *Loader) Store() (*Store, error) {
 		l.keys.load(c)
 		l.attach(c)
 	}
-	l.leases.granted += uint64(len(l.ended))
+	l.leases.granted += uint64(len(l.missingLeases))
 	return newStore(l.state), nil
 }
 
-// orphanTTL is the time to live, in seconds, of a lease that a key names and that the history lacks.
+// orphanTTL is the TTL, in seconds, of a missing lease that is recreated because a key refers to it.
 const orphanTTL = 60
 
-// attach puts the key under its lease.
+// attach attaches the key to its lease, and recreates the lease if it is missing.
 func (l *Loader) attach(c *chain) {
 	id := c.latest.lease
 	if id == 0 {
 		return
 	}
 	if l.leases.byID[id] == nil {
-		delete(l.ended, id)
+		delete(l.missingLeases, id)
 		l.grant(id, orphanTTL)
 	}
 	l.leases.byID[id].keys.Load(c.key, c)

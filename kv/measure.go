@@ -9,14 +9,14 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Measure is a dry run of an operation, for a server that reserves memory before it reads or proposes. It returns how
-// many bytes the response takes at most in the current state: while it is built, and encoded. It reads no values, and
-// no keys if the operation returns none. Of a transaction it measures the larger branch, because the compares may have
-// another outcome by the time it is applied. It stops when the sum exceeds bytesMax, or when ctx ends.
+// Measure is a dry run of an operation, for a server that reserves memory before it reads or proposes. It returns upper
+// bounds on the size of the response in the current state: in memory, and encoded. It reads no values, and no keys if
+// the operation returns none. For a transaction it measures the larger branch, because the compares may have another
+// outcome by the time it is applied. It stops when the sum exceeds bytesMax, or when ctx is done.
 func (s *Store) Measure(ctx context.Context, op Op, bytesMax int64) (built, encoded int64) {
 	if op.Range == nil && op.Txn == nil && (op.Put == nil || !op.Put.PrevKV) &&
 		(op.DeleteRange == nil || !op.DeleteRange.PrevKV) {
-		return 0, 0 // without an allocation
+		return 0, 0 // avoids an allocation
 	}
 	m := dryRun{ctx: ctx, s: s, bytesMax: bytesMax}
 	m.op(&op)
@@ -26,10 +26,10 @@ func (s *Store) Measure(ctx context.Context, op Op, bytesMax int64) (built, enco
 	return m.built, m.encoded
 }
 
-// encodedKeyBytes is the most that a key, or an operation, takes in a protocol buffer besides its bytes and its value.
+// encodedKeyBytes is the maximum protocol buffer overhead of a key or an operation.
 const encodedKeyBytes = 64
 
-// dryRun adds up a response without building it.
+// dryRun computes the size of a response without building it.
 type dryRun struct {
 	ctx      context.Context
 	s        *Store
@@ -39,7 +39,7 @@ type dryRun struct {
 
 	// Later reads of a transaction return the values that it has put.
 	puts  []*PutRequest
-	byKey btree.Map[string, int] // the length of the longest value of each key, for the puts before these
+	byKey btree.Map[string, int] // length of the longest value per key, for puts that sortPuts has moved here
 }
 
 type responseSize struct{ built, encoded int64 }
@@ -73,7 +73,7 @@ func (m *dryRun) ops(ops []Op) {
 	}
 }
 
-// rangeKeys follows view.collect.
+// rangeKeys mirrors view.collect.
 func (m *dryRun) rangeKeys(r *RangeRequest) {
 	if r.CountOnly || m.ctx.Err() != nil {
 		return
@@ -97,7 +97,7 @@ func (m *dryRun) rangeKeys(r *RangeRequest) {
 	}
 }
 
-// add adds a range: the keys that it holds at a time, and those that it returns.
+// add accounts for a range read: the keys that it holds in memory at once, and those that it returns.
 func (m *dryRun) add(r *RangeRequest, held, returned keySizes) {
 	if m.built += held.n*keyValueBytes + held.keys; m.view.disk != nil && r.readsValues() {
 		m.built += held.values
@@ -108,15 +108,15 @@ func (m *dryRun) add(r *RangeRequest, held, returned keySizes) {
 }
 
 // scan returns the sizes of the keys that a range collects, and of those that the transaction has put into it.
-func (m *dryRun) scan(r RangeRequest) *largest {
-	sizes, held, left := &largest{}, r.kvsToHold(), r.kvsToCollect()
+func (m *dryRun) scan(r RangeRequest) *sizeHistogram {
+	sizes, held, left := &sizeHistogram{}, r.kvsToHold(), r.kvsToCollect()
 	add := func(key, value int) bool {
 		if !r.readsValues() {
 			value = 0
 		}
 		sizes.add(key, value)
 		left--
-		// Keys beyond those that are held evict others, so the sum no longer says what is needed.
+		// Beyond held keys, each new key evicts another, so the sum overestimates the memory needed.
 		return left > 0 && (sizes.n > held || sizes.bytes+sizes.n*keyValueBytes <= m.bytesMax-m.built-m.encoded)
 	}
 	m.view.scan(r.Key, r.RangeEnd, m.view.revisionOf(&r), false, func(c *chain, ver *version) bool {
@@ -132,12 +132,12 @@ func (m *dryRun) scan(r RangeRequest) *largest {
 	return sizes
 }
 
-// putsSearched is up to how many puts are searched one by one, which allocates nothing.
-const putsSearched = 8
+// linearPutsMax is the most puts that are searched linearly, which does not allocate.
+const linearPutsMax = 8
 
 // longestPut returns the length of the longest value that the transaction has put under a key.
 func (m *dryRun) longestPut(key []byte) (longest int) {
-	if len(m.puts) > putsSearched {
+	if len(m.puts) > linearPutsMax {
 		m.sortPuts()
 	}
 	longest, _ = m.byKey.Get(string(key))
@@ -161,8 +161,8 @@ func (m *dryRun) sortPuts() {
 // keySizes is a number of keys, and the bytes of their keys and of their values.
 type keySizes struct{ n, keys, values int64 }
 
-// largest is a histogram of the sizes of keys with their values, by powers of two. It bounds what the n largest take.
-type largest struct {
+// sizeHistogram counts key-value sizes by powers of two. It gives an upper bound on the size of the n largest.
+type sizeHistogram struct {
 	n, bytes int64
 	classes  [33]sizeClass
 }
@@ -172,18 +172,18 @@ type sizeClass struct {
 	keyMax, valueMax int64
 }
 
-func (l *largest) add(key, value int) {
+func (l *sizeHistogram) add(key, value int) {
 	c := &l.classes[bits.Len32(uint32(min(key+value, math.MaxInt32)))]
 	c.n, c.keys, c.values = c.n+1, c.keys+int64(key), c.values+int64(value)
 	c.keyMax, c.valueMax = max(c.keyMax, int64(key)), max(c.valueMax, int64(value))
 	l.n, l.bytes = l.n+1, l.bytes+int64(key+value)
 }
 
-// top returns how many there are, up to most, and an upper bound of their bytes.
-func (l *largest) top(most int64) (t keySizes) {
-	for i := len(l.classes) - 1; i >= 0 && t.n < most; i-- {
+// top returns the number of keys, up to limit, and an upper bound on the size of that many of the largest.
+func (l *sizeHistogram) top(limit int64) (t keySizes) {
+	for i := len(l.classes) - 1; i >= 0 && t.n < limit; i-- {
 		c := &l.classes[i]
-		n := min(c.n, most-t.n)
+		n := min(c.n, limit-t.n)
 		t = keySizes{t.n + n, t.keys + min(c.keys, n*c.keyMax), t.values + min(c.values, n*c.valueMax)}
 	}
 	return t

@@ -14,12 +14,12 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// memDisk is a Disk in the simplest form: the list of all versions, in the order in which they were made. It keeps what
-// package kv/disk promises, and loses everything that was not synced when it is asked to.
+// memDisk is a minimal in-memory Disk: a list of all versions, in revision order. It gives the guarantees of package
+// kv/disk, and can simulate a crash that loses everything unsynced.
 type memDisk struct {
 	mu      *sync.Mutex
 	now     *memState
-	durable *memState // after a crash
+	durable *memState // what survives a crash
 	name    **memDisk // the one in use
 }
 
@@ -82,7 +82,9 @@ func (d *memDisk) Commit(b *DiskBatch) error {
 		}
 		s.versions = append(s.versions, memVersion{c.Key, now})
 	}
-	sort.SliceStable(s.versions, func(i, j int) bool { return s.versions[i].moment().before(s.versions[j].moment()) })
+	sort.SliceStable(s.versions, func(i, j int) bool {
+		return s.versions[i].position().before(s.versions[j].position())
+	})
 	for _, n := range b.Notes {
 		if s.notes[n.Name] = bytes.Clone(n.Value); len(n.Value) == 0 {
 			delete(s.notes, n.Name)
@@ -101,7 +103,7 @@ func (d *memDisk) Undo() error {
 	return nil
 }
 
-func (v *memVersion) moment() moment { return moment{v.ModRevision, v.Sub} }
+func (v *memVersion) position() position { return position{v.ModRevision, v.Sub} }
 
 func (d *memDisk) Sync() error {
 	d.mu.Lock()
@@ -114,15 +116,15 @@ func (d *memDisk) Trim(floor int64, n int) (more bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.now.clone()
-	newest := map[string]moment{}
+	newest := map[string]position{}
 	for i := range s.versions {
 		if v := &s.versions[i]; v.ModRevision <= floor {
-			newest[v.key] = v.moment()
+			newest[v.key] = v.position()
 		}
 	}
 	s.versions = slices.DeleteFunc(s.versions, func(v memVersion) bool {
 		gone := v.ModRevision <= floor &&
-			(v.moment() != newest[v.key] || v.Version.Version == 0 && v.ModRevision < floor)
+			(v.position() != newest[v.key] || v.Version.Version == 0 && v.ModRevision < floor)
 		if gone && n <= 0 {
 			more = true
 			return false
@@ -160,8 +162,8 @@ type memReader struct{ *memState }
 
 func (r *memReader) Close() error { return nil }
 
-// of returns the versions of the keys in [from, end), by key and then by age.
-func (r *memReader) of(from, end string) []memVersion {
+// versionsIn returns the versions of the keys in [from, end), sorted by key and then oldest first.
+func (r *memReader) versionsIn(from, end string) []memVersion {
 	found := slices.DeleteFunc(slices.Clone(r.versions),
 		func(v memVersion) bool { return v.key < from || end != "" && v.key >= end })
 	slices.SortStableFunc(found, func(a, b memVersion) int { return cmp.Compare(a.key, b.key) })
@@ -169,7 +171,7 @@ func (r *memReader) of(from, end string) []memVersion {
 }
 
 func (r *memReader) newest(from, end string, revision int64) (found []memVersion) {
-	for _, v := range r.of(from, end) {
+	for _, v := range r.versionsIn(from, end) {
 		switch n := len(found); {
 		case v.ModRevision > revision:
 		case n > 0 && found[n-1].key == v.key:
@@ -181,8 +183,8 @@ func (r *memReader) newest(from, end string, revision int64) (found []memVersion
 	return found
 }
 
-// give returns a copy that the next call may change: nothing may rely on it.
-func give(v *memVersion, value bool) ([]byte, *Stored) {
+// scratchCopy returns a copy that the next call may overwrite, to catch callers that retain it.
+func scratchCopy(v *memVersion, value bool) ([]byte, *Stored) {
 	s := v.Stored
 	if s.Value = bytes.Clone(s.Value); !value {
 		s.Value = nil
@@ -190,7 +192,7 @@ func give(v *memVersion, value bool) ([]byte, *Stored) {
 	return []byte(v.key), &s
 }
 
-func spoil(key []byte, s *Stored) {
+func scribble(key []byte, s *Stored) {
 	for i := range key {
 		key[i] = '?'
 	}
@@ -201,9 +203,9 @@ func spoil(key []byte, s *Stored) {
 
 func (r *memReader) each(all []memVersion, value bool, visit func([]byte, *Stored) bool) error {
 	for i := range all {
-		key, s := give(&all[i], value)
+		key, s := scratchCopy(&all[i], value)
 		more := visit(key, s)
-		if spoil(key, s); !more {
+		if scribble(key, s); !more {
 			break
 		}
 	}
@@ -215,7 +217,7 @@ func (r *memReader) Find(key string, revision int64, value bool) (Stored, bool, 
 	if len(found) == 0 {
 		return Stored{}, false, nil
 	}
-	_, s := give(&found[0], value)
+	_, s := scratchCopy(&found[0], value)
 	return *s, true, nil
 }
 
@@ -232,8 +234,8 @@ func (r *memReader) Count(from, end string, revision int64) (int64, error) {
 }
 
 func (r *memReader) Versions(from string, mod int64, sub int32, value bool, visit func([]byte, *Stored) bool) error {
-	all := slices.DeleteFunc(r.of(from, ""),
-		func(v memVersion) bool { return v.key == from && v.moment().before(moment{mod, sub}) })
+	all := slices.DeleteFunc(r.versionsIn(from, ""),
+		func(v memVersion) bool { return v.key == from && v.position().before(position{mod, sub}) })
 	return r.each(all, value, visit)
 }
 
@@ -256,7 +258,7 @@ var OpenPebble func(vfs.FS) (Disk, error)
 type testDisk struct {
 	open  func() (Disk, error)
 	crash func()
-	fork  func() testDisk // returns what a crash would leave, and goes on
+	fork  func() testDisk // returns what a crash would leave, without affecting this disk
 }
 
 func simpleDisk() testDisk { return simpleDiskWith(emptyMemState()) }
@@ -311,7 +313,7 @@ func eachStore(t *testing.T, test func(t *testing.T, s *Store)) {
 	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store) })
 }
 
-// eachStoreFor is eachStore for a test of so many rounds. On Pebble they are slow, so it runs a tenth of them.
+// eachStoreFor is eachStore for a test with a number of rounds. On Pebble they are slow, so it runs a tenth of them.
 func eachStoreFor(t *testing.T, rounds int, test func(t *testing.T, s *Store, rounds int)) {
 	t.Run("memory", func(t *testing.T) { test(t, New(), rounds) })
 	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store, rounds/10) })

@@ -6,30 +6,30 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 )
 
-// meter charges the memory of one response to the account of the call that waits for it. The zero value has no limit.
+// meter charges the memory of one response to the budget of the waiting request. The zero value has no limit.
 type meter struct {
-	ctx    context.Context // has the account; nil: there is none
-	unread bool            // nobody waits for the response
+	ctx       context.Context // carries the budget; nil: there is none
+	unawaited bool            // no caller waits for the response
 
-	held    int64 // bytes of the response as it is
-	charged int64 // the most that was held. Nothing is returned before the call ends, so a reservation stays whole
+	held    int64 // current size of the response
+	charged int64 // peak of held. Nothing is refunded before the request finishes, so a reservation stays intact
 	err     error // of the first charge that failed
 }
 
 const (
-	// chargeStep is how many bytes a response may hold before they are charged. So a small one never takes a lock.
+	// chargeStep is how many bytes a response may hold before they are charged, so that a small one takes no lock.
 	chargeStep = 4 << 10
-	// keyValueBytes is what a key takes in a response besides its own bytes and its value's: a KeyValue in a slice
-	// that grows, and the message that a server makes of it.
+	// keyValueBytes is the overhead of a key in a response: a KeyValue in a growing slice, and the server's protocol
+	// buffer message for it.
 	keyValueBytes = 160 + 144
-	// opBytes is the same for the response to one operation of a transaction, without its keys.
+	// opBytes is the overhead of the response to one operation of a transaction, without its keys.
 	opBytes = 512
 )
 
-// building reports whether the response is still wanted. If not, a command makes its changes and reads nothing else.
-func (m *meter) building() bool { return !m.unread && m.err == nil }
+// building reports whether the response is still needed. If not, a command makes its changes and skips its reads.
+func (m *meter) building() bool { return !m.unawaited && m.err == nil }
 
-// fits makes sure that the account covers n more bytes, without holding them yet.
+// fits charges the budget for n more bytes without adding them to the response, and reports whether that succeeded.
 func (m *meter) fits(n int64) bool {
 	if due := m.held + n - m.charged; due > chargeStep && m.ctx != nil && m.building() {
 		m.err = memory.Of(m.ctx).Take(due)
@@ -45,7 +45,7 @@ func (m *meter) hold(n int64) bool {
 	return ok
 }
 
-// keyCost is what a key takes in a response. A value is a copy only if it comes from a disk.
+// keyCost returns the memory that a key uses in a response. The value counts only if it is copied from a disk.
 func (v *view) keyCost(key, value int) int64 {
 	if v.disk == nil {
 		value = 0
@@ -58,8 +58,8 @@ func (v *view) holdKey(c *chain, ver *version) bool {
 	return v.meter.hold(v.keyCost(len(c.key), len(ver.value)))
 }
 
-// abandoned reports whether a read has failed, or its caller has left. A command is never abandoned: every member must
-// make the same changes.
+// abandoned reports whether a read has failed or was canceled. A command is never abandoned: every member must make the
+// same changes.
 func (v *view) abandoned() bool {
 	if v.applying {
 		return false

@@ -55,7 +55,7 @@ func TestUnawaitedCommandsReadNothing(t *testing.T) {
 }
 
 // TestResponsesDoNotChangeTheState: a command has the same effect and the same error whether its response is built,
-// skipped, or dropped at any point. And the dry run never finds less than is charged.
+// skipped, or dropped at any point. Measure never predicts less than is charged.
 func TestResponsesDoNotChangeTheState(t *testing.T) {
 	drops := 0
 	for seed := range int64(6) {
@@ -71,7 +71,7 @@ func TestResponsesDoNotChangeTheState(t *testing.T) {
 			capacity := g.Int63n(4 * chargeStep)
 			ctx, _ := accountOf(t, capacity)
 			wanted := applyOne(want, c)
-			skipped, _ := applyMetered(unread, c, meter{unread: true})
+			skipped, _ := applyMetered(unread, c, meter{unawaited: true})
 			got, dropped := applyMetered(short, c, meter{ctx: ctx})
 			if skipped.Err != wanted.Err || got.Err != wanted.Err || dropped == nil && !reflect.DeepEqual(got, wanted) {
 				t.Fatalf("seed %d, step %d: %.500s: %.500s and %.500s, want %.500s",
@@ -98,8 +98,8 @@ func deletes(t *TxnRequest) bool {
 		func(o Op) bool { return o.DeleteRange != nil || deletes(o.Txn) })
 }
 
-// TestResponsesAreCharged: each way to read values is charged, fails over the limit, and is measured without reading
-// one.
+// TestResponsesAreCharged: every operation that reads values is charged, fails over the limit, and can be measured
+// without reading a value.
 func TestResponsesAreCharged(t *testing.T) {
 	const keys = 10
 	all := RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// model is the store as its documentation describes it, in the simplest form: the list of all changes ever made.
-// To find what is in the store at a revision, the model makes these changes again.
+// model is a naive reference implementation of the store: a list of all changes ever made. It replays them to find the
+// state at a revision.
 type model struct {
 	current, compacted int64
 	changes            []modelChange
@@ -21,8 +21,8 @@ type model struct {
 	pending            int           // changes of the command being applied
 	leases             []Lease
 	granted            uint64
-	keeper             Keeper
-	alarms             map[Alarm][2]bool // raised by hand, by the quota
+	lessor             Keeper
+	alarms             map[Alarm][2]bool // raised by an operator, by the quota
 	auth               *auth.State
 }
 
@@ -221,8 +221,8 @@ func (m *model) holds(c Compare) bool {
 	return true
 }
 
-// chosen returns the branch that runs. For the whole transaction it looks at m.current, which is the state before
-// the transaction.
+// chosen returns the branch that runs. All compares of a transaction are evaluated at m.current, the state before the
+// transaction.
 func (m *model) chosen(t *TxnRequest) (ops []Op, succeeded bool) {
 	for _, c := range t.Compare {
 		if !m.holds(c) {
@@ -323,8 +323,8 @@ func (m *model) apply(c Command) (r Response) {
 	case c.LeaseRevoke != nil:
 		r.LeaseRevoke, r.Err = m.revoke(c.LeaseRevoke)
 	case c.KeepLeases != nil:
-		if r.Err = ErrNotKeeper; c.KeepLeases.After == m.keeper.Token {
-			m.keeper, r.Err = Keeper{c.KeepLeases.Member, c.KeepLeases.Token}, nil
+		if r.Err = ErrNotKeeper; c.KeepLeases.After == m.lessor.Token {
+			m.lessor, r.Err = Keeper{c.KeepLeases.Member, c.KeepLeases.Token}, nil
 		}
 	}
 	m.current = m.latest()
@@ -344,7 +344,7 @@ func (m *model) alarm(r *AlarmRequest) {
 	}
 }
 
-// puts says whether there is a put anywhere in the transaction, also in a branch that does not run.
+// puts reports whether there is a put anywhere in the transaction, even in a branch that does not run.
 func puts(t *TxnRequest) bool {
 	return slices.ContainsFunc(slices.Concat(t.Success, t.Failure),
 		func(o Op) bool { return o.Put != nil || o.Txn != nil && puts(o.Txn) })
@@ -371,7 +371,7 @@ func (m *model) leaseKeys(id int64) (keys [][]byte) {
 func (m *model) revoke(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) {
 	l := m.lease(r.ID)
 	switch {
-	case r.Keeper != 0 && r.Keeper != m.keeper.Token:
+	case r.Keeper != 0 && r.Keeper != m.lessor.Token:
 		return nil, ErrNotKeeper
 	case l == nil || r.Grant != 0 && r.Grant != l.Grant:
 		return nil, ErrLeaseNotFound

@@ -10,34 +10,34 @@ import (
 	"sync/atomic"
 )
 
-// onDisk is the keys of a store that has them on a disk, and what is in memory of them.
+// onDisk is the key storage of an on-disk store: the Disk, and the caches and write buffers in front of it.
 //
 // The changes of a command are pending until the end of its batch: only later commands see them. Then they are
-// committed: they join the backlog, and Store.show publishes their revision to readers. The disk gets the backlog in
-// bulk, or when something needs it there.
+// committed: they are added to the backlog, and Store.makeVisible publishes their revision to readers. The backlog is
+// written to the disk in bulk, or earlier if a read or a sync needs it.
 type onDisk struct {
-	disk  Disk
-	users atomic.Int64 // the store, the views that may still read, and goroutines of inBackground
-	done  chan struct{}
+	disk Disk
+	refs atomic.Int64 // reference count: the store, views that may still read, and goroutines of inBackground
+	done chan struct{}
 
-	closing atomic.Bool // DurableStore.Close waits for the users
+	closing atomic.Bool // DurableStore.Close is waiting for refs to reach zero
 
 	recent  *recent
 	backlog backlog
-	debt    trimDebt    // guarded by Store.mu
-	shown   shownTables // guarded by Store.mu
+	debt    trimDebt      // guarded by Store.mu
+	visible visibleTables // guarded by Store.mu
 
-	pending             // only the goroutine that applies uses it
-	reader   keptReader // the same
-	latest   chain      // the same: see latestOf
-	unpaced  int        // the same: bytes that awaitRoom has not passed to the disk
-	trimming sync.Mutex // one at a time trims the disk
+	pending               // owned by the apply goroutine
+	reader   cachedReader // likewise
+	latest   chain        // likewise: see latestOf
+	unpaced  int          // likewise: bytes that throttle has not yet reported to the disk
+	trimming sync.Mutex   // serializes Disk.Trim
 
-	// Only the goroutine that applies uses these: see parts.go.
-	partBytes  int // how much a command changes before a part is committed
+	// Owned by the apply goroutine: see parts.go.
+	partBytes  int // bytes that a command may change before a part is committed
 	start      commandStart
-	inParts    bool // parts of the last command are committed, and its end is not
-	unfinished bool // a crash has left parts, which are not undone yet
+	inParts    bool // the last command is partly committed
+	unfinished bool // a crash has left parts that are not rolled back yet
 
 	failure struct {
 		sync.Mutex
@@ -53,28 +53,28 @@ func newOnDisk(disk Disk, cacheBytes int64) *onDisk {
 	d.backlog.open(disk)
 	d.state = disk.State()
 	d.recent = newRecent(d.state, cacheBytes)
-	d.pending.reset(moment{mod: d.state.Current + 1})
-	d.users.Store(1)
+	d.pending.reset(position{mod: d.state.Current + 1})
+	d.refs.Store(1)
 	return d
 }
 
-// errClosed is what reads get after Close.
+// errClosed is returned by reads after Close.
 var errClosed = errors.New("kv: the store is closed")
 
-// hold keeps the disk open until release is called. It reports false if the disk is closed already.
-func (d *onDisk) hold() bool {
+// acquire keeps the disk open until release is called. It reports false if the disk is already closed.
+func (d *onDisk) acquire() bool {
 	for {
-		switch n := d.users.Load(); {
+		switch n := d.refs.Load(); {
 		case n == 0:
 			return false
-		case d.users.CompareAndSwap(n, n+1):
+		case d.refs.CompareAndSwap(n, n+1):
 			return true
 		}
 	}
 }
 
 func (d *onDisk) release() {
-	if d.users.Add(-1) == 0 {
+	if d.refs.Add(-1) == 0 {
 		if err := d.disk.Close(); err != nil {
 			d.fail(err)
 		}
@@ -82,7 +82,7 @@ func (d *onDisk) release() {
 	}
 }
 
-// fail keeps the first error. The member stops with it: what a disk has after an error is unknown.
+// fail records the first error and returns it. The member then stops: after an error the disk's contents are unknown.
 func (d *onDisk) fail(err error) error {
 	d.failure.Lock()
 	defer d.failure.Unlock()
@@ -102,8 +102,8 @@ func (d *onDisk) failRead(err error) error {
 	return d.fail(fmt.Errorf("kv: read from the store: %w", err))
 }
 
-// read has the view read from the disk, without the lock, once the disk has all that is committed up to a revision.
-// After an error the view is of no use.
+// read runs a disk read for the view, without the lock. It first writes the backlog if the disk does not yet have the
+// revision. An error is recorded in v.err, and makes the view unusable.
 func (d *onDisk) read(v *view, revision int64, read func(DiskReader) error) {
 	if v.err != nil {
 		return
@@ -137,18 +137,18 @@ func readFrom(disk Disk, read func(DiskReader) error) error {
 	return errors.Join(read(r), r.Close())
 }
 
-// keptReader is a reader that is made when it is first needed, and kept until the next write: making one takes longer
-// than what most commands read.
-type keptReader struct {
+// cachedReader is a DiskReader that is opened on first use, and reused until the next write: opening one costs more
+// than the reads of most commands.
+type cachedReader struct {
 	r      DiskReader
 	writes int64
 }
 
-// read reads from a disk that has got so many batches.
-func (k *keptReader) read(disk Disk, writes int64, read func(DiskReader) error) (err error) {
+// read calls read with the reader. writes is the disk's batch count: if it has changed, the reader is reopened.
+func (k *cachedReader) read(disk Disk, writes int64, read func(DiskReader) error) (err error) {
 	//mutant:false kv-stale-disk-reader
 	if writes != k.writes {
-		if k.writes, err = writes, k.end(); err != nil {
+		if k.writes, err = writes, k.close(); err != nil {
 			return err
 		}
 	}
@@ -160,7 +160,7 @@ func (k *keptReader) read(disk Disk, writes int64, read func(DiskReader) error) 
 	return read(k.r)
 }
 
-func (k *keptReader) end() (err error) {
+func (k *cachedReader) close() (err error) {
 	if k.r != nil {
 		err = k.r.Close()
 		k.r = nil
@@ -172,34 +172,34 @@ func (k *keptReader) end() (err error) {
 func versionOf(s *Stored, value bool) version {
 	v := version{create: s.CreateRevision, mod: s.ModRevision, number: s.Version.Version, lease: s.Lease, sub: s.Sub}
 	if !value {
-		v.elsewhere = int32(s.Length)
+		v.unloaded = int32(s.Length)
 	} else if s.Length > 0 {
 		v.value = bytes.Clone(s.Value)
 	}
 	return v
 }
 
-// stored is the opposite of versionOf.
+// stored is the inverse of versionOf.
 func (v *version) stored() Stored {
 	return Stored{Version: v.toVersion(), Sub: v.sub, Length: v.length()}
 }
 
-// find returns the newest version of a key that is not newer than the revision, which may be a tombstone. It has no
-// revision if there is none.
+// find returns the newest version of a key at or before the revision, which may be a tombstone. It returns the zero
+// version if there is none.
 func (d *onDisk) find(v *view, key string, revision int64, value bool) version {
 	ver, known := d.recent.find(key, revision, value)
 	switch {
-	case known && (!value || ver.elsewhere == 0):
+	case known && (!value || ver.unloaded == 0):
 		return ver
-	case known && !v.applying && !v.meter.fits(int64(ver.elsewhere)):
-		return version{} // otherwise each of many concurrent reads would have a large value before it is rejected
+	case known && !v.applying && !v.meter.fits(int64(ver.unloaded)):
+		return version{} // otherwise many concurrent reads would each load a large value before being rejected
 	}
 	ver = d.findWritten(v, strings.Clone(key), revision, value) // a copy, so that the key of a hit stays on the stack
 	if revision < v.current || v.err != nil {
 		return ver
 	}
 	if ver.tombstone() {
-		d.recent.missed()
+		d.recent.recordMiss()
 	} else {
 		d.recent.admit(key, &ver, v.current)
 	}
@@ -218,11 +218,11 @@ func (d *onDisk) findWritten(v *view, key string, revision int64, value bool) (v
 	return ver
 }
 
-// keysPerReader is how many keys are read before a reader is given back: it keeps files that compactions have
-// replaced, and memory.
+// keysPerReader is how many keys are read before a reader is closed. An open reader pins memory, and files that
+// compactions have replaced.
 const keysPerReader = 4096
 
-// scan is view.scan for keys in [from, end). An empty end stands for no end.
+// scan implements view.scan for keys in [from, end). An empty end means no upper bound.
 func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, visit func(*chain, *version) bool) {
 	if v.applying {
 		d.scanApplied(v, from, end, revision, values, visit)
@@ -251,7 +251,7 @@ func (d *onDisk) scanWritten(v *view, from, end string, revision int64, values b
 	}
 }
 
-// count is view.count for keys in [from, end).
+// count implements view.count for keys in [from, end).
 func (d *onDisk) count(v *view, from, end string, revision int64) (n int64) {
 	d.read(v, revision, func(r DiskReader) (err error) {
 		n, err = r.Count(from, end, revision)
@@ -260,7 +260,7 @@ func (d *onDisk) count(v *view, from, end string, revision int64) (n int64) {
 	if !v.applying {
 		return n
 	}
-	for c := range d.pendingChanges(d.pending.from, moment{mod: revision + 1}) {
+	for c := range d.pendingChanges(d.pending.from, position{mod: revision + 1}) {
 		if c.key >= from && (end == "" || c.key < end) {
 			n += int64(presence(&c.now) - presence(&c.before))
 		}

@@ -8,40 +8,40 @@ import (
 
 // bulkDisk is a Disk that is much faster with large batches. Any other Disk gets the changes of each Apply at once.
 type bulkDisk interface {
-	// Bulk returns about how many bytes a batch should have, and whether a goroutine of the store may use the disk. If
-	// not, the same calls of the store make the same calls of the disk.
+	// Bulk returns the preferred batch size in bytes, and whether the store may use the disk from a background
+	// goroutine. If it may not, the store's calls to the disk are deterministic.
 	Bulk() (bytes int, background bool)
-	// AwaitRoom and CommitNow are the halves of Commit. Only Apply waits for a disk that lags: a range read that writes
-	// the backlog must not.
+	// AwaitRoom and CommitNow split Commit into backpressure and the write itself. Only Apply waits for a slow disk: a
+	// range read that writes the backlog must not.
 	AwaitRoom(bytes int) error
 	CommitNow(b *DiskBatch) error
 }
 
-// backlog is the commands that readers see and that the disk does not have yet. Their changes are in recent. A crash
-// loses the backlog as it loses what the disk has not synced: whole commands, the newest first.
+// backlog is a write-behind buffer: the commands that are visible to readers but not yet written to the disk. Their
+// changes are in recent. A crash loses the backlog like any unsynced data: whole commands, the newest first.
 type backlog struct {
-	bulk       bulkDisk // nil: each Apply writes it
-	bulkBytes  int      // from so many on it is written
-	background bool     // by a goroutine of its own
+	bulk       bulkDisk // nil: each Apply writes the backlog
+	bulkBytes  int      // size at which the backlog is written
+	background bool     // a background goroutine writes it
 
 	mu      sync.Mutex
 	state   DiskState // after the last command
-	end     moment    // of its changes
+	end     position  // the position after the last change
 	notes   []DiskNote
-	bytes   int  // zero: there is no backlog
+	bytes   int  // zero: the backlog is empty
 	started bool // a goroutine is about to write
 
-	writing sync.Mutex // held until the disk has what was taken, or batches could pass each other
-	from    moment     // guarded by writing: the first change that is not written
+	writing sync.Mutex // held from take until the write finishes, so that batches reach the disk in order
+	from    position   // guarded by writing: the first change that is not written
 	changes []DiskChange
 
 	written  atomic.Int64 // the disk has all revisions up to this one
-	writes   atomic.Int64 // how many batches it has got
+	writes   atomic.Int64 // number of batches written
 	followed atomic.Int64 // a Follower has read up to this revision
 }
 
 const (
-	// backlogBulks is how many bulks may wait while one is written. Then Apply waits for the disk.
+	// backlogBulks bounds the backlog during a write, as a multiple of bulkBytes. Beyond it, Apply waits for the disk.
 	backlogBulks = 4
 	// changesReusedMax is how many changes a batch may have for the next one to reuse its memory.
 	changesReusedMax = 8192
@@ -52,12 +52,12 @@ func (b *backlog) open(disk Disk) {
 		b.bulkBytes, b.background = b.bulk.Bulk()
 	}
 	current := disk.State().Current
-	b.from = moment{mod: current + 1}
+	b.from = position{mod: current + 1}
 	b.written.Store(current)
 }
 
-// add adds commands, which take so many bytes and whose changes end at a moment. It returns the bytes of the backlog.
-func (b *backlog) add(state DiskState, end moment, notes []DiskNote, bytes int) int {
+// add adds commands of the given size, whose changes precede end. It returns the new size of the backlog.
+func (b *backlog) add(state DiskState, end position, notes []DiskNote, bytes int) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.state, b.end, b.notes, b.bytes = state, end, append(b.notes, notes...), b.bytes+max(bytes, 1)
@@ -71,8 +71,8 @@ func notesBytes(notes []DiskNote) (bytes int) {
 	return bytes
 }
 
-// take empties the backlog. It returns false if that was empty.
-func (b *backlog) take() (batch DiskBatch, end moment, ok bool) {
+// take empties the backlog and returns its contents. It returns false if the backlog was empty.
+func (b *backlog) take() (batch DiskBatch, end position, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	batch, end, ok = DiskBatch{Notes: b.notes, State: b.state}, b.end, b.bytes > 0
@@ -88,8 +88,8 @@ func (b *backlog) start() (first bool) {
 	return first
 }
 
-// writeBacklog returns once the disk has all commands that were added before. The caller holds the disk open, and does
-// not hold the store's lock.
+// writeBacklog returns once all commands added so far are written to the disk. The caller holds a reference to the
+// disk, and does not hold the store's lock.
 func (d *onDisk) writeBacklog() error {
 	b := &d.backlog
 	b.writing.Lock()
@@ -117,14 +117,14 @@ func (d *onDisk) writeBacklog() error {
 		return d.fail(fmt.Errorf("kv: write to the store: %w", err))
 	}
 	b.from = end
-	b.writes.Add(1) // before recent forgets anything, or a kept reader would be asked for what it lacks
+	b.writes.Add(1) // before recent evicts these changes, or a lookup could miss them in a stale cachedReader
 	b.written.Store(batch.State.Current)
-	d.recent.wrote(blocks, end, b.followed.Load())
+	d.recent.markWritten(blocks, end, b.followed.Load())
 	return nil
 }
 
-// awaitRoom slows Apply down to the speed of the disk. The caller holds the lock, which may be released meanwhile.
-func (s *Store) awaitRoom(bytes int) error {
+// throttle slows Apply down to the speed of the disk. The caller holds the lock, which may be released meanwhile.
+func (s *Store) throttle(bytes int) error {
 	d := s.disk
 	if d.unpaced += bytes; d.backlog.bulk == nil || d.unpaced < d.backlog.bulkBytes {
 		return nil
@@ -138,10 +138,10 @@ func (s *Store) awaitRoom(bytes int) error {
 	return nil
 }
 
-// inBackground runs f in a goroutine that holds the disk open, or at once if the disk allows none. The caller holds the
-// disk open.
+// inBackground runs f in a goroutine that holds a reference to the disk, or synchronously if the disk allows no
+// background work. The caller holds a reference.
 func (d *onDisk) inBackground(f func()) {
-	if !d.backlog.background || !d.hold() {
+	if !d.backlog.background || !d.acquire() {
 		f()
 		return
 	}

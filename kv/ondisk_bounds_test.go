@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// These tests have more values than a store on a disk may keep in memory for one call.
+// These tests use more data than an on-disk store may hold in memory for one call.
 const (
 	manyValues = 400
 	largeBytes = 100 << 10
 )
 
-// watchedDisk notes how much is read and written.
+// watchedDisk records how much is read and written.
 type watchedDisk struct {
 	Disk
 	valuesFound int
@@ -48,7 +48,7 @@ func (r watchedReader) Find(key string, revision int64, value bool) (Stored, boo
 	return r.DiskReader.Find(key, revision, value)
 }
 
-// watchedStore returns a store with so many large values, none of which is in its cache.
+// watchedStore returns a store with the given number of large values, none of which is cached.
 func watchedStore(t *testing.T, keys int) (DurableStore, *watchedDisk) {
 	t.Helper()
 	disk := &watchedDisk{Disk: newMemDisk()}
@@ -69,7 +69,7 @@ func liveBytes() int {
 	return int(m.HeapAlloc)
 }
 
-// TestEventsOfALargeDelete: values before are read only for the keys that they are wanted of, and one at a time.
+// TestEventsOfALargeDelete: previous values are read only for the keys that need them, and one at a time.
 func TestEventsOfALargeDelete(t *testing.T) {
 	s, disk := watchedStore(t, manyValues)
 	defer s.Close()
@@ -105,12 +105,12 @@ func TestSortedRangeKeepsFew(t *testing.T) {
 		r.Key, r.RangeEnd, r.Limit = []byte{0}, []byte{0}, 2
 		got, err := s.Range(r)
 		if err != nil || len(got.KVs) != 2 || got.Count != 100 || string(got.KVs[0].Key) < "0098" || cap(got.KVs) > 16 {
-			t.Errorf("%+v: %d of %d keys, with room for %d, %v", r, len(got.KVs), got.Count, cap(got.KVs), err)
+			t.Errorf("%+v: %d of %d keys, capacity %d, %v", r, len(got.KVs), got.Count, cap(got.KVs), err)
 		}
 	}
 }
 
-// TestBatchIsCommittedInParts: small commands can write much.
+// TestBatchIsCommittedInParts: a batch of small commands that write much data is committed in several parts.
 func TestBatchIsCommittedInParts(t *testing.T) {
 	s, disk := watchedStore(t, 1)
 	defer s.Close()
@@ -144,7 +144,7 @@ func TestCloseEndsLongReads(t *testing.T) {
 	}
 }
 
-// TestCountLeaseKeys: in memory and on a disk.
+// TestCountLeaseKeys checks the count in memory and on disk.
 func TestCountLeaseKeys(t *testing.T) {
 	onDisk, _ := watchedStore(t, 0)
 	defer onDisk.Close()

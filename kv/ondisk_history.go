@@ -5,29 +5,30 @@ import (
 	"slices"
 )
 
-// changesPerReader is how many changes are read before a reader is given back, and the rest of their last revision.
-// Package disk reads them in parts of 1, 2, 4 and so on: after 4,095 it would read a large one in vain.
+// changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision. Package disk
+// reads changes in chunks of 1, 2, 4 and so on, so a limit above 4,095 would waste most of a large chunk.
 const changesPerReader = 4000
 
-// events is view.events.
-func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) {
+// events implements view.events.
+func (d *onDisk) events(v *view, from, to, compacted int64, previous Previous, visit func(*Event) bool) {
 	to = min(to, v.current)
-	for goOn := true; goOn && from <= to && v.err == nil; {
+	for more := true; more && from <= to && v.err == nil; {
 		var few [4][]keyChange
-		if blocks, ok := d.recent.changes(few[:0], moment{mod: from}, moment{mod: to + 1}); ok && from != thinned {
+		if blocks, ok := d.recent.changes(few[:0], position{mod: from}, position{mod: to + 1}); ok &&
+			from != compacted {
 			d.visitAll(v, blocks, previous, visit)
 			return
 		}
 		// The newest changes are read from the tail, so that the backlog need not be written for them.
-		from, goOn = d.eventsFrom(v, from, min(to, max(from, d.backlog.written.Load())), thinned, previous, visit)
+		from, more = d.eventsFrom(v, from, min(to, max(from, d.backlog.written.Load())), compacted, previous, visit)
 	}
 }
 
 func (d *onDisk) visitAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
 	var e Event
-	v.reader = new(keptReader) // opening a reader takes half as long as finding a previous value with it
+	v.reader = new(cachedReader) // opening a reader takes half as long as finding a previous value with it
 	defer func() {
-		if err := v.reader.end(); err != nil {
+		if err := v.reader.close(); err != nil {
 			v.err = d.failRead(err)
 		}
 		v.reader = nil
@@ -44,26 +45,26 @@ func (d *onDisk) visitAll(v *view, blocks [][]keyChange, previous Previous, visi
 	}
 }
 
-// eventsFrom reports the changes of some revisions, and returns where the next ones start. It keeps none of them: one
-// revision can have replaced more than fits in memory.
-func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) (
-	next int64, goOn bool) {
+// eventsFrom visits the changes of one or more revisions, and returns the next revision to read. It buffers no changes:
+// the previous values of one revision may not fit in memory.
+func (d *onDisk) eventsFrom(v *view, from, to, compacted int64, previous Previous, visit func(*Event) bool) (
+	next int64, more bool) {
 	var e Event
 	want := func(key string) (now, before bool) {
 		now = v.wanted == nil || v.wanted(key)
 		return now, now && previous.wants(key)
 	}
-	return d.someChanges(v, from, to, want, func(find finder, key string, now, before *Stored) (bool, error) {
-		made := versionOf(now, true)
-		e = Event{Key: key, Now: made.toVersion()}
-		if made.mod == thinned {
-			// Of each key there is only the last change, as if the others had been trimmed already.
-			if newest, err := find(key, thinned, false); err != nil || newest.Sub != made.sub {
+	return d.readChanges(v, from, to, want, func(find finder, key string, now, before *Stored) (bool, error) {
+		current := versionOf(now, true)
+		e = Event{Key: key, Now: current.toVersion()}
+		if current.mod == compacted {
+			// Report only the last change of each key, as if the others had already been trimmed.
+			if newest, err := find(key, compacted, false); err != nil || newest.Sub != current.sub {
 				return true, err
 			}
-		} else if made.number != 1 && before.Version.Version > 0 {
-			was := versionOf(before, len(before.Value) > 0)
-			e.Before = was.toVersion()
+		} else if current.number != 1 && before.Version.Version > 0 {
+			prev := versionOf(before, len(before.Value) > 0)
+			e.Before = prev.toVersion()
 		}
 		return visit(&e), nil
 	})
@@ -72,19 +73,19 @@ func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous,
 // eventReader is a DiskReader that reads a change together with the version before it.
 type eventReader interface {
 	// Events is Changes with the version that the key had at the revision before; its Version is 0 if there is none.
-	// want says which of the two values to read. If it wants neither, now may have only its ModRevision and Sub.
+	// want selects which of the two values to read. If it selects neither, now may have only its ModRevision and Sub.
 	Events(from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *Stored) bool,
 	) error
 }
 
-// finder is DiskReader.Find for use during a visit. The result has no revision if there is none.
+// finder is DiskReader.Find for use during a visit. It returns the zero Stored if there is no version.
 type finder func(key string, revision int64, value bool) (Stored, error)
 
 // readEvents is eventReader.Events for any reader. If want is nil, before is empty, and value applies to now.
 func readEvents(
 	r DiskReader, find finder, from, to int64, value bool, want func(string) (now, before bool),
 	visit func(key string, now, before *Stored) bool,
-) (failed error) {
+) (findErr error) {
 	if events, ok := r.(eventReader); ok && want != nil {
 		return events.Events(from, to, want, visit)
 	}
@@ -93,22 +94,22 @@ func readEvents(
 		key := string(k)
 		if before = (Stored{}); want != nil && now.Version.Version != 1 {
 			_, value := want(key)
-			before, failed = find(key, now.ModRevision-1, value)
+			before, findErr = find(key, now.ModRevision-1, value)
 		}
-		return failed == nil && visit(key, now, &before)
+		return findErr == nil && visit(key, now, &before)
 	})
-	return cmp.Or(failed, err)
+	return cmp.Or(findErr, err)
 }
 
-// someChanges calls visit with the changes of some revisions from from on, without the lock, until it returns false or
-// an error of the disk. It returns where the next ones start. want is as for readEvents.
-func (d *onDisk) someChanges(
+// readChanges calls visit with the changes of one or more revisions, starting at from, until visit returns false or a
+// disk error. It does not hold the lock. It returns the next revision to read. want is as for readEvents.
+func (d *onDisk) readChanges(
 	v *view, from, to int64, want func(string) (now, before bool),
 	visit func(find finder, key string, now, before *Stored) (bool, error),
-) (next int64, goOn bool) {
-	next, goOn = to+1, true
-	d.read(v, to, func(changes DiskReader) (failed error) {
-		var versions keptReader // most reads need none
+) (next int64, more bool) {
+	next, more = to+1, true
+	d.read(v, to, func(changes DiskReader) (visitErr error) {
+		var versions cachedReader // most reads need none
 		find := func(key string, revision int64, value bool) (found Stored, err error) {
 			err = versions.read(d.disk, 0, func(r DiskReader) (err error) {
 				found, _, err = r.Find(key, revision, value)
@@ -123,12 +124,12 @@ func (d *onDisk) someChanges(
 				return false
 			}
 			last = now.ModRevision
-			goOn, failed = visit(find, key, now, before)
-			return goOn && failed == nil
+			more, visitErr = visit(find, key, now, before)
+			return more && visitErr == nil
 		})
-		return cmp.Or(failed, err, versions.end())
+		return cmp.Or(visitErr, err, versions.close())
 	})
-	return next, goOn && v.err == nil
+	return next, more && v.err == nil
 }
 
 // eventOf returns the event of a change in the tail.
@@ -139,11 +140,11 @@ func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 		return e
 	case before.mod == c.now.mod: // the revision has changed the key more than once
 		before = d.find(v, c.key, c.now.mod-1, previous.wants(c.key))
-	case before.elsewhere > 0 && previous.wants(c.key):
-		if !d.recent.attach(&before) {
+	case before.unloaded > 0 && previous.wants(c.key):
+		if !d.recent.loadValue(&before) {
 			before = d.findWritten(v, c.key, c.now.mod-1, true)
 		}
-		d.recent.admitWatched(c.key, &c.now) // the next change of the key will want this value
+		d.recent.admitWatched(c.key, &c.now) // the next change of the key will need this as its previous value
 	}
 	if !before.tombstone() {
 		e.Before = before.toVersion()
@@ -151,8 +152,8 @@ func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 	return e
 }
 
-// keeps reports whether a version is still part of the state after the last compaction, given the newest version of its
-// key up to there.
+// keeps reports whether a version survives the last compaction, given the newest version of its key at the compaction
+// revision.
 func (v *view) keeps(ver, newest *Stored) bool {
 	switch {
 	case ver.ModRevision > v.compacted:
@@ -163,9 +164,9 @@ func (v *view) keeps(ver, newest *Stored) bool {
 	return ver.Version.Version > 0 || ver.ModRevision == v.compacted
 }
 
-// eachChange calls visit with all versions up to a revision that the last compaction has left, in the order in which
-// they were made, until visit fails. What visit is given is valid until it returns. Visit may use the finder.
-// That can take an hour, so it ends when the store is closed.
+// eachChange calls visit with all versions up to a revision that survive the last compaction, in revision order, until
+// visit fails. The Change is valid until visit returns, and visit may use the finder. The scan can take an hour, so it
+// aborts when the store is closed.
 func (d *onDisk) eachChange(v *view, revision int64, visit func(finder, *Change) error) error {
 	var stopped error
 	var blank []byte
@@ -188,8 +189,8 @@ func (d *onDisk) eachChange(v *view, revision int64, visit func(finder, *Change)
 		stopped = visit(find, &c)
 		return stopped == nil, nil
 	}
-	for from, goOn := int64(0), true; goOn && from <= revision; {
-		from, goOn = d.someChanges(v, from, revision, nil, kept)
+	for from, more := int64(0), true; more && from <= revision; {
+		from, more = d.readChanges(v, from, revision, nil, kept)
 	}
 	return cmp.Or(stopped, v.err)
 }
@@ -198,7 +199,7 @@ func (d *onDisk) eachChange(v *view, revision int64, visit func(finder, *Change)
 func (d *onDisk) hash(v *view, revision int64, sum *historySum) error {
 	sum.anyKept = d.count(v, "", "", revision) > 0
 	return d.eachChange(v, revision, func(find finder, c *Change) error {
-		h := hashed{key: c.Key, version: c.version()}
+		h := hashedVersion{key: c.Key, version: c.version()}
 		if h.mod <= v.compacted && !h.tombstone() {
 			now, err := find(c.Key, revision, false)
 			if err != nil {
@@ -211,7 +212,7 @@ func (d *onDisk) hash(v *view, revision int64, sum *historySum) error {
 	})
 }
 
-// version shares the value.
+// version converts the change without copying its value.
 func (c *Change) version() version {
 	n := &c.Now
 	return version{
@@ -219,8 +220,8 @@ func (c *Change) version() version {
 	}
 }
 
-// weigh is Store.Weigh.
-func (d *onDisk) weigh(v *view, from, end string, most int, visit func(Weight)) (next string) {
+// weigh implements Store.Weigh.
+func (d *onDisk) weigh(v *view, from, end string, limit int, visit func(Weight)) (next string) {
 	var w Weight
 	var latest Stored
 	flush := func() {
@@ -245,7 +246,7 @@ func (d *onDisk) weigh(v *view, from, end string, most int, visit func(Weight)) 
 				if end != "" && string(key) >= end {
 					return false
 				}
-				if most--; most < 0 {
+				if limit--; limit < 0 {
 					next = string(key)
 					return false
 				}

@@ -5,19 +5,20 @@ import (
 	"slices"
 )
 
-// moved notes that a key joins or leaves a lease at a revision. 0 stands for no lease.
-func (l *leases) moved(id, revision int64) {
-	if moved := l.byID[id]; moved != nil {
-		moved.changed.Store(revision)
+// markChanged records that a key is attached to or detached from a lease at a revision. 0 means no lease.
+func (l *leases) markChanged(id, revision int64) {
+	if changed := l.byID[id]; changed != nil {
+		changed.changed.Store(revision)
 	}
 }
 
-// leaseKeys calls visit with the keys that are attached to a lease at the view's revision, in order, until that returns
-// false. The disk's index is of its newest state, which may have changes that are not shown yet, or half of a command.
+// leaseKeys calls visit with the keys attached to a lease at the view's revision, in order, until visit returns false.
+// The disk's lease index reflects its newest state, which may include changes that are not visible yet, or part of a
+// command.
 func (d *onDisk) leaseKeys(v *view, l *lease, visit func(key string) bool) {
 	done := true
 	d.read(v, v.current, func(r DiskReader) error {
-		if l.changed.Load() <= v.current { // loaded after the reader was made, so it knows of all that the reader has
+		if l.changed.Load() <= v.current { // loaded after the reader was opened, so it covers all that the reader sees
 			return r.Leased(l.ID, "", func(key []byte) bool { return visit(string(key)) })
 		}
 		return readFrom(d.disk, func(versions DiskReader) error {
@@ -49,7 +50,7 @@ func (p *pastLease) had(key string) bool {
 	return found.Lease == p.id
 }
 
-// findChanged reports false if there are too many to keep in memory.
+// findChanged fills p.changed. It reports false if there are too many keys to keep in memory.
 func (p *pastLease) findChanged() bool {
 	bytes := 0
 	err := p.newest.Changes(p.revision+1, numberMax, false, func(key []byte, _ *Stored) bool {
@@ -64,18 +65,18 @@ func (p *pastLease) findChanged() bool {
 }
 
 func (p *pastLease) merge(visit func(key string) bool) {
-	goOn := true
+	more := true
 	err := p.newest.Leased(p.id, "", func(b []byte) bool {
 		key, visited := string(b), false
-		for ; goOn && len(p.changed) > 0 && p.changed[0] <= key; p.changed = p.changed[1:] {
-			goOn, visited = visit(p.changed[0]), p.changed[0] == key
+		for ; more && len(p.changed) > 0 && p.changed[0] <= key; p.changed = p.changed[1:] {
+			more, visited = visit(p.changed[0]), p.changed[0] == key
 		}
-		if goOn && !visited && p.had(key) {
-			goOn = visit(key)
+		if more && !visited && p.had(key) {
+			more = visit(key)
 		}
-		return goOn && p.err == nil
+		return more && p.err == nil
 	})
-	for p.err = cmp.Or(p.err, err); goOn && p.err == nil && len(p.changed) > 0; p.changed = p.changed[1:] {
-		goOn = visit(p.changed[0])
+	for p.err = cmp.Or(p.err, err); more && p.err == nil && len(p.changed) > 0; p.changed = p.changed[1:] {
+		more = visit(p.changed[0])
 	}
 }

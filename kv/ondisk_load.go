@@ -11,31 +11,31 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/extsort"
 )
 
-// NewLoaderOnDisk is NewLoader for a history that need not fit into memory. The disk is empty. It belongs to the store
-// that Store returns, of which up to cacheBytes are in memory, or to the caller after Abort.
+// NewLoaderOnDisk is NewLoader for a history that need not fit into memory. The disk must be empty. It is owned by the
+// store that Loader.Store returns, or by the caller after Abort. The store caches up to cacheBytes.
 func NewLoaderOnDisk(disk Disk, cacheBytes, compacted int64) *Loader {
 	l := NewLoader(compacted)
-	l.onto = &ontoDisk{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}
+	l.target = &diskTarget{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}
 	if bulk := bulkOf(disk); bulk != nil {
 		runBytes := int(min(max(cacheBytes, 4<<10), 1<<30))
-		l.onto.bulk, l.onto.sorter = bulk, &historySorter{Sorter: extsort.New(bulk.SortDir(), runBytes)}
+		l.target.bulk, l.target.sorter = bulk, &historySorter{Sorter: extsort.New(bulk.SortDir(), runBytes)}
 	}
 	return l
 }
 
-// ontoDisk writes a history to a disk in the order in which it was made. It keeps superfluous versions at first, and
-// trims them at the end.
-type ontoDisk struct {
+// diskTarget writes a Loader's history to a disk in revision order. It writes obsolete versions too, and trims them at
+// the end.
+type diskTarget struct {
 	diskLoader
-	cacheBytes int64
-	newest     map[string]version // of the keys that were changed lately, at least since the last commit
-	held       int                // about the bytes of newest
-	reader     keptReader         // of what is committed
-	sorter     *historySorter     // for a sortedDisk, instead of newest and reader
+	cacheBytes  int64
+	newest      map[string]version // of recently changed keys, including all since the last commit
+	newestBytes int                // approximate size of newest
+	reader      cachedReader       // reads the committed versions
+	sorter      *historySorter     // for a sortedDisk, instead of newest and reader
 }
 
 // latest returns the newest version of a key, without its value.
-func (o *ontoDisk) latest(key string) (v version, err error) {
+func (o *diskTarget) latest(key string) (v version, err error) {
 	if v, ok := o.newest[key]; ok {
 		return v, nil
 	}
@@ -58,33 +58,33 @@ func (l *Loader) count(key string, before, v *version) DiskChange {
 }
 
 // put writes the next version of a key.
-func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
+func (o *diskTarget) put(l *Loader, key string, before, v *version) error {
 	change := l.count(key, before, v)
-	v.elsewhere, v.value = int32(len(v.value)), nil
+	v.unloaded, v.value = int32(len(v.value)), nil
 	if _, ok := o.newest[key]; !ok {
-		o.held += 150 + len(key)
+		o.newestBytes += 150 + len(key)
 	}
 	o.newest[key] = *v
 	if err := o.add(change); err != nil || len(o.batch.Changes) > 0 {
 		return err
 	}
-	if int64(o.held) > o.cacheBytes { // otherwise each change of a busy key would be a disk read
+	if int64(o.newestBytes) > o.cacheBytes { // not at every commit, or each change of a hot key would cost a disk read
 		clear(o.newest)
-		o.held = 0
+		o.newestBytes = 0
 	}
-	return o.reader.end()
+	return o.reader.close()
 }
 
 // store finishes what Loader.Store started.
-func (o *ontoDisk) store(l *Loader) (*Store, error) {
+func (o *diskTarget) store(l *Loader) (*Store, error) {
 	if o.sorter != nil {
 		if err := o.sorter.load(l); err != nil {
 			return nil, err
 		}
 	}
-	err := errors.Join(o.reader.end(), o.commit(), o.attach(l))
+	err := errors.Join(o.reader.close(), o.commit(), o.attach(l))
 	if err == nil {
-		err = o.write(&l.state)
+		err = o.writeMetadata(&l.state)
 	}
 	for more := l.compacted > 0; more && err == nil; {
 		more, err = o.disk.Trim(l.compacted, loadChangesMax)
@@ -96,15 +96,15 @@ func (o *ontoDisk) store(l *Loader) (*Store, error) {
 	return s.Store, err
 }
 
-// attach gives the store back the leases that keys name and that do not exist, in the order of these keys.
-func (o *ontoDisk) attach(l *Loader) error {
+// attach recreates the missing leases that keys are attached to, in the order of these keys.
+func (o *diskTarget) attach(l *Loader) error {
 	type missing struct {
 		key   string
 		lease int64
 	}
 	var all []missing
 	err := readFrom(o.disk, func(r DiskReader) error {
-		for id := range l.ended {
+		for id := range l.missingLeases {
 			err := r.Leased(id, "", func(key []byte) bool {
 				all = append(all, missing{string(key), id})
 				return false
@@ -119,9 +119,9 @@ func (o *ontoDisk) attach(l *Loader) error {
 		return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.lease, b.lease))
 	})
 	for _, m := range all {
-		delete(l.ended, m.lease)
+		delete(l.missingLeases, m.lease)
 		l.grant(m.lease, orphanTTL)
 	}
-	l.leases.granted += uint64(len(l.ended))
+	l.leases.granted += uint64(len(l.missingLeases))
 	return err
 }

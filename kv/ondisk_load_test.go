@@ -8,8 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// TestHistoryLoadedOnDisk: a store that is made on a disk from a history is equal to one that is made in memory and
-// comes to the disk by a snapshot, and stays equal. The history may have what its compaction has made superfluous.
+// TestHistoryLoadedOnDisk: a store that is loaded on disk from a history equals one that is loaded in memory and
+// restored to disk from a snapshot, and stays equal. The history may include versions that its compaction has made
+// obsolete.
 func TestHistoryLoadedOnDisk(t *testing.T) {
 	long.Test(t)
 	for seed := range int64(60) {
@@ -28,7 +29,7 @@ func TestHistoryLoadedOnDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		l := NewLoaderOnDisk(disk, 1000, compacted)
-		l.onto.most = 1 + g.Intn(20)
+		l.target.changesMax = 1 + g.Intn(20)
 		loaded := loadWith(t, s, l)
 
 		if disk, err = simpleDisk().open(); err != nil {
@@ -52,7 +53,7 @@ func TestHistoryLoadedOnDisk(t *testing.T) {
 	}
 }
 
-// TestLoaderOnDiskKeepsKeysOfMissingLeases: the leases come back in the same order as in memory.
+// TestLoaderOnDiskKeepsKeysOfMissingLeases: the leases are recreated in the same order as in memory.
 func TestLoaderOnDiskKeepsKeysOfMissingLeases(t *testing.T) {
 	disk, err := simpleDisk().open()
 	if err != nil {

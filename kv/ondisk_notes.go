@@ -8,28 +8,28 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// The notes of a store on a disk are what its snapshots have besides the keys: one for the members, one for the alarms,
-// one for how many leases were granted and which member keeps them, and one for each lease; and if there has been a
-// command about users, one for what is neither user nor role, and one for each of these.
+// Notes are the metadata records of an on-disk store: everything in a snapshot other than keys. There is one note for
+// the members, one for the alarms, one for the grant count and the primary lessor, and one per lease. After the first
+// auth command there is also one for the auth settings, and one per user and role.
 const (
 	noteMembers = "members"
 	noteAlarms  = "alarms"
 	noteGrants  = "grants"
-	noteLeases  = "lease/" // and the number of the grant, in 8 bytes
+	noteLeases  = "lease/" // followed by the grant number, in 8 bytes
 	noteAuth    = "auth"
-	noteRoles   = "role/" // and the name
-	noteUsers   = "user/" // and the name
+	noteRoles   = "role/" // followed by the name
+	noteUsers   = "user/" // followed by the name
 )
 
-// notes says which notes the commands since the last commit have changed.
-type notes struct {
+// dirtyNotes tracks which notes have changed since the last commit.
+type dirtyNotes struct {
 	members, alarms, grants bool
 	leases                  map[uint64]struct{} // by grant
-	auth                    *auth.State         // what the notes have of users; nil: nothing
+	auth                    *auth.State         // the auth state that the stored notes reflect; nil: none
 }
 
-// changedBy notes what a command has changed, although it may have been rejected.
-func (n *notes) changedBy(c *Command) {
+// mark marks the notes that a command may change. It does not matter whether the command is rejected.
+func (n *dirtyNotes) mark(c *Command) {
 	switch {
 	case c.Publish != nil, c.PeerURLs != nil, c.Forget != nil:
 		n.members = true
@@ -40,9 +40,9 @@ func (n *notes) changedBy(c *Command) {
 	}
 }
 
-// everyNote is all notes of a state that has just been made.
-func (s *state) everyNote() notes {
-	n := notes{members: len(s.members) > 0, alarms: s.alarms.requests > 0, grants: !s.leases.empty()}
+// allNotes marks all notes of a newly built state as dirty.
+func (s *state) allNotes() dirtyNotes {
+	n := dirtyNotes{members: len(s.members) > 0, alarms: s.alarms.requests > 0, grants: !s.leases.empty()}
 	n.leases = map[uint64]struct{}{}
 	s.leases.byGrant.Scan(func(grant uint64, _ *lease) bool {
 		n.leases[grant] = struct{}{}
@@ -51,8 +51,8 @@ func (s *state) everyNote() notes {
 	return n
 }
 
-// write returns notes as they are now.
-func (s *state) write(n notes) (all []DiskNote) {
+// encodeNotes returns the current contents of the dirty notes.
+func (s *state) encodeNotes(n dirtyNotes) (all []DiskNote) {
 	if n.members {
 		all = append(all, DiskNote{noteMembers, s.appendMembers(nil)})
 	}
@@ -61,8 +61,8 @@ func (s *state) write(n notes) (all []DiskNote) {
 	}
 	if n.grants && !s.leases.empty() {
 		b := binary.AppendUvarint(nil, s.leases.granted)
-		b = binary.AppendUvarint(b, s.leases.keeper.Member)
-		all = append(all, DiskNote{noteGrants, binary.AppendUvarint(b, s.leases.keeper.Token)})
+		b = binary.AppendUvarint(b, s.leases.lessor.Member)
+		all = append(all, DiskNote{noteGrants, binary.AppendUvarint(b, s.leases.lessor.Token)})
 	}
 	for grant := range n.leases {
 		note := DiskNote{Name: leaseNote(grant)}
@@ -72,15 +72,15 @@ func (s *state) write(n notes) (all []DiskNote) {
 		all = append(all, note)
 	}
 	if s.auth != n.auth {
-		all = s.writeAuth(all, n.auth)
+		all = s.appendAuthNotes(all, n.auth)
 	}
 	return all
 }
 
-// writeAuth appends the notes about users and roles that have changed since an earlier state.
-func (s *state) writeAuth(all []DiskNote, since *auth.State) []DiskNote {
+// appendAuthNotes appends the notes of the users and roles that have changed since an earlier state.
+func (s *state) appendAuthNotes(all []DiskNote, since *auth.State) []DiskNote {
 	if since == nil {
-		since = nobody
+		since = emptyAuth
 	}
 	all = append(all, DiskNote{noteAuth, appendAuth(nil, s.auth)})
 	users, roles := s.auth.Changed(since)
@@ -101,8 +101,8 @@ func (s *state) writeAuth(all []DiskNote, since *auth.State) []DiskNote {
 	return all
 }
 
-// noteLease notes that a lease was granted or has ended.
-func (s *Store) noteLease(grant uint64) {
+// markLease marks the note of a granted or revoked lease as dirty.
+func (s *Store) markLease(grant uint64) {
 	if s.disk == nil {
 		return
 	}
@@ -117,7 +117,7 @@ func leaseNote(grant uint64) string {
 	return string(binary.BigEndian.AppendUint64([]byte(noteLeases), grant))
 }
 
-// appendMembers appends each member as it was published, and then its peers' URLs.
+// appendMembers appends each member's published attributes, followed by its peer URLs.
 func (s *state) appendMembers(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(s.members)))
 	for _, m := range s.membersSorted() {
@@ -127,7 +127,7 @@ func (s *state) appendMembers(b []byte) []byte {
 	return b
 }
 
-// readNotes makes the state of the notes.
+// readNotes loads the notes into the state.
 func (s *state) readNotes(disk Disk) error {
 	var users auth.Parts
 	err := disk.Notes(func(name string, value []byte) error {
@@ -146,7 +146,7 @@ func (s *state) readNotes(disk Disk) error {
 			l.alarmsBlock(&d)
 			s.alarms = l.alarms
 		case name == noteGrants:
-			s.leases.granted, s.leases.keeper = d.uvarint(), Keeper{Member: d.uvarint(), Token: d.uvarint()}
+			s.leases.granted, s.leases.lessor = d.uvarint(), Keeper{Member: d.uvarint(), Token: d.uvarint()}
 		case strings.HasPrefix(name, noteLeases) && len(name) == len(noteLeases)+8:
 			grant := binary.BigEndian.Uint64([]byte(name[len(noteLeases):]))
 			s.leases.add(Lease{ID: d.varint(), TTL: int64(d.uvarint()), Grant: grant})

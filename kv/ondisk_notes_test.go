@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestRefusedCommandWritesNoNote: a store whose first command of a kind was rejected opens again.
+// TestRefusedCommandWritesNoNote: a store can be reopened after its first command of a kind was rejected.
 func TestRefusedCommandWritesNoNote(t *testing.T) {
 	for _, c := range []Command{
 		{Alarm: &AlarmRequest{Alarm: Alarm{Type: 3, Member: 1}}},

@@ -11,27 +11,27 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// pending is what commands have changed since the last commit. The changes themselves are in recent.
+// pending describes the changes since the last commit. The changes themselves are in recent.
 type pending struct {
-	state     DiskState // its index is that of the last command, and the rest is of the last commit
-	from, end moment    // of the changes
+	state     DiskState // Index and Term are the last command's; the rest is as of the last commit
+	from, end position  // of the changes
 	changes   int
-	bytes     int   // about how much memory they take
-	any       bool  // a command was applied, though it may have changed nothing
-	notes     notes // which have changed
+	bytes     int        // approximate memory use of the changes
+	any       bool       // a command was applied, though it may have changed nothing
+	notes     dirtyNotes // which have changed
 
-	// keys has the keys of the changes before keysEnd. Few batches need them, so they are gathered only then.
+	// keys holds the keys of the changes before keysEnd. Few batches need it, so it is built on demand.
 	keys    *btree.Set[string]
-	keysEnd moment
+	keysEnd position
 }
 
-// reset starts the next batch, whose changes come at or after a moment.
-func (p *pending) reset(from moment) {
+// reset starts the next batch, whose changes are at or after a position.
+func (p *pending) reset(from position) {
 	*p = pending{state: p.state, from: from, end: from, keysEnd: from}
 }
 
 // pendingChanges yields the pending changes in [from, end).
-func (d *onDisk) pendingChanges(from, end moment) iter.Seq[*keyChange] {
+func (d *onDisk) pendingChanges(from, end position) iter.Seq[*keyChange] {
 	return func(yield func(*keyChange) bool) {
 		blocks, _ := d.recent.changes(nil, from, end)
 		for _, block := range blocks {
@@ -56,20 +56,20 @@ func (d *onDisk) pendingKeys() *btree.Set[string] {
 	return d.keys
 }
 
-// follows checks that an entry comes after all that are part of the state.
-func (d *onDisk) follows(index balsa.Index) error {
+// checkIndex rejects an entry that is already applied.
+func (d *onDisk) checkIndex(index balsa.Index) error {
 	if last := d.state.Index; index > 0 && uint64(index) <= last {
 		return fmt.Errorf("kv: entry %d is already applied: the applied index is %d", index, last)
 	}
 	return nil
 }
 
-// pendingBytesMax is how much commands may change before that is committed. The size of a batch says nothing about it:
-// a put of a few bytes can keep a value of a megabyte, which is written again.
+// pendingBytesMax is the size of pending changes that forces a commit. The size of the commands does not bound it: a
+// put of a few bytes with IgnoreValue can rewrite a value of a megabyte.
 const pendingBytesMax = 8 << 20
 
-// beginOnDisk prepares for a command. The disk keeps an error, and the command fails with it.
-func (s *Store) beginOnDisk(c *Command) {
+// prepareOnDisk prepares for a command. A disk error is recorded, and recordApplied returns it.
+func (s *Store) prepareOnDisk(c *Command) {
 	d := s.disk
 	//mutant:false kv-partial-command-survives-a-crash
 	if d.unfinished {
@@ -81,44 +81,44 @@ func (s *Store) beginOnDisk(c *Command) {
 		_ = s.commit()
 	}
 	d.any = true
-	d.notes.changedBy(c)
-	d.shown.current = d.shown.current && !c.changesTables()
+	d.notes.mark(c)
+	d.visible.upToDate = d.visible.upToDate && !c.changesTables()
 	d.start = commandStart{keys: s.keys.present, bytes: s.bytes, auth: s.auth, pending: d.bytes}
 }
 
-// took notes that an entry was applied. It fails if the disk has failed: then the response means nothing.
-func (d *onDisk) took(index balsa.Index, term balsa.Term) error {
+// recordApplied advances the applied index. It returns an error if the disk has failed: the response is then invalid.
+func (d *onDisk) recordApplied(index balsa.Index, term balsa.Term) error {
 	d.state.Index, d.state.Term = uint64(index), uint64(term)
 	return d.failed()
 }
 
-// latestOf is view.latest. The result is valid until the next call.
+// latestOf implements view.latest. The result is valid until the next call.
 func (d *onDisk) latestOf(v *view, key string, value bool) *chain {
 	d.latest = chain{key: key, latest: d.find(v, key, v.s.current+1, value)}
 	return &d.latest
 }
 
-// record adds a version of a key whose latest version is known. It may commit all that is pending, so it is not called
-// while a reader is in use.
+// record adds a version of a key whose latest version is in c. It may commit the pending changes, so it must not be
+// called while a reader is in use.
 func (d *onDisk) record(v *view, c *chain, next version) {
 	if next.lease != c.latest.lease {
-		v.s.leases.moved(c.latest.lease, next.mod)
-		v.s.leases.moved(next.lease, next.mod)
+		v.s.leases.markChanged(c.latest.lease, next.mod)
+		v.s.leases.markChanged(next.lease, next.mod)
 	}
 	change := keyChange{key: c.key, now: next, before: c.latest}
 	d.recent.add(&change)
 	stored := next.stored()
 	v.s.bytes += stored.Bytes(len(c.key))
-	d.end, d.changes, d.bytes = next.moment().next(), d.changes+1, d.bytes+change.bytes()
+	d.end, d.changes, d.bytes = next.position().next(), d.changes+1, d.bytes+change.bytes()
 	if d.bytes-d.start.pending >= d.partBytes {
 		v.err = cmp.Or(v.err, v.s.commitPart())
 	}
 }
 
-// scanBytesMax is how many bytes of keys and values a command copies from the disk at a time, and one key more.
+// scanBytesMax bounds the keys and values that a command copies from the disk at a time. One key may overshoot it.
 const scanBytesMax = 1 << 20
 
-// scanApplied is scan for the command being applied. It sees what is pending, which may change while visit runs.
+// scanApplied is scan for the command being applied. It sees pending changes, and visit may add more.
 func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values bool,
 	visit func(*chain, *version) bool) {
 	for more := true; more && v.err == nil; {
@@ -156,7 +156,8 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 	}
 }
 
-// visitApplied calls visit with a key if it exists at the revision. A key with pending changes comes without a version.
+// visitApplied calls visit with a key if it exists at the revision. A key with pending changes is passed in without a
+// version, and is looked up here.
 func (d *onDisk) visitApplied(v *view, c *chain, revision int64, values bool, visit func(*chain, *version) bool) bool {
 	if c.latest.mod == 0 {
 		c.latest = d.find(v, c.key, revision, values)
@@ -164,7 +165,7 @@ func (d *onDisk) visitApplied(v *view, c *chain, revision int64, values bool, vi
 	return c.latest.tombstone() || visit(c, &c.latest)
 }
 
-// attached is view.attached. Before it, everything was committed.
+// attached implements view.attached. All earlier commands are already committed.
 func (d *onDisk) attached(v *view, lease int64, visit func(*chain)) {
 	for from, more := "", true; more && v.err == nil; {
 		var keys []string
@@ -186,39 +187,39 @@ func (d *onDisk) attached(v *view, lease int64, visit func(*chain)) {
 	}
 }
 
-// commit adds what the commands have changed to the backlog, and shows it to readers. The caller holds the lock.
+// commit adds the pending changes to the backlog, and makes them visible to readers. The caller holds the lock.
 func (s *Store) commit() error {
 	d := s.disk
 	if err := d.failed(); err != nil || !d.any {
 		return err
 	}
-	// A trim must not reach the disk before its compaction does. The first batch shows whether the disk takes writes.
+	// A trim must not reach the disk before its compaction does. The first batch checks that the disk accepts writes.
 	//mutant:false 1 kv-trim-before-compaction-is-written
 	now := s.compacted != d.state.Compacted || d.backlog.writes.Load() == 0
-	on := &d.state
-	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
-	d.notes.auth = s.shownAuth.Load()
-	notes := s.write(d.notes)
+	next := &d.state
+	next.Current, next.Compacted, next.Keys, next.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
+	d.notes.auth = s.visibleAuth.Load()
+	notes := s.encodeNotes(d.notes)
 	if d.inParts {
 		notes, d.inParts = append(notes, DiskNote{Name: noteUnfinished}), false
 	}
 	if err := s.commitPending(notes, now); err != nil {
 		return err
 	}
-	s.show()
-	s.glance.take(&s.state)
-	if d.backlog.bulkBytes > 0 && d.recent.beginRebuild(on.Keys) {
+	s.makeVisible()
+	s.gauges.update(&s.state)
+	if d.backlog.bulkBytes > 0 && d.recent.startRebuild(next.Keys) {
 		d.inBackground(d.rebuildFilter)
 	}
 	return nil
 }
 
-// commitPending adds what is pending to the backlog. It writes that now if it is asked to, or if too much waits. The
-// caller holds the lock, which is released meanwhile.
+// commitPending adds the pending changes to the backlog. It writes the backlog synchronously if now is set, or if the
+// backlog is too large. The caller holds the lock, which is released meanwhile.
 func (s *Store) commitPending(notes []DiskNote, now bool) error {
 	d, b := s.disk, &s.disk.backlog
 	bytes := d.bytes + notesBytes(notes)
-	if err := s.awaitRoom(bytes); err != nil {
+	if err := s.throttle(bytes); err != nil {
 		return err
 	}
 	bytes = b.add(d.state, d.end, notes, bytes)
@@ -228,22 +229,22 @@ func (s *Store) commitPending(notes []DiskNote, now bool) error {
 	case now || bytes >= backlogBulks*b.bulkBytes || bytes >= b.bulkBytes && !b.background:
 		s.mu.Unlock()
 		defer s.mu.Lock()
-		return cmp.Or(d.endReader(), d.writeBacklog())
+		return cmp.Or(d.closeReader(), d.writeBacklog())
 	case bytes >= b.bulkBytes && b.start():
-		d.inBackground(func() { _ = d.writeBacklog() }) // the error is kept
+		d.inBackground(func() { _ = d.writeBacklog() }) // the store records the error
 	}
-	return d.endReader()
+	return d.closeReader()
 }
 
-func (d *onDisk) endReader() error {
-	if err := d.reader.end(); err != nil {
+func (d *onDisk) closeReader() error {
+	if err := d.reader.close(); err != nil {
 		return d.failRead(err)
 	}
 	return nil
 }
 
-// readsRanges reports whether the command needs more of the state than single keys. What comes before it is committed
-// then: so little is pending while it searches for keys, and nothing while it searches for those of a lease.
+// readsRanges reports whether the command reads more than single keys. Earlier commands are committed before such a
+// command, so few changes are pending during a range scan, and none during a scan of a lease's keys.
 func (c *Command) readsRanges() bool {
 	return c.LeaseRevoke != nil || c.DeleteRange != nil && len(c.DeleteRange.RangeEnd) > 0 || c.Txn.readsRanges()
 }

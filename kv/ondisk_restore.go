@@ -10,11 +10,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
-// restoreOnDisk is Restore for a store on a disk. The new state is written beside the old one, which stays until the
+// restoreOnDisk is Restore for an on-disk store. The new state is written next to the old one, which is kept until the
 // new one is durable.
 func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	old := s.disk
-	_ = old.writeBacklog() // reads in progress must not write to a disk that was succeeded; the error is kept
+	_ = old.writeBacklog() // reads in progress must not write to a replaced disk; the store records the error
 	next, err := successorFor(old.disk, r)
 	if err != nil {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
@@ -27,7 +27,7 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 		restored.disk = newOnDisk(next, old.recent.bytesMax)
 	}
 	if err == nil {
-		err = s.precedes(&restored)
+		err = s.checkRestore(&restored)
 	}
 	if err == nil {
 		err = next.Succeed()
@@ -41,7 +41,7 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	return nil
 }
 
-// checkpointDisk is a Disk that can use the files of another member's.
+// checkpointDisk is a Disk that can be restored from a checkpoint of another member's files.
 type checkpointDisk interface {
 	// SuccessorFrom is Successor for a disk that has the files of a checkpoint.
 	SuccessorFrom(*checkpoint.Received) (Disk, error)
@@ -59,15 +59,15 @@ func successorFor(old Disk, r io.Reader) (Disk, error) {
 	return nil, errors.New("it consists of another member's files, which this disk cannot use: open it with kv/disk")
 }
 
-// openCheckpoint returns the state in the files of a checkpoint, whose sender had applied the given entry. It records
-// index i and term t instead.
+// openCheckpoint opens the state in a checkpoint whose sender had the given applied index. It replaces the stored index
+// and term with i and t.
 func openCheckpoint(disk Disk, applied, i balsa.Index, t balsa.Term, cacheBytes int64) (state, error) {
-	on := disk.State()
-	if on.Index != uint64(applied) { // the commands in between would be skipped, or applied twice
-		return state{}, fmt.Errorf("the checkpoint's files are at entry %d instead of %d", on.Index, applied)
+	stored := disk.State()
+	if stored.Index != uint64(applied) { // the commands in between would be skipped, or applied twice
+		return state{}, fmt.Errorf("the checkpoint's files are at entry %d instead of %d", stored.Index, applied)
 	}
-	on.Index, on.Term = uint64(i), uint64(t)
-	if err := disk.Commit(&DiskBatch{State: on}); err != nil {
+	stored.Index, stored.Term = uint64(i), uint64(t)
+	if err := disk.Commit(&DiskBatch{State: stored}); err != nil {
 		return state{}, err
 	}
 	return openState(disk, cacheBytes)
@@ -80,7 +80,7 @@ type diskLoader struct {
 	index, term uint64     // the position of the snapshot in the log
 	batch       DiskBatch
 	bytes       int
-	most        int // changes in a batch; zero: loadChangesMax
+	changesMax  int // maximum changes per batch; zero means loadChangesMax
 }
 
 // A restore writes a snapshot to the disk in batches of at most this many versions and bytes.
@@ -94,7 +94,7 @@ func (l *diskLoader) add(c DiskChange) error {
 		return l.bulk.AddSorted(c)
 	}
 	l.batch.Changes, l.bytes = append(l.batch.Changes, c), l.bytes+len(c.Key)+c.Now.Length
-	if len(l.batch.Changes) < cmp.Or(l.most, loadChangesMax) && l.bytes < loadBytesMax {
+	if len(l.batch.Changes) < cmp.Or(l.changesMax, loadChangesMax) && l.bytes < loadBytesMax {
 		return nil
 	}
 	return l.commit()
@@ -107,14 +107,14 @@ func (l *diskLoader) commit() error {
 	return err
 }
 
-// finish writes what is no key, and checks that no change is missing.
+// finish writes the metadata, and checks that no change is missing.
 func (l *diskLoader) finish(s *state) error {
 	first := max(s.compacted, 1)
-	order := changeOrder{first: first, at: moment{mod: first}}
+	order := changeOrder{first: first, at: position{mod: first}}
 	if l.bulk != nil {
-		return cmp.Or(l.bulk.EndSorted(order.next), order.end(s.current), l.write(s))
+		return cmp.Or(l.bulk.EndSorted(order.next), order.end(s.current), l.writeMetadata(s))
 	}
-	if err := l.write(s); err != nil {
+	if err := l.writeMetadata(s); err != nil {
 		return err
 	}
 	return readFrom(l.disk, func(r DiskReader) (missing error) {
@@ -126,28 +126,28 @@ func (l *diskLoader) finish(s *state) error {
 	})
 }
 
-// write writes what is no key.
-func (l *diskLoader) write(s *state) error {
+// writeMetadata commits the DiskState and the notes.
+func (l *diskLoader) writeMetadata(s *state) error {
 	l.batch.State = DiskState{
 		Index: l.index, Term: l.term, Current: s.current, Compacted: s.compacted,
 		Keys: int64(s.keys.present), Bytes: s.bytes,
 	}
-	l.batch.Notes = s.write(s.everyNote())
+	l.batch.Notes = s.encodeNotes(s.allNotes())
 	return l.commit()
 }
 
-// changeOrder checks that each revision after the first has its changes, numbered from 0.
+// changeOrder checks that each revision after first has changes, with consecutive sub-revisions from 0.
 type changeOrder struct {
 	first int64
-	at    moment
+	at    position
 }
 
 func (o *changeOrder) next(revision int64, sub int32) error {
 	if revision <= o.first {
 		return nil
 	}
-	now := moment{revision, sub}
-	if now != o.at.next() && now != (moment{mod: o.at.mod + 1}) {
+	now := position{revision, sub}
+	if now != o.at.next() && now != (position{mod: o.at.mod + 1}) {
 		return fmt.Errorf("it has no change between change %d of revision %d and change %d of revision %d",
 			o.at.sub, o.at.mod, now.sub, now.mod)
 	}
@@ -162,7 +162,7 @@ func (o *changeOrder) end(current int64) error {
 	return nil
 }
 
-// loadOnDisk writes a version of l.chain. The chain keeps only the latest, by which the next one is checked.
+// loadOnDisk writes a version of l.chain. The chain keeps only the latest version, to validate the next one.
 func (l *loader) loadOnDisk(d *decoder, v version, last bool) {
 	change := (&keyChange{l.chain.key, v, l.chain.latest}).onDisk()
 	if err := l.disk.add(change); err != nil && d.err == nil {

@@ -1,7 +1,7 @@
 package kv
 
-// versionsPerRead is how many versions of a store on a disk are copied at a time, and versionBytesPerRead how many
-// bytes of keys and values, up to one version more.
+// A snapshot of an on-disk store copies at most versionsPerRead versions and versionBytesPerRead bytes of keys and
+// values at a time. One version may overshoot the limit.
 const (
 	versionsPerRead     = 1024
 	versionBytesPerRead = 1 << 20
@@ -17,32 +17,32 @@ func (p *snapshot) readVersions(at cursor) (next cursor, more bool) {
 		return r.Versions(at.key, at.mod, at.sub, true, c.add)
 	})
 	if !c.full {
-		c.endKey()
+		c.finishKey()
 	}
 	p.versions, p.values = c.versions, c.values
 	return c.next, c.full
 }
 
-// versionCopier copies versions that come in the order of keys and of age. It leaves out those that the last compaction
-// has made superfluous.
+// versionCopier copies versions that arrive sorted by key and then oldest first. It omits those that the last
+// compaction has made obsolete.
 type versionCopier struct {
 	view     *view
-	versions []located
-	values   []byte // of versions and old
+	versions []keyedVersion
+	values   []byte // backs the values of versions and old
 	bytes    int
-	next     cursor // if it is full
+	next     cursor // where to resume, if full
 	full     bool
 
-	// old is the newest version up to the last compaction of the key that is being read. Whether it is to be copied is
-	// known only when the next version comes.
-	old     located
-	waiting bool
-	key     string
+	// old is the current key's newest version at or before the last compaction. Only the next version shows whether it
+	// has to be copied.
+	old    keyedVersion
+	hasOld bool
+	key    string
 }
 
 func (c *versionCopier) add(key []byte, s *Stored) bool {
 	if string(key) != c.key {
-		c.endKey()
+		c.finishKey()
 		if len(c.versions) >= versionsPerRead || c.bytes >= versionBytesPerRead {
 			c.next, c.full = cursor{key: string(key)}, true
 			return false
@@ -52,39 +52,39 @@ func (c *versionCopier) add(key []byte, s *Stored) bool {
 	if s.ModRevision > c.view.current {
 		return true
 	}
-	if c.waiting && s.ModRevision <= c.view.compacted { // a key can have gigabytes of compacted versions
+	if c.hasOld && s.ModRevision <= c.view.compacted { // a key can have gigabytes of compacted versions
 		c.values = c.values[:len(c.values)-len(c.old.value)]
 	}
 	c.values = append(c.values, s.Value...)
-	ver := located{version: versionOf(s, false), key: c.key}
-	ver.value, ver.elsewhere = c.values[len(c.values)-len(s.Value):], 0
+	ver := keyedVersion{version: versionOf(s, false), key: c.key}
+	ver.value, ver.unloaded = c.values[len(c.values)-len(s.Value):], 0
 	if s.ModRevision <= c.view.compacted {
-		c.old, c.waiting = ver, true
+		c.old, c.hasOld = ver, true
 		return true
 	}
 	c.copyOld()
 	if len(c.versions) >= versionsPerRead || c.bytes >= versionBytesPerRead {
-		c.next, c.full = cursor{key: c.key, moment: ver.moment()}, true
+		c.next, c.full = cursor{key: c.key, position: ver.position()}, true
 		return false
 	}
 	c.copy(ver)
 	return true
 }
 
-func (c *versionCopier) copy(ver located) {
+func (c *versionCopier) copy(ver keyedVersion) {
 	c.versions = append(c.versions, ver)
 	c.bytes += len(ver.key) + len(ver.value)
 }
 
-// copyOld copies the version that waits, unless it is a delete before the compaction.
+// copyOld copies c.old, unless it is a tombstone older than the compaction.
 func (c *versionCopier) copyOld() {
-	if c.waiting && (!c.old.tombstone() || c.old.mod == c.view.compacted) {
+	if c.hasOld && (!c.old.tombstone() || c.old.mod == c.view.compacted) {
 		c.copy(c.old)
 	}
-	c.old, c.waiting = located{}, false
+	c.old, c.hasOld = keyedVersion{}, false
 }
 
-func (c *versionCopier) endKey() {
+func (c *versionCopier) finishKey() {
 	c.copyOld()
 	if n := len(c.versions); n > 0 && c.versions[n-1].key == c.key {
 		c.versions[n-1].last = true

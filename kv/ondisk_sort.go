@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/extsort"
 )
 
-// sortedDisk is a Disk that is filled faster in the order of keys: see kv/disk/bulkload.go.
+// sortedDisk is a Disk that loads faster in key order: see kv/disk/bulkload.go.
 type sortedDisk interface {
 	SortDir() string
 	AddSorted(DiskChange) error
@@ -27,7 +27,7 @@ type historySorter struct {
 	*extsort.Sorter
 	buf []byte
 
-	// Of the merge:
+	// Merge state:
 	key     string
 	held    version // the last version of key; the next one decides whether the compaction has removed it
 	written version // the last version of key that was kept
@@ -71,10 +71,10 @@ func (h *historySorter) load(l *Loader) error {
 	if err != nil {
 		return err
 	}
-	return l.onto.bulk.EndSorted(func(int64, int32) error { return nil }) // Loader.Add has checked the order
+	return l.target.bulk.EndSorted(func(int64, int32) error { return nil }) // Loader.Add has checked the order
 }
 
-// write writes the held version, unless it is a delete before the compaction.
+// write writes the held version, unless it is a tombstone older than the compaction.
 func (h *historySorter) write(l *Loader) error {
 	v := &h.held
 	if v.mod == 0 || v.tombstone() && v.mod < l.compacted {
@@ -82,5 +82,5 @@ func (h *historySorter) write(l *Loader) error {
 	}
 	change := l.count(h.key, &h.written, v)
 	h.written = *v
-	return l.onto.add(change)
+	return l.target.add(change)
 }

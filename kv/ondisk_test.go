@@ -16,7 +16,7 @@ import (
 
 type logEntry = balsa.Entry[Command, Response]
 
-// onDiskTest is a store on a disk beside a store in memory and the model. All three are given the same commands.
+// onDiskTest applies the same commands to an on-disk store, an in-memory store and the model.
 type onDiskTest struct {
 	*testing.T
 	*generator
@@ -30,7 +30,7 @@ type onDiskTest struct {
 	digests []balsa.Digest // of the store in memory, for entries without a caller
 
 	applied int // how many commands the store has applied
-	// The newest snapshot, and how many commands are in it. A member has it, too.
+	// The newest snapshot, as a member would have it, and how many commands it covers.
 	snapshot []byte
 	restored int
 }
@@ -53,7 +53,7 @@ func (o *onDiskTest) open() {
 	if err != nil {
 		o.Fatal(err)
 	}
-	o.store, store.disk.partBytes = store, 1<<o.Intn(14) // from a part for each change to none
+	o.store, store.disk.partBytes = store, 1<<o.Intn(14) // from one part per change to no parts
 	store.disk.backlog.bulkBytes = o.Intn(3) * o.Intn(5000)
 	appliedIndex, _, err := store.Applied()
 	if err != nil {
@@ -72,19 +72,19 @@ func (o *onDiskTest) restore() {
 	o.applied = o.restored
 }
 
-// add adds a command to the log, and finds out what the response must be.
+// add appends a command to the log, and computes the expected response.
 func (o *onDiskTest) add() {
 	o.current, _ = o.memory.Revision()
 	c := o.command()
 	for c.Check(Limits{}) != nil {
 		c = o.command()
 	}
-	o.log = append(o.log, throughBytes(o.T, c))
+	o.log = append(o.log, roundTrip(o.T, c))
 	o.want = append(o.want, o.model.apply(c))
 	o.digests = append(o.digests, digestOf(o.T, o.memory, c))
 }
 
-// apply has the store apply what it lacks, in one batch.
+// apply applies all unapplied commands to the store, in one batch.
 func (o *onDiskTest) apply() {
 	o.Helper()
 	var batch []balsa.Entry[Command, Response]
@@ -107,8 +107,8 @@ func (o *onDiskTest) apply() {
 	o.applied = len(o.log)
 }
 
-// disturb does what may happen to a member between two batches.
-func (o *onDiskTest) disturb() {
+// injectFault does one of the things that can happen to a member between two batches, such as a crash.
+func (o *onDiskTest) injectFault() {
 	o.Helper()
 	switch o.Intn(12) {
 	case 0:
@@ -119,7 +119,7 @@ func (o *onDiskTest) disturb() {
 		o.store.Trim()
 	case 3:
 		o.disk.crash()
-		if err := o.store.Close(); err != nil { // what it still writes is lost
+		if err := o.store.Close(); err != nil { // its remaining writes are lost
 			o.Error(err)
 		}
 		o.open()
@@ -151,8 +151,8 @@ func (o *onDiskTest) compare() {
 	if size != o.store.Size() {
 		o.Errorf("the size is %d, and that of all keys %d", o.store.Size(), size)
 	}
-	if len(o.store.pins.set) > 0 || o.store.disk.users.Load() != 1 {
-		o.Errorf("pins are left: %v, %d users", o.store.pins.set, o.store.disk.users.Load())
+	if len(o.store.pins.set) > 0 || o.store.disk.refs.Load() != 1 {
+		o.Errorf("pins are left: %v, %d users", o.store.pins.set, o.store.disk.refs.Load())
 	}
 }
 
@@ -169,8 +169,8 @@ func revisionsOf(t *testing.T, s *Store) (text string) {
 	return text
 }
 
-// TestOnDisk: a store on a disk responds as the model does, and holds what a store in memory holds, whatever batches it
-// gets, and whatever happens to it in between.
+// TestOnDisk: an on-disk store responds like the model, and has the same state as an in-memory store, for any batching
+// and any faults in between.
 func TestOnDisk(t *testing.T) {
 	play := func(t *testing.T, newDisk func() testDisk, from, to int64) {
 		for seed := from; seed < to; seed++ {
@@ -192,7 +192,7 @@ func playOnDisk(t *testing.T, disk testDisk, seed int64) {
 			o.add()
 		}
 		o.apply()
-		if o.disturb(); o.Intn(3) > 0 { // a comparison writes the backlog
+		if o.injectFault(); o.Intn(3) > 0 { // a comparison writes the backlog
 			o.compare()
 		}
 		if t.Failed() {
@@ -239,7 +239,7 @@ func restoreOnDiskUnderReads(t *testing.T, newDisk func() testDisk) {
 		t.Fatal(err)
 	}
 	if got := dump(t, s.Store, 0); !strings.HasPrefix(got, "new=@") {
-		t.Errorf("a read that begins now sees %s", got)
+		t.Errorf("a new read sees %s", got)
 	}
 	s.mu.RLock()
 	var kvs []KeyValue
@@ -249,10 +249,10 @@ func restoreOnDiskUnderReads(t *testing.T, newDisk func() testDisk) {
 	})
 	v.end()
 	if kvsString(kvs) != want || v.err != nil {
-		t.Errorf("a read that had begun does not see the old state: %v", v.err)
+		t.Errorf("a read in flight does not see the old state: %v", v.err)
 	}
-	if before.users.Load() != 1 {
-		t.Errorf("the old disk has %d users, and one snapshot is to be written", before.users.Load())
+	if before.refs.Load() != 1 {
+		t.Errorf("the old disk has %d references, want 1 for the unwritten snapshot", before.refs.Load())
 	}
 	var out bytes.Buffer
 	if err := write(&out); err != nil || !bytes.Equal(out.Bytes(), old) {
@@ -307,7 +307,7 @@ func (r countingReader) Close() error {
 	return r.DiskReader.Close()
 }
 
-// TestFailedBatchLeavesNoReader: a disk cannot be closed while a reader is open, so the member would never end.
+// TestFailedBatchLeavesNoReader: a disk cannot be closed while a reader is open, so the member would never shut down.
 func TestFailedBatchLeavesNoReader(t *testing.T) {
 	open := 0
 	s, err := Open(countingDisk{newMemDisk(), &open}, 0)
@@ -324,16 +324,16 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 	}
 }
 
-// TestKeepsAloneOnceTheWayBackIsClosed: 0.1.0 has its keys in memory, and starts only from whole snapshots.
-// So the log is cut without them only once the state has something that it cannot read anyway.
+// TestKeepsAloneOnceTheWayBackIsClosed: 0.1.0 keeps its keys in memory, and starts only from full snapshots. So the log
+// is compacted without one only once the state has something that 0.1.0 cannot read anyway.
 func TestKeepsAloneOnceTheWayBackIsClosed(t *testing.T) {
 	s := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
 	defer s.Close()
 	if _, alone := s.KeepsAlone(); alone {
-		t.Error("with nothing but keys it wants no whole snapshots")
+		t.Error("KeepsAlone is true for a store that has only keys")
 	}
 	mustApply(s.Store, Command{LeaseGrant: &LeaseGrantRequest{ID: 7, TTL: 60}})
 	if bytes, alone := s.KeepsAlone(); !alone || bytes != s.Size() {
-		t.Errorf("with a lease it says %d bytes, %v", bytes, alone)
+		t.Errorf("with a lease KeepsAlone returns %d bytes, %v", bytes, alone)
 	}
 }

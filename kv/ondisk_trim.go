@@ -1,36 +1,37 @@
 package kv
 
 const (
-	// trimPerStep is how many versions Trim removes from a disk while nobody writes: about a millisecond.
+	// trimPerStep is how many versions Trim removes from an idle disk: about a millisecond of work.
 	trimPerStep = 64
-	// trimPerBusyStep is the same while others write, and trimQuiet after how many steps without a write they do not.
-	trimPerBusyStep, trimQuiet = 8, 20
-	// trimLead is how many more it removes for each hundred that were written. With a hundred it would never make up
-	// for a backlog. With many more it would slow the writes for a while after each compaction.
-	trimLead = 150
-	// While others write it waits until it owes trimOwedLeast, because each step starts with a search. It removes up to
-	// trimOwedMax at once.
-	trimOwedLeast, trimOwedMax = 1024, 8192
+	// trimPerBusyStep replaces it during writes. The disk counts as idle after trimIdleSteps steps without a write.
+	trimPerBusyStep, trimIdleSteps = 8, 20
+	// trimPercent is how many more versions Trim removes per 100 written. At 100 it would never catch up with a
+	// backlog. A much higher value would slow down writes for a while after each compaction.
+	trimPercent = 150
+	// During writes, Trim waits until the debt reaches trimOwedMin, because each step starts with a seek. It removes at
+	// most trimOwedMax versions per step.
+	trimOwedMin, trimOwedMax = 1024, 8192
 )
 
-// trimAtOnceMax is how many versions Apply trims itself after a compaction. So a client that has freed space finds it
-// at once, if that was little work.
+// trimAtOnceMax is how many versions Apply itself trims after a compaction, so that a small compaction frees its space
+// immediately.
 const trimAtOnceMax = 512
 
-// trimAtOnce leaves a trim in progress alone: its next step may delete all that it has found, which takes long.
+// trimAtOnce trims after a compaction, unless a trim is in progress: the next step of that one may delete everything it
+// has collected, which is slow.
 func (s *Store) trimAtOnce() {
 	if t := &s.disk.debt; !t.more {
 		t.more = s.trimDisk(trimAtOnceMax)
 	}
 }
 
-// trimOwed is Trim for a store on a disk. It removes more versions than were written since the last call. On busy
-// CPUs it is rarely scheduled, and with steps of one size the store would grow for ever.
+// trimOwed is Trim for an on-disk store. It removes more versions than were written since the last call. On busy CPUs
+// it is rarely scheduled, so with a fixed step size the store would grow without bound.
 func (s *Store) trimOwed() (more bool) {
 	t := &s.disk.debt
-	if t.quiet++; t.quiet > trimQuiet || !t.more {
+	if t.idle++; t.idle > trimIdleSteps || !t.more {
 		t.owed += trimPerStep
-	} else if t.owed += trimPerBusyStep; t.owed < trimOwedLeast {
+	} else if t.owed += trimPerBusyStep; t.owed < trimOwedMin {
 		return true
 	}
 	n := min(t.owed, trimOwedMax)
@@ -41,23 +42,23 @@ func (s *Store) trimOwed() (more bool) {
 	return t.more
 }
 
-// trimDebt is what Trim has to do for the versions that were written.
+// trimDebt tracks how many versions Trim must remove to keep up with writes.
 type trimDebt struct {
-	owed  int  // versions
-	quiet int  // steps since the last write
-	more  bool // the last step has left some
+	owed int  // versions
+	idle int  // steps since the last write
+	more bool // obsolete versions remained after the last step
 }
 
-func (t *trimDebt) wrote(versions int) { t.owed, t.quiet = t.owed+(versions*trimLead+99)/100, 0 }
+func (t *trimDebt) wrote(versions int) { t.owed, t.idle = t.owed+(versions*trimPercent+99)/100, 0 }
 
 // trimDisk removes up to n versions. The caller holds the lock.
 func (s *Store) trimDisk(n int) (more bool) {
-	d, floor := s.disk, s.pins.floor(s.shown.compacted)
+	d, floor := s.disk, s.pins.floor(s.visible.compacted)
 	if floor < 0 || d.failed() != nil || !d.trimming.TryLock() {
 		return false
 	}
 	defer d.trimming.Unlock()
-	if !d.hold() {
+	if !d.acquire() {
 		return false
 	}
 	s.mu.Unlock()
@@ -68,6 +69,6 @@ func (s *Store) trimDisk(n int) (more bool) {
 		d.fail(err)
 		return false
 	}
-	s.glance.take(&s.state)
+	s.gauges.update(&s.state)
 	return more
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestTrimOnDiskKeepsUp: on busy CPUs Trim has its turn only once in hundreds of writes. The store must not grow
-// for ever then.
+// TestTrimOnDiskKeepsUp: on busy CPUs Trim runs only once per hundreds of writes. The store must still not grow without
+// bound.
 func TestTrimOnDiskKeepsUp(t *testing.T) { eachDisk(t, trimOnDiskKeepsUp) }
 
 func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {

@@ -1,11 +1,11 @@
 package kv
 
-// Page reads keys as Range does, in their order. But it stops when the keys and values take bytesMax bytes, though
-// not before the first key. So a range of any size can be read with little memory.
+// Page reads keys like Range, in key order, but stops when the keys and values reach bytesMax bytes. It returns at
+// least one key of a non-empty range. So a range of any size can be read with little memory.
 //
-// More says whether the range goes on after the last key. The next page starts at that key with a zero byte
-// appended, at the Revision of the first page. Count is only the number of keys in the page. Of the request's
-// other fields, Page heeds Limit, Revision and KeysOnly.
+// More reports whether the range continues after the last key. The next page starts at that key with a zero byte
+// appended, at the Revision of the first page. Count is only the number of keys in the page. Of the request's options,
+// Page honors Limit, Revision and KeysOnly.
 func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	v, err := s.beginRange(&r)
 	if err != nil {
@@ -31,9 +31,9 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	return response, v.err
 }
 
-// Scan calls visit with the keys of a range in their order, until it returns false, and returns the store's revision.
+// Scan calls visit with the keys of a range in key order, until visit returns false, and returns the store's revision.
 // It copies nothing: the key and the version are valid until visit returns. The store's lock may be held meanwhile, so
-// visit must be quick, and must not call the store. Of the request's other fields, Scan heeds Revision and KeysOnly.
+// visit must be quick, and must not call the store. Of the request's options, Scan honors Revision and KeysOnly.
 func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (revision int64, err error) {
 	v, err := s.beginRange(&r)
 	if err != nil {
@@ -57,5 +57,5 @@ func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (r
 	return v.current, v.err
 }
 
-// pageKeyBytes is what a key adds to the size of a page besides its own bytes and its value's.
+// pageKeyBytes is the overhead of each key in the size of a page.
 const pageKeyBytes = 32

@@ -7,30 +7,30 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// A small command can change more than fits into memory: a delete of millions of keys, the end of their lease, puts
-// that keep large values. Such a command reaches the disk in parts, and is atomic all the same:
+// A small command can change more data than fits into memory: a delete of millions of keys, the revocation of their
+// lease, or puts with IgnoreValue of large values. Such a command is written to the disk in parts, and is still atomic:
 //
-//   - A part has versions of the next revision, but the DiskState from before the command. No reader looks at that
-//     revision until the last batch has been committed and shown.
-//   - After a crash the disk may have some of the parts. Readers ignore them as before, and the first change removes
-//     them. So the state does not depend on whether the log still has the command, and opening writes nothing.
+//   - A part has versions of the next revision, but the DiskState from before the command. No reader sees that revision
+//     until the last batch is committed and visible.
+//   - After a crash the disk may have some of the parts. Readers still ignore them, and the first change removes them.
+//     So the state does not depend on whether the log still has the command, and opening writes nothing.
 //   - Meanwhile the disk has the note noteUnfinished. Balsa 0.2.0 rejects a store with a note that it does not know.
 
-// undoer is a Disk that takes commands in parts. Any other Disk gets each command in one batch.
+// undoer is a Disk that accepts commands in parts. Any other Disk gets each command in one batch.
 type undoer interface {
-	// Undo removes the versions of the revision after State().Current, as if they had never been committed. It is
-	// called as Commit is. After a crash in the middle it is called again.
+	// Undo removes the versions of the revision after State().Current, as if they had never been committed. It has the
+	// same concurrency rules as Commit. If a crash interrupts it, it is called again.
 	Undo() error
 }
 
 const (
 	// noteUnfinished says that the disk may have versions of the revision after its current one.
 	noteUnfinished = "unfinished"
-	// partBytesMax is how much one command may change before that is committed as a part.
+	// partBytesMax is how many bytes one command may change before they are committed as a part.
 	partBytesMax = 4 << 20
 )
 
-// commandStart is the state before the command being applied, as far as a command with parts changes it.
+// commandStart saves the fields that a partly committed command may have changed, as they were before the command.
 type commandStart struct {
 	keys    int
 	bytes   int64
@@ -38,7 +38,7 @@ type commandStart struct {
 	pending int // pending.bytes
 }
 
-// commitPart commits what is pending in the middle of a command. The caller holds the lock.
+// commitPart commits the pending changes in the middle of a command. The caller holds the lock.
 func (s *Store) commitPart() error {
 	d := s.disk
 	if err := d.failed(); err != nil {
@@ -46,10 +46,11 @@ func (s *Store) commitPart() error {
 	}
 	before := s.state
 	before.auth = d.start.auth
-	on := &d.state // its index is still that of the entry before
-	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(d.start.keys), d.start.bytes
-	d.notes.auth = s.shownAuth.Load()
-	if err := s.commitPending(append(before.write(d.notes), DiskNote{noteUnfinished, []byte{1}}), true); err != nil {
+	next := &d.state // its Index is still that of the previous entry
+	next.Current, next.Compacted, next.Keys, next.Bytes = s.current, s.compacted, int64(d.start.keys), d.start.bytes
+	d.notes.auth = s.visibleAuth.Load()
+	if err := s.commitPending(append(before.encodeNotes(d.notes),
+		DiskNote{noteUnfinished, []byte{1}}), true); err != nil {
 		return err
 	}
 	d.any, d.inParts, d.start.pending = true, true, 0
@@ -63,7 +64,7 @@ func (d *onDisk) undoUnfinished() error {
 		return d.fail(errors.New("kv: the disk has an incomplete revision and cannot roll it back: open it " +
 			"with kv/disk"))
 	}
-	err := errors.Join(d.reader.end(), disk.Undo())
+	err := errors.Join(d.reader.close(), disk.Undo())
 	if err == nil {
 		err = d.disk.Commit(&DiskBatch{Notes: []DiskNote{{Name: noteUnfinished}}, State: d.disk.State()})
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// hookedDisk calls a function after each commit. The store's lock is free then, as it is for readers.
+// hookedDisk calls a function after each commit. The store's lock is not held then, so the function can read.
 type hookedDisk struct {
 	Disk
 	committed func(*DiskBatch)
@@ -44,7 +44,7 @@ func hasNote(b *DiskBatch, name string) bool {
 	return slices.ContainsFunc(b.Notes, func(n DiskNote) bool { return n.Name == name && len(n.Value) > 0 })
 }
 
-// observed is all that readers can find out about a store.
+// observed returns everything that readers can observe of a store.
 func observed(t *testing.T, s *Store) string {
 	current, compacted := s.Revision()
 	count, err := s.Range(RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
@@ -82,7 +82,8 @@ func applyLog(t *testing.T, s DurableStore, log []Command) {
 }
 
 // TestPartsOnDisk: after each commit, in the middle of a batch or of a command, readers see the state after some whole
-// command. So does a member that crashes there, and it ends like the others, whether its log has the command or not.
+// command. So does a member that crashes there, and it converges with the others, whether its log has the command or
+// not.
 func TestPartsOnDisk(t *testing.T) { eachDisk(t, partsOnDisk) }
 
 func partsOnDisk(t *testing.T, newDisk func() testDisk) {
@@ -96,7 +97,7 @@ func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 		log, states := []Command{}, []string{observed(t, memory)}
 		hooked.committed = func(b *DiskBatch) {
 			if got := observed(t, s.Store); !slices.Contains(states[:b.State.Index+1], got) {
-				t.Errorf("seed %d: after entry %d readers see a state that never was:\n%s", seed, b.State.Index, got)
+				t.Errorf("seed %d: after entry %d readers see an invalid state:\n%s", seed, b.State.Index, got)
 			}
 			if hasNote(b, noteUnfinished) && !t.Failed() {
 				if err := hooked.Sync(); err != nil {
@@ -110,11 +111,11 @@ func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 			for range 1 + g.Intn(6) {
 				g.current, _ = memory.Revision()
 				c := g.commandOrPublish()
-				if p := c.Put; p != nil && !p.IgnoreLease { // so that leases end with keys
+				if p := c.Put; p != nil && !p.IgnoreLease { // so that revoked leases have keys
 					p.Lease = g.lease()
 				}
 				if len(log) == 0 && seed%2 == 0 { // the first command with a caller also changes the users
-					c = by("ann", txn(TxnRequest{Success: []Op{putOp("a", "1"), putOp("b", "2")}}))
+					c = asUser("ann", txn(TxnRequest{Success: []Op{putOp("a", "1"), putOp("b", "2")}}))
 				}
 				if c.Check(Limits{}) == nil {
 					applyOne(memory, c)
@@ -132,7 +133,7 @@ func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 	}
 }
 
-// recoverFromPart opens a disk with an unfinished revision, and goes on in one of three ways.
+// recoverFromPart opens a disk with an unfinished revision, and continues in one of three ways.
 func recoverFromPart(t *testing.T, disk testDisk, log []Command, states []string, way int) {
 	s, hooked := openHooked(t, disk, 1000)
 	hooked.committed = func(*DiskBatch) { t.Error("reads have changed the disk") }

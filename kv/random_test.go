@@ -31,7 +31,7 @@ func (s *Store) apply(c Command) Response {
 // generator makes random commands over a few keys, so that many commands concern the same key.
 type generator struct {
 	*rand.Rand
-	current int64 // the store's revision, about
+	current int64 // the store's approximate revision
 }
 
 func (g *generator) key() []byte {
@@ -90,13 +90,13 @@ func (g *generator) putRequest() *PutRequest {
 	return p
 }
 
-// lease returns the id of a lease. There are only a few ids, so that leases end while they have keys.
+// lease returns a lease ID. There are only a few IDs, so that leases are revoked while they have keys.
 func (g *generator) lease() int64 { return int64(g.Intn(3)) - 3 }
 
 func (g *generator) leaseCommand() Command {
 	switch g.Intn(7) {
 	case 0:
-		return keep(1+uint64(g.Intn(3)), 1+uint64(g.Intn(3)), uint64(g.Intn(4)))
+		return claimLessor(1+uint64(g.Intn(3)), 1+uint64(g.Intn(3)), uint64(g.Intn(4)))
 	case 1, 2:
 		return Command{LeaseRevoke: &LeaseRevokeRequest{
 			ID: g.lease(), Grant: uint64(max(0, g.Intn(12)-8)), Keeper: uint64(max(0, g.Intn(8)-4)),
@@ -105,8 +105,8 @@ func (g *generator) leaseCommand() Command {
 	return grant(g.lease(), 1+int64(g.Intn(3)))
 }
 
-// alarmCommand raises or ends one of a few alarms. It mostly ends them, because many commands are rejected while
-// there are any.
+// alarmCommand raises or disarms one of a few alarms. It mostly disarms, because many commands are rejected while any
+// is active.
 func (g *generator) alarmCommand() Command {
 	return Command{Alarm: &AlarmRequest{
 		Alarm: Alarm{AlarmType(1 + g.Intn(2)), uint64(g.Intn(2))}, Off: !g.chance(12), Quota: g.chance(2),
@@ -159,7 +159,7 @@ func (g *generator) command() Command {
 	if g.chance(25) {
 		return g.authCommand()
 	}
-	return g.asked(g.commandOfKeys())
+	return g.withCaller(g.commandOfKeys())
 }
 
 func (g *generator) commandOfKeys() Command {
@@ -178,8 +178,8 @@ func (g *generator) commandOfKeys() Command {
 	return Command{Compact: &CompactRequest{Revision: max(-1, g.current-int64(g.Intn(20))+2)}}
 }
 
-// throughBytes returns the command as other members see it: encoded and decoded.
-func throughBytes(t *testing.T, c Command) Command {
+// roundTrip returns the command as other members see it: encoded and decoded.
+func roundTrip(t *testing.T, c Command) Command {
 	t.Helper()
 	b, err := c.AppendBinary(nil)
 	if err != nil {
@@ -209,9 +209,9 @@ func againstModel(t *testing.T, seed int64, steps int) {
 		g.current, _ = s.Revision()
 		c := g.command()
 		if c.Check(Limits{}) != nil {
-			continue // the model does not know what the store does not accept
+			continue // the model supports only valid commands
 		}
-		c = throughBytes(t, c)
+		c = roundTrip(t, c)
 		got, want := applyOne(s, c), m.apply(c)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("seed %d step %d: %s\n got %s\nwant %s", seed, step, show(c), show(got), show(want))
@@ -253,8 +253,8 @@ func compareReads(t *testing.T, g *generator, s *Store, m *model) {
 		}
 	}
 	compareEvents(t, g, s, m)
-	if got := s.LeasesAfter(0, 99); !slices.Equal(got, m.leases) || s.Keeper() != m.keeper {
-		t.Errorf("the leases are %v, %v, want %v, %v", got, s.Keeper(), m.leases, m.keeper)
+	if got := s.LeasesAfter(0, 99); !slices.Equal(got, m.leases) || s.Keeper() != m.lessor {
+		t.Errorf("the leases are %v, %v, want %v, %v", got, s.Keeper(), m.leases, m.lessor)
 	}
 	if got, want := s.Alarms(), slices.SortedFunc(maps.Keys(m.alarms), compareAlarms); !slices.Equal(got, want) {
 		t.Errorf("the alarms are %v, want %v", got, want)
@@ -290,11 +290,11 @@ func compareMemory(t *testing.T, s *Store, m *model) {
 		seen++
 		size += chainBytes + int64(len(c.key))
 		var versions []version
-		for v := range c.from(moment{}) {
+		for v := range c.from(position{}) {
 			versions = append(versions, *v)
 		}
 		if len(versions) == 1 && c.older.blocks != nil {
-			t.Errorf("key %q holds on to room for %d blocks", c.key, cap(c.older.blocks))
+			t.Errorf("key %q retains capacity for %d blocks", c.key, cap(c.older.blocks))
 		}
 		for i, v := range versions {
 			size += v.bytes()
@@ -314,7 +314,7 @@ func compareMemory(t *testing.T, s *Store, m *model) {
 	leasesWellFormed(t, s)
 }
 
-// show prints what pointers point to.
+// show formats a value, and dereferences its pointers.
 func show(v any) string {
 	switch v := v.(type) {
 	case Command:
@@ -384,11 +384,11 @@ func TestDeterminism(t *testing.T) {
 			g.current, _ = reference.Revision()
 			c := g.command()
 			if g.chance(10) {
-				c = g.nonsense()
+				c = g.invalidCommand()
 				before := reference.Hash()
 				r := applyOne(reference, c)
 				if r.Err == nil || r != (Response{Err: r.Err}) || reference.Hash() != before {
-					t.Fatalf("seed %d: %+v is not refused: %+v", seed, c, r)
+					t.Fatalf("seed %d: %+v is not rejected: %+v", seed, c, r)
 				}
 			}
 			applyOne(reference, c)
@@ -419,8 +419,8 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// nonsense returns a command that Check rejects. A member of another version might propose such a command.
-func (g *generator) nonsense() Command {
+// invalidCommand returns a command that Check rejects. A member of another version might propose such a command.
+func (g *generator) invalidCommand() Command {
 	txn := g.txnRequest(1)
 	bad := []Op{
 		{},
@@ -435,7 +435,8 @@ func (g *generator) nonsense() Command {
 		{}, {Put: &PutRequest{}}, {DeleteRange: &DeleteRangeRequest{}}, {Txn: txn},
 		{Put: whole, DeleteRange: &DeleteRangeRequest{Key: []byte("a")}}, {Compact: &CompactRequest{Revision: 1 << 40}},
 		{Txn: &TxnRequest{Compare: []Compare{{Key: []byte("a"), Result: 9}}}},
-		grant(0, 1), grant(9, 0), grant(9, leaseTTLMax+1), revoke(9), keep(1, 0, 9), keep(0, 9, 9), raise(0, 1),
+		grant(0, 1), grant(9, 0), grant(9, leaseTTLMax+1), revoke(9), claimLessor(1, 0, 9), claimLessor(0, 9, 9),
+		raise(0, 1),
 		raise(3, 1),
 	}[g.Intn(15)]
 }

@@ -14,8 +14,8 @@ func (s *Store) Range(r RangeRequest) (RangeResponse, error) {
 	return s.RangeContext(context.Background(), r)
 }
 
-// RangeContext is Range for a call of a server. If package server has made ctx, the response is charged to the call's
-// memory as it is built, and the read fails when that is exhausted.
+// RangeContext is Range for a server request. If ctx comes from package server, the response is charged to the
+// request's memory budget as it is built, and the read fails when the budget is exhausted.
 func (s *Store) RangeContext(ctx context.Context, r RangeRequest) (RangeResponse, error) {
 	v, err := s.beginRange(&r)
 	if err != nil {
@@ -37,8 +37,7 @@ func (s *Store) beginRange(r *RangeRequest) (view, error) {
 		return view{}, err
 	}
 	v := s.begin()
-	// A negative revision stands for the latest here. In a transaction it is taken as a revision. Both are as in
-	// etcd.
+	// A negative revision means the latest here, but is taken literally in a transaction. Both match etcd.
 	r.Revision = max(0, r.Revision)
 	if err := v.checkRevision(r); err != nil {
 		v.end()
@@ -112,7 +111,7 @@ func (v *view) rangeMany(r RangeRequest) RangeResponse {
 	return response
 }
 
-// collect collects the keys and values of a range, before they are sorted and cut, and counts its keys.
+// collect gathers the keys and values of a range, before sorting and Limit are applied, and counts its keys.
 func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 	revision, keep := v.revisionOf(r), r.kvsToCollect()
 	if keep == 0 {
@@ -130,11 +129,11 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 			return false
 		}
 		if held < keep {
-			arena = keyArena{} // a key that stays would keep a block of dropped ones alive
+			arena = keyArena{} // a retained key would keep a whole block of dropped keys alive
 		}
 		response.KVs = append(response.KVs, ver.keyValue(arena.copy(c.key)))
 		if held < keep && int64(len(response.KVs)) == held {
-			response.KVs = v.thin(r, response.KVs)
+			response.KVs = v.prune(r, response.KVs)
 		}
 		return int64(len(response.KVs)) < keep
 	})
@@ -146,9 +145,9 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 
 func (r *RangeRequest) readsValues() bool { return !r.KeysOnly || r.SortTarget == SortByValue }
 
-// thin drops the keys that cannot be among the first ones. From a disk each has a copy of its value, and a range can be
-// larger than memory.
-func (v *view) thin(r *RangeRequest, kvs []KeyValue) []KeyValue {
+// prune sorts kvs and drops the keys beyond Limit+1. An on-disk store copies each value, and a range can be larger than
+// memory.
+func (v *view) prune(r *RangeRequest, kvs []KeyValue) []KeyValue {
 	r.sort(kvs)
 	dropped := kvs[r.Limit+1:]
 	for i := range dropped {
@@ -166,9 +165,9 @@ func (r *RangeRequest) kvsToHold() int64 {
 	return min(r.kvsToCollect(), 2*r.Limit+4)
 }
 
-// kvsToCollect is how many of the first keys that pass the filters are needed. Without another order and filters it is
-// one more than the limit, to see whether there are more keys. That holds even if the result is sorted then, as etcd
-// does for a sort target without an order.
+// kvsToCollect returns how many matching keys the scan must collect. Without a sort order or filters it is one more
+// than the limit, to determine More. As in etcd, that also holds for a sort target without an order, although the
+// result is then sorted.
 func (r *RangeRequest) kvsToCollect() int64 {
 	const all = 1<<63 - 1
 	switch {
@@ -180,7 +179,7 @@ func (r *RangeRequest) kvsToCollect() int64 {
 	return r.Limit + 1
 }
 
-// inOrder reports whether the result is sorted as the keys are found.
+// inOrder reports whether the requested order is the scan order: ascending by key.
 func (r *RangeRequest) inOrder() bool { return r.SortTarget == SortByKey && r.SortOrder != SortDescend }
 
 func (r *RangeRequest) filters() bool {
@@ -199,7 +198,7 @@ func (r *RangeRequest) accepts(v *version) bool {
 	return true
 }
 
-// sort sorts kvs, which come in the order of their keys. Equal ones stay in that order.
+// sort sorts kvs, which arrive in key order. The sort is stable.
 func (r *RangeRequest) sort(kvs []KeyValue) {
 	if r.inOrder() {
 		return
@@ -226,7 +225,7 @@ func compareBy(target SortTarget, a, b *KeyValue) int {
 	}
 }
 
-// keyValue returns the version as the API has it. The value is shared: it never changes.
+// keyValue converts the version to a KeyValue. It shares the value, which is immutable.
 func (v *version) keyValue(key []byte) KeyValue {
 	return KeyValue{
 		Key:            key,
@@ -238,8 +237,7 @@ func (v *version) keyValue(key []byte) KeyValue {
 	}
 }
 
-// keyArena copies keys into blocks, so that many keys take few allocations. The first block is as large as one
-// key, and later ones are larger.
+// keyArena copies keys into blocks, to save allocations. The first block fits exactly one key, and later blocks grow.
 type keyArena struct {
 	block []byte
 	size  int

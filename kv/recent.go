@@ -2,11 +2,11 @@ package kv
 
 import "sync"
 
-// recent is what a store on a disk has in memory of its keys. With it, most writes and point reads need no disk read,
-// and the disk gets changes in bulk.
+// recent is the key cache and write buffer of an on-disk store. With it, most writes and point reads need no disk read,
+// and changes are written in bulk.
 //
-// Every change enters the tail and the index at once. Until the disk has it, neither forgets it. So whatever recent
-// does not know can be read from the disk, without waiting for the unwritten changes.
+// Every change is added to the tail and the index immediately, and neither evicts it before it is written. So a cache
+// miss can always be served from the disk, without waiting for unwritten changes.
 type recent struct {
 	bytesMax int64 // of the index, the filter and the values; the tail has its own bounds
 
@@ -16,53 +16,53 @@ type recent struct {
 	values valueCache // values of versions in the index
 	filter keyFilter  // the keys that exist and are not in the index
 
-	unwritten moment // the disk has all changes before this one
-	evicted   int64  // no version after this revision has left the index
-	deleted   int64  // no tombstone after this revision has
+	unwritten position // the disk has all changes before this one
+	evicted   int64    // no version after this revision has been evicted from the index
+	deleted   int64    // the same, for tombstones
 }
 
 // The shares of recent.bytesMax. Values may use what the index and the filter leave.
 const (
 	indexEighths, filterEighths = 5, 1
-	// Up to one part in unreadShare is for values that were written and never read. So a small store is all in memory,
-	// and a large one caches only what clients read.
+	// Values that were written but never read may use 1/unreadShare of the cache. So a small store is entirely in
+	// memory, and a large one caches only what clients read.
 	unreadShare = 32
-	// Watchers of previous values grow the cache to one part in watchedShare. Beyond that they only replace values:
+	// Previous values for watchers grow the cache up to 1/watchedShare. Beyond that they only replace other values:
 	// Kubernetes watches every key, and most are not written again soon.
 	watchedShare = 16
 )
 
-func newRecent(on DiskState, bytesMax int64) *recent {
+func newRecent(stored DiskState, bytesMax int64) *recent {
 	return &recent{
-		bytesMax: bytesMax, tail: tail{from: on.Current + 1}, index: newKeyIndex(bytesMax),
-		filter:    keyFilter{complete: on.Keys == 0, wordsMax: bytesMax / 8 * filterEighths / 8},
-		unwritten: moment{mod: on.Current + 1}, deleted: on.Current,
+		bytesMax: bytesMax, tail: tail{from: stored.Current + 1}, index: newKeyIndex(bytesMax),
+		filter:    keyFilter{complete: stored.Keys == 0, wordsMax: bytesMax / 8 * filterEighths / 8},
+		unwritten: position{mod: stored.Current + 1}, deleted: stored.Current,
 	}
 }
 
-// find returns the newest version of a key that is not newer than the revision. It has no revision if there is none,
-// and may lack its value. If known is false, only the disk knows.
+// find returns the newest version of a key at or before the revision, or the zero version if there is none. Its value
+// may not be loaded. If known is false, the caller must read the disk.
 func (r *recent) find(key string, revision int64, value bool) (v version, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.index.find(key)
 	if e == nil {
 		//mutant:true 1 kv-deleted-key-has-no-history
-		return version{}, revision >= r.deleted && r.filter.lacks(key)
+		return version{}, revision >= r.deleted && r.filter.excludes(key)
 	}
 	if v = e.version(); v.mod <= revision {
-		r.values.attach(e.slot(), &v)
+		r.values.loadValue(e.slot(), &v)
 	}
 	for v.mod > revision {
 		if v.before(r.unwritten) {
 			return version{}, false
 		}
-		if v = r.tail.at(v.moment()).before; v.mod == 0 {
+		if v = r.tail.at(v.position()).before; v.mod == 0 {
 			return version{}, false
 		}
 	}
 	if value {
-		r.tail.attach(&v)
+		r.tail.loadValue(&v)
 	}
 	return v, true
 }
@@ -79,7 +79,7 @@ func (r *recent) add(c *keyChange) {
 		wasCached = r.values.drop(e.slot(), e.moment())
 	}
 	if e.set(&c.now); wasCached || r.values.bytes < r.bytesMax/unreadShare {
-		r.keepValue(e, &c.now, r.valueBytesMax())
+		r.cacheValue(e, &c.now, r.valueBytesMax())
 	}
 }
 
@@ -96,8 +96,8 @@ func (r *recent) admit(key string, v *version, revision int64) {
 		e.set(v)
 		r.values.shrink(r.valueBytesMax())
 	}
-	if e != nil && e.moment() == v.moment() {
-		r.keepValue(e, v, r.valueBytesMax())
+	if e != nil && e.moment() == v.position() {
+		r.cacheValue(e, v, r.valueBytesMax())
 	}
 }
 
@@ -105,30 +105,30 @@ func (r *recent) admit(key string, v *version, revision int64) {
 func (r *recent) admitWatched(key string, v *version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.index.find(key); e != nil && e.moment() == v.moment() {
-		r.keepValue(e, v, min(r.valueBytesMax(), max(r.values.bytes, r.bytesMax/watchedShare)))
+	if e := r.index.find(key); e != nil && e.moment() == v.position() {
+		r.cacheValue(e, v, min(r.valueBytesMax(), max(r.values.bytes, r.bytesMax/watchedShare)))
 	}
 }
 
-// keepValue caches the value of the version in an entry, if v has it.
-func (r *recent) keepValue(e indexEntry, v *version, bytesMax int64) {
+// cacheValue caches v's value for an index entry, if the value is loaded.
+func (r *recent) cacheValue(e indexEntry, v *version, bytesMax int64) {
 	if len(v.value) > 0 {
-		r.values.drop(e.slot(), v.moment())
+		r.values.drop(e.slot(), v.position())
 		e.setSlot(r.values.add(v, bytesMax))
 	}
 }
 
 func (r *recent) valueBytesMax() int64 { return r.bytesMax - r.index.bytes() - r.filter.bytes() }
 
-// attach gives a version its value, if the tail has that.
-func (r *recent) attach(v *version) bool {
+// loadValue loads a version's value from the tail, and reports whether it did.
+func (r *recent) loadValue(v *version) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.tail.attach(v)
+	return r.tail.loadValue(v)
 }
 
-// changes appends the changes in [from, end) to blocks. It returns false if the tail lacks some of them.
-func (r *recent) changes(blocks [][]keyChange, from, end moment) ([][]keyChange, bool) {
+// changes appends the changes in [from, end) to blocks. It returns false if some are missing from the tail.
+func (r *recent) changes(blocks [][]keyChange, from, end position) ([][]keyChange, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if from.mod < r.tail.from && from.before(r.unwritten) {
@@ -137,16 +137,16 @@ func (r *recent) changes(blocks [][]keyChange, from, end moment) ([][]keyChange,
 	return r.tail.between(blocks, from, end), true
 }
 
-// wrote notes that the disk has the changes before a moment, the newest of which are given. Only now can memory be
-// freed. A follower has read up to the revision followed.
-func (r *recent) wrote(blocks [][]keyChange, end moment, followed int64) {
+// markWritten records that all changes before end are written to the disk, and evicts what it now can. blocks holds the
+// newly written changes. A follower has read up to the revision followed.
+func (r *recent) markWritten(blocks [][]keyChange, end position, followed int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.unwritten = end
 	for _, block := range blocks {
 		for i := range block {
 			if c := &block[i]; c.now.tombstone() {
-				r.forgetTombstone(c)
+				r.evictTombstone(c)
 			}
 		}
 	}
@@ -163,10 +163,10 @@ func (r *recent) wrote(blocks [][]keyChange, end moment, followed int64) {
 // chunksMovedMax is how many chunks of a sparse index are compacted after one write. Reads and Apply wait meanwhile.
 const chunksMovedMax = 32
 
-// forgetTombstone keeps the index from growing with keys that no longer exist.
-func (r *recent) forgetTombstone(c *keyChange) {
-	if e := r.index.find(c.key); e != nil && e.moment() == c.now.moment() {
-		r.forget(e)
+// evictTombstone keeps the index from growing with keys that no longer exist.
+func (r *recent) evictTombstone(c *keyChange) {
+	if e := r.index.find(c.key); e != nil && e.moment() == c.now.position() {
+		r.onEvict(e)
 		r.index.remove(c.key)
 	}
 }
@@ -178,20 +178,20 @@ func (r *recent) indexIsFull() bool {
 func (r *recent) evictOldest() {
 	r.index.recycleOldest(func(e indexEntry) (keep bool) {
 		if keep = !e.moment().before(r.unwritten); !keep {
-			r.forget(e)
+			r.onEvict(e)
 		}
 		return keep
 	})
 }
 
-// forget is called for each entry that leaves the index.
-func (r *recent) forget(e indexEntry) {
+// onEvict is called for each entry that is evicted from the index.
+func (r *recent) onEvict(e indexEntry) {
 	v := e.version()
 	if r.evicted = max(r.evicted, v.mod); v.tombstone() {
 		r.deleted = max(r.deleted, v.mod)
 		return
 	}
-	r.values.drop(e.slot(), v.moment())
+	r.values.drop(e.slot(), v.position())
 	//mutant:skip kv-evicted-key-reported-absent
 	r.filter.add(e.key())
 }

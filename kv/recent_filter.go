@@ -3,12 +3,12 @@ package kv
 // keyFilter is a Bloom filter of the keys that exist and are not in the index. A put of a new key then needs no disk
 // read, also in a store that is much larger than memory.
 //
-// It is incomplete after a start, and once it has overflowed. A scan of all keys rebuilds it, at the size that the
-// store has by then: see onDisk.rebuildFilter.
+// It is incomplete after a restart or an overflow. A scan of all keys then rebuilds it for the store's current size:
+// see onDisk.rebuildFilter.
 type keyFilter struct {
 	words    []uint64
 	wordsMax int64
-	keys     int64 // that were added
+	keys     int64 // number of keys added
 
 	complete   bool
 	rebuilding bool
@@ -18,7 +18,7 @@ type keyFilter struct {
 const (
 	// keysPerWord gives 3 % false positives in a full filter.
 	keysPerWord = 8
-	// A scan of scannedPerMiss keys costs about four misses. A load that creates few keys never pays for a scan.
+	// Scanning scannedPerMiss keys costs about as much as four misses. A workload that creates few keys never scans.
 	scannedPerMiss = 64
 )
 
@@ -36,8 +36,8 @@ func filterBits[K []byte | string](f *keyFilter, key K) (word *uint64, bits uint
 	return &f.words[(h>>32)*uint64(len(f.words))>>32], 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)
 }
 
-// lacks reports whether a key is certainly not in the filter.
-func (f *keyFilter) lacks(key string) bool {
+// excludes reports whether a key is definitely not in the filter.
+func (f *keyFilter) excludes(key string) bool {
 	if !f.complete || len(f.words) == 0 {
 		return f.complete
 	}
@@ -58,16 +58,17 @@ func (f *keyFilter) add(key []byte) {
 	}
 }
 
-// missed notes a disk read for a key that does not exist.
-func (r *recent) missed() {
+// recordMiss counts a disk read for a key that does not exist.
+func (r *recent) recordMiss() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.filter.misses++
 }
 
-// beginRebuild empties the filter and returns true, if a scan of so many keys is due. The filter gets space for twice
-// as many. If it had less than a quarter to spare, it would soon overflow again.
-func (r *recent) beginRebuild(keys int64) bool {
+// startRebuild resets the filter and returns true if a rebuild is due, given the number of keys in the store. The
+// filter is sized for twice as many keys. With less than 25 % headroom it would soon overflow again, and is not
+// rebuilt.
+func (r *recent) startRebuild(keys int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := &r.filter
@@ -79,24 +80,24 @@ func (r *recent) beginRebuild(keys int64) bool {
 	return true
 }
 
-// scanned adds a key that a rebuild has found.
-func (r *recent) scanned(key []byte) {
+// addScanned adds a key that a rebuild has found to the filter.
+func (r *recent) addScanned(key []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.filter.add(key)
 }
 
-func (r *recent) endRebuild() {
+func (r *recent) finishRebuild() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.filter.complete, r.filter.rebuilding = true, false
 }
 
-// rebuildFilter scans all keys after beginRebuild. It need not wait for unwritten changes, or see later ones: their
-// keys are in the index, and enter the filter when they leave that.
+// rebuildFilter scans all keys after startRebuild. It need not see unwritten or later changes: their keys are in the
+// index, and are added to the filter on eviction.
 func (d *onDisk) rebuildFilter() {
 	for from, more := "", true; more; {
-		if d.closing.Load() || d.backlog.background && d.users.Load() == 1 { // the latter after a Restore
+		if d.closing.Load() || d.backlog.background && d.refs.Load() == 1 { // the latter after a Restore
 			return
 		}
 		more = false
@@ -106,7 +107,7 @@ func (d *onDisk) rebuildFilter() {
 				if n++; n > keysPerReader {
 					from, more = string(key), true
 				} else {
-					d.recent.scanned(key)
+					d.recent.addScanned(key)
 				}
 				return !more
 			})
@@ -116,5 +117,5 @@ func (d *onDisk) rebuildFilter() {
 			return
 		}
 	}
-	d.recent.endRebuild()
+	d.recent.finishRebuild()
 }

@@ -8,7 +8,7 @@ import (
 // keyIndex is a hash table from keys to their latest versions, without values. It has almost no pointers: otherwise
 // each garbage collection would visit a million keys.
 //
-// Entries are appended to chunks, and leave a chunk at a time. If many more left at once, writes would stall.
+// Entries are appended to chunks, and evicted one chunk at a time. Evicting many more at once would stall writes.
 type keyIndex struct {
 	seed       maphash.Seed
 	slots      []indexSlot // a power of two, of which at least a quarter is free
@@ -41,15 +41,16 @@ func newKeyIndex(cacheBytes int64) keyIndex {
 
 func (x *keyIndex) bytes() int64 { return x.size + 8*int64(len(x.slots)) }
 
-// isSparse reports whether most of the chunks' memory is that of removed entries. Live ones can fill as little as half.
+// isSparse reports whether removed entries take most of the chunks' memory. Live entries alone may fill only half of a
+// chunk.
 func (x *keyIndex) isSparse() bool { return x.size > 3*x.live+2*int64(x.chunkBytes) }
 
-// slotHash is never zero. The bit that it sets for that is never part of a slot's position.
+// slotHash is never zero. The bit that it sets to ensure this never affects a slot's index.
 func slotHash(hash uint64) uint32 { return uint32(hash) | 1<<31 }
 
 func (x *keyIndex) entry(s indexSlot) indexEntry { return entryAt(x.chunks[s.chunk-x.first][s.at:]) }
 
-// probe returns the first slot with the hash that is wanted, or else the free one where the search ends.
+// probe returns the first slot that has the hash and satisfies wanted, or else the free slot that ends the search.
 func (x *keyIndex) probe(hash uint32, wanted func(indexSlot) bool) int {
 	last := len(x.slots) - 1
 	for i := int(hash) & last; ; i = (i + 1) & last {
@@ -104,8 +105,8 @@ func (x *keyIndex) allocate(hash uint32, n int) (indexSlot, indexEntry) {
 	return indexSlot{hash, x.first + uint16(last), uint16(at)}, x.chunks[last][at:]
 }
 
-// nextChunkBytes keeps two chunks from having one number, with which a lookup would miss a key. Only a command that is
-// not committed in parts can need so many.
+// nextChunkBytes returns the size of the next chunk. It keeps the chunk numbers unique: otherwise a lookup could miss a
+// key. Only a command that is not committed in parts can need that many chunks.
 func (x *keyIndex) nextChunkBytes() int {
 	switch {
 	case len(x.chunks) >= 1<<16:
@@ -124,13 +125,13 @@ func (x *keyIndex) recycleOldest(keep func(indexEntry) bool) {
 	x.chunks, x.first, x.size = x.chunks[1:], x.first+1, x.size-int64(cap(oldest))
 	for at := 0; at < len(oldest); {
 		e := entryAt(oldest[at:])
-		its := indexSlot{slotHash(maphash.Bytes(x.seed, e.key())), number, uint16(at)}
+		slot := indexSlot{slotHash(maphash.Bytes(x.seed, e.key())), number, uint16(at)}
 		at += len(e)
-		switch i := x.probe(its.hash, func(s indexSlot) bool { return s == its }); {
-		case x.slots[i] != its: // it was removed
+		switch i := x.probe(slot.hash, func(s indexSlot) bool { return s == slot }); {
+		case x.slots[i] != slot: // it was removed
 		case keep(e):
 			var moved indexEntry
-			x.slots[i], moved = x.allocate(its.hash, len(e))
+			x.slots[i], moved = x.allocate(slot.hash, len(e))
 			copy(moved, e)
 		default:
 			x.vacate(i, e)
@@ -141,7 +142,7 @@ func (x *keyIndex) recycleOldest(keep func(indexEntry) bool) {
 	}
 }
 
-// vacate frees the slot of an entry. Later slots move up, if a search for them would otherwise end there.
+// vacate frees an entry's slot. It shifts later slots back, so that the gap does not end their probe sequences.
 func (x *keyIndex) vacate(i int, e indexEntry) {
 	last := len(x.slots) - 1
 	for j := (i + 1) & last; x.slots[j].hash != 0; j = (j + 1) & last {
@@ -184,17 +185,17 @@ func entryAt(b []byte) indexEntry {
 func (e indexEntry) int64(at int) int64 { return int64(binary.LittleEndian.Uint64(e[at:])) }
 func (e indexEntry) int32(at int) int32 { return int32(binary.LittleEndian.Uint32(e[at:])) }
 
-func (e indexEntry) key() []byte    { return e[entryHeaderBytes:] }
-func (e indexEntry) moment() moment { return moment{e.int64(entryMod), e.int32(entrySub)} }
+func (e indexEntry) key() []byte      { return e[entryHeaderBytes:] }
+func (e indexEntry) moment() position { return position{e.int64(entryMod), e.int32(entrySub)} }
 
-// slot is where the valueCache has the value, if it still does.
+// slot returns the value's slot in the valueCache, which may have been reused since.
 func (e indexEntry) slot() int32        { return e.int32(entrySlot) }
 func (e indexEntry) setSlot(slot int32) { binary.LittleEndian.PutUint32(e[entrySlot:], uint32(slot)) }
 
 func (e indexEntry) version() version {
 	return version{
 		create: e.int64(entryCreate), mod: e.int64(entryMod), number: e.int64(entryNumber), lease: e.int64(entryLease),
-		sub: e.int32(entrySub), elsewhere: e.int32(entryLength),
+		sub: e.int32(entrySub), unloaded: e.int32(entryLength),
 	}
 }
 

@@ -2,8 +2,8 @@ package kv
 
 import "sort"
 
-// tail is the newest changes of a store on a disk: those that the disk does not have yet, and those that its followers
-// have not read. Changes are only appended, so a reader needs the lock only to find them.
+// tail holds the newest changes of an on-disk store: those not yet written, and those that followers have not read. It
+// is append-only, so a reader needs the lock only to locate changes.
 type tail struct {
 	blocks []tailBlock // in order; none is empty
 	from   int64       // the first revision whose changes are all here
@@ -15,8 +15,8 @@ type tailBlock struct {
 	bytes   int
 }
 
-// keyChange is a new version of a key, and the version before it, which may lack its value. That has no revision if
-// there was none.
+// keyChange is a new version of a key, and the previous version, whose value may not be loaded. before.mod is 0 if
+// there was no previous version.
 type keyChange struct {
 	key         string
 	now, before version
@@ -25,13 +25,13 @@ type keyChange struct {
 const (
 	// A block is freed as a whole, so it is small.
 	tailBlockChanges, tailBlockBytes = 128, 256 << 10
-	// Of the written changes, the tail keeps tailBytesMin, and up to tailBytesMax for a follower that lags.
+	// The tail retains tailBytesMin even if all is written, and up to tailBytesMax for a follower that lags.
 	tailBytesMin, tailBytesMax = 512 << 10, 8 << 20
 )
 
 func (c *keyChange) bytes() int { return 200 + len(c.key) + len(c.now.value) + len(c.before.value) }
 
-// onDisk returns the change as a Disk takes it.
+// onDisk converts the change to a DiskChange.
 func (c *keyChange) onDisk() DiskChange {
 	change := DiskChange{Key: c.key, Now: c.now.stored()}
 	if !c.before.tombstone() {
@@ -41,10 +41,10 @@ func (c *keyChange) onDisk() DiskChange {
 	return change
 }
 
-func (b *tailBlock) last() moment { return b.changes[len(b.changes)-1].now.moment() }
+func (b *tailBlock) last() position { return b.changes[len(b.changes)-1].now.position() }
 
-// search returns the position of the first change at or after a moment.
-func (b *tailBlock) search(m moment) int {
+// search returns the index of the first change at or after a position.
+func (b *tailBlock) search(m position) int {
 	return sort.Search(len(b.changes), func(i int) bool { return !b.changes[i].now.before(m) })
 }
 
@@ -57,27 +57,27 @@ func (t *tail) add(c *keyChange) {
 	b.changes, b.bytes, t.bytes = append(b.changes, *c), b.bytes+c.bytes(), t.bytes+c.bytes()
 }
 
-// search returns the position of the first block with a change at or after a moment.
-func (t *tail) search(m moment) int {
+// search returns the index of the first block with a change at or after a position.
+func (t *tail) search(m position) int {
 	return sort.Search(len(t.blocks), func(i int) bool { return !t.blocks[i].last().before(m) })
 }
 
-// at returns the change of a moment, or nil.
-func (t *tail) at(m moment) *keyChange {
+// at returns the change at a position, or nil.
+func (t *tail) at(m position) *keyChange {
 	if i := t.search(m); i < len(t.blocks) {
-		if c := &t.blocks[i].changes[t.blocks[i].search(m)]; c.now.moment() == m {
+		if c := &t.blocks[i].changes[t.blocks[i].search(m)]; c.now.position() == m {
 			return c
 		}
 	}
 	return nil
 }
 
-// attach gives a version that lacks its value the one in the tail, and reports whether it has.
-func (t *tail) attach(v *version) bool {
-	if v.elsewhere == 0 {
+// loadValue fills in a version's unloaded value from the tail, and reports whether it did.
+func (t *tail) loadValue(v *version) bool {
+	if v.unloaded == 0 {
 		return false
 	}
-	c := t.at(v.moment())
+	c := t.at(v.position())
 	if c != nil {
 		*v = c.now
 	}
@@ -85,7 +85,7 @@ func (t *tail) attach(v *version) bool {
 }
 
 // between appends the changes in [from, end) to blocks.
-func (t *tail) between(blocks [][]keyChange, from, end moment) [][]keyChange {
+func (t *tail) between(blocks [][]keyChange, from, end position) [][]keyChange {
 	for i := t.search(from); i < len(t.blocks) && t.blocks[i].changes[0].now.before(end); i++ {
 		if b := &t.blocks[i]; from.before(end) {
 			blocks = append(blocks, b.changes[b.search(from):b.search(end)])
@@ -94,14 +94,14 @@ func (t *tail) between(blocks [][]keyChange, from, end moment) [][]keyChange {
 	return blocks
 }
 
-// trim frees old changes, but none from unwritten on. A follower has read up to the revision followed.
-func (t *tail) trim(unwritten moment, followed int64) {
+// trim frees old changes, but none at or after unwritten. A follower has read up to the revision followed.
+func (t *tail) trim(unwritten position, followed int64) {
 	for ; t.bytes > tailBytesMin; t.blocks = t.blocks[1:] {
 		last := t.blocks[0].last()
 		if !last.before(unwritten) || last.mod > followed && t.bytes <= tailBytesMax {
 			return
 		}
 		t.bytes, t.from = t.bytes-t.blocks[0].bytes, last.mod+1
-		t.blocks[0] = tailBlock{} // otherwise the array under the slice would keep it alive
+		t.blocks[0] = tailBlock{} // otherwise the backing array would keep it alive
 	}
 }

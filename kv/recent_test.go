@@ -102,7 +102,7 @@ func TestWritesNeedNoDisk(t *testing.T) {
 	}
 }
 
-// TestNewKeysNeedNoDisk: that also holds once the index has overflowed, and after a start.
+// TestNewKeysNeedNoDisk: new keys need no disk read, even after the index has overflowed, and after a restart.
 func TestNewKeysNeedNoDisk(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 20 << 10}
 	for _, prefix := range []string{"first", "restarted"} {
@@ -117,7 +117,7 @@ func TestNewKeysNeedNoDisk(t *testing.T) {
 		}
 		putKeys(s, "first", 2000, 1)
 		if keys := s.Counts().Keys; keys%2000 != 0 {
-			t.Errorf("%s: existing keys were taken for new ones: there are %d", prefix, keys)
+			t.Errorf("%s: existing keys were mistaken for new ones: there are %d", prefix, keys)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -125,7 +125,7 @@ func TestNewKeysNeedNoDisk(t *testing.T) {
 	}
 }
 
-// TestMemoryFollowsTheData: it is bounded, and neither deleted keys nor values that nobody reads use it up.
+// TestMemoryFollowsTheData: memory is bounded, and neither deleted keys nor unread values use it up.
 func TestMemoryFollowsTheData(t *testing.T) {
 	const limit = 1 << 20
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 100 << 10}, limit)
@@ -161,19 +161,19 @@ func TestMemoryFollowsTheData(t *testing.T) {
 	}
 }
 
-// TestValueInUseStays: values that are read once do not push out one that is read all the time.
+// TestValueInUseStays: values that are read once do not evict a hot value.
 func TestValueInUseStays(t *testing.T) {
 	var c valueCache
 	hot := version{mod: 1, value: make([]byte, 100)}
 	slot := c.add(&hot, 2000)
 	for mod := int64(2); mod < 200; mod++ {
-		if !c.attach(slot, &hot) || c.bytes > 2000 {
+		if !c.loadValue(slot, &hot) || c.bytes > 2000 {
 			t.Fatalf("after %d values it is gone, or the cache has %d bytes", mod, c.bytes)
 		}
 		c.add(&version{mod: mod, value: make([]byte, 100)}, 2000)
 	}
 	long := version{mod: 999, value: make([]byte, cachedValueMax+1)}
-	if c.attach(c.add(&long, 1<<30), &long) {
+	if c.loadValue(c.add(&long, 1<<30), &long) {
 		t.Error("a long value is cached")
 	}
 }
@@ -195,19 +195,20 @@ func TestWatchersDoNotFillTheValueCache(t *testing.T) {
 	}
 }
 
-// TestStaleReadIsNotCached: a version that was read before a change is not the latest, also once the change is evicted.
+// TestStaleReadIsNotCached: a version that was read before a change is not cached as the latest, even after the change
+// is evicted.
 func TestStaleReadIsNotCached(t *testing.T) {
 	r := newRecent(DiskState{Current: 6, Keys: 1}, 0)
 	old, now := version{mod: 5, create: 5, number: 1}, version{mod: 7, create: 5, number: 2}
 	r.add(&keyChange{"k", now, old})
 	r.admit("k", &old, 6)
 	if v, _ := r.find("k", 7, false); v.mod != 7 {
-		t.Errorf("revision %d takes the place of a newer one", v.mod)
+		t.Errorf("revision %d has replaced a newer one", v.mod)
 	}
-	r.wrote(nil, moment{mod: 8}, 0)
+	r.markWritten(nil, position{mod: 8}, 0)
 	r.admit("k", &old, 6)
 	if v, known := r.find("k", 7, false); known {
-		t.Errorf("revision %d is taken for the latest", v.mod)
+		t.Errorf("revision %d is mistaken for the latest", v.mod)
 	}
 	r.admit("k", &now, 7)
 	if v, _ := r.find("k", 7, false); v.mod != 7 {
@@ -323,7 +324,8 @@ func TestBacklogIsWrittenDuringABatch(t *testing.T) {
 	}
 }
 
-// TestCompactionIsWrittenAtOnce: after a crash, a disk that was trimmed before would lack versions that reads may see.
+// TestCompactionIsWrittenAtOnce: otherwise a trim could reach the disk first, and after a crash, versions that reads
+// may see would be missing.
 func TestCompactionIsWrittenAtOnce(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
 	s := openBulk(t, d, 1<<20)
@@ -350,7 +352,7 @@ func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
 	}
 }
 
-// TestRangesBesideAStalledDisk: Apply waits for the disk, also if reads keep the backlog short, and reads go on.
+// TestRangesBesideAStalledDisk: Apply waits for the disk even if reads keep the backlog short, and reads continue.
 func TestRangesBesideAStalledDisk(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 10 << 10}
 	s, stalls := openBulk(t, d, 1<<20), 0
@@ -370,7 +372,7 @@ func TestRangesBesideAStalledDisk(t *testing.T) {
 	}
 }
 
-// TestBacklogIsBounded: Apply waits for a disk that does not take the batch before.
+// TestBacklogIsBounded: Apply waits for a disk that is stuck on the previous batch.
 func TestBacklogIsBounded(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 10 << 10, background: true}
 	s := openBulk(t, d, 1<<20)
@@ -389,7 +391,7 @@ func TestBacklogIsBounded(t *testing.T) {
 	}
 }
 
-// TestFailedBacklogStopsTheStore: nothing is applied, synced or scanned after a batch that the disk has not taken.
+// TestFailedBacklogStopsTheStore: nothing is applied, synced or scanned after a batch has failed to be written.
 func TestFailedBacklogStopsTheStore(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
 	s, full := openBulk(t, d, 1<<20), errors.New("full")
@@ -416,7 +418,7 @@ func TestValuesMakeRoomForKeys(t *testing.T) {
 				r.admit(key, &version{mod: 1000 + i, number: 1}, 1<<20)
 			} else {
 				r.add(&keyChange{key: key, now: version{mod: 2<<20 + i, number: 1}})
-				r.wrote(nil, moment{2<<20 + i, 1}, 0)
+				r.markWritten(nil, position{2<<20 + i, 1}, 0)
 			}
 		}
 		if held := r.index.bytes() + r.values.bytes + r.filter.bytes(); held > limit {
@@ -425,7 +427,7 @@ func TestValuesMakeRoomForKeys(t *testing.T) {
 	}
 }
 
-// TestLongKeysThatAreRead: each evicts as many short keys as it needs, also if nothing is written.
+// TestLongKeysThatAreRead: caching a long key evicts enough short keys, even if nothing is written.
 func TestLongKeysThatAreRead(t *testing.T) {
 	const limit, long = 4 << 20, 512 << 10
 	r := newRecent(DiskState{Current: 1 << 20}, limit)
@@ -452,7 +454,7 @@ func TestSparseIndexShrinksInSteps(t *testing.T) {
 	}
 	for writes := 0; r.index.isSparse(); writes++ {
 		first := r.index.first
-		if r.wrote(nil, moment{mod: 2}, 0); r.index.first-first > 32 || writes > 100 {
+		if r.markWritten(nil, position{mod: 2}, 0); r.index.first-first > 32 || writes > 100 {
 			t.Fatalf("write %d has moved %d chunks", writes, r.index.first-first)
 		}
 	}

@@ -1,9 +1,9 @@
 package kv
 
-// valueCache has the values of some versions. It shares them with responses and with the tail, so neither a read nor a
-// write copies one. It evicts with the CLOCK algorithm.
+// valueCache caches the values of versions, with CLOCK eviction. It shares them with responses and with the tail, so
+// neither a read nor a write copies one.
 //
-// A caller remembers the slot of a value. The slot may have been reused since, which the version's moment shows.
+// The caller stores the slot of a value. The slot may be reused, which the version's position reveals.
 type valueCache struct {
 	slots []cachedValue
 	free  []int32
@@ -13,28 +13,28 @@ type valueCache struct {
 
 type cachedValue struct {
 	value []byte // nil: the slot is free
-	of    moment
+	pos   position
 	read  bool // since the hand last passed
 }
 
 const (
-	// cachedBytes is about how much memory a value takes in the cache besides its bytes.
+	// cachedBytes is the approximate memory overhead of a cached value.
 	cachedBytes = 64
 	// cachedValueMax is the longest value that is cached. A few longer ones would evict many.
 	cachedValueMax = 64 << 10
 )
 
-func (c *valueCache) has(slot int32, of moment) bool {
-	return int(slot) < len(c.slots) && c.slots[slot].of == of
+func (c *valueCache) has(slot int32, pos position) bool {
+	return int(slot) < len(c.slots) && c.slots[slot].pos == pos
 }
 
-// attach gives a version its value, and reports whether the cache had it.
-func (c *valueCache) attach(slot int32, v *version) bool {
-	if !c.has(slot, v.moment()) {
+// loadValue fills in a version's value, and reports whether it was cached.
+func (c *valueCache) loadValue(slot int32, v *version) bool {
+	if !c.has(slot, v.position()) {
 		return false
 	}
 	c.slots[slot].read = true
-	v.value, v.elsewhere = c.slots[slot].value, 0
+	v.value, v.unloaded = c.slots[slot].value, 0
 	return true
 }
 
@@ -50,7 +50,7 @@ func (c *valueCache) add(v *version, bytesMax int64) (slot int32) {
 	} else {
 		slot, c.slots = int32(len(c.slots)), append(c.slots, cachedValue{})
 	}
-	c.slots[slot], c.bytes = cachedValue{value: v.value, of: v.moment()}, c.bytes+bytes
+	c.slots[slot], c.bytes = cachedValue{value: v.value, pos: v.position()}, c.bytes+bytes
 	return slot
 }
 
@@ -60,14 +60,14 @@ func (c *valueCache) shrink(bytesMax int64) {
 		if s := &c.slots[c.hand]; s.read {
 			s.read = false
 		} else if s.value != nil {
-			c.drop(int32(c.hand), s.of)
+			c.drop(int32(c.hand), s.pos)
 		}
 	}
 }
 
 // drop evicts the value of a version, and reports whether the cache had it.
-func (c *valueCache) drop(slot int32, of moment) bool {
-	if !c.has(slot, of) {
+func (c *valueCache) drop(slot int32, pos position) bool {
+	if !c.has(slot, pos) {
 		return false
 	}
 	c.bytes -= cachedBytes + int64(len(c.slots[slot].value))

@@ -12,19 +12,18 @@ import (
 	"math"
 )
 
-// numberMax bounds the revisions and versions that are read. From there, no store ever counts beyond an int64.
+// numberMax bounds the revisions and version numbers that are decoded, so that counting on never overflows an int64.
 const numberMax = 1 << 62
 
-// Restore replaces the state by that of a snapshot, which it reads to its end. After an error the store is as it
-// was.
+// Restore replaces the state with a snapshot, which it reads to EOF. After an error the store is unchanged.
 //
-// Restore checks what it reads, so that the store gets no state that commands could not have made. It also rejects
-// a snapshot that is older than the store, because revisions never go back. It wraps the errors of the reader. If
-// the snapshot ends too early, the error is io.ErrUnexpectedEOF.
+// Restore validates the snapshot, and rejects any state that commands could not have produced. It also rejects a
+// snapshot that is older than the store, because revisions never decrease. It wraps the errors of the reader. If the
+// snapshot is truncated, the error is io.ErrUnexpectedEOF.
 //
-// Restore is called as Apply is, and never at the same time. Reads go on meanwhile: they see the old state until
-// the new one is complete. Reads that started before that, and snapshots that are being written, see the old
-// state to their end. So memory must hold both states, unless the store is empty, as a member's is when it starts.
+// Restore must not run concurrently with Apply. Reads continue meanwhile, and see the old state until the new one is
+// complete. Reads and snapshots that started earlier see the old state until they finish. So memory must hold both
+// states, unless the store is empty, as it is when a member starts.
 func (s *Store) Restore(r io.Reader) error {
 	if s.disk != nil {
 		return s.restoreOnDisk(r, 0, 0)
@@ -33,15 +32,15 @@ func (s *Store) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
 	}
-	if err := s.precedes(&restored); err != nil {
+	if err := s.checkRestore(&restored); err != nil {
 		return err
 	}
 	s.replace(restored)
 	return nil
 }
 
-// precedes checks that the store would not go back. Only the goroutine that applies calls it, so no lock is needed.
-func (s *state) precedes(restored *state) error {
+// checkRestore rejects a state that is older than s. Only the apply goroutine calls it, so it needs no lock.
+func (s *state) checkRestore(restored *state) error {
 	if restored.current < s.current || restored.compacted < s.compacted || restored.leases.granted < s.leases.granted ||
 		restored.alarms.requests < s.alarms.requests || restored.authRevision() < s.authRevision() {
 		return fmt.Errorf("kv: restore snapshot: the snapshot (%v) is behind the store (%v): to roll back, restore "+
@@ -55,28 +54,28 @@ func (s *Store) replace(restored state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state = restored
-	s.show()
-	s.glance.take(&s.state)
+	s.makeVisible()
+	s.gauges.update(&s.state)
 	s.notify()
 }
 
-// String says how far the state has come.
+// String describes the state's revisions and counters.
 func (s *state) String() string {
-	return fmt.Sprintf("revision %d, compacted at %d, after %d leases, %d requests for alarms and %d changes of users",
+	return fmt.Sprintf("revision %d, compacted at %d, after %d leases, %d alarm requests and %d auth changes",
 		s.current, s.compacted, s.leases.granted, s.alarms.requests, s.authRevision())
 }
 
-// readSnapshot reads a snapshot and the end after it. The keys are written to the disk, if there is one.
+// readSnapshot reads a snapshot, and checks that no data follows it. If disk is not nil, the keys are written to it.
 func readSnapshot(r io.Reader, disk *diskLoader) (state, error) {
 	b := blockReader{r: bufio.NewReaderSize(r, keysBlockBytes)}
-	l := loader{state: newState(), ended: map[int64]struct{}{}, disk: disk}
+	l := loader{state: newState(), missingLeases: map[int64]struct{}{}, disk: disk}
 	if err := b.start(); err != nil {
 		return state{}, err
 	}
-	if err := b.only(blockRevisions, l.revisions); err != nil {
+	if err := b.expect(blockRevisions, l.revisions); err != nil {
 		return state{}, err
 	}
-	if err := b.only(blockMembers, l.published); err != nil {
+	if err := b.expect(blockMembers, l.membersBlock); err != nil {
 		return state{}, err
 	}
 	if err := b.next(); err != nil {
@@ -114,13 +113,13 @@ func readSnapshot(r io.Reader, disk *diskLoader) (state, error) {
 		return state{}, err
 	}
 	if disk != nil {
-		return l.state, cmp.Or(b.end(), disk.finish(&l.state))
+		return l.state, cmp.Or(b.expectEOF(), disk.finish(&l.state))
 	}
-	l.keys.loaded()
+	l.keys.finishLoad()
 	if err := l.makeChangeLog(); err != nil {
 		return state{}, err
 	}
-	return l.state, b.end()
+	return l.state, b.expectEOF()
 }
 
 // blockReader reads blocks and checks their checksums.
@@ -149,7 +148,7 @@ func (b *blockReader) start() error {
 	return nil
 }
 
-// readFull fills p. More must come after that, so the end of the input is an error.
+// readFull fills p. The snapshot cannot end here, so EOF is an error.
 func (b *blockReader) readFull(p []byte) error {
 	_, err := io.ReadFull(b.r, p)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -183,7 +182,7 @@ func (b *blockReader) next() error {
 	return nil
 }
 
-// readPayload allocates memory step by step, as the bytes come, because the length may be wrong.
+// readPayload grows the buffer as the bytes arrive, because the length may be corrupt.
 func (b *blockReader) readPayload(n int64) error {
 	b.payload = b.payload[:0]
 	for n > 0 {
@@ -198,8 +197,8 @@ func (b *blockReader) readPayload(n int64) error {
 	return nil
 }
 
-// only reads a block, which must be of the kind, and decodes it.
-func (b *blockReader) only(kind byte, decode func(*decoder)) error {
+// expect reads a block, which must be of the given kind, and decodes it.
+func (b *blockReader) expect(kind byte, decode func(*decoder)) error {
 	if err := b.next(); err != nil {
 		return err
 	}
@@ -230,8 +229,8 @@ func (b *blockReader) decode(decode func(*decoder)) error {
 	return nil
 }
 
-// end checks that nothing follows. A reader that checks its own input may report an error only here.
-func (b *blockReader) end() error {
+// expectEOF checks that no data follows. A reader that verifies its own input may report an error only here.
+func (b *blockReader) expectEOF() error {
 	switch _, err := b.r.ReadByte(); {
 	case err == nil:
 		return errors.New("bytes follow its end")
@@ -241,16 +240,16 @@ func (b *blockReader) end() error {
 	return nil
 }
 
-// loader builds a state from the payloads of blocks. It accepts only what commands could have made.
+// loader builds a state from the payloads of blocks. It accepts only a state that commands could have produced.
 type loader struct {
 	state
-	chain    *chain // the key whose versions are being read; nil: another key starts
-	key      []byte // the bytes of the last key
-	keyCount uint64
-	count    uint64             // how many versions were read
-	recorded int                // how many of them belong in the change log: see isRecorded
-	ended    map[int64]struct{} // leases that versions name and that do not exist
-	disk     *diskLoader        // nil: the keys go into memory
+	chain         *chain // the key whose versions are being read; nil between keys
+	key           []byte // the bytes of the last key
+	keyCount      uint64
+	count         uint64             // how many versions were read
+	recorded      int                // how many of them belong in the change log: see isRecorded
+	missingLeases map[int64]struct{} // leases that versions refer to, but that do not exist
+	disk          *diskLoader        // nil: the keys go into memory
 }
 
 func (l *loader) revisions(d *decoder) {
@@ -261,12 +260,12 @@ func (l *loader) revisions(d *decoder) {
 	case current < 1 || current > numberMax:
 		d.fail("revision %d is out of range", current)
 	case l.compacted < -1 || l.compacted > int64(current):
-		d.fail("at revision %d it is compacted at %d", current, l.compacted)
+		d.fail("revision %d has invalid compaction revision %d", current, l.compacted)
 	}
 	l.current = int64(current)
 }
 
-func (l *loader) published(d *decoder) {
+func (l *loader) membersBlock(d *decoder) {
 	last := uint64(0)
 	for i := range d.count(3) {
 		m := d.publish()
@@ -308,7 +307,7 @@ func (l *loader) peerURLs(d *decoder) {
 func (l *loader) versions(d *decoder) {
 	for len(d.rest) > 0 {
 		if l.chain == nil {
-			l.beginKey(d)
+			l.startKey(d)
 		}
 		v, last := l.version(d)
 		if d.err != nil {
@@ -331,10 +330,10 @@ func (l *loader) versions(d *decoder) {
 	}
 }
 
-func (l *loader) beginKey(d *decoder) {
+func (l *loader) startKey(d *decoder) {
 	shared, rest := d.uvarint(), d.bytes()
 	if d.err == nil && shared > uint64(len(l.key)) {
-		d.fail("a key has %d bytes of one of %d", shared, len(l.key))
+		d.fail("a key shares %d bytes with the previous key, which has only %d", shared, len(l.key))
 	}
 	if d.err != nil {
 		return
@@ -392,8 +391,7 @@ func (l *loader) version(d *decoder) (v version, last bool) {
 	return v, flags&versionLast != 0
 }
 
-// createdBefore reads what the missing versions would show: when the key was created, and how many
-// versions it had.
+// createdBefore reads the create revision and the version number of a key whose earlier versions were compacted.
 func (l *loader) createdBefore(d *decoder, v *version) {
 	before, number := d.uvarint(), d.uvarint()
 	switch {
@@ -416,13 +414,13 @@ func (l *loader) check(d *decoder, v *version) {
 	case d.err != nil:
 	case v.mod < 2:
 		d.fail("%q has a version at revision %d, which has no changes", l.chain.key, v.mod)
-	case !first && !previous.before(v.moment()):
-		d.fail("%q has versions at %v and then %v", l.chain.key, previous.moment(), v.moment())
+	case !first && !previous.before(v.position()):
+		d.fail("%q has versions at %v and then %v", l.chain.key, previous.position(), v.position())
 	case !first && v.mod <= l.compacted:
 		d.fail("%q has more than one version at %v, of which the compaction at %d would have left one",
-			l.chain.key, v.moment(), l.compacted)
+			l.chain.key, v.position(), l.compacted)
 	case v.tombstone() && first && v.mod != l.compacted, v.tombstone() && !first && previous.tombstone():
-		d.fail("%q is deleted at %v but did not exist", l.chain.key, v.moment())
+		d.fail("%q is deleted at %v but did not exist", l.chain.key, v.position())
 	}
 }
 
@@ -433,17 +431,17 @@ func (l *loader) end(d *decoder) {
 	case l.chain != nil:
 		d.fail("the versions of %q do not end", l.chain.key)
 	case keys != l.keyCount || versions != l.count:
-		d.fail("%d versions of %d keys are announced, %d of %d were there", versions, keys, l.count, l.keyCount)
+		d.fail("expected %d versions of %d keys, found %d of %d", versions, keys, l.count, l.keyCount)
 	}
 }
 
-// isRecorded reports whether the version is in the change log of a store that has freed all it can.
+// isRecorded reports whether the version is in the change log of a fully trimmed store.
 func (l *loader) isRecorded(v *version) bool {
 	return v.mod >= l.compacted
 }
 
-// makeChangeLog makes the change log from the keys' versions. The order of the changes is known: each revision has
-// changes, numbered from 0. makeChangeLog fails if a number is missing.
+// makeChangeLog rebuilds the change log from the keys' versions, ordered by revision and sub-revision. It fails if a
+// revision or a sub-revision is missing.
 func (l *loader) makeChangeLog() error {
 	floor := max(l.compacted, 1) // revision 1 has no changes
 	revisions := l.current - floor
@@ -475,7 +473,7 @@ func (l *loader) makeChangeLog() error {
 			kept++
 		}
 		if at >= starts[i+1] || l.changes.at(at).chain != nil {
-			err = fmt.Errorf("%q is change %d of revision %d, which has %d changes, each of another number",
+			err = fmt.Errorf("%q is change %d of revision %d, a duplicate or out of range for its %d changes",
 				c.key, v.sub, v.mod, starts[i+1]-starts[i])
 			return false
 		}
@@ -487,7 +485,7 @@ func (l *loader) makeChangeLog() error {
 
 func (l *loader) eachRecorded(visit func(*chain, *version) bool) {
 	l.keys.ascend("", func(c *chain) bool {
-		for v := range c.from(moment{mod: l.compacted}) {
+		for v := range c.from(position{mod: l.compacted}) {
 			if l.isRecorded(v) && !visit(c, v) {
 				return false
 			}

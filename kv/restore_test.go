@@ -14,9 +14,9 @@ import (
 	"testing/iotest"
 )
 
-// rejects restores from the reader into a store that has a key. It expects an error and an unchanged store, and
+// restoreFails restores from the reader into a store that has a key. It expects an error and an unchanged store, and
 // returns the error.
-func rejects(t *testing.T, r io.Reader) error {
+func restoreFails(t *testing.T, r io.Reader) error {
 	t.Helper()
 	s := storeOf(put("old", "1"), publish(1, "me"))
 	hash, size := s.Hash(), s.Size()
@@ -26,10 +26,10 @@ func rejects(t *testing.T, r io.Reader) error {
 		return errors.New("none")
 	}
 	if s.Hash() != hash || s.Size() != size || dump(t, s, 0) != "old=1@2.2.1" || len(s.Members()) != 1 {
-		t.Errorf("after %q the store is not as it was", err)
+		t.Errorf("after %q the store has changed", err)
 	}
 	if r := mustApply(s, put("old", "2")); r.Put.Revision != 3 {
-		t.Errorf("after %q the store goes on at revision %d", err, r.Put.Revision)
+		t.Errorf("after %q the store continues at revision %d", err, r.Put.Revision)
 	}
 	return err
 }
@@ -39,12 +39,12 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	large := snapshotOf(t, largeStore())
 	ends := []int{len(large) - 1, len(large) - 4, len(large) / 2, 1000}
 	for n := range small {
-		if err := rejects(t, bytes.NewReader(small[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
+		if err := restoreFails(t, bytes.NewReader(small[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d bytes of %d: %v", n, len(small), err)
 		}
 	}
 	for _, n := range ends {
-		if err := rejects(t, bytes.NewReader(large[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
+		if err := restoreFails(t, bytes.NewReader(large[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d bytes of %d: %v", n, len(large), err)
 		}
 	}
@@ -53,17 +53,17 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			for bit := range 8 {
 				corrupted := bytes.Clone(whole)
 				corrupted[i] ^= 1 << bit
-				rejects(t, bytes.NewReader(corrupted))
+				restoreFails(t, bytes.NewReader(corrupted))
 			}
 		}
 	}
-	rejects(t, bytes.NewReader(append(bytes.Clone(small), 0)))
-	rejects(t, io.MultiReader(bytes.NewReader(small), bytes.NewReader(small)))
+	restoreFails(t, bytes.NewReader(append(bytes.Clone(small), 0)))
+	restoreFails(t, io.MultiReader(bytes.NewReader(small), bytes.NewReader(small)))
 	broken := errors.New("checksum of the file is wrong")
 	for _, n := range append(ends, 0, len(large)) { // the last: after the last byte, instead of io.EOF
 		r := io.MultiReader(bytes.NewReader(large[:n]), iotest.ErrReader(broken))
-		if err := rejects(t, r); !errors.Is(err, broken) {
-			t.Errorf("an error of the reader after %d bytes of %d comes out as %v", n, len(large), err)
+		if err := restoreFails(t, r); !errors.Is(err, broken) {
+			t.Errorf("an error of the reader after %d bytes of %d is returned as %v", n, len(large), err)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestRestoreFromAnyReader(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses has snapshots whose checksums are right, but whose content no store can have.
+// TestRestoreRefuses: snapshots with valid checksums but impossible content are rejected.
 func TestRestoreRefuses(t *testing.T) {
 	// The blocks of a snapshot: a store at revision 5, for example, that is compacted at 3; no members; the end.
 	at := func(current, compacted int64) string {
@@ -111,7 +111,7 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 	alarmed := func(alarms string) []string { return []string{at(1, -1), none, block(blockAlarms, alarms), end(0, 0)} }
 	for _, test := range []struct {
-		name, want string // "": it is accepted
+		name, want string // an empty want: the snapshot is accepted
 		blocks     []string
 	}{
 		{"put at 2", "", of(2, -1, "000161"+"01020000")},
@@ -128,10 +128,10 @@ func TestRestoreRefuses(t *testing.T) {
 		{"alarms before leases", "kind 3, expected kind 255",
 			[]string{at(1, -1), none, block(4, "0100"), block(3, "01000000"), end(0, 0)}},
 		{"an alarm", "", alarmed("0101" + "020101")},
-		{"never an alarm", "0 requests for alarms are out of range", alarmed("0000")},
+		{"never an alarm", "alarm request count 0 is out of range", alarmed("0000")},
 		{"2^62+1 requests for alarms", "out of range", alarmed("818080808080808040" + "00")},
 		{"more alarms than requests", "2 alarms after 1 requests", alarmed("0102" + "020101" + "020201")},
-		{"2^40 alarms", "announced", alarmed("01" + "808080808020")},
+		{"2^40 alarms", "the remaining", alarmed("01" + "808080808020")},
 		{"alarms out of order", "comes after alarm 2 of member 1", alarmed("0202" + "040101" + "020101")},
 		{"an alarm twice", "comes after alarm 1 of member 1", alarmed("0202" + "020101" + "020101")},
 		{"an alarm of type 3", "has invalid causes", alarmed("0101" + "060101")},
@@ -144,9 +144,9 @@ func TestRestoreRefuses(t *testing.T) {
 		{"a lease that has ended", "", leased("01000000", "")},
 		{"never a lease", "neither a lease", leased("00000000", "")},
 		{"2^62+1 grants", "out of range", leased("818080808080808040"+"000000", "")},
-		{"a keeper without a token", "member 1 with token 0", leased("00010000", "")},
-		{"a keeper that is nobody", "member 0 with token 1", leased("00000100", "")},
-		{"2^40 leases", "announced", leased("010000"+"808080808020", "")},
+		{"a lessor without a token", "member 1 with token 0", leased("00010000", "")},
+		{"a lessor without a member", "member 0 with token 1", leased("00000100", "")},
+		{"2^40 leases", "the remaining", leased("010000"+"808080808020", "")},
 		{"a lease that was not granted", "2 grants after grant 0 of 1", leased("01000001"+"020201", "")},
 		{"a grant of 2^64-1 more", "grants after grant 1 of 2",
 			leased("02000002"+"010201"+"ffffffffffffffffff01"+"0401", "")},
@@ -160,7 +160,7 @@ func TestRestoreRefuses(t *testing.T) {
 			leased("02000001"+"010201", "000161"+"0902000400")},
 		{"a key that was under a lease that has ended", "",
 			leased("02000001"+"010201", "000161"+"0802000400"+"01010000")},
-		{"a key that was under a lease that never was", "refers to invalid lease 2: 0 leases have ended",
+		{"an old version with a lease that was never granted", "refers to invalid lease 2: only 0 were revoked",
 			leased("01000001"+"010201", "000161"+"0802000400"+"01010000")},
 		{"a key under a lease without leases", "lease 1, which does not exist", of(2, -1, "000161"+"0902000200")},
 		{"empty revisions", "truncated or too large", []string{block(blockRevisions, ""), none, end(0, 0)}},
@@ -168,15 +168,15 @@ func TestRestoreRefuses(t *testing.T) {
 		{"revision 0", "revision 0 is out of range", []string{at(0, -1), none, end(0, 0)}},
 		{"revision of 2^62+1", "out of range", []string{at(numberMax+1, numberMax+1), none, end(0, 0)}},
 		{"revision of 2^62, compacted", "", []string{at(numberMax, numberMax), none, end(0, 0)}},
-		{"compacted at -2", "compacted at -2", []string{at(1, -2), none, end(0, 0)}},
-		{"compacted in the future", "compacted at 3", []string{at(2, 3), none, end(0, 0)}},
-		{"2^40 members", "announced", []string{at(1, -1), block(blockMembers, "808080808020"), end(0, 0)}},
+		{"compacted at -2", "invalid compaction revision -2", []string{at(1, -2), none, end(0, 0)}},
+		{"compacted in the future", "invalid compaction revision 3", []string{at(2, 3), none, end(0, 0)}},
+		{"2^40 members", "the remaining", []string{at(1, -1), block(blockMembers, "808080808020"), end(0, 0)}},
 		{"members out of order", "member 1 comes after member 2",
 			[]string{at(1, -1), block(blockMembers, "02"+"020000"+"010000"), end(0, 0)}},
 		{"a member twice", "member 0 comes after",
 			[]string{at(1, -1), block(blockMembers, "02"+"000000"+"000000"), end(0, 0)}},
-		{"peer URLs of nobody", "it has no members", []string{at(1, -1), none, block(blockPeerURLs, "00"), end(0, 0)}},
-		{"peer URLs of a stranger", "member 1 is unknown",
+		{"no peer URLs", "it has no members", []string{at(1, -1), none, block(blockPeerURLs, "00"), end(0, 0)}},
+		{"peer URLs of an unknown member", "member 1 is unknown",
 			[]string{at(1, -1), none, block(blockPeerURLs, "01"+"01"+"010161"), end(0, 0)}},
 		{"peer URLs that are none", "has no URLs",
 			[]string{at(1, -1), block(blockMembers, "01"+"010000"), block(blockPeerURLs, "01"+"0100"+"00"), end(0, 0)}},
@@ -184,7 +184,7 @@ func TestRestoreRefuses(t *testing.T) {
 			block(blockPeerURLs, "02"+"01010161"+"01010161"), end(0, 0)}},
 		{"a user", "", []string{at(1, -1), none, block(blockAuth, "02000001"+"016100000200"), end(0, 0)}},
 		{"users at revision 0", "revision 0", []string{at(1, -1), none, block(blockAuth, "00000000"), end(0, 0)}},
-		{"a user of the future", "of revision 3, after 2",
+		{"a user of the future", "has revision 3, ahead of the auth revision 2",
 			[]string{at(1, -1), none, block(blockAuth, "02000001"+"016100000300"), end(0, 0)}},
 		{"users out of order", "out of order or duplicated",
 			[]string{at(1, -1), none, block(blockAuth, "02000002"+"016200000200"+"016100000200"), end(0, 0)}},
@@ -197,11 +197,11 @@ func TestRestoreRefuses(t *testing.T) {
 		{"peer URLs before keys", "kind 5, expected kind 255",
 			[]string{at(2, -1), block(blockMembers, "01"+"010000"),
 				block(blockPeerURLs, "01"+"01010161"), keys("000161" + "01020000"), end(1, 1)}},
-		{"keys miscounted", "1 versions of 2 keys are announced", of(2, -1, "000161"+"01020000", 2, 1)},
-		{"versions miscounted", "2 versions of 1 keys are announced", of(2, -1, "000161"+"01020000", 1, 2)},
+		{"keys miscounted", "expected 1 versions of 2 keys", of(2, -1, "000161"+"01020000", 2, 1)},
+		{"versions miscounted", "expected 2 versions of 1 keys", of(2, -1, "000161"+"01020000", 1, 2)},
 		{"a key that does not end", `versions of "a" do not end`, of(2, -1, "000161"+"00020000")},
 		{"an empty key", "comes after", of(2, -1, "0000"+"01020000")},
-		{"more shared than there is", "1 bytes of one of 0", of(2, -1, "010161"+"01020000")},
+		{"more shared than there is", "shares 1 bytes with the previous key", of(2, -1, "010161"+"01020000")},
 		{"keys out of order", "comes after", of(3, -1, "000162"+"01020000"+"000161"+"01030000", 2, 2)},
 		{"a key twice", "comes after", of(3, -1, "000161"+"01020000"+"0100"+"01030000", 2, 2)},
 		{"less shared than could be", "", of(3, -1, "000161"+"01020000"+"00026162"+"01030000", 2, 2)},
@@ -218,7 +218,7 @@ func TestRestoreRefuses(t *testing.T) {
 		{"far too few changes", "changes for the", of(numberMax, -1, "000161"+"01020000")},
 		{"changes that do not start from 0", "is change 1 of revision 2", of(2, -1, "000161"+"01020100")},
 		{"a change twice", "is change 0 of revision 2", of(2, -1, "000161"+"01020000"+"000162"+"01020000", 2, 2)},
-		{"a value that is cut off", "announced", of(2, -1, "000161"+"01020005")},
+		{"a value that is cut off", "the remaining", of(2, -1, "000161"+"01020005")},
 		{"an unknown flag", "flags 0x10 are unknown", of(2, -1, "000161"+"11020000")},
 		{"lease 0", "has an invalid lease", of(2, -1, "000161"+"0902000000")},
 		{"a delete with a lease", "has an invalid lease", of(3, -1, "000161"+"00020000"+"0b010002", 1, 2)},
@@ -240,20 +240,20 @@ func TestRestoreRefuses(t *testing.T) {
 		b := goldenBytes(t, test.blocks)
 		onDisk := openStore(t, simpleDisk, snapshotOf(t, New()))
 		if err := onDisk.Restore(bytes.NewReader(b)); (err == nil) != (test.want == "") {
-			t.Errorf("%s: a store on disk says %v", test.name, err)
+			t.Errorf("%s: a store on disk returns %v", test.name, err)
 		}
 		if test.want == "" {
 			restored(t, b)
 			continue
 		}
-		if err := rejects(t, bytes.NewReader(b)); !strings.Contains(err.Error(), test.want) {
+		if err := restoreFails(t, bytes.NewReader(b)); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want one with %q", test.name, err, test.want)
 		}
 	}
 	for _, test := range []struct{ start, want string }{
 		{"BLSh\x01", "is not a snapshot"}, {"BLSk\x02", "has format 2"}, {"BLSk\x00", "has format 0"},
 	} {
-		if err := rejects(t, strings.NewReader(test.start)); !strings.Contains(err.Error(), test.want) {
+		if err := restoreFails(t, strings.NewReader(test.start)); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%q: %v, want one with %q", test.start, err, test.want)
 		}
 	}
@@ -264,15 +264,14 @@ func block(kind byte, payload string) string {
 	return fmt.Sprintf("%02x%x%s", kind, binary.LittleEndian.AppendUint32(nil, uint32(len(payload)/2)), payload)
 }
 
-// TestRestoreBelievesNoLength: a block may claim any length. Restore takes memory only for the bytes that really
-// come.
+// TestRestoreBelievesNoLength: a block may claim any length. Restore allocates only for the bytes that arrive.
 func TestRestoreBelievesNoLength(t *testing.T) {
 	for _, kind := range []byte{blockRevisions, blockKeys, 77} {
 		b := append([]byte("BLSk\x01"), kind, 0xff, 0xff, 0xff, 0xff)
 		b = append(b, make([]byte, 1<<20)...)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		rejects(t, bytes.NewReader(b))
+		restoreFails(t, bytes.NewReader(b))
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > 8<<20 {
 			t.Errorf("a block of kind %d that ends after %d bytes takes %d bytes of memory", kind, len(b), took)
@@ -283,7 +282,7 @@ func TestRestoreBelievesNoLength(t *testing.T) {
 // TestRestoreKeepsTheRevision: the latest revision survives a restore, even if no key has it.
 func TestRestoreKeepsTheRevision(t *testing.T) {
 	s := storeOf(put("a", "1"), put("b", "1"), del("b"), del("a"), compact(5))
-	for s.keys.sorted.Len() > 1 { // b is gone, the delete of a still to be reported
+	for s.keys.sorted.Len() > 1 { // b is trimmed; the tombstone of a is kept for watchers
 		applyOne(s, Command{})
 	}
 	again := restored(t, snapshotOf(t, s))
@@ -300,14 +299,14 @@ func TestRestoreKeepsTheRevision(t *testing.T) {
 	}
 }
 
-// TestRestoreDoesNotGoBack: a snapshot that is older than the store's state is rejected, because it would take back
+// TestRestoreDoesNotGoBack: a snapshot that is older than the store's state is rejected, because it would roll back
 // what clients have seen.
 func TestRestoreDoesNotGoBack(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"))
 	first := snapshotOf(t, s)
 	mustApply(s, publish(1, "me"))
 	same := snapshotOf(t, s)
-	if err := s.Restore(bytes.NewReader(first)); err != nil { // no revision has passed since
+	if err := s.Restore(bytes.NewReader(first)); err != nil { // the revision has not changed since
 		t.Error(err)
 	}
 	if err := s.Restore(bytes.NewReader(same)); err != nil || len(s.Members()) != 1 {
@@ -330,8 +329,8 @@ func TestRestoreDoesNotGoBack(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderReads: a read in flight and a snapshot that is pinned see the old state to their end,
-// although the restored state is compacted and changed meanwhile.
+// TestRestoreUnderReads: a read in flight and a pinned snapshot see the old state until they finish, although the
+// restored state is compacted and changed meanwhile.
 func TestRestoreUnderReads(t *testing.T) {
 	s := largeStore()
 	want, old := dump(t, s, 0), snapshotOf(t, s)
@@ -364,10 +363,10 @@ func TestRestoreUnderReads(t *testing.T) {
 	})
 	v.end()
 	if kvsString(kvs) != want {
-		t.Error("a read that had begun does not see the old state")
+		t.Error("a read in flight does not see the old state")
 	}
 	if got := dump(t, s, 0); !strings.HasPrefix(got, "hot=newer@") || !strings.Contains(got, " new=@") {
-		t.Errorf("a read that begins now sees %s", got)
+		t.Errorf("a new read sees %s", got)
 	}
 	var out bytes.Buffer
 	if err := write(&out); err != nil || !bytes.Equal(out.Bytes(), old) {
@@ -378,8 +377,8 @@ func TestRestoreUnderReads(t *testing.T) {
 	}
 }
 
-// sum gives every block of b the right checksum, as far as b consists of blocks.
-func sum(b []byte) {
+// fixChecksums recomputes the checksum of every block of b, as far as b consists of blocks.
+func fixChecksums(b []byte) {
 	const start = len(snapshotMagic) + 1
 	if len(b) < start {
 		return
@@ -405,11 +404,11 @@ func FuzzRestore(f *testing.F) {
 		putOp("b", "1"), putOp("a", "3")}}), publish(3, "x", "y"), compact(4))
 	f.Add(snapshotOf(f, g))
 	f.Add(snapshotOf(f,
-		storeOf(grant(1, 2), grant(3, 4), putUnder(1, "a"), putUnder(3, "a"), putUnder(3, "b"), revoke(1),
-			keep(5, 6, 0), raise(AlarmCorrupt, 7), quotaRaises(300))))
+		storeOf(grant(1, 2), grant(3, 4), putLeased(1, "a"), putLeased(3, "a"), putLeased(3, "b"), revoke(1),
+			claimLessor(5, 6, 0), raise(AlarmCorrupt, 7), quotaRaises(300))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
-		sum(b)
+		fixChecksums(b)
 		s := New()
 		if err := s.Restore(bytes.NewReader(b)); err != nil {
 			if empty := New(); s.Hash() != empty.Hash() || s.Size() != 0 {
@@ -423,15 +422,15 @@ func FuzzRestore(f *testing.F) {
 		if again.Hash() != s.Hash() || !bytes.Equal(snapshotOf(t, again), first) {
 			t.Fatal("a snapshot of it has another state")
 		}
-		open(t, s)
-		open(t, again)
+		disableAuth(t, s)
+		disableAuth(t, again)
 		for _, a := range s.Alarms() {
-			mustApply(s, end(a.Type, a.Member))
-			mustApply(again, end(a.Type, a.Member))
+			mustApply(s, disarm(a.Type, a.Member))
+			mustApply(again, disarm(a.Type, a.Member))
 		}
 		current := s.current
-		for _, c := range []Command{grant(1, 1), putUnder(1, "a"), putUnder(1, "c"), revoke(3), revoke(1),
-			put("a", "new"), del("a"), del("\x00", "\x00"), compact(current), put("b", "1"), keep(1, 2, 0),
+		for _, c := range []Command{grant(1, 1), putLeased(1, "a"), putLeased(1, "c"), revoke(3), revoke(1),
+			put("a", "new"), del("a"), del("\x00", "\x00"), compact(current), put("b", "1"), claimLessor(1, 2, 0),
 			compact(current + 2), compact(current + 1)} {
 			if got, want := applyOne(s, c), applyOne(again, c); got.Err != want.Err || s.Hash() != again.Hash() {
 				t.Fatalf("after %s they differ", show(c))
@@ -452,7 +451,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// wellFormed checks what must hold for every store.
+// wellFormed checks the invariants of a store.
 func wellFormed(t *testing.T, s *Store) {
 	t.Helper()
 	leasesWellFormed(t, s)
@@ -461,14 +460,14 @@ func wellFormed(t *testing.T, s *Store) {
 	s.keys.ascend("", func(c *chain) bool {
 		keys++
 		size += chainBytes + int64(len(c.key))
-		last := moment{}
-		for v := range c.from(moment{}) {
+		last := position{}
+		for v := range c.from(position{}) {
 			size += v.bytes()
-			if !last.before(v.moment()) || v.mod > s.current || v.number < 0 || v.create > v.mod ||
+			if !last.before(v.position()) || v.mod > s.current || v.number < 0 || v.create > v.mod ||
 				v.tombstone() != (v.create == 0) || s.current > math.MaxInt64/2+100 {
 				t.Fatalf("%q has %+v after %+v", c.key, v, last)
 			}
-			last = v.moment()
+			last = v.position()
 		}
 		if s.keys.find([]byte(c.key)) != c {
 			t.Fatalf("%q is not found", c.key)

@@ -8,20 +8,19 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Change is a version of a key with its position in the history: it is change Sub, counted from 0, of the revision
-// Now.ModRevision. A delete has only a ModRevision. The value belongs to the store and must not be changed.
+// Change is a version of a key with its position in the history: revision Now.ModRevision, and sub-revision Sub, from
+// 0. A delete has only a ModRevision. The value belongs to the store and must not be changed.
 type Change struct {
 	Key string
 	Sub int32
 	Now Version
 }
 
-// Revisions is the store's whole history at the moment when Store.Revisions was called. It has what a snapshot
-// has, in the order in which it was made. Until Close, nothing is freed that compactions make superfluous. Only
-// one goroutine at a time may use it.
+// Revisions is the store's whole history at the time of Store.Revisions. It has the contents of a snapshot, in revision
+// order. Until Close, compactions do not free its versions. Only one goroutine at a time may use it.
 type Revisions struct {
-	Current, Compacted int64 // as Store.Revision has them
-	// Auth has the users and their rights. It is nil if there has never been a command about them.
+	Current, Compacted int64 // as Store.Revision returns them
+	// Auth has the users and roles. It is nil if there has never been an auth command.
 	Auth *auth.State
 
 	view    view
@@ -30,20 +29,20 @@ type Revisions struct {
 	batch   []Change  // the slice that is being visited
 }
 
-// Revisions pins the current state. That takes a moment, however large the state is. The caller closes the result.
+// Revisions pins the current state. It is fast regardless of the state's size. The caller must close the result.
 func (s *Store) Revisions() *Revisions {
 	r := &Revisions{}
-	r.view = s.beginAlone(func() {
-		r.leases = s.shownLeases().copy()
+	r.view = s.beginExclusive(func() {
+		r.leases = s.visibleLeases().copy()
 		r.changes = s.changes
-		r.Auth = s.shownAuth.Load()
+		r.Auth = s.visibleAuth.Load()
 	})
 	s.mu.RUnlock()
 	r.Current, r.Compacted = r.view.current, r.view.compacted
 	return r
 }
 
-// Close lets the store free what only this history needs. A second call does nothing.
+// Close unpins the history. A second call does nothing.
 func (r *Revisions) Close() { r.view.unpin() }
 
 // Leases returns the leases, in the order in which they were granted.
@@ -56,10 +55,9 @@ func (r *Revisions) Leases() []Lease {
 	return all
 }
 
-// Each calls visit with all versions that the last compaction has left, tombstones included, in the order in which
-// they were made. It stops when visit fails, and returns that error. What visit is given is valid only until it
-// returns. The store's lock is not held meanwhile. If the store is in memory, Each takes 24 bytes more for each key
-// that existed at the last compaction.
+// Each calls visit with all versions that survive the last compaction, including tombstones, in revision order. It
+// stops when visit fails, and returns that error. The Change is valid only until visit returns. The store's lock is not
+// held meanwhile. For an in-memory store, Each allocates 24 bytes per key that existed at the last compaction.
 func (r *Revisions) Each(visit func(*Change) error) error {
 	if d := r.view.disk; d != nil {
 		r.view.s.mu.RLock()
@@ -80,9 +78,9 @@ func (r *Revisions) EachSize(visit func(*Change) error) error {
 	return r.Each(visit)
 }
 
-// old is a version that was made up to the last compaction. Each key has one at most.
-type old struct {
-	moment
+// oldVersion locates a version at or before the last compaction. Each key has at most one.
+type oldVersion struct {
+	position
 	chain *chain
 }
 
@@ -93,16 +91,18 @@ func (r *Revisions) eachOld(visit func(*Change) error) error {
 	if v.compacted < 0 {
 		return nil
 	}
-	var all []old
+	var all []oldVersion
 	v.s.mu.RLock()
 	v.chains("", func(c *chain) bool {
 		if ver := c.newest(v.compacted); ver != nil && (!ver.tombstone() || ver.mod == v.compacted) {
-			all = append(all, old{ver.moment(), c})
+			all = append(all, oldVersion{ver.position(), c})
 		}
 		return true
 	})
 	v.s.mu.RUnlock()
-	slices.SortFunc(all, func(a, b old) int { return cmp.Or(cmp.Compare(a.mod, b.mod), cmp.Compare(a.sub, b.sub)) })
+	slices.SortFunc(all, func(a, b oldVersion) int {
+		return cmp.Or(cmp.Compare(a.mod, b.mod), cmp.Compare(a.sub, b.sub))
+	})
 	for part := range slices.Chunk(all, versionsPerSlice) {
 		v.s.mu.RLock()
 		for _, o := range part {
@@ -123,14 +123,14 @@ func (r *Revisions) eachNew(visit func(*Change) error) error {
 	v.s.mu.RLock()
 	i := sort.Search(log.len, func(i int) bool { return log.at(i).revision > v.compacted })
 	v.s.mu.RUnlock()
-	for at := (moment{}); i < log.len; {
+	for at := (position{}); i < log.len; {
 		v.s.mu.RLock()
 		for ; i < log.len && len(r.batch) < versionsPerSlice; i++ {
 			c := log.at(i)
 			if at = at.next(); c.revision != at.mod {
-				at = moment{mod: c.revision}
+				at = position{mod: c.revision}
 			}
-			r.add(c.chain.key, c.chain.made(at))
+			r.add(c.chain.key, c.chain.versionAt(at))
 		}
 		v.s.mu.RUnlock()
 		if err := r.visit(visit); err != nil {

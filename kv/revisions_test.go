@@ -14,7 +14,7 @@ func loadAgain(t *testing.T, s *Store) *Store {
 	return loadWith(t, s, NewLoader(compacted))
 }
 
-// loadWith is loadAgain with a loader of one's own.
+// loadWith is loadAgain with the given loader.
 func loadWith(t *testing.T, s *Store, l *Loader) *Store {
 	t.Helper()
 	r := s.Revisions()
@@ -54,7 +54,7 @@ func TestLoadedHistory(t *testing.T) {
 			applyOne(s, g.change())
 		}
 		loaded := loadAgain(t, s)
-		again := restored(t, snapshotOf(t, loaded)) // what was loaded makes a snapshot that is accepted
+		again := restored(t, snapshotOf(t, loaded)) // the loaded store writes a valid snapshot
 		for step := range 60 {
 			for _, other := range []*Store{loaded, again} {
 				compareStores(t, s, other)
@@ -65,7 +65,7 @@ func TestLoadedHistory(t *testing.T) {
 			g.current, _ = s.Revision()
 			c := g.change()
 			if c.KeepLeases != nil || c.LeaseRevoke != nil && (c.LeaseRevoke.Grant != 0 || c.LeaseRevoke.Keeper != 0) {
-				continue // these ask for who has kept the leases
+				continue // these depend on the lessor and on grant numbers, which are not in the history
 			}
 			want := applyOne(s, c)
 			for _, other := range []*Store{loaded, again} {
@@ -200,7 +200,7 @@ func TestLoaderRefuses(t *testing.T) {
 	}
 }
 
-// TestLoaderKeepsKeysOfMissingLeases: a key whose lease is missing is loaded, under a lease that ends soon.
+// TestLoaderKeepsKeysOfMissingLeases: a key whose lease is missing is loaded, with a lease that expires soon.
 func TestLoaderKeepsKeysOfMissingLeases(t *testing.T) {
 	l := NewLoader(-1)
 	if err := l.Add(&Change{Key: "a",

@@ -9,15 +9,15 @@ import (
 // missing or outdated, and so are the users. The history counts as compacted.
 func SalvageSnapshot(r io.Reader) (s *Store, lostFrom string, err error) {
 	b := blockReader{r: bufio.NewReaderSize(r, keysBlockBytes)}
-	l := loader{state: newState(), ended: map[int64]struct{}{}}
+	l := loader{state: newState(), missingLeases: map[int64]struct{}{}}
 	if err := b.start(); err != nil {
 		return nil, "", err
 	}
-	if err := b.only(blockRevisions, l.revisions); err != nil {
+	if err := b.expect(blockRevisions, l.revisions); err != nil {
 		return nil, "", err
 	}
 	decoders := map[byte]func(*decoder){
-		blockMembers: l.published, blockLeases: l.leaseTable, blockAlarms: l.alarmsBlock, blockKeys: l.versions,
+		blockMembers: l.membersBlock, blockLeases: l.leaseTable, blockAlarms: l.alarmsBlock, blockKeys: l.versions,
 	}
 	for b.next() == nil && decoders[b.kind] != nil {
 		if err := b.decode(decoders[b.kind]); err != nil {
@@ -27,7 +27,7 @@ func SalvageSnapshot(r io.Reader) (s *Store, lostFrom string, err error) {
 	if l.chain != nil { // its last version is missing, so it is not attached to a lease
 		l.chain.latest.lease = 0
 	}
-	l.keys.loaded()
+	l.keys.finishLoad()
 	l.compacted = l.current
 	return newStore(l.state), string(l.key), nil
 }

@@ -2,34 +2,35 @@ package kv
 
 import "maps"
 
-// shownTables is what readers of a store on a disk see besides keys and users. Commands change the store's tables at
-// once, but their keys are shown only after the commit. A reader of both would find a key without its lease.
-type shownTables struct {
-	current bool // no command has changed the tables since they were copied
-	leases  leaseTable
-	ended   map[int64]*lease // shown leases that have been revoked since
-	alarms  alarms
-	members map[uint64]MemberAttributes
+// visibleTables is the copy of the leases, alarms and members that readers of an on-disk store see. Commands change the
+// store's tables immediately, but their keys become visible only after the commit. Without the copy, a reader could
+// find a key without its lease.
+type visibleTables struct {
+	upToDate bool // no command has changed the tables since they were copied
+	leases   leaseTable
+	revoked  map[int64]*lease // visible leases that have been revoked since the copy
+	alarms   alarms
+	members  map[uint64]MemberAttributes
 }
 
-// copyFrom shows the tables as they are now. The caller holds the lock for writing.
-func (t *shownTables) copyFrom(s *state) {
-	if !t.current {
+// copyFrom refreshes the copy. The caller holds the write lock.
+func (t *visibleTables) copyFrom(s *state) {
+	if !t.upToDate {
 		t.leases, t.alarms, t.members = s.leases.copy(), s.alarms.copy(), maps.Clone(s.members)
-		t.current, t.ended = true, nil
+		t.upToDate, t.revoked = true, nil
 	}
 }
 
-// revoked keeps a lease that has ended until its deletes are shown.
-func (t *shownTables) revoked(l *lease) {
-	l.changed.Store(numberMax) // a later lease may have its id, and other keys
+// retainRevoked keeps a revoked lease visible until the deletes of its keys are.
+func (t *visibleTables) retainRevoked(l *lease) {
+	l.changed.Store(numberMax) // a later lease may reuse the ID with other keys
 	if l.Grant > t.leases.granted {
 		return
 	}
-	if t.ended == nil {
-		t.ended = map[int64]*lease{}
+	if t.revoked == nil {
+		t.revoked = map[int64]*lease{}
 	}
-	t.ended[l.ID] = l
+	t.revoked[l.ID] = l
 }
 
 // changesTables reports whether a command may change leases, alarms or members.
@@ -37,32 +38,33 @@ func (c *Command) changesTables() bool {
 	return c.Put == nil && c.DeleteRange == nil && c.Txn == nil && c.Compact == nil && c.Auth == nil
 }
 
-// The following methods return what belongs to the shown revision. In memory each command is shown as it ends.
+// The following methods return the tables at the visible revision. In memory, each command is visible as soon as it is
+// applied.
 
-func (s *state) shownLeases() *leaseTable {
+func (s *state) visibleLeases() *leaseTable {
 	if s.disk != nil {
-		return &s.disk.shown.leases
+		return &s.disk.visible.leases
 	}
 	return &s.leases.leaseTable
 }
 
-func (s *state) shownLease(id int64) *lease {
-	if l := s.leases.byID[id]; s.disk == nil || l != nil && l.Grant <= s.disk.shown.leases.granted {
+func (s *state) visibleLease(id int64) *lease {
+	if l := s.leases.byID[id]; s.disk == nil || l != nil && l.Grant <= s.disk.visible.leases.granted {
 		return l
 	}
-	return s.disk.shown.ended[id]
+	return s.disk.visible.revoked[id]
 }
 
-func (s *state) shownAlarms() *alarms {
+func (s *state) visibleAlarms() *alarms {
 	if s.disk != nil {
-		return &s.disk.shown.alarms
+		return &s.disk.visible.alarms
 	}
 	return &s.alarms
 }
 
-func (s *state) shownMembers() []MemberAttributes {
+func (s *state) visibleMembers() []MemberAttributes {
 	if s.disk != nil {
-		return sortMembers(s.disk.shown.members)
+		return sortMembers(s.disk.visible.members)
 	}
 	return s.membersSorted()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestSimulated: members with the store as state machine give the same responses, whatever happens to them.
+// TestSimulated: members with the store as state machine give the same responses under any faults.
 func TestSimulated(t *testing.T) {
 	sim.Test(t, sim.Machine[Command, Response]{
 		New:       func() balsa.StateMachine[Command, Response] { return New() },
@@ -34,7 +34,7 @@ func TestSimulatedOnDisk(t *testing.T) {
 	})
 }
 
-// simulateOnDisk runs so many seeds, unless -sim.seeds says otherwise.
+// simulateOnDisk runs the given number of seeds, unless -sim.seeds overrides it.
 func simulateOnDisk(t *testing.T, seeds string, o sim.Options) {
 	if f := stdflag.Lookup("sim.seeds").Value; f.String() == "0" {
 		f.Set(seeds)

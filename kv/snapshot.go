@@ -12,14 +12,14 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// A snapshot is a few blocks, each with its checksum (docs/internals/formats.md has every field):
+// A snapshot is a sequence of checksummed blocks (docs/internals/formats.md has every field):
 //
 //	"BLSk" format | revisions | members | leases | alarms | keys | keys | ... | peer URLs | auth | end
 //
 //	block = kind, payload length, payload, crc32c
 //
-// The versions of all keys, in the order of keys and then of age, run through the keys blocks as if these were one
-// block. The bytes depend on the state alone, and not on how far trim has come or on the history of the process.
+// The versions of all keys, sorted by key and then oldest first, form one stream across the keys blocks. The bytes
+// depend only on the state, not on trim's progress or on the history of the process.
 const (
 	snapshotMagic  = "BLSk"
 	snapshotFormat = 1
@@ -33,39 +33,38 @@ const (
 	blockAlarms    byte = 4 // left out if there has never been one
 	blockKeys      byte = 5
 	blockPeerURLs  byte = 6 // left out if there are none
-	blockAuth      byte = 7 // left out if there has never been a command about users
+	blockAuth      byte = 7 // left out if there has never been an auth command
 	blockEnd       byte = 255
 )
 
 const (
 	blockHeadBytes = 5
 	blockSumBytes  = 4
-	// keysBlockBytes is how long the payload of a keys block is when the next one is started.
+	// keysBlockBytes is the payload size at which a keys block is finished.
 	keysBlockBytes = 64 << 10
 )
 
 const (
 	versionLast uint64 = 1 << iota // of its key
 	versionTombstone
-	versionCreatedBefore // the versions since the key was created are not all there
+	versionCreatedBefore // earlier versions of the key were compacted
 	versionLease
 	versionFlags = iota
 )
 
-// versionsPerSlice is how many versions are copied before others may have the lock: about 50 us.
+// versionsPerSlice is how many versions are copied before the lock is released: about 50 us.
 const versionsPerSlice = 128
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot pins the current state and returns a function that writes it: every version of every key back to the
-// last compaction, tombstones included, the revisions, the leases, the alarms, the users, and what members have
-// published. It takes a moment, however large the state is. Members with equal state write equal bytes.
+// Snapshot pins the current state and returns a function that writes it: every version of every key back to the last
+// compaction, tombstones included, the revisions, the leases, the alarms, the users, and the member attributes. It is
+// fast regardless of the state's size. Members with equal state write equal bytes.
 //
-// Snapshot is called between two calls of Apply. Any goroutine may call write, while Apply and reads go on. write
-// holds the lock for short moments, never while the writer writes, and takes memory for a few blocks. Until it
-// returns, nothing is freed that compactions make superfluous. So write must be called exactly once, with a writer
-// that fails if the snapshot is no longer wanted. A second call fails. The errors of write are those of the
-// writer, wrapped.
+// Snapshot is called between two calls of Apply. Any goroutine may call write, concurrently with Apply and reads. write
+// holds the lock only briefly, never while it calls the writer, and needs memory for a few blocks. Until it returns,
+// compactions do not free the pinned versions. So write must be called exactly once; to abandon the snapshot, pass a
+// writer that fails. A second call fails. write wraps the errors of the writer.
 func (s *Store) Snapshot() (write func(io.Writer) error, err error) {
 	return s.snapshot().write, nil
 }
@@ -77,25 +76,25 @@ type snapshot struct {
 	leases   leaseTable
 	alarms   alarms
 	auth     *auth.State
-	versions []located // the slice being written
-	values   []byte    // of versions, for a store on a disk
-	size     int       // the payload of a keys block ends at about this many bytes
+	versions []keyedVersion // the slice being written
+	values   []byte         // backs the values of versions, for an on-disk store
+	size     int            // the payload of a keys block ends at about this many bytes
 }
 
-// located is a version with its key.
-type located struct {
+// keyedVersion is a version with its key.
+type keyedVersion struct {
 	version
 	key  string
 	last bool // the key has no later version
 }
 
 func (s *Store) snapshot() *snapshot {
-	p := &snapshot{versions: make([]located, 0, versionsPerSlice), size: keysBlockBytes}
-	p.view = s.beginAlone(func() {
-		p.members = s.shownMembers()
-		p.leases = s.shownLeases().copy()
-		p.alarms = s.shownAlarms().copy()
-		p.auth = s.shownAuth.Load()
+	p := &snapshot{versions: make([]keyedVersion, 0, versionsPerSlice), size: keysBlockBytes}
+	p.view = s.beginExclusive(func() {
+		p.members = s.visibleMembers()
+		p.leases = s.visibleLeases().copy()
+		p.alarms = s.visibleAlarms().copy()
+		p.auth = s.visibleAuth.Load()
 	})
 	s.mu.RUnlock()
 	return p
@@ -164,7 +163,7 @@ func (p *snapshot) writePeerURLs(b *blockWriter) {
 	}
 }
 
-// writeKeys writes the keys blocks. It returns what the end block says about them.
+// writeKeys writes the keys blocks. It returns the payload of the end block: the numbers of keys and versions.
 func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(cursor) (cursor, bool)) (end []byte) {
 	var encoder versionEncoder
 	at, more := cursor{}, true
@@ -183,11 +182,11 @@ func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(cursor) (cursor, 
 	return binary.AppendUvarint(binary.AppendUvarint(nil, encoder.keys), encoder.versions)
 }
 
-// cursor is where the next slice starts: at the first version of the key that was made at the moment or later or,
-// if it has none, at the next key.
+// cursor is where the next slice starts: at the key's first version at or after the position or, if it has none, at the
+// next key.
 type cursor struct {
 	key string
-	moment
+	position
 }
 
 // copyVersions copies versions starting at a cursor, as many as fit into p.versions. It returns the next cursor, and
@@ -204,8 +203,8 @@ func (p *snapshot) copyVersions(at cursor) (next cursor, more bool) {
 			return false
 		}
 		from := c.firstKept(v.compacted)
-		if c.key == at.key && from.before(at.moment) {
-			from = at.moment
+		if c.key == at.key && from.before(at.position) {
+			from = at.position
 		}
 		for ver := range c.from(from) {
 			//mutant:false kv-snapshot-has-later-writes
@@ -213,10 +212,10 @@ func (p *snapshot) copyVersions(at cursor) (next cursor, more bool) {
 				break
 			}
 			if len(p.versions) == cap(p.versions) {
-				next, more = cursor{key: c.key, moment: ver.moment()}, true
+				next, more = cursor{key: c.key, position: ver.position()}, true
 				return false
 			}
-			p.versions = append(p.versions, located{version: *ver, key: c.key})
+			p.versions = append(p.versions, keyedVersion{version: *ver, key: c.key})
 		}
 		if n := len(p.versions); n > 0 && p.versions[n-1].key == c.key {
 			p.versions[n-1].last = true
@@ -226,7 +225,7 @@ func (p *snapshot) copyVersions(at cursor) (next cursor, more bool) {
 	return next, more
 }
 
-// versionEncoder appends versions as the keys blocks have them. Each has only what cannot be derived from the previous
+// versionEncoder delta-encodes versions for the keys blocks: it omits whatever can be derived from the previous
 // version.
 type versionEncoder struct {
 	key            string  // the last key that was started
@@ -234,7 +233,7 @@ type versionEncoder struct {
 	keys, versions uint64
 }
 
-func (e *versionEncoder) append(b []byte, v *located) []byte {
+func (e *versionEncoder) append(b []byte, v *keyedVersion) []byte {
 	first := e.previous.mod == 0
 	if first {
 		shared := commonPrefix(e.key, v.key)
@@ -274,12 +273,12 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
-// blockWriter writes blocks until the first error, which it keeps.
+// blockWriter writes blocks until the first error, which it records.
 type blockWriter struct {
 	w       io.Writer
 	payload []byte // of the next block
 	out     []byte
-	sum     uint32 // of everything so far except checksums, so a block fits no other offset or snapshot
+	sum     uint32 // of everything so far except checksums, so a block is invalid at any other offset or snapshot
 	err     error
 }
 

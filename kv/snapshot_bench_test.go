@@ -101,9 +101,9 @@ func BenchmarkApplyDuringSnapshot(b *testing.B) {
 				for i := range batch {
 					batch[i].Command = Command{Put: &PutRequest{Key: benchKey(random.Intn(1_000_000)), Value: value}}
 				}
-				began := time.Now()
+				start := time.Now()
 				s.Apply(slices.Values(batch))
-				times = append(times, time.Since(began))
+				times = append(times, time.Since(start))
 				if len(times)%100 == 0 {
 					s.Apply(slices.Values(entries([]Command{compact(s.current)}))) // or else memory fills
 				}

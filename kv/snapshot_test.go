@@ -94,8 +94,8 @@ var snapshotGoldens = []struct {
 		"ff 02000000" + "00 00",
 	}},
 	{"leases", []Command{
-		grant(300, 60), grant(-1, 1), grant(4, 5), putUnder(300, "a"), putUnder(4, "b"), put("b", ""), revoke(4),
-		keep(7, 300, 0),
+		grant(300, 60), grant(-1, 1), grant(4, 5), putLeased(300, "a"), putLeased(4, "b"), put("b", ""), revoke(4),
+		claimLessor(7, 300, 0),
 	}, []string{
 		"01 02000000" + "04 01",
 		"02 01000000" + "00",
@@ -105,28 +105,28 @@ var snapshotGoldens = []struct {
 	}},
 	{"alarms",
 		[]Command{raise(AlarmCorrupt, 1), raise(AlarmNoSpace, 300), quotaRaises(300), quotaRaises(2),
-			end(AlarmCorrupt, 1)},
+			disarm(AlarmCorrupt, 1)},
 		[]string{
 			"01 02000000" + "01 01",
 			"02 01000000" + "00",
 			"04 09000000" + "05 02" + "02 02 02" + "02 ac02 03",
 			"ff 02000000" + "00 00",
 		}},
-	{"an alarm that has ended", []Command{end(AlarmNoSpace, 1)}, []string{
+	{"an alarm that has ended", []Command{disarm(AlarmNoSpace, 1)}, []string{
 		"01 02000000" + "01 01",
 		"02 01000000" + "00",
 		"04 02000000" + "01 00",
 		"ff 02000000" + "00 00",
 	}},
 	{"users", []Command{
-		users(auth.Change{Op: auth.UserAdd, User: "root", Hash: b("h")}), // 2
-		users(auth.Change{Op: auth.UserGrantRole, User: "root", Role: "root"}),
-		users(auth.Change{Op: auth.RoleAdd, Role: "s"}), users(auth.Change{Op: auth.RoleAdd, Role: "r"}),
-		users(auth.Change{Op: auth.RoleGrantPermission, Role: "r", // 6
+		authChange(auth.Change{Op: auth.UserAdd, User: "root", Hash: b("h")}), // 2
+		authChange(auth.Change{Op: auth.UserGrantRole, User: "root", Role: "root"}),
+		authChange(auth.Change{Op: auth.RoleAdd, Role: "s"}), authChange(auth.Change{Op: auth.RoleAdd, Role: "r"}),
+		authChange(auth.Change{Op: auth.RoleGrantPermission, Role: "r", // 6
 			Permission: auth.Permission{Key: "a", RangeEnd: "b", Access: auth.ReadWrite}}),
-		users(auth.Change{Op: auth.SetTokenKey, Key: b("k")}),
-		users(auth.Change{Op: auth.Enable}),
-		by(auth.Root, users(auth.Change{Op: auth.UserAdd, User: "ann", NoPassword: true})), // 7
+		authChange(auth.Change{Op: auth.SetTokenKey, Key: b("k")}),
+		authChange(auth.Change{Op: auth.Enable}),
+		asUser(auth.Root, authChange(auth.Change{Op: auth.UserAdd, User: "ann", NoPassword: true})), // 7
 	}, []string{
 		"01 02000000" + "01 01",
 		"02 01000000" + "00",
@@ -134,13 +134,13 @@ var snapshotGoldens = []struct {
 			"02" + "03616e6e 01 00 07 00" + "04726f6f74 00 0168 02 01 04726f6f74",
 		"ff 02000000" + "00 00",
 	}},
-	{"a change of users that changes nothing", []Command{users(auth.Change{Op: auth.Disable})}, []string{
+	{"a change of users that changes nothing", []Command{authChange(auth.Change{Op: auth.Disable})}, []string{
 		"01 02000000" + "01 01",
 		"02 01000000" + "00",
 		"07 04000000" + "01 00 00 00",
 		"ff 02000000" + "00 00",
 	}},
-	{"a keeper", []Command{keep(1, 2, 0)}, []string{
+	{"a lessor", []Command{claimLessor(1, 2, 0)}, []string{
 		"01 02000000" + "01 01",
 		"02 01000000" + "00",
 		"03 04000000" + "00 01 02 00",
@@ -184,10 +184,9 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// TestSnapshotAgainstModel takes a snapshot at a random moment of a random log. It writes the snapshot in the
-// smallest possible pieces while the log continues, restores it, and applies the rest of the log to the restored
-// store. The restored state must be that of the moment, even in what is in memory, and must then give the same
-// responses.
+// TestSnapshotAgainstModel takes a snapshot at a random index of a random log. It writes the snapshot in the smallest
+// possible pieces while the log continues, restores it, and applies the rest of the log to the restored store. The
+// restored state must be the state at that index, even in its memory use, and must then give the same responses.
 func TestSnapshotAgainstModel(t *testing.T) {
 	for seed := range int64(40) {
 		snapshotAgainstModel(t, seed)
@@ -225,7 +224,7 @@ func snapshotAgainstModel(t *testing.T, seed int64) {
 		m.apply(c)
 	}
 	p, hash, members := s.snapshot(), s.Hash(), s.Members()
-	p.size, p.versions = 1+g.Intn(100), make([]located, 0, 1+g.Intn(3))
+	p.size, p.versions = 1+g.Intn(100), make([]keyedVersion, 0, 1+g.Intn(3))
 	var log []Command
 	var want []Response
 	further := func(n int) {
@@ -246,7 +245,7 @@ func snapshotAgainstModel(t *testing.T, seed int64) {
 	}
 	compareMemory(t, again, m)
 	for i, c := range log {
-		got := applyOne(again, throughBytes(t, c))
+		got := applyOne(again, roundTrip(t, c))
 		m.apply(c)
 		if !reflect.DeepEqual(got, want[i]) {
 			t.Errorf("command %d after the restore: %s\n got %s\nwant %s", i, show(c), show(got), show(want[i]))
@@ -286,7 +285,7 @@ func TestSnapshotBytesAreTheStates(t *testing.T) {
 			t.Fatalf("seed %d: the bytes differ", seed)
 		}
 		if unfreed.Size() <= freed.Size() {
-			t.Fatalf("seed %d: the test is of no use, all is freed", seed)
+			t.Fatalf("seed %d: the test is vacuous: everything is freed", seed)
 		}
 		if err := pinned.write(&bytes.Buffer{}); err != nil {
 			t.Fatal(err)
@@ -361,7 +360,7 @@ func TestSnapshotReleases(t *testing.T) {
 			return len(b), nil
 		}))
 		if (capacity == len(whole)) != (err == nil) || err != nil && !errors.Is(err, full) {
-			t.Errorf("with room for %d bytes: %v", capacity, err)
+			t.Errorf("with a writer that fails after %d bytes: %v", capacity, err)
 		}
 		if len(s.pins.set) > 0 {
 			t.Errorf("pins are left: %v", s.pins.set)
@@ -386,7 +385,7 @@ func TestSnapshotLetsGoOfTheLock(t *testing.T) {
 		}
 	}
 	if slices < 20 {
-		t.Errorf("%d slices: the test is of no use", slices)
+		t.Errorf("%d slices: the test is vacuous", slices)
 	}
 	if err := p.write(writerFunc(func(b []byte) (int, error) {
 		if !s.mu.TryLock() {
@@ -404,7 +403,7 @@ func TestSnapshotLetsGoOfTheLock(t *testing.T) {
 		old.apply(put(fmt.Sprintf("k%06d", i), ""))
 	}
 	if at, more = p.copyVersions(cursor{}); !more || at.key != fmt.Sprintf("k%06d", scanChunk) {
-		t.Errorf("after %d keys that are not written it goes on at %q, %v", scanChunk, at.key, more)
+		t.Errorf("after %d keys that are not written the cursor is at %q, %v", scanChunk, at.key, more)
 	}
 }
 

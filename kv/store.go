@@ -12,27 +12,27 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys
-// are in memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies
-// whatever its store lacks.
+// Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys are in
+// memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies the entries
+// that its store is missing.
 type Store struct {
 	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
 	mu sync.RWMutex
 
 	state
 
-	shown     revisions // what readers see: on a disk, what the command being applied has changed is not there yet
-	shownAuth atomic.Pointer[auth.State]
-	shownKeys int // how many there are at the shown revision
+	visible     revisions // what readers see; for an on-disk store it advances only at a commit
+	visibleAuth atomic.Pointer[auth.State]
+	visibleKeys int // number of keys at the visible revision
 
-	applying view  // of the command being applied; a local one would be allocated for each
+	applying view  // of the command being applied; a local variable would be allocated for each command
 	sub      int32 // how many changes the command being applied has made
-	work     int   // how many commands were applied since readers could have the lock
+	work     int   // commands applied since the lock was last released
 
 	digester digester // of the command being applied
 
 	pins   pins // has a lock of its own
-	glance glance
+	gauges gauges
 
 	listeners []chan<- struct{} // see Notify
 
@@ -42,7 +42,7 @@ type Store struct {
 
 var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
 
-// state is what the commands have made. Restore replaces it as a whole.
+// state is the replicated state. Restore replaces it as a whole.
 type state struct {
 	current   int64  // the revision of the last command that changed something
 	compacted int64  // the revision of the last compaction; -1: none
@@ -53,51 +53,51 @@ type state struct {
 	members   map[uint64]MemberAttributes
 	leases    leases
 	alarms    alarms
-	auth      *auth.State // nil: there has never been a command about users
+	auth      *auth.State // nil: there has never been an auth command
 }
 
-// revisions are how far a store has come.
+// revisions is a store's current revision and its compaction revision.
 type revisions struct{ current, compacted int64 }
 
-// show has readers see what was applied. The rights come first: see Auth.
-func (s *Store) show() {
-	if s.shownAuth.Load() != s.auth {
-		s.shownAuth.Store(s.auth)
+// makeVisible publishes the applied state to readers. The auth state must be published first: see Auth.
+func (s *Store) makeVisible() {
+	if s.visibleAuth.Load() != s.auth {
+		s.visibleAuth.Store(s.auth)
 	}
-	s.shown, s.shownKeys = revisions{s.current, s.compacted}, s.keys.present
+	s.visible, s.visibleKeys = revisions{s.current, s.compacted}, s.keys.present
 	if s.disk != nil {
-		s.disk.shown.copyFrom(&s.state)
+		s.disk.visible.copyFrom(&s.state)
 	}
 }
 
-// workPerSlice is how many commands are applied before readers may have the lock: about 100 us.
+// workPerSlice is how many commands are applied before the lock is released for readers: about 100 us.
 const workPerSlice = 64
 
-// glance is what servers ask for with each write, when they cannot wait for the lock. It shows the state after the
-// last command, or after the last part of a trim.
-type glance struct {
+// gauges holds the values that a server checks for each write, so that it need not wait for the lock. They are updated
+// after each command and each trim step.
+type gauges struct {
 	bytes   atomic.Int64
 	alarmed atomic.Bool
 }
 
-func (g *glance) take(s *state) {
+func (g *gauges) update(s *state) {
 	size := s.bytes
 	if s.disk != nil {
 		size -= s.disk.disk.Trimmed()
 	}
 	g.bytes.Store(size)
-	g.alarmed.Store(len(s.shownAlarms().on) > 0)
+	g.alarmed.Store(len(s.visibleAlarms().active) > 0)
 }
 
-// New returns an empty store, which as in etcd has revision 1.
+// New returns an empty store. As in etcd, it is at revision 1.
 func New() *Store {
 	return newStore(newState())
 }
 
-func newStore(of state) *Store {
-	s := &Store{state: of}
-	s.show()
-	s.glance.take(&s.state)
+func newStore(initial state) *Store {
+	s := &Store{state: initial}
+	s.makeVisible()
+	s.gauges.update(&s.state)
 	return s
 }
 
@@ -108,12 +108,12 @@ func newState() state {
 		keys:      &index{byKey: map[string]*chain{}},
 		members:   map[uint64]MemberAttributes{},
 		leases:    newLeases(),
-		alarms:    alarms{on: map[Alarm]alarmCauses{}},
+		alarms:    alarms{active: map[Alarm]alarmCauses{}},
 	}
 }
 
-// Apply applies committed commands. An invalid command returns an error, and changes nothing, on
-// every member. Apply fails only if the store is on a disk that does.
+// Apply applies committed commands. An invalid command gets an error response and changes nothing, on every member.
+// Apply itself fails only if the store's disk fails.
 //
 // For an entry that is not awaited (balsa.Entry.Awaited) it runs no ranges and reads no previous values.
 func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
@@ -122,31 +122,31 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	defer s.notify()
 	defer func() { s.applying = view{} }() // it would keep a caller's context and a replaced state alive
 	changed := s.changes.len
-	var began time.Time
+	var start time.Time
 	if s.observer != nil {
-		began = time.Now()
+		start = time.Now()
 	}
-	var ended time.Duration // of the last command, since began
+	var finished time.Duration // when the last command finished, relative to start
 	if s.disk != nil {
-		defer s.disk.reader.end() // of a batch that fails; else Close would wait for it
+		defer s.disk.reader.close() // if the batch fails, Close would otherwise wait for the reader
 	}
 	for entry := range batch {
 		if s.disk != nil {
-			if err := s.disk.follows(entry.Index); err != nil {
+			if err := s.disk.checkIndex(entry.Index); err != nil {
 				return err
 			}
 		}
 		ctx, awaited := entry.Awaited()
-		response, dropped := s.applyCommand(entry.Command, meter{ctx: ctx, unread: !awaited})
+		response, dropped := s.applyCommand(entry.Command, meter{ctx: ctx, unawaited: !awaited})
 		entry.SetDigest(s.takeDigest())
 		if s.observer != nil {
-			ended = s.observe(entry.Command, response.Err, began, ended)
+			finished = s.observe(entry.Command, response.Err, start, finished)
 		}
 		if dropped != nil {
 			response = Response{Err: dropped}
 		}
 		if s.disk != nil {
-			if err := s.disk.took(entry.Index, entry.Term); err != nil {
+			if err := s.disk.recordApplied(entry.Index, entry.Term); err != nil {
 				return err
 			}
 		}
@@ -156,11 +156,11 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 		}
 	}
 	if s.disk != nil {
-		compacted := s.shown.compacted
+		compacted := s.visible.compacted
 		if err := s.commit(); err != nil {
 			return err
 		}
-		if s.shown.compacted != compacted {
+		if s.visible.compacted != compacted {
 			s.trimAtOnce()
 		}
 		return nil
@@ -178,11 +178,11 @@ func (s *Store) yield() {
 	s.mu.Lock()
 }
 
-// applyCommand applies one command. The caller holds mu. If the meter has failed, dropped says why: the command has had
-// its whole effect, but the response is incomplete.
+// applyCommand applies one command. The caller holds mu. If the memory budget is exhausted, dropped is that error: the
+// command is fully applied, but its response is incomplete.
 func (s *Store) applyCommand(c Command, m meter) (response Response, dropped error) {
 	if s.disk != nil {
-		s.beginOnDisk(&c)
+		s.prepareOnDisk(&c)
 	}
 	if err := c.checkKind(); err != nil {
 		return Response{Err: err}, nil
@@ -201,18 +201,18 @@ func (s *Store) applyCommand(c Command, m meter) (response Response, dropped err
 	// What the command wrote becomes visible here, all at once.
 	s.current, s.sub = v.current, 0
 	if s.disk == nil {
-		s.show()
-		s.glance.take(&s.state)
+		s.makeVisible()
+		s.gauges.update(&s.state)
 	}
-	if len(s.leases.left) > 0 {
-		s.forgetLeft()
+	if len(s.leases.detached) > 0 {
+		s.removeDetached()
 	}
 	return response, v.meter.err
 }
 
 func (v *view) command(c *Command) (r Response) {
-	// Commands were checked before they were proposed. But another member may have done that, with another version
-	// of Balsa, and what was true then may not be true now.
+	// Commands are checked before they are proposed, but possibly by a member with another version of Balsa, and the
+	// state may have changed since.
 	switch {
 	case c.Put != nil:
 		if r.Err = c.Put.Check(); r.Err == nil {
@@ -245,12 +245,12 @@ func (v *view) command(c *Command) (r Response) {
 		r.LeaseRevoke, r.Err = v.revokeLease(c.LeaseRevoke)
 	case c.KeepLeases != nil:
 		if r.Err = c.KeepLeases.Check(); r.Err == nil {
-			r.Err = v.s.keepLeases(c.KeepLeases)
+			r.Err = v.s.setLessor(c.KeepLeases)
 		}
 	case c.Alarm != nil:
 		if r.Err = c.Alarm.Check(); r.Err == nil {
-			r.Err = v.s.alarms.ask(c.Alarm)
-			v.s.digester.bytes(append(appendAlarm(nil, c.Alarm.Alarm), byte(v.s.alarms.on[c.Alarm.Alarm])))
+			r.Err = v.s.alarms.apply(c.Alarm)
+			v.s.digester.bytes(append(appendAlarm(nil, c.Alarm.Alarm), byte(v.s.alarms.active[c.Alarm.Alarm])))
 		}
 	case c.Auth != nil:
 		r.Err = v.s.changeAuth(c.Auth)
@@ -258,14 +258,14 @@ func (v *view) command(c *Command) (r Response) {
 	return r
 }
 
-// publish records what a member says about itself.
+// publish records a member's name and client URLs.
 func (s *Store) publish(m *MemberAttributes) {
 	s.members[m.ID] = MemberAttributes{
 		ID: m.ID, Name: m.Name, ClientURLs: slices.Clone(m.ClientURLs), PeerURLs: s.members[m.ID].PeerURLs,
 	}
 }
 
-// setPeerURLs records where a member is reached, whether it has published anything or not.
+// setPeerURLs records a member's peer URLs, even if it has not published its attributes.
 func (s *Store) setPeerURLs(p *MemberPeerURLs) {
 	m := s.members[p.ID]
 	m.ID, m.PeerURLs = p.ID, append([]string(nil), p.URLs...)
@@ -277,14 +277,14 @@ func (s *Store) setPeerURLs(p *MemberPeerURLs) {
 func (s *Store) Revision() (current, compacted int64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shown.current, s.shown.compacted
+	return s.visible.current, s.visible.compacted
 }
 
-// Members returns what is known about the members, by id.
+// Members returns the attributes of the members, sorted by ID.
 func (s *Store) Members() []MemberAttributes {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownMembers()
+	return s.visibleMembers()
 }
 
 func (s *state) membersSorted() []MemberAttributes { return sortMembers(s.members) }
@@ -299,6 +299,6 @@ func sortMembers(byID map[uint64]MemberAttributes) []MemberAttributes {
 	return members
 }
 
-// Size returns about how many bytes the keys take with all their versions, in memory or on disk. It includes
+// Size returns the approximate size in bytes of all keys and their versions, in memory or on disk. It includes
 // compacted versions that are not freed yet, so members with equal state may report different sizes.
-func (s *Store) Size() int64 { return s.glance.bytes.Load() }
+func (s *Store) Size() int64 { return s.gauges.bytes.Load() }

@@ -232,7 +232,7 @@ func TestPut(t *testing.T) {
 		}
 		if r.Err != nil {
 			if s.Hash() != before {
-				t.Errorf("%s: a put that is refused changes the store", test.name)
+				t.Errorf("%s: a put that is rejected changes the store", test.name)
 			}
 			continue
 		}
@@ -253,7 +253,7 @@ func TestPutDetachesLease(t *testing.T) {
 		{"a put that keeps the value", PutRequest{Key: b("a"), IgnoreValue: true}, 0},
 		{"a put that keeps the lease", PutRequest{Key: b("a"), IgnoreLease: true}, 9},
 	} {
-		s := storeOf(grant(9, 1), putUnder(9, "a"))
+		s := storeOf(grant(9, 1), putLeased(9, "a"))
 		mustApply(s, Command{Put: &test.put})
 		if got, _ := s.Range(RangeRequest{Key: b("a")}); got.KVs[0].Lease != test.want {
 			t.Errorf("%s: lease %d, want %d", test.name, got.KVs[0].Lease, test.want)
@@ -321,7 +321,7 @@ func TestCompare(t *testing.T) {
 		{Compare{Result: CompareNotEqual, Target: CompareMod, Key: b("b"), Number: 5}, true},
 		{Compare{Result: CompareNotEqual, Target: CompareMod, Key: b("b"), Number: 4}, false},
 		{Compare{Result: CompareGreater, Target: CompareValue, Key: b("b"), Value: b("6")}, true},
-		// A key that is not there.
+		// A key that does not exist.
 		{Compare{Target: CompareVersion, Key: b(none)}, true},
 		{Compare{Target: CompareCreate, Key: b(none)}, true},
 		{Compare{Target: CompareMod, Key: b(none)}, true},
@@ -428,7 +428,7 @@ func TestTxn(t *testing.T) {
 			t.Errorf("%s: then %s, want %s", test.name, got, test.then)
 		}
 		if r.Err != nil && s.Hash() != hash {
-			t.Errorf("%s: a txn that is refused changes the store", test.name)
+			t.Errorf("%s: a txn that is rejected changes the store", test.name)
 		}
 	}
 }
@@ -537,8 +537,8 @@ func TestCompactKeepsTombstone(t *testing.T) {
 	}
 }
 
-// TestCompactFreesMemory: the batches after a compaction free what it made superfluous, also if they bring more
-// changes than a batch frees at least. They free none of it while a read needs it.
+// TestCompactFreesMemory: the batches after a compaction free the obsolete versions, even if they add more changes than
+// trimPerBatch. They free none while a read needs them.
 func TestCompactFreesMemory(t *testing.T) {
 	const keys, rounds = 100, 300
 	var log []balsa.Entry[Command, Response]
@@ -549,7 +549,7 @@ func TestCompactFreesMemory(t *testing.T) {
 	s.Apply(slices.Values(log))
 	full := s.Size()
 	slow := s.begin()
-	slow.compacted = 1000 // a read that started when the last compaction was there
+	slow.compacted = 1000 // a read that started when this was the compaction revision
 	slow.pause()
 	s.mu.RUnlock()
 	current, _ := s.Revision()
@@ -573,8 +573,8 @@ func TestCompactFreesMemory(t *testing.T) {
 	}
 }
 
-// TestTrim: what a compaction made superfluous is freed in small parts without further commands, whether it
-// belongs to many keys or to one.
+// TestTrim: obsolete versions are freed in small steps without further commands, whether they belong to many keys or to
+// one.
 func TestTrim(t *testing.T) {
 	const versions = 100_000
 	for name, keys := range map[string]int{"a key": 1, "many keys": versions / 4} {
@@ -598,13 +598,12 @@ func TestTrim(t *testing.T) {
 			t.Errorf("%s: %d bytes and %d changes are left after %d calls", name, s.Size(), s.changes.len, calls)
 		}
 		if s.Trim() {
-			t.Errorf("%s: there is no end to it", name)
+			t.Errorf("%s: Trim does not finish", name)
 		}
 	}
 }
 
-// TestTrimKeepsUp: even if large batches are written, the versions that they replace are freed as fast as they
-// come.
+// TestTrimKeepsUp: even with large batches, superseded versions are freed as fast as new ones are written.
 func TestTrimKeepsUp(t *testing.T) {
 	s := New()
 	const perBatch = 4000
@@ -651,8 +650,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestOwnership: a caller may change the bytes of a command, or the keys of a response. The store does not change
-// with them.
+// TestOwnership: a caller may modify the bytes of a command, or the keys of a response, without affecting the store.
 func TestOwnership(t *testing.T) {
 	s := New()
 	key, value := []byte("key"), []byte("value")

@@ -14,7 +14,7 @@ func (s *Store) ReadTxn(r TxnRequest) (TxnResponse, error) {
 	return s.ReadTxnContext(context.Background(), r)
 }
 
-// ReadTxnContext is ReadTxn for a call of a server: see RangeContext. It also fails if ctx ends between two operations.
+// ReadTxnContext is ReadTxn for a server request: see RangeContext. It also checks ctx between operations.
 func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, error) {
 	if !r.ReadOnly() {
 		return TxnResponse{}, ErrNotReadOnly
@@ -32,14 +32,14 @@ func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, 
 	return *response, nil
 }
 
-// opsMaxApplied is the limit of operations for what is applied or read. There is none: see Limits.
+// opsMaxApplied disables the limit on operations when a transaction is applied or read: see Limits.
 const opsMaxApplied = 1<<31 - 1
 
 // txn runs a transaction that has passed check, or fails and changes nothing. All compares, also those of nested
 // transactions, and all checks come before the first write.
 func (v *view) txn(r *TxnRequest) (*TxnResponse, error) {
 	var buf [4]bool
-	path := v.choose(r, buf[:0])
+	path := v.comparePath(r, buf[:0])
 	//mutant:false kv-transaction-partly-applied
 	if _, err := v.checkOps(r, path); err != nil {
 		return nil, err
@@ -60,12 +60,12 @@ func (r *TxnRequest) branch(succeeded bool) []Op {
 	return r.Failure
 }
 
-// choose appends the outcome of the transaction's compares to path, and then the outcomes of the nested
+// comparePath appends the outcome of the transaction's compares to path, and then the outcomes of the nested
 // transactions that will run, in their order.
-func (v *view) choose(r *TxnRequest, path []bool) []bool {
+func (v *view) comparePath(r *TxnRequest, path []bool) []bool {
 	succeeded := true
 	for i := range r.Compare {
-		if v.abandoned() || !v.holds(&r.Compare[i]) {
+		if v.abandoned() || !v.evalCompare(&r.Compare[i]) {
 			succeeded = false
 			break
 		}
@@ -74,17 +74,17 @@ func (v *view) choose(r *TxnRequest, path []bool) []bool {
 	ops := r.branch(succeeded)
 	for i := range ops {
 		if ops[i].Txn != nil {
-			path = v.choose(ops[i].Txn, path)
+			path = v.comparePath(ops[i].Txn, path)
 		}
 	}
 	return path
 }
 
-// holds reports whether every key in the range of the compare satisfies it. If the range has no key, a compare of
+// evalCompare reports whether every key in the range of the compare satisfies it. If the range has no key, a compare of
 // the value fails, and other compares compare with zero.
-func (v *view) holds(c *Compare) bool {
+func (v *view) evalCompare(c *Compare) bool {
 	if len(c.RangeEnd) > 0 {
-		return v.holdsForRange(c)
+		return v.evalRangeCompare(c)
 	}
 	if ver := v.at(c.Key, v.current, c.Target == CompareValue); !ver.tombstone() {
 		return c.satisfiedBy(&ver)
@@ -92,7 +92,7 @@ func (v *view) holds(c *Compare) bool {
 	return c.satisfiedByNone()
 }
 
-func (v *view) holdsForRange(c *Compare) bool {
+func (v *view) evalRangeCompare(c *Compare) bool {
 	none, all := true, true
 	v.scan(c.Key, c.RangeEnd, v.current, c.Target == CompareValue, func(_ *chain, ver *version) bool {
 		none = false

@@ -2,50 +2,51 @@ package kv
 
 import "sync"
 
-// view is a consistent snapshot of the store. What it sees between begin and end does not change, although the lock
-// is given up now and then in between. It does not look at versions that are newer than current. Those that it
-// needs are pinned, so that trim keeps them.
+// view is a consistent read view of the store. What it sees between begin and end does not change, although it releases
+// the lock periodically. It ignores versions newer than current, and pins those that it needs, so that trim keeps them.
 //
 // The command being applied has a view too. It alone changes the store, with versions of the revision after
 // s.current. No other view sees them before the command is done.
 //
-// Only a view knows where the keys are. In memory a chain has all of a key's versions. From a disk it has the one that
-// was looked for.
+// The view hides whether the keys are in memory or on disk. In memory, a chain has all versions of its key. A chain
+// that was read from disk has only the requested version.
 type view struct {
 	s         *Store
 	keys      *index  // in memory
 	disk      *onDisk // nil: the keys are in memory
-	revisions         // the newest that it sees, and the last compaction
+	revisions         // the newest revision that it sees, and the last compaction
 	applying  bool    // it belongs to the command being applied, so the lock it holds is exclusive
 	pinned    bool
-	held      bool  // the disk is open until the view ends
-	ops       int   // how many operations were done
-	err       error // of the disk: what was read is of no use
+	held      bool  // it holds a reference to the disk
+	ops       int   // number of operations run
+	err       error // a disk error, which invalidates everything that was read
 	meter     meter // of the response
 
 	blankValues bool                  // see Revisions.EachSize
 	wanted      func(key string) bool // see Store.EventsOf
-	reader      *keptReader           // if not nil, it serves all reads of the disk; its owner ends it
+	reader      *cachedReader         // if not nil, it serves all disk reads; its owner closes it
 }
 
-// scanChunk is how many keys a scan visits before it lets others have the lock: about 50 us.
+// scanChunk is how many keys a scan visits before it releases the lock: about 50 us.
 const scanChunk = 256
 
-// begin opens a view of the store as it is. The caller ends it.
+// begin opens a view of the visible state. The caller must call end.
 func (s *Store) begin() view {
 	s.mu.RLock()
 	return s.viewLocked()
 }
 
-func (s *Store) viewLocked() view { return view{s: s, keys: s.keys, disk: s.disk, revisions: s.shown} }
+func (s *Store) viewLocked() view {
+	return view{s: s, keys: s.keys, disk: s.disk, revisions: s.visible}
+}
 
-// beginAlone opens a view, and calls look with the lock held for writing. look finds the store as the view sees
-// it.
-func (s *Store) beginAlone(look func()) view {
+// beginExclusive opens a pinned view, and calls capture with the write lock held, so that capture sees the same state
+// as the view.
+func (s *Store) beginExclusive(capture func()) view {
 	s.mu.Lock()
 	v := s.viewLocked()
 	v.pin()
-	look()
+	capture()
 	s.mu.Unlock()
 	s.mu.RLock()
 	return v
@@ -56,7 +57,7 @@ func (v *view) end() {
 	v.unpin()
 }
 
-// pause lets others have the lock.
+// pause briefly releases the lock.
 func (v *view) pause() {
 	if v.applying {
 		v.s.yield()
@@ -68,7 +69,7 @@ func (v *view) pause() {
 	v.s.mu.RLock()
 }
 
-// unlocked calls read without the lock, because a disk may take long.
+// unlocked calls read without the lock, because disk reads may be slow.
 func (v *view) unlocked(read func()) {
 	if v.applying {
 		v.s.mu.Unlock()
@@ -81,13 +82,13 @@ func (v *view) unlocked(read func()) {
 	read()
 }
 
-// pin keeps trim from what the view needs while the lock is given up. As long as the caller holds the lock,
+// pin keeps trim from freeing what the view needs while the lock is released. As long as the caller holds the lock,
 // nothing beyond v.compacted can have been trimmed, and no Restore can have replaced the disk.
 func (v *view) pin() {
 	if !v.pinned {
 		v.s.pins.add(v.compacted)
 		v.pinned = true
-		v.held = v.disk != nil && v.disk.hold()
+		v.held = v.disk != nil && v.disk.acquire()
 	}
 }
 
@@ -103,8 +104,8 @@ func (v *view) unpin() {
 	}
 }
 
-// at returns the version of a key at the revision, which is a tombstone if the key does not exist there. From a disk it
-// has its value only if that is wanted.
+// at returns the version of a key at the revision, which is a tombstone if the key does not exist there. An on-disk
+// store loads the value only if value is true.
 func (v *view) at(key []byte, revision int64, value bool) version {
 	if v.disk != nil {
 		return v.disk.find(v, string(key), revision, value)
@@ -130,8 +131,8 @@ func (v *view) scanKey(key []byte, revision int64, value bool, visit func(*chain
 	}
 }
 
-// scan calls visit with each key of a range that exists at the revision, in order, until visit returns false. From a
-// disk the versions have their values only if these are wanted.
+// scan calls visit with each key of a range that exists at the revision, in order, until visit returns false. An
+// on-disk store loads the values only if values is true.
 func (v *view) scan(key, rangeEnd []byte, revision int64, values bool, visit func(*chain, *version) bool) {
 	if len(rangeEnd) == 0 {
 		v.scanKey(key, revision, values, visit)
@@ -154,7 +155,7 @@ func (v *view) scan(key, rangeEnd []byte, revision int64, values bool, visit fun
 	})
 }
 
-// endOf returns the end of a range that is not one key, empty if it has none. It returns false if the range is empty.
+// endOf returns the upper bound of a multi-key range, or "" if it has none. It returns false if the range is empty.
 func endOf(key, rangeEnd []byte) (end string, ok bool) {
 	if end = string(rangeEnd); end == "\x00" {
 		return "", true
@@ -199,7 +200,7 @@ func (v *view) chains(from string, visit func(*chain) bool) {
 // pins are the revisions at which views in progress may still read.
 type pins struct {
 	mu  sync.Mutex
-	set map[int64]int // how many views, by revision
+	set map[int64]int // reference count per revision
 }
 
 func (p *pins) add(revision int64) {

@@ -1,6 +1,6 @@
 package kv
 
-// Weight is what a key counts for in Store.Size.
+// Weight is a key's contribution to Store.Size.
 type Weight struct {
 	Key     string
 	Bytes   int64 // of the key with all its versions
@@ -8,20 +8,20 @@ type Weight struct {
 	Deleted bool  // the key is deleted, but it still has versions
 }
 
-// Weigh calls visit with the keys in [from, end), in their order. If end is empty, all keys from there on are in the
-// range. Weigh visits at most as many keys as most says, and returns the key to go on with, which is empty if none
-// is left. visit must be short and must not call the store, because writes wait for it.
-func (s *Store) Weigh(from, end string, most int, visit func(Weight)) (next string) {
+// Weigh calls visit with the size of each key in [from, end), in key order. An empty end means no upper bound. It
+// visits at most limit keys, and returns the key to continue from, or "" if none is left. visit must be quick and must
+// not call the store, because it blocks writes.
+func (s *Store) Weigh(from, end string, limit int, visit func(Weight)) (next string) {
 	v := s.begin()
 	defer v.end()
 	if v.disk != nil {
-		return v.disk.weigh(&v, from, end, most, visit)
+		return v.disk.weigh(&v, from, end, limit, visit)
 	}
 	v.chains(from, func(c *chain) bool {
 		if end != "" && c.key >= end {
 			return false
 		}
-		if most--; most < 0 {
+		if limit--; limit < 0 {
 			next = c.key
 			return false
 		}

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// TestWeigh: the weights of all keys add up to the store's size, whatever the steps in which they are asked for.
+// TestWeigh: the weights of all keys add up to the store's size, for any page size.
 func TestWeigh(t *testing.T) {
 	s := New()
 	for i := range 1000 {
@@ -19,7 +19,7 @@ func TestWeigh(t *testing.T) {
 		var got []Weight
 		var size int64
 		next, steps := "", 0
-		for begun := false; !begun || next != ""; begun = true {
+		for started := false; !started || next != ""; started = true {
 			next = s.Weigh(next, "", most, func(w Weight) {
 				got = append(got, w)
 				size += w.Bytes
@@ -48,8 +48,8 @@ func TestWeigh(t *testing.T) {
 	}
 }
 
-// TestChainIsSmall: there are as many chains as keys. The allocator has blocks of 112 bytes and then of 128, so a
-// chain must fit 112.
+// TestChainIsSmall: there is one chain per key. Go's size classes are 112 bytes and then 128, so a chain must fit in
+// 112.
 func TestChainIsSmall(t *testing.T) {
 	if size := unsafe.Sizeof(chain{}); size > 112 {
 		t.Errorf("a chain takes %d bytes", size)

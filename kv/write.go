@@ -15,7 +15,7 @@ func (v *view) checkPut(r *PutRequest) error {
 	return nil
 }
 
-// put runs a put that has passed checkPut. It returns nil if the response is not wanted.
+// put runs a put that has passed checkPut. It returns nil if the response is not needed.
 func (v *view) put(r *PutRequest) *PutResponse {
 	s := v.s
 	v.ops++
@@ -36,7 +36,7 @@ func (v *view) put(r *PutRequest) *PutResponse {
 	if r.IgnoreValue {
 		// The key existed when the transaction started, but an earlier operation of the transaction may have deleted
 		// it. Then there is nothing to keep.
-		next.value = previous.value // a value never changes, so both may have it
+		next.value = previous.value // values are immutable, so both versions can share it
 	} else if len(r.Value) > 0 {
 		// A copy: the command's bytes are part of a larger buffer, which must not live as long as the value.
 		next.value = bytes.Clone(r.Value)
@@ -67,7 +67,7 @@ func (v *view) latest(key []byte, value bool) *chain {
 	return c
 }
 
-// deleteRange deletes keys in their order.
+// deleteRange deletes the keys of a range, in key order.
 func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 	v.ops++
 	v.s.counters.deletes.Add(1)
@@ -85,7 +85,7 @@ func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 	return response
 }
 
-// record adds a version to a chain, as the next change of the revision that the command is making.
+// record adds a version to a chain, as the next change of the command's revision.
 func (v *view) record(c *chain, next version) {
 	s := v.s
 	next.mod, next.sub = s.current+1, s.sub

@@ -30,7 +30,7 @@ type speed struct {
 
 func speedKey(i int) string { return fmt.Sprintf("/registry/pods/default/%09d", i) }
 
-// cpu is what the process has used so far.
+// cpu returns the CPU time that the process has used so far.
 func cpu(t *testing.T) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -39,7 +39,7 @@ func cpu(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// put commits a version of each of the keys, in one batch, as a store does: it looks for the version before.
+// put commits a version of each key, in one batch. With find it first looks up the previous version, as a store does.
 func (s *speed) put(keys []int, find bool) (time.Duration, error) {
 	b := &kv.DiskBatch{}
 	var read kv.DiskReader
@@ -79,14 +79,14 @@ func (s *speed) put(keys []int, find bool) (time.Duration, error) {
 		read.Close()
 	}
 	b.State = s.state
-	began := time.Now()
+	start := time.Now()
 	err := s.d.Commit(b)
-	return time.Since(began), err
+	return time.Since(start), err
 }
 
-// puts puts n keys in batches, and reports what that has cost until all was compacted.
+// puts puts n keys in batches, and reports the cost, including the resulting compactions.
 func (s *speed) puts(name string, n, batch int, find bool, key func(i int) int) {
-	before, began, written := cpu(s.t), time.Now(), s.written()
+	before, start, written := cpu(s.t), time.Now(), s.written()
 	var took []time.Duration
 	keys := make([]int, 0, batch)
 	for i := range n {
@@ -109,7 +109,7 @@ func (s *speed) puts(name string, n, batch int, find bool, key func(i int) int) 
 	}
 	s.t.Logf("%-28s %6.1f us of CPU a put (%.1f until the last Commit), %.1f us in Commit, longest %v, "+
 		"%.1f bytes written a byte, %v", name, each(cpu(s.t)-before), each(applied-before), each(sum), most,
-		float64(s.written()-written)/float64(n*290), time.Since(began).Round(time.Millisecond))
+		float64(s.written()-written)/float64(n*290), time.Since(start).Round(time.Millisecond))
 }
 
 func (s *speed) written() uint64 {
@@ -120,7 +120,7 @@ func (s *speed) written() uint64 {
 
 // reads reports what a read costs.
 func (s *speed) reads(name string, n int, f func(r kv.DiskReader) error) {
-	before, began := cpu(s.t), time.Now()
+	before, start := cpu(s.t), time.Now()
 	for range n {
 		r, err := s.d.Read()
 		if err != nil {
@@ -132,7 +132,7 @@ func (s *speed) reads(name string, n int, f func(r kv.DiskReader) error) {
 		r.Close()
 	}
 	s.t.Logf("%-28s %8.1f us of CPU, %8.1f us", name, float64((cpu(s.t)-before).Nanoseconds())/1000/float64(n),
-		float64(time.Since(began).Nanoseconds())/1000/float64(n))
+		float64(time.Since(start).Nanoseconds())/1000/float64(n))
 }
 
 // TestSpeed: go test -run Speed -v -keys 1000000
@@ -147,12 +147,12 @@ func TestSpeed(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 	open := func() *speed {
-		began := time.Now()
+		start := time.Now()
 		d, err := Open(Options{Dir: dir + "/d", CacheBytes: *benchCache << 20})
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Logf("opened in %v", time.Since(began))
+		t.Logf("opened in %v", time.Since(start))
 		return &speed{t: t, d: d, s: d.(*store), state: d.State(), newest: make([]kv.Stored, n),
 			r: rand.New(rand.NewPCG(1, 1))}
 	}
@@ -167,7 +167,7 @@ func TestSpeed(t *testing.T) {
 	s.puts("overwrites, 256", n/8, 256, true, random)
 	s.readAll(old)
 
-	began, before, steps, longest := time.Now(), cpu(t), 0, time.Duration(0)
+	start, before, steps, longest := time.Now(), cpu(t), 0, time.Duration(0)
 	for more := true; more; steps++ {
 		step := time.Now()
 		if more, err = s.d.Trim(s.state.Current, 1024); err != nil {
@@ -175,12 +175,12 @@ func TestSpeed(t *testing.T) {
 		}
 		longest = max(longest, time.Since(step))
 	}
-	t.Logf("trim: %v in %d steps, longest %v, %v of CPU", time.Since(began), steps, longest, cpu(t)-before)
-	began = time.Now()
+	t.Logf("trim: %v in %d steps, longest %v, %v of CPU", time.Since(start), steps, longest, cpu(t)-before)
+	start = time.Now()
 	if err := s.d.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("sync: %v", time.Since(began))
+	t.Logf("sync: %v", time.Since(start))
 	if err := s.d.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ type checkingFS struct {
 	report func(error)
 }
 
-// footerBytes is more than the footer of a table or a blob file takes.
+// footerBytes exceeds the size of the footer of a table or a blob file.
 const footerBytes = 128
 
 func (c checkingFS) Unwrap() pebblevfs.FS { return c.FS }
@@ -45,7 +45,8 @@ func (c checkingFS) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.F
 	return nil, err
 }
 
-// readError takes a failed read for corruption if it says that the data is gone, unlike a lack of file descriptors.
+// readError classifies a failed read as corruption if it means that the data is lost. Other errors, such as running out
+// of file descriptors, are returned unchanged.
 func readError(name string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -58,7 +59,7 @@ func readError(name string, err error) error {
 	return err
 }
 
-// checkedFile is a table that Pebble reads. Its size and footer are kept, so that Pebble gets what was verified.
+// checkedFile is a table that Pebble reads. Its size and footer are cached, so that Pebble gets what was verified.
 type checkedFile struct {
 	pebblevfs.File
 	name   string
@@ -97,7 +98,7 @@ func (f *checkedFile) ReadAt(b []byte, offset int64) (int, error) {
 		err = readError(f.name, err)
 	//mutant:false disk-block-checksum-ignored
 	case !validBlock(b):
-		err = &corruptionError{f.name, fmt.Sprintf("damaged block at offset %d (checksum mismatch)", offset)}
+		err = &corruptionError{f.name, fmt.Sprintf("checksum mismatch in the block at offset %d", offset)}
 	default:
 		return n, nil
 	}

@@ -8,42 +8,43 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// bulkLoader fills an empty store with the records that Commit would write, but in Pebble's order: first the versions,
-// then all other records, which it sorts meanwhile. The flushed tables then do not overlap, and need no compaction.
+// bulkLoader fills an empty store with the records that Commit would write, but in Pebble's key order: first the
+// versions, then all other records, which it sorts meanwhile. The flushed tables then do not overlap, and need no
+// compaction.
 type bulkLoader struct {
 	s *store
 	writer
-	events, others *extsort.Sorter // apart, because keys with a long common prefix sort faster
+	events, others *extsort.Sorter // separate, because keys with a long common prefix sort faster
 
-	last   kv.DiskChange // the last version, which may be the newest of its key
-	counts counts        // only for wanted
-	block  block
-	listed string // the last key of block
+	last    kv.DiskChange // the last version, which may be the newest of its key
+	counts  counts        // only for counts.target
+	block   block
+	lastKey string // the last key of block
 }
 
 // SortDir returns Options.SortDir. If that is set, a kv.Store fills an empty disk with AddSorted and EndSorted.
 func (s *store) SortDir() string { return s.dataDir.SortDir }
 
-// AddSorted adds the next version, in the order of keys and then of age. It does not keep the value. Until EndSorted
+// AddSorted adds the next version, sorted by key and then oldest first. It does not retain the value. Until EndSorted
 // the store must not be read or written otherwise.
 func (s *store) AddSorted(c kv.DiskChange) error {
 	if s.bulk == nil {
-		if err := s.enter(); err != nil { // keeps Pebble open for the batch, until closeBulk
+		if err := s.acquire(); err != nil { // keeps Pebble open for the batch, until closeBulk
 			return err
 		}
 		runBytes := int(s.dataDir.MemtableBytes / 4)
 		s.bulk = &bulkLoader{
 			s: s, events: extsort.New(s.SortDir(), runBytes), others: extsort.New(s.SortDir(), runBytes),
-			counts: counts{least: s.dataDir.blockKeys},
+			counts: counts{targetMin: s.dataDir.blockKeys},
 		}
 	}
 	l := s.bulk
 	if c.Key != l.last.Key {
-		l.endKey()
+		l.finishKey()
 	}
 	l.last = c
-	l.key, l.val = appendEvent(l.key[:0], moment{c.Now.ModRevision, c.Now.Sub}), appendChange(l.val[:0], &c)
-	l.keep(l.events.Add(l.key, l.val))
+	l.key, l.val = appendEvent(l.key[:0], position{c.Now.ModRevision, c.Now.Sub}), appendChange(l.val[:0], &c)
+	l.setErr(l.events.Add(l.key, l.val))
 	l.key = appendVersion(l.key[:0], c.Key, &c.Now)
 	return l.put(l.key, c.Now.Value)
 }
@@ -55,16 +56,16 @@ func (s *store) EndSorted(check func(revision int64, sub int32) error) error {
 		return nil
 	}
 	defer s.closeBulk()
-	l.endKey()
-	l.endBlock()
+	l.finishKey()
+	l.finishBlock()
 	newest := int64(0)
-	l.keep(l.events.Merge(func(key, value []byte) error {
+	l.setErr(l.events.Merge(func(key, value []byte) error {
 		m, err := parseEvent(key)
 		newest = m.mod
 		return cmp.Or(err, check(m.mod, m.sub), l.put(key, value))
 	}))
 	l.commit()
-	l.keep(l.others.Merge(l.put))
+	l.setErr(l.others.Merge(l.put))
 	if l.commit(); l.err != nil {
 		return l.err
 	}
@@ -78,34 +79,34 @@ func (s *store) closeBulk() {
 		l.events.Close()
 		l.others.Close()
 		s.bulk = nil
-		s.leave()
+		s.release()
 	}
 }
 
-// endKey counts the last key and attaches it to its lease, unless it is deleted.
-func (l *bulkLoader) endKey() {
+// finishKey counts the last key and attaches it to its lease, unless it is deleted.
+func (l *bulkLoader) finishKey() {
 	key, newest := l.last.Key, &l.last.Now
 	if newest.Version.Version == 0 {
 		return
 	}
 	if newest.Lease != 0 {
 		l.key = appendLeased(l.key[:0], newest.Lease, key)
-		l.keep(l.others.Add(l.key, nil))
+		l.setErr(l.others.Add(l.key, nil))
 	}
-	if l.block.keys >= l.counts.wanted() {
-		l.endBlock()
-		l.block = block{first: between([]byte(l.listed), []byte(key))}
+	if l.block.keys >= l.counts.target() {
+		l.finishBlock()
+		l.block = block{first: between([]byte(l.lastKey), []byte(key))}
 	}
 	l.block.keys++
 	l.counts.keys++
-	l.listed = key
+	l.lastKey = key
 }
 
-func (l *bulkLoader) endBlock() {
-	l.keep(l.others.Add(appendBlock(nil, l.block.first), binary.AppendUvarint(nil, uint64(l.block.keys))))
+func (l *bulkLoader) finishBlock() {
+	l.setErr(l.others.Add(appendBlock(nil, l.block.first), binary.AppendUvarint(nil, uint64(l.block.keys))))
 }
 
-// put adds a record to the batch. Pebble flushes a batch above half a memtable without inserting it into one.
+// put adds a record to the batch. Pebble flushes a batch larger than half a memtable directly, bypassing the memtable.
 func (l *bulkLoader) put(key, value []byte) error {
 	bytes := l.s.dataDir.MemtableBytes * 3 / 4
 	if l.b != nil && l.bytes()+int64(len(key)+len(value)) > bytes {
@@ -114,15 +115,15 @@ func (l *bulkLoader) put(key, value []byte) error {
 	if l.b == nil {
 		l.b = l.s.db.NewBatchWithSize(int(bytes))
 	}
-	l.keep(l.b.Set(key, value, nil))
+	l.setErr(l.b.Set(key, value, nil))
 	return l.err
 }
 
 func (l *bulkLoader) commit() {
 	if l.b != nil {
-		l.s.makeRoom(l.bytes())
-		l.keep(l.s.stopped())
-		l.keep(l.s.commit(&l.writer))
+		l.s.awaitCapacity(l.bytes())
+		l.setErr(l.s.stopped())
+		l.setErr(l.s.commit(&l.writer))
 		l.b.Close()
 		l.b = nil
 	}

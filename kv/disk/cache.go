@@ -4,23 +4,23 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// The block cache grows with the tables, which hold the keys. Otherwise one list or snapshot would fill all of it with
-// values, which the operating system caches too, and kv.Store if clients read them.
+// The block cache is sized by the tables, which hold the keys. Otherwise one list or snapshot would fill all of it with
+// values, which the operating system already caches, as does kv.Store if clients read them.
 const (
-	cacheBytesLeast = 8 << 20
-	// tableExpansion is how much larger than their files the blocks of the tables may be.
+	cacheBytesMin = 8 << 20
+	// tableExpansion is the allowed ratio of the tables' cached blocks to their size on disk.
 	tableExpansion = 4
 )
 
-// fitCache limits the cache to what the open stores need. It is given the metrics of this one.
-func (s *store) fitCache(m *pebble.Metrics) {
+// resizeCache limits the block cache to what the open stores need. m is this store's metrics.
+func (s *store) resizeCache(m *pebble.Metrics) {
 	f := s.dataDir
 	if f.Deterministic || f.SortDir != "" {
 		return
 	}
-	// Pebble takes memtables out of the cache. Without space for one more, each flush would evict all blocks.
+	// Pebble charges memtables to the cache. Without space for one more, each flush would evict all blocks.
 	memtables := max((memtablesMax-1)*f.MemtableBytes, int64(m.MemTable.Size))
-	s.cacheBytes.Store(cacheBytesLeast + tableExpansion*m.Total().TablesSize + memtables)
+	s.cacheBytes.Store(cacheBytesMin + tableExpansion*m.Total().TablesSize + memtables)
 	unused := f.pebbleCacheBytes()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -28,7 +28,7 @@ func (s *store) fitCache(m *pebble.Metrics) {
 		unused -= open.cacheBytes.Load()
 	}
 	f.reserveCache(max(0, unused))
-	s.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesLeast+f.MemtableBytes)
+	s.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesMin+f.MemtableBytes)
 }
 
 // reserveCache keeps blocks out of a part of the cache: Pebble has no other way to resize it. The caller holds f.mu.

@@ -10,72 +10,73 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Events are in the order of changes, and versions in the order of keys. So changes are read in parts: the events of a
-// part, then its versions in the order of keys, which costs a third less. Parts start with one change, and double while
-// little has to be copied: large values would cost more than the order saves. Changes, whose callers read the whole
-// history, keeps only the handle of a large value, and fetches it when it is visited.
+// Events are sorted by revision, and versions by key. So changes are read in chunks: first the chunk's events, then its
+// versions in key order, which costs a third less. The first chunk has one change, and the size doubles as long as
+// little has to be copied: copying large values would cost more than the ordering saves. Changes, whose callers read
+// the whole history, keeps only the handle of a large value, and fetches the value when it is visited.
 const (
 	changesMax      = 32768
-	changesBytesMax = 4 << 20 // of keys and values; values beyond are read one by one
+	changesBytesMax = 4 << 20 // of keys and values; further values are read one by one
 	smallValueBytes = 1 << 10
 )
 
-// part is some changes that follow each other.
-type part struct {
-	changes []made
-	order   []int  // of changes, by key
+// changeChunk is a run of consecutive changes.
+type changeChunk struct {
+	changes []changeRead
+	order   []int  // indexes into changes, sorted by key
 	bytes   []byte // keys and values
 }
 
-// made is a version that a change has made.
-type made struct {
-	moment
+// changeRead is a change that is being read: which versions are needed, and the results.
+type changeRead struct {
+	position
 	key       []byte
 	name      string // the key, for Events
 	v, before kv.Stored
 
-	value    bool // v is wanted with its value
-	previous bool // before is to be looked up, if the event does not suffice
-	both     bool // and is wanted with its value
-	read     bool // nothing is left to seek
-	mayDefer bool // a large value may stay in its file until it is visited
+	wantValue       bool // v is needed with its value
+	wantBefore      bool // before must be looked up, because the event does not suffice
+	wantBeforeValue bool // before is needed with its value
+	done            bool // no more seeks are needed
+	mayDefer        bool // a large value may stay in its file until it is visited
 
-	deferred pebble.LazyValue // such a value; it has no Fetcher otherwise
+	deferred pebble.LazyValue // the handle of such a value; its Fetcher is nil otherwise
 	fetcher  pebble.LazyFetcher
 }
 
 // Changes implements kv.DiskReader.
 func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *kv.Stored) bool) error {
-	return r.changes(from, to, func(c *made) { c.value, c.mayDefer = value, value },
-		func(c *made) bool { return visit(c.key, &c.v) })
+	return r.changes(from, to, func(c *changeRead) { c.wantValue, c.mayDefer = value, value },
+		func(c *changeRead) bool { return visit(c.key, &c.v) })
 }
 
 // Events implements the eventReader of package kv.
 func (r *reader) Events(
 	from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *kv.Stored) bool,
 ) error {
-	return r.changes(from, to, func(c *made) {
+	return r.changes(from, to, func(c *changeRead) {
 		c.name = string(c.key)
-		c.value, c.both = want(c.name)
-		// The event has the version that it has replaced, without a value. That may be of the same revision, and its
-		// numbers are missing if 0.2.0 has written it.
-		if c.previous = c.both || c.before.Version.Version == 0 || c.before.ModRevision == c.mod; c.previous {
+		c.wantValue, c.wantBeforeValue = want(c.name)
+		// The event has the superseded version, without its value. That version may be of the same revision, and has no
+		// numbers if 0.2.0 wrote the event.
+		if c.wantBefore = c.wantBeforeValue || c.before.Version.Version == 0 ||
+			c.before.ModRevision == c.mod; c.wantBefore {
 			c.before = kv.Stored{}
 		}
-		if c.read = !c.value; c.read {
+		if c.done = !c.wantValue; c.done {
 			c.v.ModRevision, c.v.Sub = c.mod, c.sub
 		}
-	}, func(c *made) bool { return visit(c.name, &c.v, &c.before) })
+	}, func(c *changeRead) bool { return visit(c.name, &c.v, &c.before) })
 }
 
-// changes has plan say what to read of each change, and then visits it.
-func (r *reader) changes(from, to int64, plan func(*made), visit func(*made) bool) error {
-	events, err := r.also(appendEvent(nil, moment{mod: max(from, 0)}), appendEvent(nil, moment{mod: to + 1}))
+// changes calls plan to select what to read of each change, and then visits the change.
+func (r *reader) changes(from, to int64, plan func(*changeRead), visit func(*changeRead) bool) error {
+	events, err := r.newIter(appendEvent(nil, position{mod: max(from, 0)}), appendEvent(nil, position{mod: to + 1}))
 	if err != nil {
 		return err
 	}
-	defer r.done(events)
-	var p part
+	defer r.closeIter(events)
+	var p changeChunk
 	events.First()
 	for n := 1; events.Valid(); {
 		if err := p.readEvents(events, n); err != nil {
@@ -84,10 +85,10 @@ func (r *reader) changes(from, to int64, plan func(*made), visit func(*made) boo
 		for i := range p.changes {
 			plan(&p.changes[i])
 		}
-		if err := r.readPart(&p); err != nil {
+		if err := r.readChunk(&p); err != nil {
 			return wrap(err)
 		}
-		if goOn, err := r.visitPart(&p, visit); !goOn {
+		if more, err := r.visitChunk(&p, visit); !more {
 			return wrap(err)
 		}
 		n = p.nextSize(n)
@@ -95,14 +96,15 @@ func (r *reader) changes(from, to int64, plan func(*made), visit func(*made) boo
 	return wrap(events.Error())
 }
 
-// visitPart reads what readPart has left. Those values are copied only if the iterator has to move on.
-func (r *reader) visitPart(p *part, visit func(*made) bool) (goOn bool, err error) {
-	var scratch part
+// visitChunk visits a chunk, and reads what readChunk has skipped. Those values are copied only if the iterator has to
+// move on.
+func (r *reader) visitChunk(p *changeChunk, visit func(*changeRead) bool) (more bool, err error) {
+	var scratch changeChunk
 	for i := range p.changes {
 		c := &p.changes[i]
-		if !c.read {
+		if !c.done {
 			scratch.bytes = r.scratch[:0]
-			err = r.readMade(c, r.it.SeekPrefixGE, &scratch) // unlike SeekGE, it uses the Bloom filters
+			err = r.readChange(c, r.it.SeekPrefixGE, &scratch) // unlike SeekGE, it uses the Bloom filters
 			r.scratch = scratch.bytes
 		} else if c.deferred.Fetcher != nil {
 			err = r.fetch(c.deferred, c.key, &c.v)
@@ -114,13 +116,13 @@ func (r *reader) visitPart(p *part, visit func(*made) bool) (goOn bool, err erro
 	return true, nil
 }
 
-// nextSize returns the size of the part after this one, whose size was n.
-func (p *part) nextSize(n int) int {
+// nextSize returns the size of the next chunk, given the size n of this one.
+func (p *changeChunk) nextSize(n int) int {
 	values, copied := 0, 0
 	for i := range p.changes {
 		if c := &p.changes[i]; c.deferred.Fetcher != nil {
 			values++
-		} else if c.value {
+		} else if c.wantValue {
 			values, copied = values+1, copied+c.v.Length+len(c.before.Value)
 		}
 	}
@@ -131,7 +133,7 @@ func (p *part) nextSize(n int) int {
 }
 
 // readEvents reads the next n events, or fewer if their keys are long.
-func (p *part) readEvents(events *pebble.Iterator, n int) error {
+func (p *changeChunk) readEvents(events *pebble.Iterator, n int) error {
 	p.changes, p.order, p.bytes = p.changes[:0], p.order[:0], p.bytes[:0]
 	for ; events.Valid() && len(p.changes) < n && len(p.bytes) < changesBytesMax/2; events.Next() {
 		m, err := parseEvent(events.Key())
@@ -147,21 +149,21 @@ func (p *part) readEvents(events *pebble.Iterator, n int) error {
 			return err
 		}
 		p.order = append(p.order, len(p.changes))
-		p.changes = append(p.changes, made{moment: m, key: p.keep(c.key), before: c.before})
+		p.changes = append(p.changes, changeRead{position: m, key: p.copy(c.key), before: c.before})
 	}
 	return nil
 }
 
-// keep copies bytes that an iterator has given.
-func (p *part) keep(b []byte) []byte {
+// copy copies bytes that belong to an iterator.
+func (p *changeChunk) copy(b []byte) []byte {
 	start := len(p.bytes)
 	p.bytes = append(p.bytes, b...)
 	return p.bytes[start:len(p.bytes):len(p.bytes)]
 }
 
-// readPart reads the versions of the part, in the order of keys.
-func (r *reader) readPart(p *part) error {
-	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].read }); len(p.order) == 0 ||
+// readChunk reads the versions of the chunk, in key order.
+func (r *reader) readChunk(p *changeChunk) error {
+	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].done }); len(p.order) == 0 ||
 		len(p.order) == 1 && !p.changes[p.order[0]].mayDefer {
 		return nil
 	}
@@ -183,17 +185,17 @@ func (r *reader) readPart(p *part) error {
 }
 
 // readAhead reads the versions of a change into p.
-func (r *reader) readAhead(c *made, p *part) error {
-	if c.read = true; !c.mayDefer {
-		err := r.readMade(c, r.it.SeekGE, p)
-		if c.previous {
-			c.before.Value = p.keep(c.before.Value)
+func (r *reader) readAhead(c *changeRead, p *changeChunk) error {
+	if c.done = true; !c.mayDefer {
+		err := r.readChange(c, r.it.SeekGE, p)
+		if c.wantBefore {
+			c.before.Value = p.copy(c.before.Value)
 		} else {
-			c.v.Value = p.keep(c.v.Value)
+			c.v.Value = p.copy(c.v.Value)
 		}
 		return err
 	}
-	if err := r.readVersion(c.key, c.moment, false, r.it.SeekGE); err != nil {
+	if err := r.readVersion(c.key, c.position, false, r.it.SeekGE); err != nil {
 		return err
 	}
 	if v := r.it.LazyValue(); r.v.Length > smallValueBytes && blobFetcher(v) != nil {
@@ -203,26 +205,27 @@ func (r *reader) readAhead(c *made, p *part) error {
 	}
 	err := r.value(r.it)
 	c.v = r.v
-	c.v.Value = p.keep(c.v.Value)
+	c.v.Value = p.copy(c.v.Value)
 	return err
 }
 
-// readMade reads the versions of a change. The value that it reads last is the iterator's, and p keeps the other.
-func (r *reader) readMade(c *made, seek func([]byte) bool, p *part) error {
-	if err := r.readVersion(c.key, c.moment, c.value, seek); err != nil {
+// readChange reads the versions of a change. The value that it reads last aliases the iterator; the other is copied
+// into p.
+func (r *reader) readChange(c *changeRead, seek func([]byte) bool, p *changeChunk) error {
+	if err := r.readVersion(c.key, c.position, c.wantValue, seek); err != nil {
 		return err
 	}
-	if c.v, c.previous = r.v, c.previous && r.v.Version.Version != 1; !c.previous {
+	if c.v, c.wantBefore = r.v, c.wantBefore && r.v.Version.Version != 1; !c.wantBefore {
 		return nil
 	}
-	c.v.Value = p.keep(c.v.Value)
+	c.v.Value = p.copy(c.v.Value)
 	for r.it.Next() { // a key's older versions follow it
 		found, err := r.read(r.it, false)
 		if err != nil || !bytes.Equal(found, c.key) {
 			return err
 		}
 		if r.v.ModRevision < c.mod {
-			if c.both {
+			if c.wantBeforeValue {
 				err = r.value(r.it)
 			}
 			c.before = r.v
@@ -232,13 +235,13 @@ func (r *reader) readMade(c *made, seek func([]byte) bool, p *part) error {
 	return r.it.Error()
 }
 
-// readVersion reads the version of a key that was made at a moment into r.v. That has to exist.
-func (r *reader) readVersion(key []byte, m moment, value bool, seek func([]byte) bool) error {
-	if r.buf = appendMoment(r.buf[:0], key, m); !seek(r.buf) {
+// readVersion reads the version of a key at a position into r.v. The version must exist.
+func (r *reader) readVersion(key []byte, m position, value bool, seek func([]byte) bool) error {
+	if r.buf = appendPosition(r.buf[:0], key, m); !seek(r.buf) {
 		return cmp.Or(r.it.Error(), errKey(r.buf))
 	}
 	found, err := r.read(r.it, value)
-	if err == nil && (!bytes.Equal(found, key) || (moment{r.v.ModRevision, r.v.Sub}) != m) {
+	if err == nil && (!bytes.Equal(found, key) || (position{r.v.ModRevision, r.v.Sub}) != m) {
 		return errKey(r.buf)
 	}
 	return err

@@ -21,34 +21,33 @@ import (
 // the keys, or the notes. Members with different formats exchange full snapshots.
 const checkpointFormat = 1
 
-// The methods of checkpoint.Store may be called on any store of the directory, also after that was succeeded and
-// closed.
+// The methods of checkpoint.Store may be called on any store of the directory, even one that was replaced and closed.
 var _ checkpoint.Store = (*store)(nil)
 
 // CheckpointFormat implements checkpoint.Store.
 func (s *store) CheckpointFormat() uint64 { return checkpointFormat }
 
 // Checkpoint implements checkpoint.Store, for the store in use. No Commit runs meanwhile. A Trim may: each of its
-// batches records how far it has come.
+// batches records its progress.
 func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 	if s = s.dataDir.inUse(); s == nil {
 		return nil, wrap(errClosed)
 	}
-	s.pace.rests.hurry() // commands wait for this flush
+	s.pace.throttle.suspend() // commands wait for this flush
 	//mutant:skip disk-checkpoint-not-flushed
 	if err := s.Sync(); err != nil {
 		return nil, err
 	}
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.release()
 	c := &pinnedFiles{store: s}
 	var err error
 	if c.memory, c.tables, err = s.pins.capture(func(dir string) error { return s.db.Checkpoint(dir) }); err == nil {
 		err = c.list()
 	}
-	// A checkpoint of a truncated MANIFEST would be valid, and lack commands.
+	// A checkpoint of a truncated MANIFEST would look valid, but be missing commands.
 	if err = cmp.Or(s.checkManifest(true), s.checkFiles(), err); err != nil {
 		s.report(err)
 		c.Close()
@@ -60,7 +59,7 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 // pinnedFiles is a checkpoint.Checkpoint. It does not keep its store open, or a restore would have to wait for it.
 type pinnedFiles struct {
 	store  *store
-	memory pebblevfs.FS // has the MANIFEST and the markers
+	memory pebblevfs.FS // holds the MANIFEST and the markers
 	tables []string     // paths
 	files  []checkpoint.File
 }
@@ -111,7 +110,7 @@ func (c *pinnedFiles) Open(f checkpoint.File) (checkpoint.Content, error) {
 	return files.Open(at, pebblevfs.SequentialReadsOption)
 }
 
-// Verify implements checkpoint.Checkpoint. A corrupt file stops the store: each further checkpoint would have it too.
+// Verify implements checkpoint.Checkpoint. A corrupt file stops the store: every later checkpoint would contain it.
 func (c *pinnedFiles) Verify(f checkpoint.File) error {
 	content, err := c.Open(f)
 	if err != nil {
@@ -125,11 +124,11 @@ func (c *pinnedFiles) Verify(f checkpoint.File) error {
 	return c.store.stopped()
 }
 
-// pinnedShare says when a tight disk cannot afford a checkpoint: when closing it adds one in pinnedShare to the free
-// space. With no such margin, no transfer could finish on a small disk.
+// On a nearly full disk, a checkpoint is aborted if closing it would increase the free space by more than
+// 1/pinnedShare. Without that margin, no transfer could finish on a small disk.
 const pinnedShare = 4
 
-// Err implements checkpoint.Checkpoint. Obsolete tables must not be what makes a server reject writes.
+// Err implements checkpoint.Checkpoint. Pinned obsolete tables must not cause the server to reject writes.
 func (c *pinnedFiles) Err() error {
 	return cmp.Or(c.store.stopped(), checkPinned(c.obsoleteBytes(), c.store.freeBytes()))
 }
@@ -146,21 +145,21 @@ func (c *pinnedFiles) obsoleteBytes() (bytes int64) {
 }
 
 func checkPinned(pinned, free int64) error {
-	if free < min(tightBytes, pinnedShare*pinned) {
+	if free < min(lowSpaceBytes, pinnedShare*pinned) {
 		return fmt.Errorf("disk: the checkpoint pins %d MiB of obsolete files, and only %d MiB are free: free disk "+
 			"space, or transfer leadership to a member that has enough", pinned>>20, free>>20)
 	}
 	return nil
 }
 
-// Close implements checkpoint.Checkpoint. What is not removed here is removed at the next start.
+// Close implements checkpoint.Checkpoint. Files that it does not remove are removed at the next start.
 func (c *pinnedFiles) Close() {
 	s := c.store
 	obsolete := s.pins.unpin(c.tables)
-	if c.tables = nil; s.enter() != nil {
+	if c.tables = nil; s.acquire() != nil {
 		return
 	}
-	defer s.leave()
+	defer s.release()
 	for _, name := range obsolete {
 		if err := s.pins.FS.Remove(name); err != nil {
 			s.logger.Warn("failed to remove obsolete table; will retry at the next start", "error", err)
@@ -168,7 +167,7 @@ func (c *pinnedFiles) Close() {
 	}
 }
 
-// spareBytes is what a received checkpoint leaves free for the WAL.
+// spareBytes is the space that a received checkpoint must leave free for the WAL.
 const spareBytes = 64 << 20
 
 // CheckSpace implements checkpoint.Store.
@@ -180,7 +179,7 @@ func (s *store) CheckSpace(bytes int64) error {
 	return nil
 }
 
-// SuccessorFrom is Successor for a store that has the files of a checkpoint, and leaves those as they are.
+// SuccessorFrom is Successor for a store that starts with the files of a checkpoint. It does not modify those files.
 func (s *store) SuccessorFrom(files *checkpoint.Received) (kv.Disk, error) {
 	if files.Format != checkpointFormat {
 		return nil, fmt.Errorf("disk: the checkpoint has format %d, and this version of Balsa reads %d",

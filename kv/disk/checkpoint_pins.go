@@ -23,10 +23,10 @@ type pinningFS struct {
 	taking sync.Mutex // held while a checkpoint is taken
 
 	mu       sync.Mutex
-	memory   pebblevfs.FS    // has target, while a checkpoint is taken
+	memory   pebblevfs.FS    // holds target while a checkpoint is taken
 	linked   []string        // the tables of that checkpoint
-	pinned   map[string]int  // by path: how many checkpoints have the table
-	obsolete map[string]bool // those that Pebble has removed
+	pinned   map[string]int  // reference count by path: how many checkpoints use the table
+	obsolete map[string]bool // pinned tables whose removal is deferred
 }
 
 func newPinningFS(files pebblevfs.FS, dir string) *pinningFS {
@@ -36,7 +36,7 @@ func newPinningFS(files pebblevfs.FS, dir string) *pinningFS {
 }
 
 // capture calls take with a directory for a checkpoint. It returns the files that take has written there, and the
-// tables that it has pinned, also after an error.
+// tables that it has pinned, even after an error.
 func (p *pinningFS) capture(take func(dir string) error) (memory pebblevfs.FS, tables []string, err error) {
 	p.taking.Lock()
 	defer p.taking.Unlock()
@@ -50,8 +50,8 @@ func (p *pinningFS) capture(take func(dir string) error) (memory pebblevfs.FS, t
 	return memory, tables, err
 }
 
-// of returns the file system that has a name.
-func (p *pinningFS) of(name string) pebblevfs.FS {
+// fsFor returns the file system that holds the named file.
+func (p *pinningFS) fsFor(name string) pebblevfs.FS {
 	if !strings.HasPrefix(name, p.target) {
 		return p.FS
 	}
@@ -61,16 +61,16 @@ func (p *pinningFS) of(name string) pebblevfs.FS {
 }
 
 func (p *pinningFS) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
-	return p.of(name).Create(name, category)
+	return p.fsFor(name).Create(name, category)
 }
 
-func (p *pinningFS) OpenDir(name string) (pebblevfs.File, error) { return p.of(name).OpenDir(name) }
+func (p *pinningFS) OpenDir(name string) (pebblevfs.File, error) { return p.fsFor(name).OpenDir(name) }
 func (p *pinningFS) MkdirAll(dir string, mode os.FileMode) error {
-	return p.of(dir).MkdirAll(dir, mode)
+	return p.fsFor(dir).MkdirAll(dir, mode)
 }
-func (p *pinningFS) List(dir string) ([]string, error)            { return p.of(dir).List(dir) }
-func (p *pinningFS) Stat(name string) (pebblevfs.FileInfo, error) { return p.of(name).Stat(name) }
-func (p *pinningFS) RemoveAll(name string) error                  { return p.of(name).RemoveAll(name) }
+func (p *pinningFS) List(dir string) ([]string, error)            { return p.fsFor(dir).List(dir) }
+func (p *pinningFS) Stat(name string) (pebblevfs.FileInfo, error) { return p.fsFor(name).Stat(name) }
+func (p *pinningFS) RemoveAll(name string) error                  { return p.fsFor(name).RemoveAll(name) }
 
 // Link pins a table, if the link is for a checkpoint. Pebble removes no table before it has linked them all.
 func (p *pinningFS) Link(from, to string) error {
@@ -88,7 +88,7 @@ func (p *pinningFS) Remove(name string) error {
 	if p.deferRemoval(name) {
 		return nil
 	}
-	return p.of(name).Remove(name)
+	return p.fsFor(name).Remove(name)
 }
 
 // deferRemoval marks a table as obsolete, and reports whether it is pinned.

@@ -50,9 +50,9 @@ func receive(t testing.TB, c checkpoint.Checkpoint, at uint64, by kv.Disk, to ch
 
 func setIndex[T ~uint64](to *T, n uint64) { *to = T(n) }
 
-// transfer takes a checkpoint, perhaps in the middle of a trim. The store goes on, and compacts its files. Then it is
-// replaced by the checkpoint.
-func (p *play) transfer() {
+// transfer takes a checkpoint, perhaps in the middle of a trim. The store keeps running, and compacts its files. Then
+// it is replaced by the checkpoint.
+func (p *modelTest) transfer() {
 	c, err := p.d.(*store).Checkpoint()
 	p.must(err)
 	m, more := p.m, p.more
@@ -75,7 +75,7 @@ func putMany(t testing.TB, d kv.Disk, n int) {
 	b, random := &kv.DiskBatch{State: d.State()}, rand.NewChaCha8([32]byte{})
 	for range n {
 		b.State.Current, b.State.Index, b.State.Term = b.State.Current+1, b.State.Index+1, 1
-		for sub, size := range []int{10, 2 * valueInFileBytes} {
+		for sub, size := range []int{10, 2 * blobValueBytesMin} {
 			v := kv.Version{CreateRevision: b.State.Current, ModRevision: b.State.Current, Version: 1}
 			v.Value = make([]byte, size)
 			random.Read(v.Value)
@@ -133,7 +133,7 @@ func TestCheckPinned(t *testing.T) {
 	for _, c := range []struct {
 		pinned, free int64
 		ok           bool
-	}{{0, 0, true}, {1 << 20, 100 << 20, true}, {1 << 40, tightBytes, true}, {200 << 20, 700 << 20, false}} {
+	}{{0, 0, true}, {1 << 20, 100 << 20, true}, {1 << 40, lowSpaceBytes, true}, {200 << 20, 700 << 20, false}} {
 		if err := checkPinned(c.pinned, c.free); (err == nil) != c.ok {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -216,7 +216,7 @@ func TestCorruptCheckpointStopsStore(t *testing.T) {
 	}
 }
 
-// restoreFrom returns the store of a disk after it was given a checkpoint.
+// restoreFrom opens the store on a disk, and restores a checkpoint into it.
 func restoreFrom(t *testing.T, d kv.Disk, files *checkpoint.Received) (kv.DurableStore, error) {
 	st, err := kv.Open(d, 1<<20)
 	noError(t, err)
@@ -224,7 +224,7 @@ func restoreFrom(t *testing.T, d kv.Disk, files *checkpoint.Received) (kv.Durabl
 }
 
 // TestRestoreCheckpointOnRealFiles: tables are linked, the restored store changes no received file, and it rolls back a
-// command that the sender had in part.
+// command that the sender had only partly written.
 func TestRestoreCheckpointOnRealFiles(t *testing.T) {
 	dir := t.TempDir()
 	from, to := openSmall(t, nil, dir+"/from"), openSmall(t, nil, dir+"/to")

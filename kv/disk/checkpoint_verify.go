@@ -37,7 +37,7 @@ func checkName(name string) error {
 }
 
 // VerifyFile implements checkpoint.Store. It checks the checksum of every block, and decompresses only the indexes.
-// Pebble would find a corrupt block when it reads it, and by then the last intact copy may be gone.
+// Pebble would detect a corrupt block only when it reads it, and by then the last intact copy may be gone.
 func (s *store) VerifyFile(f checkpoint.File, content io.ReaderAt) (err error) {
 	if err := checkName(f.Name); err != nil {
 		return err
@@ -95,8 +95,8 @@ func verifyTable(file readable) error {
 	return verifyBlocks(file, blocks)
 }
 
-// verifyBlob verifies a file of values. Pebble exports no decoder for its index, which is a columnar block with a
-// header of 4 bytes. Column 1 has the offset of each block, and then the end of the last.
+// verifyBlob verifies a blob file. Pebble exports no decoder for its index, which is a columnar block with a header of
+// 4 bytes. Column 1 has the offset of each block, and then the end of the last.
 func verifyBlob(file readable) error {
 	ctx := context.Background()
 	r, err := blob.NewFileReader(ctx, file, blob.FileReaderOptions{})
@@ -168,7 +168,7 @@ type window struct {
 	buf    []byte
 }
 
-// from returns at least n bytes from an offset on, which the file must have.
+// from returns at least n bytes, starting at offset. They must be within the file.
 func (w *window) from(offset, n int64) ([]byte, error) {
 	if offset < w.offset || offset+n > w.offset+int64(len(w.buf)) {
 		w.offset, w.buf = offset, w.buf[:min(int64(cap(w.buf)), w.file.size-offset)]

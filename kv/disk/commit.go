@@ -17,28 +17,28 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	return s.CommitNow(batch)
 }
 
-// AwaitRoom is the first half of Commit: it waits while Pebble's flushes or compactions lag.
+// AwaitRoom applies backpressure, as the first half of Commit: it waits while Pebble's flushes or compactions lag.
 func (s *store) AwaitRoom(bytes int) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	s.makeRoom(int64(bytes))
-	return s.leave()
+	s.awaitCapacity(int64(bytes))
+	return s.release()
 }
 
-// CommitNow is the second half of Commit.
+// CommitNow is the second half of Commit: it writes the batch without waiting.
 func (s *store) CommitNow(batch *kv.DiskBatch) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	for i := range batch.Changes {
 		now := &batch.Changes[i].Now
 		now.Length = len(now.Value) // with any other length the version would be read as corrupt
 	}
 	bytes := batchBytes(batch)
 	if s.dataDir.isThrottled() {
-		s.pace.rests.wrote(bytes)
+		s.pace.throttle.recordWrite(bytes)
 	}
 	if s.isPlaceholder() && s.startWriting() == nil { // the caller has its whole log, and replays it
 		if err := s.takeOver(false); err != nil {
@@ -56,22 +56,20 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 	return s.err
 }
 
-// bulkBytesMax bounds the wait of a range read for the batch that has the newest writes.
+// bulkBytesMax bounds the batch size, and so how long a range read waits for the newest changes to be written.
 const bulkBytesMax = 1 << 20
 
-// Bulk returns how many bytes of changes a kv.Store should gather for one Commit, and whether it may do so in the
-// background. Finding each version's position in a memtable is most of the work, and is much faster for thousands in
-// order.
+// Bulk returns how many bytes of changes a kv.Store should buffer for one Commit, and whether it may commit in the
+// background. Memtable insertion is most of the work, and is much faster for thousands of versions in key order.
 func (s *store) Bulk() (bytes int, background bool) {
 	return int(min(s.dataDir.MemtableBytes/16, bulkBytesMax)), !s.dataDir.Deterministic
 }
 
-// write gives Pebble a batch of about so many bytes. An error stops the store.
+// write writes a batch of approximately the given size to Pebble. An error stops the store.
 func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	w := writer{b: s.db.NewBatchWithSize(int(bytes), pebble.WithMaxRetainedSizeBytes(4*bulkBytesMax))}
 	defer w.b.Close()
-	// Pebble searches for a key's position starting from that of the last one. So those that are beside each other come
-	// after each other.
+	// Pebble starts each memtable insertion at the previous one, so adjacent keys are written consecutively.
 	for i := range batch.Changes {
 		w.event(&batch.Changes[i])
 	}
@@ -94,8 +92,8 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	}
 }
 
-// lastRevision is the revision at which a read sees all of a batch. If the batch ends with a part of a command, that is
-// the one after its current revision: the command reads what it has written.
+// lastRevision returns the revision at which a read sees all of a batch. If the batch ends with a part of a command,
+// that is the current revision plus one, because the command reads its own writes.
 func lastRevision(batch *kv.DiskBatch) int64 {
 	if n := len(batch.Changes); n > 0 && batch.Changes[n-1].Now.ModRevision == batch.State.Current+1 {
 		return batch.State.Current + 1
@@ -103,7 +101,7 @@ func lastRevision(batch *kv.DiskBatch) int64 {
 	return batch.State.Current
 }
 
-// byKey returns changes in the order of their keys.
+// byKey returns the changes sorted by key.
 func byKey(changes []kv.DiskChange) []*kv.DiskChange {
 	sorted := make([]*kv.DiskChange, len(changes))
 	for i := range changes {
@@ -113,7 +111,7 @@ func byKey(changes []kv.DiskChange) []*kv.DiskChange {
 	return sorted
 }
 
-// commitCounted is commit for a batch that may have made and removed keys.
+// commitCounted commits a batch that may create and delete keys, and updates the key counts.
 func (s *store) commitCounted(w *writer, changes []kv.DiskChange) error {
 	s.counts.mu.Lock()
 	defer s.counts.mu.Unlock()
@@ -127,7 +125,7 @@ func (s *store) commitCounted(w *writer, changes []kv.DiskChange) error {
 	return s.stopped()
 }
 
-// commit makes what was written part of the store, at once.
+// commit applies the writer's batch atomically.
 func (s *store) commit(w *writer) error {
 	if w.err == nil {
 		s.flushEarly(w.bytes())
@@ -139,23 +137,23 @@ func (s *store) commit(w *writer) error {
 	return s.stopped()
 }
 
-// writer fills a batch of Pebble. Its buffers are used again for each key and value.
+// writer fills a Pebble batch. Its buffers are reused for each key and value.
 type writer struct {
 	b        *pebble.Batch
 	key, val []byte
-	err      error // the first
+	err      error // the first error
 }
 
-func (w *writer) keep(err error) {
+func (w *writer) setErr(err error) {
 	if w.err == nil {
 		w.err = err
 	}
 }
 
-func (w *writer) set(value []byte) { w.keep(w.b.Set(w.key, value, nil)) }
-func (w *writer) delete()          { w.keep(w.b.Delete(w.key, nil)) }
+func (w *writer) set(value []byte) { w.setErr(w.b.Set(w.key, value, nil)) }
+func (w *writer) delete()          { w.setErr(w.b.Delete(w.key, nil)) }
 
-// batchBytes is about what a batch takes in a memtable.
+// batchBytes estimates the size of a batch in a memtable.
 func batchBytes(batch *kv.DiskBatch) int64 {
 	const changeBytes = 2*entryBytes + 70 // a version and its event, without the key and the value
 	n := entryBytes + len(stateKey) + stateBytes
@@ -176,9 +174,9 @@ func (w *writer) version(c *kv.DiskChange) {
 	w.set(c.Now.Value)
 }
 
-// event adds what finds the version by its revision and by its lease.
+// event adds the records that index the version by revision and by lease.
 func (w *writer) event(c *kv.DiskChange) {
-	w.key = appendEvent(w.key[:0], moment{c.Now.ModRevision, c.Now.Sub})
+	w.key = appendEvent(w.key[:0], position{c.Now.ModRevision, c.Now.Sub})
 	w.val = appendChange(w.val[:0], c)
 	w.set(w.val)
 	w.lease(c)

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestConcurrent: reads at a revision see the same while others write and trim, and a count is what a scan finds.
+// TestConcurrent: reads at a revision are repeatable during concurrent writes and trims, and a count matches a scan.
 func TestConcurrent(t *testing.T) {
 	d, err := Open(Options{
 		Dir: t.TempDir() + "/d", CacheBytes: 1 << 20, MemtableBytes: 256 << 10, blockKeys: 4, recentBytesMax: 4000,
@@ -18,7 +18,7 @@ func TestConcurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := d.State()
-	var mu sync.RWMutex // held to read while the floor stays
+	var mu sync.RWMutex // readers hold it to keep the floor from rising
 	floor := int64(1)
 	done := make(chan struct{})
 	var all sync.WaitGroup

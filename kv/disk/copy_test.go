@@ -39,12 +39,12 @@ func filesOf(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestOpenCopy: a copy starts with what the disk has, and goes on as one. Nothing that is done to the copy changes a
-// file of the disk, whether its process has closed it or was killed.
+// TestOpenCopy: a copy starts with the disk's contents, and then works like any disk. No operation on the copy changes
+// a file of the source, whether its process has closed it or was killed.
 func TestOpenCopy(t *testing.T) {
 	long.Test(t)
 	for _, killed := range []bool{false, true} {
-		p := newPlay(t, 1)
+		p := newModelTest(t, 1)
 		p.must(p.d.Close())
 		source := filepath.Join(t.TempDir(), "source")
 		open := func(dir string, open func(Options) (kv.Disk, error)) {
@@ -90,7 +90,7 @@ func TestOpenCopy(t *testing.T) {
 		p.must(p.d.Close())
 		p.must(next.Close())
 		if !maps.Equal(filesOf(t, source), files) {
-			t.Error("the disk's files are not as they were")
+			t.Error("the disk's files have changed")
 		}
 		open(source, Open)
 		p.m, p.floor = before, floor

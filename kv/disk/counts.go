@@ -13,84 +13,84 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// counts says how many keys a range has, without reading them all. With each page of a range, etcd's clients want to
-// know that.
+// counts is an index that counts the keys of a range without reading them all. etcd's API returns that count with each
+// page of a range.
 //
-// The keys are divided into blocks of neighbours, and the number of keys that are there now is known of each. So only
-// the two ends of a range are read. For an older revision, the keys that have come or gone since are taken back: the
-// last of them are in memory, and all are among the events.
+// The key space is divided into contiguous blocks, each with its current key count. So only the two ends of a range are
+// scanned. For an older revision, the creations and deletions since then are subtracted: the most recent ones are in
+// memory, and all are in the events.
 //
-// The blocks are stored in the batches that change them, so they are always those of the state.
+// A block is stored in the same batch that changes it, so the counts always match the state.
 type counts struct {
-	mu     sync.RWMutex // held while a batch is committed, so that the blocks are those of the state
-	blocks []block      // in order; the first starts with the empty key
-	keys   int64        // of all blocks
-	recent recent
-	least  int64 // keys that a block should have
+	mu        sync.RWMutex // held while a batch is committed, so that the blocks match the state
+	blocks    []block      // in order; the first starts with the empty key
+	keys      int64        // of all blocks
+	recent    recent
+	targetMin int64 // minimum target size of a block, in keys
 }
 
-// block is the keys from first on, before the next block's first.
+// block covers the keys from first up to, but excluding, the next block's first.
 type block struct {
 	first   string
 	keys    int64
-	changed int64 // the last revision in which a key came or went
+	changed int64 // the last revision in which a key was created or deleted
 }
 
 const (
-	// blockKeys is about how many keys a block has. Reading them takes as long as adding up all blocks of a large
+	// blockKeys is the target number of keys per block. Scanning them takes as long as summing all blocks of a large
 	// store.
 	blockKeys = 256
-	// blocksMax is about how many blocks there are. In a store with very many keys they are larger.
+	// blocksMax roughly bounds the number of blocks. In a store with very many keys, the blocks grow instead.
 	blocksMax = 1 << 15
 )
 
-// wanted is how many keys a block should have.
-func (c *counts) wanted() int64 { return max(c.least, c.keys/blocksMax) }
+// target returns the target number of keys per block.
+func (c *counts) target() int64 { return max(c.targetMin, c.keys/blocksMax) }
 
 // find returns the index of the block that a key belongs to.
 func (c *counts) find(key string) int {
 	return sort.Search(len(c.blocks), func(i int) bool { return c.blocks[i].first > key }) - 1
 }
 
-// recent is which keys have come or gone lately, in the order of revisions. It is in two halves: when the newer one is
-// full, it replaces the other.
+// recent logs the latest key creations and deletions, in revision order. It has two halves: when the newer one is full,
+// it replaces the older.
 type recent struct {
-	halves   [2]comings
+	halves   [2]deltas
 	bytesMax int64 // of a half
-	newest   int64 // revision that was added
-	since    int64 // it has all that came or went after this revision
+	newest   int64 // the last revision that was added
+	since    int64 // the log is complete after this revision
 }
 
-// comings has the keys apart from the rest, so that the garbage collector need not look at each.
-type comings struct {
-	all  []coming
-	keys []byte // one after the other
+// deltas stores the keys in one separate buffer, so that the garbage collector has no pointers to scan.
+type deltas struct {
+	all  []delta
+	keys []byte // concatenated
 }
 
-type coming struct {
+type delta struct {
 	revision int64
 	key      int32 // its length
-	by       int32 // 1: it came, -1: it went
+	by       int32 // 1: created, -1: deleted
 }
 
-func (c *comings) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)) }
+func (c *deltas) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)) }
 
-// recentBytesMax is for half of the changes that are kept in memory to count keys at older revisions.
+// recentBytesMax bounds each half of recent.
 const recentBytesMax = 8 << 20
 
 func (r *recent) add(key string, revision, by int64) {
-	if revision < r.newest { // a successor is filled in the order of keys, and Undo goes back
-		r.halves, r.since = [2]comings{}, r.newest
+	if revision < r.newest { // a successor is filled in key order, and Undo runs backwards
+		r.halves, r.since = [2]deltas{}, r.newest
 		return
 	}
 	if r.halves[0].bytes() > r.bytesMax {
 		if old := r.halves[1].all; len(old) > 0 {
 			r.since = old[len(old)-1].revision
 		}
-		r.halves[0], r.halves[1] = comings{}, r.halves[0]
+		r.halves[0], r.halves[1] = deltas{}, r.halves[0]
 	}
 	half := &r.halves[0]
-	half.all, half.keys = append(half.all, coming{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
+	half.all, half.keys = append(half.all, delta{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
 	r.newest = revision
 }
 
@@ -108,8 +108,8 @@ func (r *recent) between(from, end string, revision int64) (n int64) {
 	return n
 }
 
-// comes returns 1 if a key comes, -1 if it goes, and else 0.
-func comes(was, is bool) int64 {
+// countDelta returns 1 if a key is created, -1 if it is deleted, and otherwise 0.
+func countDelta(was, is bool) int64 {
 	switch {
 	case is && !was:
 		return 1
@@ -125,7 +125,7 @@ func (c *counts) add(w *writer, changes []kv.DiskChange) (tooLarge bool) {
 	var touched []int
 	for i := range changes {
 		change := &changes[i]
-		by := comes(change.Before.Version.Version > 0, change.Now.Version.Version > 0)
+		by := countDelta(change.Before.Version.Version > 0, change.Now.Version.Version > 0)
 		if by == 0 {
 			continue
 		}
@@ -143,7 +143,7 @@ func (c *counts) add(w *writer, changes []kv.DiskChange) (tooLarge bool) {
 	return tooLarge
 }
 
-func (c *counts) tooLarge(at int) bool { return c.blocks[at].keys > 2*c.wanted() }
+func (c *counts) tooLarge(at int) bool { return c.blocks[at].keys > 2*c.target() }
 
 func appendBlock(b []byte, first string) []byte {
 	return append(append(append(b, kindBlock), first...), 0)
@@ -158,8 +158,8 @@ func (w *writer) block(b *block) {
 // readCounts reads the blocks when a store is opened.
 func (s *store) readCounts() error {
 	c := &s.counts
-	c.blocks, c.least = []block{{}}, s.dataDir.blockKeys
-	newest, err := s.newestRevision() // the blocks have counted the parts of an unfinished one
+	c.blocks, c.targetMin = []block{{}}, s.dataDir.blockKeys
+	newest, err := s.newestRevision() // the blocks already count the parts of an unfinished revision
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (s *store) split(changes []kv.DiskChange) error {
 	return nil
 }
 
-// splitBlock makes of a block some with about as many keys as are wanted. For that it reads them.
+// splitBlock scans a block, and splits it into blocks of about the target size.
 func (s *store) splitBlock(at int) error {
 	c := &s.counts
 	whole, end := c.blocks[at], ""
@@ -215,9 +215,9 @@ func (s *store) splitBlock(at int) error {
 	}
 	defer r.Close()
 	parts := []block{{first: whole.first, changed: whole.changed}}
-	n, wanted, last := int64(0), c.wanted(), []byte(nil)
+	n, target, last := int64(0), c.target(), []byte(nil)
 	if err := r.Scan(whole.first, end, math.MaxInt64, false, func(key []byte, _ *kv.Stored) bool {
-		if parts[len(parts)-1].keys >= wanted && whole.keys-n >= wanted {
+		if parts[len(parts)-1].keys >= target && whole.keys-n >= target {
 			parts = append(parts, block{first: between(last, key), changed: whole.changed})
 		}
 		parts[len(parts)-1].keys++
@@ -248,16 +248,16 @@ func between(a, b []byte) string {
 	return string(b[:n+1])
 }
 
-// merge joins neighbours that have few keys. It waits until a trim has removed what was in them, or one of the few that
-// are left would stand before a great many tombstones.
+// merge joins adjacent blocks that have few keys. It waits until a trim has removed their deleted keys: otherwise
+// counting a part of the merged block would scan a great many tombstones.
 func (s *store) merge(floor int64) error {
 	c := &s.counts
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w := writer{b: s.db.NewBatch()}
 	defer w.b.Close()
-	kept, few := c.blocks[:1], c.wanted()/2
-	joined := false // the last one that is kept
+	kept, few := c.blocks[:1], c.target()/2
+	joined := false // the last block in kept has absorbed others
 	for _, b := range c.blocks[1:] {
 		last := &kept[len(kept)-1]
 		if last.keys+b.keys <= few && max(last.changed, b.changed) <= floor {
@@ -285,14 +285,14 @@ func (s *store) merge(floor int64) error {
 	return s.commit(&w)
 }
 
-// inner is the blocks that lie in a range: it has so many keys in [from, end).
+// inner describes the blocks that lie entirely within a range: they cover [from, end), and have that many keys.
 type inner struct {
 	from, end string
 	keys      int64
-	events    *pebble.Iterator // if not nil, what came or went since has to be read here
+	events    *pebble.Iterator // if not nil, the later creations and deletions must still be subtracted
 }
 
-// inside returns the blocks that lie in a range, as they were at a revision. ok is false if there is none.
+// inside returns the blocks that lie entirely within a range, as of a revision. ok is false if there are none.
 func (s *store) inside(from, end string, revision int64) (in inner, ok bool, err error) {
 	c := &s.counts
 	c.mu.RLock()
@@ -317,13 +317,14 @@ func (s *store) inside(from, end string, revision int64) (in inner, ok bool, err
 		return in, true, nil
 	}
 	in.events, err = s.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendEvent(nil, moment{mod: revision + 1}), UpperBound: []byte{kindEvent + 1, 0},
+		LowerBound: appendEvent(nil, position{mod: revision + 1}), UpperBound: []byte{kindEvent + 1, 0},
 	})
 	return in, true, err
 }
 
-// takeBack reads what came or went since the revision. It reports false if that is longer than to count the keys.
-func (in *inner) takeBack() (ok bool, err error) {
+// rewind subtracts the creations and deletions since the revision. It reports false if scanning the keys would be
+// cheaper.
+func (in *inner) rewind() (ok bool, err error) {
 	defer in.events.Close()
 	left := in.keys
 	for valid := in.events.First(); valid; valid = in.events.Next() {
@@ -339,7 +340,7 @@ func (in *inner) takeBack() (ok bool, err error) {
 			return false, err
 		}
 		if string(c.key) >= in.from && (in.end == "" || string(c.key) < in.end) {
-			in.keys -= comes(c.was, !c.deletes)
+			in.keys -= countDelta(c.existed, !c.deletes)
 		}
 	}
 	return true, in.events.Error()
@@ -350,7 +351,7 @@ func (r *reader) Count(from, end string, revision int64) (int64, error) {
 	revision = min(revision, r.current)
 	in, ok, err := r.s.inside(from, end, revision)
 	if err == nil && in.events != nil {
-		ok, err = in.takeBack()
+		ok, err = in.rewind()
 	}
 	if err != nil {
 		return 0, wrap(err)

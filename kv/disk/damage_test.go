@@ -13,14 +13,14 @@ import (
 )
 
 // readAll reads all that a disk has, and compares it with the model.
-func (p *play) readAll(fs *memfs.FS) error {
+func (p *modelTest) readAll(fs *memfs.FS) error {
 	d, err := Open(Options{Dir: "d", FS: fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: true})
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	// A corrupt end of Pebble's list of files counts as torn. What is left is a state from before, and the log has the
-	// rest, or a snapshot is newer.
+	// A corrupt end of the MANIFEST counts as a torn write. That leaves an earlier state, and the log or a newer
+	// snapshot has the rest.
 	is := d.State()
 	i := slices.IndexFunc(p.states, func(m *model) bool { return m.DiskState == is })
 	if i < 0 {
@@ -42,9 +42,9 @@ func (p *play) readAll(fs *memfs.FS) error {
 	return nil
 }
 
-// TestDamage: corruption in a file is detected, and the error names the file, or nothing is lost by it.
+// TestDamage: corruption in a file either is detected, with an error that names the file, or loses no data.
 func TestDamage(t *testing.T) {
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	for i := range 100 {
 		if p.batch(); i%10 == 0 {
 			p.must(p.d.Sync())
@@ -74,7 +74,7 @@ func TestDamage(t *testing.T) {
 			noticed[path.Ext(name)]++
 			number, _, _ := strings.Cut(path.Base(name), ".")
 			if !strings.Contains(err.Error(), number) {
-				t.Errorf("%s is damaged, and the error is: %v", name, err)
+				t.Errorf("%s is corrupt, and the error is: %v", name, err)
 			}
 			if noticed[path.Ext(name)] == 1 {
 				t.Logf("%s: %v", name, err)

@@ -16,7 +16,7 @@ const directAlignment = 4096
 // directFile reads with O_DIRECT. Dropping the file from the page cache instead would slow down the clients' reads.
 type directFile struct {
 	file *os.File
-	buf  []byte // mapped, and so aligned
+	buf  []byte // allocated with mmap, so that it is aligned
 }
 
 // openDirect fails if the file system does not support direct reads.

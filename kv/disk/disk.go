@@ -18,18 +18,19 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Options are how a disk is opened.
+// Options configures a disk.
 type Options struct {
 	Dir string // a dedicated directory, created if it does not exist
 	FS  vfs.FS // nil: the operating system's
 
-	// CacheBytes is for what is read, and MemtableBytes for what was written and is in no file yet, of which there can
-	// be four. Zero: 256 MiB and 32 MiB. The cache grows with the keys, and takes that much only in a large store.
+	// CacheBytes bounds the block cache, and MemtableBytes each of up to four memtables. The defaults are 256 MiB and
+	// 32 MiB. The cache grows with the keys, and reaches its limit only in a large store.
 	CacheBytes, MemtableBytes int64
 
 	Logger *slog.Logger // nil: slog.Default
 
-	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
+	// Deterministic moves all background work into calls of Sync and Commit, so that the same calls produce the same
+	// files.
 	Deterministic bool
 
 	// SortDir, if set, opens the disk for a bulk load, during which it serves no clients. Restores and imports sort
@@ -40,25 +41,25 @@ type Options struct {
 	UnsafeNoFsync bool
 
 	// EvidenceDir, if set, makes Open return an empty disk instead of failing on a corrupt one, for a caller that can
-	// get its state back. The corrupt store stays as it is until the first Commit or Succeed. Then its corrupt file
+	// restore its state. The corrupt store is left untouched until the first Commit or Succeed. Then its corrupt file
 	// replaces the content of this directory, which must be on the same file system.
 	EvidenceDir string
 
-	// For tests with few keys. Zero: the constants of the same names, and half a memtable.
+	// For tests with few keys. The defaults are the constants of the same names, and half a memtable for bulkBytes.
 	blockKeys, recentBytesMax, bulkBytes int64
 }
 
 const (
-	cacheBytes       = 256 << 20
-	memtableBytes    = 32 << 20
-	memtablesMax     = 4   // that are not flushed yet; then writes wait
-	valueInFileBytes = 128 // values from here on are kept apart from their keys: half as much is written
-	// valueFilesMax is how many files may have the values of neighbours. If that is too few, values that are
-	// overwritten at random are written again at each merge: with 10 million keys and 100 files, 10 bytes for each
-	// byte, and not 6. But neighbours that were written at different times lie apart, and take longer to read.
-	valueFilesMax = 1000
-	blockBytes    = 8 << 10 // what is read at once; the index of a large store must fit the cache
-	// filterBits is what a key takes in a file's filter, by which a search leaves out most files.
+	cacheBytes        = 256 << 20
+	memtableBytes     = 32 << 20
+	memtablesMax      = 4   // unflushed memtables at which writes stall
+	blobValueBytesMin = 128 // values of at least this size go to blob files, which halves the writes
+	// blobDepthMax is how many blob files the values of adjacent keys may be spread over. If it is too low, each Pebble
+	// compaction rewrites randomly overwritten values: with 10 million keys and 100 files, write amplification is 10
+	// instead of 6. The cost is locality: adjacent keys that were written at different times take longer to read.
+	blobDepthMax = 1000
+	blockBytes   = 8 << 10 // the unit of a read; the index of a large store must fit the cache
+	// filterBits is the bits per key of a table's Bloom filter, which lets a lookup skip most tables.
 	filterBits = 10
 )
 
@@ -78,27 +79,27 @@ type store struct {
 
 	written atomic.Int64 // the revision up to which Pebble has all changes
 
-	cacheBytes        atomic.Int64 // see fitCache
+	cacheBytes        atomic.Int64 // see resizeCache
 	valuesExceedCache atomic.Bool
 
 	pace   pace
 	counts counts
 	bulk   *bulkLoader // between AddSorted and EndSorted
 
-	reclaiming atomic.Bool
-	tight      atomic.Bool  // the disk has little free space
-	merged     atomic.Int64 // what Trim had removed when all files were last merged
+	reclaiming          atomic.Bool
+	lowSpace            atomic.Bool  // the disk has little free space
+	trimmedAtCompaction atomic.Int64 // Trimmed at the time of the last full compaction
 	// Only Trim uses these.
-	weighed int64    // what it had removed when reclaim last looked at the size of the files
-	trimmer *trimmer // nil: it has come to its floor
+	trimmedAtCheck int64    // Trimmed when reclaim last checked the size of the files
+	trimmer        *trimmer // nil: the last trim has reached its floor
 
-	life               // its mutex guards these, too:
-	state kv.DiskState // of the last Commit
-	trim  trimState    // of the last Trim
+	lifecycle              // its mutex guards these, too:
+	state     kv.DiskState // of the last Commit
+	trim      trimState    // of the last Trim
 }
 
-// Open opens the disk in a directory, or creates an empty one. It is in the state after the last Commit that a Sync, or
-// Pebble by itself, had written when the process ended.
+// Open opens the disk in a directory, or creates an empty one. It has the state of the last Commit that was flushed, by
+// a Sync or by Pebble itself, before the process exited.
 //
 // Open verifies the store's metadata. No file changes until the first Commit, Trim, Sync or Successor, so a caller that
 // rejects the state and closes the disk leaves the directory as it was.
@@ -132,12 +133,12 @@ func open(o Options) (*store, error) {
 	return f.openCurrent()
 }
 
-// memtableShare is the part of the disk that a memtable may take. All of them can be written at once, and a small disk
-// would be full before anybody sees it coming.
+// A memtable may take 1/memtableShare of the disk. All memtables can be flushed at once, which could otherwise fill a
+// small disk without warning.
 const memtableShare = 64
 
-// fitDisk keeps the memtables small on a small disk. The directory must exist.
-func (o *Options) fitDisk() {
+// limitMemtables keeps the memtables small on a small disk. The directory must exist.
+func (o *Options) limitMemtables() {
 	if o.FS != nil {
 		return
 	}
@@ -146,7 +147,7 @@ func (o *Options) fitDisk() {
 	}
 }
 
-// pebbleCacheBytes is the size of Pebble's cache. Pebble takes the memtables out of it.
+// pebbleCacheBytes is the size of Pebble's cache, to which Pebble also charges the memtables.
 func (o *Options) pebbleCacheBytes() int64 {
 	return orDefault(o.CacheBytes, cacheBytes) + memtablesMax*orDefault(o.MemtableBytes, memtableBytes)
 }
@@ -158,7 +159,7 @@ func orDefault(n, otherwise int64) int64 {
 	return otherwise
 }
 
-// openCurrent opens the store in use, or makes the first. An error closes the directory.
+// openCurrent opens the store in use, or creates the first one. An error closes the directory.
 func (f *dataDir) openCurrent() (*store, error) {
 	if f.current != 0 {
 		return f.openStore(f.current, true)
@@ -174,17 +175,17 @@ func (f *dataDir) openCurrent() (*store, error) {
 }
 
 func (f *dataDir) openStore(number uint64, exists bool) (*store, error) {
-	s := &store{dataDir: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
+	s := &store{dataDir: f, number: number, logger: f.Logger, lifecycle: newLifecycle(), pace: newPace()}
 	f.add(s)
-	s.users = 1 // this call
+	s.refs = 1 // this call
 	err := s.openPebble(exists)
 	if s.db == nil {
-		return nil, errors.Join(s.stopped(), err, f.done(number))
+		return nil, errors.Join(s.stopped(), err, f.onClose(number))
 	}
 	if err == nil {
 		err = wrap(s.readState())
 	}
-	if stopped := s.leave(); err != nil || stopped != nil {
+	if stopped := s.release(); err != nil || stopped != nil {
 		return nil, errors.Join(cmp.Or(err, stopped), s.Close())
 	}
 	return s, nil
@@ -205,7 +206,7 @@ func (s *store) openPebble(exists bool) (err error) {
 	return err
 }
 
-// startWriting applies what opening has staged. It comes before every write. An error stops the store.
+// startWriting applies the file operations that Open has staged. It must precede every write. An error stops the store.
 func (s *store) startWriting() error {
 	err := s.dataDir.commit()
 	if err != nil {
@@ -215,8 +216,8 @@ func (s *store) startWriting() error {
 	return nil
 }
 
-// awaitWriting holds up a compaction until startWriting, or until the store has stopped. One that pebble.Open waits for
-// is failed instead, and Pebble starts it again afterwards.
+// awaitWriting blocks a compaction until startWriting, or until the store has stopped. A compaction that pebble.Open
+// waits for fails instead, and Pebble retries it afterwards.
 func (s *store) awaitWriting() error {
 	if !s.opened.Load() {
 		return errOpening
@@ -231,31 +232,31 @@ func (s *store) awaitWriting() error {
 func (s *store) options() *pebble.Options {
 	o := &s.dataDir.Options
 	files := checkingFS{s.dataDir.pebbleFS(), s.report}
-	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.rests, &s.manifestSynced, o.SortDir != ""}
+	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced, o.SortDir != ""}
 	p := &pebble.Options{
 		FS:                          guarded,
 		Cache:                       s.dataDir.cache,
 		Comparer:                    comparer,
-		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one
-		DisableWAL:                  true,                         // the replicated log is the log
+		FormatMajorVersion:          pebble.FormatValueSeparation, // pinned: a format upgrade is irreversible
+		DisableWAL:                  true,                         // the Raft log serves as the WAL
 		MemTableSize:                uint64(o.MemtableBytes),
 		MemTableStopWritesThreshold: math.MaxInt32, // see pace.go
-		L0CompactionThreshold:       sublevelsLeast,
+		L0CompactionThreshold:       sublevelsMin,
 		L0StopWritesThreshold:       math.MaxInt32,               // as above
-		MaxManifestFileSize:         max(o.MemtableBytes, 1<<20), // a start has all of it in memory
+		MaxManifestFileSize:         max(o.MemtableBytes, 1<<20), // Open reads all of it into memory
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, 2 },
 		Logger:                      logger{s},
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.backgroundError,
 			DataCorruption:  s.corruptionFound,
-			FlushBegin:      s.pace.flushBegins,
-			FlushEnd:        s.pace.flushEnds,
-			CompactionEnd:   func(pebble.CompactionInfo) { s.pace.poke() },
+			FlushBegin:      s.pace.onFlushBegin,
+			FlushEnd:        s.pace.onFlushEnd,
+			CompactionEnd:   func(pebble.CompactionInfo) { s.pace.signal() },
 		},
 	}
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
-			Enabled: true, MinimumSize: valueInFileBytes, MaxBlobReferenceDepth: valueFilesMax,
+			Enabled: true, MinimumSize: blobValueBytesMin, MaxBlobReferenceDepth: blobDepthMax,
 			RewriteMinimumAge: 5 * time.Second, TargetGarbageRatio: s.garbageAllowed(),
 		}
 	}
@@ -264,7 +265,7 @@ func (s *store) options() *pebble.Options {
 		p.Levels[i].BlockSize, p.Levels[i].BlockSizeThreshold = blockBytes, 25
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
-	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // it has most keys, and Pebble would not ask
+	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // Pebble skips the last level's filters
 	if o.SortDir != "" {
 		// A flush waits for two fsyncs per table.
 		for i := range p.TargetFileSizes {
@@ -277,7 +278,7 @@ func (s *store) options() *pebble.Options {
 	return p
 }
 
-// Where the state is, and how far Trim is.
+// The keys of the DiskState and of Trim's progress.
 var (
 	stateKey = []byte{kindState, 0}
 	trimKey  = []byte{kindTrim, 0}
@@ -294,11 +295,11 @@ func (s *store) readState() error {
 		return err
 	}
 	s.written.Store(s.state.Current)
-	s.fitCache(s.db.Metrics())
+	s.resizeCache(s.db.Metrics())
 	return s.readCounts()
 }
 
-// readRecord has parse read the value of a key, if there is one.
+// readRecord calls parse with the value of a key, if the key exists.
 func (s *store) readRecord(key []byte, parse func([]byte) bool) error {
 	b, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -345,10 +346,10 @@ func (s *store) State() kv.DiskState {
 
 // Notes implements kv.Disk.
 func (s *store) Notes(visit func(name string, value []byte) error) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindNote, 0}, UpperBound: []byte{kindNote + 1, 0}})
 	if err != nil {
 		return wrap(err)
@@ -369,20 +370,20 @@ func (s *store) Notes(visit func(name string, value []byte) error) error {
 
 func appendNote(b []byte, name string) []byte { return append(append(append(b, kindNote), name...), 0) }
 
-// Sync implements kv.Disk. It does not wait for a disk that fails: Pebble would try again for ever.
+// Sync implements kv.Disk. It does not wait for a failing disk, on which Pebble would retry forever.
 func (s *store) Sync() error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	// Also without a write: after a failed fsync, what Open has read is durable only with the staged MANIFEST.
+	// Needed even without a write: after a failed fsync, only the staged MANIFEST makes what Open has read durable.
 	if s.startWriting() == nil {
 		//mutant:skip disk-sync-does-not-flush
 		s.flush()
 	}
-	return s.leave()
+	return s.release()
 }
 
-// Untouched reports whether the files are still as Open has found them. Sync would change that.
+// Untouched reports whether no file has been modified since before Open. A Sync would modify them.
 func (s *store) Untouched() bool { return !s.dataDir.stage.Committed() }
 
 // Successor implements kv.Disk.
@@ -416,16 +417,16 @@ func (s *store) Close() error {
 	s.closeBulk()
 	s.fail(errClosed)
 	<-s.closed
-	return wrap(s.dataDir.done(s.number))
+	return wrap(s.dataDir.onClose(s.number))
 }
 
-// backgroundError is called by Pebble, which will try the same again at once.
+// backgroundError is called by Pebble, which then retries the operation immediately.
 func (s *store) backgroundError(err error) {
 	if errors.Is(err, errOpening) {
 		return
 	}
 	if s.stopped() != nil && s.dataDir.hasRealClock() {
-		time.Sleep(10 * time.Millisecond) // until nobody reads any more, and it is closed
+		time.Sleep(10 * time.Millisecond) // avoids a busy loop until the last reader is done and Pebble is closed
 	}
 	s.fail(err)
 }
@@ -435,10 +436,10 @@ func (s *store) corruptionFound(c pebble.DataCorruptionInfo) {
 	s.fail(&corruptionError{c.Path, firstLine{c.Details}.Error()})
 }
 
-// logger is Pebble's way to say something.
+// logger implements pebble.Logger.
 type logger struct{ s *store }
 
-// Infof implements pebble.Logger. What Pebble does by the minute is nobody's business.
+// Infof implements pebble.Logger. It discards Pebble's routine messages.
 func (l logger) Infof(string, ...any) {}
 
 // Errorf implements pebble.Logger.

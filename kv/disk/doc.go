@@ -9,12 +9,12 @@
 // # Keys
 //
 //	note     'a' | name | 0                        ->  value
-//	block    'c' | first key | 0                   ->  how many keys are there, up to the next block
+//	block    'c' | first key | 0                   ->  number of keys, up to the next block
 //	version  'k' | key | 0 | suffix                ->  value
 //	lease    'l' | lease 8 | key | 0               ->  nothing
 //	event    'r' | revision 8 | sub-revision 4 | 0 ->  flags | the version before | key
 //	state    's' | 0                               ->  kv.DiskState
-//	trim     't' | 0                               ->  how far Trim is
+//	trim     't' | 0                               ->  Trim's progress
 //
 //	suffix   ^revision 8 | ^sub-revision 4 | numbers | n
 //

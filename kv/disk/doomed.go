@@ -1,49 +1,49 @@
 package disk
 
-// doomed is keys that a trim has found and not deleted yet.
+// deleteQueue holds the keys that a trim has found and not yet deleted.
 //
-// They lie all over the store, and to find the position of each in a memtable would be most of the trim's work. But a
-// batch of half a memtable never gets there: Pebble sorts it, and writes it to a file. So keys are gathered until they
-// are such a bulk. What is left at the end is deleted a little at a time, because a Commit waits for a batch that goes
-// into the memtable.
-type doomed struct {
+// They are scattered over the key space, so memtable insertion would dominate the cost of a trim. But a batch of half a
+// memtable bypasses the memtable: Pebble sorts it, and writes it to a file. So keys are queued until they fill such a
+// batch. The final remainder is deleted in small batches, because a Commit waits for a batch that goes into the
+// memtable.
+type deleteQueue struct {
 	keys     [][]byte
 	marks    []trimMark
 	unmarked int    // keys after the last mark
 	bytes    int64  // of the keys, as Pebble counts them
-	chunk    []byte // for the next keys
+	chunk    []byte // buffer for the next keys
 }
 
 // trimMark is a point at which a trim can be interrupted.
 type trimMark struct {
-	keys  int       // since the mark before
+	keys  int       // since the previous mark
 	state trimState // once these are deleted
 }
 
 const (
-	// nodeBytes is how much space Pebble asks for in a memtable for an entry, beside its key and value, at least.
+	// nodeBytes is the minimum overhead that Pebble reserves in a memtable for an entry.
 	nodeBytes = 190
-	// doomedChunkBytes is how much memory for keys is taken at a time.
-	doomedChunkBytes = 16 << 10
+	// queueChunkBytes is how much memory for keys is allocated at a time.
+	queueChunkBytes = 16 << 10
 )
 
 // reserve returns an empty slice to which n bytes can be appended.
-func (d *doomed) reserve(n int) []byte {
+func (d *deleteQueue) reserve(n int) []byte {
 	if cap(d.chunk) < n {
-		d.chunk = make([]byte, 0, max(n, doomedChunkBytes))
+		d.chunk = make([]byte, 0, max(n, queueChunkBytes))
 	}
 	return d.chunk
 }
 
 // add adds a key that was appended to a slice from reserve.
-func (d *doomed) add(key []byte) {
+func (d *deleteQueue) add(key []byte) {
 	d.keys, d.chunk = append(d.keys, key), key[len(key):]
 	d.bytes += nodeBytes + int64(len(key))
 	d.unmarked++
 }
 
-// mark says how far the trim is once all keys so far are deleted.
-func (d *doomed) mark(state trimState) {
+// mark records the trim's progress as of the deletion of all keys queued so far.
+func (d *deleteQueue) mark(state trimState) {
 	if n := len(d.marks); n > 0 && d.unmarked == 0 {
 		d.marks[n-1].state = state
 		return
@@ -51,10 +51,10 @@ func (d *doomed) mark(state trimState) {
 	d.marks, d.unmarked = append(d.marks, trimMark{d.unmarked, state}), 0
 }
 
-func (d *doomed) empty() bool { return len(d.marks) == 0 }
+func (d *deleteQueue) empty() bool { return len(d.marks) == 0 }
 
-// take takes the keys up to the first mark, and up to later ones while they are fewer than n.
-func (d *doomed) take(n int) (keys [][]byte, state trimState) {
+// take dequeues keys, one mark at a time, until it has at least n or the queue is empty.
+func (d *deleteQueue) take(n int) (keys [][]byte, state trimState) {
 	taken := 0
 	for len(d.marks) > 0 && taken < n {
 		taken, state, d.marks = taken+d.marks[0].keys, d.marks[0].state, d.marks[1:]
@@ -64,7 +64,7 @@ func (d *doomed) take(n int) (keys [][]byte, state trimState) {
 		d.bytes -= nodeBytes + int64(len(key))
 	}
 	if d.empty() {
-		*d = doomed{} // or the keys would stay in memory
+		*d = deleteQueue{} // or the keys would stay in memory
 	}
 	return keys, state
 }

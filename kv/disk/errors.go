@@ -17,7 +17,7 @@ var (
 	errClosed  = errors.New("closed")
 )
 
-// corruptionError is an error for files that are not as they were written.
+// corruptionError reports a corrupt or missing file.
 type corruptionError struct{ where, what string }
 
 // wholeStore is corruptionError.where if no file is known.
@@ -59,7 +59,7 @@ func (e firstLine) Error() string {
 	return line
 }
 
-// unreadable takes an error at a start for corruption of a file or a directory, unless it is an I/O error.
+// unreadable classifies an error during Open as corruption of a file or a directory, unless it is an I/O error.
 func unreadable(where string, err error) error {
 	if errors.Is(err, errCorrupt) {
 		return wrap(err)

@@ -27,7 +27,7 @@ func put(state *kv.DiskState, value []byte) *kv.DiskBatch {
 	}
 }
 
-// work uses a disk until something fails. It returns what was durable last, and what was committed last.
+// work uses a disk until something fails. It returns the last synced state, and the last committed one.
 func work(fs *memfs.FS, deterministic bool) (synced, committed kv.DiskState, err error) {
 	d, err := Open(Options{
 		Dir: "d", FS: fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: deterministic,
@@ -37,7 +37,7 @@ func work(fs *memfs.FS, deterministic bool) (synced, committed kv.DiskState, err
 	}
 	alone := true
 	defer func() {
-		if err != nil && alone { // it takes nothing more
+		if err != nil && alone { // it accepts no more writes
 			for name, again := range map[string]error{
 				"Commit": d.Commit(put(&kv.DiskState{Current: 1000}, nil)), "Sync": d.Sync(),
 			} {
@@ -84,7 +84,7 @@ func work(fs *memfs.FS, deterministic bool) (synced, committed kv.DiskState, err
 	return synced, committed, nil
 }
 
-// TestFaults: whichever operation fails, an error is returned soon, and what was durable is there after a crash.
+// TestFaults: whichever operation fails, an error is returned promptly, and synced data survives a crash.
 func TestFaults(t *testing.T) {
 	for _, final := range []bool{false, true} {
 		for n := 1; ; n++ {
@@ -118,7 +118,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestFullDisk: the error comes soon, also to a Commit that waits for memory, and then nothing is tried any more.
+// TestFullDisk: the error is returned promptly, even to a stalled Commit, and nothing is retried afterwards.
 func TestFullDisk(t *testing.T) {
 	goroutines := runtime.NumGoroutine()
 	for _, sync := range []bool{false, true} {

@@ -18,7 +18,7 @@ func isTable(name string) bool {
 	return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
 }
 
-// pebbleFS returns the directory's files as Pebble takes them.
+// pebbleFS returns the file system that Pebble uses for the directory.
 func (f *dataDir) pebbleFS() pebblevfs.FS {
 	switch {
 	case f.Deterministic:
@@ -39,7 +39,7 @@ type nativeTables struct {
 	dir    string
 }
 
-func (n nativeTables) of(name string) pebblevfs.FS {
+func (n nativeTables) fsFor(name string) pebblevfs.FS {
 	if isTable(name) {
 		return n.tables
 	}
@@ -50,24 +50,24 @@ func (n nativeTables) Create(name string, category pebblevfs.DiskWriteCategory) 
 	if err := dirpin.Check(name); err != nil {
 		return nil, err
 	}
-	return n.of(name).Create(name, category)
+	return n.fsFor(name).Create(name, category)
 }
 
 func (n nativeTables) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
 	if err := dirpin.Check(name); err != nil {
 		return nil, err
 	}
-	return n.of(name).Open(name, opts...)
+	return n.fsFor(name).Open(name, opts...)
 }
 
 func (n nativeTables) Stat(name string) (pebblevfs.FileInfo, error) {
-	if err := dirpin.Check(name); err != nil { // the size of another volume's file would pass for corruption
+	if err := dirpin.Check(name); err != nil { // the size of another volume's file would be mistaken for corruption
 		return nil, err
 	}
-	return n.of(name).Stat(name)
+	return n.fsFor(name).Stat(name)
 }
 
-// GetDiskUsage asks about the directory of all stores. That of a new store is still staged.
+// GetDiskUsage queries the parent directory of the stores, because a new store's own may still be staged.
 func (n nativeTables) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 	return pebblevfs.Default.GetDiskUsage(n.dir)
 }
@@ -93,7 +93,7 @@ func (unsyncedFile) SyncTo(int64) (full bool, _ error) { return false, nil }
 // twice that free, because a restore has two stores open.
 const (
 	descriptorsMin, descriptorsMax = 32, 1000
-	// descriptorsUncached is for the lock, the MANIFEST, and what a flush and the compactions write.
+	// descriptorsUncached is reserved for the lock, the MANIFEST, and the output files of a flush and the compactions.
 	descriptorsUncached = 16
 )
 

@@ -17,7 +17,7 @@ func TestCachedFiles(t *testing.T) {
 	}
 }
 
-// TestFileCacheIsBounded: reading many files leaves only so many open.
+// TestFileCacheIsBounded: reading many files leaves only a bounded number open.
 func TestFileCacheIsBounded(t *testing.T) {
 	f, err := openDataDir(Options{
 		Dir: "d", FS: memfs.New(), MemtableBytes: 256 << 10, Deterministic: true, blockKeys: blockKeys,

@@ -21,10 +21,10 @@ import (
 )
 
 // The data directory has stores, each in its own subdirectory, and a file that names the one in use. A successor is
-// filled beside the store in use, and replaces it when that file names the successor. Everything that the file does not
-// name is removed with the first write after a start.
+// built next to the store in use, and replaces it when that file names the successor. All other stores are removed with
+// the first write after a start.
 const (
-	storePrefix = "store-" // and its number, from 1
+	storePrefix = "store-" // followed by the store's number, from 1
 	currentFile = "current"
 	currentCopy = "current.copy" // read if currentFile is missing or corrupt
 	lockFile    = "lock"
@@ -37,9 +37,9 @@ type dataDir struct {
 	repair
 	scrubbed scrubStats
 
-	files vfs.FS // below the stage
-	// stage holds back all that opening does to files, here and in Pebble, until the store is first written to. The
-	// caller has accepted its state by then. Before that, files that look obsolete may be the only copy of the keys.
+	files vfs.FS // the underlying file system, without staging
+	// stage defers all file changes of Open, here and in Pebble, until the first write to the store. By then the caller
+	// has accepted its state. Before that, files that look obsolete may be the only copy of the keys.
 	stage    *stagefs.FS
 	writable chan struct{} // closed when the stage is committed
 	commit   func() error  // commits the stage, once
@@ -50,7 +50,7 @@ type dataDir struct {
 	undoLock    func() // removes what taking the lock has created, if nothing was written
 
 	mu      sync.Mutex
-	current uint64            // the number of the store in use; 0: it is not known which
+	current uint64            // the number of the store in use; 0: unknown
 	last    uint64            // the highest number so far
 	open    map[uint64]*store // by number; the directory is closed with the last one
 
@@ -84,7 +84,7 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 	if err := findCurrent(f); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
-	f.fitDisk()
+	f.limitMemtables()
 	f.last = max(f.last, f.current)
 	f.cache = pebble.NewCache(f.pebbleCacheBytes())
 	if f.cachedFiles = cachedFiles(descriptorLimit()); f.Deterministic {
@@ -104,7 +104,7 @@ func (f *dataDir) findCurrent() (err error) {
 	return f.removeOthers()
 }
 
-// takeLock locks the directory, which it creates if need be.
+// takeLock creates the directory if necessary, and locks it.
 func (f *dataDir) takeLock(files vfs.FS) error {
 	name := path.Join(f.Dir, lockFile)
 	names, err := files.List(f.Dir)
@@ -161,12 +161,12 @@ func (f *dataDir) next() uint64 {
 	return f.last
 }
 
-// done is called when a store is closed. It removes one that is not in use.
-func (f *dataDir) done(number uint64) (err error) {
+// onClose is called when a store is closed. It removes the store's files unless it is the store in use.
+func (f *dataDir) onClose(number uint64) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.open[number] == nil {
-		return nil // closed before
+		return nil // already closed
 	}
 	if f.current != 0 && number != f.current {
 		err = f.remove(number)
@@ -212,7 +212,7 @@ func (f *dataDir) stores() (numbers []uint64, err error) {
 	return numbers, err
 }
 
-// removeOthers removes what crashes have left.
+// removeOthers removes the stores that crashes have left behind.
 func (f *dataDir) removeOthers() error {
 	numbers, err := f.stores()
 	if err != nil {
@@ -234,9 +234,9 @@ func (f *dataDir) removeOthers() error {
 	return nil
 }
 
-// hasKeys reports whether something was written to a store. The first one gets its name before that.
+// hasKeys reports whether a store has been written to. currentFile names the first store before that happens.
 func (f *dataDir) hasKeys(number uint64) bool {
-	names, _ := f.stage.List(f.store(number)) // remove fails, too
+	names, _ := f.stage.List(f.store(number)) // after an error, remove fails too
 	return slices.ContainsFunc(names, isTable)
 }
 
@@ -326,11 +326,11 @@ func parseCurrent(b []byte) (number uint64, err error) {
 	return binary.LittleEndian.Uint64(b[5:]), nil
 }
 
-// use makes a store the one in use. The file that names it is replaced as a whole, so that each crash leaves one.
+// use makes a store the one in use. The file that names it is replaced atomically, so a crash leaves a valid one.
 func (f *dataDir) use(number uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.current = 0 // until it is known: both stores stay
+	f.current = 0 // unknown until both files are written, so neither store is removed
 	for _, file := range []string{currentFile, currentCopy} {
 		if err := f.writeCurrent(file, number); err != nil {
 			return err

@@ -10,7 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestSuccessorOnRealFiles: what has no name is removed, also if a process was killed while it filled a successor.
+// TestSuccessorOnRealFiles: stores that currentFile does not name are removed, even if a process was killed while it
+// filled a successor.
 func TestSuccessorOnRealFiles(t *testing.T) {
 	dir := t.TempDir() + "/d"
 	open := func() kv.Disk {
@@ -39,7 +40,7 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 	}
 	d := open()
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, vfs.ErrLocked) {
-		t.Errorf("another process opens the folder: %v", err)
+		t.Errorf("another process opens the directory: %v", err)
 	}
 	state := d.State()
 	next, err := d.Successor()
@@ -62,10 +63,10 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 		t.Errorf("after a start there are %s, with %+v", got, d.State())
 	}
 	ok(d.Close())
-	// No crash loses the name of the store in use, but a copy may. The store can be the only one there is.
+	// A crash never loses currentFile, but a file copy may. The store may then be the only copy of the data.
 	ok(os.Remove(dir + "/current"))
 	ok(os.Remove(dir + "/current.copy"))
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, errCorrupt) || names() != "lock store-2" {
-		t.Errorf("without its name it opens with %v, and leaves %s", err, names())
+		t.Errorf("without the file current it opens with %v, and leaves %s", err, names())
 	}
 }

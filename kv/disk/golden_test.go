@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-// TestGolden: what a small store holds is what is promised to later versions.
+// TestGolden pins the on-disk records of a small store, which later releases must be able to read.
 func TestGolden(t *testing.T) {
 	d, err := Open(Options{Dir: "d", FS: memfs.New(), CacheBytes: 1 << 20, Deterministic: true})
 	if err != nil {

@@ -11,17 +11,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// guard is the files that Pebble writes. The first error stops the store, and no error is reported to Pebble: it would
-// try the same again at once, for ever, and remove files that the manifest may name, if only its sync has failed. What
-// it writes from then on is lost. No such write is acknowledged, because the store has stopped.
+// guard wraps the file system that Pebble writes to. The first error stops the store, and no error is reported to
+// Pebble: it would retry forever, and after a failed MANIFEST fsync it would remove files that the MANIFEST may list.
+// Later writes are discarded. None of them is acknowledged, because the store has stopped.
 type guard struct {
 	vfs.FS
-	stopped func() error
-	fail    func(error)
-	await   func() error // see store.awaitWriting
-	rests   *rests
-	synced  *atomic.Pointer[manifestEnd]
-	bulk    bool // see Options.SortDir
+	stopped  func() error
+	fail     func(error)
+	await    func() error // see store.awaitWriting
+	throttle *throttle
+	synced   *atomic.Pointer[manifestEnd]
+	bulk     bool // see Options.SortDir
 }
 
 // do runs an operation that changes files, unless the store has stopped.
@@ -38,7 +38,7 @@ func (g *guard) do(f func() error) {
 	}
 }
 
-// Create holds up a compaction until the store is written to. Tables are too large to be staged.
+// Create blocks a compaction until the first write to the store, because tables are too large to be staged.
 func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if isTable(name) {
 		if err := g.await(); err != nil {
@@ -111,7 +111,7 @@ func (g *guard) Remove(name string) error {
 
 func (g *guard) Unwrap() vfs.FS { return g.FS }
 
-// guardedFile is a file or a directory that Pebble has made or opened to write. After an error it may have no File.
+// guardedFile is a file or directory that Pebble has opened for writing. After an error its File may be nil.
 type guardedFile struct {
 	vfs.File
 	g        *guard
@@ -138,8 +138,8 @@ func (f *guardedFile) flush() {
 	}
 }
 
-// Write lets other goroutines go first. A compaction would keep a CPU for ten milliseconds at a time, and the
-// steps of a write wait for one several times. It may also rest: see rest.go.
+// Write yields to other goroutines. Otherwise a compaction would hold a CPU for ten milliseconds at a time, and a
+// client's write would wait for one several times. Write may also pause: see rest.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
 	if len(f.buffer)+len(b) > cap(f.buffer) {
 		f.flush()
@@ -151,7 +151,7 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 	}
 	if f.written += int64(len(b)); !f.g.bulk {
 		runtime.Gosched()
-		f.g.rests.after(f.category, len(b))
+		f.g.throttle.afterWrite(f.category, len(b))
 	}
 	return len(b), nil
 }

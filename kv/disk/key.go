@@ -23,30 +23,29 @@ const (
 	kindTrim    = 't'
 )
 
-// suffixBytes is the longest suffix: the moment, four numbers, and the length.
-const suffixBytes = momentBytes + 4*binary.MaxVarintLen64 + 1
+// suffixBytes is the maximum suffix length: the position, four numbers, and the length byte.
+const suffixBytes = positionBytes + 4*binary.MaxVarintLen64 + 1
 
-// appendKey appends the bare key: where a search for its newest version starts.
+// appendKey appends the bare key, which is the seek key for its newest version.
 func appendKey[K []byte | string](b []byte, key K) []byte {
 	b = append(b, kindVersion)
 	b = append(b, key...)
 	return append(b, 0)
 }
 
-// appendAt appends where a search starts for the newest version of a key that is not newer than the revision.
+// appendAt appends the seek key for the newest version of a key at or before the revision.
 func appendAt[K []byte | string](b []byte, key K, revision int64) []byte {
 	b = appendKey(b, key)
 	b = binary.BigEndian.AppendUint64(b, ^uint64(revision))
-	return append(b, 0, 0, 0, 0, momentBytes+1)
+	return append(b, 0, 0, 0, 0, positionBytes+1)
 }
 
-// appendMoment appends the key of the version of a key that was made at a moment, without its numbers: they take no
-// part in the order.
-func appendMoment[K []byte | string](b []byte, key K, m moment) []byte {
+// appendPosition appends the key of the version at a position, without its numbers, which do not affect the order.
+func appendPosition[K []byte | string](b []byte, key K, m position) []byte {
 	b = appendKey(b, key)
 	b = binary.BigEndian.AppendUint64(b, ^uint64(m.mod))
 	b = binary.BigEndian.AppendUint32(b, ^uint32(m.sub))
-	return append(b, momentBytes+1)
+	return append(b, positionBytes+1)
 }
 
 // appendVersion appends the key of a version.
@@ -54,7 +53,7 @@ func appendVersion[K []byte | string](b []byte, key K, v *kv.Stored) []byte {
 	return appendSuffix(appendKey(b, key), v)
 }
 
-// appendSuffix appends what is known of a version but its value.
+// appendSuffix appends a version's metadata: everything but its value.
 func appendSuffix(b []byte, v *kv.Stored) []byte {
 	start := len(b)
 	b = binary.BigEndian.AppendUint64(b, ^uint64(v.ModRevision))
@@ -65,7 +64,8 @@ func appendSuffix(b []byte, v *kv.Stored) []byte {
 	return append(b, byte(len(b)-start+1))
 }
 
-// appendNumbers appends what is known of a version that is no tombstone, but its moment and its value.
+// appendNumbers appends the create revision, version number, lease and value length of a version that is not a
+// tombstone.
 func appendNumbers(b []byte, v *kv.Stored) []byte {
 	b = binary.AppendUvarint(b, uint64(v.ModRevision-v.CreateRevision))
 	b = binary.AppendUvarint(b, uint64(v.Version.Version))
@@ -73,7 +73,7 @@ func appendNumbers(b []byte, v *kv.Stored) []byte {
 	return binary.AppendUvarint(b, uint64(v.Length))
 }
 
-// parseVersion reads the key of a version. key is part of b.
+// parseVersion decodes the key of a version. key aliases b.
 func parseVersion(b []byte, v *kv.Stored) (key []byte, err error) {
 	n := split(b)
 	if n < 2 || b[0] != kindVersion || b[n-1] != 0 {
@@ -85,10 +85,10 @@ func parseVersion(b []byte, v *kv.Stored) (key []byte, err error) {
 	return b[1 : n-1], nil
 }
 
-// parseSuffix reads what appendSuffix has written, and reports whether it has.
+// parseSuffix is the inverse of appendSuffix. It reports whether b is valid.
 func parseSuffix(b []byte, v *kv.Stored) bool {
 	*v = kv.Stored{}
-	if len(b) <= momentBytes || len(b) > suffixBytes || int(b[len(b)-1]) != len(b) {
+	if len(b) <= positionBytes || len(b) > suffixBytes || int(b[len(b)-1]) != len(b) {
 		return false
 	}
 	v.ModRevision = int64(^binary.BigEndian.Uint64(b))
@@ -96,11 +96,11 @@ func parseSuffix(b []byte, v *kv.Stored) bool {
 	if v.ModRevision <= 0 || v.Sub < 0 {
 		return false
 	}
-	b = b[momentBytes : len(b)-1]
+	b = b[positionBytes : len(b)-1]
 	return len(b) == 0 || parseNumbers(&b, v) && len(b) == 0
 }
 
-// parseNumbers takes from b what appendNumbers has written. v has its moment.
+// parseNumbers consumes from b what appendNumbers has written. v.ModRevision must already be set.
 func parseNumbers(b *[]byte, v *kv.Stored) bool {
 	var created, number uint64
 	ok := uvarint(b, &created) && uvarint(b, &number)
@@ -128,37 +128,37 @@ func uvarint(b *[]byte, x *uint64) bool {
 }
 
 // appendEvent appends the key of a change.
-func appendEvent(b []byte, m moment) []byte { return append(m.append(append(b, kindEvent)), 0) }
+func appendEvent(b []byte, m position) []byte { return append(m.append(append(b, kindEvent)), 0) }
 
-func parseEvent(b []byte) (m moment, err error) {
-	if len(b) != 1+momentBytes+1 || b[0] != kindEvent || b[len(b)-1] != 0 {
+func parseEvent(b []byte) (m position, err error) {
+	if len(b) != 1+positionBytes+1 || b[0] != kindEvent || b[len(b)-1] != 0 {
 		return m, errKey(b)
 	}
-	return parseMoment(b[1:]), nil
+	return parsePosition(b[1:]), nil
 }
 
-// change is what an event says of the change that it is about.
+// change is the decoded value of an event.
 type change struct {
 	key     []byte
-	deletes bool // it has made a tombstone
+	deletes bool // the change wrote a tombstone
 
-	// The version of the key before this one, if there was one.
-	before kv.Stored // no revision: there was none. Without eventNumbers it has only its moment and its length
-	was    bool      // it was no tombstone
+	// The previous version of the key, if any.
+	before  kv.Stored // ModRevision is 0 if there was none. Without eventNumbers it has only a position and length
+	existed bool      // before is not a tombstone
 }
 
-// Flags of an event. The others are zero.
+// Flags of an event. All other bits are zero.
 const (
 	eventDeletes  = 1
-	eventReplaces = 2 // there was a version before
-	eventWas      = 4 // and that was no tombstone
-	eventNumbers  = 8 // and all its numbers are there, not its length alone
+	eventReplaces = 2 // there was a previous version
+	eventExisted  = 4 // and it was not a tombstone
+	eventNumbers  = 8 // and the event has all its numbers, not only its length
 )
 
-// appendChange appends the value of an event: flags, the moment and the numbers of the version before, and the key.
+// appendChange appends the value of an event: flags, the position and numbers of the previous version, and the key.
 //
-// With the numbers Trim deletes a version by the very bytes of its key. An equal key of other bytes deletes it, too.
-// But with the race detector Pebble panics if two files start with such keys.
+// The numbers let Trim delete a version by the exact bytes of its key. A key that compares equal but has other bytes
+// would delete it too, but with the race detector Pebble panics if two files start with such keys.
 func appendChange(b []byte, c *kv.DiskChange) []byte {
 	start := len(b)
 	b = append(b, 0)
@@ -167,9 +167,9 @@ func appendChange(b []byte, c *kv.DiskChange) []byte {
 	}
 	if c.Before.ModRevision > 0 {
 		b[start] |= eventReplaces
-		b = moment{c.Before.ModRevision, c.Before.Sub}.append(b)
+		b = position{c.Before.ModRevision, c.Before.Sub}.append(b)
 		if c.Before.Version.Version > 0 {
-			b[start] |= eventWas | eventNumbers
+			b[start] |= eventExisted | eventNumbers
 			b = appendNumbers(b, &c.Before)
 		} else {
 			b = append(b, 0) // the length of a tombstone
@@ -178,20 +178,20 @@ func appendChange(b []byte, c *kv.DiskChange) []byte {
 	return append(b, c.Key...)
 }
 
-// parseChange reads the value of an event. The key is part of b.
+// parseChange decodes the value of an event. The key aliases b.
 func parseChange(b []byte) (c change, err error) {
-	if len(b) == 0 || b[0]&^(eventDeletes|eventReplaces|eventWas|eventNumbers) != 0 {
+	if len(b) == 0 || b[0]&^(eventDeletes|eventReplaces|eventExisted|eventNumbers) != 0 {
 		return c, errKey(b)
 	}
-	c.deletes, c.was, c.key = b[0]&eventDeletes != 0, b[0]&eventWas != 0, b[1:]
+	c.deletes, c.existed, c.key = b[0]&eventDeletes != 0, b[0]&eventExisted != 0, b[1:]
 	if b[0]&eventReplaces == 0 {
 		return c, nil
 	}
-	if len(c.key) < momentBytes {
+	if len(c.key) < positionBytes {
 		return c, errKey(b)
 	}
-	m := parseMoment(c.key)
-	c.before.ModRevision, c.before.Sub, c.key = m.mod, m.sub, c.key[momentBytes:]
+	m := parsePosition(c.key)
+	c.before.ModRevision, c.before.Sub, c.key = m.mod, m.sub, c.key[positionBytes:]
 	var ok bool
 	if b[0]&eventNumbers != 0 {
 		ok = parseNumbers(&c.key, &c.before)
@@ -204,7 +204,7 @@ func parseChange(b []byte) (c change, err error) {
 	return c, nil
 }
 
-// appendLeased appends the key that says that a key is attached to a lease.
+// appendLeased appends the key of the record that attaches a key to a lease.
 func appendLeased[K []byte | string](b []byte, lease int64, key K) []byte {
 	b = append(b, kindLease)
 	b = binary.BigEndian.AppendUint64(b, uint64(lease))
@@ -227,13 +227,13 @@ func parseLeased(b []byte) (key []byte, err error) {
 	return b[9 : len(b)-1], nil
 }
 
-// errKey is the error for bytes that this package cannot have written. Pebble has found their checksum right.
+// errKey is the error for a record that has a valid checksum, but that this package cannot have written.
 func errKey(b []byte) error {
 	return &corruptionError{wholeStore, fmt.Sprintf("invalid record %.100q", b)}
 }
 
-// split returns where the suffix starts. Pebble also calls it with what is left of a key whose prefix it has taken
-// away, and with the last byte alone.
+// split returns the offset of the suffix. Pebble also calls it with a key whose prefix it has stripped, and with the
+// last byte alone.
 func split(b []byte) int {
 	if len(b) == 0 {
 		return 0
@@ -241,13 +241,13 @@ func split(b []byte) int {
 	return max(0, len(b)-int(b[len(b)-1]))
 }
 
-// compareSuffixes compares the moments, and so all that comes before the numbers. If these counted, or the length, a
-// search for a moment would miss the version that was made in it.
+// compareSuffixes compares only the positions. If the numbers or the length counted, a seek to a position would miss
+// the version at that position.
 func compareSuffixes(a, b []byte) int {
 	if len(a) == 0 || len(b) == 0 {
 		return cmp.Compare(len(a), len(b))
 	}
-	return bytes.Compare(a[:min(len(a)-1, momentBytes)], b[:min(len(b)-1, momentBytes)])
+	return bytes.Compare(a[:min(len(a)-1, positionBytes)], b[:min(len(b)-1, positionBytes)])
 }
 
 func compare(a, b []byte) int {
@@ -283,7 +283,7 @@ var comparer = (&pebble.Comparer{
 	},
 }).EnsureDefaults()
 
-// separator appends a key that is at least a and less than b, and short: the index of a file is made of such keys.
+// separator appends a short key in [a, b), for the index of a table.
 func separator(dst, a, b []byte) []byte {
 	p, q := a[:split(a)], b[:split(b)]
 	i := 0
@@ -293,7 +293,8 @@ func separator(dst, a, b []byte) []byte {
 	if i < len(p) && i < len(q) && p[i]+1 < q[i] {
 		return append(append(append(dst, p[:i]...), p[i]+1), 0)
 	}
-	// The bytes are adjacent, so any later one can be raised. Otherwise the index would hold a long key whole.
+	// The differing bytes are consecutive, so increment a later byte of a. Otherwise the index would hold a long key in
+	// full.
 	for j := i + 1; i < len(q) && j < len(p)-1; j++ {
 		if p[j] < 0xff {
 			return append(append(append(dst, p[:j]...), p[j]+1), 0)

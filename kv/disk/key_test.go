@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// sampleKeys are keys whose order is easily got wrong: prefixes of others, with zeros and largest bytes in them.
+// sampleKeys returns keys that are easy to order wrongly: prefixes of each other, with 0x00 and 0xff bytes.
 func sampleKeys() (keys [][]byte) {
 	parts := []string{"", "\x00", "\x01", "\x0d", "a", "\xff"}
 	for _, a := range parts {
@@ -66,7 +66,7 @@ func same(a, b *kv.Stored) bool {
 	return reflect.DeepEqual(x, y)
 }
 
-// TestKeyOrder: versions are in the order of their keys, and of a key the newest comes first.
+// TestKeyOrder: versions are sorted by key, and then newest first.
 func TestKeyOrder(t *testing.T) {
 	type made struct {
 		key []byte
@@ -88,10 +88,10 @@ func TestKeyOrder(t *testing.T) {
 			t.Fatalf("%+v has a suffix of %d bytes", a.Stored, len(x)-len(a.key)-2)
 		}
 		if compare(appendKey(nil, a.key), x) >= 0 {
-			t.Fatalf("the search for %q begins after %+v", a.key, a.Stored)
+			t.Fatalf("the seek for %q lands after %+v", a.key, a.Stored)
 		}
-		if m := (moment{a.ModRevision, a.Sub}); compare(appendMoment(nil, a.key, m), x) != 0 {
-			t.Fatalf("%+v is not found by its moment", a.Stored)
+		if m := (position{a.ModRevision, a.Sub}); compare(appendPosition(nil, a.key, m), x) != 0 {
+			t.Fatalf("%+v is not found by its position", a.Stored)
 		}
 		for _, b := range all {
 			y := appendVersion(nil, b.key, &b.Stored)
@@ -110,7 +110,7 @@ func TestKeyOrder(t *testing.T) {
 	}
 }
 
-// TestSeparator: what is between two keys is at least the first, and less than the second.
+// TestSeparator: the separator of two keys is at least the first, and less than the second.
 func TestSeparator(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	keys, versions := sampleKeys(), sampleVersions()
@@ -120,7 +120,7 @@ func TestSeparator(t *testing.T) {
 		case 0:
 			return appendKey(nil, k)
 		case 1:
-			return appendEvent(nil, moment{r.Int64N(1000), int32(r.IntN(5))})
+			return appendEvent(nil, position{r.Int64N(1000), int32(r.IntN(5))})
 		}
 		return appendVersion(nil, k, &versions[r.IntN(len(versions))])
 	}
@@ -130,12 +130,12 @@ func TestSeparator(t *testing.T) {
 			continue
 		}
 		if s := separator(nil, a, b); compare(a, s) > 0 || compare(s, b) >= 0 {
-			t.Fatalf("between %x and %x is said to be %x", a, b, s)
+			t.Fatalf("the separator of %x and %x is %x", a, b, s)
 		}
 	}
 }
 
-// FuzzParseVersion: bytes that nobody wrote are rejected, or mean what they say.
+// FuzzParseVersion: arbitrary bytes are either rejected, or decode to a version that round-trips.
 func FuzzParseVersion(f *testing.F) {
 	for _, v := range sampleVersions() {
 		f.Add(appendVersion(nil, []byte("key"), &v))
@@ -155,13 +155,13 @@ func FuzzParseVersion(f *testing.F) {
 	})
 }
 
-// FuzzParseValues is FuzzParseVersion for what else is read.
+// FuzzParseValues is FuzzParseVersion for the other record formats.
 func FuzzParseValues(f *testing.F) {
 	for _, v := range sampleVersions() {
 		f.Add(appendChange(nil, &kv.DiskChange{Key: "key", Before: v}))
 		f.Add(appendChange(nil, &kv.DiskChange{Key: "key", Now: v}))
 	}
-	f.Add(appendEvent(nil, moment{3, 4}))
+	f.Add(appendEvent(nil, position{3, 4}))
 	f.Add(appendLeased(nil, -5, "key"))
 	f.Add(appendCurrent(nil, 7))
 	f.Add(appendState(nil, &kv.DiskState{Index: 1, Compacted: -1}))

@@ -6,43 +6,43 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// life is how a store ends. Pebble goes on after errors, and panics if it is used after its end. So a store that has
-// failed closes it as soon as nobody uses it, and everything that uses it says so.
-type life struct {
+// lifecycle is a store's error state and reference count. Pebble continues after errors, and panics if it is used after
+// Close. So every use of Pebble holds a reference, and a failed store closes Pebble when the last one is released.
+type lifecycle struct {
 	failed chan struct{} // closed when err is set
-	closed chan struct{} // closed when it is
+	closed chan struct{} // closed after Pebble is closed
 
-	mu    sync.Mutex
-	err   error // why the store has stopped
-	users int   // readers, and calls in flight
-	ended bool  // Pebble is closed, or about to be
+	mu      sync.Mutex
+	err     error // the error that stopped the store
+	refs    int   // readers, and calls in flight
+	closing bool  // Pebble is closed, or about to be
 }
 
-func newLife() life {
-	return life{failed: make(chan struct{}), closed: make(chan struct{})}
+func newLifecycle() lifecycle {
+	return lifecycle{failed: make(chan struct{}), closed: make(chan struct{})}
 }
 
-// enter starts a use of Pebble, unless the store has stopped.
-func (l *life) enter() error {
+// acquire takes a reference to Pebble, unless the store has stopped.
+func (l *lifecycle) acquire() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.users++
+		l.refs++
 	}
 	return l.err
 }
 
-// leave ends a use. It returns why the store has stopped, or nil.
-func (s *store) leave() error {
+// release drops a reference. It returns the error that stopped the store, or nil.
+func (s *store) release() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.users--
-	s.endLocked()
+	s.refs--
+	s.maybeCloseLocked()
 	return s.err
 }
 
-// fail stops the store: nothing that follows would be known to be on the disk. Pebble calls it with locks that it
-// holds.
+// fail stops the store, because no later write could be known to be durable. Pebble calls it while holding its own
+// locks.
 func (s *store) fail(err error) {
 	if s.stopped() == nil {
 		s.report(wrap(err))
@@ -52,25 +52,25 @@ func (s *store) fail(err error) {
 	if s.err == nil {
 		s.err = wrap(err)
 		close(s.failed)
-		s.endLocked()
+		s.maybeCloseLocked()
 	}
 }
 
-// endLocked closes Pebble if the store has stopped and nobody uses it.
-func (s *store) endLocked() {
-	if s.err != nil && s.users == 0 && !s.ended {
-		s.ended = true
+// maybeCloseLocked closes Pebble if the store has stopped and has no references.
+func (s *store) maybeCloseLocked() {
+	if s.err != nil && s.refs == 0 && !s.closing {
+		s.closing = true
 		go func(db *pebble.DB) {
 			defer close(s.closed)
 			if err := db.Close(); err != nil {
-				s.logger.Debug("store: closed", "error", err)
+				s.logger.Debug("store: failed to close Pebble", "error", err)
 			}
 		}(s.db)
 	}
 }
 
-// stopped returns why the store has stopped, or nil.
-func (l *life) stopped() error {
+// stopped returns the error that stopped the store, or nil.
+func (l *lifecycle) stopped() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err

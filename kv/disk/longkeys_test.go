@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestKeyMemory: the first store reports on its successor, because the server knows no other.
+// TestKeyMemory: the first store reports on its successor, because the server holds a reference only to the first.
 func TestKeyMemory(t *testing.T) {
 	d, err := Open(Options{Dir: "d", FS: memfs.New(), CacheBytes: 1 << 20, Deterministic: true})
 	if err != nil {

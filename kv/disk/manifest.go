@@ -11,8 +11,8 @@ import (
 //
 //	checksum 4 | length 2 | type 1 | payload
 //
-// Pebble takes any invalid chunk for a torn write, ignores all that follows, and deletes the files that the rest has
-// added. But it fsyncs each record before it writes the next. So an invalid chunk with a record after it is corruption.
+// Pebble treats any invalid chunk as a torn write, ignores all later records, and deletes the files that they added.
+// But it fsyncs each record before it writes the next. So an invalid chunk that is followed by a record is corruption.
 const (
 	manifestPrefix     = "MANIFEST-"
 	manifestBlockBytes = 32 << 10
@@ -21,12 +21,12 @@ const (
 	chunkFull, chunkFirst, chunkLast = 1, 2, 4 // 3 is in the middle of a record
 )
 
-// manifestScan is what a MANIFEST holds.
+// manifestScan is the result of scanManifest.
 type manifestScan struct {
 	records int   // complete ones, before the first invalid chunk
-	end     int64 // of these
-	torn    bool  // something follows that is no complete record
-	corrupt bool  // and no crash can have left it
+	end     int64 // offset after those records
+	torn    bool  // an incomplete record follows
+	corrupt bool  // and a crash cannot explain it
 }
 
 // scanManifest checks all chunks of a MANIFEST.
@@ -77,8 +77,8 @@ func validChunk(b []byte, size int) bool {
 // maskChecksum returns a CRC as Pebble stores it.
 func maskChecksum(sum uint32) uint32 { return (sum>>15 | sum<<17) + 0xa282ead8 }
 
-// hasFlippedLength reports whether one wrong bit in its length is all that makes a chunk invalid. A length that is too
-// large would hide the records after it.
+// hasFlippedLength reports whether a chunk is invalid only because of one flipped bit in its length. A length that is
+// too large would hide the records after it.
 func hasFlippedLength(b []byte) bool {
 	for bit := range 16 {
 		if validChunk(b, chunkHeaderBytes+((chunkBytes(b)-chunkHeaderBytes)^1<<bit)) {

@@ -30,7 +30,7 @@ func scanned(b []byte) manifestScan {
 	return m
 }
 
-// TestManifestScan: a flipped bit before the last record is corruption, and nothing that a crash leaves is.
+// TestManifestScan: a flipped bit before the last record counts as corruption, and a torn write never does.
 func TestManifestScan(t *testing.T) {
 	lookalike, _ := manifestOf([]byte("a key that looks like a record"))
 	text := func(n int) []byte { return bytes.Repeat([]byte("x"), n) }
@@ -74,9 +74,9 @@ func FuzzManifestScan(f *testing.F) {
 	})
 }
 
-// TestManifestWithoutSequenceNumber: after a restart the MANIFEST starts with a snapshot that is of no use alone.
+// TestManifestWithoutSequenceNumber: after a restart the MANIFEST starts with a snapshot record that is unusable alone.
 func TestManifestWithoutSequenceNumber(t *testing.T) {
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	for range 2 {
 		p.batch()
 		p.must(errors.Join(p.d.Sync(), p.d.Close()))

@@ -13,27 +13,27 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// modelled is a version as the model has it.
-type modelled struct {
+// modelVersion is a version in the model.
+type modelVersion struct {
 	key string
 	kv.Stored
 }
 
-func (m *modelled) moment() moment { return moment{m.ModRevision, m.Sub} }
+func (m *modelVersion) position() position { return position{m.ModRevision, m.Sub} }
 
-func (m modelled) String() string {
+func (m modelVersion) String() string {
 	return fmt.Sprintf("%q %d.%d created %d number %d lease %d %d bytes %.20q", m.key, m.ModRevision, m.Sub,
 		m.CreateRevision, m.Version.Version, m.Lease, m.Length, m.Value)
 }
 
-func (m *modelled) equal(n *modelled) bool {
+func (m *modelVersion) equal(n *modelVersion) bool {
 	return m.key == n.key && same(&m.Stored, &n.Stored) && bytes.Equal(m.Value, n.Value)
 }
 
-// model is a disk as simple as can be: all versions in the order in which they were made.
+// model is a naive reference implementation of the disk: a list of all versions, in revision order.
 type model struct {
 	kv.DiskState
-	all     []modelled
+	all     []modelVersion
 	notes   map[string]string
 	trimmed int64
 }
@@ -45,7 +45,7 @@ func (m *model) clone() *model {
 }
 
 // find returns the newest version of a key that is not newer than the revision, nil if there is none.
-func (m *model) find(key string, revision int64) *modelled {
+func (m *model) find(key string, revision int64) *modelVersion {
 	for i := len(m.all) - 1; i >= 0; i-- {
 		if v := &m.all[i]; v.key == key && v.ModRevision <= revision {
 			return v
@@ -56,10 +56,10 @@ func (m *model) find(key string, revision int64) *modelled {
 
 // trim removes all that no read at the floor or later sees.
 func (m *model) trim(floor int64) {
-	m.all = slices.DeleteFunc(slices.Clone(m.all), func(v modelled) bool {
+	m.all = slices.DeleteFunc(slices.Clone(m.all), func(v modelVersion) bool {
 		newest := m.find(v.key, floor)
-		gone := newest != nil && (v.moment().before(newest.moment()) ||
-			v.moment() == newest.moment() && v.Version.Version == 0 && v.ModRevision < floor)
+		gone := newest != nil && (v.position().before(newest.position()) ||
+			v.position() == newest.position() && v.Version.Version == 0 && v.ModRevision < floor)
 		if gone {
 			m.trimmed += v.Bytes(len(v.key))
 		}
@@ -67,8 +67,8 @@ func (m *model) trim(floor int64) {
 	})
 }
 
-// play makes random changes in a disk and in the model, and compares them.
-type play struct {
+// modelTest makes random changes to a disk and to the model, and compares them.
+type modelTest struct {
 	t      *testing.T
 	r      *rand.Rand
 	fs     *memfs.FS
@@ -79,34 +79,34 @@ type play struct {
 	floor  int64    // of the last trim; there may be more to trim
 	more   bool
 
-	beside bool // the disk works in the background
+	background bool // the disk runs background work
 }
 
-var playKeys = func() (keys []string) {
+var modelKeys = func() (keys []string) {
 	for _, c := range "abcdefgh" {
 		keys = append(keys, string(c), string(c)+"\x00", string(c)+"\x00b", string(c)+"\x01")
 	}
 	return append(keys, "\xff", "\xff\xff")
 }()
 
-func newPlay(t *testing.T, seed uint64) *play {
-	p := &play{t: t, r: rand.New(rand.NewPCG(seed, 1)), fs: memfs.New()}
+func newModelTest(t *testing.T, seed uint64) *modelTest {
+	p := &modelTest{t: t, r: rand.New(rand.NewPCG(seed, 1)), fs: memfs.New()}
 	p.m = &model{DiskState: kv.DiskState{Current: 1, Compacted: -1}, notes: map[string]string{}}
 	p.states = []*model{p.m}
 	p.open()
 	return p
 }
 
-func (p *play) must(err error) {
+func (p *modelTest) must(err error) {
 	if err != nil {
 		p.t.Helper()
 		p.t.Fatal(err)
 	}
 }
 
-func (p *play) open() {
+func (p *modelTest) open() {
 	d, err := Open(Options{
-		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: !p.beside,
+		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: !p.background,
 		blockKeys: 1 + p.r.Int64N(3), recentBytesMax: 1 + p.r.Int64N(1000),
 		bulkBytes: 1 + p.r.Int64N(5000),
 	})
@@ -114,12 +114,12 @@ func (p *play) open() {
 	p.d = d
 }
 
-func (p *play) value(revision int64) []byte {
+func (p *modelTest) value(revision int64) []byte {
 	return fmt.Appendf(nil, "%d%s", revision, bytes.Repeat([]byte("x"), p.r.IntN(300)))
 }
 
 // change makes the next change of a key, and adds it to the model.
-func (p *play) change(key string, mod int64, sub int32) kv.DiskChange {
+func (p *modelTest) change(key string, mod int64, sub int32) kv.DiskChange {
 	c := kv.DiskChange{Key: key, Now: kv.Stored{Version: kv.Version{ModRevision: mod}, Sub: sub}}
 	if before := p.m.find(key, mod); before != nil {
 		c.Before = before.Stored
@@ -139,18 +139,18 @@ func (p *play) change(key string, mod int64, sub int32) kv.DiskChange {
 		p.m.Keys--
 	}
 	p.m.Bytes += c.Now.Bytes(len(key))
-	p.m.all = append(p.m.all, modelled{key, c.Now})
+	p.m.all = append(p.m.all, modelVersion{key, c.Now})
 	return c
 }
 
 // batch commits some commands.
-func (p *play) batch() {
+func (p *modelTest) batch() {
 	p.m = p.m.clone()
 	b := &kv.DiskBatch{}
 	for range p.r.IntN(4) {
 		p.m.Current++
 		for sub := range int32(1 + p.r.IntN(4)) {
-			b.Changes = append(b.Changes, p.change(playKeys[p.r.IntN(len(playKeys))], p.m.Current, sub))
+			b.Changes = append(b.Changes, p.change(modelKeys[p.r.IntN(len(modelKeys))], p.m.Current, sub))
 		}
 	}
 	if p.r.IntN(4) == 0 {
@@ -172,8 +172,8 @@ func (p *play) batch() {
 	p.states = append(p.states, p.m)
 }
 
-// commit commits a copy of a batch, and spoils that: its memory is the caller's again.
-func (p *play) commit(b *kv.DiskBatch) {
+// commit commits a copy of a batch and then overwrites it, to check that the disk does not retain it.
+func (p *modelTest) commit(b *kv.DiskBatch) {
 	lent := kv.DiskBatch{Changes: slices.Clone(b.Changes), Notes: slices.Clone(b.Notes), State: b.State}
 	var values []*[]byte
 	for i := range lent.Changes {
@@ -193,8 +193,8 @@ func (p *play) commit(b *kv.DiskBatch) {
 	clear(lent.Notes)
 }
 
-// trim goes on to the last compaction.
-func (p *play) trim(n int) {
+// trim trims up to the last compaction.
+func (p *modelTest) trim(n int) {
 	p.floor = max(p.m.Compacted, 0)
 	more, err := p.d.Trim(p.floor, n)
 	p.must(err)
@@ -205,7 +205,7 @@ func (p *play) trim(n int) {
 	}
 }
 
-func (p *play) check() {
+func (p *modelTest) check() {
 	if got := p.d.State(); got != p.m.DiskState {
 		p.t.Fatalf("the state is %+v, want %+v", got, p.m.DiskState)
 	}
@@ -223,25 +223,25 @@ func (p *play) check() {
 	p.must(d.Close())
 }
 
-func (p *play) key() string {
+func (p *modelTest) key() string {
 	if p.r.IntN(4) == 0 {
 		return ""
 	}
-	return playKeys[p.r.IntN(len(playKeys))]
+	return modelKeys[p.r.IntN(len(modelKeys))]
 }
 
 // checkAt compares what a read at a revision sees.
-func (p *play) checkAt(d kv.DiskReader, revision int64) {
+func (p *modelTest) checkAt(d kv.DiskReader, revision int64) {
 	value := p.r.IntN(2) == 0
-	var want []modelled
+	var want []modelVersion
 	from, end := p.key(), p.key()
-	for _, key := range playKeys {
+	for _, key := range modelKeys {
 		w := p.m.find(key, revision)
 		v, ok, err := d.Find(key, revision, value)
 		p.must(err)
-		got := modelled{key, v}
+		got := modelVersion{key, v}
 		if w != nil && !value {
-			w = &modelled{key, w.Stored}
+			w = &modelVersion{key, w.Stored}
 			w.Value = nil
 		}
 		// A tombstone before the last compaction may be trimmed, and then there is no version.
@@ -255,8 +255,8 @@ func (p *play) checkAt(d kv.DiskReader, revision int64) {
 			want = append(want, *w)
 		}
 	}
-	slices.SortFunc(want, func(a, b modelled) int { return cmp.Compare(a.key, b.key) })
-	var got []modelled
+	slices.SortFunc(want, func(a, b modelVersion) int { return cmp.Compare(a.key, b.key) })
+	var got []modelVersion
 	p.must(d.Scan(from, end, revision, value, collect(&got, 1000)))
 	p.same(got, want, "in [%q, %q) at %d", from, end, revision)
 	n, err := d.Count(from, end, revision)
@@ -266,33 +266,34 @@ func (p *play) checkAt(d kv.DiskReader, revision int64) {
 	}
 }
 
-// collect returns a function to visit at most n versions with.
-func collect(all *[]modelled, n int) func(key []byte, v *kv.Stored) bool {
+// collect returns a visitor that collects at most n versions.
+func collect(all *[]modelVersion, n int) func(key []byte, v *kv.Stored) bool {
 	return func(key []byte, v *kv.Stored) bool {
 		c := *v
 		c.Value = bytes.Clone(v.Value)
-		*all = append(*all, modelled{string(key), c})
+		*all = append(*all, modelVersion{string(key), c})
 		n--
 		return n > 0
 	}
 }
 
-func (p *play) same(got, want []modelled, format string, args ...any) {
-	if !slices.EqualFunc(got, want, func(a, b modelled) bool { return a.equal(&b) }) {
+func (p *modelTest) same(got, want []modelVersion, format string, args ...any) {
+	if !slices.EqualFunc(got, want, func(a, b modelVersion) bool { return a.equal(&b) }) {
 		p.t.Helper()
 		p.t.Fatalf("%s: got\n%v\nwant\n%v", fmt.Sprintf(format, args...), got, want)
 	}
 }
 
-// checkHistory compares all versions, in both orders. What is being trimmed is there in part.
-func (p *play) checkHistory(d kv.DiskReader) {
+// checkHistory compares all versions, in key order and in revision order. A trim in progress may have removed only
+// some.
+func (p *modelTest) checkHistory(d kv.DiskReader) {
 	kept := *p.m
 	kept.trim(p.floor)
-	needed := func(v modelled) bool {
-		return slices.ContainsFunc(kept.all, func(k modelled) bool { return k.moment() == v.moment() })
+	needed := func(v modelVersion) bool {
+		return slices.ContainsFunc(kept.all, func(k modelVersion) bool { return k.position() == v.position() })
 	}
 	from, to := p.r.Int64N(p.m.Current+1), p.r.Int64N(p.m.Current+2)
-	var got, want []modelled
+	var got, want []modelVersion
 	p.must(d.Changes(from, to, true, collect(&got, 1000)))
 	for _, v := range p.m.all {
 		if v.ModRevision >= from && v.ModRevision <= to {
@@ -300,16 +301,16 @@ func (p *play) checkHistory(d kv.DiskReader) {
 		}
 	}
 	if p.more {
-		got = slices.DeleteFunc(got, func(v modelled) bool { return !needed(v) })
-		want = slices.DeleteFunc(want, func(v modelled) bool { return !needed(v) })
+		got = slices.DeleteFunc(got, func(v modelVersion) bool { return !needed(v) })
+		want = slices.DeleteFunc(want, func(v modelVersion) bool { return !needed(v) })
 	}
 	p.same(got, want, "changes from %d to %d", from, to)
 
 	got, want = nil, slices.Clone(p.m.all)
-	slices.SortStableFunc(want, func(a, b modelled) int { return cmp.Compare(a.key, b.key) })
-	// In parts, each of which goes on with the next version.
-	for at := (modelled{}); ; {
-		var part []modelled
+	slices.SortStableFunc(want, func(a, b modelVersion) int { return cmp.Compare(a.key, b.key) })
+	// Read in pages, each of which resumes at the next version.
+	for at := (modelVersion{}); ; {
+		var part []modelVersion
 		n := 1 + p.r.IntN(20)
 		p.must(d.Versions(at.key, at.ModRevision, at.Sub, true, collect(&part, n)))
 		got = append(got, part...)
@@ -320,8 +321,8 @@ func (p *play) checkHistory(d kv.DiskReader) {
 		at.Sub++
 	}
 	if p.more {
-		got = slices.DeleteFunc(got, func(v modelled) bool { return !needed(v) })
-		want = slices.DeleteFunc(want, func(v modelled) bool { return !needed(v) })
+		got = slices.DeleteFunc(got, func(v modelVersion) bool { return !needed(v) })
+		want = slices.DeleteFunc(want, func(v modelVersion) bool { return !needed(v) })
 	}
 	p.same(got, want, "all versions")
 	if !p.more && p.d.Trimmed() != p.m.trimmed {
@@ -329,11 +330,11 @@ func (p *play) checkHistory(d kv.DiskReader) {
 	}
 }
 
-func (p *play) checkLeases(d kv.DiskReader) {
+func (p *modelTest) checkLeases(d kv.DiskReader) {
 	lease, from := 1+p.r.Int64N(2), p.key()
 	var got, want []string
 	p.must(d.Leased(lease, from, func(key []byte) bool { got = append(got, string(key)); return true }))
-	for _, key := range playKeys {
+	for _, key := range modelKeys {
 		if v := p.m.find(key, p.m.Current); v != nil && v.Lease == lease && key >= from {
 			want = append(want, key)
 		}
@@ -344,9 +345,9 @@ func (p *play) checkLeases(d kv.DiskReader) {
 	}
 }
 
-// crash takes the power, now or at some operation of a Sync, and finds the state after some batch: none is there in
-// part.
-func (p *play) crash() {
+// crash cuts the power, now or at some operation of a Sync, and checks that the disk has the state after some whole
+// batch.
+func (p *modelTest) crash() {
 	var fs *memfs.FS
 	committed, synced := 0, 0
 	r := rand.New(rand.NewPCG(p.r.Uint64(), 0))
@@ -377,7 +378,7 @@ func (p *play) crash() {
 	if i < 0 {
 		p.t.Fatalf("after a crash the state is %+v", is)
 	}
-	for i+1 < len(p.states) && p.states[i+1].DiskState == is { // trims, of which it is not known which are there
+	for i+1 < len(p.states) && p.states[i+1].DiskState == is { // it is unknown which of these trims survived
 		i++
 	}
 	if i < synced || i >= committed {
@@ -388,9 +389,9 @@ func (p *play) crash() {
 	p.trim(1 << 30)
 }
 
-// succeed fills a successor with what a snapshot has: keys in order, and of each the versions in order. Then it takes
-// over, or is given up.
-func (p *play) succeed() {
+// succeed fills a successor in snapshot order: by key, and then oldest first. The successor then takes over, or is
+// abandoned.
+func (p *modelTest) succeed() {
 	if p.more {
 		p.trim(1 << 30)
 	}
@@ -403,7 +404,7 @@ func (p *play) succeed() {
 		b.Notes = append(b.Notes, kv.DiskNote{Name: name, Value: []byte(m.notes[name])})
 	}
 	sorted := slices.Clone(m.all)
-	slices.SortStableFunc(sorted, func(a, b modelled) int { return cmp.Compare(a.key, b.key) })
+	slices.SortStableFunc(sorted, func(a, b modelVersion) int { return cmp.Compare(a.key, b.key) })
 	for i, v := range sorted {
 		c := kv.DiskChange{Key: v.key, Now: v.Stored}
 		if i > 0 && sorted[i-1].key == v.key {
@@ -427,7 +428,7 @@ func (p *play) succeed() {
 
 func TestModel(t *testing.T) {
 	for seed := range uint64(40) {
-		p := newPlay(t, seed)
+		p := newModelTest(t, seed)
 		for range 100 {
 			switch p.r.IntN(12) {
 			case 0:
@@ -461,9 +462,9 @@ func TestModel(t *testing.T) {
 // TestModelInBackground: keys are overwritten, deleted, leased and trimmed while Pebble works in the background.
 func TestModelInBackground(t *testing.T) {
 	for seed := range uint64(10) {
-		p := newPlay(t, seed)
+		p := newModelTest(t, seed)
 		p.must(p.d.Close())
-		p.beside = true
+		p.background = true
 		p.open()
 		for range 8 {
 			for range p.r.IntN(30) {

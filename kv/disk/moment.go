@@ -2,37 +2,37 @@ package disk
 
 import "encoding/binary"
 
-// moment is a position in the history: change sub of revision mod.
-type moment struct {
+// position identifies a change in the history by its revision and sub-revision.
+type position struct {
 	mod int64
 	sub int32
 }
 
-const momentBytes = 8 + 4
+const positionBytes = 8 + 4
 
-func (m moment) before(n moment) bool { return m.mod < n.mod || m.mod == n.mod && m.sub < n.sub }
+func (m position) before(n position) bool { return m.mod < n.mod || m.mod == n.mod && m.sub < n.sub }
 
-// earlier returns the first of two moments.
-func earlier(m, n moment) moment {
+// earlier returns the earlier of two positions.
+func earlier(m, n position) position {
 	if n.before(m) {
 		return n
 	}
 	return m
 }
 
-// later returns the last of two moments.
-func later(m, n moment) moment {
+// later returns the later of two positions.
+func later(m, n position) position {
 	if m.before(n) {
 		return n
 	}
 	return m
 }
 
-func (m moment) append(b []byte) []byte {
+func (m position) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.mod))
 	return binary.BigEndian.AppendUint32(b, uint32(m.sub))
 }
 
-func parseMoment(b []byte) moment {
-	return moment{int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))}
+func parsePosition(b []byte) position {
+	return position{int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))}
 }

@@ -9,8 +9,8 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// openDB is pebble.Open. Pebble removes its old log in the background while it goes on opening. A deterministic store
-// postpones that, or a crash after the same number of file operations would leave other files in each run.
+// openDB wraps pebble.Open. Pebble removes its old WAL in the background during Open. A deterministic store postpones
+// that: otherwise a crash after the same number of file operations would leave different files in each run.
 func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
 	s.pins = newPinningFS(o.FS, dir)
 	last := &lastListingFS{FS: s.pins}
@@ -29,8 +29,8 @@ func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
 	return db, nil
 }
 
-// lastListingFS hides an error of the listing that Open makes after it has written its options. A compaction may be
-// running by then, and would panic once Open has failed. The listing only finds obsolete files.
+// lastListingFS suppresses an error of the directory listing that pebble.Open makes after it has written its options. A
+// compaction may be running by then, and would panic if Open failed. The listing only finds obsolete files.
 type lastListingFS struct {
 	pebblevfs.FS
 	armed atomic.Bool
@@ -51,7 +51,7 @@ func (l *lastListingFS) List(dir string) ([]string, error) {
 
 func (l *lastListingFS) Unwrap() pebblevfs.FS { return l.FS }
 
-// postponingFS removes no log before catchUp.
+// postponingFS defers the removal of WAL files until catchUp.
 type postponingFS struct {
 	pebblevfs.FS
 

@@ -2,6 +2,6 @@
 
 package disk
 
-// OutsideBytes is how much memory a disk takes that Go's garbage collector does not know of. In a program that was
-// built with cgo that is its cache and its memtables.
+// OutsideBytes returns how much memory a disk allocates outside the Go heap. In a binary built with cgo, that is its
+// block cache and its memtables.
 func (o Options) OutsideBytes() int64 { return o.pebbleCacheBytes() }

@@ -2,5 +2,5 @@
 
 package disk
 
-// OutsideBytes is how much memory a disk takes that Go's garbage collector does not know of. Without cgo that is none.
+// OutsideBytes returns how much memory a disk allocates outside the Go heap. Without cgo, that is zero.
 func (o Options) OutsideBytes() int64 { return 0 }

@@ -27,7 +27,7 @@ func TestFlushEarly(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := d.(*store)
-		s.flushEarly(2 * memtableLeast)
+		s.flushEarly(2 * memtableMin)
 		if m := s.db.Metrics(); (m.MemTable.Count > 1 || m.Flush.Count > 0) != c.want {
 			t.Errorf("%s: %d memtables and %d flushes", c.name, m.MemTable.Count, m.Flush.Count)
 		}

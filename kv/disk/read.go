@@ -15,14 +15,14 @@ type reader struct {
 	it       *pebble.Iterator // over the versions
 	others   []*pebble.Iterator
 	buf      []byte
-	v        kv.Stored       // what visit is given
+	v        kv.Stored       // passed to visit
 	uncached *uncachedValues // nil until it is needed
 	scratch  []byte          // a value that has to outlast a move of the iterator
 }
 
 // Read implements kv.Disk.
 func (s *store) Read() (kv.DiskReader, error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return nil, err
 	}
 	current := s.written.Load()
@@ -30,7 +30,7 @@ func (s *store) Read() (kv.DiskReader, error) {
 		LowerBound: []byte{kindVersion, 0}, UpperBound: []byte{kindVersion + 1, 0},
 	})
 	if err != nil {
-		s.leave()
+		s.release()
 		return nil, wrap(err)
 	}
 	return &reader{s: s, current: current, it: it}, nil
@@ -42,12 +42,12 @@ func (r *reader) Close() error {
 	for _, it := range r.others {
 		err = errors.Join(err, it.Close())
 	}
-	r.s.leave()
+	r.s.release()
 	return wrap(err)
 }
 
-// also returns another iterator over what the reader reads.
-func (r *reader) also(lower, upper []byte) (*pebble.Iterator, error) {
+// newIter returns another iterator over the same state as the reader.
+func (r *reader) newIter(lower, upper []byte) (*pebble.Iterator, error) {
 	it, err := r.it.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{LowerBound: lower, UpperBound: upper}})
 	if err != nil {
 		return nil, wrap(err)
@@ -56,13 +56,13 @@ func (r *reader) also(lower, upper []byte) (*pebble.Iterator, error) {
 	return it, nil
 }
 
-// done ends an iterator before the reader's end.
-func (r *reader) done(it *pebble.Iterator) {
+// closeIter closes the iterator that newIter returned last, before the reader is closed.
+func (r *reader) closeIter(it *pebble.Iterator) {
 	r.others = r.others[:len(r.others)-1]
 	it.Close()
 }
 
-// read reads the version at which the iterator is.
+// read reads the version at the iterator's position.
 func (r *reader) read(it *pebble.Iterator, value bool) (key []byte, err error) {
 	if key, err = parseVersion(it.Key(), &r.v); err != nil || !value {
 		return key, err
@@ -75,7 +75,7 @@ func (r *reader) value(it *pebble.Iterator) error { return r.fetch(it.LazyValue(
 
 // fetch reads the value of a version. It is valid until the next call, or until the iterator moves.
 func (r *reader) fetch(value pebble.LazyValue, key []byte, v *kv.Stored) (err error) {
-	if v.Length >= uncachedBytesLeast && r.s.valuesExceedCache.Load() {
+	if v.Length >= uncachedBytesMin && r.s.valuesExceedCache.Load() {
 		v.Value, err = r.largeValue(value)
 	} else {
 		v.Value, _, err = value.Value(nil)
@@ -109,7 +109,7 @@ func (r *reader) Find(key string, revision int64, value bool) (kv.Stored, bool, 
 func (r *reader) Scan(
 	from, end string, revision int64, value bool, visit func(key []byte, v *kv.Stored) bool,
 ) error {
-	const stepsMax = 4 // over newer versions, before a search, which takes as long as some steps
+	const stepsMax = 4 // steps over newer versions before seeking; a seek costs about as much as a few steps
 	steps := 0
 	r.buf = appendKey(r.buf[:0], from)
 	valid := r.it.SeekGE(r.buf)
@@ -121,7 +121,7 @@ func (r *reader) Scan(
 		case end != "" && string(key) >= end:
 			return nil
 		//mutant:false disk-scan-sees-later-writes
-		case r.v.ModRevision > revision: // goes on with an older version of the key, or with the next key
+		case r.v.ModRevision > revision: // continue with an older version of the key, or with the next key
 			if steps++; steps < stepsMax {
 				valid = r.it.Next()
 				continue
@@ -149,11 +149,11 @@ func (r *reader) Scan(
 
 // Leased implements kv.DiskReader.
 func (r *reader) Leased(lease int64, from string, visit func(key []byte) bool) error {
-	keys, err := r.also(appendLeased(nil, lease, from), endOfLease(lease))
+	keys, err := r.newIter(appendLeased(nil, lease, from), endOfLease(lease))
 	if err != nil {
 		return err
 	}
-	defer r.done(keys)
+	defer r.closeIter(keys)
 	for valid := keys.First(); valid; valid = keys.Next() {
 		key, err := parseLeased(keys.Key())
 		if err != nil {

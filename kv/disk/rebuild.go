@@ -12,26 +12,27 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// If the stores of all members are corrupt, nobody can send a snapshot. But a version is immutable, and the same on all
-// members. So a member copies its corrupt store, at the same applied index, and asks the others for what it cannot
+// If the stores of all members are corrupt, no member can send a snapshot. But a version is immutable, and the same on
+// all members. So a member copies its corrupt store, at the same applied index, and asks its peers for what it cannot
 // read:
 //
 //   - A value, from any store that has that version.
-//   - Which versions a range has, only from a store that has all its revisions. That holds for the member that is the
-//     furthest behind, unless a compaction came in between. One member suffices: the others then get its snapshot.
+//   - The list of versions in a range, only from a store that has all of this member's revisions. The peers of the
+//     member that is furthest behind do, unless they have compacted since. One rebuilt member suffices: the others then
+//     get its snapshot.
 //
-// Events, counts and the index of leases are derived from the versions. The state and the notes must be readable.
+// Events, counts and the lease index are derived from the versions. The state and the notes must be readable.
 
 // rebuildSource calls ReadCorrupt of a member.
 type rebuildSource = func(request []byte) (response []byte, err error)
 
-// Rebuild replaces the corrupt store that s stands in for with an intact copy. The caller then reopens the disk. After
-// an error, the corrupt store is unchanged.
+// Rebuild replaces the corrupt store, for which s is the placeholder, with an intact copy. The caller then reopens the
+// disk. After an error, the corrupt store is unchanged.
 func (s *store) Rebuild(ctx context.Context, peers []rebuildSource) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	var last kv.DiskBatch
 	err := s.dataDir.readCorrupt(func(c *corruptStore) error {
 		if last.State = c.s.state; c.stateErr != nil || last.State.Index == 0 {
@@ -99,7 +100,7 @@ func (r *rebuilder) copyPage() (done bool, err error) {
 func (r *rebuilder) listPage() (page []kv.DiskChange, done bool, err error) {
 	request := binary.BigEndian.AppendUint64([]byte{requestVersions}, uint64(r.state.Compacted))
 	request = binary.BigEndian.AppendUint64(request, uint64(r.state.Current))
-	request = append(moment{r.latest.Now.ModRevision, r.latest.Now.Sub + 1}.append(request), r.latest.Key...)
+	request = append(position{r.latest.Now.ModRevision, r.latest.Now.Sub + 1}.append(request), r.latest.Key...)
 	var causes []string
 	for _, source := range r.sources {
 		b, err := call(source, request)
@@ -114,7 +115,7 @@ func (r *rebuilder) listPage() (page []kv.DiskChange, done bool, err error) {
 	return nil, false, fmt.Errorf("no member can read the keys after %.100q: %q", r.latest.Key, causes)
 }
 
-// fetchValues asks one source after the other for the values that are still missing.
+// fetchValues asks each source in turn for the values that are still missing.
 func (r *rebuilder) fetchValues(page []kv.DiskChange) error {
 	missing := make([]*kv.DiskChange, len(page))
 	for i := range page {
@@ -139,7 +140,7 @@ func (r *rebuilder) fetchValues(page []kv.DiskChange) error {
 	}
 }
 
-// parseValues gives versions their values from a response, and reports whether that is valid.
+// parseValues fills in the versions' values from a response, and reports whether the response is valid.
 func parseValues(b []byte, versions []*kv.DiskChange) bool {
 	for _, c := range versions {
 		if len(b) == 0 || b[0] > 1 || int(b[0])*c.Now.Length >= len(b) {

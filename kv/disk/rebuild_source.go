@@ -19,16 +19,16 @@ const (
 	requestVersions = 1
 	requestValues   = 2
 
-	// A page of versions ends with the one that reaches either bound. Its values count, although they are read later.
+	// A page of versions ends with the one that reaches either limit. Values count, although they are fetched later.
 	pageVersionsMax, pageBytesMax = 1024, 1 << 20
 )
 
 var errMessage = errors.New("invalid rebuild message")
 
-// corruptStore is the store that a placeholder stands in for, opened read-only when it is first needed.
+// corruptStore is the store that a placeholder replaces. It is opened read-only on first use.
 type corruptStore struct {
 	s        *store
-	stateErr error // why s.state is unknown
+	stateErr error // if set, s.state could not be read
 	bytes    int64 // of its files
 }
 
@@ -51,7 +51,8 @@ func (f *dataDir) openCorrupt() error {
 	if len(f.corrupt) != 1 {
 		return errors.New("it is unknown which store was in use")
 	}
-	s := &store{dataDir: f, number: f.corrupt[0], logger: f.Logger, life: newLife(), pace: newPace(), readOnly: true}
+	s := &store{dataDir: f, number: f.corrupt[0], logger: f.Logger,
+		lifecycle: newLifecycle(), pace: newPace(), readOnly: true}
 	o, dir := s.options(), f.store(s.number)
 	if _, scan, err := readManifest(o.FS, dir); err != nil || scan.corrupt || scan.records < 2 {
 		return errors.New("the MANIFEST is unreadable")
@@ -98,12 +99,12 @@ func (l listingFS) List(dir string) ([]string, error) {
 	return append(slices.DeleteFunc(names, isTable), slices.Sorted(maps.Keys(l.listed))...), err
 }
 
-// ReadCorrupt serves a request of another member's Rebuild, from the corrupt store that s stands in for.
+// ReadCorrupt serves a request of another member's Rebuild, from the corrupt store for which s is the placeholder.
 func (s *store) ReadCorrupt(request []byte) (response []byte, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.release()
 	if request, err = unseal(request); err != nil {
 		return nil, err
 	}
@@ -124,18 +125,18 @@ func (s *store) ReadCorrupt(request []byte) (response []byte, err error) {
 // versions returns a page of the versions that reads between two revisions see, without values. It ends early at
 // corruption, and never skips a version.
 func (c *corruptStore) versions(request []byte) ([]byte, error) {
-	if len(request) < 16+momentBytes {
+	if len(request) < 16+positionBytes {
 		return nil, errMessage
 	}
 	p := versionPage{b: []byte{0}}
 	p.compacted, p.current = int64(binary.BigEndian.Uint64(request)), int64(binary.BigEndian.Uint64(request[8:]))
-	from, key := parseMoment(request[16:]), string(request[16+momentBytes:])
-	switch has := c.s.state; {
+	from, key := parsePosition(request[16:]), string(request[16+positionBytes:])
+	switch state := c.s.state; {
 	case from.mod < 0 || from.sub < 0:
 		return nil, errMessage
 	case c.stateErr != nil:
 		return nil, c.stateErr
-	case has.Current < p.current || has.Compacted > p.compacted:
+	case state.Current < p.current || state.Compacted > p.compacted:
 		return nil, errors.New("its store does not have all of these revisions")
 	}
 	r, err := c.s.Read()
@@ -153,7 +154,7 @@ func (c *corruptStore) versions(request []byte) ([]byte, error) {
 	return p.b, nil
 }
 
-// versionPage encodes versions, which come by key and then the oldest first.
+// versionPage encodes versions, which arrive sorted by key and then oldest first.
 type versionPage struct {
 	compacted, current int64
 	b                  []byte
@@ -189,7 +190,7 @@ func (p *versionPage) add(c *kv.DiskChange) {
 	p.versions, p.bytes = p.versions+1, p.bytes+len(c.Key)+c.Now.Length
 }
 
-// values returns the values of those versions that it has and can read.
+// values returns the values of those requested versions that the store has and can read.
 func (c *corruptStore) values(request []byte) (b []byte, err error) {
 	wanted, err := parseListed(request)
 	if err != nil {
@@ -202,7 +203,7 @@ func (c *corruptStore) values(request []byte) (b []byte, err error) {
 	defer opened.Close()
 	r := opened.(*reader)
 	for _, w := range wanted {
-		err := r.readVersion([]byte(w.Key), moment{w.Now.ModRevision, w.Now.Sub}, true, r.it.SeekGE)
+		err := r.readVersion([]byte(w.Key), position{w.Now.ModRevision, w.Now.Sub}, true, r.it.SeekGE)
 		if err == nil && bytes.Equal(appendSuffix(nil, &r.v), appendSuffix(nil, &w.Now)) {
 			b = append(append(b, 1), r.v.Value...)
 			continue
@@ -241,10 +242,10 @@ func parseListed(b []byte) (page []kv.DiskChange, err error) {
 	return page, nil
 }
 
-// seal appends a checksum. Without TLS, nothing else would protect a value on its way.
+// seal appends a checksum. Without TLS, nothing else would protect a value in transit.
 func seal(b []byte) []byte { return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)) }
 
-// unseal returns a message without its checksum. It is not empty.
+// unseal verifies and strips the checksum. The returned message is never empty.
 func unseal(b []byte) ([]byte, error) {
 	n := len(b) - 4
 	//mutant:false 2 disk-rebuild-checksum-ignored

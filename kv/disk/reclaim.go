@@ -8,79 +8,79 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble frees space when it merges files, and it merges those that are written to. After many deletes there may be
-// no writes: the disk is full, and clients wait for free space. So after a trim all files are merged if most of what
-// they have is gone, and on a disk that is tight for much less. That costs a rewrite of the rest.
+// Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
+// full, and clients wait for free space. So a trim is followed by a full compaction if most of the files' content is
+// garbage, or much less on a nearly full disk. That costs a rewrite of the live data.
 const (
-	// reclaimShare is how many times as large as its versions a store may be on disk. Without deletes it is never
-	// twice as large.
+	// reclaimShare is the space amplification that triggers a full compaction. Without deletes it stays below 2.
 	reclaimShare = 2
-	// reclaimLeast is what is not worth it.
-	reclaimLeast = 32 << 20
-	// A disk is tight with less than tightBytes free. That is before a server stops taking writes. Then all files are
-	// merged once one in tightShare of what is left has gone, or pieceBytes.
-	tightBytes, tightShare = 768 << 20, 10
-	// pieceBytes is about how much a merge of one file of the lowest level writes before it gives anything back.
-	pieceBytes = 256 << 20
-	// A file of values is written anew while so much of all values is garbage. A merge only finds that out.
-	garbageShare, garbageShareTight = 0.3, 0.03
+	// reclaimMin is the least space that is worth a full compaction.
+	reclaimMin = 32 << 20
+	// A disk is low on space with less than lowSpaceBytes free, which is before a server stops accepting writes. A full
+	// compaction then starts once Trim has removed 1/lowSpaceShare of the live size, or compactStepBytes.
+	lowSpaceBytes, lowSpaceShare = 768 << 20, 10
+	// compactStepBytes is about how much the compaction of one last-level table writes before it frees anything.
+	compactStepBytes = 256 << 20
+	// Blob files are rewritten while this fraction of all values is garbage. A compaction only discovers that garbage.
+	garbageShare, garbageShareLowSpace = 0.3, 0.03
 )
 
-// garbageAllowed is the share of garbage that files of values may have.
+// garbageAllowed returns the fraction of garbage that blob files may contain.
 func (s *store) garbageAllowed() float64 {
-	if s.tight.Load() {
-		return garbageShareTight
+	if s.lowSpace.Load() {
+		return garbageShareLowSpace
 	}
 	return garbageShare
 }
 
-// reclaim merges all files, beside everything else, if that frees much space. It is called again and again while
-// there is nothing to trim: the disk may fill later, or have had no space for the merge.
+// reclaim starts a full compaction in the background, if that would free much space. It is called repeatedly while
+// there is nothing to trim: the disk may fill up later, or may have had no space for the compaction.
 func (s *store) reclaim() {
 	if s.dataDir.Deterministic {
 		return
 	}
 	trimmed, free := s.Trimmed(), s.freeBytes()
 	live := s.State().Bytes - trimmed
-	s.tight.Store(free < tightBytes)
-	if s.reclaiming.Load() || !mergeFits(free, live) || !s.isWorthMerging(trimmed, live) || s.enter() != nil {
+	s.lowSpace.Store(free < lowSpaceBytes)
+	if s.reclaiming.Load() || !compactionFits(free, live) || !s.shouldCompact(trimmed, live) || s.acquire() != nil {
 		return
 	}
 	s.reclaiming.Store(true)
 	go func() {
 		defer s.reclaiming.Store(false)
-		defer s.leave()
-		err := s.mergeAll(live)
-		if errors.Is(err, errNoRoomToMerge) {
+		defer s.release()
+		err := s.compactAll(live)
+		if errors.Is(err, errNoSpaceToCompact) {
 			return
 		}
-		if s.merged.Store(trimmed); err != nil && s.stopped() == nil {
+		if s.trimmedAtCompaction.Store(trimmed); err != nil && s.stopped() == nil {
 			s.logger.Warn("failed to compact the store's files; disk space was not reclaimed", "error", err)
 		}
 	}()
 }
 
-// isWorthMerging reports whether a merge gives enough back. So many bytes of versions were trimmed, and are left.
-func (s *store) isWorthMerging(trimmed, live int64) bool {
-	// The size of the files says nothing here: values may be compressed.
-	if s.tight.Load() && trimmed-s.merged.Load() >= min(max(live/tightShare, reclaimLeast/2), pieceBytes) {
+// shouldCompact reports whether a full compaction would free enough, given the bytes of trimmed and of live versions.
+func (s *store) shouldCompact(trimmed, live int64) bool {
+	// The size of the files is no guide here, because values may be compressed.
+	if s.lowSpace.Load() &&
+		trimmed-s.trimmedAtCompaction.Load() >= min(max(live/lowSpaceShare, reclaimMin/2), compactStepBytes) {
 		return true
 	}
-	if trimmed-s.weighed < reclaimLeast/2 {
+	if trimmed-s.trimmedAtCheck < reclaimMin/2 {
 		return false
 	}
-	s.weighed = trimmed
-	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimLeast
+	s.trimmedAtCheck = trimmed
+	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimMin
 }
 
-// mergeFits reports whether a piece of a merge leaves free space on the disk.
-func mergeFits(free, live int64) bool { return free > min(live, pieceBytes)+reclaimLeast/2 }
+// compactionFits reports whether the disk has enough free space for one step of a full compaction.
+func compactionFits(free, live int64) bool { return free > min(live, compactStepBytes)+reclaimMin/2 }
 
-var errNoRoomToMerge = errors.New("not enough free space")
+var errNoSpaceToCompact = errors.New("not enough free space")
 
-// mergeAll merges all files, which have so many bytes of versions. Without space for all of these it takes one file of
-// the lowest level at a time: a merge removes what it has read only at its end.
-func (s *store) mergeAll(live int64) error {
+// compactAll compacts all files, which hold live bytes of versions. Without space to rewrite them all, it compacts one
+// last-level table at a time, because a compaction removes its inputs only when it finishes.
+func (s *store) compactAll(live int64) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
@@ -104,8 +104,8 @@ func (s *store) mergeAll(live int64) error {
 	}
 	bounds = append(bounds, []byte{kindTrim + 1, 0})
 	for i := 1; i < len(bounds); i++ {
-		if !mergeFits(s.freeBytes(), live) {
-			return errNoRoomToMerge
+		if !compactionFits(s.freeBytes(), live) {
+			return errNoSpaceToCompact
 		}
 		if err := s.db.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {
 			return err
@@ -114,7 +114,7 @@ func (s *store) mergeAll(live int64) error {
 	return nil
 }
 
-// freeBytes is how much can be written to the disk, if that is known.
+// freeBytes returns the free space on the disk, or math.MaxInt64 if that is unknown.
 func (s *store) freeBytes() int64 {
 	if s.dataDir.FS != nil {
 		return math.MaxInt64

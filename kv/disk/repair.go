@@ -23,7 +23,7 @@ const corruptFile = "CORRUPT"
 // evidenceFileBytesMax is the size above which a corrupt file is deleted instead of kept.
 const evidenceFileBytesMax = 256 << 20
 
-// repair is what a directory knows about its corruption.
+// repair is the corruption and repair state of a data directory.
 type repair struct {
 	watching    atomic.Bool // Open has returned; a start that fails must not write corruptFile
 	reporting   sync.Once
@@ -31,7 +31,7 @@ type repair struct {
 	foundSignal chan struct{}                   // closed when found is set
 	corruptions atomic.Uint64
 
-	replacing   atomic.Pointer[corruptionError] // why there is a placeholder; nil once the corrupt store is replaced
+	replacing   atomic.Pointer[corruptionError] // the cause of the placeholder; nil once the corrupt store is replaced
 	placeholder uint64                          // its number
 
 	retiring sync.Mutex // held while the corrupt store is read or replaced
@@ -39,7 +39,8 @@ type repair struct {
 	corrupt  []uint64 // the corrupt store, or all stores if it is unknown which was in use
 }
 
-// Corruption returns the corruption that is not repaired yet, or nil, and how often any was found, in Open or since.
+// Corruption returns how often corruption was found, in Open or since, and the corruption that is not repaired yet, or
+// nil.
 func (s *store) Corruption() (count uint64, err error) {
 	f := s.dataDir
 	if d := f.found.Load(); d != nil {
@@ -59,7 +60,7 @@ func (s *store) Stopped() bool {
 	return s != nil && s.stopped() != nil
 }
 
-// report records an error if it is the first about corruption. Pebble calls it with locks that it holds.
+// report records the first corruption error, and ignores other errors. Pebble calls it while holding its own locks.
 func (s *store) report(err error) {
 	f := s.dataDir
 	var d *corruptionError
@@ -84,7 +85,7 @@ func (s *store) report(err error) {
 // mark returns the content of corruptFile.
 func (d *corruptionError) mark() []byte { return []byte(path.Base(d.where) + "\n" + d.what + "\n") }
 
-// readMark reads a store's corruptFile. It needs no checksum: corruption that is forgotten is found again.
+// readMark reads a store's corruptFile. It needs no checksum: if the mark is lost, the corruption is detected again.
 func (f *dataDir) readMark(number uint64) (name, what string, err error) {
 	b, err := readFile(f.stage, path.Join(f.store(number), corruptFile), 4096)
 	name, what, _ = strings.Cut(string(b), "\n")
@@ -169,7 +170,7 @@ func (f *dataDir) keepCorrupt() (err error) {
 	return err
 }
 
-// isPlaceholder reports whether s stands in for a corrupt store that is still there.
+// isPlaceholder reports whether s is the placeholder for a corrupt store that has not been replaced yet.
 func (s *store) isPlaceholder() bool {
 	return s.number == s.dataDir.placeholder && s.dataDir.replacing.Load() != nil
 }

@@ -59,8 +59,8 @@ func filledStore(t testing.TB, keys int, compacted int64) (s *store, dir string)
 	return s, dir
 }
 
-// harm changes the file of a store that matches a pattern, at a percentage of its size.
-func harm(t testing.TB, dir, pattern, how string, percent int) (name string) {
+// corruptMatching corrupts the store's file that matches a pattern, at a percentage of its size.
+func corruptMatching(t testing.TB, dir, pattern, how string, percent int) (name string) {
 	names, _ := filepath.Glob(path.Join(dir, "d/store-1", pattern))
 	name = names[0]
 	b, err := os.ReadFile(name)
@@ -115,7 +115,7 @@ func TestCorruptStoreIsReplaced(t *testing.T) {
 			orFatal(t, s.Close())
 			s = openRepairing(t, nil, dir)
 		}
-		name := harm(t, dir, f[0], f[1], 40)
+		name := corruptMatching(t, dir, f[0], f[1], 40)
 		err := finders[f[2]](s)
 		if n, _ := s.Corruption(); !errors.Is(err, balsa.ErrCorrupt) || n != 1 ||
 			isTable(name) && !strings.Contains(err.Error(), name) {
@@ -148,7 +148,7 @@ func TestCorruptStoreIsReplaced(t *testing.T) {
 func TestPlaceholder(t *testing.T) {
 	s, dir := filledStore(t, 1000, -1)
 	for _, intact := range []bool{false, true, false} { // the second flip undoes the first
-		harm(t, dir, "*.blob", "flip", 40)
+		corruptMatching(t, dir, "*.blob", "flip", 40)
 		s.report(scrubOnce(s))
 		orFatal(t, s.Close())
 		if s = openRepairing(t, nil, dir); s.isPlaceholder() == intact {
@@ -164,9 +164,9 @@ func TestPlaceholder(t *testing.T) {
 func TestCurrentIsKeptTwice(t *testing.T) {
 	s, dir := filledStore(t, 10, -1)
 	for _, how := range []string{"flip", "truncate", "delete"} {
-		harm(t, dir, "../"+currentCopy, how, 40)
+		corruptMatching(t, dir, "../"+currentCopy, how, 40)
 		orFatal(t, errors.Join(s.checkFiles(), s.Close()))
-		harm(t, dir, "../"+currentFile, how, 40)
+		corruptMatching(t, dir, "../"+currentFile, how, 40)
 		if s = openRepairing(t, nil, dir); s.State().Index != 10 {
 			t.Fatalf("%s: %+v", how, s.State())
 		}
@@ -180,7 +180,7 @@ func TestScrubResumes(t *testing.T) {
 	orFatal(t, err)
 	names := slices.Sorted(maps.Keys(live))
 	p := scrubProgress{started: time.Now().UnixMilli(), store: s.number, file: numberOfTable(names[0])}
-	began := time.Now()
+	start := time.Now()
 	for range 2 { // the second is not due
 		orFatal(t, s.scrub(t.Context(), time.Hour, &p))
 		b, err := readFile(s.dataDir.files, path.Join(s.dataDir.Dir, scrubFile), 256)
@@ -191,7 +191,7 @@ func TestScrubResumes(t *testing.T) {
 	if read < live[names[1]] || read > live[names[1]]*3/2 || completed.UnixMilli() != p.started {
 		t.Errorf("read %d of %v, completed at %v: %+v", read, live, completed, p)
 	}
-	if took := time.Since(began); float64(read)/took.Seconds() > 2*scrubBytesPerSecondMin {
+	if took := time.Since(start); float64(read)/took.Seconds() > 2*scrubBytesPerSecondMin {
 		t.Errorf("read %d bytes in %v", read, took)
 	}
 	if rate := scrubRate(map[string]int64{"": 1 << 50}, time.Hour); rate != scrubBytesPerSecondMax {
@@ -207,7 +207,7 @@ func corrupted(t testing.TB, keys int, compacted int64, fault string) (s *store,
 	var pattern, how string
 	var percent int
 	fmt.Sscan(fault, &pattern, &how, &percent)
-	harm(t, dir, pattern, how, percent)
+	corruptMatching(t, dir, pattern, how, percent)
 	s.report(scrubOnce(s))
 	orFatal(t, s.Close())
 	return openRepairing(t, nil, dir), dir, versions
@@ -243,8 +243,8 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// markedClone returns the placeholder for a copy of a play's store.
-func (p *play) markedClone() (*store, *memfs.FS) {
+// markedClone returns the placeholder for a copy of the test's store.
+func (p *modelTest) markedClone() (*store, *memfs.FS) {
 	for range 40 {
 		if p.batch(); p.r.IntN(10) == 0 {
 			p.trim(20)
@@ -260,7 +260,7 @@ func (p *play) markedClone() (*store, *memfs.FS) {
 // TestRebuildKeepsHistory compares a rebuilt store with the model: tombstones, events, leases and counts.
 func TestRebuildKeepsHistory(t *testing.T) {
 	for seed := range uint64(20) {
-		p := newPlay(t, seed)
+		p := newModelTest(t, seed)
 		s, fs := p.markedClone()
 		p.must(errors.Join(s.Rebuild(t.Context(), nil), s.Close()))
 		p.m.trim(max(p.m.Compacted, 0))

@@ -11,42 +11,44 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// rests spreads Pebble's work on files over the time that there is for it. At full speed it comes in bursts, on all
-// members at once, and writes take twice as long meanwhile. So it rests between its pieces while the store is written
-// to. It does not rest when it lags, or a write would soon have to wait for it.
-type rests struct {
+// throttle spreads Pebble's flushes and compactions over time. At full speed they run in bursts, on all members at
+// once, and write latency doubles meanwhile. So while the store is being written to, they pause after each slice of
+// work. They do not pause when they lag, or writes would soon stall.
+type throttle struct {
 	now   func() time.Duration
 	sleep func(time.Duration)
 
-	until        atomic.Int64 // the time from which there are no rests, unless something is written
-	lead         atomic.Int64 // bytes by which the flush is ahead of the writes
-	mergePercent atomic.Int64 // of a piece's time
+	until             atomic.Int64 // pauses stop at this time, unless there is another write
+	lead              atomic.Int64 // bytes by which the flush is ahead of the writes
+	compactionPercent atomic.Int64 // pause of a compaction, in percent of the slice's duration
 
-	flushes, merges pieces
+	flushes, compactions workClass
 }
 
-// pieces is one kind of work. Those who do it rest together: else each would work while the other rests.
-type pieces struct {
+// workClass is one kind of background work. Its goroutines pause together: otherwise one would run while another
+// pauses.
+type workClass struct {
 	mu    sync.Mutex
-	began time.Duration // start of the current piece
+	start time.Duration // of the current slice
 }
 
 const (
-	// A piece takes at least pieceLeast. If it seems longer than pieceMax, there was no work for a while.
-	pieceLeast, pieceMax = 500 * time.Microsecond, 10 * time.Millisecond
-	// quietAfter is how long after the last write nobody is there to rest for.
-	quietAfter = 200 * time.Millisecond
+	// A slice lasts at least sliceMin. One that seems longer than sliceMax includes idle time.
+	sliceMin, sliceMax = 500 * time.Microsecond, 10 * time.Millisecond
+	// idleAfter is how long after the last write throttling stops.
+	idleAfter = 200 * time.Millisecond
 
-	// flushRest and mergeRest are the longest rests, in percent of the piece before.
-	flushRest, mergeRest = 300, 150
-	// flushLead is how many bytes a flush writes for a hundred that are committed meanwhile, before it rests. So it has
-	// ended when the next memtable is two thirds full. Rests by time alone end too late on busy CPUs.
+	// flushPause and compactionPause are the longest pauses, in percent of the preceding slice.
+	flushPause, compactionPause = 300, 150
+	// flushLead is how many bytes a flush must write per 100 that are committed meanwhile, before it may pause. So it
+	// finishes when the next memtable is two thirds full. With time-based pauses alone it finishes too late on busy
+	// CPUs.
 	flushLead = 150
 
-	// Merges rest less from the first number on, and not at all from the second: files that a read looks into and that
-	// were not merged yet, and the store's size on disk in percent of its versions'. See also reclaimShare.
-	sublevelsCalm, sublevelsUrgent = 4, 12
-	sizeCalm, sizeUrgent           = 150, 190
+	// Compactions pause less above the low threshold, and not at all above the high one. The thresholds apply to the
+	// number of L0 sublevels, and to the store's size on disk in percent of its versions' size. See also reclaimShare.
+	sublevelsLow, sublevelsHigh = 4, 12
+	sizeLow, sizeHigh           = 150, 190
 )
 
 // isThrottled reports whether flushes and compactions pause for foreground writes.
@@ -59,57 +61,57 @@ func (o *Options) hasRealClock() bool {
 	return !inMemory && simdisk.Installed == nil
 }
 
-func newRests() *rests {
-	began := time.Now()
-	return &rests{now: func() time.Duration { return time.Since(began) }, sleep: time.Sleep}
+func newThrottle() *throttle {
+	start := time.Now()
+	return &throttle{now: func() time.Duration { return time.Since(start) }, sleep: time.Sleep}
 }
 
-// wrote notes that so many bytes go into the memtable.
-func (r *rests) wrote(bytes int64) {
+// recordWrite records a write of the given size to the memtable.
+func (r *throttle) recordWrite(bytes int64) {
 	r.lead.Add(-bytes * flushLead / 100)
-	r.until.Store(int64(r.now() + quietAfter))
+	r.until.Store(int64(r.now() + idleAfter))
 }
 
-// hurry ends all rests until the next write.
-func (r *rests) hurry() { r.until.Store(0) }
+// suspend disables pauses until the next write.
+func (r *throttle) suspend() { r.until.Store(0) }
 
-// fitMerges sets the rests of merges. The store has so many bytes on disk, and its versions so many.
-func (r *rests) fitMerges(sublevels, onDisk, versions int64) {
-	size := 100 * onDisk / (max(versions, 0) + reclaimLeast/2)
-	r.mergePercent.Store(min(falling(sublevels, sublevelsCalm, sublevelsUrgent), falling(size, sizeCalm, sizeUrgent)))
+// adjust sets the compaction pause from the L0 sublevels, the store's size on disk, and the size of its versions.
+func (r *throttle) adjust(sublevels, onDisk, versions int64) {
+	size := 100 * onDisk / (max(versions, 0) + reclaimMin/2)
+	r.compactionPercent.Store(min(rampDown(sublevels, sublevelsLow, sublevelsHigh), rampDown(size, sizeLow, sizeHigh)))
 }
 
-// falling falls from mergeRest to zero while x rises from low to high.
-func falling(x, low, high int64) int64 {
-	return mergeRest * (high - min(max(x, low), high)) / (high - low)
+// rampDown falls linearly from compactionPause to zero as x rises from low to high.
+func rampDown(x, low, high int64) int64 {
+	return compactionPause * (high - min(max(x, low), high)) / (high - low)
 }
 
-// after is called after so many bytes were written to a file of Pebble's. The manifest has no rests: it is written with
-// a lock that flushes need.
-func (r *rests) after(category vfs.DiskWriteCategory, bytes int) {
+// afterWrite is called after Pebble has written bytes to a file. Writes to the MANIFEST never pause: they hold a lock
+// that flushes need.
+func (r *throttle) afterWrite(category vfs.DiskWriteCategory, bytes int) {
 	switch category {
 	case "pebble-memtable-flush":
 		if r.lead.Add(int64(bytes)) > 0 {
-			r.take(&r.flushes, flushRest)
+			r.pause(&r.flushes, flushPause)
 		}
 	case "pebble-compaction", "pebble-blob-file-rewrite":
-		r.takeAsMerges()
+		r.pauseCompaction()
 	}
 }
 
-func (r *rests) takeAsMerges() { r.take(&r.merges, r.mergePercent.Load()) }
+func (r *throttle) pauseCompaction() { r.pause(&r.compactions, r.compactionPercent.Load()) }
 
-// take rests, if a piece is done.
-func (r *rests) take(of *pieces, percent int64) {
-	of.mu.Lock()
-	defer of.mu.Unlock()
+// pause sleeps if the current slice is complete.
+func (r *throttle) pause(class *workClass, percent int64) {
+	class.mu.Lock()
+	defer class.mu.Unlock()
 	now := r.now()
-	piece := now - of.began
-	if piece < pieceLeast {
+	slice := now - class.start
+	if slice < sliceMin {
 		return
 	}
 	if percent > 0 && now < time.Duration(r.until.Load()) {
-		r.sleep(min(piece, pieceMax) * time.Duration(percent) / 100)
+		r.sleep(min(slice, sliceMax) * time.Duration(percent) / 100)
 	}
-	of.began = r.now()
+	class.start = r.now()
 }

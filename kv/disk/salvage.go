@@ -23,14 +23,14 @@ import (
 // SalvageOptions are the arguments of Salvage.
 type SalvageOptions struct {
 	Source string  // a directory store-N, which is only read
-	Temp   string  // a new directory, for about as many bytes
+	Temp   string  // a new directory, with space for about the size of Source
 	Target kv.Disk // empty
 	// Unlisted also reads the tables that the MANIFEST does not list. They are needed if it is truncated.
 	Unlisted bool
 	Progress func(done, total int64) // in tables
 }
 
-// Salvaged says how the target of Salvage differs from the store as it was written.
+// Salvaged describes how the target of Salvage differs from the original, uncorrupted store.
 type Salvaged struct {
 	// Lost are keys whose current value is unreadable. The target has them with an empty value, so that the log can be
 	// replayed.
@@ -39,7 +39,7 @@ type Salvaged struct {
 	Uncertain []string
 	// Ranges may have missing, outdated or deleted keys. Both ends are included, and an empty one is unbounded.
 	Ranges [][2]string
-	// Missing is how many keys the target has fewer than the store has counted.
+	// Missing is the store's recorded key count minus the number of keys in the target.
 	Missing int64
 	// Metadata means that leases, users and roles may be missing or outdated.
 	Metadata bool
@@ -81,7 +81,7 @@ type salvager struct {
 	db      *pebble.DB
 	holes   [][2][]byte // the bounds of unreadable rows
 	result  Salvaged
-	err     error // the first of db or Target
+	err     error // the first error of db or Target
 }
 
 type rowState byte
@@ -127,7 +127,7 @@ func (s *salvager) tables() []uint64 {
 	present := fileNumbers(s.Source, tableSuffix)
 	isUnlisted := func(n uint64) bool { _, known := s.catalog.obsolete[n]; return !known }
 	if s.catalog.gaps || s.Unlisted && slices.ContainsFunc(present, isUnlisted) {
-		// Nothing says whether these are all, or whether one is obsolete and has keys that were deleted since.
+		// It is unknown whether tables are missing, or whether one is obsolete and has keys that were deleted since.
 		all, s.result.Metadata, s.result.Ranges = present, true, [][2]string{{}}
 	}
 	return slices.DeleteFunc(all, func(n uint64) bool { return s.catalog.obsolete[n] })
@@ -222,14 +222,14 @@ func (s *salvager) inferBlobs(table uint64, file readable, blocks []sstblock.Han
 	return found
 }
 
-func (s *salvager) keep(err error) { s.err = cmp.Or(s.err, err) }
+func (s *salvager) setErr(err error) { s.err = cmp.Or(s.err, err) }
 
 // get returns a merged row with its header.
 func (s *salvager) get(key []byte) (rowState, []byte) {
 	b, closer, err := s.db.Get(key)
 	if err != nil {
 		if !errors.Is(err, pebble.ErrNotFound) {
-			s.keep(err)
+			s.setErr(err)
 		}
 		return rowAbsent, nil
 	}
@@ -240,14 +240,14 @@ func (s *salvager) get(key []byte) (rowState, []byte) {
 func (s *salvager) merge(key []byte, sequence uint64, state rowState, value []byte) {
 	b := append(append(binary.BigEndian.AppendUint64(nil, sequence), byte(state)), value...)
 	if _, other := s.get(key); bytes.Compare(b, other) > 0 {
-		s.keep(s.db.Set(key, b, pebble.NoSync))
+		s.setErr(s.db.Set(key, b, pebble.NoSync))
 	}
 }
 
 // each visits the merged rows of a kind that are not deleted.
 func (s *salvager) each(kind byte, visit func(key []byte, state rowState, value []byte)) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind, 0}, UpperBound: []byte{kind + 1, 0}})
-	if s.keep(err); err != nil {
+	if s.setErr(err); err != nil {
 		return
 	}
 	for valid := it.First(); valid && s.err == nil; valid = it.Next() {
@@ -255,5 +255,5 @@ func (s *salvager) each(kind byte, visit func(key []byte, state rowState, value 
 			visit(it.Key(), rowState(b[8]), b[9:])
 		}
 	}
-	s.keep(it.Close())
+	s.setErr(it.Close())
 }

@@ -20,8 +20,8 @@ import (
 // Salvage decodes tables and blob files block by block. Pebble's iterators cannot skip a corrupt block, and need the
 // index at the end of the file.
 
-// recovered calls do, and returns a panic as an error. Pebble's decoders panic on invalid input.
-func recovered(do func() error) (err error) {
+// catchPanic calls do, and returns a panic as an error. Pebble's decoders panic on invalid input.
+func catchPanic(do func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("invalid block: %v", r)
@@ -83,7 +83,7 @@ func findBlocks(file readable) (blocks []sstblock.Handle) {
 
 // dataBlocks returns the data blocks of a table. Without an index, some may be missing, and other blocks follow them.
 func dataBlocks(file readable) (blocks []sstblock.Handle, indexed bool) {
-	err := recovered(func() error {
+	err := catchPanic(func() error {
 		r, err := sstable.NewReader(context.Background(), file, tableOptions())
 		if err != nil {
 			return err
@@ -105,14 +105,14 @@ func dataBlocks(file readable) (blocks []sstblock.Handle, indexed bool) {
 type tableRow struct {
 	key, value []byte
 	trailer    pebble.InternalKeyTrailer
-	external   bool // value says where the value is
+	external   bool // value is a handle that locates the actual value
 }
 
 // The columns of a data block, after a header of 4 bytes.
 const columnPrefix, columnSuffix, columnTrailer, columnValue, columnExternal, dataColumns = 0, 1, 2, 4, 5, 7
 
 func readRows(file readable, h sstblock.Handle) (rows []tableRow, err error) {
-	err = recovered(func() error {
+	err = catchPanic(func() error {
 		b, err := readBlock(file, h)
 		if err != nil {
 			return err
@@ -159,7 +159,7 @@ func openBlob(name string, original bool) *blobFile {
 	file, done := openReadable(name)
 	defer done()
 	f := &blobFile{name: name}
-	err := recovered(func() error {
+	err := catchPanic(func() error {
 		r, err := blob.NewFileReader(context.Background(), file, blob.FileReaderOptions{})
 		if err != nil {
 			return err
@@ -191,7 +191,7 @@ func openBlob(name string, original bool) *blobFile {
 
 // value returns a value, or nil if it is unreadable or does not fit the handle.
 func (f *blobFile) value(h blob.InlineHandle) (value []byte) {
-	_ = recovered(func() error {
+	_ = catchPanic(func() error {
 		at := uint64(h.BlockID)
 		if len(f.virtual) > 0 {
 			at = f.virtual[at]

@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// catalog is what the readable records of a MANIFEST say. Pebble exports no decoder, and its own stops at the first
-// invalid record.
+// catalog is the set of files that the readable records of a MANIFEST list. Pebble exports no decoder, and its own
+// stops at the first invalid record.
 type catalog struct {
 	tables   map[uint64]listedTable
 	obsolete map[uint64]bool   // tables that were deleted
@@ -18,7 +18,7 @@ type catalog struct {
 
 type listedTable struct {
 	smallest, largest []byte
-	blobs             []uint64 // IDs, by the number that the table's handles have
+	blobs             []uint64 // blob file IDs, indexed by the reference ID in the table's value handles
 }
 
 func readCatalog(manifest []byte) catalog {

@@ -23,7 +23,7 @@ func (s *salvager) copyState() {
 	state := s.readState()
 	notes, leases := s.readNotes()
 	holes := s.holesIn(kindVersion)
-	// Each version has an event with its key. So if all events are readable, they name what the holes had.
+	// Each version has an event with its key. So if all events are readable, they identify the versions in the holes.
 	named := len(holes) > 0 && s.addLostVersions()
 	if !named {
 		for _, h := range holes {
@@ -46,12 +46,12 @@ func (s *salvager) copyState() {
 		batch.Changes = append(batch.Changes, kv.DiskChange{Key: key, Now: v})
 		batch.State.Keys++
 		if batch.State.Bytes += v.Bytes(len(key)); batch.State.Bytes-committed > bulkBytesMax {
-			s.keep(s.Target.Commit(&batch))
+			s.setErr(s.Target.Commit(&batch))
 			batch.Changes, committed = nil, batch.State.Bytes
 		}
 	})
 	batch.Notes, batch.State.Index, batch.State.Term = notes, state.Index, state.Term
-	s.keep(s.Target.Commit(&batch))
+	s.setErr(s.Target.Commit(&batch))
 	r.Missing = max(0, state.Keys-batch.State.Keys)
 	if !r.Ahead && state.Keys != batch.State.Keys && len(r.Ranges) == 0 {
 		r.Ranges = [][2]string{{}}
@@ -101,8 +101,8 @@ func (s *salvager) readNotes() (notes []kv.DiskNote, leases map[int64]bool) {
 	return notes, leases
 }
 
-// addLostVersions adds a version without a value for each event whose version is missing. Otherwise the version before
-// it would pass for the current one. It reports whether all events are readable.
+// addLostVersions adds a version without a value for each event whose version is missing. Otherwise the previous
+// version would be mistaken for the current one. It reports whether all events are readable.
 func (s *salvager) addLostVersions() (complete bool) {
 	complete = len(s.holesIn(kindEvent)) == 0
 	s.each(kindEvent, func(key []byte, _ rowState, value []byte) {
@@ -132,12 +132,12 @@ func (s *salvager) eachCurrent(revision int64, needEvent bool, visit func(string
 	s.each(kindVersion, func(b []byte, row rowState, value []byte) {
 		var v kv.Stored
 		key, err := parseVersion(b, &v)
-		if s.keep(err); err != nil || v.ModRevision > revision || string(key) == last {
+		if s.setErr(err); err != nil || v.ModRevision > revision || string(key) == last {
 			return
 		}
 		last = string(key)
 		if needEvent {
-			if event, _ := s.get(appendEvent(nil, moment{v.ModRevision, v.Sub})); event <= rowDeleted {
+			if event, _ := s.get(appendEvent(nil, position{v.ModRevision, v.Sub})); event <= rowDeleted {
 				return
 			}
 		}

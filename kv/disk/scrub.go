@@ -55,8 +55,8 @@ func (s *store) ScrubStatus() (bytes int64, completed time.Time) {
 	return s.dataDir.scrubbed.bytes.Load(), time.UnixMilli(s.dataDir.scrubbed.completed.Load())
 }
 
-// Scrub looks for corruption in whichever store is in use, until ctx ends. It verifies all checksums once per interval,
-// unless that is negative, and notices missing and truncated files within seconds. See CorruptionFound.
+// Scrub checks the store in use for corruption, until ctx is done. It verifies all checksums once per interval, unless
+// that is negative, and detects missing and truncated files within seconds. See CorruptionFound.
 func (s *store) Scrub(ctx context.Context, interval time.Duration) {
 	f, period := s.dataDir, fileCheckInterval
 	var wg sync.WaitGroup
@@ -71,7 +71,7 @@ func (s *store) Scrub(ctx context.Context, interval time.Duration) {
 	f.repeat(ctx, period, (*store).checkFiles)
 }
 
-// repeat runs a check on the store in use periodically, until ctx ends or corruption is found.
+// repeat runs a check on the store in use periodically, until ctx is done or corruption is found.
 func (f *dataDir) repeat(ctx context.Context, period time.Duration, check func(*store) error) {
 	for pause := period; sleep(ctx, pause) == nil && f.found.Load() == nil; {
 		s := f.inUse()
@@ -79,7 +79,7 @@ func (f *dataDir) repeat(ctx context.Context, period time.Duration, check func(*
 			continue
 		}
 		switch err := check(s); {
-		case err == nil, ctx.Err() != nil, s.stopped() != nil: // a store that was succeeded has no files
+		case err == nil, ctx.Err() != nil, s.stopped() != nil: // a store that was replaced has no files
 		case errors.Is(err, errCorrupt):
 			s.report(err)
 		default:
@@ -144,8 +144,8 @@ func numberOfTable(name string) uint64 {
 
 // saveProgress ignores errors: without the file, the next start scrubs early.
 func (s *store) saveProgress(p *scrubProgress) {
-	if s.enter() == nil {
-		defer s.leave()
+	if s.acquire() == nil {
+		defer s.release()
 		_ = writeFile(s.dataDir.files, path.Join(s.dataDir.Dir, scrubFile),
 			fmt.Appendf(nil, scrubFormat, p.started, p.completed, p.store, p.file))
 	}
@@ -153,10 +153,10 @@ func (s *store) saveProgress(p *scrubProgress) {
 
 // liveFiles returns the sizes of the tables and blob files in use, by name.
 func (s *store) liveFiles() (map[string]int64, error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.release()
 	return listedFiles(s.db)
 }
 
@@ -199,10 +199,10 @@ func (s *store) ifLive(name string, err error) error {
 
 // checkFiles looks for missing and truncated files. Pebble keeps files open, and would notice only at the next start.
 func (s *store) checkFiles() error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	live, err := listedFiles(s.db)
 	if err != nil {
 		return err
@@ -228,7 +228,7 @@ func (s *store) checkFiles() error {
 	return s.dataDir.repairCurrent()
 }
 
-// checkMarker lists the directory twice if need be: one listing can miss a marker that Pebble is moving.
+// checkMarker lists the directory up to twice: one listing can miss a marker that Pebble is moving.
 func (s *store) checkMarker(prefix string) error {
 	dir := s.dataDir.store(s.number)
 	for range 2 {
@@ -240,14 +240,14 @@ func (s *store) checkMarker(prefix string) error {
 	return &corruptionError{dir, "the file " + prefix + "* is missing"}
 }
 
-// manifestEnd is how much of a MANIFEST is fsynced.
+// manifestEnd is the fsynced length of a MANIFEST.
 type manifestEnd struct {
 	name string
 	size int64
 }
 
-// checkManifest verifies the MANIFEST: all of it, or from the end of the last check on. Its size alone would not show a
-// truncation that Pebble has appended to since.
+// checkManifest verifies the MANIFEST: all of it, or only what was appended since the last check. Its size alone would
+// not reveal a truncation if Pebble has appended to it since.
 func (s *store) checkManifest(all bool) error {
 	checked, end := s.manifestChecked.Load(), s.manifestSynced.Load()
 	if end == nil || s.Untouched() {
@@ -283,7 +283,7 @@ func (f *dataDir) openStored(name string, direct bool) (checkpoint.Content, erro
 	return f.pebbleFS().Open(name)
 }
 
-// verifyStored verifies a table as the disk has it. pace may be nil.
+// verifyStored verifies a table as it is on the disk, bypassing the page cache. pace may be nil.
 func (s *store) verifyStored(ctx context.Context, name string, size int64, pace *scrubPace) error {
 	return s.verifyThrough(&scrubReader{ctx: ctx, pace: pace}, name, size, true)
 }
@@ -307,7 +307,7 @@ func (s *store) verifyThrough(r *scrubReader, name string, size int64, direct bo
 	return readError(at, r.err)
 }
 
-// scrubReader limits the rate of reads. It keeps their error, to distinguish it from corrupt content.
+// scrubReader limits the rate of reads. It records read errors, to distinguish them from corrupt content.
 type scrubReader struct {
 	ctx  context.Context
 	file io.ReaderAt

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// record plays a seed, and returns each operation on the disk, with the bytes of all files at the end.
+// record runs a seed, and returns each operation on the disk, with the bytes of all files at the end.
 func record(t *testing.T, seed uint64) string {
 	var mu sync.Mutex
 	var trace strings.Builder
@@ -22,7 +22,7 @@ func record(t *testing.T, seed uint64) string {
 		fmt.Fprintln(&trace, op, name)
 		return nil
 	}
-	p := newPlay(t, seed)
+	p := newModelTest(t, seed)
 	p.fs.SetHook(hook)
 	for i := range 300 {
 		switch i % 20 {
@@ -63,7 +63,7 @@ func record(t *testing.T, seed uint64) string {
 	return trace.String()
 }
 
-// TestSteady: the same calls make the same operations and the same files.
+// TestSteady: the same calls produce the same operations and the same files.
 func TestSteady(t *testing.T) {
 	long.Test(t)
 	for seed := range uint64(5) {
@@ -77,6 +77,6 @@ func TestSteady(t *testing.T) {
 				t.Fatalf("seed %d differs in line %d of %d: %q and %q", seed, i, len(x), x[i], y[min(i, len(y)-1)])
 			}
 		}
-		t.Fatalf("seed %d: the second run goes on", seed)
+		t.Fatalf("seed %d: the second run has more operations", seed)
 	}
 }

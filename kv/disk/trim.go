@@ -10,15 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// trimState is how far Trim is. Each change makes the version before it superfluous. A tombstone is superfluous itself,
-// but only once the floor is past it. So a trim has two ends.
+// trimState is Trim's progress. Each change makes the previous version obsolete. A tombstone is obsolete itself, but
+// only once the floor is past it. So a trim has two cursors.
 type trimState struct {
-	replaced moment // of changes before it, the versions that they replaced are removed
-	deletes  moment // tombstones before it are removed
-	bytes    int64  // what kv.Disk.Trimmed returns
+	replaced position // versions that were superseded by changes before this position are removed
+	deletes  position // tombstones before this position are removed
+	bytes    int64    // what kv.Disk.Trimmed returns
 }
 
-const trimBytes = 2*momentBytes + 8
+const trimBytes = 2*positionBytes + 8
 
 func (t *trimState) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(t.deletes.append(t.replaced.append(b)), uint64(t.bytes))
@@ -28,8 +28,8 @@ func (t *trimState) parse(b []byte) bool {
 	if len(b) != trimBytes {
 		return false
 	}
-	t.replaced, t.deletes = parseMoment(b), parseMoment(b[momentBytes:])
-	t.bytes = int64(binary.BigEndian.Uint64(b[2*momentBytes:]))
+	t.replaced, t.deletes = parsePosition(b), parsePosition(b[positionBytes:])
+	t.bytes = int64(binary.BigEndian.Uint64(b[2*positionBytes:]))
 	return true
 }
 
@@ -42,13 +42,13 @@ func (s *store) trimState() trimState {
 	return s.trim
 }
 
-// Trim implements kv.Disk. It walks over the changes, because each names the version that it has made superfluous.
-// What it finds is deleted once that is a bulk, or all that there is: see doomed.go.
+// Trim implements kv.Disk. It walks the events, because each names the version that it has superseded. Those versions
+// are deleted once they fill a bulk batch, or the walk is complete: see doomed.go.
 func (s *store) Trim(floor int64, n int) (more bool, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return false, err
 	}
-	defer s.leave()
+	defer s.release()
 	if err := s.startWriting(); err != nil {
 		return false, err
 	}
@@ -65,7 +65,7 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 		s.fail(err)
 		return false, s.stopped()
 	}
-	if !t.walked() || !t.doomed.empty() {
+	if !t.walked() || !t.queue.empty() {
 		return true, nil
 	}
 	s.trimmer = nil
@@ -80,30 +80,30 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 }
 
 const (
-	// versionsPerMark is how many versions lie between two points at which a trim can be interrupted. A Commit may have
-	// to wait for the deletes of so many.
+	// versionsPerMark is the number of versions between two points at which a trim can be interrupted. A Commit may
+	// have to wait for that many deletes.
 	versionsPerMark = 256
 	// changesPerVersion is how many changes that have replaced nothing count as one version of a step.
 	changesPerVersion = 8
 )
 
-// trimStep looks for n versions, if there are more, and deletes what is due.
+// trimStep finds up to n obsolete versions, and deletes the queued keys that are due.
 func (s *store) trimStep(t *trimmer, n int) error {
 	for !t.walked() {
 		left, err := s.walk(t, n)
 		if err != nil {
 			return err
 		}
-		if t.doomed.bytes < s.bulkBytes() {
+		if t.queue.bytes < s.bulkBytes() {
 			break
 		}
-		if err := s.removeBulk(t.doomed.take(math.MaxInt)); err != nil || left == 0 {
+		if err := s.removeBulk(t.queue.take(math.MaxInt)); err != nil || left == 0 {
 			return err
 		}
 		n = left
 	}
-	for ; n > 0 && !t.doomed.empty() && (t.walked() || len(t.doomed.keys) == 0); n -= versionsPerMark {
-		if err := s.remove(t.doomed.take(keysPerVersion * min(n, versionsPerMark))); err != nil {
+	for ; n > 0 && !t.queue.empty() && (t.walked() || len(t.queue.keys) == 0); n -= versionsPerMark {
+		if err := s.remove(t.queue.take(keysPerVersion * min(n, versionsPerMark))); err != nil {
 			return err
 		}
 	}
@@ -112,13 +112,13 @@ func (s *store) trimStep(t *trimmer, n int) error {
 
 func (s *store) bulkBytes() int64 { return orDefault(s.dataDir.bulkBytes, s.dataDir.MemtableBytes/2) }
 
-// removeBulk is remove for a bulk. Pebble would sort it without a rest.
+// removeBulk is remove for a bulk batch. It sorts the keys first, because Pebble's own sort would not be throttled.
 func (s *store) removeBulk(keys [][]byte, state trimState) error {
-	const comparesPerPiece = 4096
+	const comparesPerSlice = 4096
 	n := 0
 	slices.SortFunc(keys, func(a, b []byte) int {
-		if n++; n%comparesPerPiece == 0 {
-			s.pace.rests.takeAsMerges()
+		if n++; n%comparesPerSlice == 0 {
+			s.pace.throttle.pauseCompaction()
 		}
 		return compare(a, b)
 	})
@@ -126,16 +126,16 @@ func (s *store) removeBulk(keys [][]byte, state trimState) error {
 	return s.remove(keys, state)
 }
 
-// remove deletes keys, and notes how far the trim is with that.
+// remove deletes keys, and stores the trim's progress in the same batch.
 func (s *store) remove(keys [][]byte, state trimState) error {
 	w := writer{b: s.db.NewBatch()}
 	defer w.b.Close()
 	for _, key := range keys {
-		w.keep(w.b.Delete(key, nil))
+		w.setErr(w.b.Delete(key, nil))
 	}
 	w.key = trimKey
 	w.set(state.append(nil))
-	s.makeRoom(w.bytes())
+	s.awaitCapacity(w.bytes())
 	if err := s.commit(&w); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *store) remove(keys [][]byte, state trimState) error {
 	return nil
 }
 
-// walk handles changes until it has found n versions, or a bulk. Then it returns how many are left of n.
+// walk processes changes until it has found n versions, or filled a bulk batch. It returns the remainder of n.
 func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 	start := t.deletes
 	if start.mod == t.floor {
@@ -164,55 +164,55 @@ func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if left <= 0 || t.doomed.bytes >= s.bulkBytes() { // n long keys can take gigabytes
-			t.reach(m)
+		if left <= 0 || t.queue.bytes >= s.bulkBytes() { // n long keys can take gigabytes
+			t.advance(m)
 			return max(0, left/changesPerVersion), nil
 		}
-		if t.doomed.unmarked >= keysPerVersion*versionsPerMark {
-			t.reach(m)
+		if t.queue.unmarked >= keysPerVersion*versionsPerMark {
+			t.advance(m)
 		}
 		value, err := events.ValueAndErr()
 		if err != nil {
 			return 0, err
 		}
-		before := len(t.doomed.keys)
+		before := len(t.queue.keys)
 		if err := t.change(m, value); err != nil {
 			return 0, err
 		}
-		if left--; len(t.doomed.keys) > before {
+		if left--; len(t.queue.keys) > before {
 			left -= changesPerVersion - 1
 		}
 	}
-	t.reach(t.end())
+	t.advance(t.end())
 	return 0, events.Error()
 }
 
-// trimmer finds what no read at the floor or later sees.
+// trimmer finds the versions that no read at the floor or later sees.
 type trimmer struct {
-	trimState // as it will be when all that is doomed is deleted
-	// The floor stays until then. A walk to a higher one starts at this one's revision, and would count a version
-	// twice that is doomed and still there.
-	floor  int64
-	doomed doomed
+	trimState // as it will be when all queued keys are deleted
+	// The floor is fixed until then. A walk to a higher floor would start at this floor's revision, and count a version
+	// twice that is queued but not yet deleted.
+	floor int64
+	queue deleteQueue
 }
 
-func (t *trimmer) end() moment  { return moment{mod: t.floor + 1} }
-func (t *trimmer) walked() bool { return !t.replaced.before(t.end()) }
+func (t *trimmer) end() position { return position{mod: t.floor + 1} }
+func (t *trimmer) walked() bool  { return !t.replaced.before(t.end()) }
 
-// reach notes that all changes before a moment were handled.
-func (t *trimmer) reach(m moment) {
-	t.replaced, t.deletes = later(t.replaced, m), later(t.deletes, earlier(m, moment{mod: t.floor}))
-	t.doomed.mark(t.trimState)
+// advance records that all changes before a position are processed.
+func (t *trimmer) advance(m position) {
+	t.replaced, t.deletes = later(t.replaced, m), later(t.deletes, earlier(m, position{mod: t.floor}))
+	t.queue.mark(t.trimState)
 }
 
-// change dooms what a change has made superfluous.
-func (t *trimmer) change(m moment, value []byte) error {
+// change queues the versions that a change has made obsolete.
+func (t *trimmer) change(m position, value []byte) error {
 	c, err := parseChange(value)
 	if err != nil {
 		return err
 	}
 	// A tombstone before the floor was removed at its own change.
-	gone := !c.was && c.before.ModRevision < t.floor
+	gone := !c.existed && c.before.ModRevision < t.floor
 	if c.before.ModRevision > 0 && !gone && !m.before(t.replaced) {
 		//mutant:skip disk-trim-resurrects-deleted-key
 		t.drop(c.key, &c.before)
@@ -225,12 +225,12 @@ func (t *trimmer) change(m moment, value []byte) error {
 	return nil
 }
 
-// keysPerVersion is how many keys drop dooms.
+// keysPerVersion is how many keys drop queues.
 const keysPerVersion = 2
 
-// drop dooms a version, and the change that has made it.
+// drop queues a version and its event for deletion.
 func (t *trimmer) drop(key []byte, v *kv.Stored) {
-	t.doomed.add(appendVersion(t.doomed.reserve(len(key)+2+suffixBytes), key, v))
-	t.doomed.add(appendEvent(t.doomed.reserve(2+momentBytes), moment{v.ModRevision, v.Sub}))
+	t.queue.add(appendVersion(t.queue.reserve(len(key)+2+suffixBytes), key, v))
+	t.queue.add(appendEvent(t.queue.reserve(2+positionBytes), position{v.ModRevision, v.Sub}))
 	t.bytes += v.Bytes(len(key))
 }

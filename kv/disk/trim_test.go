@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestTrimInSteps: a revision with many changes is trimmed in as many steps as it takes, and not in more.
+// TestTrimInSteps: a revision with many changes is trimmed in the expected number of steps.
 func TestTrimInSteps(t *testing.T) {
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	for range 3 {
 		p.m.Current++
 		b := &kv.DiskBatch{}
@@ -28,7 +28,7 @@ func TestTrimInSteps(t *testing.T) {
 			more, err = p.d.Trim(floor, 10)
 			p.must(err)
 			if steps > 25 {
-				t.Fatalf("the trim up to %d does not end", floor)
+				t.Fatalf("the trim up to %d does not finish", floor)
 			}
 		}
 		p.m.trim(floor)
@@ -41,19 +41,19 @@ func TestTrimInSteps(t *testing.T) {
 	p.must(p.d.Close())
 }
 
-// TestTrimDeletes: a version is deleted by the very bytes of its key. An event without numbers gives a key that is
-// equal to it in the order.
+// TestTrimDeletes: a version is deleted by the exact bytes of its key. An event without numbers yields a key that
+// compares equal to it.
 func TestTrimDeletes(t *testing.T) {
 	deleted := func(event []byte, floor int64) (key []byte, trimmed int64) {
 		t.Helper()
 		trim := trimmer{floor: floor}
-		if err := trim.change(moment{mod: floor}, event); err != nil {
+		if err := trim.change(position{mod: floor}, event); err != nil {
 			t.Fatal(err)
 		}
-		if len(trim.doomed.keys) == 0 {
+		if len(trim.queue.keys) == 0 {
 			t.Fatalf("the event %x deletes nothing", event)
 		}
-		return trim.doomed.keys[0], trim.bytes
+		return trim.queue.keys[0], trim.bytes
 	}
 	for _, v := range sampleVersions() {
 		want := appendVersion(nil, "key", &v)
@@ -69,7 +69,7 @@ func TestTrimDeletes(t *testing.T) {
 	}
 }
 
-// TestTrimInBulk: deletes are gathered until they are a bulk. Those at the end go a few at a time.
+// TestTrimInBulk: deletes are queued until they fill a bulk batch. The remainder is deleted a few at a time.
 func TestTrimInBulk(t *testing.T) {
 	const memtable, keys = 1 << 20, 4000
 	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: memtable})
@@ -100,7 +100,7 @@ func TestTrimInBulk(t *testing.T) {
 	}
 }
 
-// TestBulkPassesTheMemtable: Pebble takes the bytes of such a batch for itself, and leaves the batch empty.
+// TestBulkPassesTheMemtable: a bulk batch bypasses the memtable. Pebble takes over its buffer, and leaves it empty.
 func TestBulkPassesTheMemtable(t *testing.T) {
 	const memtable = 1 << 20
 	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: memtable})
@@ -109,21 +109,22 @@ func TestBulkPassesTheMemtable(t *testing.T) {
 	}
 	defer d.Close()
 	var trim trimmer
-	for i := int64(1); trim.doomed.bytes < memtable/2; i++ {
+	for i := int64(1); trim.queue.bytes < memtable/2; i++ {
 		trim.drop([]byte("key"), &kv.Stored{Version: kv.Version{ModRevision: i}})
 	}
 	w := writer{b: d.(*store).db.NewBatch()}
-	for _, w.key = range trim.doomed.keys {
+	for _, w.key = range trim.queue.keys {
 		w.delete()
 	}
 	if err := d.(*store).commit(&w); err != nil || !w.b.Empty() {
-		t.Errorf("a bulk of %d keys goes into the memtable: %v", len(trim.doomed.keys), err)
+		t.Errorf("a bulk of %d keys goes into the memtable: %v", len(trim.queue.keys), err)
 	}
 }
 
-// TestFloorRisesDuringTrim: no version is counted twice, though it was found for one floor and is there at the next.
+// TestFloorRisesDuringTrim: no version is counted twice, even if it was queued for one floor and still exists at the
+// next.
 func TestFloorRisesDuringTrim(t *testing.T) {
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	s := p.d.(*store)
 	s.dataDir.bulkBytes = 0
 	for range 2 {
@@ -148,13 +149,13 @@ func TestFloorRisesDuringTrim(t *testing.T) {
 	p.must(p.d.Close())
 }
 
-// TestBlocksAreJoinedWhileFloorRises: keys that come and go leave no empty blocks, also if compactions come so
-// fast that no trim ever reaches the newest.
+// TestBlocksAreJoinedWhileFloorRises: keys that are created and deleted leave no empty blocks, even if compactions are
+// so frequent that no trim ever reaches the newest.
 func TestBlocksAreJoinedWhileFloorRises(t *testing.T) {
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	s := p.d.(*store)
 	const keys = 40
-	for _, n := range []int64{1, 0} { // the keys come, and go
+	for _, n := range []int64{1, 0} { // create the keys, then delete them
 		p.m.Current++
 		b := &kv.DiskBatch{}
 		for sub := range int32(keys) {

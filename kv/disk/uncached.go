@@ -15,10 +15,10 @@ import (
 // allocated, evict another block, and be collected, which takes as long as reading and decompressing it.
 //
 // Pebble does the same for compactions, but has no option for iterators. So uncachedValues takes the iterator's files
-// from two private fields. If a later Pebble lacks them, values are read through the cache, and a test fails.
+// from two private fields. If a later Pebble removes them, values are read through the cache, and a test fails.
 
-// uncachedBytesLeast is from which length on a value has few neighbors in its block that a cache could serve.
-const uncachedBytesLeast = blockBytes / 4
+// uncachedBytesMin is the value length from which a block holds too few other values to be worth caching.
+const uncachedBytesMin = blockBytes / 4
 
 var filesField, readersField = fetcherField[blob.FileMapping]("fileMapping"),
 	fetcherField[blob.ReaderProvider]("readerProvider")
@@ -49,16 +49,16 @@ func blobFetcher(v pebble.LazyValue) *blob.ValueFetcher {
 
 // largeValue is v.Value. The result is valid until the next call.
 func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
-	theirs := blobFetcher(v)
-	if theirs == nil || filesField == nil || readersField == nil {
+	fetcher := blobFetcher(v)
+	if fetcher == nil || filesField == nil || readersField == nil {
 		value, _, err := v.Value(nil)
 		return value, err
 	}
 	if r.uncached == nil {
 		u := new(uncachedValues)
 		u.buffers.Init(8) // a fetcher keeps a block of each of five files
-		readers := withBuffers(readersField(theirs).GetValueReader, &u.buffers)
-		u.fetcher.Init(filesField(theirs), readers, sstblock.ReadEnv{})
+		readers := withBuffers(readersField(fetcher).GetValueReader, &u.buffers)
+		u.fetcher.Init(filesField(fetcher), readers, sstblock.ReadEnv{})
 		r.uncached = u
 	}
 	value, _, err := r.uncached.fetcher.FetchHandle(context.Background(), v.ValueOrHandle, v.Fetcher.BlobFileID,
@@ -91,7 +91,7 @@ func withBuffers[N any](get readerProvider[N], buffers *sstblock.BufferPool) rea
 	}
 }
 
-// bufferedReader leaves only a file's index to the cache.
+// bufferedReader reads value blocks into a buffer pool, so that only a file's index is cached.
 type bufferedReader struct {
 	blob.ValueReader
 	buffers *sstblock.BufferPool

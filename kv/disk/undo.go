@@ -6,19 +6,19 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// undoBytes is about how much one batch of Undo takes in a memtable.
+// undoBytes is the approximate memtable size of one batch of Undo.
 const undoBytes = 1 << 20
 
 // Undo removes the versions of the revision after the current one: the parts of a command that a crash has interrupted.
-// It goes from the last change to the first, so a crash in the middle leaves what fewer parts would have left.
+// It works backwards from the last change, so a crash during Undo leaves a prefix of the parts.
 func (s *store) Undo() error {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	revision := s.State().Current + 1
-	for end := (moment{mod: revision + 1}); end.mod > revision || end.sub > 0; {
-		last, err := s.lastChanges(moment{mod: revision}, end)
+	for end := (position{mod: revision + 1}); end.mod > revision || end.sub > 0; {
+		last, err := s.lastChanges(position{mod: revision}, end)
 		if err != nil {
 			s.fail(err)
 		}
@@ -28,21 +28,21 @@ func (s *store) Undo() error {
 		if err := s.undo(last); err != nil {
 			return err
 		}
-		end = moment{revision, last[len(last)-1].Now.Sub}
+		end = position{revision, last[len(last)-1].Now.Sub}
 	}
 	s.written.Store(revision - 1)
 	return s.stopped()
 }
 
 // lastChanges returns the last changes in [from, end), the newest first, without their values.
-func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) {
+func (s *store) lastChanges(from, end position) (last []kv.DiskChange, err error) {
 	opened, err := s.Read()
 	if err != nil {
 		return nil, err
 	}
 	defer opened.Close()
 	r := opened.(*reader)
-	events, err := r.also(appendEvent(nil, from), appendEvent(nil, end))
+	events, err := r.newIter(appendEvent(nil, from), appendEvent(nil, end))
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) 
 	return last, events.Error()
 }
 
-// undo takes back changes, which come the newest first, in one batch.
+// undo rolls back changes, which are sorted newest first, in one batch.
 func (s *store) undo(changes []kv.DiskChange) error {
 	w := writer{b: s.db.NewBatch()}
 	defer w.b.Close()
@@ -77,21 +77,22 @@ func (s *store) undo(changes []kv.DiskChange) error {
 	for i, c := range changes {
 		w.key = appendVersion(w.key[:0], c.Key, &c.Now)
 		w.delete()
-		w.key = appendEvent(w.key[:0], moment{c.Now.ModRevision, c.Now.Sub})
+		w.key = appendEvent(w.key[:0], position{c.Now.ModRevision, c.Now.Sub})
 		w.delete()
 		inverse[i] = kv.DiskChange{Key: c.Key, Before: c.Now, Now: c.Before}
 		//mutant:skip disk-undo-keeps-lease
 		w.lease(&inverse[i])
 	}
-	s.makeRoom(w.bytes())
+	s.awaitCapacity(w.bytes())
 	return s.commitCounted(&w, inverse)
 }
 
-// newestRevision returns the revision after the current one if the store has a part of that, and else the current one.
+// newestRevision returns the current revision, or the next one if the store has a part of it.
 func (s *store) newestRevision() (int64, error) {
 	current := s.state.Current
 	events, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendEvent(nil, moment{mod: current + 1}), UpperBound: appendEvent(nil, moment{mod: current + 2}),
+		LowerBound: appendEvent(nil, position{mod: current + 1}),
+		UpperBound: appendEvent(nil, position{mod: current + 2}),
 	})
 	if err != nil {
 		return 0, err

@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// restart makes all durable, takes the power, and opens the disk again.
-func (p *play) restart() {
+// restart syncs the disk, cuts the power, and reopens it.
+func (p *modelTest) restart() {
 	p.must(p.d.Sync())
 	fs := p.fs.CrashClone(memfs.CrashConfig{})
 	p.must(p.d.Close())
@@ -18,7 +18,7 @@ func (p *play) restart() {
 	p.open()
 }
 
-func (p *play) read(check func(kv.DiskReader)) {
+func (p *modelTest) read(check func(kv.DiskReader)) {
 	r, err := p.d.Read()
 	p.must(err)
 	check(r)
@@ -30,7 +30,7 @@ func (p *play) read(check func(kv.DiskReader)) {
 func TestUndo(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
-		p := newPlay(t, seed)
+		p := newModelTest(t, seed)
 		for range 3 {
 			for range 8 {
 				p.batch()
@@ -41,7 +41,7 @@ func TestUndo(t *testing.T) {
 			for sub := int32(0); sub < 30; {
 				part := &kv.DiskBatch{State: before.DiskState}
 				for n := 1 + p.r.IntN(8); n > 0; n, sub = n-1, sub+1 {
-					key := playKeys[p.r.IntN(len(playKeys))]
+					key := modelKeys[p.r.IntN(len(modelKeys))]
 					part.Changes = append(part.Changes, p.change(key, before.Current+1, sub))
 				}
 				p.commit(part)
@@ -51,7 +51,7 @@ func TestUndo(t *testing.T) {
 			p.m = before
 			for p.restart(); p.r.IntN(2) == 0; p.restart() {
 				s := p.d.(*store)
-				last, err := s.lastChanges(moment{mod: before.Current + 1}, moment{mod: before.Current + 2})
+				last, err := s.lastChanges(position{mod: before.Current + 1}, position{mod: before.Current + 2})
 				p.must(err)
 				p.must(s.undo(last[:p.r.IntN(len(last)+1)]))
 				p.read(unchanged)
@@ -68,11 +68,11 @@ func TestUndo(t *testing.T) {
 	}
 }
 
-// TestLongKeysAreHandledInSteps: Undo, Trim and Changes keep a bounded number of bytes in memory, and not of keys.
+// TestLongKeysAreHandledInSteps: Undo, Trim and Changes bound their memory in bytes, and not by a number of keys.
 func TestLongKeysAreHandledInSteps(t *testing.T) {
 	t.Parallel()
 	const keys, keyBytes = 24, 48 << 10
-	p := newPlay(t, 1)
+	p := newModelTest(t, 1)
 	s := p.d.(*store)
 	revision := func(n int64, finished bool) {
 		b := &kv.DiskBatch{State: kv.DiskState{Current: n - 1}}
@@ -87,23 +87,23 @@ func TestLongKeysAreHandledInSteps(t *testing.T) {
 	revision(2, true)
 	revision(3, true)
 	revision(4, false)
-	if last, err := s.lastChanges(moment{mod: 4}, moment{mod: 5}); err != nil || len(last) != 1 {
+	if last, err := s.lastChanges(position{mod: 4}, position{mod: 5}); err != nil || len(last) != 1 {
 		t.Errorf("Undo takes %d changes at a time: %v", len(last), err)
 	}
 	p.must(s.Undo())
 	p.read(func(r kv.DiskReader) {
 		p.must(r.Changes(4, 4, false, func([]byte, *kv.Stored) bool { t.Error("a change is left"); return false }))
-		events, err := r.(*reader).also(appendEvent(nil, moment{}), appendEvent(nil, moment{mod: 4}))
+		events, err := r.(*reader).newIter(appendEvent(nil, position{}), appendEvent(nil, position{mod: 4}))
 		p.must(err)
 		events.First()
-		var some part
+		var some changeChunk
 		if p.must(some.readEvents(events, changesMax)); len(some.changes) == 2*keys {
 			t.Errorf("Changes takes %d bytes at a time", len(some.bytes))
 		}
 	})
 	trim := trimmer{floor: 3}
-	if _, err := s.walk(&trim, 1000); err != nil || trim.doomed.bytes > 2*keyBytes {
-		t.Errorf("Trim takes %d bytes at a time: %v", trim.doomed.bytes, err)
+	if _, err := s.walk(&trim, 1000); err != nil || trim.queue.bytes > 2*keyBytes {
+		t.Errorf("Trim takes %d bytes at a time: %v", trim.queue.bytes, err)
 	}
 	p.must(p.d.Close())
 }

@@ -139,5 +139,5 @@ func corruptTable(dir string, err error) error {
 	return unreadable(dir, err)
 }
 
-// Diagnosis says in what condition Open has found the store. It is reported if the store is behind the log.
+// Diagnosis describes the condition in which Open found the store. It is reported if the store is behind the log.
 func (s *store) Diagnosis() string { return s.diagnosis }

@@ -7,54 +7,54 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// A key's versions are gathered up to these limits. Most keys have few.
+// A key's versions are buffered up to these limits. Most keys have few.
 const (
-	gatheredMax      = 256
-	gatheredBytesMax = 1 << 20
+	bufferedMax      = 256
+	bufferedBytesMax = 1 << 20
 )
 
-// gathered is versions of one key, the newest first.
-type gathered struct {
+// versionBuffer holds versions of one key, the newest first.
+type versionBuffer struct {
 	key      []byte
 	versions []kv.Stored
-	values   []byte // of all, one after the other
-	whole    bool   // they are all that is wanted of the key
+	values   []byte // concatenated
+	complete bool   // it has all requested versions of the key
 }
 
-// Versions implements kv.DiskReader. On the disk a key's newest version comes first, so they are gathered and visited
-// from the last one on. Where they are too many, a second iterator walks back over them.
+// Versions implements kv.DiskReader. On disk a key's newest version comes first, so its versions are buffered and
+// visited in reverse. If there are too many, a second iterator walks them backwards.
 func (r *reader) Versions(
 	from string, mod int64, sub int32, value bool, visit func(key []byte, v *kv.Stored) bool,
 ) error {
-	var g gathered
+	var g versionBuffer
 	r.buf = appendKey(r.buf[:0], from)
 	for valid := r.it.SeekGE(r.buf); valid; {
 		var err error
-		if valid, err = r.gather(&g, from, moment{mod, sub}, value); err != nil {
+		if valid, err = r.buffer(&g, from, position{mod, sub}, value); err != nil {
 			return err
 		}
-		goOn := true
-		if g.whole {
-			goOn = g.visit(value, visit)
+		more := true
+		if g.complete {
+			more = g.visit(value, visit)
 		} else {
-			oldest := moment{}
+			oldest := position{}
 			if string(g.key) == from {
-				oldest = moment{mod, sub}
+				oldest = position{mod, sub}
 			}
-			goOn, err = r.walkBack(g.key, oldest, value, visit)
+			more, err = r.walkBack(g.key, oldest, value, visit)
 			valid = valid && r.it.NextPrefix()
 		}
-		if err != nil || !goOn {
+		if err != nil || !more {
 			return err
 		}
 	}
 	return wrap(r.it.Error())
 }
 
-// gather reads the versions of the key at which the iterator is, without those of key from that are older than the
-// oldest that is wanted. If it has them all, the iterator is at the next key then, and valid if there is one.
-func (r *reader) gather(g *gathered, from string, oldest moment, value bool) (valid bool, err error) {
-	g.versions, g.values, g.whole = g.versions[:0], g.values[:0], true
+// buffer reads the versions of the key at the iterator's position. For key from, it skips versions before oldest. If
+// the buffer is complete, the iterator is then at the next key, and valid reports whether there is one.
+func (r *reader) buffer(g *versionBuffer, from string, oldest position, value bool) (valid bool, err error) {
+	g.versions, g.values, g.complete = g.versions[:0], g.values[:0], true
 	for valid = true; valid; valid = r.it.Next() {
 		key, err := parseVersion(r.it.Key(), &r.v)
 		if err != nil {
@@ -65,11 +65,11 @@ func (r *reader) gather(g *gathered, from string, oldest moment, value bool) (va
 		} else if !bytes.Equal(key, g.key) {
 			return true, nil
 		}
-		if string(key) == from && (moment{r.v.ModRevision, r.v.Sub}).before(oldest) {
+		if string(key) == from && (position{r.v.ModRevision, r.v.Sub}).before(oldest) {
 			return r.it.NextPrefix(), nil
 		}
-		if len(g.versions) == gatheredMax || len(g.versions) > 0 && len(g.values)+r.v.Length > gatheredBytesMax {
-			g.whole = false
+		if len(g.versions) == bufferedMax || len(g.versions) > 0 && len(g.values)+r.v.Length > bufferedBytesMax {
+			g.complete = false
 			return true, nil
 		}
 		if value {
@@ -84,13 +84,13 @@ func (r *reader) gather(g *gathered, from string, oldest moment, value bool) (va
 }
 
 // visit visits the oldest first.
-func (g *gathered) visit(value bool, visit func(key []byte, v *kv.Stored) bool) (goOn bool) {
+func (g *versionBuffer) visit(value bool, visit func(key []byte, v *kv.Stored) bool) (more bool) {
 	end := len(g.values)
 	for i := len(g.versions) - 1; i >= 0; i-- {
 		v := &g.versions[i]
 		if value {
-			begin := end - v.Length
-			v.Value, end = g.values[begin:end:end], begin
+			start := end - v.Length
+			v.Value, end = g.values[start:end:end], start
 		}
 		if !visit(g.key, v) {
 			return false
@@ -99,19 +99,19 @@ func (g *gathered) visit(value bool, visit func(key []byte, v *kv.Stored) bool) 
 	return true
 }
 
-// walkBack visits the versions of a key from the oldest that is wanted to the newest.
+// walkBack visits the versions of a key from position oldest to the newest.
 func (r *reader) walkBack(
-	key []byte, oldest moment, value bool, visit func(key []byte, v *kv.Stored) bool,
-) (goOn bool, err error) {
-	before := moment{oldest.mod, oldest.sub - 1}
+	key []byte, oldest position, value bool, visit func(key []byte, v *kv.Stored) bool,
+) (more bool, err error) {
+	before := position{oldest.mod, oldest.sub - 1}
 	if oldest.sub == 0 {
-		before = moment{max(oldest.mod-1, 0), math.MaxInt32}
+		before = position{max(oldest.mod-1, 0), math.MaxInt32}
 	}
-	it, err := r.also(appendKey(nil, key), appendMoment(nil, key, before))
+	it, err := r.newIter(appendKey(nil, key), appendPosition(nil, key, before))
 	if err != nil {
 		return false, err
 	}
-	defer r.done(it)
+	defer r.closeIter(it)
 	for valid := it.Last(); valid; valid = it.Prev() {
 		found, err := r.read(it, value)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// openWritten returns a store in which each key was written twice, with its values in files.
+// openWritten returns a store in which each key was written twice, with its values in blob files.
 func openWritten(t *testing.T, valueBytes, keys int) *store {
 	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 1 << 20, UnsafeNoFsync: true})
 	if err != nil {
@@ -67,7 +67,7 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 	}
 }
 
-// TestChangesSeekInKeyOrder: the whole history is read with few loads of blocks of keys, although its values are large.
+// TestChangesSeekInKeyOrder: reading the whole history loads few table blocks, although its values are large.
 func TestChangesSeekInKeyOrder(t *testing.T) {
 	const keys, valueBytes = 4000, 2000
 	opened, err := openWritten(t, valueBytes, keys).Read()
@@ -88,8 +88,8 @@ func TestChangesSeekInKeyOrder(t *testing.T) {
 
 func TestScanDoesNotFillTheCache(t *testing.T) {
 	for valueBytes, cachedMax := range map[int]int64{
-		uncachedBytesLeast - 1: cacheBytesLeast + 4<<20, // the cache is limited
-		8 << 10:                1 << 20,                 // and large values bypass it
+		uncachedBytesMin - 1: cacheBytesMin + 4<<20, // the cache is limited
+		8 << 10:              1 << 20,               // and large values bypass it
 	} {
 		s := openWritten(t, valueBytes, 32<<20/valueBytes/2)
 		r, err := s.Read()

@@ -2,8 +2,8 @@
 // simulated disk with crashes, torn writes, corruption, ENOSPC and I/O errors. This package is an implementation
 // detail: it serves package disk and its tests. Its API is kept compatible, but is not extended.
 //
-// A vfs.FS has no hard links. Pebble needs them only for checkpoints and ingested files, and copies where it gets none.
-// Nor does it remove directories everywhere: one that is empty may stay.
+// A vfs.FS has no hard links. Pebble needs them only for checkpoints and ingested files, and falls back to copying. Not
+// every vfs.FS can remove directories, so an empty one may remain.
 package diskfs
 
 import (
@@ -21,24 +21,24 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// New returns the files of a file system in the form in which Pebble takes them.
+// New adapts a vfs.FS to Pebble's file system interface.
 func New(files vfs.FS) pebble.FS { return filesystem{files} }
 
 type filesystem struct{ vfs.FS }
 
-// Create replaces a file that has the name, as Pebble expects.
+// Create replaces an existing file, as Pebble expects.
 func (f filesystem) Create(name string, _ pebble.DiskWriteCategory) (pebble.File, error) {
-	made, err := f.FS.Create(name)
+	created, err := f.FS.Create(name)
 	if errors.Is(err, fs.ErrExist) {
 		if err := f.FS.Remove(name); err != nil {
 			return nil, err
 		}
-		made, err = f.FS.Create(name)
+		created, err = f.FS.Create(name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &file{File: made, name: name}, nil
+	return &file{File: created, name: name}, nil
 }
 
 func (f filesystem) Open(name string, opts ...pebble.OpenOption) (pebble.File, error) {
@@ -63,7 +63,7 @@ func (f filesystem) OpenDir(name string) (pebble.File, error) {
 	return dirHandle{name: name, files: f.FS}, nil
 }
 
-// RemoveAll removes what is in a directory, and the directory if that is possible.
+// RemoveAll removes the contents of a directory, and the directory itself if possible.
 func (f filesystem) RemoveAll(name string) error {
 	names, err := f.List(name)
 	if err != nil {
@@ -120,7 +120,7 @@ func (filesystem) PathJoin(names ...string) string { return path.Join(names...) 
 func (filesystem) PathDir(name string) string      { return path.Dir(name) }
 func (filesystem) Unwrap() pebble.FS               { return nil }
 
-// GetDiskUsage is not known. Pebble asks for it to remove files faster on a disk that is nearly full.
+// GetDiskUsage is unsupported. Pebble uses it only to remove files faster on a nearly full disk.
 func (filesystem) GetDiskUsage(string) (pebble.DiskUsage, error) {
 	return pebble.DiskUsage{}, pebble.ErrUnsupported
 }

@@ -50,10 +50,10 @@ func TestFiles(t *testing.T) {
 				t.Errorf("the file is %+v, %v", is, err)
 			}
 			if is, err := files.Stat("a/b"); err != nil || !is.IsDir() {
-				t.Errorf("the folder is %+v, %v", is, err)
+				t.Errorf("the directory is %+v, %v", is, err)
 			}
 			if _, err := files.Stat("a/c"); !errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("what is not there is %v", err)
+				t.Errorf("a missing file returns %v", err)
 			}
 			ok(t, pebble.Copy(files, "a/b/1", "a/b/2"))
 			ok(t, pebble.LinkOrCopy(files, "a/b/1", "a/b/3"))
@@ -69,13 +69,13 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestTimesAreFixed: a list of files is read as it was written, but for the times.
+// TestTimesAreFixed: a MANIFEST is read back as it was written, except for its timestamps.
 func TestTimesAreFixed(t *testing.T) {
 	files := NewSteady(memfs.New())
 	f, err := files.Create("MANIFEST-000001", pebble.WriteCategoryUnspecified)
 	ok(t, err)
 	w := record.NewWriter(f)
-	text := bytes.Repeat([]byte("x"), 20_000) // some records go over the end of a block
+	text := bytes.Repeat([]byte("x"), 20_000) // some records cross a block boundary
 	written := binary.AppendUvarint(append([]byte(nil), text...), uint64(time.Now().Unix()))
 	for range 5 {
 		_, err := w.WriteRecord(append(written, "end"...))

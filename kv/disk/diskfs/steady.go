@@ -11,42 +11,42 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// NewSteady is New for runs that must be repeated exactly: if Pebble does the same, so do the files. Pebble writes some
-// files from goroutines of their own, and notes when it has made a file. So what it writes goes to the file only when
-// it is synced or closed, and each time is the same.
+// NewSteady is New for deterministic runs: the same Pebble operations produce the same files. Pebble writes some files
+// from background goroutines, and records the creation time of each table. So writes are buffered until the file is
+// synced or closed, and those timestamps are replaced with a constant.
 func NewSteady(files vfs.FS) pebble.FS { return steady{filesystem{files}} }
 
 type steady struct{ filesystem }
 
 func (f steady) Create(name string, category pebble.DiskWriteCategory) (pebble.File, error) {
-	made, err := f.filesystem.Create(name, category)
+	created, err := f.filesystem.Create(name, category)
 	if err != nil {
 		return nil, err
 	}
-	return &steadyFile{File: made, list: strings.HasPrefix(f.PathBase(name), "MANIFEST-")}, nil
+	return &steadyFile{File: created, isManifest: strings.HasPrefix(f.PathBase(name), "MANIFEST-")}, nil
 }
 
-// steadyFile holds back what is written.
+// steadyFile buffers writes until Sync or Close.
 type steadyFile struct {
 	pebble.File
-	held []byte
-	list bool // of files, with times
+	buffered   []byte
+	isManifest bool // it is a MANIFEST, which contains timestamps
 }
 
 func (f *steadyFile) Write(b []byte) (int, error) {
-	held := len(f.held)
-	if f.held = append(f.held, b...); f.list {
-		fixTimes(f.held[held:])
+	start := len(f.buffered)
+	if f.buffered = append(f.buffered, b...); f.isManifest {
+		fixTimes(f.buffered[start:])
 	}
 	return len(b), nil
 }
 
 func (f *steadyFile) flush() error {
-	if len(f.held) == 0 {
+	if len(f.buffered) == 0 {
 		return nil
 	}
-	_, err := f.File.Write(f.held)
-	f.held = f.held[:0]
+	_, err := f.File.Write(f.buffered)
+	f.buffered = f.buffered[:0]
 	return err
 }
 
@@ -69,20 +69,20 @@ func (f *steadyFile) Close() error {
 
 const (
 	chunkHeadBytes = 7             // 4 checksum, 2 length, 1 kind
-	fixedTime      = 1_000_000_000 // in seconds, as long as that of today
+	fixedTime      = 1_000_000_000 // Unix seconds; its varint is as long as that of the current time
 )
 
-// processStart is before all times that this process writes.
+// processStart is a lower bound on all timestamps that this process writes.
 var processStart = time.Now().Unix()
 
-// fixTimes replaces the times in chunks of Pebble's list of files. They are numbers of 5 bytes, and hardly anything
-// else looks like one of the times since the process started.
+// fixTimes replaces the timestamps in MANIFEST chunks. They are varints of 5 bytes, and other data is very unlikely to
+// decode to a time since the process started.
 func fixTimes(b []byte) {
 	now := time.Now().Unix()
 	for len(b) > chunkHeadBytes {
 		end := chunkHeadBytes + int(binary.LittleEndian.Uint16(b[4:]))
 		if b[6] == 0 || end > len(b) {
-			return // the rest of a block is empty
+			return // the rest of the block is padding
 		}
 		chunk := b[chunkHeadBytes:end]
 		for i := range chunk {
