@@ -9,10 +9,10 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestLeasesEndOnTime: each lease ends when its time is over, whatever was renewed, revoked and swept around it.
+// TestLeasesEndOnTime: each lease expires at its deadline, whatever other leases are renewed, revoked and swept.
 func TestLeasesEndOnTime(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
-	a := newAlone(t, 1000, 1)
+	a := newHarness(t, 1000, 1)
 	over := map[int64]time.Duration{}
 	grant := func(from, to int64) {
 		for id := from; id < to; id++ {
@@ -20,10 +20,10 @@ func TestLeasesEndOnTime(t *testing.T) {
 			a.do(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: id, TTL: ttl}})
 			over[id] = a.clock + time.Duration(ttl)*time.Second
 		}
-		a.pass(100 * time.Millisecond)
+		a.elapse(100 * time.Millisecond)
 	}
 	grant(2, sweepMin)
-	a.pass(3 * time.Second)
+	a.elapse(3 * time.Second)
 	for id := int64(2); id < sweepMin; id++ {
 		switch l, _ := a.store.Lease(id); random.IntN(4) {
 		case 0:
@@ -40,12 +40,12 @@ func TestLeasesEndOnTime(t *testing.T) {
 		t.Fatalf("after the sweep %d leases are counted, want %d", a.Leases(), len(over)+1)
 	}
 	for len(over) > 0 {
-		a.pass(100 * time.Millisecond)
+		a.elapse(100 * time.Millisecond)
 		a.commit()
 		for id, at := range over {
 			_, exists := a.store.Lease(id)
 			if exists && a.clock > at+time.Second || !exists && a.clock < at {
-				t.Fatalf("lease %d is over at %v; at %v it exists: %v", id, at, a.clock, exists)
+				t.Fatalf("lease %d expires at %v; at %v it exists: %v", id, at, a.clock, exists)
 			}
 			if !exists {
 				delete(over, id)
@@ -54,9 +54,9 @@ func TestLeasesEndOnTime(t *testing.T) {
 	}
 }
 
-// TestRenewalAfterAFailedRead: a primary that is cut off may have a successor, which ends the lease.
+// TestRenewalAfterAFailedRead: a partitioned primary may have a successor, which expires the lease.
 func TestRenewalAfterAFailedRead(t *testing.T) {
-	a := newAlone(t, 10, 1)
+	a := newHarness(t, 10, 1)
 	all := []*Renewal{{ID: 1}, {ID: 1, Look: true}, {ID: 2}}
 	a.Renew(a.clock, all...)
 	a.ReadEnded(a.clock, io.ErrClosedPipe)
@@ -67,15 +67,16 @@ func TestRenewalAfterAFailedRead(t *testing.T) {
 	}
 }
 
-// TestRenewalWaitsForItsOwnRead: a read that started before a renewal proves nothing about the primary of that moment.
+// TestRenewalWaitsForItsOwnRead: a read that started before a renewal does not prove who is the primary when it
+// arrives.
 func TestRenewalWaitsForItsOwnRead(t *testing.T) {
-	a := newAlone(t, 10, 1)
+	a := newHarness(t, 10, 1)
 	first, second := &Renewal{ID: 1}, &Renewal{ID: 1}
 	a.Renew(a.clock, first)
 	a.Effects()
 	a.Renew(a.clock, second)
 	if e := a.Effects(); e.Read {
-		t.Error("a second read begins beside the first")
+		t.Error("a second read starts while the first is in flight")
 	}
 	a.ReadEnded(a.clock, nil)
 	if e := a.Effects(); len(e.Answered) != 1 || e.Answered[0] != first || !e.Read {
@@ -85,13 +86,13 @@ func TestRenewalWaitsForItsOwnRead(t *testing.T) {
 
 // TestLookDoesNotRenew: a monitor that asks for the time to live must not keep a dead client's lock alive.
 func TestLookDoesNotRenew(t *testing.T) {
-	a := newAlone(t, 3, 1)
+	a := newHarness(t, 3, 1)
 	for range 50 {
 		a.Renew(a.clock, &Renewal{ID: 1, Look: true})
-		a.pass(100 * time.Millisecond)
+		a.elapse(100 * time.Millisecond)
 		a.commit()
 	}
-	if a.ended != 1 {
-		t.Error("the lease has not ended")
+	if a.expired != 1 {
+		t.Error("the lease has not expired")
 	}
 }

@@ -7,77 +7,77 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Store is what a Lessor sees of the replicated state, as this member has applied it. A *kv.Store is one.
+// Store is the applied lease state that a Lessor reads. *kv.Store implements it.
 type Store interface {
 	Lease(id int64) (kv.Lease, bool)
 	LeasesAfter(grant uint64, n int) []kv.Lease
 	Keeper() kv.Keeper
 }
 
-// Config says to which member a Lessor belongs. Member and Rand are required.
+// Config configures a Lessor. Member and Rand are required.
 type Config struct {
 	Member uint64
-	// Rand makes the tokens. No two members, and no two starts of a member, may have the same.
+	// Rand generates the fencing tokens. It must be seeded differently for each member and each start.
 	Rand *rand.Rand
-	// ClockDrift is by how much two clocks differ in speed at most. 0.05 says that while one clock measures 100 s,
-	// no other measures more than 105 s.
+	// ClockDrift is the maximum relative difference between the rates of two clocks. 0.05 means that while one clock
+	// measures 100 s, no other measures more than 105 s.
 	ClockDrift float64
 }
 
 const (
-	// stepMax is the most that counts of the time between two inputs.
+	// stepMax caps the time that counts between two inputs.
 	stepMax = 250 * time.Millisecond
 	// grantsPerRead is how many leases are read from the store at once, because the store is locked meanwhile.
 	// grantsPerTick is how many are loaded between two responses.
 	grantsPerRead, grantsPerTick = 512, 1 << 16
-	// endingMax is how many proposals to end a lease are in flight at once. So clients' proposals do not wait
-	// after thousands of them.
-	endingMax = 128
-	// endAgain is the pause before a proposal that had no effect is repeated. It may have been rejected at once.
-	endAgain = 100 * time.Millisecond
-	// renewalsMax is how many renewals can wait.
+	// revokingMax bounds the revocations in flight, so that clients' proposals do not queue behind thousands of them.
+	revokingMax = 128
+	// revokeRetryDelay is the delay before a revocation that had no effect is retried. It may have been rejected
+	// immediately.
+	revokeRetryDelay = 100 * time.Millisecond
+	// renewalsMax bounds the pending renewals. Further ones fail with ErrOverloaded.
 	renewalsMax = 1 << 17
 )
 
-// Lessor is one member's part in the leases. Its owner calls one method at a time, and Effects after each call, or
+// Lessor tracks and expires leases on one member. Its owner calls one method at a time, and Effects after each call, or
 // after several.
 type Lessor struct {
 	config Config
 	store  Store
 
-	clock time.Duration // what the owner's clock showed at the last call
-	now   time.Duration // the time that has counted so far; never faster than clock
+	clock time.Duration // the owner's clock reading at the last call
+	now   time.Duration // elapsed time, with each step capped at stepMax
 	term  uint64        // the term in which this member leads; 0 while it does not lead
 
-	seat    seat // the last one that it had; the store says whether it still has it
-	bid     seat // the last one that it proposed to have
-	bidding bool // the outcome of bid is open
+	tenure    tenure // its latest tenure; the store determines whether it is still current
+	proposed  tenure // the tenure that it last proposed
+	proposing bool   // that proposal is in flight
 
-	// The fields below belong to seat.
-	leases map[int64]*lease
-	due    queue  // all of leases, and some that are gone
-	seen   uint64 // the last grant that was taken in
-	sweep  int    // how long due may become before it is searched for leases that are gone
-	ending int    // how many proposals to end a lease are in flight, including those of earlier seats
+	// The fields below are specific to tenure.
+	leases   map[int64]*lease
+	due      queue  // the tracked leases, and some that are already revoked
+	seen     uint64 // the last grant number that is tracked
+	sweepAt  int    // the length of due that triggers a sweep
+	revoking int    // revocations in flight, including those of earlier tenures
 
-	// Renewals wait in turn in next and reading.
+	// A renewal waits first in next, and then in reading.
 	next    []*Renewal // for the next read
 	reading []*Renewal // for the read in flight
 
 	effects Effects
 }
 
-// seat is the right to keep the leases.
-type seat struct {
-	token uint64 // 0: no seat
-	term  uint64 // the term in which this member led when it proposed to have the seat
+// tenure is one period as the primary lessor, identified by its fencing token.
+type tenure struct {
+	token uint64 // 0: not the primary
+	term  uint64 // the Raft term in which this member proposed it
 }
 
-// Effects is what the owner has to do.
+// Effects is the work that the owner must carry out.
 type Effects struct {
-	// Proposals are commands to propose concurrently. Call Lessor.Ended when each of them has ended.
+	// Proposals are commands to propose concurrently. Call Lessor.Ended when each of them has finished.
 	Proposals []*Proposal
-	// Read asks for a linearizable read that starts now. Call Lessor.ReadEnded when it has ended.
+	// Read requests a linearizable read that starts now. Call Lessor.ReadEnded when it has finished.
 	Read bool
 	// Answered are the completed renewals, whose responses are ready.
 	Answered []*Renewal
@@ -87,17 +87,17 @@ type Effects struct {
 type Proposal struct {
 	Command kv.Command
 
-	lease *lease // the one to end; nil: the command makes this member the primary
+	lease *lease // the lease to revoke; nil: the command makes this member the primary
 }
 
 // New returns the Lessor of a process that has just started.
 func New(config Config, store Store) *Lessor {
 	l := &Lessor{config: config, store: store}
-	l.take(seat{})
+	l.setTenure(tenure{})
 	return l
 }
 
-// Effects returns what has to be done since the last call.
+// Effects returns and clears the effects that have accumulated since the last call.
 func (l *Lessor) Effects() Effects {
 	e := l.effects
 	l.effects = Effects{}
@@ -108,22 +108,22 @@ func (l *Lessor) Effects() Effects {
 func (l *Lessor) Tick(clock time.Duration, term uint64) {
 	l.advance(clock)
 	l.term = term
-	l.look()
+	l.poll()
 	l.propose()
 }
 
-// Ended takes in that a proposal has ended, whether its outcome is known or not. The store shows the outcome: if
-// the command has taken effect, this member has applied it by now.
+// Ended reports that a proposal has finished, whether its outcome is known or not. The store shows the outcome: if the
+// command has taken effect, this member has applied it by now.
 func (l *Lessor) Ended(clock time.Duration, p *Proposal) {
 	l.advance(clock)
 	if p.lease == nil {
-		l.bidding = false
-		l.look()
+		l.proposing = false
+		l.poll()
 		return
 	}
-	l.ending--
-	l.ended(p.lease)
-	l.endDue()
+	l.revoking--
+	l.onRevokeDone(p.lease)
+	l.revokeExpired()
 }
 
 // Leases returns how many leases this member tracks. It is 0 unless the member is the primary lessor.
@@ -134,46 +134,46 @@ func (l *Lessor) advance(clock time.Duration) {
 	l.clock = clock
 }
 
-// look takes in what the store shows now, and does what is due.
-func (l *Lessor) look() {
-	switch keeper := l.store.Keeper(); {
-	case keeper.Token == 0:
-	case keeper.Token == l.bid.token && l.bid != l.seat:
-		l.take(l.bid)
-	case keeper.Token != l.seat.token && l.seat.token != 0:
-		l.take(seat{})
+// poll updates the primary status from the store. On the primary, it also tracks new leases and revokes expired ones.
+func (l *Lessor) poll() {
+	switch primary := l.store.Keeper(); {
+	case primary.Token == 0:
+	case primary.Token == l.proposed.token && l.proposed != l.tenure:
+		l.setTenure(l.proposed)
+	case primary.Token != l.tenure.token && l.tenure.token != 0:
+		l.setTenure(tenure{})
 	}
 	if l.isPrimary() {
-		l.takeIn()
-		l.endDue()
+		l.trackGrants()
+		l.revokeExpired()
 	}
 }
 
-// isPrimary reports whether this member is the primary lessor in the state that the store shows. As no token comes
-// back, it then was the primary in all states since it took the seat.
+// isPrimary reports whether the store names this member as the primary lessor. Tokens are never reused, so it has then
+// been the primary continuously since its tenure started.
 func (l *Lessor) isPrimary() bool {
-	return l.seat.token != 0 && l.store.Keeper().Token == l.seat.token
+	return l.tenure.token != 0 && l.store.Keeper().Token == l.tenure.token
 }
 
-// take promotes this member to primary lessor. From now on each lease has its full time again.
-func (l *Lessor) take(s seat) {
-	l.seat = s
-	l.leases, l.due, l.seen, l.sweep = make(map[int64]*lease), nil, 0, sweepMin
+// setTenure promotes this member to primary lessor, or demotes it if s is zero. It resets all leases to their full TTL.
+func (l *Lessor) setTenure(s tenure) {
+	l.tenure = s
+	l.leases, l.due, l.seen, l.sweepAt = make(map[int64]*lease), nil, 0, sweepMin
 }
 
-// propose proposes to make this member the primary, if it leads and has not become the primary in this term. Without
-// leases there is nothing to keep. Only Tick calls it, because what fails at once must not be repeated at once.
+// propose proposes to make this member the primary, if there are leases, it leads, and it has not become the primary in
+// this term. Only Tick calls it, so that a proposal that fails immediately is not retried in a busy loop.
 func (l *Lessor) propose() {
-	if l.term == 0 || l.bidding || l.seat.term == l.term && l.isPrimary() || len(l.store.LeasesAfter(0, 1)) == 0 {
+	if l.term == 0 || l.proposing || l.tenure.term == l.term && l.isPrimary() || len(l.store.LeasesAfter(0, 1)) == 0 {
 		return
 	}
-	l.bid, l.bidding = seat{token: l.draw(), term: l.term}, true
+	l.proposed, l.proposing = tenure{token: l.newToken(), term: l.term}, true
 	l.effects.Proposals = append(l.effects.Proposals, &Proposal{Command: kv.Command{KeepLeases: &kv.KeepLeasesRequest{
-		Member: l.config.Member, Token: l.bid.token, After: l.store.Keeper().Token,
+		Member: l.config.Member, Token: l.proposed.token, After: l.store.Keeper().Token,
 	}}})
 }
 
-func (l *Lessor) draw() uint64 {
+func (l *Lessor) newToken() uint64 {
 	for {
 		if token := l.config.Rand.Uint64(); token != 0 {
 			return token

@@ -8,21 +8,21 @@ import (
 
 var seeds = flag.Int("seeds", 60, "how many clusters TestHolders runs")
 
-// TestHolders: whatever goes wrong, no client loses a lease early by its own clock, and no client is told wrongly
-// that its lease is gone. Leases that no client renews end.
+// TestHolders: under any faults, no client loses a lease early on its own clock, and no client is wrongly told that its
+// lease is gone. Leases that no client renews expire.
 func TestHolders(t *testing.T) {
 	var renewed, expired int
 	for seed := uint64(1); seed <= uint64(*seeds); seed++ {
 		w := newWorld(seed)
 		w.elect(w.members[0])
-		w.begin()
-		w.After(w.upTo(5*time.Second), w.mishap)
+		w.start()
+		w.After(w.upTo(5*time.Second), w.injectFault)
 		w.runUntil(time.Minute)
-		w.mend()
-		// An earlier command may still make another member the primary. Then all leases have their full time again.
+		w.heal()
+		// An earlier command may still make another member the primary, which resets all leases to their full TTL.
 		w.runUntil(w.now + lateMax + 2*time.Second + ttlMax*1500*time.Millisecond)
 		if left := w.truth.LeasesAfter(0, 1); len(left) > 0 {
-			w.Fail("lease %d, which nobody renews, has not ended: the keeper is %v", left[0].ID, w.truth.Keeper())
+			w.Fail("lease %d, which nobody renews, has not expired: the primary is %v", left[0].ID, w.truth.Keeper())
 		}
 		if w.failure != "" {
 			t.Errorf("seed %d: %s", seed, w.failure)

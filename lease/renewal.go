@@ -6,21 +6,20 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Renewal renews a lease, or asks how much time is left of it. Use it once.
+// Renewal is a request to renew a lease, or to read its remaining TTL. It must not be reused.
 type Renewal struct {
 	ID   int64
-	Look bool // do not renew it
+	Look bool // only read the remaining TTL; do not renew
 
-	// These are set when the renewal has ended: the time to live for which the lease was granted, in seconds, and
-	// how much of it is left, or why that is unknown. Err is kv.ErrLeaseNotFound if the lease is gone, or an error
-	// of this package.
+	// These are set when the renewal completes: the granted TTL in seconds and the remaining TTL, or an error. Err is
+	// kv.ErrLeaseNotFound if the lease is gone, or an error of this package.
 	TTL  int64
 	Left time.Duration
 	Err  error
 
-	Owner any // the caller's
+	Owner any // opaque data of the caller
 
-	asked time.Duration
+	requested time.Duration
 }
 
 // Renew accepts requests to renew leases or to read their TTL. Clients may ask any member: ErrNotKeeper sends them to
@@ -29,16 +28,16 @@ func (l *Lessor) Renew(clock time.Duration, renewals ...*Renewal) {
 	l.advance(clock)
 	serves := l.term != 0 || l.isPrimary()
 	for _, r := range renewals {
-		r.asked = l.now
+		r.requested = l.now
 		switch {
 		case !serves:
 			l.respond(r, ErrNotKeeper)
 		case len(l.next)+len(l.reading) >= renewalsMax:
 			l.respond(r, ErrOverloaded)
 		default:
-			// The renewal is not confirmed yet. But the lease must not end while it is being renewed.
-			if x := l.leases[r.ID]; x != nil && !x.ending && !r.Look {
-				l.extend(x, r.asked)
+			// The renewal is not confirmed yet, but the lease must not expire while it is pending.
+			if x := l.leases[r.ID]; x != nil && !x.revoking && !r.Look {
+				l.extend(x, r.requested)
 			}
 			l.next = append(l.next, r)
 		}
@@ -54,14 +53,14 @@ func (l *Lessor) read() {
 	}
 }
 
-// ReadEnded reports that this member has applied everything that was committed when the read started. If err is not
-// nil, that is unknown.
+// ReadEnded reports that the linearizable read has finished: this member has applied everything that was committed when
+// the read started. A non-nil err means that the read failed.
 func (l *Lessor) ReadEnded(clock time.Duration, err error) {
 	l.advance(clock)
 	for _, r := range l.reading {
 		//mutant:true lease-renewed-without-a-quorum
 		if err == nil {
-			l.respond(r, l.settle(r))
+			l.respond(r, l.confirm(r))
 		} else {
 			l.respond(r, err)
 		}
@@ -71,8 +70,8 @@ func (l *Lessor) ReadEnded(clock time.Duration, err error) {
 	l.read()
 }
 
-// settle renews a lease for a client that asked before the last read started.
-func (l *Lessor) settle(r *Renewal) error {
+// confirm serves a renewal that arrived before the last read started.
+func (l *Lessor) confirm(r *Renewal) error {
 	g, ok := l.store.Lease(r.ID)
 	// This member must have been the primary when the lease existed. So isPrimary is checked after the store is read.
 	primary := l.isPrimary()
@@ -87,12 +86,12 @@ func (l *Lessor) settle(r *Renewal) error {
 	x := l.track(g)
 	if !r.Look {
 		//mutant:false expiring-lease-renewed
-		if x.ending {
+		if x.revoking {
 			return ErrNotYet
 		}
-		l.extend(x, r.asked)
+		l.extend(x, r.requested)
 	}
-	r.TTL, r.Left = x.TTL, l.left(x)
+	r.TTL, r.Left = x.TTL, l.remaining(x)
 	return nil
 }
 

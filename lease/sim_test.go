@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/sim"
 )
 
-// TestSimulated checks the same promises on Balsa itself, with everything that package sim lets go wrong. Only
-// clocks that jump are left to TestHolders: in sim they jump again and again, and a lease survives that only once.
+// TestSimulated checks the same guarantees on Balsa itself, with all faults of package sim. Only clock jumps are left
+// to TestHolders: in sim they happen repeatedly, and a lease survives only one.
 func TestSimulated(t *testing.T) {
 	var now *simulated // a run starts with its Model
 	without, err := sim.ParseDecisions("jump")
@@ -32,7 +32,7 @@ func TestSimulated(t *testing.T) {
 		},
 		Beside: func(c *cluster) sim.Companion[kv.Command, kv.Response] {
 			now.cluster = c
-			c.After(0, now.begin)
+			c.After(0, now.start)
 			return now
 		},
 	}, sim.Options{Without: without})
@@ -43,27 +43,27 @@ type (
 	process = sim.Process[kv.Command, kv.Response]
 )
 
-// simulated is a stage on which members are sim's.
+// simulated is an environment whose members run in package sim.
 type simulated struct {
 	*cluster
 	*holders
-	keeper kv.Keeper     // once nothing goes wrong any more
-	keeps  time.Duration // since when that has kept them, and led
+	primary      kv.Keeper     // once the faults have stopped
+	primarySince time.Duration // since when it has been both primary and leader
 }
 
-// any returns a process that runs, or nil if there is none or by chance.
+// any returns a running process. It returns nil if there is none, and sometimes at random.
 func (s *simulated) any() *process {
 	return s.Process(balsa.NodeID(1 + s.Rand().IntN(s.Members())))
 }
 
-// propose implements stage.
+// propose implements environment.
 func (s *simulated) propose(c kv.Command, then func()) {
 	if p := s.any(); p != nil {
 		p.After(0, func() { p.Propose(c, func(kv.Response, error) { then() }) })
 	}
 }
 
-// renew implements stage. Members pass on to the leader what they are asked.
+// renew implements environment. Members forward renewals to the leader.
 func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 	p := s.any()
 	if p == nil {
@@ -77,26 +77,26 @@ func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 	})
 }
 
-// endsWithin is how long a lease that no client renews may last once a leader keeps it. The primary's clock may run
-// at six tenths of its speed, and the primary waits for the fastest clock's time to live. Some leaders also take
+// expiresWithin bounds how long a lease that no client renews may last once a leader is the primary. The primary's
+// clock may run at 60 % of real time, and the primary allows for the TTL on the fastest clock. Some leaders also accept
 // only one proposal at a time.
-const endsWithin = 10 * ttlMax * time.Second
+const expiresWithin = 10 * ttlMax * time.Second
 
 // Lacks implements sim.Companion.
 func (s *simulated) Lacks() string {
-	s.ended = true
+	s.stopped = true
 	left := s.truth.LeasesAfter(0, 1)
 	if len(left) == 0 {
 		return ""
 	}
-	if keeper := s.truth.Keeper(); keeper != s.keeper || !s.leads(keeper.Member) {
-		s.keeper, s.keeps = keeper, s.cluster.Now()
+	if primary := s.truth.Keeper(); primary != s.primary || !s.leads(primary.Member) {
+		s.primary, s.primarySince = primary, s.cluster.Now()
 	}
-	lacks := fmt.Sprintf("the end of lease %d, which nobody renews; the keeper is %v", left[0].ID, s.keeper)
-	if s.cluster.Now() > s.keeps+endsWithin {
-		s.cluster.Fail("a leader has kept the leases for %v, and it lacks %s", endsWithin, lacks)
+	missing := fmt.Sprintf("the expiry of lease %d, which nobody renews; the primary is %v", left[0].ID, s.primary)
+	if s.cluster.Now() > s.primarySince+expiresWithin {
+		s.cluster.Fail("a leader has been the primary for %v; still waiting for %s", expiresWithin, missing)
 	}
-	return lacks
+	return missing
 }
 
 func (s *simulated) leads(id uint64) bool {
@@ -109,7 +109,7 @@ func (s *simulated) leads(id uint64) bool {
 
 // Start implements sim.Companion: it gives each process a Lessor.
 func (s *simulated) Start(p *process) {
-	k := &keeping{p: p, asked: make(map[*Renewal]func(*Renewal))}
+	k := &lessorRunner{p: p, asked: make(map[*Renewal]func(*Renewal))}
 	k.lessor = New(Config{
 		Member: uint64(p.ID()), Rand: rand.New(rand.NewPCG(s.cluster.Rand().Uint64(), 0)),
 		ClockDrift: s.cluster.ClockDrift(),
@@ -118,40 +118,40 @@ func (s *simulated) Start(p *process) {
 		r := s.read(question)
 		k.asked[r] = func(r *Renewal) { reply(write(r)) }
 		k.lessor.Renew(p.Clock(), r)
-		k.carryOut()
+		k.runEffects()
 	})
 	k.tick()
 }
 
-// keeping is a process' Lessor and what it needs.
-type keeping struct {
+// lessorRunner drives the Lessor of one process.
+type lessorRunner struct {
 	p      *process
 	lessor *Lessor
 	asked  map[*Renewal]func(*Renewal)
 }
 
-func (k *keeping) tick() {
+func (k *lessorRunner) tick() {
 	leader, term := k.p.Leader()
 	if leader != k.p.ID() {
 		term = 0
 	}
 	k.lessor.Tick(k.p.Clock(), uint64(term))
-	k.carryOut()
+	k.runEffects()
 	k.p.After(100*time.Millisecond, k.tick)
 }
 
-func (k *keeping) carryOut() {
+func (k *lessorRunner) runEffects() {
 	e := k.lessor.Effects()
 	for _, p := range e.Proposals {
 		k.p.Propose(p.Command, func(kv.Response, error) {
 			k.lessor.Ended(k.p.Clock(), p)
-			k.carryOut()
+			k.runEffects()
 		})
 	}
 	if e.Read {
 		k.p.Read(func(err error) {
 			k.lessor.ReadEnded(k.p.Clock(), err)
-			k.carryOut()
+			k.runEffects()
 		})
 	}
 	for _, r := range e.Answered {

@@ -10,21 +10,21 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// world is some members over one log, decided by one seed. It does less than package sim, and is much faster. It
-// keeps a log's promises, and does not say how: what is proposed is committed at some time or never, whatever its
-// proposer learns; every member applies the log in order, at its own pace; several members may believe that they
-// lead.
+// world is a lightweight simulation of members that share one log, determined by one seed. It does less than package
+// sim, and is much faster. It models the guarantees of a log without Raft: a proposal is committed eventually or never,
+// whatever its proposer learns; every member applies the log in order, at its own pace; several members may believe
+// that they lead.
 type world struct {
 	*holders
 	rand   *rand.Rand
 	now    time.Duration
 	events events
 
-	log     []kv.Command
-	cut     time.Duration // until then there is no majority
-	members []*member
-	term    uint64
-	failure string
+	log           []kv.Command
+	noQuorumUntil time.Duration // there is no quorum until then
+	members       []*member
+	term          uint64
+	failure       string
 }
 
 // lateMax is how long a command may still be committed after its proposer has learned that the outcome is unknown.
@@ -34,15 +34,15 @@ type member struct {
 	w       *world
 	id      uint64
 	rate    float64       // of its clock
-	ahead   time.Duration // how far that has jumped
+	ahead   time.Duration // how far its clock has jumped
 	store   *kv.Store
 	applied int
 	lessor  *Lessor
 	life    int
-	leads   uint64        // in which term it believes to
-	stopped time.Duration // until when its process does nothing
+	leads   uint64        // the term in which it believes that it leads
+	stopped time.Duration // its process is paused until then
 	jumps   time.Duration // when its clock may jump again
-	waiting []func() bool // for applied
+	waiting []func() bool // callbacks that wait for the applied index
 	asked   map[*Renewal]func(*Renewal)
 }
 
@@ -50,7 +50,7 @@ func newWorld(seed uint64) *world {
 	w := &world{rand: rand.New(rand.NewPCG(seed, 1))}
 	w.holders = newHolders(w)
 	for id := range uint64(3) {
-		m := &member{w: w, id: id + 1, rate: drawRate(w.rand, w.ClockDrift())}
+		m := &member{w: w, id: id + 1, rate: randomRate(w.rand, w.ClockDrift())}
 		w.members = append(w.members, m)
 		m.start()
 		m.tick(m.life)
@@ -58,23 +58,23 @@ func newWorld(seed uint64) *world {
 	return w
 }
 
-// Now implements stage.
+// Now implements environment.
 func (w *world) Now() time.Duration { return w.now }
 
-// Rand implements stage.
+// Rand implements environment.
 func (w *world) Rand() *rand.Rand { return w.rand }
 
-// ClockDrift implements stage.
+// ClockDrift implements environment.
 func (w *world) ClockDrift() float64 { return 0.2 }
 
-// Fail implements stage.
+// Fail implements environment.
 func (w *world) Fail(format string, args ...any) {
 	if w.failure == "" {
 		w.failure = fmt.Sprintf("at %v: ", w.now) + fmt.Sprintf(format, args...)
 	}
 }
 
-// After implements stage.
+// After implements environment.
 func (w *world) After(d time.Duration, f func()) {
 	w.events.order++
 	heap.Push(&w.events, event{at: w.now + d, order: w.events.order, do: f})
@@ -89,12 +89,12 @@ func (w *world) runUntil(end time.Duration) {
 	w.now = end
 }
 
-// propose implements stage.
+// propose implements environment.
 func (w *world) propose(c kv.Command, then func()) {
 	w.members[w.rand.IntN(len(w.members))].propose(c, then)
 }
 
-// renew implements stage. It mostly asks a member that believes to lead.
+// renew implements environment. It mostly asks a member that believes that it leads.
 func (w *world) renew(r *Renewal, then func(*Renewal)) {
 	m := w.members[w.rand.IntN(len(w.members))]
 	for _, o := range w.members {
@@ -103,16 +103,16 @@ func (w *world) renew(r *Renewal, then func(*Renewal)) {
 		}
 	}
 	w.After(w.upTo(5*time.Millisecond), func() {
-		m.alive(m.life, func() {
+		m.ifAlive(m.life, func() {
 			m.asked[r] = then
 			m.lessor.Renew(m.clock(), r)
-			m.carryOut()
+			m.runEffects()
 		})
 	})
 }
 
-// propose has a command committed now, later or never. then is called when the proposer learns the outcome, or
-// that it is unknown.
+// propose commits a command now, later or never. then is called when the proposer learns the outcome, or that it is
+// unknown.
 func (m *member) propose(c kv.Command, then func()) {
 	w, notified := m.w, false
 	notify := func() {
@@ -122,7 +122,7 @@ func (m *member) propose(c kv.Command, then func()) {
 		}
 	}
 	delay := w.upTo(20 * time.Millisecond)
-	if !w.ended {
+	if !w.stopped {
 		switch fate := w.rand.IntN(100); {
 		case fate < 8:
 			w.After(w.upTo(time.Second), notify)
@@ -137,8 +137,8 @@ func (m *member) propose(c kv.Command, then func()) {
 
 func (m *member) commit(c kv.Command, notify func()) {
 	w := m.w
-	if w.now < w.cut {
-		w.After(w.cut-w.now+w.upTo(50*time.Millisecond), func() { m.commit(c, notify) })
+	if w.now < w.noQuorumUntil {
+		w.After(w.noQuorumUntil-w.now+w.upTo(50*time.Millisecond), func() { m.commit(c, notify) })
 		return
 	}
 	w.log = append(w.log, c)
@@ -146,12 +146,12 @@ func (m *member) commit(c kv.Command, notify func()) {
 	index := len(w.log)
 	for _, o := range w.members {
 		lag := w.upTo(10 * time.Millisecond)
-		if !w.ended && w.chance(3) {
+		if !w.stopped && w.chance(3) {
 			lag = w.upTo(2 * time.Second)
 		}
 		w.After(lag, func() { o.catchUp(index) })
 	}
-	m.when(index, notify)
+	m.whenApplied(index, notify)
 }
 
 func (m *member) clock() time.Duration { return time.Duration(float64(m.w.now)*m.rate) + m.ahead }
@@ -165,20 +165,20 @@ func (m *member) start() {
 		m.store)
 }
 
-// alive runs f as soon as the process runs, if it is still alive.
-func (m *member) alive(life int, f func()) {
+// ifAlive runs f as soon as the process is not paused, unless it has restarted since.
+func (m *member) ifAlive(life int, f func()) {
 	switch {
 	case m.life != life:
 	case m.w.now < m.stopped:
 		m.w.After(min(m.stopped-m.w.now, 100*time.Millisecond)+m.w.upTo(5*time.Millisecond),
-			func() { m.alive(life, f) })
+			func() { m.ifAlive(life, f) })
 	default:
 		f()
 	}
 }
 
 func (m *member) catchUp(index int) {
-	m.alive(m.life, func() {
+	m.ifAlive(m.life, func() {
 		for ; m.applied < index; m.applied++ {
 			apply(m.store, m.applied+1, m.w.log[m.applied])
 		}
@@ -192,43 +192,43 @@ func (m *member) catchUp(index int) {
 	})
 }
 
-// when runs f as soon as the member has applied the log up to index.
-func (m *member) when(index int, f func()) {
+// whenApplied runs f as soon as the member has applied the log up to index.
+func (m *member) whenApplied(index int, f func()) {
 	life := m.life
 	m.waiting = append(m.waiting, func() bool {
 		if m.applied < index {
 			return false
 		}
-		m.w.After(0, func() { m.alive(life, f) })
+		m.w.After(0, func() { m.ifAlive(life, f) })
 		return true
 	})
 	m.w.After(0, func() { m.catchUp(m.applied) })
 }
 
 func (m *member) tick(life int) {
-	m.alive(life, func() {
+	m.ifAlive(life, func() {
 		m.lessor.Tick(m.clock(), m.leads)
-		m.carryOut()
+		m.runEffects()
 		m.w.After(50*time.Millisecond+m.w.upTo(100*time.Millisecond), func() { m.tick(life) })
 	})
 }
 
-func (m *member) carryOut() {
+func (m *member) runEffects() {
 	life := m.life
 	e := m.lessor.Effects()
 	for _, p := range e.Proposals {
 		m.propose(p.Command, func() {
-			m.alive(life, func() {
+			m.ifAlive(life, func() {
 				m.lessor.Ended(m.clock(), p)
-				m.carryOut()
+				m.runEffects()
 			})
 		})
 	}
 	if e.Read {
 		m.linearizable(func(err error) {
-			m.alive(life, func() {
+			m.ifAlive(life, func() {
 				m.lessor.ReadEnded(m.clock(), err)
-				m.carryOut()
+				m.runEffects()
 			})
 		})
 	}
@@ -239,7 +239,7 @@ func (m *member) carryOut() {
 	}
 }
 
-// linearizable is a read. When it ends, the store has applied everything that is committed now.
+// linearizable simulates a linearizable read. When it finishes, the store has applied everything that is committed now.
 func (m *member) linearizable(then func(error)) {
 	w, index, ended := m.w, len(m.w.log), false
 	end := func(err error) {
@@ -248,18 +248,18 @@ func (m *member) linearizable(then func(error)) {
 			then(err)
 		}
 	}
-	if w.now >= w.cut {
-		w.After(w.upTo(5*time.Millisecond), func() { m.when(index, func() { end(nil) }) })
+	if w.now >= w.noQuorumUntil {
+		w.After(w.upTo(5*time.Millisecond), func() { m.whenApplied(index, func() { end(nil) }) })
 	}
 	w.After(500*time.Millisecond, func() { end(errors.New("no majority")) })
 }
 
-// elect makes a member the leader. Other members go on believing that they lead for a while.
+// elect makes a member the leader. Other members may still believe for a while that they lead.
 func (w *world) elect(m *member) {
 	w.term++
 	term, life := w.term, m.life
 	w.After(0, func() {
-		m.alive(life, func() {
+		m.ifAlive(life, func() {
 			if term == w.term {
 				m.leads = term
 			}
@@ -279,9 +279,9 @@ func (w *world) elect(m *member) {
 
 func (w *world) any() *member { return w.members[w.rand.IntN(len(w.members))] }
 
-// mishap is something that goes wrong.
-func (w *world) mishap() {
-	if w.ended {
+// injectFault injects a random fault.
+func (w *world) injectFault() {
+	if w.stopped {
 		return
 	}
 	m := w.any()
@@ -289,8 +289,8 @@ func (w *world) mishap() {
 	case 0, 1:
 		w.elect(m)
 	case 2:
-		w.cut = w.now + w.upTo(8*time.Second)
-	case 3: // stopped, and sometimes nobody else leads meanwhile
+		w.noQuorumUntil = w.now + w.upTo(8*time.Second)
+	case 3: // a pause, sometimes without another leader meanwhile
 		m.stopped = w.now + w.upTo(10*time.Second)
 		if w.chance(50) {
 			w.elect(w.any())
@@ -301,18 +301,18 @@ func (w *world) mishap() {
 		w.After(0, func() { m.catchUp(len(w.log)) })
 		w.After(w.upTo(100*time.Millisecond), func() { m.tick(life) })
 		w.elect(w.any())
-	case 5: // a clock that jumps, but once while a lease lasts
+	case 5: // a clock jump, at most one per lease lifetime
 		if w.now > m.jumps {
 			m.ahead += w.upTo(time.Minute)
 			m.jumps = w.now + 2*ttlMax*time.Second
 		}
 	}
-	w.After(w.upTo(8*time.Second), w.mishap)
+	w.After(w.upTo(8*time.Second), w.injectFault)
 }
 
-// mend ends all that goes wrong.
-func (w *world) mend() {
-	w.ended, w.cut = true, w.now
+// heal stops all faults.
+func (w *world) heal() {
+	w.stopped, w.noQuorumUntil = true, w.now
 	for _, m := range w.members {
 		m.leads, m.stopped = 0, w.now
 	}
@@ -325,7 +325,7 @@ type event struct {
 	do    func()
 }
 
-// events are those that are to come.
+// events is a min-heap of scheduled events.
 type events struct {
 	all   []event
 	order int
