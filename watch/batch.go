@@ -1,10 +1,10 @@
 package watch
 
-// batch is the events that a stream has read and not sent yet. All its watchers share them: a watcher has only the
-// positions of its own. A batch is never reused, because responses point into it.
+// batch holds the events that a stream has read and not yet sent. All its watchers share them: each stores only the
+// indexes of its own events. A batch is never reused, because responses point into it.
 type batch struct {
 	events []Event
-	spans  int // how many spans the watchers have in all
+	spans  int // total number of spans of all watchers
 }
 
 // span is the part [from, to) of a batch.
@@ -15,16 +15,16 @@ func (s *Stream) assign(g *group, events []Event) {
 	s.batch = batch{events: events}
 	for i := range events {
 		e := &events[i]
-		g.waitingFor(e.Key, e.Revision, e.Deleted, func(w *watcher) { s.include(w, i) })
+		g.eachMatching(e.Key, e.Revision, e.Deleted, func(w *watcher) { s.include(w, i) })
 	}
 }
 
-// include adds an event of the batch to a watcher's spans. Once there are too many, the last span of a watcher grows
-// over events that it does not want. Otherwise the spans of one revision would take watchers times events of memory.
+// include adds an event of the batch to a watcher's spans. Once there are too many spans, it extends the watcher's last
+// one, even over unwanted events. Otherwise one revision could need memory for watchers times events spans.
 func (s *Stream) include(w *watcher, i int) {
 	last := len(w.spans) - 1
 	if last < 0 {
-		s.found = append(s.found, w)
+		s.ready = append(s.ready, w)
 	}
 	if last >= 0 && (w.spans[last].to == i || s.batch.spans >= s.hub.window.matches) {
 		w.spans[last].to = i + 1
@@ -36,7 +36,7 @@ func (s *Stream) include(w *watcher, i int) {
 	s.pending++
 }
 
-// unpack turns a watcher's spans into its events. Only the watcher whose turn it is has them.
+// unpack expands a watcher's spans into its events. Only the watcher that is being served has them expanded.
 func (s *Stream) unpack(w *watcher) {
 	if first := w.spans[0]; len(w.spans) == 1 && first.to-first.from == w.pending {
 		w.events = s.batch.events[first.from:first.to]
@@ -51,6 +51,6 @@ func (s *Stream) unpack(w *watcher) {
 		}
 	}
 	if w.spans = w.spans[:0]; cap(w.spans) > 1 {
-		w.spans = nil // each watcher would keep the most that it has ever needed
+		w.spans = nil // otherwise each watcher would retain its peak capacity
 	}
 }

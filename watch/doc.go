@@ -1,26 +1,26 @@
 // Package watch delivers a store's changes to clients, each from a revision of its choice, in order and without gaps.
 // This package is an implementation detail: it serves package server. Its API is kept compatible, but is not extended.
 //
-// # A cursor, not a queue
+// # Streams are cursors
 //
-// The store keeps its history, and a Stream is a cursor into it. The writer of the store does not know who watches:
-// it writes history and goes on. Hub.Advance looks at what is new, and only marks the streams that have a watcher
-// for it. A stream then reads from its own cursor on, as fast as its client takes what it is given. So a client
-// that stops reading takes no memory for what it misses, and holds up no other client.
+// The store keeps its history, and a Stream is a cursor into it. The write path knows nothing about watchers: it only
+// appends to the history. Hub.Advance reads the new changes, and only marks the streams that have a matching watcher.
+// Each stream then reads from its own cursor, as fast as its client consumes the responses. So a client that stops
+// reading needs no memory for its backlog, and blocks no other client.
 //
-// The hub keeps the newest events for which a client waits, once for all. A stream that lags further reads
-// the store, unless another one has just read the same. The watchers of a stream share the events that it has read.
+// The hub keeps one shared copy of the newest watched events. A stream that lags further reads the store, unless
+// another stream has just read the same events. The watchers of a stream share the events that it has read.
 //
-// # What is promised
+// # Guarantees
 //
-// Each watcher receives every change of its keys from its first revision on, in order and once. All changes of one
-// revision come in one response, unless the watcher has asked for fragments. If a compaction forgets changes that
-// a watcher has not received, the watcher is cancelled and notified. It ends in the same way at a revision that does
-// not fit in memory: see Budget. Progress at revision R says that everything up to R has been delivered.
+// Each watcher receives every change of its keys from its start revision on, in order and exactly once. All changes of
+// one revision come in one response, unless the watcher has asked for fragments. If a compaction discards changes that
+// a watcher has not received, the watcher is cancelled and notified. The same happens at a revision that does not fit
+// in memory: see Budget. A progress notification at revision R means that everything up to R has been delivered.
 //
-// # Who calls what
+// # Concurrency
 //
-// Nothing in this package starts a goroutine, reads a clock, or waits for anything but a lock or its turn to read the
-// store. All goroutines may use a Hub. A Stream belongs to one goroutine, which calls Next until there is nothing more,
-// and then waits for Wake.
+// Nothing in this package starts a goroutine, reads a clock, or blocks on anything but a lock or its turn to read the
+// store. Any goroutine may use a Hub. A Stream belongs to one goroutine, which calls Next until it returns false, and
+// then waits for Wake.
 package watch

@@ -5,19 +5,19 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Event is one change of a key. It never changes, and many streams share it. It shares its values with the store.
+// Event is one change of a key. It is immutable, and many streams share it. It shares its values with the store.
 type Event struct {
 	Key      string
 	Revision int64
 	Deleted  bool
 
-	nowBytes, beforeBytes int32 // of etcd's mvccpb.Event: without the field prev_kv, and of that field
+	nowBytes, beforeBytes int32 // encoded sizes: of mvccpb.Event without prev_kv, and of prev_kv
 	now                   *keyvalue.Version
-	before                *keyvalue.Version // nil if the key was not there, or no watcher wants it
+	before                *keyvalue.Version // nil if the key did not exist, or no watcher wants it
 }
 
-// newEvent keeps the previous version if previous is set. Each version is an allocation of its own: otherwise a small
-// one that a client does not read would keep a large one alive.
+// newEvent converts a store event, with the previous version if previous is set. The versions are allocated separately:
+// otherwise a small one that a client has not read would keep a large one alive.
 func newEvent(e *kv.Event, previous bool) Event {
 	out := Event{Key: e.Key, Revision: e.Now.ModRevision, Deleted: e.Now.Version == 0}
 	out.now, out.nowBytes = new(keyvalue.Version(e.Now)), int32(encodedBytes(e, false))
@@ -28,8 +28,8 @@ func newEvent(e *kv.Event, previous bool) Event {
 	return out
 }
 
-// AppendField appends the event as the field events of etcd's WatchResponse, with the previous value if previous
-// is set.
+// AppendField appends the event, encoded as the events field of etcd's WatchResponse, with the previous value if
+// previous is set.
 func (e *Event) AppendField(b []byte, previous bool) []byte {
 	if b = keyvalue.AppendHeader(b, 11, e.bytes(previous)); e.Deleted {
 		b = append(b, 1<<3, 1) // type DELETE; PUT is 0, which is left out

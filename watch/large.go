@@ -8,34 +8,35 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// A stream charges a budget for the events that it has read and not sent. If the budget is short, it reads fewer
-// revisions at a time. A revision is sent as a whole, so for a single one it waits. If that is larger than the budget,
-// it reads it for some of its watchers at a time. A watcher whose own events can never fit ends as if the revision were
-// compacted: clients know that they have missed something then, and read their keys again.
+// A stream charges a memory budget for the events that it has read and not sent. If the budget is low, it reads fewer
+// revisions at a time. A revision is sent whole, so the stream waits until at least one fits. If a revision exceeds the
+// whole budget, the stream reads it for a subset of its watchers at a time. A watcher whose own events can never fit is
+// cancelled as if the revision were compacted: its client then knows that it has missed events, and reads its keys
+// again.
 
-// Budget is memory that streams share with others. It is safe for concurrent use, and never waits.
+// Budget is a memory budget that streams share with other users. It is safe for concurrent use, and never blocks.
 type Budget interface {
-	// Take takes so many bytes, if they are there.
+	// Take reserves the bytes if they are available, and reports whether it did. Give releases them.
 	Take(bytes int64) bool
 	Give(bytes int64)
 	// Room is the total capacity, including what is taken.
 	Room() int64
 }
 
-// SetBudget has streams charge the budget for their events. It is called before there is a stream.
+// SetBudget sets the budget that streams charge for their events. Call it before the first stream is created.
 func (h *Hub) SetBudget(b Budget) { h.budget = b }
 
-// floors are limits in bytes that hold however small the budget is.
+// floors are minimum allowances in bytes, which apply however small the budget is.
 type floors struct {
-	// unclaimed is what a stream takes for events without the budget. So the smallest events flow whatever the budget
-	// holds, and cost no atomic operation.
+	// unclaimed is how much a stream may use without charging the budget. So the smallest events are delivered even if
+	// the budget is exhausted, and cost no atomic operation.
 	unclaimed int
-	// When the budget is exhausted, a revision that takes at most small may come from a reserve that all streams share.
+	// When the budget is exhausted, a revision of at most small bytes may borrow from a reserve that all streams share.
 	small   int
 	reserve int64
-	tail    int64 // what the hub's tail may hold
-	// shed is what the events of a watcher need at least before it is ended for them. With a smaller budget the watcher
-	// is not to blame, and reading its keys again would not help.
+	tail    int64 // the minimum limit of the hub's tail
+	// shed is the minimum size of a watcher's events at which it is cancelled. Below that, the cause is a small budget
+	// and not the watcher, and reading its keys again would not help.
 	shed int64
 }
 
@@ -44,22 +45,22 @@ var floorsDefault = floors{unclaimed: 4 << 10, small: 64 << 10, reserve: 4 << 20
 // claimStepBytes is the most that a stream claims ahead of its need.
 const claimStepBytes = 1 << 20
 
-// memoryOf is about how much memory an event of so many encoded bytes takes until it is sent. It is in the batch and in
-// the events of one watcher, and its bytes are also in one response.
+// memoryOf estimates the memory that an event of the given encoded size uses until it is sent. It is in the batch and
+// in the events of one watcher, and its bytes are also in one response.
 func memoryOf(key string, encoded int) int { return 2*eventBytes + len(key) + 2*encoded }
 
-// claim makes sure that the stream may have so many bytes of events.
+// claim reserves budget until the stream may hold the given total of bytes, and reports whether it succeeded.
 func (s *Stream) claim(bytes int) bool {
-	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
-	if lacking <= 0 || s.hub.budget == nil {
+	shortfall := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
+	if shortfall <= 0 || s.hub.budget == nil {
 		return true
 	}
-	lacking = max(lacking, min(s.claimed, claimStepBytes))
-	if !s.hub.budget.Take(lacking) {
+	shortfall = max(shortfall, min(s.claimed, claimStepBytes))
+	if !s.hub.budget.Take(shortfall) {
 		return false
 	}
-	s.claimed += lacking
-	s.hub.claimed.Add(lacking)
+	s.claimed += shortfall
+	s.hub.claimed.Add(shortfall)
 	return true
 }
 
@@ -68,17 +69,17 @@ func (s *Stream) claimFirst(bytes int) bool {
 	if fits := s.claim(bytes); fits || bytes > s.hub.floors.small {
 		return fits
 	}
-	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
-	if s.hub.borrowed.Add(lacking) > s.hub.floors.reserve {
-		s.hub.borrowed.Add(-lacking)
+	shortfall := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
+	if s.hub.borrowed.Add(shortfall) > s.hub.floors.reserve {
+		s.hub.borrowed.Add(-shortfall)
 		return false
 	}
-	s.borrowed += lacking
+	s.borrowed += shortfall
 	return true
 }
 
-// mayReadAhead reports whether a stream that has so many bytes of events may read another revision. Clients that do
-// not read keep what was read ahead for them, and would otherwise leave nothing for the others.
+// mayReadAhead reports whether a stream that holds the given bytes of events may read another revision. Clients that do
+// not read retain their read-ahead, and would otherwise exhaust the budget for the others.
 func (s *Stream) mayReadAhead(bytes int) bool {
 	return bytes <= s.hub.floors.unclaimed || s.hub.budget == nil || s.hub.claimed.Load() < s.hub.budget.Room()/4
 }
@@ -100,38 +101,38 @@ func (s *Stream) release() {
 	}
 }
 
-// Holds reports whether the stream has a part of the budget. Next gives that back, so it has to be called also while
-// memory is short.
+// Holds reports whether the stream holds a part of the budget. Only progress through Next releases it, so keep calling
+// Next while memory is low.
 func (s *Stream) Holds() bool { return s.claimed > 0 }
 
-// Stalled reports whether the last Next found no memory for the pending events. Then Wake may get no token, and
-// the caller tries again after a while.
-func (s *Stream) Stalled() bool { return s.unreadable || s.current.needs > 0 || s.late.needs > 0 }
+// Stalled reports whether the last Next found no memory for the pending events. Wake may then not be signaled, so the
+// caller must retry after a delay.
+func (s *Stream) Stalled() bool { return s.unreadable || s.synced.needs > 0 || s.unsynced.needs > 0 }
 
-// plan prepares the next read of a group whose next revision is in the store, and has not fit. It finds out how much
-// memory to wait for, so that a waiting stream does not read the revision again and again.
+// plan prepares the next read of a group whose next revision, read from the store, did not fit in the budget. It
+// computes how much memory to wait for, so that a waiting stream does not read the revision repeatedly.
 func (s *Stream) plan(g *group) error {
 	g.resume()
-	most := int(max(s.hub.budget.Room(), s.hub.floors.shed))
-	total, each, err := s.measure(g, most)
+	limit := int(max(s.hub.budget.Room(), s.hub.floors.shed))
+	total, each, err := s.measure(g, limit)
 	if err != nil {
 		return err
 	}
-	if total <= most {
+	if total <= limit {
 		g.needs = total
 		return nil
 	}
 	all := slices.SortedFunc(maps.Keys(each), func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
-	if slices.ContainsFunc(all, func(w *watcher) bool { return each[w] > most }) {
+	if slices.ContainsFunc(all, func(w *watcher) bool { return each[w] > limit }) {
 		for _, w := range all {
-			if each[w] > most {
-				s.overtake(w, g.at+1)
+			if each[w] > limit {
+				s.cancelAt(w, g.at+1)
 			}
 		}
 		return nil // the revision may fit for the others
 	}
 	for _, w := range all {
-		if g.needs > 0 && g.needs+each[w] > most/2 {
+		if g.needs > 0 && g.needs+each[w] > limit/2 {
 			g.skip(w)
 		} else {
 			g.needs += each[w]
@@ -140,19 +141,19 @@ func (s *Stream) plan(g *group) error {
 	return nil
 }
 
-// measure returns how much memory a group's next revision takes, for all watchers together and for each alone. It stops
-// counting for a watcher beyond most.
-func (s *Stream) measure(g *group, most int) (total int, each map[*watcher]int, err error) {
+// measure returns how much memory a group's next revision needs, for all watchers together and for each alone. It stops
+// counting for a watcher that exceeds limit.
+func (s *Stream) measure(g *group, limit int) (total int, each map[*watcher]int, err error) {
 	defer g.resume()
 	each = map[*watcher]int{}
 	err = s.events(g, g.at, func(e *kv.Event) bool {
 		plain, full, largest := memoryOf(e.Key, encodedBytes(e, false)), memoryOf(e.Key, encodedBytes(e, true)), 0
-		g.waitingFor(e.Key, g.at, e.Now.Version == 0, func(w *watcher) {
+		g.eachMatching(e.Key, g.at, e.Now.Version == 0, func(w *watcher) {
 			bytes := plain
 			if w.previous {
 				bytes = full
 			}
-			if each[w] += bytes; each[w] > most {
+			if each[w] += bytes; each[w] > limit {
 				g.skip(w) // or the store would read all its previous values
 			}
 			largest = max(largest, bytes)
@@ -169,7 +170,7 @@ func (g *group) skip(w *watcher) {
 	g.deferred = append(g.deferred, w)
 }
 
-// resume has the next read include all watchers again, and wait for nothing.
+// resume includes all deferred watchers in the next read again, and clears the group's wait for memory.
 func (g *group) resume() {
 	for _, w := range g.deferred {
 		w.deferred = false

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// fakeBudget is a Budget of so many bytes.
+// fakeBudget is a Budget with a fixed capacity.
 type fakeBudget struct{ all, left, least int64 }
 
 func (r *fakeBudget) Room() int64      { return r.all }
@@ -40,12 +40,12 @@ func largeDelete(t *testing.T, budget Budget, watchers ...Request) *Stream {
 	}
 	apply(store, kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}})
 	if hub.Advance(); cap(hub.fresh) >= keys || len(hub.tail.events) > 0 {
-		t.Errorf("the hub has had room for %d events, or has encoded some", cap(hub.fresh))
+		t.Errorf("the hub has retained capacity for %d events, or has encoded some", cap(hub.fresh))
 	}
 	return s
 }
 
-// sizes says what each watcher receives for now.
+// sizes describes the responses that each watcher can receive now.
 func sizes(s *Stream) string {
 	got := map[int64]string{}
 	for r, ok := s.Next(); ok; r, ok = s.Next() {
@@ -58,13 +58,13 @@ func sizes(s *Stream) string {
 
 var allWithValues = Request{Key: []byte("k"), RangeEnd: []byte("l"), Previous: true}
 
-// TestLargeRevision: a revision that fits in the budget is delivered. Of another, only the watchers that wait for much
-// of it end. The hub keeps neither.
+// TestLargeRevision: a revision that fits in the budget is delivered. If it does not fit, only the watchers that match
+// much of it are cancelled. The hub retains it in neither case.
 func TestLargeRevision(t *testing.T) {
 	one, withoutValues, onlyPuts := Request{Key: []byte("k39"), Previous: true}, allWithValues, allWithValues
 	withoutValues.Previous, onlyPuts.NoDeletes = false, true
 	for _, test := range []struct {
-		room     int64
+		capacity int64
 		watchers []Request
 		want     string
 	}{
@@ -72,31 +72,31 @@ func TestLargeRevision(t *testing.T) {
 		{10 << 20, []Request{allWithValues, one, withoutValues}, "map[0:compacted at 43 1:1 of 0 MiB 2:40 of 0 MiB]"},
 		{10 << 20, []Request{allWithValues, onlyPuts}, "map[0:compacted at 43]"},
 	} {
-		budget := &fakeBudget{test.room, test.room, test.room}
+		budget := &fakeBudget{test.capacity, test.capacity, test.capacity}
 		got := sizes(largeDelete(t, budget, test.watchers...))
-		if got != test.want || budget.left != test.room || budget.least == test.room {
-			t.Errorf("with %d bytes: %v, want %s; the budget is %+v", test.room, got, test.want, *budget)
+		if got != test.want || budget.left != test.capacity || budget.least == test.capacity {
+			t.Errorf("with %d bytes: %v, want %s; the budget is %+v", test.capacity, got, test.want, *budget)
 		}
 	}
 }
 
-// TestLargeRevisionWaitsForOthers: no watcher ends because others have the budget for a while.
+// TestLargeRevisionWaitsForOthers: no watcher is cancelled because other users hold the budget for a while.
 func TestLargeRevisionWaitsForOthers(t *testing.T) {
 	budget := &fakeBudget{all: 100 << 20, left: 5 << 20}
 	s := largeDelete(t, budget, allWithValues)
 	if got := sizes(s); got != "map[]" || !s.Stalled() || s.Holds() || budget.left != 5<<20 {
-		t.Errorf("without room it tells %s; the budget is %+v", got, *budget)
+		t.Errorf("with the budget exhausted, it delivers %s; the budget is %+v", got, *budget)
 	}
 	budget.left = budget.all
 	if r, ok := s.Next(); !ok || len(r.Events) != 40 || s.Stalled() || !s.Holds() {
-		t.Errorf("with room it tells %d events; the budget is %+v", len(r.Events), *budget)
+		t.Errorf("with the budget free, it delivers %d events; the budget is %+v", len(r.Events), *budget)
 	}
 	if s.Close(); budget.left != budget.all {
 		t.Errorf("in the end the budget is %+v", *budget)
 	}
 }
 
-// TestRevisionIsSplitAmongWatchers: no watcher ends for what the others of its stream want.
+// TestRevisionIsSplitAmongWatchers: no watcher is cancelled because of the events of other watchers on its stream.
 func TestRevisionIsSplitAmongWatchers(t *testing.T) {
 	var each []Request
 	for i := range 40 {
@@ -150,13 +150,13 @@ func liveBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// counted counts the reads of a store.
-type counted struct {
+// countingStore counts the reads of a store.
+type countingStore struct {
 	*kv.Store
 	reads int
 }
 
-func (c *counted) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (c *countingStore) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
 	c.reads++
 	return c.Store.Events(from, to, previous, visit)
 }
@@ -164,7 +164,7 @@ func (c *counted) Events(from, to int64, previous kv.Previous, visit func(*kv.Ev
 // TestSmallEventsFlowWithoutBudget: a watcher that waits for memory neither holds up small events of its stream, nor
 // reads the store at each attempt.
 func TestSmallEventsFlowWithoutBudget(t *testing.T) {
-	store := &counted{Store: kv.New()}
+	store := &countingStore{Store: kv.New()}
 	apply(store.Store, put("a", "1"), put("a", strings.Repeat("x", 100<<10)))
 	hub, budget := NewHub(store), &fakeBudget{all: 100 << 20}
 	hub.SetBudget(budget)
@@ -185,7 +185,7 @@ func TestSmallEventsFlowWithoutBudget(t *testing.T) {
 	expect(t, "without the watcher that has waited", drain(t, s), "-1 @4")
 }
 
-// TestReadAheadLeavesRoom: clients that do not read their past leave most of the budget to the others.
+// TestReadAheadLeavesRoom: unsynced watchers whose clients do not read leave most of the budget to the others.
 func TestReadAheadLeavesRoom(t *testing.T) {
 	store := kv.New()
 	for range 100 {
@@ -210,14 +210,14 @@ func (unreadable) Events(int64, int64, kv.Previous, func(*kv.Event) bool) error 
 	return io.ErrUnexpectedEOF
 }
 
-// TestUnreadableStore: Next returns, or the server could not end.
+// TestUnreadableStore: Next returns, or the server could not shut down.
 func TestUnreadableStore(t *testing.T) {
 	store := kv.New()
 	apply(store, put("a", "1"))
 	s := NewHub(unreadable{store}).NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a"), Start: 1})
 	if r, ok := s.Next(); ok || !s.Stalled() {
-		t.Errorf("it tells %+v", r)
+		t.Errorf("unexpected response %+v", r)
 	}
 }
 

@@ -18,9 +18,9 @@ func TestRanges(t *testing.T) {
 				tree.remove(list[i].key, list[i].end, list[i].single, list[i].id)
 				list = slices.Delete(list, i, i+1)
 			} else {
-				begin := random.Intn(len(letters))
-				w := &watcher{id: random.Int63n(3), key: letters[begin : begin+1], single: random.Intn(5) == 0}
-				if end := begin + 1 + random.Intn(1+random.Intn(12)); end < len(letters) && !w.single {
+				start := random.Intn(len(letters))
+				w := &watcher{id: random.Int63n(3), key: letters[start : start+1], single: random.Intn(5) == 0}
+				if end := start + 1 + random.Intn(1+random.Intn(12)); end < len(letters) && !w.single {
 					w.end = letters[end : end+1]
 				}
 				tree.add(w.key, w.end, w.single, w.id)

@@ -9,67 +9,67 @@ import (
 // window limits how much is read before the events found are delivered. A single revision is always read as a whole,
 // even if it exceeds a limit.
 type window struct {
-	events  int // how many events are looked at
-	matches int // how many are found, counted for each watcher
-	bytes   int // how many bytes the found ones have
+	events  int // events examined
+	matches int // matches, counted once per watcher
+	bytes   int // encoded size of the matching events
 }
 
-// A client that stops reading keeps this much in memory, and one response.
+// A client that stops reading retains one window in memory, plus one response.
 var windowDefault = window{events: 4 << 10, matches: 4 << 10, bytes: 256 << 10}
 
-func (w window) reaches(most window) bool {
-	return w.events >= most.events || w.matches >= most.matches || w.bytes >= most.bytes
+func (w window) reaches(limit window) bool {
+	return w.events >= limit.events || w.matches >= limit.matches || w.bytes >= limit.bytes
 }
 
-// read looks for events. It returns false if there was nothing to look at, or no memory for it.
+// read reads the next events. It returns false if there was nothing to read, or no memory for it.
 func (s *Stream) read() bool {
-	if s.late.ranges.len == 0 && len(s.waiting) > 0 {
-		s.startLate()
+	if s.unsynced.ranges.len == 0 && len(s.waiting) > 0 {
+		s.startCatchUp()
 	}
-	// The late and the current watchers take turns, so that neither a long past nor a busy present holds the
-	// others up.
-	if s.lateTurn = !s.lateTurn; s.lateTurn {
-		return s.readLate() || s.readCurrent()
+	// The unsynced and the synced watchers alternate, so that neither a long catch-up nor a high write rate starves the
+	// other group.
+	if s.unsyncedTurn = !s.unsyncedTurn; s.unsyncedTurn {
+		return s.readUnsynced() || s.readSynced()
 	}
-	return s.readCurrent() || s.readLate()
+	return s.readSynced() || s.readUnsynced()
 }
 
-// look asks the hub whether there is something for the current watchers.
-func (s *Stream) look() bool {
-	if s.current.at <= s.until {
+// poll checks with the hub whether the synced watchers may have unread events.
+func (s *Stream) poll() bool {
+	if s.synced.at <= s.until {
 		return true
 	}
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	s.until = s.hub.notified
 	if s.marked == 0 {
-		s.current.at, s.reading = s.until+1, 0
+		s.synced.at, s.reading = s.until+1, 0
 		return false
 	}
-	s.current.at = max(s.current.at, s.marked)
-	s.marked, s.reading = 0, s.current.at
-	return s.current.at <= s.until
+	s.synced.at = max(s.synced.at, s.marked)
+	s.marked, s.reading = 0, s.synced.at
+	return s.synced.at <= s.until
 }
 
-// readCurrent finds events for the current watchers, and returns as read does.
-func (s *Stream) readCurrent() bool {
-	if !s.look() || !s.claimFirst(s.current.needs) {
+// readSynced reads events for the synced watchers. Its result is that of read.
+func (s *Stream) readSynced() bool {
+	if !s.poll() || !s.claimFirst(s.synced.needs) {
 		return false
 	}
 	s.hub.mu.Lock()
-	events, ok := s.hub.tail.since(s.current.at)
-	s.reading = s.current.at
+	events, ok := s.hub.tail.since(s.synced.at)
+	s.reading = s.synced.at
 	s.hub.mu.Unlock()
 	if ok {
-		s.readEvents(&s.current, events, s.until)
+		s.readEvents(&s.synced, events, s.until)
 	} else {
-		s.readStore(&s.current, s.until)
+		s.readStore(&s.synced, s.until)
 	}
 	return true
 }
 
-// reading is one read of a group, from the tail or from the store.
-type reading struct {
+// groupRead is one read of a group, from the tail or from the store.
+type groupRead struct {
 	*Stream
 	group  *group
 	to     int64   // the last revision to read; it is lowered when the read has enough
@@ -77,61 +77,61 @@ type reading struct {
 	seen   window
 	memory int // what the events take
 
-	revision int64 // of the last event that was looked at
-	whole    int   // how many of the events are of earlier revisions
-	short    bool  // the budget has no space for that revision
+	revision   int64 // of the last event examined
+	complete   int   // how many of the events belong to earlier, complete revisions
+	overBudget bool  // the budget has no space for that revision
 }
 
-// next reports whether the read goes on with an event of this revision.
-func (r *reading) next(revision int64) bool {
+// next reports whether the read continues with an event of this revision.
+func (r *groupRead) next(revision int64) bool {
 	if revision != r.revision {
 		if revision > r.to || r.seen.reaches(r.hub.window) || !r.mayReadAhead(r.memory) {
 			r.to = min(r.to, revision-1)
 			return false
 		}
-		r.revision, r.whole = revision, len(r.events)
+		r.revision, r.complete = revision, len(r.events)
 	}
 	r.seen.events++
 	return true
 }
 
 // wanted reports whether any watcher wants the event, and whether one of these wants its previous value.
-func (r *reading) wanted(key string, deleted bool) (wanted, previous bool) {
-	r.group.waitingFor(key, r.revision, deleted, func(w *watcher) {
+func (r *groupRead) wanted(key string, deleted bool) (wanted, previous bool) {
+	r.group.eachMatching(key, r.revision, deleted, func(w *watcher) {
 		r.seen.matches++
 		wanted, previous = true, previous || w.previous
 	})
 	return wanted, previous
 }
 
-// charge reports whether an event of so many encoded bytes fits.
-func (r *reading) charge(key string, encoded int) bool {
+// charge charges the budget for an event of the given encoded size, and reports whether it fits.
+func (r *groupRead) charge(key string, encoded int) bool {
 	r.seen.bytes += encoded
 	r.memory += memoryOf(key, encoded)
-	if r.whole == 0 {
-		r.short = r.short || !r.claimFirst(r.memory)
+	if r.complete == 0 {
+		r.overBudget = r.overBudget || !r.claimFirst(r.memory)
 	} else {
-		r.short = r.short || !r.claim(r.memory)
+		r.overBudget = r.overBudget || !r.claim(r.memory)
 	}
-	return !r.short
+	return !r.overBudget
 }
 
-// finish gives the watchers the whole revisions that were read. It returns false if not even the first one has fit.
-func (r *reading) finish() bool {
+// finish assigns the complete revisions that were read to the watchers. It returns false if not even the first one fit.
+func (r *groupRead) finish() bool {
 	g := r.group
-	if r.short {
-		if r.whole == 0 {
+	if r.overBudget {
+		if r.complete == 0 {
 			g.at = r.revision
 			return false
 		}
-		clear(r.events[r.whole:])
-		r.events, r.to = r.events[:r.whole], r.revision-1
+		clear(r.events[r.complete:])
+		r.events, r.to = r.events[:r.complete], r.revision-1
 	}
 	r.assign(g, r.events)
 	if len(g.deferred) == 0 {
 		g.at = r.to + 1
 	} else {
-		for _, w := range r.found {
+		for _, w := range r.ready {
 			w.next = r.to + 1 // the revision is read again, for the deferred watchers
 		}
 	}
@@ -139,10 +139,10 @@ func (r *reading) finish() bool {
 	return true
 }
 
-// readEvents finds events for a group among those that the hub has, up to a revision. It copies them: a pointer into
-// the hub's would keep all of them in memory for as long as the client does not read.
+// readEvents reads a group's events, up to a revision, from events that the hub holds. It copies them: a pointer into
+// the hub's slice would keep all of it in memory for as long as the client does not read.
 func (s *Stream) readEvents(g *group, events []Event, to int64) {
-	r := reading{Stream: s, group: g, to: to}
+	r := groupRead{Stream: s, group: g, to: to}
 	for i := 0; i < len(events) && r.next(events[i].Revision); i++ {
 		e := events[i]
 		wanted, previous := r.wanted(e.Key, e.Deleted)
@@ -152,7 +152,7 @@ func (s *Stream) readEvents(g *group, events []Event, to int64) {
 		if wanted && r.charge(e.Key, e.bytes(true)) {
 			r.events = append(r.events, e)
 		}
-		if r.short { // the rest of the revision is only counted
+		if r.overBudget { // the rest of the revision is only counted
 			r.to = r.revision
 		}
 	}
@@ -161,43 +161,43 @@ func (s *Stream) readEvents(g *group, events []Event, to int64) {
 	}
 }
 
-// startLate makes the waiting watchers the late ones.
-func (s *Stream) startLate() {
-	s.arriving, s.waiting = s.waiting, nil
-	s.late.at, s.late.stride = s.arriving[0].next, 0
-	for _, w := range s.arriving {
-		s.late.at = min(s.late.at, w.next)
-		s.late.add(w)
+// startCatchUp moves the waiting watchers into the unsynced group.
+func (s *Stream) startCatchUp() {
+	s.catchingUp, s.waiting = s.waiting, nil
+	s.unsynced.at, s.unsynced.stride = s.catchingUp[0].next, 0
+	for _, w := range s.catchingUp {
+		s.unsynced.at = min(s.unsynced.at, w.next)
+		s.unsynced.add(w)
 	}
 }
 
-// readLate finds events for the late watchers. When they have arrived, it makes them current watchers. They have
-// arrived when nothing is left to read for them, except events for which the hub marks the stream and which the
-// current watchers have not read either. It returns as read does.
-func (s *Stream) readLate() bool {
-	if len(s.arriving) == 0 || !s.claimFirst(s.late.needs) {
+// readUnsynced reads events for the unsynced watchers, and moves them to the synced group once they have caught up.
+// They have caught up when their only unread events are those for which the hub marks the stream, and which the synced
+// watchers have not read either. Its result is that of read.
+func (s *Stream) readUnsynced() bool {
+	if len(s.catchingUp) == 0 || !s.claimFirst(s.unsynced.needs) {
 		return false
 	}
-	arrival := s.current.at
-	for _, w := range s.arriving {
-		arrival = max(arrival, w.entered+1)
+	target := s.synced.at
+	for _, w := range s.catchingUp {
+		target = max(target, w.registered+1)
 	}
-	if s.late.at < arrival {
-		s.readShared(arrival - 1)
+	if s.unsynced.at < target {
+		s.readShared(target - 1)
 		return true
 	}
-	for _, w := range s.arriving {
-		s.late.ranges.remove(w.key, w.end, w.single, w)
+	for _, w := range s.catchingUp {
+		s.unsynced.ranges.remove(w.key, w.end, w.single, w)
 		//mutant:skip watch-event-duplicated
-		w.next = max(w.next, s.late.at)
-		s.current.add(w)
+		w.next = max(w.next, s.unsynced.at)
+		s.synced.add(w)
 	}
-	s.arriving = nil
+	s.catchingUp = nil
 	return true
 }
 
-// readStore finds events for a group in the store, up to a revision, or as many as are enough for now. It reports
-// whether they are the stream's batch.
+// readStore reads a group's events from the store, up to a revision or until the window is full. It reports whether
+// they became the stream's batch.
 func (s *Stream) readStore(g *group, to int64) (found bool) {
 	from := g.at
 	switch {
@@ -208,7 +208,7 @@ func (s *Stream) readStore(g *group, to int64) (found bool) {
 	default:
 		g.stride = 0
 	}
-	r := reading{Stream: s, group: g, to: to}
+	r := groupRead{Stream: s, group: g, to: to}
 	err := s.events(g, to, func(e *kv.Event) bool {
 		if !r.next(e.Now.ModRevision) {
 			return false
@@ -217,46 +217,46 @@ func (s *Stream) readStore(g *group, to int64) (found bool) {
 		if wanted && r.charge(e.Key, encodedBytes(e, previous)) {
 			r.events = append(r.events, newEvent(e, previous))
 		}
-		return !r.short
+		return !r.overBudget
 	})
 	if err == nil {
 		if found = r.finish(); !found {
 			err = s.plan(g)
 		}
-		if g.stride *= 2; r.short || r.to < to {
+		if g.stride *= 2; r.overBudget || r.to < to {
 			g.stride = max(1, g.at-from)
 		}
 	}
 	switch {
 	case errors.Is(err, kv.ErrCompacted):
-		s.overtaken(g)
+		s.cancelCompacted(g)
 	case err != nil: // the store's disk has failed, and the member stops
 		s.unreadable = true
 	}
 	return found
 }
 
-// overtaken ends the watchers of a group for which a compaction may have forgotten some events.
-func (s *Stream) overtaken(g *group) {
+// cancelCompacted cancels the watchers of a group whose unread events a compaction may have discarded.
+func (s *Stream) cancelCompacted(g *group) {
 	_, compacted := s.hub.history.Revision()
 	for _, id := range s.ids() {
-		if w := s.watchers[id]; w.in == g && max(w.next, g.at) < compacted {
-			s.overtake(w, compacted)
+		if w := s.watchers[id]; w.group == g && max(w.next, g.at) < compacted {
+			s.cancelAt(w, compacted)
 		}
 	}
 	g.at = max(g.at, compacted)
 	g.resume()
 }
 
-// overtake ends a watcher that cannot receive the events before a revision.
-func (s *Stream) overtake(w *watcher, revision int64) {
-	s.end(w)
-	w.overtaken = true
+// cancelAt cancels a watcher that cannot receive the events before a revision, and queues its compaction notice.
+func (s *Stream) cancelAt(w *watcher, revision int64) {
+	s.stop(w)
+	w.compacted = true
 	s.notices = append(s.notices, Response{ID: w.id, Compacted: revision})
 }
 
-// waitingFor calls visit with the watchers of the group that wait for an event.
-func (g *group) waitingFor(key string, revision int64, deleted bool, visit func(*watcher)) {
+// eachMatching calls visit with the group's watchers that should receive an event.
+func (g *group) eachMatching(key string, revision int64, deleted bool, visit func(*watcher)) {
 	g.ranges.visit(key, func(w *watcher) {
 		if revision >= w.next && w.accepts(deleted) && !w.deferred {
 			visit(w)
@@ -264,7 +264,7 @@ func (g *group) waitingFor(key string, revision int64, deleted bool, visit func(
 	})
 }
 
-// events is History.Events for a group, from where it is.
+// events calls History.Events for a group, starting at the group's cursor.
 func (s *Stream) events(g *group, to int64, visit func(*kv.Event) bool) error {
 	s.hub.readers <- struct{}{}
 	defer func() { <-s.hub.readers }()

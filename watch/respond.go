@@ -1,7 +1,7 @@
 package watch
 
-// responseBytesMax is the size up to which a response gets more than one revision. Many clients accept no more
-// than 4 MiB. A single revision is not cut, unless the watcher takes fragments.
+// responseBytesMax is the size up to which several revisions are combined in a response. Many clients accept no more
+// than 4 MiB. A single revision is not split, unless the watcher accepts fragments.
 const responseBytesMax = 128 << 10
 
 // respond returns the next response for a watcher that has events, and removes these events from the watcher.
@@ -25,7 +25,7 @@ func (s *Stream) respond(w *watcher) Response {
 		ID: w.id, Revision: w.events[n-1].Revision, Events: w.events[:n:n], Bytes: bytes, Previous: w.previous,
 		Fragment: fragment,
 	}
-	w.heard = true
+	w.responded = true
 	w.pending -= n
 	s.pending -= n
 	s.hub.counters.events.Add(uint64(n))
@@ -35,7 +35,7 @@ func (s *Stream) respond(w *watcher) Response {
 	return r
 }
 
-// revisionEnd returns where the revision of event i ends, and how many bytes its events take from there on.
+// revisionEnd returns the index after the last event of event i's revision, and the size of the events from i to there.
 func (w *watcher) revisionEnd(i int) (end, bytes int) {
 	revision := w.events[i].Revision
 	for end = i; end < len(w.events) && w.events[end].Revision == revision; end++ {

@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// After a restart or a failover, many clients resume the same range from about the same revision. The hub keeps the
-// windows that their streams have read last. The first stream reads the store, and the others, which are faster, catch
-// up with it.
+// After a restart or a failover, many clients resume the same range from about the same revision. The hub caches the
+// windows that their streams have read last. The first stream reads the store, and the others catch up with it from the
+// cache, which is faster.
 
-// selection says which events a window has.
+// selection is the cache key of a window: the watched range, and whether events have previous values.
 type selection struct {
 	key, end         string
 	single, previous bool
@@ -27,12 +27,12 @@ type sharedWindow struct {
 // sharedWindowsMax bounds the search for a window.
 const sharedWindowsMax = 64
 
-// sharedWindows is guarded by the hub's lock, except for turns.
+// sharedWindows is a cache of windows. The hub's lock guards it, except for fillLocks.
 type sharedWindows struct {
 	all   []sharedWindow // the oldest first
 	bytes int
-	// turns, by revision, keep streams that are at the same one from all reading the store.
-	turns [16]sync.Mutex
+	// fillLocks are striped by revision. Of the streams at one revision, they let only one read the store.
+	fillLocks [16]sync.Mutex
 }
 
 func (s *sharedWindows) add(w sharedWindow, bytesMax int) {
@@ -47,9 +47,9 @@ func (s *sharedWindows) add(w sharedWindow, bytesMax int) {
 }
 
 // since returns the events from a revision to the end of its window, or false if no window has it.
-func (s *sharedWindows) since(of selection, revision int64) (events []Event, to int64, ok bool) {
+func (s *sharedWindows) since(sel selection, revision int64) (events []Event, to int64, ok bool) {
 	for _, w := range s.all {
-		if w.selection == of && w.from <= revision && revision <= w.to {
+		if w.selection == sel && w.from <= revision && revision <= w.to {
 			i := sort.Search(len(w.events), func(i int) bool { return w.events[i].Revision >= revision })
 			return w.events[i:], w.to, true
 		}
@@ -57,41 +57,42 @@ func (s *sharedWindows) since(of selection, revision int64) (events []Event, to 
 	return nil, 0, false
 }
 
-// lateSelection returns what the late watchers read next, if that is the same for all, and not filtered.
-func (s *Stream) lateSelection() (of selection, ok bool) {
-	for i, w := range s.arriving {
-		its := selection{w.key, w.end, w.single, w.previous}
-		if i > 0 && its != of || w.noPuts || w.noDeletes || w.deferred {
-			return of, false
+// unsyncedSelection returns the selection of the unsynced watchers, if they all have the same one and no filters.
+func (s *Stream) unsyncedSelection() (sel selection, ok bool) {
+	for i, w := range s.catchingUp {
+		own := selection{w.key, w.end, w.single, w.previous}
+		if i > 0 && own != sel || w.noPuts || w.noDeletes || w.deferred {
+			return sel, false
 		}
-		of, ok = its, ok || w.next <= s.late.at
+		sel, ok = own, ok || w.next <= s.unsynced.at
 	}
-	return of, ok
+	return sel, ok
 }
 
-// readShared is readStore for the late watchers, through the shared windows.
+// readShared is readStore for the unsynced watchers, through the cache of windows.
 func (s *Stream) readShared(to int64) {
-	h, from := s.hub, s.late.at
-	of, ok := s.lateSelection()
-	// Only the store knows what a compaction has left, and what to do about a revision that is too large.
-	if _, compacted := h.history.Revision(); !ok || from <= compacted || s.late.needs > 0 {
-		s.readStore(&s.late, to)
+	h, from := s.hub, s.unsynced.at
+	sel, ok := s.unsyncedSelection()
+	// Bypass the cache where only readStore can cope: at a compacted revision, or one that is too large.
+	if _, compacted := h.history.Revision(); !ok || from <= compacted || s.unsynced.needs > 0 {
+		s.readStore(&s.unsynced, to)
 		return
 	}
-	turn := &h.shared.turns[uint64(from)%uint64(len(h.shared.turns))]
-	turn.Lock()
+	fill := &h.shared.fillLocks[uint64(from)%uint64(len(h.shared.fillLocks))]
+	fill.Lock()
 	h.mu.Lock()
-	events, end, ok := h.shared.since(of, from)
+	events, end, ok := h.shared.since(sel, from)
 	h.mu.Unlock()
 	if ok {
-		turn.Unlock()
-		s.readEvents(&s.late, events, min(to, end))
+		fill.Unlock()
+		s.readEvents(&s.unsynced, events, min(to, end))
 		return
 	}
-	defer turn.Unlock()
-	if s.readStore(&s.late, to) && s.late.at > from {
+	defer fill.Unlock()
+	if s.readStore(&s.unsynced, to) && s.unsynced.at > from {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.shared.add(sharedWindow{selection: of, from: from, to: s.late.at - 1, events: s.batch.events}, h.tail.max)
+		h.shared.add(sharedWindow{selection: sel, from: from, to: s.unsynced.at - 1, events: s.batch.events},
+			h.tail.max)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // TestStreamsShareWindows: streams that resume the same range read the store once, and get what they would get alone.
 func TestStreamsShareWindows(t *testing.T) {
-	store := &counted{Store: kv.New()}
+	store := &countingStore{Store: kv.New()}
 	for i := range 300 {
 		apply(store.Store, put(fmt.Sprint("k", i%7), fmt.Sprint(i)), del(fmt.Sprint("k", i%11)))
 	}
@@ -29,7 +29,7 @@ func TestStreamsShareWindows(t *testing.T) {
 	later, previous, puts, narrow := all, all, all, all
 	later.Start, previous.Previous, puts.NoDeletes, narrow.RangeEnd = 33, true, true, []byte("k3")
 	hub := newHub()
-	waiting := hub.NewStream(1 << 20) // the hub keeps windows only while a watcher is late
+	waiting := hub.NewStream(1 << 20) // the hub caches windows only while a watcher is unsynced
 	create(t, waiting, all)
 	for i, test := range []struct {
 		Request
@@ -49,6 +49,6 @@ func TestStreamsShareWindows(t *testing.T) {
 	}
 	waiting.Close()
 	if hub.Advance(); hub.shared.bytes > 0 {
-		t.Errorf("the hub keeps %d bytes for nobody", hub.shared.bytes)
+		t.Errorf("the hub caches %d bytes without an unsynced watcher", hub.shared.bytes)
 	}
 }

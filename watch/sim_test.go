@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/sim"
 )
 
-// TestSimulated: clients watch at any member, and go on at another one when their connection ends. Whatever goes
-// wrong, they receive every change of their keys once and in order.
+// TestSimulated: clients watch at any member, and resume at another one when their connection closes. Under any faults,
+// they receive every change of their keys once and in order.
 func TestSimulated(t *testing.T) {
 	var now *simulated // a run starts with its Model
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
@@ -48,7 +48,7 @@ func randomCommand(r *rand.Rand) kv.Command {
 			{Put: &kv.PutRequest{Key: []byte("a"), Value: []byte("x")}}, {Put: &kv.PutRequest{Key: []byte(key + "b")}},
 		}}}
 	case 4:
-		return compact(2 + r.Int64N(300)) // mostly rejected: it is over, or still to come
+		return compact(2 + r.Int64N(300)) // mostly rejected, as a compacted or a future revision
 	}
 	return put(key, fmt.Sprint(r.IntN(1000)))
 }
@@ -58,18 +58,18 @@ type (
 	process = sim.Process[kv.Command, kv.Response]
 )
 
-// simulated is a run: what the log says, and the clients.
+// simulated is one run: the state according to the log, and the clients.
 type simulated struct {
 	*cluster
 	truth    *kv.Store
 	follower kv.Follower
-	history  []Event // all that the log has made happen
+	history  []Event // all events that the log has produced
 	hubs     map[*process]*Hub
 	clients  []*simulatedClient
-	ended    bool // nothing goes wrong any more
+	healed   bool // the faults have stopped
 }
 
-// commit applies a command as every member is to.
+// commit applies a command as every member must.
 func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.Response) {
 	reply := func(r kv.Response) { response = r }
 	entry := balsa.NewEntry(e.Index, e.Term, e.Command, reply)
@@ -83,7 +83,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.
 	return response
 }
 
-// Start implements sim.Companion. Each process has a hub that looks at the store now and then.
+// Start implements sim.Companion. Each process has a hub that polls the store.
 func (s *simulated) Start(p *process) {
 	s.hubs[p] = NewHub(p.Machine().(*kv.Store))
 	var look func()
@@ -96,21 +96,21 @@ func (s *simulated) Start(p *process) {
 
 // Lacks implements sim.Companion.
 func (s *simulated) Lacks() string {
-	s.ended = true
+	s.healed = true
 	current, _ := s.truth.Revision()
 	for i, w := range s.clients {
 		if w.at < current {
-			return fmt.Sprintf("client %d is told of revision %d and not of %d", i, w.at, current)
+			return fmt.Sprintf("client %d has received revision %d but not %d", i, w.at, current)
 		}
 	}
 	return ""
 }
 
-// simulatedClient watches a range. It takes responses when it wants, and its connections end now and then.
+// simulatedClient watches a range. It reads responses at random times, and its connections close at random.
 type simulatedClient struct {
 	*simulated
 	request Request
-	at      int64 // it knows everything up to here
+	at      int64 // it has received everything up to this revision
 	process *process
 	stream  *Stream
 }
@@ -138,24 +138,24 @@ func (w *simulatedClient) connect() {
 		_, revision, _ = w.stream.Create(w.request)
 	}
 	if current, _ := w.truth.Revision(); revision > current {
-		w.Fail("a watch begins at revision %d, and the log is at %d", revision, current)
+		w.Fail("a watch starts at revision %d, and the log is at %d", revision, current)
 	}
 	w.After(0, w.read)
 }
 
-// isOver reports whether the client's connection has ended: its server has died or knows no leader, or it ends by
-// chance.
-func (w *simulatedClient) isOver() bool {
+// isDisconnected reports whether the client's connection has closed: because its server has died or knows no leader, or
+// at random.
+func (w *simulatedClient) isDisconnected() bool {
 	if w.Process(w.process.ID()) != w.process {
 		return true
 	}
 	leader, _ := w.process.Leader()
-	return leader == 0 && w.Rand().IntN(10) == 0 || !w.ended && w.Rand().IntN(40) == 0
+	return leader == 0 && w.Rand().IntN(10) == 0 || !w.healed && w.Rand().IntN(40) == 0
 }
 
-// read takes some of the responses that are there.
+// read receives some of the available responses.
 func (w *simulatedClient) read() {
-	if w.isOver() {
+	if w.isDisconnected() {
 		w.stream.Close()
 		w.connect()
 		return
@@ -168,24 +168,24 @@ func (w *simulatedClient) read() {
 		if !ok {
 			break
 		}
-		if !w.take(r) {
+		if !w.check(r) {
 			w.stream.Close()
 			w.connect()
 			return
 		}
 	}
 	pause := time.Duration(w.Rand().Int64N(int64(100 * time.Millisecond)))
-	if !w.ended && w.Rand().IntN(30) == 0 {
+	if !w.healed && w.Rand().IntN(30) == 0 {
 		pause = time.Duration(w.Rand().Int64N(int64(10 * time.Second)))
 	}
 	w.After(pause, w.read)
 }
 
-// take compares a response with what has happened, and reports whether the watcher goes on.
-func (w *simulatedClient) take(r Response) bool {
+// check compares a response with the history, and reports whether the watcher is still active.
+func (w *simulatedClient) check(r Response) bool {
 	if r.Compacted != 0 {
 		if _, compacted := w.truth.Revision(); w.at+1 >= r.Compacted || r.Compacted > compacted {
-			w.Fail("a watch at revision %d is ended by the compaction at %d of %d", w.at, r.Compacted, compacted)
+			w.Fail("a watch at revision %d is cancelled by the compaction at %d of %d", w.at, r.Compacted, compacted)
 		}
 		w.at = r.Compacted - 1 // compacted events cannot be delivered
 		return false
@@ -201,16 +201,16 @@ func (w *simulatedClient) take(r Response) bool {
 		got = append(got, w.show(&r.Events[i]))
 	}
 	if r.Fragment && len(got) < len(want) {
-		// The rest of the revision is still to come. Take all of it together.
+		// The rest of the revision follows in further fragments. Check them all together.
 		next, ok := w.stream.Next()
 		if !ok || next.Revision < to {
-			w.Fail("revision %d is not told whole", to)
+			w.Fail("revision %d is not delivered completely", to)
 		}
 		next.Events = append(r.Events, next.Events...)
-		return w.take(next)
+		return w.check(next)
 	}
 	if !slices.Equal(got, want) {
-		w.Fail("a watch %+v is told of revisions %d to %d\n%q\nand what has happened is\n%q",
+		w.Fail("a watch %+v receives for revisions %d to %d\n%q\nbut the history has\n%q",
 			w.request, w.at+1, to, got, want)
 	}
 	w.at = max(w.at, to)

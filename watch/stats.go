@@ -2,11 +2,11 @@ package watch
 
 import "sync/atomic"
 
-// Stats is about all streams of a hub.
+// Stats is the totals of all streams of a hub.
 type Stats struct {
 	Streams  int
 	Watchers int
-	Slow     int    // watchers that still read the past
+	Slow     int    // unsynced watchers, which are still catching up
 	Pending  int    // events that were found and not sent
 	Events   uint64 // sent
 }
@@ -17,7 +17,7 @@ type counters struct {
 	events                 atomic.Uint64
 }
 
-// Stats returns the counts as they are now.
+// Stats returns the current totals.
 func (h *Hub) Stats() Stats {
 	c := &h.counters
 	s := Stats{
@@ -30,12 +30,12 @@ func (h *Hub) Stats() Stats {
 	return s
 }
 
-// load is a stream's part in what Stats counts.
+// load is a stream's contribution to Stats.
 type load struct{ slow, pending int }
 
-// report passes what has changed to the hub. Each method that changes something calls it at its end.
+// report updates the hub's counters. Each method that changes the stream's load calls it before it returns.
 func (s *Stream) report() {
-	now := load{len(s.arriving) + len(s.waiting), s.pending}
+	now := load{len(s.catchingUp) + len(s.waiting), s.pending}
 	if now != s.reported {
 		s.hub.counters.slow.Add(int64(now.slow - s.reported.slow))
 		s.hub.counters.pending.Add(int64(now.pending - s.reported.pending))

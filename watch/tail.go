@@ -5,17 +5,17 @@ import (
 	"sort"
 )
 
-// tail has the newest events for which a stream waits, in order. What was read from it stays valid: events are
-// only appended, and to drop some of them the others are copied.
+// tail buffers the newest watched events, in order. A slice that was read from it stays valid: events are only
+// appended, and trim copies the remaining ones.
 type tail struct {
-	from   int64 // the tail has all events from this revision on for which a stream waited when they were made
+	from   int64 // the tail has every event from this revision on that was watched when it happened
 	events []Event
 	bytes  int // of the events
 	max    int
-	kept   int // bytes after the last drop
+	kept   int // bytes after the last trim
 }
 
-// eventBytes is about how much memory an event takes besides its encoded bytes.
+// eventBytes is the approximate memory overhead of an event, in addition to its encoded size.
 const eventBytes = 96
 
 func (e *Event) heldBytes() int { return eventBytes + len(e.Key) + e.bytes(true) }
@@ -25,16 +25,16 @@ func (t *tail) add(e Event) {
 	t.bytes += e.heldBytes()
 }
 
-// tailStepBytes is by how much the tail grows at least before it drops the events that all streams have read.
+// tailStepBytes is the minimum growth of the tail between two trims of the events that all streams have read.
 const tailStepBytes = 256 << 10
 
-// isDue reports whether the tail is too large, or has doubled. Finding what all streams have read takes a step for
-// each, so that waits for as many events.
-func (t *tail) isDue(streams int) bool {
+// needsTrim reports whether the tail is too large, or has doubled. A trim costs one step per stream, so in the second
+// case it waits until there are as many events as streams.
+func (t *tail) needsTrim(streams int) bool {
 	return t.bytes > t.max || t.bytes > 2*t.kept+tailStepBytes && len(t.events) >= streams
 }
 
-// trim drops the events before a revision, and more if the tail is over half of its limit. It never cuts a revision.
+// trim drops the events before a revision, and more if the tail is over half of its limit. It never splits a revision.
 func (t *tail) trim(needed int64) {
 	t.from = max(t.from, needed)
 	i := 0
@@ -46,7 +46,7 @@ func (t *tail) trim(needed int64) {
 	t.events, t.kept = slices.Clone(t.events[i:]), t.bytes
 }
 
-// clear forgets all events. New ones will come from the revision on.
+// clear drops all events. New ones start at revision from.
 func (t *tail) clear(from int64) { *t = tail{from: from, max: t.max} }
 
 // since returns the events of a revision and later ones, or false if some of them are gone.

@@ -43,7 +43,7 @@ func decoded(t *testing.T, r Response) []string {
 		b = e.AppendField(b, r.Previous)
 	}
 	if r.ID >= 0 && r.Revision > 0 && len(b) != r.Bytes {
-		t.Fatalf("%d bytes of events are announced, %d are there", r.Bytes, len(b))
+		t.Fatalf("Response.Bytes is %d, but the events take %d", r.Bytes, len(b))
 	}
 	var message etcdserverpb.WatchResponse
 	if err := proto.Unmarshal(b, &message); err != nil {
@@ -66,7 +66,7 @@ func decoded(t *testing.T, r Response) []string {
 	return out
 }
 
-// drain returns everything that the stream has to say for now, one text for each response.
+// drain returns all responses that the stream has now, one string for each.
 func drain(t *testing.T, s *Stream) (out []string) {
 	t.Helper()
 	for {
@@ -126,18 +126,18 @@ func TestWatch(t *testing.T) {
 		"1 @6; PUT c=1/0 5-5 v1; DELETE a=/0 0-6 v0", "0 @6; DELETE a=/0 0-6 v0 was a=2 2-4 v2")
 
 	if !s.Cancel(past) || s.Cancel(past) || s.Cancel(99) {
-		t.Error("cancelling tells the wrong thing")
+		t.Error("Cancel returns a wrong result")
 	}
 	apply(store, put("a", "3"))
 	s.AskProgress()
 	expect(t, "progress", drain(t, s), "1 @7; PUT a=3/0 7-7 v1", "-1 @7")
 	future := create(t, s, Request{Key: []byte("a"), Start: 8})
 	s.AskProgress()
-	expect(t, "progress before a watcher begins", drain(t, s))
+	expect(t, "progress before a watcher's start revision", drain(t, s))
 	s.Cancel(future)
 	s.Cancel(all)
 	s.AskProgress()
-	expect(t, "progress of nobody", drain(t, s))
+	expect(t, "progress without watchers", drain(t, s))
 }
 
 func TestCreateRefuses(t *testing.T) {
@@ -156,20 +156,20 @@ func TestCreateRefuses(t *testing.T) {
 	}
 }
 
-// TestProgressRequestsAreBounded: a client that asks for progress again and again, while it receives past events,
-// gets a response in the end.
+// TestProgressRequestsAreBounded: a client that requests progress repeatedly, while it is catching up, eventually gets
+// a response.
 func TestProgressRequestsAreBounded(t *testing.T) {
 	store := kv.New()
 	s := NewHub(store).NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a")})
-	for range 10 * askedMax {
+	for range 10 * progressRequestsMax {
 		apply(store, put("b", "1"))
 		s.AskProgress()
 	}
 	current, _ := store.Revision()
 	got := drain(t, s)
-	if len(got) != askedMax || got[len(got)-1] != fmt.Sprintf("-1 @%d", current) {
-		t.Errorf("%d answers, the last is %q", len(got), got[len(got)-1])
+	if len(got) != progressRequestsMax || got[len(got)-1] != fmt.Sprintf("-1 @%d", current) {
+		t.Errorf("%d responses, the last is %q", len(got), got[len(got)-1])
 	}
 }
 
@@ -197,7 +197,7 @@ func TestCurrentWatcherOutrunsCompaction(t *testing.T) {
 	expect(t, "after a compaction", drain(t, s), "0 @4; PUT a=1/0 2-2 v1; PUT a=2/0 2-3 v2; PUT a=3/0 2-4 v3")
 }
 
-// TestResponsesAreCutBetweenRevisions: a client that takes 4 MiB can read what four writes of 1.2 MB have made.
+// TestResponsesAreCutBetweenRevisions: a client with a message limit of 4 MiB can receive four writes of 1.2 MB.
 func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 	store := kv.New()
 	hub := NewHub(store)
@@ -220,7 +220,7 @@ func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 		}
 		if r.ID == 1 {
 			if pieces++; r.Fragment != (pieces%2 == 1) {
-				t.Errorf("piece %d of revision %d, with %d events, says %v",
+				t.Errorf("fragment %d of revision %d, with %d events, has Fragment %v",
 					pieces, r.Revision, len(r.Events), r.Fragment)
 			}
 			continue
@@ -230,12 +230,12 @@ func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 		}
 	}
 	if whole != 4 || pieces != 8 {
-		t.Errorf("%d responses and %d pieces for four revisions", whole, pieces)
+		t.Errorf("%d responses and %d fragments for four revisions", whole, pieces)
 	}
 }
 
-// TestRandomWatches plays clients of all kinds over a store that changes, is compacted and is restored. It
-// compares what each watcher receives with what has happened.
+// TestRandomWatches runs clients of all kinds against a store that is written, compacted and restored. It compares what
+// each watcher receives with the history.
 func TestRandomWatches(t *testing.T) {
 	for seed := range int64(100) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) }) {
@@ -250,14 +250,14 @@ type world struct {
 	*rand.Rand
 	store   *kv.Store
 	hub     *Hub
-	history []happened // everything that has ever happened
+	history []pastEvent // all events so far
 	clients []*client
 	budget  *fakeBudget // nil: there is none
-	others  int64       // how much of it others hold
+	others  int64       // how much of it other users hold
 }
 
-// happened is an event, and the text that a client receives for it, without and with the previous value.
-type happened struct {
+// pastEvent is an event, and the text that a client receives for it, without and with the previous value.
+type pastEvent struct {
 	kv.Event
 	text, previous string
 }
@@ -309,7 +309,7 @@ func (w *world) run(steps int) {
 			w.others = w.Int63n(2) * w.Int63n(w.budget.left+1)
 			w.budget.Take(w.others)
 		case len(w.clients) > 0:
-			w.turn(w.clients[w.Intn(len(w.clients))])
+			w.step(w.clients[w.Intn(len(w.clients))])
 		}
 		if w.Failed() {
 			return
@@ -320,12 +320,12 @@ func (w *world) run(steps int) {
 	if w.budget != nil {
 		w.budget.Give(w.others)
 	}
-	for _, c := range w.clients { // afterwards none holds a part of the budget
-		w.take(c, 1<<30)
+	for _, c := range w.clients { // afterwards no client holds a part of the budget
+		w.receive(c, 1<<30)
 	}
 	for _, c := range w.clients {
 		c.AskProgress()
-		w.take(c, 1<<30)
+		w.receive(c, 1<<30)
 		for id, x := range c.watches {
 			w.compare(id, x, current)
 		}
@@ -338,11 +338,11 @@ func (w *world) run(steps int) {
 		w.Errorf("in the end %d bytes are claimed, and %d borrowed", claimed, borrowed)
 	}
 	if w.hub.interests.len != 0 || w.hub.previous != 0 {
-		w.Errorf("%d interests and %d wishes for previous values are left", w.hub.interests.len, w.hub.previous)
+		w.Errorf("%d subscriptions and %d watchers of previous values are left", w.hub.interests.len, w.hub.previous)
 	}
 }
 
-// write changes the store, and keeps what has happened.
+// write changes the store, and records the events.
 func (w *world) write() {
 	f := w.store.Follow()
 	var batch []kv.Command
@@ -374,14 +374,13 @@ func (w *world) write() {
 		text := func(previous bool) string {
 			return decoded(w.T, Response{Events: []Event{encoded}, Previous: previous})[0]
 		}
-		w.history = append(w.history, happened{*e, text(false), text(true)})
+		w.history = append(w.history, pastEvent{*e, text(false), text(true)})
 	}); err != nil {
 		w.Fatal(err)
 	}
 }
 
-// restore has the store go on from a snapshot of another store that has got further. That happens to a member that
-// lags.
+// restore restores the store from a snapshot of another store that is further ahead, as happens to a member that lags.
 func (w *world) restore() {
 	ahead := &world{T: w.T, Rand: w.Rand, store: kv.New()}
 	if err := ahead.store.Restore(bytes.NewReader(snapshot(w.T, w.store))); err != nil {
@@ -408,15 +407,15 @@ func snapshot(t *testing.T, s *kv.Store) []byte {
 	return b.Bytes()
 }
 
-// turn has a client do something.
-func (w *world) turn(c *client) {
+// step performs one random action of a client.
+func (w *world) step(c *client) {
 	switch w.Intn(8) {
 	case 0, 1:
 		w.watch(c)
 	case 2:
 		id := int64(w.Intn(6))
 		if x := c.watches[id]; c.Cancel(id) != (x != nil) {
-			w.Errorf("watcher %d is there and not there", id)
+			w.Errorf("Cancel returns a wrong result for watcher %d", id)
 		}
 		delete(c.watches, id)
 	case 3:
@@ -424,7 +423,7 @@ func (w *world) turn(c *client) {
 	case 4:
 		c.Tick()
 	default:
-		w.take(c, w.Intn(4))
+		w.receive(c, w.Intn(4))
 	}
 }
 
@@ -459,8 +458,8 @@ func (w *world) watch(c *client) {
 	c.watches[id] = &watched{Request: r, from: from, at: from - 1}
 }
 
-// take has a client take so many responses.
-func (w *world) take(c *client, n int) {
+// receive has a client receive n responses.
+func (w *world) receive(c *client, n int) {
 	for ; n > 0; n-- {
 		r, ok := c.Next()
 		if !ok {
@@ -475,7 +474,7 @@ func (w *world) take(c *client, n int) {
 		x := c.watches[r.ID]
 		switch {
 		case x == nil:
-			w.Errorf("watcher %d is told something and does not exist", r.ID)
+			w.Errorf("watcher %d gets a response but does not exist", r.ID)
 			return
 		case r.Compacted != 0 && w.neverFits(x, r.Compacted-1):
 			delete(c.watches, r.ID)
@@ -488,7 +487,7 @@ func (w *world) take(c *client, n int) {
 			delete(c.watches, r.ID)
 			continue
 		case len(r.Events) > 0 && r.Revision < x.previous, len(r.Events) > 0 && r.Revision == x.previous && !x.partial:
-			w.Errorf("watcher %d is told of revision %d after %d", r.ID, r.Revision, x.previous)
+			w.Errorf("watcher %d receives revision %d after %d", r.ID, r.Revision, x.previous)
 		}
 		x.received = append(x.received, decoded(w.T, r)...)
 		if len(r.Events) > 0 {
@@ -497,7 +496,7 @@ func (w *world) take(c *client, n int) {
 		if x.partial = r.Fragment; !r.Fragment {
 			w.compare(r.ID, x, r.Revision)
 		} else if !x.Fragments {
-			w.Errorf("watcher %d is told a part of revision %d", r.ID, r.Revision)
+			w.Errorf("watcher %d receives only a part of revision %d", r.ID, r.Revision)
 		}
 	}
 }
@@ -538,7 +537,7 @@ func (w *world) compare(id int64, x *watched, revision int64) {
 	x.at = max(x.at, revision)
 	got := x.received
 	if len(got) == len(want) {
-		for i := range got { // what was before the first revision that is left is forgotten
+		for i := range got { // previous values from before the compaction revision are gone
 			if n := len(got[i]); n < len(want[i]) && want[i][:n]+" was" == want[i][:n+4] {
 				got[i] = want[i]
 			}
