@@ -10,49 +10,49 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// forget is a Save by which the log begins with entry first from now on.
-func forget(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term) Save {
+// compactTo returns a Save that makes first the log's first index.
+func compactTo(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term) Save {
 	return Save{Group: g, HardState: stateOf(term), First: first, BaseTerm: base}
 }
 
-// install is a Save by which a snapshot takes the place of the log; texts are entries after it.
+// install returns a Save that replaces the log with a snapshot. texts are the entries after it.
 func install(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term, texts ...string) Save {
 	s := put(g, term, first, texts...)
 	s.First, s.BaseTerm, s.Reset = first, base, true
 	return s
 }
 
-// The log begins where it is told to, at once and after each way of opening it again.
+// The first index takes effect at once, and survives every way of reopening the log.
 func TestBegin(t *testing.T) {
 	long := strings.Repeat("x", 20000)
 	for _, c := range []struct {
 		name  string
 		saves []Save
 	}{
-		{"in a record", []Save{put(1, 1, 1, "a", "b", "c", "d"), forget(1, 1, 3, 1)}},
-		{"at a record", []Save{put(1, 1, 1, "a", "b"), put(1, 1, 3, "c", "d"), forget(1, 1, 3, 1)}},
-		{"at a term", []Save{put(1, 1, 1, "a", "b"), put(1, 2, 3, "c", "d"), forget(1, 2, 3, 1)}},
-		{"in a term", []Save{put(1, 1, 1, "a", "b"), put(1, 2, 3, "c", "d"), forget(1, 2, 4, 2)}},
-		{"behind all", []Save{put(1, 1, 1, "a", "b"), forget(1, 1, 3, 1), put(1, 1, 3, "c")}},
-		{"everything", []Save{put(1, 1, 1, "a", "b"), forget(1, 1, 3, 1)}},
-		{"nothing", []Save{put(1, 1, 1, "a", "b"), forget(1, 1, 1, 0)}},
+		{"in a record", []Save{put(1, 1, 1, "a", "b", "c", "d"), compactTo(1, 1, 3, 1)}},
+		{"at a record", []Save{put(1, 1, 1, "a", "b"), put(1, 1, 3, "c", "d"), compactTo(1, 1, 3, 1)}},
+		{"at a term", []Save{put(1, 1, 1, "a", "b"), put(1, 2, 3, "c", "d"), compactTo(1, 2, 3, 1)}},
+		{"in a term", []Save{put(1, 1, 1, "a", "b"), put(1, 2, 3, "c", "d"), compactTo(1, 2, 4, 2)}},
+		{"behind all", []Save{put(1, 1, 1, "a", "b"), compactTo(1, 1, 3, 1), put(1, 1, 3, "c")}},
+		{"everything", []Save{put(1, 1, 1, "a", "b"), compactTo(1, 1, 3, 1)}},
+		{"nothing", []Save{put(1, 1, 1, "a", "b"), compactTo(1, 1, 1, 0)}},
 		{"again and again", []Save{
-			put(1, 1, 1, "a", "b", "c", "d"), forget(1, 1, 2, 1), forget(1, 1, 2, 1), forget(1, 1, 3, 1),
-			put(1, 1, 5, "e"), forget(1, 1, 5, 1),
+			put(1, 1, 1, "a", "b", "c", "d"), compactTo(1, 1, 2, 1), compactTo(1, 1, 2, 1), compactTo(1, 1, 3, 1),
+			put(1, 1, 5, "e"), compactTo(1, 1, 5, 1),
 		}},
 		{"entries that were appended with it", []Save{{Group: 1, HardState: stateOf(1)}, func() Save {
 			s := put(1, 1, 1, "a", "b")
 			s.First = 1
 			return s
-		}(), forget(1, 1, 2, 1)}},
-		{"superseded at the beginning", []Save{
-			put(1, 1, 1, "a", "b", "c", "d"), forget(1, 1, 3, 1), put(1, 2, 3, "C"),
+		}(), compactTo(1, 1, 2, 1)}},
+		{"superseded at the first index", []Save{
+			put(1, 1, 1, "a", "b", "c", "d"), compactTo(1, 1, 3, 1), put(1, 2, 3, "C"),
 		}},
-		{"superseded in the record that begins before", []Save{
-			put(1, 1, 1, "a", "b", "c", "d"), forget(1, 1, 3, 1), put(1, 2, 4, "D"), put(1, 3, 3, "CC"),
+		{"superseded in a record that starts before the first index", []Save{
+			put(1, 1, 1, "a", "b", "c", "d"), compactTo(1, 1, 3, 1), put(1, 2, 4, "D"), put(1, 3, 3, "CC"),
 		}},
 		{"over segments", []Save{
-			put(1, 1, 1, long, "b"), put(1, 1, 3, long), put(1, 1, 4, long, "d"), forget(1, 1, 5, 1),
+			put(1, 1, 1, long, "b"), put(1, 1, 3, long), put(1, 1, 4, long, "d"), compactTo(1, 1, 5, 1),
 			put(1, 1, 6, long),
 		}},
 		{"N2 a snapshot before conflicting entries", []Save{
@@ -64,8 +64,8 @@ func TestBegin(t *testing.T) {
 		}},
 		{"a snapshot for an empty log", []Save{install(1, 5, 101, 4, "next")}},
 		{"a snapshot at the very end", []Save{put(1, 1, 1, "a", "b"), install(1, 1, 3, 1)}},
-		{"a snapshot where the log begins", []Save{
-			put(1, 1, 1, "a", "b", "c"), forget(1, 1, 3, 1), install(1, 2, 3, 1, "C"),
+		{"a snapshot at the first index", []Save{
+			put(1, 1, 1, "a", "b", "c"), compactTo(1, 1, 3, 1), install(1, 2, 3, 1, "C"),
 		}},
 		{"a snapshot after a snapshot", []Save{
 			install(1, 5, 101, 4, "next"), install(1, 5, 101, 4), install(1, 6, 200, 6), put(1, 6, 200, "x"),
@@ -90,15 +90,15 @@ func TestBegin(t *testing.T) {
 					t.Fatal(err)
 				}
 				for range 3 {
-					holds(t, d, small, m)
+					mustRecover(t, d, small, m)
 				}
-				holds(t, d.CrashClone(memfs.CrashConfig{}), small, m)
+				mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, m)
 			}
 		})
 	}
 }
 
-// each is a batch a save.
+// each returns one batch per Save.
 func each(saves []Save) (batches [][]Save) {
 	for _, s := range saves {
 		batches = append(batches, []Save{s})
@@ -106,25 +106,25 @@ func each(saves []Save) (batches [][]Save) {
 	return batches
 }
 
-// A beginning is checked against what the entries before it in the same batch leave.
+// A first index is validated against earlier entries in the same batch.
 func TestBeginInTheBatchOfItsEntries(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	batch := []Save{
 		put(1, 1, 1, "a", "b", "c", "d", "e"), put(2, 9, 1, "x"), put(1, 2, 3, "C", "D"), put(1, 3, 4, "DD"),
-		forget(1, 3, 4, 2),
+		compactTo(1, 3, 4, 2),
 	}
 	mustAppend(t, l, batch...)
-	holds(t, d, small, model{}.apply(batch))
+	mustRecover(t, d, small, model{}.apply(batch))
 }
 
-// What is as it was costs no I/O.
+// An unchanged first index causes no I/O.
 func TestBeginIsNotRepeated(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
-	mustAppend(t, l, put(1, 1, 1, "a", "b", "c"), forget(1, 1, 3, 1), install(2, 1, 50, 1))
+	mustAppend(t, l, put(1, 1, 1, "a", "b", "c"), compactTo(1, 1, 3, 1), install(2, 1, 50, 1))
 	ops := countOps(d)
-	mustAppend(t, l, forget(1, 1, 3, 1), install(2, 1, 50, 1), Save{Group: 3, First: 1})
+	mustAppend(t, l, compactTo(1, 1, 3, 1), install(2, 1, 50, 1), Save{Group: 3, First: 1})
 	if len(ops) != 0 {
 		t.Errorf("nothing new was appended with %v", ops)
 	}
@@ -146,9 +146,9 @@ func TestBytesAreCounted(t *testing.T) {
 	check(record(3), record(1))
 	mustAppend(t, l, put(1, 1, 4, "d", "e"))
 	check(record(3)+record(2), record(1))
-	mustAppend(t, l, forget(1, 1, 3, 1)) // the record of 1..3 still holds one
+	mustAppend(t, l, compactTo(1, 1, 3, 1)) // the record of 1..3 still holds one
 	check(record(3)+record(2), record(1))
-	mustAppend(t, l, forget(1, 1, 4, 1))
+	mustAppend(t, l, compactTo(1, 1, 4, 1))
 	check(record(2), record(1))
 	mustAppend(t, l, put(1, 2, 5, "E"))
 	check(record(2)+record(1), record(1))
@@ -156,13 +156,13 @@ func TestBytesAreCounted(t *testing.T) {
 	check(record(2)+record(1), record(1))
 	mustAppend(t, l, put(1, 3, 4, "D"))
 	check(record(1), record(1))
-	mustAppend(t, l, install(1, 3, 60, 3, "x"), forget(2, 1, 2, 1))
+	mustAppend(t, l, install(1, 3, 60, 3, "x"), compactTo(2, 1, 2, 1))
 	check(record(1), 0)
 	l = mustOpen(t, d, small)
 	check(record(1), 0)
 }
 
-// R10: a caller that asks for entries that are gone is told so, and the log goes on.
+// R10: a request for compacted entries fails, and the log remains usable.
 func TestR10_EntriesBeforeTheBeginning(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -172,12 +172,12 @@ func TestR10_EntriesBeforeTheBeginning(t *testing.T) {
 		mustAppend(t, l, s)
 		m = m.apply([]Save{s})
 	}
-	mustAppend(t, l, forget(1, 1, 41, 1))
-	m = m.apply([]Save{forget(1, 1, 41, 1)})
+	mustAppend(t, l, compactTo(1, 1, 41, 1))
+	m = m.apply([]Save{compactTo(1, 1, 41, 1)})
 	for _, from := range []raft.Index{0, 1, 39, 40} {
 		if _, err := l.Entries(1, from, 45, 1<<20); !errors.Is(err, ErrNotFound) || errors.Is(err, ErrFailed) {
 			t.Errorf("entries from %d: %v", from, err)
 		}
 	}
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// BenchmarkAppend appends batches of commands of 128 bytes to one group. On memory it shows what the log itself costs.
+// BenchmarkAppend appends batches of 128-byte commands to one group. In memory it shows the log's own overhead.
 func BenchmarkAppend(b *testing.B) {
 	for _, disk := range []string{"os", "memory"} {
 		for _, n := range []int{1, 16, 256} {
@@ -45,8 +45,8 @@ func benchmarkAppend(b *testing.B, fsys vfs.FS, walDir string, n int) {
 			b.Fatal(err)
 		}
 		if i%64 == 0 {
-			b.StopTimer()                           // it runs beside Append in a program
-			if err := l.prepareNext(); err != nil { // not Prepare: what a nullFS forgets cannot be moved
+			b.StopTimer()                           // an application runs this concurrently with Append
+			if err := l.prepareNext(); err != nil { // not Prepare: entries that nullFS discarded cannot be moved
 				b.Fatal(err)
 			}
 			b.StartTimer()
@@ -57,7 +57,7 @@ func benchmarkAppend(b *testing.B, fsys vfs.FS, walDir string, n int) {
 	}
 }
 
-// nullFS forgets what is written.
+// nullFS discards all writes.
 type nullFS struct{ vfs.FS }
 
 func (d nullFS) Create(name string) (vfs.File, error) {

@@ -5,16 +5,16 @@ import "math/bits"
 // With Options.BytesMax the segments are sized to the budget, and Prepare moves entries out of the oldest segment
 // whenever the files exceed it. The caller keeps the live entries below three quarters of it.
 const (
-	// budgetSegments is how many segments a budget is divided into, and budgetSegmentsMin how many it has space for in
-	// any case: with fewer, the last segment and the spares would use it up.
+	// budgetSegments is the number of segments into which a budget is divided. A budget always allows at least
+	// budgetSegmentsMin: with fewer, the last segment and the spares would use it up.
 	budgetSegments    = 16
 	budgetSegmentsMin = 8
-	// segmentBytesPerGroup keeps the frame that restates all groups to a tenth of a segment.
+	// segmentBytesPerGroup keeps the checkpoint frame below a tenth of a segment.
 	segmentBytesPerGroup = 512
 	// moveCredit is how many bytes may be moved for each one appended. Records that pack badly can keep the files over
 	// the budget, and would be moved forever.
 	moveCredit = 4
-	// budgetFrameBytes is the size of a frame of moved entries. A part of a small segment would be mostly padding.
+	// budgetFrameBytes is the size of a frame of moved entries. A fraction of a small segment would be mostly padding.
 	budgetFrameBytes = 256 << 10
 )
 
@@ -31,9 +31,9 @@ func (o *Options) fitBudget() {
 	}
 }
 
-// leastSegmentBytes returns the smallest segment that suits the number of groups; zero without a budget. It is a power
-// of two, so that spares still fit after a few more groups.
-func (l *Log) leastSegmentBytes() int64 {
+// minSegmentBytes returns the smallest segment size for the current number of groups, or zero without a budget. It is a
+// power of two, so that spares still fit after a few more groups are added.
+func (l *Log) minSegmentBytes() int64 {
 	if l.options.BytesMax <= 0 {
 		return 0
 	}
@@ -45,7 +45,7 @@ func (l *Log) leastSegmentBytes() int64 {
 // isOverBudget reports whether the segments in use leave too little of the budget for the spares, and a quarter of them
 // can be reclaimed.
 func (l *Log) isOverBudget() bool {
-	size := max(l.options.SegmentBytes, l.leastSegmentBytes())
+	size := max(l.options.SegmentBytes, l.minSegmentBytes())
 	budget := max(l.options.BytesMax, budgetSegmentsMin*size) - int64(l.options.SparesMax)*size
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -60,13 +60,13 @@ func (l *Log) isOverBudget() bool {
 // Append earns credit: the segment headers that moving itself causes would keep it going forever.
 func (l *Log) mayMove(s Stats) bool {
 	debt := int64(s.Moved) - moveCredit*l.appended.Load()
-	l.leastDebt = min(l.leastDebt, debt) // or a long run would save up credit without bound
-	return debt-l.leastDebt <= 2*s.Live
+	l.minDebt = min(l.minDebt, debt) // or a long run would save up credit without bound
+	return debt-l.minDebt <= 2*s.Live
 }
 
-// movableForBudget is movable for a log with a budget. It lists all of the oldest segment, because no Append may follow
-// to pace the moves.
-func (l *Log) movableForBudget() []piece {
+// movableForBudget is movable for a log with a budget. It lists the whole oldest segment, because there may be no
+// further Append to pace the moves.
+func (l *Log) movableForBudget() []recordRef {
 	if !l.mayMove(l.Stats()) {
 		return nil
 	}
@@ -76,5 +76,5 @@ func (l *Log) movableForBudget() []piece {
 	if !over && !l.isWorthMoving() {
 		return nil
 	}
-	return l.piecesIn(l.segments[0], l.segments[0].size)
+	return l.recordsIn(l.segments[0], l.segments[0].size)
 }

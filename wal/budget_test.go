@@ -23,8 +23,8 @@ func settle(t *testing.T, l *Log) {
 	t.Fatalf("Prepare does not come to an end: %+v", l.Stats())
 }
 
-// TestBudget: idle groups keep a third of each segment alive, or one entry that is larger than a segment. A power cut
-// at any moment loses nothing.
+// TestBudget: idle groups keep a third of each segment live, or one entry that is larger than a segment. A power
+// failure at any moment loses nothing.
 func TestBudget(t *testing.T) {
 	for name, idle := range map[string]struct{ groups, bytes int }{"many": {60, 7000}, "large": {1, 200 << 10}} {
 		t.Run(name, func(t *testing.T) {
@@ -51,13 +51,13 @@ func TestBudget(t *testing.T) {
 				settle(t, l)
 				d.SetHook(nil)
 				for _, image := range images {
-					holds(t, image, budgeted, m)
+					mustRecover(t, image, budgeted, m)
 				}
 				if s := l.Stats(); s.Bytes > budgeted.BytesMax+int64(idle.bytes) {
 					t.Fatalf("after %d batches: %+v", i, s)
 				}
 			}
-			holds(t, d, budgeted, m)
+			mustRecover(t, d, budgeted, m)
 		})
 	}
 }
@@ -84,7 +84,7 @@ func TestMovingEarnsNoCredit(t *testing.T) {
 	settle(t, l)
 }
 
-// TestSegmentsGrowWithGroups: the frame that restates the groups must not fill a segment that a budget has made small.
+// TestSegmentsGrowWithGroups: the checkpoint must not fill a segment that a budget has made small.
 func TestSegmentsGrowWithGroups(t *testing.T) {
 	l := mustOpen(t, memfs.New(), budgeted)
 	var batch []Save
@@ -93,7 +93,7 @@ func TestSegmentsGrowWithGroups(t *testing.T) {
 	}
 	mustAppend(t, l, batch...)
 	settle(t, l)
-	if restated, _ := l.restate(); l.next.size < 8*int64(len(restated)) {
+	if restated, _ := l.encodeCheckpoint(); l.next.size < 8*int64(len(restated)) {
 		t.Errorf("the next segment has %d bytes, and restating takes %d", l.next.size, len(restated))
 	}
 }

@@ -12,27 +12,27 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// life is a log that is used until something fails: opened, appended to, prepared, vouched for, closed and reopened.
-type life struct {
-	disk    *memfs.FS
-	rnd     *rand.Rand
-	cold    bool  // groups 2 and 3 are used once, at the beginning
-	acked   model // what Append has returned nil for
-	pending model // the same with the batch that has failed
-	history []model
-	given   Stats // Recycled, Removed and Moved in all
+// workload uses a log until something fails: it calls Open, Append, Prepare, Vouch and Close, and reopens it.
+type workload struct {
+	disk      *memfs.FS
+	rnd       *rand.Rand
+	cold      bool  // groups 2 and 3 are used only once, at the start
+	acked     model // the state after all successful Appends
+	pending   model // acked plus the batch that failed
+	history   []model
+	reclaimed Stats // totals of Recycled, Removed and Moved
 }
 
-// tally adds what a log that is left has given back.
-func (f *life) tally(l *Log) {
+// tally adds the statistics of a log that is about to be closed or abandoned.
+func (f *workload) tally(l *Log) {
 	st := l.Stats()
-	f.given.Recycled += st.Recycled
-	f.given.Removed += st.Removed
-	f.given.Moved += st.Moved
+	f.reclaimed.Recycled += st.Recycled
+	f.reclaimed.Removed += st.Removed
+	f.reclaimed.Moved += st.Moved
 }
 
-// run returns after so many steps, or at the first error that ends the log.
-func (f *life) run(steps int) error {
+// run returns after the given number of steps, or at the first error that stops the log.
+func (f *workload) run(steps int) error {
 	l, err := f.open(f.disk)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (f *life) run(steps int) error {
 		}
 		for _, save := range saves {
 			if f.acked.group(save.Group).last() >= save.Entries[0].Index {
-				continue // in a former life
+				continue // already done in an earlier run
 			}
 			if err := f.append(l, []Save{save}); err != nil {
 				return err
@@ -57,7 +57,7 @@ func (f *life) run(steps int) error {
 	for range steps {
 		switch f.rnd.IntN(12) {
 		case 0, 1:
-			// A segment that could not be prepared is no failure of the log.
+			// Failing to prepare a segment does not stop the log.
 			if err := l.Prepare(); errors.Is(err, ErrFailed) {
 				return f.stopped(l, err)
 			}
@@ -66,7 +66,7 @@ func (f *life) run(steps int) error {
 				return f.stopped(l, err)
 			}
 		case 3:
-			if f.rnd.IntN(2) == 0 { // else as if the process was killed
+			if f.rnd.IntN(2) == 0 { // otherwise as if the process was killed
 				if err := l.Close(); err != nil {
 					return err
 				}
@@ -92,7 +92,7 @@ func (f *life) run(steps int) error {
 	return nil
 }
 
-func (f *life) append(l *Log, batch []Save) error {
+func (f *workload) append(l *Log, batch []Save) error {
 	f.pending = f.acked.apply(batch)
 	if err := l.Append(batch); err != nil {
 		return f.stopped(l, err)
@@ -102,7 +102,7 @@ func (f *life) append(l *Log, batch []Save) error {
 	return nil
 }
 
-func (f *life) remove(l *Log, id raft.GroupID) error {
+func (f *workload) remove(l *Log, id raft.GroupID) error {
 	f.pending = f.acked.clone()
 	delete(f.pending, id)
 	if err := l.Remove(id); err != nil {
@@ -114,7 +114,7 @@ func (f *life) remove(l *Log, id raft.GroupID) error {
 }
 
 // stopped checks that a log that has failed once never succeeds again.
-func (f *life) stopped(l *Log, err error) error {
+func (f *workload) stopped(l *Log, err error) error {
 	batch := randomBatch(f.rnd, f.acked, 3)
 	for range 2 {
 		if again := l.Append(batch); !errors.Is(again, ErrFailed) {
@@ -133,9 +133,9 @@ func (f *life) stopped(l *Log, err error) error {
 	return err
 }
 
-// open opens the log on a disk, which must hold what was acknowledged, with or without the batch that was in flight: a
-// frame is whole or is not there. What it has found once must stay.
-func (f *life) open(d *memfs.FS) (*Log, error) {
+// open opens the log on a disk. It must hold all acknowledged batches, and either all or none of the batch that was in
+// flight. Whatever it recovers once must be recovered from then on.
+func (f *workload) open(d *memfs.FS) (*Log, error) {
 	l, err := Open(d, dir, small)
 	if err != nil {
 		return nil, err
@@ -152,9 +152,9 @@ func (f *life) open(d *memfs.FS) (*Log, error) {
 }
 
 // recover opens the log on a disk that f has left.
-func (f *life) recover(t *testing.T, d *memfs.FS, what string) (*Log, *life) {
+func (f *workload) recover(t *testing.T, d *memfs.FS, what string) (*Log, *workload) {
 	t.Helper()
-	then := &life{acked: f.acked, pending: f.pending}
+	then := &workload{acked: f.acked, pending: f.pending}
 	l, err := then.open(d)
 	if err != nil {
 		t.Fatalf("%s: %v\n%v", what, err, d)
@@ -162,8 +162,8 @@ func (f *life) recover(t *testing.T, d *memfs.FS, what string) (*Log, *life) {
 	return l, then
 }
 
-// clones are the disks that a failure at this moment may leave.
-func (f *life) clones(seeds int) map[string]*memfs.FS {
+// clones returns the disk states that a failure at this moment may leave.
+func (f *workload) clones(seeds int) map[string]*memfs.FS {
 	clones := map[string]*memfs.FS{
 		"killed":                    f.disk.KillClone(),
 		"powered off, nothing kept": f.disk.CrashClone(memfs.CrashConfig{}),
@@ -177,8 +177,8 @@ func (f *life) clones(seeds int) map[string]*memfs.FS {
 	return clones
 }
 
-// survives checks that the log opens on each disk that a failure at this moment may leave, and that it stays so.
-func (f *life) survives(t *testing.T, what string, seeds int) {
+// survives checks that the log recovers, repeatably, from each disk state that a failure at this moment may leave.
+func (f *workload) survives(t *testing.T, what string, seeds int) {
 	t.Helper()
 	for left, d := range f.clones(seeds) {
 		what := what + ", " + left
@@ -190,20 +190,20 @@ func (f *life) survives(t *testing.T, what string, seeds int) {
 	}
 }
 
-// faultAtEvery runs lives once for every operation that they do, with the fault at that operation (if it is final,
-// at all later ones too), and looks at all that may be left of them. In the last one, two groups are used only
+// faultAtEvery runs each workload once per disk operation, injecting the fault at that operation (and at all later ones
+// if final is set). It then checks every disk state that may result. In the last workload, two groups are used only
 // once, so that their entries are moved.
 func faultAtEvery(t *testing.T, fault error, final bool, unexpected func(error) bool) {
 	t.Helper()
 	stride := 1
-	if raced {
+	if raceEnabled {
 		stride = 13
 	}
 	for seed, steps := range []int{24, 24, 40} {
 		var given Stats
 		for n := 1; ; n += stride {
 			hook := &memfs.Fault{N: n, Err: fault, Final: final}
-			f := &life{
+			f := &workload{
 				disk: memfs.New(), rnd: rand.New(rand.NewPCG(uint64(seed), 3)), acked: model{}, pending: model{},
 				cold: seed == 2,
 			}
@@ -214,9 +214,9 @@ func faultAtEvery(t *testing.T, fault error, final bool, unexpected func(error) 
 			}
 			f.disk.SetHook(nil)
 			f.survives(t, fmt.Sprintf("seed %d, fault at operation %d", seed, n), 2)
-			given.Recycled += f.given.Recycled
-			given.Removed += f.given.Removed
-			given.Moved += f.given.Moved
+			given.Recycled += f.reclaimed.Recycled
+			given.Removed += f.reclaimed.Removed
+			given.Moved += f.reclaimed.Moved
 			if !hook.Fired() {
 				break
 			}
@@ -240,15 +240,15 @@ func TestD3_ErrorAtEveryOperation(t *testing.T) {
 	})
 }
 
-// Several crashes after each other, each on the disk that the one before has left.
+// Several consecutive crashes, each on the disk that the previous one left.
 func TestCrashAfterCrash(t *testing.T) {
 	lives, seeds := 12, 60
-	if testing.Short() || raced {
+	if testing.Short() || raceEnabled {
 		seeds = 10
 	}
 	for seed := range uint64(seeds) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
-		f := &life{disk: memfs.New(), rnd: rnd, acked: model{}, pending: model{}, cold: seed%2 == 1}
+		f := &workload{disk: memfs.New(), rnd: rnd, acked: model{}, pending: model{}, cold: seed%2 == 1}
 		for n := range lives {
 
 			hook := &memfs.Fault{N: 1 + rnd.IntN(60), Err: memfs.ErrCrashed, Final: true}
@@ -267,16 +267,16 @@ func TestCrashAfterCrash(t *testing.T) {
 }
 
 func TestD9_FullDisk(t *testing.T) {
-	for room := int64(0); room < 400<<10; room += 7 << 9 {
-		f := &life{disk: memfs.New(), rnd: rand.New(rand.NewPCG(5, 5)), acked: model{}, pending: model{}}
-		f.disk.SetCapacity(room)
+	for capacity := int64(0); capacity < 400<<10; capacity += 7 << 9 {
+		f := &workload{disk: memfs.New(), rnd: rand.New(rand.NewPCG(5, 5)), acked: model{}, pending: model{}}
+		f.disk.SetCapacity(capacity)
 		err := f.run(60)
 		if err != nil && !errors.Is(err, syscall.ENOSPC) {
-			t.Fatalf("%d bytes: %v", room, err)
+			t.Fatalf("%d bytes: %v", capacity, err)
 		}
 		f.disk.SetCapacity(0)
 		for what, d := range f.clones(1) {
-			f.recover(t, d, fmt.Sprintf("%d bytes, %s", room, what))
+			f.recover(t, d, fmt.Sprintf("%d bytes, %s", capacity, what))
 		}
 		if err == nil {
 			return
@@ -285,8 +285,7 @@ func TestD9_FullDisk(t *testing.T) {
 	t.Fatal("the disk was always full")
 }
 
-// A segment that cannot be prepared costs nothing but a warning, and trying for it at every call would keep a full
-// disk busy.
+// Failing to prepare a segment causes only a warning. Retrying on every call would keep a full disk busy.
 func TestD9_PrepareFailsAloneAndTriesRarely(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -308,14 +307,14 @@ func TestD9_PrepareFailsAloneAndTriesRarely(t *testing.T) {
 	}
 	mustAppend(t, l, put(1, 1, 1, "a"))
 	if names, err := d.List(dir); err != nil || len(names) != 1 {
-		t.Fatalf("the folder holds %q, %v", names, err)
+		t.Fatalf("the directory contains %q, %v", names, err)
 	}
 	d.SetCapacity(0)
 	mustAppend(t, l, put(1, 1, 2, "b"))
 	if err := l.Prepare(); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, d, small, model{}.apply([]Save{put(1, 1, 1, "a", "b")}))
+	mustRecover(t, d, small, model{}.apply([]Save{put(1, 1, 1, "a", "b")}))
 }
 
 func TestOpenOfAFolderThatCannotBeMade(t *testing.T) {

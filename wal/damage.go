@@ -5,17 +5,17 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// corrupt is an error about something that no entries can be named for.
-func (r *recovery) corrupt(f *found, at int64, reason string) error {
+// corrupt returns a CorruptError for corruption that cannot be attributed to specific entries.
+func (r *recovery) corrupt(f *segmentFile, at int64, reason string) error {
 	return &CorruptError{File: r.path(f), Offset: at, Reason: reason}
 }
 
 // corruptionError reports the missing frame r.lsn, which should be at offset at of the segment in r.b. It
 // says what the frame held, as far as that can be determined.
-func (r *recovery) corruptionError(f *found, at int64, reason string) error {
+func (r *recovery) corruptionError(f *segmentFile, at int64, reason string) error {
 	e := &CorruptError{File: r.path(f), Offset: at, Reason: reason}
 	if at < f.size {
-		// What of the frame can still be read is good enough for a report: usually it is one bit that is wrong.
+		// The unverified payload is good enough for a report: usually only one bit is wrong.
 		if fr, payload, _ := parseFrame(r.b[at:], f.seq, r.log.seed); payload != nil && fr.lsn == r.lsn {
 			e.Lost = describeRecords(payload)
 		}
@@ -26,7 +26,7 @@ func (r *recovery) corruptionError(f *found, at int64, reason string) error {
 	return e
 }
 
-// describeRecords lists what records hold, up to the first that cannot be read.
+// describeRecords lists the ranges in a payload's records, up to the first record that cannot be decoded.
 func describeRecords(payload []byte) (rs []Range) {
 	for len(payload) > 0 {
 		rec, rest, err := wire.DecodeRecord(payload)
@@ -53,8 +53,8 @@ func describeRecord(rec *wire.Record) Range {
 	return r
 }
 
-// gaps lists the entries that are missing between what was read and the frames that are valid after offset at.
-func (r *recovery) gaps(f *found, at int64) (rs []Range) {
+// gaps lists the entries that are missing between the frames read so far and the valid frames after offset at.
+func (r *recovery) gaps(f *segmentFile, at int64) (rs []Range) {
 	seen := make(map[raft.GroupID]bool)
 	for ; at < f.size; at += blockBytes {
 		fr, payload, ok := parseFrame(r.b[at:], f.seq, r.log.seed)
@@ -69,12 +69,12 @@ func (r *recovery) gaps(f *found, at int64) (rs []Range) {
 			payload = rest
 			next := describeRecord(&rec)
 			if rec.Kind == wire.RecordRemoved {
-				seen[rec.Group] = true // what is missing was not needed any more
+				seen[rec.Group] = true // the missing entries were no longer needed
 			}
 			if len(rec.Entries) == 0 && !rec.Reset || seen[rec.Group] {
 				continue
 			}
-			seen[rec.Group] = true // after a reset too: nothing between it and what was read is missing
+			seen[rec.Group] = true // also after a reset, which makes earlier entries obsolete
 			if last := r.lastIndex(rec.Group); next.First > last+1 {
 				rs = append(rs, Range{Group: rec.Group, First: last + 1, Last: next.First - 1})
 			}
@@ -83,13 +83,13 @@ func (r *recovery) gaps(f *found, at int64) (rs []Range) {
 	return rs
 }
 
-// lastIndex is a group's last entry as far as the log was read, the held frame included.
+// lastIndex returns a group's last index in the frames read so far, including the pending frame.
 func (r *recovery) lastIndex(id raft.GroupID) (last raft.Index) {
 	if g := r.log.groups[id]; g != nil {
 		last = g.last
 	}
-	if r.held != nil {
-		for _, h := range describeRecords(r.held.payload) {
+	if r.pending != nil {
+		for _, h := range describeRecords(r.pending.payload) {
 			if h.Group == id && h.First > 0 {
 				last = h.Last
 			}

@@ -2,29 +2,28 @@
 // all groups of a host share one fsync per batch. This package is an implementation detail: it serves package balsa.
 // Its API is kept compatible.
 //
-// Append makes a batch of Saves durable and returns; Entries reads back; Open recovers what was durable, and
-// rejects a log in which something that was durable is corrupt. A Save also says where its group's log starts;
-// Prepare reclaims what is no longer needed. Prepare and Vouch are for a caller's idle moments. The package
-// starts no goroutine, takes no lock on its directory, decides on no snapshot (GroupBytes shows when one is worth
-// it), and logs nothing.
+// Append makes a batch of Saves durable before it returns, and Entries reads them back. Open recovers all durable data,
+// and rejects a log in which any of it is corrupt. A Save also carries its group's first index, and Prepare reclaims
+// the space before it. Call Prepare and Vouch when the log is idle. The package starts no goroutines, takes no lock on
+// its directory, does not decide when to take a snapshot (GroupBytes helps with that), and logs nothing.
 //
 // # Files
 //
-// The log is files with names like wal-0000000000000001, the number hexadecimal and without a gap. A new file is
-// named wal-*.tmp. It has its blocks reserved, or was a segment before. It is synced, then renamed, then its directory
-// is synced, and only then it is written in place. So a file that has a segment's name has its full size, and the
-// disk has space for it.
+// The log consists of segment files with names like wal-0000000000000001, numbered consecutively in hexadecimal. A new
+// file is first named wal-*.tmp, and is either preallocated or a recycled segment. It is synced and renamed, and its
+// directory is synced, before any frame is appended to it. So a file with a segment's name always has its full size,
+// and the disk has space for it.
 //
-// The first write to a reserved block makes its sync wait for the file system's journal, too. So one frame in many
-// brings a MiB of zeros with it, and the frames that follow only overwrite them. While frames are large
-// that does not pay, and they bring none.
+// The first write to a preallocated block makes its sync also wait for the file system's journal. So an occasional
+// frame is written together with a MiB of zeros, which the following frames merely overwrite. This is skipped while
+// frames are large, where it does not pay off.
 //
 // A file is divided into blocks of 4096 bytes:
 //
 //	block   0         1                 2                 4         5
 //	        +---------+-----------------+-----------------+---------+- - - - - - - - - -
 //	        | header  | frame 17        | frame 18        | frame 19| zeros, or frames of
-//	        |         | restates groups |                 |         | previous segments
+//	        |         | (checkpoint)    |                 |         | previous segments
 //	        +---------+-----------------+-----------------+---------+- - - - - - - - - -
 //
 // Integers are little-endian. A header is synced before the segment's first frame is written:
@@ -32,12 +31,12 @@
 //	 0  magic "balsawal"
 //	 8  version u32 = 1
 //	12  zero u32
-//	16  log id u64: Options.ID, so that no log is taken for another
+//	16  log id u64: Options.ID, so that logs cannot be mixed up
 //	24  segment u64: its number, as in its name
 //	32  size u64: of the file
 //	40  first LSN u64: of the segment's first frame
 //	48  synced LSN u64: frames below were durable when the header was written
-//	56  previous crc u32: that of the frame before the first
+//	56  previous crc u32: of the frame before the segment's first
 //	60  crc32c u32: of bytes 0..59
 //
 // A frame is one batch, one write and one sync, padded with zeros to a whole block. The LSN numbers frames from 1 over
@@ -46,7 +45,7 @@
 //	 0  magic "bFrm"
 //	 4  length u32: of the payload
 //	 8  records u32: in the payload; 0 for a frame that only confirms durability
-//	12  previous crc u32: the last four bytes of the header of the frame before
+//	12  previous crc u32: the last four bytes of the previous frame's header
 //	16  segment u64
 //	24  LSN u64
 //	32  synced LSN u64: frames below were durable when this one was written
@@ -54,96 +53,95 @@
 //	44  crc32c u32: of the log id, bytes 0..43 and the payload
 //	48  payload: records as wire.DecodeRecord reads them
 //
-// A record of entries supersedes what its group has at the first entry's index and after it; nothing is ever
-// truncated or rewritten. A frame that does not fit into its segment goes to the next one; a larger one gets a
-// segment of its size.
+// An entries record supersedes its group's entries from the record's first index on; nothing is ever truncated or
+// rewritten. A frame that does not fit into the current segment goes to the next one. A frame larger than a segment
+// gets a segment of its own size.
 //
-// Unless it starts with frame 1, a segment's first frame restates: it has one record for each group, of all that
-// is to be known of the group except its entries, as it was before that frame. It changes nothing, and recovery
-// compares it.
+// Unless a segment starts with frame 1, its first frame is a checkpoint: one record per group, with all of the group's
+// state before that frame except its entries. A checkpoint changes nothing, and recovery verifies it against the
+// preceding segments.
 //
-// # What a crash may leave
+// # Crash recovery
 //
-// A frame is written when all before it are synced, so a crash can tear the last frame only: any of its sectors, or
-// none, may be there. Recovery follows the frames by LSN and previous crc up to the first offset that holds no valid
-// next frame, which would be frame n, and must distinguish two cases:
+// A frame is written only after all earlier ones are synced, so a crash can tear only the last frame: any subset of its
+// sectors may be on disk. Recovery follows the frames by LSN and previous crc up to the first offset without a valid
+// next frame, say frame n, and must distinguish two cases:
 //
-//   - frame n was never durable: its write was interrupted, or never started, and nobody was told that it succeeded.
-//     The log ends before it.
-//   - frame n was durable and is corrupt, or its write was lost or went astray. To end the log before it would
-//     forget what was acknowledged: votes, and entries that may be committed (PAR, FAST '18). Open fails with a
-//     *CorruptError, and the host rebuilds the log with Salvage.
+//   - frame n was never durable: its write was interrupted or never started, and it was never acknowledged. The log
+//     ends before it.
+//   - frame n was durable and is corrupt, or its write was lost or misdirected. Ending the log before it would forget
+//     acknowledged votes, and entries that may be committed (PAR, FAST '18). Open fails with a *CorruptError, and the
+//     host rebuilds the log with Salvage.
 //
-// Frame n was durable if anything says so that was written later: a valid frame n or higher anywhere after the
-// offset, whose synced LSN is above n; a header in the same file whose synced LSN is above n; or a later segment
-// that is in use, whose header continues a frame at or above n. Recovery looks for all three, at every block. So
-// bit rot, a lost write and a misdirected one are found when they hit any frame that anything was written after.
+// Frame n was durable if any later write proves it: a valid frame n or higher anywhere after the offset, whose synced
+// LSN is above n; a header in the same file whose synced LSN is above n; or a later segment in use, whose header
+// continues a frame at or above n. Recovery checks for all three, at every block. So bit rot, lost writes and
+// misdirected writes are detected in any frame that was followed by another write.
 //
-// A header that is not valid is corrupt if there is any valid frame of the segment or any later segment after it, or if
-// it is the oldest segment's; otherwise its write was interrupted, and the segment was never in use.
+// An invalid header is corrupt if a valid frame of that segment or a later segment follows it, or if it belongs to the
+// oldest segment. Otherwise its write was interrupted, and the segment was never in use.
 //
-// Recovery may start with any segment. The first frame of the oldest one, which must be valid, says which entries
-// each group has; they count as missing until they are found, there or later, or superseded or forgotten later. If
-// an entry is missing in the end, a segment was lost that was needed, and Open fails with a *CorruptError that
-// names the entries. No segment needs to say how far the log was given back: what was needed is known by what is
-// not there.
+// Recovery may start at any segment. The oldest segment's checkpoint, which must be valid, says which entries each
+// group has. They count as missing until they are found in that segment or a later one, or are superseded or compacted
+// later. If an entry is still missing at the end, a needed segment was lost, and Open fails with a *CorruptError that
+// names the entries. So the log need not record which segments were reclaimed.
 //
-// What cannot be distinguished is corruption to the last frame of all, or to everything from some offset to the end of
-// the log, from an interrupted write. To make this window small, the next thing written confirms that a frame is
-// durable: the next batch, a frame of no records by Vouch when the log is idle or by Close, or the header that Open
-// writes. Nor is it seen that the last segment is missing as a whole, unless the one after it was prepared; or that the
-// directory is an old copy. Options.Summary closes most of these gaps: see summary.go.
+// Corruption of the very last frame, or of everything from some offset to the end of the log, cannot be distinguished
+// from an interrupted write. To keep this window small, the next write confirms that a frame is durable: the next
+// batch, an empty frame from Vouch (when the log is idle) or Close, or the header that Open writes. The loss of the
+// whole last segment is not detected either, unless the one after it was prepared, and neither is an old copy of the
+// directory. Options.Summary closes most of these gaps: see summary.go.
 //
 // # After recovery
 //
-// Open never appends after the offset where the log ended: what is left there of a torn frame could later pass for
-// frames again. It starts a new segment, whose header says where the log goes on; frames of that LSN or higher in
-// earlier segments are dead from then on.
+// Open never appends at the offset where the log ended, because the remains of a torn frame could later be mistaken for
+// valid frames. It starts a new segment, whose header gives the LSN at which the log continues. From then on, frames
+// with that LSN or higher in earlier segments are dead.
 //
-// The last frame may be valid in the page cache and not on the disk: the process was killed before its sync, or
-// the sync failed and the kernel dropped the page. Since what Open returns counts as durable, the new segment has
-// a copy of that frame after the one that restates, and the original is dead. The header of a segment without
-// frames is in the same doubt, so a segment of which nothing lives but the frame that restates is replaced by the
-// new one. All this happens under a temporary name and is synced before the rename, so a crash during Open leaves
-// what it found.
+// The last frame may be valid in the page cache but not on disk: the process was killed before its sync, or the sync
+// failed and the kernel dropped the page. Everything that Open returns counts as durable, so the new segment has a copy
+// of that frame after its checkpoint, and the original is dead. The header of a segment without frames is equally
+// uncertain, so a segment whose only live frame is its checkpoint is replaced by the new one. All this is written under
+// a temporary name and synced before the rename, so a crash during Open leaves the log as it was.
 //
-// # Giving back
+// # Reclaiming space
 //
-// Prepare reclaims the oldest segment when the index refers to no record in it: all its entries were superseded,
-// or are before their group's first index, or were voided by a snapshot, or were moved. What made them so was
-// durable before the index referred to it. The rest of the segment, terms, votes and first indexes, is restated by the
-// next one. A segment becomes part of the log only when its first frame is durable, and only then its predecessor
-// can go. So no entry and no group is lost with it. Segments go one after the other, each durably before the next:
-// a crash leaves no gap. A segment in which somebody reads stays until the reader is done.
+// Prepare reclaims the oldest segment once the index refers to no record in it: all its entries were superseded,
+// compacted, discarded by a snapshot, or moved. The record that made them obsolete was durable before the index was
+// updated. The segment's other state (terms, votes and first indexes) is in the next segment's checkpoint. A segment
+// joins the log only when its first frame is durable, and only then can its predecessor be reclaimed, so no entry or
+// group is lost with it. Segments are removed in order, each durably before the next, so a crash leaves no gap. A
+// segment is kept while it is being read.
 //
-// A segment that has the full size becomes the next one, if there are not enough spares: overwriting it costs no
-// zeros and no new blocks. It loses its name durably, then its header durably, then gets its new name. Its old
-// frames are still in it, whole, and can follow the new ones without a seam. They are never taken for new ones: a
-// frame's checksum covers the number of its segment, and a file never gets a number that it had before, because
-// numbers rise. Neither LSN nor previous crc would fit either. Nor can they hide corruption, because recovery looks
-// for frames of the segment's number only.
+// If there are too few spares, a full-size segment is recycled: overwriting it needs no zero-filling and no new blocks.
+// Its name is removed durably, then its header is cleared durably, and then it gets its new name. Its old frames are
+// still intact, and may directly follow the new ones. They are never mistaken for new frames: a frame's checksum covers
+// its segment number, and a file never gets the same number twice, because numbers only increase. Their LSN and
+// previous crc would not match either. Nor can they hide corruption, because recovery considers only frames with the
+// segment's current number.
 //
-// Entries of a group that is hardly used keep the oldest segment, and so all of them. Prepare appends them anew,
-// as moved, if few of the oldest segments' bytes are alive; move.go has the rule, and what it bounds. A moved
-// record is whatever is alive of one record, supersedes nothing, and is written while nobody else appends: whether
-// it is on disk or not, the log holds the same. Recovery takes it for the entries that it moved, wherever these
-// were. With Options.BytesMax, entries are also moved whenever the files exceed that budget: see budget.go.
+// The entries of a mostly idle group pin the oldest segment, and therefore all later ones. If few of the oldest
+// segments' bytes are live, Prepare moves those entries by appending them again; move.go has the rule and the resulting
+// bound. A moved record holds the live entries of one record, supersedes nothing, and is written while no other append
+// runs, so the log's content is the same whether or not it reaches the disk. Recovery uses it in place of the original
+// entries, wherever those were. With Options.BytesMax, entries are also moved whenever the files exceed that budget:
+// see budget.go.
 //
 // # Groups
 //
-// The log does not care which groups its host takes part in. Of a group for which nobody appends it keeps everything,
-// and moves it like the entries of any other that is hardly used. Only Remove ends that: a record says that the group
-// is gone. Segments that follow do not restate it, so it takes no space once the segments before are reclaimed.
+// The log does not know which groups its host is a member of. It keeps all data of a group that gets no appends, and
+// moves its entries like those of any idle group. Only Remove drops a group, by writing a removal record. Later
+// checkpoints omit the group, so it takes no space once the earlier segments are reclaimed.
 //
 // # Failures
 //
-// After a failed write, sync or read of a segment every call fails: the kernel may report success the next time for
-// pages that it has dropped. Only Open can determine what is on disk. A segment that could not be prepared, because the
-// disk is full, is no such failure. A batch that returned an error may be found by Open or not, but only as a whole.
+// After a failed write, sync or read of a segment, every call fails: a retry could report success for pages that the
+// kernel has dropped. Only Open can determine what is on disk. Failing to prepare a segment because the disk is full
+// does not stop the log. Open may or may not recover a batch that returned an error, but never only part of it.
 //
-// # Reading back
+// # Reading entries
 //
-// The index in memory has, for each group, its terms and one span for each record of entries: where the record is,
-// and its checksum, so that reading it needs not read its frame. Records hold at most about 64 KiB of data, unless
-// one entry is larger.
+// For each group, the in-memory index holds its terms and one span per entries record. A span has the record's location
+// and checksum, so the record can be read without the rest of its frame. A record holds at most about 64 KiB of data,
+// unless a single entry is larger.
 package wal

@@ -9,9 +9,8 @@ import (
 )
 
 var (
-	// ErrFailed is wrapped by every error of a log that has stopped: a write, a sync or a read failed once. What
-	// was not acknowledged before may or may not be on disk. Close the log; only Open can determine, from the disk,
-	// what is there.
+	// ErrFailed is wrapped by every error of a log that has stopped because a write, sync or read failed.
+	// Unacknowledged batches may or may not be on disk. Close the log; only Open can determine its content.
 	ErrFailed = errors.New("log stopped after a failure")
 	// ErrClosed is returned by every call once Close has started.
 	ErrClosed = errors.New("log closed")
@@ -19,7 +18,7 @@ var (
 	// acknowledge with this log.
 	ErrCorrupt = errors.New("log corrupt")
 	// ErrNotFound is returned by Entries for entries that the log does not hold, perhaps because they were superseded
-	// or forgotten meanwhile. The log is sound.
+	// or compacted meanwhile. The log remains usable.
 	ErrNotFound = errors.New("no such entries")
 	// ErrUnsupported is wrapped by Open's error when a newer version of Balsa wrote the log. Open it with that version.
 	ErrUnsupported = errors.New("log written by a newer version")
@@ -28,13 +27,13 @@ var (
 // CorruptError says where the log is corrupt and what was lost. It wraps ErrCorrupt.
 type CorruptError struct {
 	File   string
-	Offset int64 // in bytes, of the block, frame or record that is corrupt
+	Offset int64 // byte offset of the corrupt block, frame or record
 	Reason string
 	Lost   []Range // what the corrupt bytes are known to have held; empty if that cannot be determined
 }
 
-// Range is a run of a group's entries. First is zero if none is meant, but the group's term and vote, or where its log
-// starts.
+// Range is a range of a group's entries. If First is zero, it stands for the group's term and vote, or its first index,
+// instead.
 type Range struct {
 	Group       raft.GroupID
 	First, Last raft.Index

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// An open log repairs a corrupt segment by evacuating it. The index in memory is intact, so nothing is forgotten.
+// An open log repairs a corrupt segment by evacuating it. The in-memory index is intact, so no entry goes unnoticed.
 // Prepare starts a new segment, and moves all live entries out of the corrupt one and those before it, which are then
-// released as usual. Entries that cannot be read stay until the caller has compacted them.
+// reclaimed as usual. Unreadable entries stay until the caller has compacted them.
 
 // tolerates reports whether the log continues after an error in reading s, and then marks s for evacuation.
 func (l *Log) tolerates(s *segment, err error) bool {
@@ -35,17 +35,17 @@ func (l *Log) Evacuating() (unreadable []Range, yes bool) {
 }
 
 // evacuable returns the readable records of the oldest segment.
-func (l *Log) evacuable() ([]piece, error) {
-	if err := l.leaveCorruptTail(); err != nil {
+func (l *Log) evacuable() ([]recordRef, error) {
+	if err := l.rotateIfTailCorrupt(); err != nil {
 		return nil, err
 	}
 	l.mu.RLock()
 	oldest := l.segments[0]
-	pieces, corrupt := l.piecesIn(oldest, oldest.size), oldest.corrupt
+	refs, corrupt := l.recordsIn(oldest, oldest.size), oldest.corrupt
 	l.mu.RUnlock()
 	var unreadable []Range
 	if corrupt {
-		pieces = slices.DeleteFunc(pieces, func(p piece) bool {
+		refs = slices.DeleteFunc(refs, func(p recordRef) bool {
 			_, err := p.read(l.logDir)
 			if n := len(unreadable); err != nil && n > 0 && unreadable[n-1].Group == p.group {
 				unreadable[n-1].Last = p.last
@@ -58,10 +58,10 @@ func (l *Log) evacuable() ([]piece, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unreadable = unreadable
-	return pieces, nil
+	return refs, nil
 }
 
-func (l *Log) leaveCorruptTail() error {
+func (l *Log) rotateIfTailCorrupt() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.mu.RLock()
@@ -84,11 +84,11 @@ func (l *Log) leaveCorruptTail() error {
 
 // unlink removes a released segment from the log's directory. A corrupt one becomes Options.Evidence.
 func (l *Log) unlink(s *segment) error {
-	name, kept := l.path(segmentName(s.seq)), l.options.Evidence
+	name, evidence := l.path(segmentName(s.seq)), l.options.Evidence
 	l.mu.RLock()
-	keep := s.corrupt && kept != ""
+	keep := s.corrupt && evidence != ""
 	l.mu.RUnlock()
-	if keep && l.fs.MkdirAll(path.Dir(kept)) == nil && l.fs.Rename(name, kept) == nil {
+	if keep && l.fs.MkdirAll(path.Dir(evidence)) == nil && l.fs.Rename(name, evidence) == nil {
 		return nil
 	}
 	if err := l.fs.Remove(name); !errors.Is(err, fs.ErrNotExist) {

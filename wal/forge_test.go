@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// forge appends a frame of records that no core makes, and one that vouches for it.
+// forge appends a frame of records that the Raft core never produces, and a frame that confirms its durability.
 func (s *sample) forge(t *testing.T, records ...[]byte) {
 	t.Helper()
 	s.log.resetBuf()
@@ -24,7 +24,7 @@ func (s *sample) forge(t *testing.T, records ...[]byte) {
 	}
 }
 
-// Frames that pass their checksums and cannot be true are reported, and never believed.
+// Frames with valid checksums but inconsistent contents are rejected.
 func TestForgedRecordsAreRefused(t *testing.T) {
 	state := func(g raft.GroupID, term raft.Term) []byte { return wire.AppendStateRecord(nil, g, stateOf(term)) }
 	entry := func(g raft.GroupID, term raft.Term, i raft.Index) []byte {
@@ -41,35 +41,35 @@ func TestForgedRecordsAreRefused(t *testing.T) {
 		{"gap", [][]byte{entry(1, 9, 77)}, "group 1 continues with entry 77, but its log is 1..10"},
 		{"index zero of a new group", [][]byte{entry(9, 1, 2)}, "group 9 continues with entry 2, but its log is 1..0"},
 		{"term falls", [][]byte{state(2, 1)}, "group 2 goes from term 3 back to 1"},
-		{"beginning behind a gap", [][]byte{begin(12, 1, false)},
+		{"first index after a gap", [][]byte{begin(12, 1, false)},
 			"group 1 is compacted before entry 12, but its log is 1..10"},
-		{"beginning goes back", [][]byte{begin(5, 1, false), begin(4, 1, false)},
+		{"first index decreases", [][]byte{begin(5, 1, false), begin(4, 1, false)},
 			"group 1 starts at entry 4, but its log is 5..10"},
 		{"reset goes back", [][]byte{begin(5, 1, false), begin(4, 1, true)},
 			"group 1 starts at entry 4, but its log is 5..10"},
-		{"beginning of another term", [][]byte{state(1, 2), begin(5, 2, false)},
+		{"wrong base term", [][]byte{state(1, 2), begin(5, 2, false)},
 			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
 		{"other base", [][]byte{state(1, 2), begin(5, 1, false), begin(5, 2, true)},
 			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
 		{"snapshot of a later term", [][]byte{begin(50, 2, true)},
 			"group 1 starts after an entry of term 2, but is in term 1"},
-		{"N6 gap behind a snapshot", [][]byte{begin(50, 1, true), entry(1, 1, 51)},
+		{"N6 gap after a snapshot", [][]byte{begin(50, 1, true), entry(1, 1, 51)},
 			"group 1 continues with entry 51, but its log is 50..49"},
-		{"R10 entry before the beginning", [][]byte{begin(5, 1, false), entry(1, 1, 4)},
+		{"R10 entry before the first index", [][]byte{begin(5, 1, false), entry(1, 1, 4)},
 			"group 1 continues with entry 4, but its log is 5..10"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)
 			s.forge(t, c.records...)
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
+			if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 		})
 	}
 }
 
-// A segment whose first frame does not say what the segments before it say is reported, and one that stands alone is
-// believed only as far as it makes sense.
+// A checkpoint that contradicts the earlier segments is rejected. Without earlier segments, it is accepted only if it
+// is consistent with the rest of the log.
 func TestForgedRestatementsAreRefused(t *testing.T) {
 	group := func(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term, last raft.Index) []byte {
 		return wire.AppendGroupRecord(nil, &wire.Record{
@@ -77,15 +77,15 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 		})
 	}
 	for _, c := range []struct {
-		name         string
-		records      [][]byte
-		want, wanted string // with the segment before it, and without
+		name            string
+		records         [][]byte
+		want, wantAlone string // with and without the previous segment
 	}{
 		{"D7 term forgotten", [][]byte{group(1, 0, 1, 0, 7), group(2, 3, 1, 0, 14)},
 			"group 1 has {CurrentTerm:0", "entries 1..7"},
 		{"entries forgotten", [][]byte{group(1, 1, 1, 0, 6), group(2, 3, 1, 0, 14)}, "in a checkpoint, but had",
 			"group 1 continues with entry 8"},
-		{"beginning forgotten", [][]byte{group(1, 1, 2, 1, 7), group(2, 3, 1, 0, 14)}, "in a checkpoint, but had",
+		{"first index forgotten", [][]byte{group(1, 1, 2, 1, 7), group(2, 3, 1, 0, 14)}, "in a checkpoint, but had",
 			"group 1 entries 2..7"},
 		{"group forgotten", [][]byte{group(1, 1, 1, 0, 7)}, "its checkpoint has 1 of 2 groups",
 			"group 2 continues with entry 15"},
@@ -105,7 +105,7 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 				f.payload = copy(b[blockBytes+frameHeaderBytes:], slices.Concat(c.records...))
 			})
 			before := b[blockBytes+frameCRCOffset : blockBytes+frameHeaderBytes]
-			for at := 2 * blockBytes; ; at += blockBytes { // the chain
+			for at := 2 * blockBytes; ; at += blockBytes { // fix up the checksum chain
 				if _, payload, _ := parseFrame(b[at:], 0, 0); payload == nil {
 					break
 				}
@@ -113,22 +113,22 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 				before = b[at+frameCRCOffset : at+frameHeaderBytes]
 			}
 			rewrite(t, s.disk, segmentPath(2), b)
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), c.want) {
+			if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 			s.disk.Remove(segmentPath(1))
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), c.wanted) {
-				t.Errorf("%q is not in the error: %v", c.wanted, ce)
+			if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), c.wantAlone) {
+				t.Errorf("%q is not in the error: %v", c.wantAlone, ce)
 			}
 		})
 	}
 }
 
-// A record that restates stands in a segment's first frame and nowhere else.
+// A checkpoint record is valid only in a segment's first frame.
 func TestRestatementElsewhereIsRefused(t *testing.T) {
 	s := newSample(t)
 	s.forge(t, wire.AppendGroupRecord(nil, &wire.Record{Group: 1, HardState: stateOf(1), First: 1, Last: 10}))
-	if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "unexpected record of kind 6") {
+	if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), "unexpected record of kind 6") {
 		t.Errorf("error is %v", ce)
 	}
 }
@@ -145,13 +145,13 @@ func TestForgedMovesAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		records [][]byte
-		want    string // empty: it is sound
+		want    string // empty if the log is valid
 	}{
 		{"a record", [][]byte{moved(3, 3, 3)}, ""},
 		{"what is left of a record", [][]byte{begin, moved(4, 3)}, ""},
 		{"behind the end", [][]byte{moved(21, 3)}, "group 2 moves entries 21..21, but its log is 1..20"},
 		{"over the end", [][]byte{moved(19, 3, 3, 3)}, "group 2 moves entries 19..21, but its log is 1..20"},
-		{"before the beginning", [][]byte{begin, moved(3, 3, 3)}, "group 2 moves entries 3..4, but its log is 4..20"},
+		{"before the first index", [][]byte{begin, moved(3, 3, 3)}, "group 2 moves entries 3..4, but its log is 4..20"},
 		{"part of a record", [][]byte{moved(3, 3)},
 			"group 2 moves entries 3..3, but the record holds 3..4"},
 		{"the end of a record", [][]byte{moved(4, 3)},
@@ -167,14 +167,14 @@ func TestForgedMovesAreRefused(t *testing.T) {
 				mustOpen(t, s.disk, small)
 				return
 			}
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
+			if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 		})
 	}
 }
 
-// Where the entries were is gone, so only their place can be checked.
+// The entries' original segment is gone, so only their indexes can be checked.
 func TestForgedMovesIntoAHole(t *testing.T) {
 	for _, c := range []struct {
 		first, last raft.Index
@@ -203,7 +203,7 @@ func TestForgedMovesIntoAHole(t *testing.T) {
 			}
 			continue
 		}
-		if ce := refused(t, s.disk); !strings.Contains(ce.Error(), c.want) {
+		if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), c.want) {
 			t.Errorf("%q is not in the error: %v", c.want, ce)
 		}
 	}

@@ -18,9 +18,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
-// goldenBatches are what testdata/log.golden holds: a state alone, entries of two groups, entries that supersede, a
-// frame that vouches, after a restart a frame that restates, a repeated one, and one after them, moved entries, a
-// beginning, and a snapshot.
+// goldenBatches are the contents of testdata/log.golden: a hard state alone, entries of two groups, superseding
+// entries, an empty frame that confirms durability; then after a restart a checkpoint, a repeated frame and a new one,
+// moved entries, a compaction and a snapshot.
 var goldenBatches = [][]Save{
 	{{Group: 1, HardState: raft.HardState{CurrentTerm: 1, VotedFor: 2}}},
 	{
@@ -33,7 +33,7 @@ var goldenBatches = [][]Save{
 	{put(1, 2, 2, "put a 3")},
 	{put(1, 2, 3, "put c 4")},
 	{put(300, 7, 2, "put d 5")},
-	{forget(1, 2, 3, 2), install(300, 8, 6, 7, "put e 6")},
+	{compactTo(1, 2, 3, 2), install(300, 8, 6, 7, "put e 6")},
 }
 
 // writeGolden writes the batches on an empty disk.
@@ -49,7 +49,7 @@ func writeGolden(t testing.TB) (*memfs.FS, model) {
 		case 4:
 			l = mustOpen(t, d, small) // as after a crash
 		case 5:
-			if ok, err := l.movePieces(l.piecesIn(l.segments[0], 1<<20)); !ok || err != nil {
+			if ok, err := l.moveRecords(l.recordsIn(l.segments[0], 1<<20)); !ok || err != nil {
 				t.Fatal(ok, err)
 			}
 		}
@@ -59,7 +59,7 @@ func writeGolden(t testing.TB) (*memfs.FS, model) {
 	return d, m
 }
 
-// dump is a disk's files as lines of 32 bytes; lines of zeros are left out.
+// dump formats a disk's files as lines of 32 bytes, omitting lines of zeros.
 func dump(t testing.TB, d *memfs.FS) string {
 	names, err := d.List(dir)
 	if err != nil {
@@ -78,7 +78,7 @@ func dump(t testing.TB, d *memfs.FS) string {
 	return s.String()
 }
 
-// undump makes the disk that dump has described.
+// undump rebuilds a disk from the output of dump.
 func undump(t testing.TB, text string) *memfs.FS {
 	d := memfs.New()
 	if err := d.MkdirAll(dir); err != nil {
@@ -113,7 +113,7 @@ func undump(t testing.TB, text string) *memfs.FS {
 	return d
 }
 
-// The bytes are a promise to logs that were written.
+// The format must stay compatible with existing logs.
 func TestGolden(t *testing.T) {
 	d, m := writeGolden(t)
 	got := dump(t, d)
@@ -130,10 +130,10 @@ func TestGolden(t *testing.T) {
 	if got != string(want) {
 		t.Errorf("written bytes changed\ngot\n%swant\n%s", got, want)
 	}
-	holds(t, undump(t, string(want)), small, m)
+	mustRecover(t, undump(t, string(want)), small, m)
 }
 
-// A log of a newer version is distinguished from a corrupt one, and left as it is.
+// A log of a newer version is distinguished from a corrupt one, and left unchanged.
 func TestNewerVersionsAreNotCorrupt(t *testing.T) {
 	le := binary.LittleEndian
 	for _, c := range []struct {
@@ -143,7 +143,7 @@ func TestNewerVersionsAreNotCorrupt(t *testing.T) {
 	}{
 		{"segment version", func(b []byte) {
 			le.PutUint32(b[8:], 2)
-			le.PutUint32(b[headerCRCAfter:], crc32.Checksum(b[:headerCRCAfter], castagnoli))
+			le.PutUint32(b[headerCRCOffset:], crc32.Checksum(b[:headerCRCOffset], castagnoli))
 		}, "format 2, this version reads 1"},
 		{"frame flags", func(b []byte) { reseal(b[blockBytes:], func(f *frame) { f.flags = 4 }) }, "frame flags 4"},
 		{"record kind", func(b []byte) {

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 )
 
-// frame is a frame's header. The package documentation has its picture.
+// frame is a frame's header. See the package documentation for its layout.
 type frame struct {
 	payload   int // bytes
 	records   uint32
@@ -29,13 +29,13 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// roundUp is n rounded up to whole blocks.
+// roundUp rounds n up to whole blocks.
 func roundUp(n int64) int64 { return (n + blockBytes - 1) &^ (blockBytes - 1) }
 
-// bytes is what the frame takes in its segment.
+// bytes returns the frame's size in its segment, including padding.
 func (f frame) bytes() int64 { return roundUp(frameHeaderBytes + int64(f.payload)) }
 
-// seal writes the header of the frame whose payload stands in b after the header's reserved space, and sets f.crc.
+// seal writes the frame's header into the space reserved for it before the payload in b, and sets f.crc.
 func (f *frame) seal(b []byte, seed uint32) {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], frameMagic)
@@ -54,7 +54,8 @@ func frameCRC(b []byte, seed uint32) uint32 {
 	return crc32.Update(crc32.Update(seed, castagnoli, b[:frameCRCOffset]), castagnoli, b[frameHeaderBytes:])
 }
 
-// claimedBytes is the length of the frame at the front of b by its header, or zero if b is too short for one.
+// claimedBytes returns the frame length according to the header at the start of b, or zero if b is shorter than a
+// header.
 func claimedBytes(b []byte) int64 {
 	if len(b) < frameHeaderBytes {
 		return 0
@@ -62,8 +63,8 @@ func claimedBytes(b []byte) int64 {
 	return frameHeaderBytes + int64(binary.LittleEndian.Uint32(b[4:]))
 }
 
-// parseFrame reads the frame at the front of b. ok says that it is one of segment seq's and passes its checksum;
-// without that, the header is what the bytes say, and payload is nil unless its length fits into b.
+// parseFrame parses the frame at the start of b. ok means that it belongs to segment seq and its checksum matches.
+// Otherwise the header is unverified, and payload is nil unless it fits into b.
 func parseFrame(b []byte, seq uint64, seed uint32) (f frame, payload []byte, ok bool) {
 	le := binary.LittleEndian
 	if len(b) < frameHeaderBytes || le.Uint32(b) != frameMagic {
@@ -89,7 +90,7 @@ func parseFrame(b []byte, seq uint64, seed uint32) (f frame, payload []byte, ok 
 	return f, b[frameHeaderBytes:end:end], f.seq == seq && frameCRC(b[:end], seed) == f.crc
 }
 
-// logSeed is what the checksums of a log's frames start with: a frame of another log never passes here.
+// logSeed returns the initial value of a log's frame checksums, so that another log's frames never verify.
 func logSeed(id uint64) uint32 {
 	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, id), castagnoli)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// FuzzRecovery opens logs of arbitrary bytes. Whatever they are, Open must not panic, a log that it accepts must take
-// an append and open again, and one that it rejects must be rejected again.
+// FuzzRecovery opens logs of arbitrary bytes. Open must not panic. A log that it accepts must accept an append and
+// reopen, and one that it rejects must be rejected again.
 func FuzzRecovery(f *testing.F) {
 	golden, _ := writeGolden(f)
 	first := contentsOf(f, golden, segmentPath(1))
@@ -19,7 +19,7 @@ func FuzzRecovery(f *testing.F) {
 	f.Add(byte(1), uint16(3), first[2*blockBytes+frameHeaderBytes:][:64])
 	f.Add(byte(2), uint16(4096+20), []byte{1, 2, 3})
 	second := contentsOf(f, golden, segmentPath(2))
-	for block := range 5 { // of a restating frame, moved entries, beginnings
+	for block := range 5 { // with a checkpoint, moved entries and compactions
 		f.Add(byte(1), uint16(1+block), second[block*blockBytes+frameHeaderBytes:][:40])
 		f.Add(byte(4), uint16(1+block), second[block*blockBytes+frameHeaderBytes:][:40])
 	}
@@ -34,28 +34,28 @@ func FuzzRecovery(f *testing.F) {
 			t.Fatal(err)
 		}
 		switch kind % 5 {
-		case 0: // one file of these bytes
+		case 0: // the input as one file
 			plant(t, d, 1, b)
-		case 1: // the bytes as records in a sound frame; the fuzzer does not find checksums
-			plant(t, d, 1, soundSegment(1, uint32(n), b))
-		case 2: // a sound log with some of its bytes changed
+		case 1: // the input as records in a valid frame; the fuzzer cannot guess checksums
+			plant(t, d, 1, validSegment(1, uint32(n), b))
+		case 2: // a valid log with some bytes changed
 			x := append([]byte(nil), first...)
 			for i, c := range b {
 				x[(int(n)+i)%len(x)] ^= c
 			}
 			plant(t, d, 1, x)
 			plant(t, d, 2, contentsOf(t, golden, segmentPath(2)))
-		case 3: // headers and frames with any numbers and right checksums
-			plant(t, d, 1, resealed(soundSegment(1, uint32(n), b), b))
-			plant(t, d, 2, resealed(soundSegment(2, uint32(n), b), b))
-		case 4: // the bytes as the records with which the only segment left begins, and those that follow
+		case 3: // headers and frames with arbitrary fields and valid checksums
+			plant(t, d, 1, resealed(validSegment(1, uint32(n), b), b))
+			plant(t, d, 2, resealed(validSegment(2, uint32(n), b), b))
+		case 4: // the input as the records after the checkpoint of the only remaining segment
 			plant(t, d, 5, loneSegment(uint32(n), b))
 		}
 		l, err := Open(d, dir, small)
 		if err != nil {
 			_, again := Open(d, dir, small)
 			if again == nil || errors.Is(again, ErrCorrupt) != errors.Is(err, ErrCorrupt) {
-				t.Fatalf("refused with %v, and then %v", err, again)
+				t.Fatalf("rejected with %v, and then %v", err, again)
 			}
 			return
 		}
@@ -90,8 +90,8 @@ func plant(t *testing.T, d *memfs.FS, seq int, b []byte) {
 	}
 }
 
-// soundSegment is a segment of one frame with this payload.
-func soundSegment(seq uint64, records uint32, payload []byte) []byte {
+// validSegment returns a segment with one frame that has this payload.
+func validSegment(seq uint64, records uint32, payload []byte) []byte {
 	fr := frame{payload: len(payload), records: records, seq: seq, lsn: 1, syncedLSN: 1}
 	b := make([]byte, blockBytes+fr.bytes()+blockBytes)
 	header{id: small.ID, seq: seq, size: uint64(len(b)), firstLSN: 1, syncedLSN: 1}.seal(b)
@@ -100,8 +100,8 @@ func soundSegment(seq uint64, records uint32, payload []byte) []byte {
 	return b
 }
 
-// loneSegment is a segment after others that are gone: of a frame that restates two groups, whose entries are
-// holes, and one with the payload.
+// loneSegment returns a segment whose predecessors are gone. It has a checkpoint of two groups, whose entries are
+// holes, and a frame with the payload.
 func loneSegment(records uint32, payload []byte) []byte {
 	groups := wire.AppendGroupRecord(nil, &wire.Record{
 		Group: 1, HardState: stateOf(1 << 50), First: 3, BaseTerm: 1, Last: 9,
@@ -119,15 +119,15 @@ func loneSegment(records uint32, payload []byte) []byte {
 	return b
 }
 
-// resealed changes the header and the frame by the numbers in edits, and makes the checksums right.
+// resealed applies edits to the header and the frame, and recomputes the checksums.
 func resealed(b, edits []byte) []byte {
 	for i := 0; i+2 <= len(edits) && i < 64; i += 2 {
-		b[8+int(edits[i])%(headerCRCAfter-8)] ^= edits[i+1]
+		b[8+int(edits[i])%(headerCRCOffset-8)] ^= edits[i+1]
 		if i%4 == 0 {
 			b[blockBytes+8+int(edits[i])%(frameCRCOffset-8)] ^= edits[i+1]
 		}
 	}
-	binary.LittleEndian.PutUint32(b[headerCRCAfter:], crc32.Checksum(b[:headerCRCAfter], castagnoli))
+	binary.LittleEndian.PutUint32(b[headerCRCOffset:], crc32.Checksum(b[:headerCRCOffset], castagnoli))
 	fr, payload, _ := parseFrame(b[blockBytes:], 0, 0)
 	if payload != nil {
 		binary.LittleEndian.PutUint32(b[blockBytes+frameCRCOffset:],

@@ -13,24 +13,25 @@ import (
 
 // group is the index of one group's log: where its entries are, and their terms.
 //
-// Invariant: terms and spans cover first..last without gaps, and are empty if there is no entry. terms starts at first;
-// the first span may start before it, because its record does. Only during recovery, spans may be holes, of term 0.
+// Invariant: terms and spans cover first..last without gaps, and are empty if there are no entries. terms starts at
+// first; the first span may start earlier, because its record does. During recovery only, spans may be holes, with term
+// 0.
 type group struct {
 	id raft.GroupID
 
-	// What is durable. Guarded by Log.mu.
+	// The durable state. Guarded by Log.mu.
 	hardState raft.HardState
 	first     raft.Index
 	baseTerm  raft.Term  // of entry first-1
 	last      raft.Index // first-1 when empty
 	terms     []raft.TermRun
 	spans     []span
-	bytes     int64 // of the records of spans
+	bytes     int64 // total size of the records in spans
 
-	configurations []raft.Index // where any are from first to last, ascending
+	configurations []raft.Index // indexes of the configuration entries in first..last, ascending
 	members        raft.Entry   // see Summary.Members
 
-	// What the batch that is being written makes of it. Owned by the holder of Log.writing.
+	// The state after the batch that is being written. Owned by the holder of Log.writing.
 	stagedState raft.HardState
 	stagedFirst raft.Index
 	stagedBase  raft.Term
@@ -38,36 +39,36 @@ type group struct {
 	summarized  summarized
 }
 
-// span says where the entries of one record are: from first on, up to the next span's first. If its length is zero it
-// is a hole: entries that were in a segment that is gone.
+// span locates the record that holds the entries from first up to the next span's first. A span of length zero is a
+// hole: its entries were in a segment that no longer exists.
 type span struct {
 	first   raft.Index
-	segment uint32 // its seq, from the log's first one
+	segment uint32 // its seq, relative to Log.firstSeq
 	offset  uint32 // of the record
 	length  uint32
-	crc     uint32 // of the record, so that reading one needs not read its whole frame
+	crc     uint32 // of the record, so that it can be read without its whole frame
 }
 
 func newGroup(id raft.GroupID) *group { return &group{id: id, first: 1, stagedFirst: 1} }
 
 func (s span) isHole() bool { return s.length == 0 }
 
-// isNothing reports whether the group is like one that never was.
-func (g *group) isNothing() bool {
+// isEmpty reports whether the group is indistinguishable from one that never existed.
+func (g *group) isEmpty() bool {
 	return g.hardState == (raft.HardState{}) && g.first == 1 && g.last == 0
 }
 
-// find is the span that holds entry i.
+// find returns the position of the span that holds entry i.
 func (g *group) find(i raft.Index) int {
 	return sort.Search(len(g.spans), func(k int) bool { return g.spans[k].first > i }) - 1
 }
 
-// findTerm is the run of terms that holds entry i.
+// findTerm returns the position of the term run that holds entry i.
 func (g *group) findTerm(i raft.Index) int {
 	return sort.Search(len(g.terms), func(k int) bool { return g.terms[k].First > i }) - 1
 }
 
-// end is the last entry of span k.
+// end returns the last index of span k.
 func (g *group) end(k int) raft.Index {
 	if k+1 < len(g.spans) {
 		return g.spans[k+1].first - 1
@@ -75,7 +76,7 @@ func (g *group) end(k int) raft.Index {
 	return g.last
 }
 
-// term is that of entry i, which is in the log, or just before its first one; 0 in a hole.
+// term returns the term of entry i, which must be in first-1..last. It returns 0 for a hole.
 func (g *group) term(i raft.Index) raft.Term {
 	if i == g.first-1 {
 		return g.baseTerm
@@ -83,12 +84,12 @@ func (g *group) term(i raft.Index) raft.Term {
 	return g.terms[g.findTerm(i)].Term
 }
 
-// check reports why a record cannot follow what the group has.
+// check returns an error if the record is inconsistent with the group's state.
 func (g *group) check(rec *wire.Record) error {
 	switch rec.Kind {
 	case wire.RecordState:
-		if is, was := rec.HardState.CurrentTerm, g.hardState.CurrentTerm; is < was {
-			return fmt.Errorf("group %d goes from term %d back to %d", g.id, was, is)
+		if next, current := rec.HardState.CurrentTerm, g.hardState.CurrentTerm; next < current {
+			return fmt.Errorf("group %d goes from term %d back to %d", g.id, current, next)
 		}
 		return nil
 	case wire.RecordBegin:
@@ -101,7 +102,7 @@ func (g *group) check(rec *wire.Record) error {
 	case wire.RecordMoved:
 		return g.checkMoved(rec.Entries)
 	case wire.RecordRemoved:
-		if g.isNothing() {
+		if g.isEmpty() {
 			return fmt.Errorf("group %d is removed, but does not exist", g.id)
 		}
 		return nil
@@ -128,7 +129,7 @@ func (g *group) checkBegin(rec *wire.Record) error {
 	return nil
 }
 
-// checkMoved wants the entries to be those that are alive of one record, as far as they are known.
+// checkMoved checks that es are exactly the live entries of one record, as far as those are known.
 func (g *group) checkMoved(es []raft.Entry) error {
 	first, last := es[0].Index, es[len(es)-1].Index
 	if first < g.first || last > g.last {
@@ -149,31 +150,31 @@ func (g *group) checkMoved(es []raft.Entry) error {
 	return nil
 }
 
-// apply does to the index what a record says that passes check. s is where the record is, if it holds entries.
+// apply applies a record that passes check to the index. s locates the record, if it holds entries.
 func (l *Log) apply(g *group, rec *wire.Record, s span) {
 	switch rec.Kind {
 	case wire.RecordState:
 		g.hardState = rec.HardState
 	case wire.RecordBegin:
-		l.begin(g, rec)
+		l.compact(g, rec)
 	case wire.RecordEntries:
 		l.appendEntries(g, rec.Entries, s)
 	case wire.RecordMoved:
 		l.moveEntries(g, rec.Entries, s)
 	case wire.RecordRemoved:
-		l.forget(g)
+		l.dropGroup(g)
 	}
 }
 
-// forget drops a group.
-func (l *Log) forget(g *group) {
+// dropGroup removes a group from the index.
+func (l *Log) dropGroup(g *group) {
 	l.release(g, g.spans)
 	delete(l.groups, g.id)
 	l.order = slices.DeleteFunc(l.order, func(o *group) bool { return o == g })
 }
 
-// begin drops the entries before rec.First, and after a reset all of them.
-func (l *Log) begin(g *group, rec *wire.Record) {
+// compact drops the entries before rec.First, or all entries on a reset.
+func (l *Log) compact(g *group, rec *wire.Record) {
 	//mutant:false 1 wal-reset-keeps-entries
 	if rec.Reset || rec.First > g.last {
 		members := g.members
@@ -194,7 +195,7 @@ func (l *Log) begin(g *group, rec *wire.Record) {
 	g.first, g.baseTerm = rec.First, rec.BaseTerm
 }
 
-// appendEntries adds es, which stand in s. They may supersede a suffix.
+// appendEntries adds es, which are stored at s. They may supersede a suffix.
 func (l *Log) appendEntries(g *group, es []raft.Entry, s span) {
 	//mutant:skip wal-overwritten-entries-kept
 	l.truncate(g, es[0].Index)
@@ -205,19 +206,19 @@ func (l *Log) appendEntries(g *group, es []raft.Entry, s span) {
 			g.terms = append(g.terms, raft.TermRun{Term: es[i].Term, First: es[i].Index})
 		}
 	}
-	g.noteConfigurations(es)
+	g.indexConfigurations(es)
 	g.last = es[len(es)-1].Index
 }
 
-// moveEntries makes the index refer to es, which the group has, in s. They are what is alive of a span, or part of
-// a hole.
+// moveEntries points the index at s for the existing entries es. They are the live entries of one span, or part of a
+// hole.
 func (l *Log) moveEntries(g *group, es []raft.Entry, s span) {
 	k := g.find(s.first)
 	old, end, last := g.spans[k], g.end(k), es[len(es)-1].Index
 	var spans []span
 	if old.isHole() {
 		g.fillTerms(es)
-		g.noteConfigurations(es)
+		g.indexConfigurations(es)
 		if from := max(old.first, g.first); from < s.first {
 			spans = append(spans, span{first: from})
 		}
@@ -231,8 +232,8 @@ func (l *Log) moveEntries(g *group, es []raft.Entry, s span) {
 	g.spans = slices.Replace(g.spans, k, k+1, spans...)
 }
 
-// noteConfigurations takes in where configurations are among entries that are new here.
-func (g *group) noteConfigurations(es []raft.Entry) {
+// indexConfigurations records the configuration entries among the newly indexed entries es.
+func (g *group) indexConfigurations(es []raft.Entry) {
 	for i := range es {
 		if es[i].Type == raft.EntryConfiguration {
 			n, _ := slices.BinarySearch(g.configurations, es[i].Index)
@@ -244,7 +245,7 @@ func (g *group) noteConfigurations(es []raft.Entry) {
 	}
 }
 
-// fillTerms takes in the terms of entries that were a hole.
+// fillTerms records the terms of entries that fill a hole.
 func (g *group) fillTerms(es []raft.Entry) {
 	first, next := es[0].Index, es[len(es)-1].Index+1
 	var terms []raft.TermRun
@@ -272,13 +273,13 @@ func (g *group) fillTerms(es []raft.Entry) {
 	g.terms = terms
 }
 
-// truncate drops the entries from i on. The span that i lies in keeps its first entries.
+// truncate drops the entries from index i on. The span that contains i keeps its earlier entries.
 func (l *Log) truncate(g *group, i raft.Index) {
 	if i > g.last {
 		return
 	}
 	n := 0
-	if i > g.first { // else a span that starts before first would stay, and hold nothing
+	if i > g.first { // otherwise a span that starts before first would remain, with no entries
 		n = sort.Search(len(g.spans), func(k int) bool { return g.spans[k].first >= i })
 	}
 	l.release(g, g.spans[n:])
@@ -292,7 +293,7 @@ func (l *Log) truncate(g *group, i raft.Index) {
 	}
 }
 
-// retain counts a record as alive.
+// retain counts a record as live.
 func (l *Log) retain(g *group, s span) {
 	g.bytes += int64(s.length)
 	l.live += int64(s.length)
@@ -308,12 +309,12 @@ func (l *Log) release(g *group, spans []span) {
 	}
 }
 
-// segmentOf is the segment that a span in the index is in.
+// segmentOf returns the segment that holds an indexed span.
 func (l *Log) segmentOf(s span) *segment {
 	return l.segments[l.firstSeq+uint64(s.segment)-l.segments[0].seq]
 }
 
-// group returns a group, which it makes if there is none.
+// group returns a group, creating it if necessary.
 func (l *Log) group(id raft.GroupID) *group {
 	g := l.groups[id]
 	if g == nil {
@@ -325,22 +326,22 @@ func (l *Log) group(id raft.GroupID) *group {
 	return g
 }
 
-// groupCount is how many groups restate lists.
+// groupCount returns the number of groups in a checkpoint.
 func (l *Log) groupCount() (n uint32) {
 	for _, g := range l.order {
-		if !g.isNothing() {
+		if !g.isEmpty() {
 			n++
 		}
 	}
 	return n
 }
 
-// restate puts a frame's payload after its header's reserved space that says of all groups what is durable of them,
-// except their entries.
-func (l *Log) restate() (b []byte, records uint32) {
+// encodeCheckpoint encodes a checkpoint frame: space for the header, then each group's durable state except its
+// entries.
+func (l *Log) encodeCheckpoint() (b []byte, records uint32) {
 	b = make([]byte, frameHeaderBytes, blockBytes)
 	for _, g := range l.order {
-		if g.isNothing() {
+		if g.isEmpty() {
 			continue
 		}
 		records++
@@ -351,8 +352,8 @@ func (l *Log) restate() (b []byte, records uint32) {
 	return b, records
 }
 
-// restore puts a record that was found at offset at of segment seq into the index. It fails if the record cannot follow
-// what is there, which is for the caller to report: bytes on disk prove nothing about the program.
+// restore adds the record found at offset at of segment seq to the index. If the record is inconsistent with the index,
+// it returns an error instead of asserting: bad bytes on disk do not imply a bug.
 func (l *Log) restore(rec *wire.Record, seq uint64, at int64, record []byte) error {
 	g := l.group(rec.Group)
 	if err := g.check(rec); err != nil {
@@ -369,11 +370,11 @@ func (l *Log) restore(rec *wire.Record, seq uint64, at int64, record []byte) err
 		}
 	}
 	l.apply(g, rec, s)
-	g.settleStaged()
+	g.resetStaged()
 	return nil
 }
 
-// describe returns what Groups says of the group.
+// describe returns the group's state as Groups reports it.
 func (g *group) describe() Recovered {
 	return Recovered{
 		Group:      g.id,
@@ -387,13 +388,13 @@ func (g *group) describe() Recovered {
 	}
 }
 
-// settleStaged says that nothing is being written.
-func (g *group) settleStaged() {
+// resetStaged resets the staged state to the durable state.
+func (g *group) resetStaged() {
 	g.stagedState, g.stagedFirst, g.stagedBase, g.stagedLast = g.hardState, g.first, g.baseTerm, g.last
 }
 
-// restoreGroup takes in what the first frame of the log's oldest segment says of a group: its entries are holes until
-// they are found in this segment or a later one.
+// restoreGroup initializes a group from the oldest segment's checkpoint. Its entries are holes until they are found in
+// that segment or a later one.
 func (l *Log) restoreGroup(rec *wire.Record) error {
 	if rec.Kind != wire.RecordGroup {
 		return fmt.Errorf("unexpected record of kind %d in a checkpoint", rec.Kind)
@@ -403,12 +404,12 @@ func (l *Log) restoreGroup(rec *wire.Record) error {
 	if g.last >= g.first {
 		g.spans, g.terms = []span{{first: g.first}}, []raft.TermRun{{First: g.first}}
 	}
-	g.settleStaged()
+	g.resetStaged()
 	return nil
 }
 
-// checkRestated reports where what the first frame of a segment says of a group is not what the segments before it say.
-func (l *Log) checkRestated(rec *wire.Record) error {
+// verifyCheckpoint returns an error if a checkpoint record differs from the state that the earlier segments produced.
+func (l *Log) verifyCheckpoint(rec *wire.Record) error {
 	g := l.groups[rec.Group]
 	switch {
 	case rec.Kind != wire.RecordGroup:

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// model is what a log should hold.
+// model is the expected content of a log.
 type model map[raft.GroupID]*modelGroup
 
 // modelGroup has the entries after entry base.
@@ -43,7 +43,7 @@ func (m model) clone() model {
 	return c
 }
 
-// apply returns the model after a batch; m stays.
+// apply returns the model after a batch, without modifying m.
 func (m model) apply(batch []Save) model {
 	m = m.clone()
 	for _, s := range batch {
@@ -77,7 +77,7 @@ func (m model) group(id raft.GroupID) *modelGroup {
 	return new(modelGroup)
 }
 
-// diff says in what a log just opened differs from the model, or returns nil.
+// diff returns an error that describes how a freshly opened log differs from the model, or nil.
 func (m model) diff(l *Log) error {
 	groups := l.Groups()
 	if len(groups) != len(m) {
@@ -110,7 +110,7 @@ func (m model) diff(l *Log) error {
 	return checkIndex(l)
 }
 
-// checkIndex says where the counts of what is alive differ from what is in the index.
+// checkIndex returns an error if the live byte counts do not match the index.
 func checkIndex(l *Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -180,7 +180,7 @@ func sameEntries(l *Log, id raft.GroupID, g *modelGroup) error {
 	return nil
 }
 
-// randomBatch is something that a core could save next, of some of the groups 1 to groups.
+// randomBatch returns a batch that the Raft core could save next, for some of the groups 1 to groups.
 func randomBatch(rnd *rand.Rand, m model, groups int) (batch []Save) {
 	for range 1 + rnd.IntN(groups) {
 		id := raft.GroupID(1 + rnd.IntN(groups))
@@ -201,11 +201,11 @@ func randomSave(rnd *rand.Rand, id raft.GroupID, g *modelGroup) Save {
 		s.HardState.VotedFor = raft.NodeID(1 + rnd.IntN(3))
 	}
 	switch rnd.IntN(12) {
-	case 0, 1: // the log's beginning is forgotten
+	case 0, 1: // compact a prefix
 		s.First = first + raft.Index(rnd.IntN(int(last-first)+2))
 		s.BaseTerm = g.term(s.First - 1)
 		first = s.First
-	case 2: // a snapshot takes its place
+	case 2: // a snapshot replaces the log
 		s.First = first + 1 + raft.Index(rnd.IntN(int(last-first)+10))
 		least := max(g.baseTerm, 1)
 		s.BaseTerm, s.Reset = least+raft.Term(rnd.IntN(int(s.HardState.CurrentTerm-least)+1)), true
@@ -239,7 +239,7 @@ func isZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
 const dir = "data/wal"
 
-// small makes segments that a few batches fill.
+// small uses segments that fill up after a few batches.
 var small = Options{SegmentBytes: 8 * blockBytes, SparesMax: 2, ID: 7}
 
 func mustOpen(t testing.TB, d *memfs.FS, o Options) *Log {
@@ -258,7 +258,7 @@ func mustAppend(t testing.TB, l *Log, batch ...Save) {
 	}
 }
 
-// put is a Save of entries from first on, one for each text.
+// put returns a Save of entries from first on, one for each text.
 func put(g raft.GroupID, term raft.Term, first raft.Index, texts ...string) Save {
 	s := Save{Group: g, HardState: raft.HardState{CurrentTerm: term}}
 	for i, text := range texts {
@@ -267,8 +267,8 @@ func put(g raft.GroupID, term raft.Term, first raft.Index, texts ...string) Save
 	return s
 }
 
-// holds checks that the log opens on the disk with what m says.
-func holds(t testing.TB, d *memfs.FS, o Options, m model) *Log {
+// mustRecover opens the log on the disk, and checks that it matches m.
+func mustRecover(t testing.TB, d *memfs.FS, o Options, m model) *Log {
 	t.Helper()
 	l := mustOpen(t, d, o)
 	if err := m.diff(l); err != nil {

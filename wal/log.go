@@ -12,26 +12,25 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Options of a log. The zero value is good.
+// Options configures a Log. The zero value is valid.
 type Options struct {
 	// SegmentBytes is the size of a segment, a multiple of 4096; 16 MiB if zero.
 	SegmentBytes int64
-	// SparesMax is how many segments are kept ready at most, including the next one; 6 if zero. When the log
-	// starts later, several segments can go at once, and all of them are needed again soon. The fewer are kept,
-	// the more zeros are written.
+	// SparesMax is the maximum number of segments kept for reuse, including the next one; 6 if zero. A compaction can
+	// free several segments at once, all of which are soon needed again. Fewer spares mean more zero-filling.
 	SparesMax int
-	// BytesMax is a budget for the log's files; none if zero. It holds, roughly, while the live entries take less than
-	// three quarters of it, and is never less than eight segments. A small budget lowers the two defaults above.
+	// BytesMax is a size budget for the log's files; none if zero. It is roughly met while the live entries take less
+	// than three quarters of it, and always allows eight segments. A small budget lowers the two defaults above.
 	BytesMax int64
 	// ID identifies the log: one that was written under another ID is rejected.
 	ID uint64
-	// Written, if it is set, is called between the write of a batch, or of moved entries, and its sync. The log is
-	// locked then.
+	// Written, if it is set, is called after a batch or a frame of moved entries is written, before it is synced. It is
+	// called with the log locked.
 	Written func()
-	// Took, if it is set, is called with how long the write of a batch, or of moved entries, took, and then its
-	// sync. The log is locked then.
+	// Took, if it is set, is called with the write and sync latency of each batch or frame of moved entries. It is
+	// called with the log locked.
 	Took func(write, sync time.Duration)
-	// Recovering, if it is set, is called by Open: so many bytes of the log's files are read, of so many.
+	// Recovering, if it is set, receives Open's progress: the bytes read so far, and the total size of the log's files.
 	Recovering func(done, total int64)
 
 	// Summary, if set, names a file outside the log's directory that repeats all terms, votes and entry positions.
@@ -40,7 +39,8 @@ type Options struct {
 	// Corrupt, if it is set, is called once for each corrupt file that the open log finds. The log then continues, and
 	// repairs the file: see Evacuating. It must not call the log.
 	Corrupt func(error)
-	// Evidence, if it is set, is the name under which the last corrupt segment is kept after that.
+	// Evidence, if it is set, is the path to which a corrupt segment is moved after the repair. Only the last one is
+	// kept.
 	Evidence string
 }
 
@@ -62,7 +62,7 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// Recovered is a group as the log has it.
+// Recovered is a group's durable state in the log.
 type Recovered struct {
 	Group      raft.GroupID
 	HardState  raft.HardState
@@ -71,74 +71,74 @@ type Recovered struct {
 	LastIndex  raft.Index // FirstIndex-1 if there are no entries
 	Terms      []raft.TermRun
 
-	Configurations []raft.Index // where configurations are, ascending
+	Configurations []raft.Index // indexes of the configuration entries, ascending
 }
 
-// Stats describes the log, and counts since Open.
+// Stats describes the log. Its counters start at Open.
 type Stats struct {
-	Segments int    // files, the prepared one and spares included
-	Bytes    int64  // that they take on disk
-	Live     int64  // bytes of them that entries occupy, of all groups together
-	Recycled uint64 // segments of which nothing was alive, kept to be used again
-	Removed  uint64 // segments of which nothing was alive, and there were enough spares
-	Appends  uint64 // batches written, those of moved entries included
+	Segments int    // files, including the prepared segment and spares
+	Bytes    int64  // total size of those files
+	Live     int64  // bytes occupied by the live entries of all groups
+	Recycled uint64 // dead segments kept for reuse
+	Removed  uint64 // dead segments deleted instead of being recycled
+	Appends  uint64 // batches written, including those of moved entries
 	Written  uint64 // bytes, with headers and padding
-	Moved    uint64 // bytes of them that were moved, so that segments could be given back
+	Moved    uint64 // the part of Written that moved entries to free segments
 	Syncs    uint64
 }
 
-// Log is the durable log of all groups of a host. Its methods may be called by several goroutines at once, but one at a
-// time appends for a group.
+// Log is the durable log of all groups of a host. It is safe for concurrent use, but appends for one group must not be
+// concurrent.
 //
 // Locks are taken in the order preparing, writing, rotation, mu.
 type Log struct {
 	logDir
 	options  Options
-	firstSeq uint64 // of the oldest segment at Open: spans count from it
+	firstSeq uint64 // seq of the oldest segment at Open; spans are relative to it
 
-	appended atomic.Int64 // bytes of the frames of Append: see mayMove
+	appended atomic.Int64 // frame bytes written by Append: see mayMove
 	position atomic.Uint64
 
-	preparing     sync.Mutex // held by Prepare; guards what follows
-	prepareErr    error      // of the last try
-	prepareFailed uint64     // Stats.Written then
-	moveMark      uint64     // Stats.Written when entries were last moved, or need not be
-	leastDebt     int64      // see mayMove
-	lacks         int64      // the size of the segment that moving waits for: see hasRoom
+	preparing     sync.Mutex // held by Prepare; guards the following fields
+	prepareErr    error      // error of the last attempt
+	prepareFailed uint64     // Stats.Written at that time
+	moveMark      uint64     // Stats.Written when move last completed
+	minDebt       int64      // see mayMove
+	sizeNeeded    int64      // size of the segment that moving waits for: see hasSpace
 
-	writing     sync.Mutex // held by Append; guards what follows
-	buf         []byte     // the frame that is being made; reused
-	staged      []staged   // what the frame does to the index; reused
+	writing     sync.Mutex // held by Append; guards the following fields
+	buf         []byte     // the frame being built; reused
+	staged      []staged   // the frame's index updates; reused
 	seed        uint32
-	tail        *segment // replaced under rotation too
+	tail        *segment // replacing it also requires rotation
 	offset      int64    // where the next frame goes
 	lsn         uint64   // of the next frame
 	recovered   uint64   // see RecoveredPosition; constant
 	crc         uint32   // of the last frame
-	meanFrame   int64    // bytes of the latest frames: a moving average
-	unconfirmed bool     // nothing on disk says that the last frame with records is durable
+	meanFrame   int64    // moving average of the frame size in bytes
+	unconfirmed bool     // no later write confirms that the last non-empty frame is durable
 	summary     summaryWriter
 
-	rotation sync.Mutex // guards what follows
+	rotation sync.Mutex // guards the following fields
 	next     *segment   // prepared; nil if there is none
 	spares   []spare    // to become next
 
-	mu       sync.RWMutex // guards what follows, and the durable part of every group
+	mu       sync.RWMutex // guards the following fields, and the durable state of every group
 	groups   map[raft.GroupID]*group
-	order    []*group   // the same, ascending
+	order    []*group   // the groups, ascending by ID
 	segments []*segment // in use, by seq
-	live     int64      // bytes of all records of entries that are in the index
+	live     int64      // total size of the indexed entries records
 	stats    Stats
 	err      error // why the log has stopped
 
 	lastCorrupt uint64  // the newest corrupt segment; see evacuate.go
-	unreadable  []Range // live entries in the oldest segment
+	unreadable  []Range // live entries in the oldest segment that cannot be read
 }
 
 // bufBytesKept is the largest buffer that is kept from one batch to the next.
 const bufBytesKept = 16 << 20
 
-// Groups returns what is in the log, ascending by group. The caller owns it.
+// Groups returns the state of all groups, ascending by ID. The caller owns the result.
 func (l *Log) Groups() []Recovered {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -149,7 +149,7 @@ func (l *Log) Groups() []Recovered {
 	return rs
 }
 
-// Group returns what is in the log of one group. That is Recovered{} if there is nothing. The caller owns it.
+// Group returns the state of one group, or Recovered{} if the log does not have it. The caller owns the result.
 func (l *Log) Group(id raft.GroupID) Recovered {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -159,9 +159,9 @@ func (l *Log) Group(id raft.GroupID) Recovered {
 	return Recovered{}
 }
 
-// Append makes a batch durable with one write and one sync, and returns when it is. If it fails nothing is known of
-// the batch, and every later call fails. What is in the log already is not written again; a batch of nothing new does
-// no I/O. The log does not keep batch or what is in it.
+// Append makes a batch durable with one write and one sync before it returns. If it fails, the batch may or may not be
+// durable, and every later call fails. State that is already in the log is not written again; a batch with nothing new
+// does no I/O. The log does not retain batch or its contents.
 func (l *Log) Append(batch []Save) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -187,15 +187,15 @@ func (l *Log) commit(records uint32) error {
 	l.publish(at)
 	l.position.Store(l.lsn - 1)
 	err = l.summarize(l.staged, false)
-	clear(l.staged) // lets go of the caller's entries
+	clear(l.staged) // do not retain the caller's entries
 	if err != nil {
 		return l.fail(err)
 	}
 	return nil
 }
 
-// Remove forgets a group durably, with all that the log has of it: entries, term and vote. After that the group is like
-// one that never was. Nobody may append for the group meanwhile. A failure is one of Append.
+// Remove durably deletes a group's entries, term and vote, as if the group had never existed. It must not run
+// concurrently with an append for the group. A failure stops the log, as in Append.
 func (l *Log) Remove(id raft.GroupID) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -203,7 +203,7 @@ func (l *Log) Remove(id raft.GroupID) error {
 		return err
 	}
 	g := l.groups[id]
-	if g == nil || g.isNothing() {
+	if g == nil || g.isEmpty() {
 		return nil
 	}
 	l.resetBuf()
@@ -219,7 +219,7 @@ func (l *Log) resetBuf() {
 	l.buf = l.buf[:frameHeaderBytes]
 }
 
-// writeFrame writes and syncs the frame in buf, and returns where it is.
+// writeFrame writes and syncs the frame in buf, and returns its offset.
 func (l *Log) writeFrame(records uint32) (at int64, err error) {
 	size := roundUp(int64(len(l.buf)))
 	if l.offset+size > l.tail.size {
@@ -238,19 +238,19 @@ func (l *Log) writeFrame(records uint32) (at int64, err error) {
 	return at, nil
 }
 
-// put writes and syncs the log's next frame, whose payload stands in b after its header's reserved space, and returns
-// b, padded.
+// put writes and syncs the log's next frame, and returns b with padding. b holds space for the header, then the
+// payload.
 func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error) {
 	b = l.seal(s, b, records)
-	if err := l.clearAhead(s, at, int64(len(b))); err != nil {
+	if err := l.zeroAhead(s, at, int64(len(b))); err != nil {
 		return b, err
 	}
 	var times [3]time.Time
-	l.clock(&times[0])
+	l.readClock(&times[0])
 	if _, err := s.file.WriteAt(b, at); err != nil {
 		return b, err
 	}
-	l.clock(&times[1])
+	l.readClock(&times[1])
 	if l.options.Written != nil {
 		l.options.Written()
 	}
@@ -259,7 +259,7 @@ func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error
 	if err := s.file.Sync(); err != nil {
 		return b, err
 	}
-	if l.clock(&times[2]); l.options.Took != nil {
+	if l.readClock(&times[2]); l.options.Took != nil {
 		l.options.Took(times[1].Sub(times[0]), times[2].Sub(times[1]))
 	}
 	l.mu.Lock()
@@ -270,15 +270,14 @@ func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error
 	return b, nil
 }
 
-// clock looks at the clock if anybody wants to know.
-func (l *Log) clock(t *time.Time) {
+// readClock sets *t to the current time, but only if Options.Took needs it.
+func (l *Log) readClock(t *time.Time) {
 	if l.options.Took != nil {
 		*t = time.Now()
 	}
 }
 
-// seal makes b, in which a payload stands after the header's reserved space, the log's next frame: whole blocks for
-// segment s.
+// seal turns b into the log's next frame for segment s: it fills in the reserved header and pads b to whole blocks.
 func (l *Log) seal(s *segment, b []byte, records uint32) []byte {
 	f := frame{
 		payload: len(b) - frameHeaderBytes, records: records, prevCRC: l.crc, seq: s.seq, lsn: l.lsn,
@@ -310,9 +309,9 @@ func (l *Log) publish(at int64) {
 	}
 }
 
-// Vouch confirms durability: it records on disk that the last frame is durable, unless something there says so already.
-// The next Append would record it too; so call it when the log has been idle for some seconds. Until then recovery
-// cannot distinguish corruption to the last frame from an interrupted write. It costs a write and a sync.
+// Vouch confirms durability: it records on disk that the last frame is durable, unless that is already recorded. The
+// next Append would record it too, so call Vouch when the log has been idle for a few seconds. Until then, recovery
+// cannot distinguish corruption of the last frame from an interrupted write. It costs a write and a sync.
 func (l *Log) Vouch() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -322,12 +321,12 @@ func (l *Log) Vouch() error {
 	return l.confirmDurable()
 }
 
-// confirmDurable writes a frame of no records. Its syncedLSN is what matters.
+// confirmDurable writes an empty frame, whose syncedLSN confirms the previous one.
 func (l *Log) confirmDurable() error {
 	if !l.unconfirmed {
 		return nil
 	}
-	l.buf = nil // the log is idle, and a burst should not hold its memory
+	l.buf = nil // the log is idle, so free the buffer that a burst has grown
 	l.resetBuf()
 	if _, err := l.writeFrame(0); err != nil {
 		return l.fail(err)
@@ -339,8 +338,8 @@ func (l *Log) confirmDurable() error {
 	return nil
 }
 
-// GroupBytes returns how many bytes of the log a group's entries occupy, from its first one on. A record counts until
-// none of its entries is left.
+// GroupBytes returns how many bytes of the log a group's live entries occupy. A record counts in full until none of its
+// entries is live.
 func (l *Log) GroupBytes(id raft.GroupID) int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -357,12 +356,12 @@ func (l *Log) Live() int64 {
 	return l.live
 }
 
-// Stats returns the counts so far. While a segment is being started those that wait for their turn are not counted.
+// Stats returns the current statistics. During a rotation, the prepared segment and the spares are not counted.
 func (l *Log) Stats() Stats {
-	// This must not wait. A segment is started under the lock, which takes for ever on a stuck disk, and that is
-	// when people ask.
-	ready := l.rotation.TryLock()
-	if ready {
+	// This must not block. A rotation holds the lock indefinitely on a stuck disk, which is just when operators need
+	// the statistics.
+	locked := l.rotation.TryLock()
+	if locked {
 		defer l.rotation.Unlock()
 	}
 	l.mu.RLock()
@@ -373,7 +372,7 @@ func (l *Log) Stats() Stats {
 		st.Segments++
 		st.Bytes += s.size
 	}
-	if !ready {
+	if !locked {
 		return st
 	}
 	if l.next != nil {
@@ -387,8 +386,8 @@ func (l *Log) Stats() Stats {
 	return st
 }
 
-// Close notes that the log is durable and closes its files. Later calls fail with ErrClosed. What Append has
-// acknowledged is durable with or without it.
+// Close confirms that the log is durable and closes its files. Later calls fail with ErrClosed. Acknowledged appends
+// are durable even without Close.
 func (l *Log) Close() error {
 	l.preparing.Lock()
 	defer l.preparing.Unlock()
@@ -428,8 +427,8 @@ func (l *Log) Close() error {
 	return err
 }
 
-// fail stops the log for good and returns the error of all later calls. After a failed write or sync the kernel may
-// have dropped what was written and report success the next time, so trying again would acknowledge what is not there.
+// fail stops the log permanently and returns the error for all later calls. After a failed write or sync, the kernel
+// may drop the data and report success the next time, so a retry could acknowledge data that is not on disk.
 func (l *Log) fail(cause error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -445,12 +444,12 @@ func (l *Log) failure() error {
 	return l.err
 }
 
-// Open recovers the log in dir, or makes an empty one. It takes no lock: the caller ensures that a directory has one
-// log. It fails with an error that wraps ErrCorrupt if bytes are corrupt that were durable, and with one that wraps
-// ErrUnsupported if a newer version wrote them; nothing is changed then.
+// Open recovers the log in dir, or creates an empty one. It takes no lock: the caller must ensure exclusive use of the
+// directory. The error wraps ErrCorrupt if durable data is corrupt, and ErrUnsupported if a newer version wrote it. In
+// both cases nothing on disk is changed.
 func Open(fs vfs.FS, dir string, o Options) (*Log, error) { return open(fs, dir, o, 0) }
 
-// open is Open. A new log starts after the given Position.
+// open implements Open. A new log starts after the given Position.
 func open(fs vfs.FS, dir string, o Options, position uint64) (*Log, error) {
 	if err := o.validate(); err != nil {
 		return nil, err

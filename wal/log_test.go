@@ -25,7 +25,7 @@ func countOps(d *memfs.FS) map[memfs.Op]int {
 func TestAppendIsOneWriteAndOneSync(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
-	mustAppend(t, l, put(3, 4, 1)) // the first brings zeros for the others
+	mustAppend(t, l, put(3, 4, 1)) // the first frame zero-fills ahead for the others
 	ops := countOps(d)
 	mustAppend(t, l, put(1, 1, 1, "a", "b"), put(2, 1, 1, "c"), put(3, 4, 1))
 	if len(ops) != 2 || ops[memfs.OpWriteAt] != 1 || ops[memfs.OpSync] != 1 {
@@ -35,8 +35,8 @@ func TestAppendIsOneWriteAndOneSync(t *testing.T) {
 	for _, batch := range [][]Save{
 		nil,
 		{},
-		{{Group: 1, HardState: stateOf(1)}, {Group: 3, HardState: stateOf(4)}}, // as they are
-		{{Group: 9}}, // a group that has nothing
+		{{Group: 1, HardState: stateOf(1)}, {Group: 3, HardState: stateOf(4)}}, // unchanged
+		{{Group: 9}}, // an empty group
 	} {
 		mustAppend(t, l, batch...)
 	}
@@ -47,7 +47,7 @@ func TestAppendIsOneWriteAndOneSync(t *testing.T) {
 		t.Errorf("stats %+v", st)
 	}
 	want := model{}.apply([]Save{put(1, 1, 1, "a", "b"), put(2, 1, 1, "c"), put(3, 4, 1)})
-	holds(t, d, small, want)
+	mustRecover(t, d, small, want)
 }
 
 func TestOneGroupManyTimesInABatch(t *testing.T) {
@@ -65,11 +65,11 @@ func TestOneGroupManyTimesInABatch(t *testing.T) {
 	if err := sameEntries(l, 1, want.group(1)); err != nil {
 		t.Error(err)
 	}
-	holds(t, d, small, want)
+	mustRecover(t, d, small, want)
 }
 
-// Entries of a higher term supersede, wherever they begin: in the middle of a record, at its beginning, at the first
-// entry of all (R24), in another segment, and again and again.
+// Entries of a higher term supersede wherever they start: in the middle of a record, at its start, at the very first
+// entry (R24), in another segment, and repeatedly.
 func TestR23_Supersede(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -109,7 +109,7 @@ func TestR23_Supersede(t *testing.T) {
 				}
 			}
 			for range 3 {
-				holds(t, d, small, m)
+				mustRecover(t, d, small, m)
 			}
 		})
 	}
@@ -160,18 +160,18 @@ func TestEntriesRangesAndLimits(t *testing.T) {
 	mustAppend(t, l, put(1, 9, 61, "the log goes on after that"))
 }
 
-// A leader that brings another member forward asks for a little at a time, of all that is there. That must not
-// take memory for all of it each time.
+// A leader that catches up a follower requests the whole remaining log with a small byte limit. That must not allocate
+// for the whole range each time.
 func TestEntriesMakesRoomForLittle(t *testing.T) {
 	l := mustOpen(t, memfs.New(), small)
 	fill(t, l, model{}, 50, 0)
 	es, err := l.Entries(1, 1, 100, 10_000)
 	if err != nil || len(es) < 6 || cap(es) > len(es)+2 {
-		t.Errorf("%d entries of 100 with room for %d, %v", len(es), cap(es), err)
+		t.Errorf("%d entries of 100 with capacity %d, %v", len(es), cap(es), err)
 	}
 }
 
-// A batch may be larger than what is left in a segment, than a segment, and than a prepared one.
+// A batch may exceed the rest of a segment, a whole segment, and a prepared segment.
 func TestLargeBatches(t *testing.T) {
 	for _, prepare := range []bool{false, true} {
 		d := memfs.New()
@@ -190,19 +190,19 @@ func TestLargeBatches(t *testing.T) {
 		if err := sameEntries(l, 1, m.group(1)); err != nil {
 			t.Fatal(err)
 		}
-		// The last one is repeated in a segment of its own, and that one again.
+		// Open copies the last batch into a new segment, and does so again at the next Open.
 		for range 2 {
-			holds(t, d.CrashClone(memfs.CrashConfig{}), small, m)
-			holds(t, d, small, m)
+			mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, m)
+			mustRecover(t, d, small, m)
 		}
 	}
 }
 
-// A log of few small entries takes little space, however many batches they come in.
+// A log of a few small entries takes little space, however many batches wrote them.
 func TestLightLogStaysSmall(t *testing.T) {
 	l := mustOpen(t, memfs.New(), Options{})
 	most := int64(0)
-	for i := range raft.Index(8000) { // of a block each: 32 MB
+	for i := range raft.Index(8000) { // one block each: 32 MB
 		mustAppend(t, l, put(1, 1, i+1, "x"))
 		if i%16 == 0 {
 			if err := l.Prepare(); err != nil {
@@ -219,7 +219,7 @@ func TestLightLogStaysSmall(t *testing.T) {
 	}
 }
 
-// Nobody waits for a large segment's zeros at first, and a log that is used gets there soon.
+// The first segments are small, so that no caller waits for zero-filling. A busy log soon reaches the full size.
 func TestSegmentsGrow(t *testing.T) {
 	d := memfs.New()
 	o := Options{SegmentBytes: 16 << 20}
@@ -253,10 +253,10 @@ func TestSegmentsGrow(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, d, o, m)
+	mustRecover(t, d, o, m)
 }
 
-// A log that is opened over and over, without or with a clean end, does not grow.
+// A log that is reopened repeatedly, with or without a clean shutdown, does not grow.
 func TestIdleRestartsLeaveNothing(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		d := memfs.New()
@@ -273,7 +273,7 @@ func TestIdleRestartsLeaveNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			l = holds(t, d, small, m)
+			l = mustRecover(t, d, small, m)
 			names, err := d.List(dir)
 			if err != nil {
 				t.Fatal(err)
@@ -308,11 +308,11 @@ func TestR14_NothingIsShared(t *testing.T) {
 	}
 	mustAppend(t, l, Save{Group: 1, HardState: stateOf(2)})
 	want[1].state = stateOf(2)
-	holds(t, d, small, want)
+	mustRecover(t, d, small, want)
 }
 
-// The state stands before the entries. So whatever is durable of a batch, no log has entries of a term that its
-// server has not reached.
+// The hard state is written before the entries. So whichever part of a batch is durable, no log has entries from a term
+// that its member has not reached.
 func TestD7_StateGoesBeforeEntries(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -346,15 +346,15 @@ func TestBrokenPromisesPanic(t *testing.T) {
 			s.HardState, s.First, s.BaseTerm, s.Reset = voted.HardState, 9, 2, true
 			return s
 		}()},
-		{"R10 entries before the beginning", func() Save {
+		{"R10 entries before the first index", func() Save {
 			s := put(1, 3, 2, "x")
 			s.HardState, s.First, s.BaseTerm = voted.HardState, 3, 1
 			return s
 		}()},
-		{"a beginning behind a gap", Save{Group: 1, HardState: voted.HardState, First: 5, BaseTerm: 1}},
-		{"a beginning of another term", Save{Group: 1, HardState: voted.HardState, First: 3, BaseTerm: 2}},
-		{"a beginning of no term", Save{Group: 1, HardState: voted.HardState, First: 3}},
-		{"a beginning before the first entry", Save{Group: 1, HardState: voted.HardState, First: 1, BaseTerm: 1}},
+		{"a first index after a gap", Save{Group: 1, HardState: voted.HardState, First: 5, BaseTerm: 1}},
+		{"a wrong base term", Save{Group: 1, HardState: voted.HardState, First: 3, BaseTerm: 2}},
+		{"a missing base term", Save{Group: 1, HardState: voted.HardState, First: 3}},
+		{"a base term at index 0", Save{Group: 1, HardState: voted.HardState, First: 1, BaseTerm: 1}},
 		{"a snapshot of a later term", Save{Group: 1, HardState: voted.HardState, First: 9, BaseTerm: 4, Reset: true}},
 		{"a reset to nowhere", Save{Group: 1, HardState: voted.HardState, Reset: true}},
 		{"a base of nothing", Save{Group: 1, HardState: voted.HardState, BaseTerm: 1}},
@@ -375,7 +375,7 @@ func TestBrokenPromisesPanic(t *testing.T) {
 				}()
 				l.Append([]Save{c.save})
 			}()
-			holds(t, d, small, model{}.apply([]Save{first, voted}))
+			mustRecover(t, d, small, model{}.apply([]Save{first, voted}))
 		})
 	}
 }
@@ -393,10 +393,10 @@ func TestOptions(t *testing.T) {
 	if err == nil || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "another member") {
 		t.Errorf("opened another member's log: %v", err)
 	}
-	// The size of segments may change.
+	// The segment size may change between restarts.
 	l := mustOpen(t, d, Options{SegmentBytes: 3 * blockBytes, ID: small.ID})
 	mustAppend(t, l, put(1, 1, 1, strings.Repeat("x", 50000)))
-	holds(t, d, Options{ID: small.ID}, model{}.apply([]Save{put(1, 1, 1, strings.Repeat("x", 50000))}))
+	mustRecover(t, d, Options{ID: small.ID}, model{}.apply([]Save{put(1, 1, 1, strings.Repeat("x", 50000))}))
 }
 
 func TestForeignFilesAreLeftAlone(t *testing.T) {
@@ -414,10 +414,10 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	if _, err := d.Create(dir + "/wal-prepare.tmp"); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, d, small, model{})
+	mustRecover(t, d, small, model{})
 	got, err := d.List(dir)
 	if err != nil || len(got) != len(names)+1 {
-		t.Fatalf("the folder holds %q, %v", got, err)
+		t.Fatalf("the directory contains %q, %v", got, err)
 	}
 }
 
@@ -435,11 +435,11 @@ func TestClose(t *testing.T) {
 			t.Errorf("after Close: %v", err)
 		}
 	}
-	holds(t, d, small, model{}.apply([]Save{put(1, 1, 1, "a")}))
+	mustRecover(t, d, small, model{}.apply([]Save{put(1, 1, 1, "a")}))
 }
 
-// After a write that failed Close writes nothing. A frame that vouches for the one that is not there would make
-// the next start reject a log in which everything is that was acknowledged.
+// After a failed write, Close writes nothing. A frame that confirmed the missing one would make the next Open reject a
+// log that has all acknowledged data.
 func TestD3_CloseAfterAFailureVouchesForNothing(t *testing.T) {
 	for _, op := range []memfs.Op{memfs.OpWriteAt, memfs.OpSync} {
 		d := memfs.New()
@@ -452,13 +452,13 @@ func TestD3_CloseAfterAFailureVouchesForNothing(t *testing.T) {
 		if err := l.Append([]Save{put(1, 1, 2, "b")}); !errors.Is(err, ErrFailed) {
 			t.Fatalf("%v: Append: %v", op, err)
 		}
-		l.Close() // what it returns says nothing more
-		holds(t, d.CrashClone(memfs.CrashConfig{}), small, model{}.apply([]Save{acked}))
+		l.Close() // its error does not matter here
+		mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, model{}.apply([]Save{acked}))
 	}
 }
 
-// Readers and the preparer run beside the appender. Every read sees a log that there was: entries of one index have
-// the data of their term. Meanwhile the log's beginning is forgotten, and segments are given back and used again.
+// Readers and Prepare run concurrently with the appender. Every read sees a consistent log: each entry's data matches
+// its term. Meanwhile the log is compacted, and segments are reclaimed and recycled.
 func TestConcurrentUse(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -483,7 +483,7 @@ func TestConcurrentUse(t *testing.T) {
 	}
 	background(l.Prepare)
 	background(l.Vouch)
-	var first atomic.Uint64 // of the log
+	var first atomic.Uint64 // the log's first index
 	first.Store(1)
 	read := func() error {
 		l.Stats()
@@ -519,7 +519,7 @@ func TestConcurrentUse(t *testing.T) {
 		switch last := l.groups[1].last; term % 8 {
 		case 3:
 			base = base + 15
-			mustAppend(t, l, forget(1, term, base+1, l.groups[1].term(base)))
+			mustAppend(t, l, compactTo(1, term, base+1, l.groups[1].term(base)))
 		case 7:
 			base = last + 7
 			mustAppend(t, l, install(1, term, base+1, term, text(term, base+1)))
@@ -544,8 +544,8 @@ func TestConcurrentUse(t *testing.T) {
 	}
 }
 
-// TestRemove: a group that is removed is gone with everything, also after a restart, and what it alone has kept on disk
-// is given back. A group of the same id begins anew.
+// TestRemove: a removed group is gone entirely, even after a restart, and the segments that only it pinned are
+// reclaimed. A new group with the same ID starts empty.
 func TestRemove(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -573,7 +573,7 @@ func TestRemove(t *testing.T) {
 	if st := l.Stats(); st.Segments > 4 || st.Live > blockBytes {
 		t.Errorf("%d segments with %d bytes alive are left of %d", st.Segments, st.Live, before.Segments)
 	}
-	l = holds(t, d.CrashClone(memfs.CrashConfig{}), small, stays)
+	l = mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, stays)
 	mustAppend(t, l, put(2, 1, 1, "b"))
 	if err := stays.apply([]Save{put(2, 1, 1, "b")}).diff(l); err != nil {
 		t.Error(err)

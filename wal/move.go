@@ -5,75 +5,75 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A group that is hardly used would keep the segment that holds its entries, and with it all younger ones, for
-// ever. So what is alive in the oldest segment is moved to the log's end if some of the oldest segments, at least
-// pinnedMin, are together less alive than one part in aliveParts.
+// A mostly idle group would pin the segment that holds its entries, and all newer ones, forever. So the live entries of
+// the oldest segment are moved to the end of the log if some run of at least pinnedMin oldest segments is less than
+// 1/liveDivisor live.
 //
-// Once there are so many segments, this bounds all but the last one to aliveParts times what is alive in them, and
-// what is moved is a small part of what is freed. A log that is busy and compacts its prefix is left alone: only
-// its oldest segment is partly dead, and soon it is wholly dead.
+// With that many segments, this bounds the size of all but the last one to liveDivisor times their live bytes, and
+// moves far less than it frees. A busy log that compacts its prefix is unaffected: only its oldest segment is partly
+// dead, and soon it is entirely dead.
 const (
-	aliveParts = 5
-	pinnedMin  = 2
-	// moveParts: a frame of moved entries has about one part in moveParts of a segment, because Append waits while
-	// it is written.
-	moveParts = 256
+	liveDivisor = 5
+	pinnedMin   = 2
+	// A frame of moved entries is limited to about 1/moveFrameDivisor of a segment, because Append waits while it is
+	// written.
+	moveFrameDivisor = 256
 )
 
-// move appends what is alive in the oldest segment again, if that is little: in this call about as much as was appended
-// since the last one, so that it keeps pace.
+// move re-appends the live entries of the oldest segment, if there are few. To keep pace, each call moves about as many
+// bytes as were appended since the previous one.
 func (l *Log) move() (err error) {
-	var pieces []piece
-	frameBytes := l.options.SegmentBytes / moveParts
+	var refs []recordRef
+	frameBytes := l.options.SegmentBytes / moveFrameDivisor
 	if _, evacuating := l.Evacuating(); evacuating {
-		if pieces, err = l.evacuable(); err != nil {
+		if refs, err = l.evacuable(); err != nil {
 			return err
 		}
 	} else if l.options.BytesMax > 0 {
-		pieces, frameBytes = l.movableForBudget(), budgetFrameBytes
+		refs, frameBytes = l.movableForBudget(), budgetFrameBytes
 	} else {
-		pieces = l.movable(max(frameBytes, int64(l.Stats().Written-l.moveMark)))
+		refs = l.movable(max(frameBytes, int64(l.Stats().Written-l.moveMark)))
 	}
-	for len(pieces) > 0 {
+	for len(refs) > 0 {
 		n, bytes := 0, int64(0)
-		for n < len(pieces) && (n == 0 || bytes+int64(pieces[n].length) <= frameBytes) {
-			bytes += int64(pieces[n].length)
+		for n < len(refs) && (n == 0 || bytes+int64(refs[n].length) <= frameBytes) {
+			bytes += int64(refs[n].length)
 			n++
 		}
-		if ok, err := l.movePieces(pieces[:n]); err != nil || !ok {
+		if ok, err := l.moveRecords(refs[:n]); err != nil || !ok {
 			return err
 		}
-		pieces = pieces[n:]
+		refs = refs[n:]
 	}
 	l.moveMark = l.Stats().Written
 	return nil
 }
 
-// movable lists up to about bytesMax bytes of the records in the oldest segment, if they are to be moved. They stay
-// there until they are dead, so they need not be pinned: only Prepare gives back.
-func (l *Log) movable(bytesMax int64) []piece {
+// movable lists up to about bytesMax bytes of the oldest segment's records, if moving is worthwhile. The segment need
+// not be pinned, because only Prepare reclaims segments.
+func (l *Log) movable(bytesMax int64) []recordRef {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if !l.isWorthMoving() {
 		return nil
 	}
-	return l.piecesIn(l.segments[0], bytesMax)
+	return l.recordsIn(l.segments[0], bytesMax)
 }
 
-func (l *Log) piecesIn(seg *segment, bytesMax int64) (pieces []piece) {
+func (l *Log) recordsIn(seg *segment, bytesMax int64) (refs []recordRef) {
 	bytes := int64(0)
 	for _, g := range l.order {
 		for k, s := range g.spans {
 			if l.segmentOf(s) != seg {
 				continue
 			}
-			pieces = append(pieces, piece{span: s, group: g.id, segment: seg, last: g.end(k)})
+			refs = append(refs, recordRef{span: s, group: g.id, segment: seg, last: g.end(k)})
 			if bytes += int64(s.length); bytes >= bytesMax {
-				return pieces
+				return refs
 			}
 		}
 	}
-	return pieces
+	return refs
 }
 
 func (l *Log) isWorthMoving() bool {
@@ -81,18 +81,18 @@ func (l *Log) isWorthMoving() bool {
 	for i, s := range l.segments[:len(l.segments)-1] {
 		bytes += s.size
 		live += s.live
-		if i+1 >= pinnedMin && live*aliveParts < bytes {
+		if i+1 >= pinnedMin && live*liveDivisor < bytes {
 			return true
 		}
 	}
 	return false
 }
 
-// movePieces moves what is still alive of the pieces, in one frame. It reports whether there was space for that: moving
-// never makes a segment, because to fail in that would stop the log.
-func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
-	entries := make([][]raft.Entry, len(pieces))
-	for i, p := range pieces {
+// moveRecords moves the records' live entries in one frame, and reports whether there was space for it. Moving never
+// creates a segment, because a failure to create one would stop the log.
+func (l *Log) moveRecords(refs []recordRef) (ok bool, err error) {
+	entries := make([][]raft.Entry, len(refs))
+	for i, p := range refs {
 		if entries[i], err = p.read(l.logDir); l.tolerates(p.segment, err) {
 			return false, nil
 		} else if err != nil {
@@ -106,15 +106,15 @@ func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
 	}
 	l.resetBuf()
 	l.staged = l.staged[:0]
-	for i, p := range pieces {
+	for i, p := range refs {
 		l.encodeMoved(p, entries[i])
 	}
 	if len(l.staged) == 0 {
 		return true, nil
 	}
 	size := roundUp(int64(len(l.buf)))
-	if !l.hasRoom(size) {
-		clear(l.staged) // lets go of the entries
+	if !l.hasSpace(size) {
+		clear(l.staged) // do not retain the entries
 		return false, nil
 	}
 	if err := l.commit(uint32(len(l.staged))); err != nil {
@@ -126,8 +126,8 @@ func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
 	return true, nil
 }
 
-// encodeMoved puts a record of what is alive of a piece into buf, if it is still where it was.
-func (l *Log) encodeMoved(p piece, es []raft.Entry) {
+// encodeMoved appends a moved record with p's live entries to buf, if the index still refers to p.
+func (l *Log) encodeMoved(p recordRef, es []raft.Entry) {
 	g := l.groups[p.group]
 	if g == nil {
 		return // it was removed
@@ -142,19 +142,19 @@ func (l *Log) encodeMoved(p piece, es []raft.Entry) {
 	l.stageEntries(g, wire.RecordMoved, es, start)
 }
 
-// hasRoom reports whether a frame of so many bytes fits into the segment in use or into the one that is prepared.
-// If not, a log with a budget prepares a larger one: an entry may be larger than its segments, and would keep them all.
-func (l *Log) hasRoom(frameBytes int64) bool {
+// hasSpace reports whether a frame of frameBytes fits into the current segment or the prepared one. If not, a log with
+// a budget prepares a larger one: an entry that exceeds the segment size would otherwise pin all segments.
+func (l *Log) hasSpace(frameBytes int64) bool {
 	if l.offset+frameBytes <= l.tail.size {
 		return true
 	}
-	restated, _ := l.restate()
-	size := blockBytes + roundUp(int64(len(restated))) + frameBytes
+	checkpoint, _ := l.encodeCheckpoint()
+	size := blockBytes + roundUp(int64(len(checkpoint))) + frameBytes
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	fits := l.next != nil && size <= l.next.size
 	if _, evacuating := l.Evacuating(); !fits && (l.options.BytesMax > 0 || evacuating) {
-		l.lacks = size
+		l.sizeNeeded = size
 	}
 	return fits
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Groups come and go: of eight, two are busy at a time, and the others' entries are wherever they were written. The log
-// takes no more space than doc.go promises, and holds what it should.
+// Of eight groups, two are busy at a time, while the others' entries stay where they were written. The log stays within
+// the space bound in doc.go, and loses nothing.
 func TestColdGroupsPinNothing(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 8))
 	d := memfs.New()
@@ -21,7 +21,7 @@ func TestColdGroupsPinNothing(t *testing.T) {
 	m := model{}
 	moved := uint64(0)
 	batches := 1500
-	if raced {
+	if raceEnabled {
 		batches = 400
 	}
 	for i := range batches {
@@ -45,12 +45,12 @@ func TestColdGroupsPinNothing(t *testing.T) {
 		}
 		st := l.Stats()
 		bytes := bytesOf(t, d)
-		if bytes != st.Bytes || bytes > aliveParts*st.Live+int64(pinnedMin+2+small.SparesMax)*small.SegmentBytes {
-			t.Fatalf("after %d batches the folder has %d bytes, and the log says %+v", i, bytes, st)
+		if bytes != st.Bytes || bytes > liveDivisor*st.Live+int64(pinnedMin+2+small.SparesMax)*small.SegmentBytes {
+			t.Fatalf("after %d batches the directory has %d bytes, but Stats reports %+v", i, bytes, st)
 		}
 		if i%100 == 99 {
 			moved += st.Moved
-			l = holds(t, d, small, m)
+			l = mustRecover(t, d, small, m)
 		}
 	}
 	if moved < 5*blockBytes {
@@ -58,8 +58,7 @@ func TestColdGroupsPinNothing(t *testing.T) {
 	}
 }
 
-// pinned is a log whose oldest segment holds some entries of a group that is not used any more, and otherwise only
-// what can go.
+// pinned returns a log whose oldest segment holds only dead records, and some entries of an idle group.
 func pinned(t *testing.T, saves ...Save) (*memfs.FS, *Log, model) {
 	t.Helper()
 	d := memfs.New()
@@ -95,14 +94,14 @@ func TestMovedEntriesAreTheSame(t *testing.T) {
 			partly, put(2, 1, 6, "f"), put(2, 3, 7, "g"), put(2, 4, 8, "h", "i"), put(3, 1, 1, "x"),
 		}},
 		{"superseded in part", []Save{partly, put(2, 2, 4, "D")}},
-		{"forgotten in part", []Save{partly, forget(2, 1, 3, 1)}},
-		{"both in one record", []Save{partly, forget(2, 1, 3, 1), put(2, 2, 5, "E")}},
+		{"forgotten in part", []Save{partly, compactTo(2, 1, 3, 1)}},
+		{"both in one record", []Save{partly, compactTo(2, 1, 3, 1), put(2, 2, 5, "E")}},
 		{"behind a snapshot", []Save{partly, install(2, 2, 60, 2, "x", "y")}},
 		{"a large one", []Save{put(2, 1, 1, strings.Repeat("x", 5000), "b")}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, l, m := pinned(t, c.saves...)
-			for range 3 { // they are moved again and again
+			for range 3 { // they are moved repeatedly
 				before := l.segments[0]
 				prepare(t, l, 3)
 				if l.segments[0] == before || l.Stats().Moved == 0 {
@@ -114,17 +113,17 @@ func TestMovedEntriesAreTheSame(t *testing.T) {
 					}
 				}
 				m = fill(t, l, m, 30, 3)
-				holds(t, d.KillClone(), small, m)
-				holds(t, d.CrashClone(memfs.CrashConfig{}), small, m)
+				mustRecover(t, d.KillClone(), small, m)
+				mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, m)
 			}
 			more := put(2, 9, lastOf(m, 2)+1, "more")
 			mustAppend(t, l, more)
-			holds(t, d, small, m.apply([]Save{more}))
+			mustRecover(t, d, small, m.apply([]Save{more}))
 		})
 	}
 }
 
-// Between the reading of entries that are to be moved and their writing, others append.
+// Other appends happen between reading the entries to be moved and writing them.
 func TestMovesThatComeTooLate(t *testing.T) {
 	cold := []Save{put(2, 1, 1, "a", "b", "c", "d", "e"), put(2, 1, 6, "f", "g")}
 	for _, c := range []struct {
@@ -136,9 +135,9 @@ func TestMovesThatComeTooLate(t *testing.T) {
 		{"superseded", put(2, 2, 1, "A")},
 		{"superseded in part", put(2, 2, 4, "D")},
 		{"superseded the second record", put(2, 2, 6, "F", "G")},
-		{"forgotten", forget(2, 1, 8, 1)},
-		{"forgotten in part", forget(2, 1, 3, 1)},
-		{"forgotten the first record", forget(2, 1, 6, 1)},
+		{"forgotten", compactTo(2, 1, 8, 1)},
+		{"forgotten in part", compactTo(2, 1, 3, 1)},
+		{"forgotten the first record", compactTo(2, 1, 6, 1)},
 		{"a snapshot", install(2, 2, 4, 2, "D")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -149,7 +148,7 @@ func TestMovesThatComeTooLate(t *testing.T) {
 			}
 			mustAppend(t, l, c.save)
 			m = m.apply([]Save{c.save})
-			if ok, err := l.movePieces(pieces); !ok || err != nil {
+			if ok, err := l.moveRecords(pieces); !ok || err != nil {
 				t.Fatal(ok, err)
 			}
 			if err := errors.Join(sameEntries(l, 2, m.group(2)), checkIndex(l)); err != nil {
@@ -158,18 +157,17 @@ func TestMovesThatComeTooLate(t *testing.T) {
 			if l.segments[0].live > 0 {
 				t.Errorf("%d bytes are still alive in the oldest segment", l.segments[0].live)
 			}
-			if ok, err := l.movePieces(pieces); !ok || err != nil { // there is nothing left to do
+			if ok, err := l.moveRecords(pieces); !ok || err != nil { // there is nothing left to do
 				t.Fatal(ok, err)
 			}
 			prepare(t, l, 2)
-			holds(t, d, small, m)
+			mustRecover(t, d, small, m)
 		})
 	}
 }
 
-// While entries that are to be moved are read, an Append fails. The entries must not be written then. After a
-// frame that is not there the next start would take them for corruption, and reject a log in which everything is that
-// was acknowledged.
+// An Append fails while entries to be moved are being read. They must not be written then: a frame after a missing one
+// looks like corruption, so the next Open would reject a log that has all acknowledged data.
 func TestD3_NothingIsMovedAfterAFailure(t *testing.T) {
 	d, l, m := pinned(t, put(2, 1, 1, "a"))
 	m = fill(t, l, m, 1, 3) // into a segment that has free space
@@ -183,34 +181,33 @@ func TestD3_NothingIsMovedAfterAFailure(t *testing.T) {
 		}
 		return fault.Hook(op, name)
 	})
-	if _, err := l.movePieces(pieces); !errors.Is(err, ErrFailed) || !fault.Fired() {
+	if _, err := l.moveRecords(pieces); !errors.Is(err, ErrFailed) || !fault.Fired() {
 		t.Errorf("moved: %v", err)
 	}
-	holds(t, d.CrashClone(memfs.CrashConfig{}), small, m)
+	mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, m)
 }
 
-// Moved entries are vouched for like all others when the log is idle.
+// Vouch confirms the durability of moved entries like that of any others.
 func TestMovesAreVouchedFor(t *testing.T) {
 	d, l, m := pinned(t, put(2, 1, 1, "a"))
 	if err := l.Vouch(); err != nil {
 		t.Fatal(err)
 	}
-	if ok, err := l.movePieces(l.movable(1)); !ok || err != nil {
+	if ok, err := l.moveRecords(l.movable(1)); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	at, file := l.offset-blockBytes, segmentPath(int(l.tail.seq))
 	if err := l.Vouch(); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, d.KillClone(), small, m)
+	mustRecover(t, d.KillClone(), small, m)
 	if err := d.Flip(file, at+frameHeaderBytes, 1); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, d)
+	mustReject(t, d)
 }
 
-// A group that is busy has its entries where they soon die by themselves, and a log that is full of entries is not
-// moved around.
+// Nothing is moved for a busy group, whose entries are soon compacted anyway, nor in a log that is mostly live.
 func TestNothingIsMovedInVain(t *testing.T) {
 	for kept := range raft.Index(40) {
 		d := memfs.New()
@@ -226,8 +223,8 @@ func TestNothingIsMovedInVain(t *testing.T) {
 	}
 }
 
-// A frame of moved entries makes Append wait, so it is small; and each call moves about what was appended since
-// the last.
+// A frame of moved entries blocks Append, so it is small. Each call moves about as much as was appended since the last
+// one.
 func TestMovesAreBounded(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, Options{ID: small.ID, SegmentBytes: 1 << 20})
@@ -251,10 +248,10 @@ func TestMovesAreBounded(t *testing.T) {
 	if largest > 2*blockBytes || frames != 20 || calls > 12 {
 		t.Errorf("moved in %d frames and %d calls, at most %d bytes in one", frames, calls, largest)
 	}
-	holds(t, d, Options{ID: small.ID, SegmentBytes: 1 << 20}, m)
+	mustRecover(t, d, Options{ID: small.ID, SegmentBytes: 1 << 20}, m)
 }
 
-// To move entries must not be what stops a log on a full disk.
+// Moving entries must not stop a log on a full disk.
 func TestD9_MovingMakesNoSegment(t *testing.T) {
 	d, l, m := pinned(t, put(2, 1, 1, strings.Repeat("x", 3000)))
 	d.SetCapacity(bytesOf(t, d))
@@ -270,10 +267,10 @@ func TestD9_MovingMakesNoSegment(t *testing.T) {
 	if st := l.Stats(); st.Moved == 0 || st.Recycled == 0 {
 		t.Errorf("stats %+v", st)
 	}
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }
 
-// What is to be moved and cannot be read is lost, and the log must not go on as if it had it.
+// An entry that cannot be read for moving is lost, and the log must not continue as if it still had it.
 func TestMovingFindsRot(t *testing.T) {
 	d, l, _ := pinned(t, put(2, 1, 1, "a"))
 	if err := d.Flip(segmentPath(1), blockBytes+frameHeaderBytes+8, 1); err != nil {

@@ -10,55 +10,52 @@ import (
 )
 
 const (
-	// segmentGrowth is how many times larger than the segment in use the next one can be. A log starts small: most
-	// logs need no more, and where blocks cannot be reserved a caller waits for zeros.
+	// segmentGrowth is the maximum factor by which a segment exceeds the previous one. A log starts small: most logs
+	// need no more, and without preallocation a caller has to wait for the zero-filling.
 	segmentGrowth = 4
-	// prepareTries is how often Prepare tries for a segment while one is filled, if it fails.
+	// prepareTries is how many times Prepare retries a failed segment creation while one segment fills up.
 	prepareTries = 8
 )
 
-// spare is a file that was a segment: of full size, durably without a header, and with old frames in it, which nobody
-// takes for new ones because they name the segment that they were written to.
+// spare is a recycled segment file. It has the full size and a durably cleared header. Its old frames cannot be
+// mistaken for new ones, because they carry the number of the segment that they were written to.
 type spare struct {
 	temp string // its name
 	file vfs.File
 	size int64
 
-	zeroed int64 // as a segment has it
+	zeroed int64 // see segment.zeroed
 }
 
-// Prepare does what can be done while nobody waits. It moves what little is alive in the oldest segment, gives
-// back the oldest segments of which nothing is alive any more, and makes the next segment ready, so that Append
-// need not wait for one.
+// Prepare does background maintenance. It moves the few live entries out of the oldest segment, reclaims the oldest
+// segments that have no live entries, and prepares the next segment, so that Append need not wait for one.
 //
-// Call it after every few batches, or the log grows. If there is nothing to do, it costs nothing. Otherwise it
-// blocks for as long as writing a segment takes, and Append goes on meanwhile. With Options.BytesMax, call it again
-// while it changes Stats.Moved or Stats.Bytes.
+// Call it every few batches, or the log keeps growing. It is cheap if there is nothing to do. Otherwise it blocks for
+// as long as writing a segment takes, without blocking Append. With Options.BytesMax, call it again for as long as it
+// changes Stats.Moved or Stats.Bytes.
 //
-// If it fails with an error that wraps ErrFailed, the log has stopped. After any other error, such as a full disk,
-// the log goes on while its segment has free space. Calls that follow return the same error until trying again makes
-// sense.
+// If the error wraps ErrFailed, the log has stopped. After any other error, such as a full disk, the log continues
+// while its current segment has free space, and later calls return the same error until a retry is due.
 func (l *Log) Prepare() error {
 	l.preparing.Lock()
 	defer l.preparing.Unlock()
 	if err := l.failure(); err != nil {
 		return err
 	}
-	l.lacks = 0
+	l.sizeNeeded = 0
 	if err := l.move(); err != nil {
 		return err
 	}
-	if err := l.giveBack(); err != nil {
+	if err := l.reclaim(); err != nil {
 		return err
 	}
 	return l.prepareNext()
 }
 
-// giveBack removes the oldest segments of which nothing is alive from the log, durably one after the other, because
-// recovery takes a gap for corruption. The entries that are alive are in the others, and so is what is to be known of
-// the groups: each segment restates it.
-func (l *Log) giveBack() error {
-	for s := l.takeDead(); s != nil; s = l.takeDead() {
+// reclaim removes the oldest segments that have no live entries. Each removal is durable before the next, because
+// recovery treats a gap as corruption. The groups' other state survives in the checkpoint of every later segment.
+func (l *Log) reclaim() error {
+	for s := l.detachDead(); s != nil; s = l.detachDead() {
 		l.prepareErr = nil // there may be free space now
 		var err error
 		if l.wantsSpare(s) {
@@ -73,9 +70,9 @@ func (l *Log) giveBack() error {
 	return nil
 }
 
-// takeDead takes the oldest segment off the index if nothing in it is alive and nobody reads in it. It is not the last
-// one, so the next one's first frame, which restates all groups, is durable.
-func (l *Log) takeDead() *segment {
+// detachDead removes the oldest segment from the index if it has no live entries and no readers. It never removes the
+// last segment, so the next segment's checkpoint is durable.
+func (l *Log) detachDead() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.segments[0]
@@ -93,7 +90,7 @@ func (l *Log) wantsSpare(s *segment) bool {
 	if l.isLight() {
 		size, sparesMax = segmentBytesLight, min(sparesMax, sparesMaxLight)
 	}
-	size = max(size, l.leastSegmentBytes())
+	size = max(size, l.minSegmentBytes())
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	ready := len(l.spares)
@@ -105,14 +102,14 @@ func (l *Log) wantsSpare(s *segment) bool {
 	return !s.corrupt && s.size == size && ready < sparesMax
 }
 
-// isLight reports whether so little is alive in the log that smaller segments do.
+// isLight reports whether the log has so little live data that smaller segments suffice.
 func (l *Log) isLight() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.options.SegmentBytes > segmentBytesLight && l.live < segmentBytesLight
 }
 
-// remove deletes a segment that was taken off the index.
+// remove deletes a segment that was removed from the index.
 func (l *Log) remove(s *segment) error {
 	err := s.file.Close()
 	if err == nil {
@@ -131,8 +128,8 @@ func (l *Log) remove(s *segment) error {
 	return nil
 }
 
-// recycle makes a spare of a segment that was taken off the index. It loses its name before its header, so that at no
-// time there is a segment without one, and its header before it can get another name.
+// recycle turns a segment that was removed from the index into a spare. It renames the file before it clears the
+// header, so that no segment ever lacks one. The header is cleared before the file can get a new segment name.
 func (l *Log) recycle(s *segment) error {
 	temp := segmentName(s.seq) + tempSuffix
 	err := l.fs.Rename(l.path(segmentName(s.seq)), l.path(temp))
@@ -150,7 +147,7 @@ func (l *Log) recycle(s *segment) error {
 		err = s.file.Sync()
 	}
 	if err != nil {
-		// It is no part of the log any more, so its failure says nothing of the log.
+		// The file is no longer part of the log, so this failure does not stop the log.
 		return fmt.Errorf("wal: reuse a segment: %w", errors.Join(err, s.file.Close(), l.fs.Remove(l.path(temp))))
 	}
 	l.rotation.Lock()
@@ -162,12 +159,12 @@ func (l *Log) recycle(s *segment) error {
 	return nil
 }
 
-// prepareNext makes the next segment ready if there is none, or if it is too small for what is to be moved.
+// prepareNext prepares the next segment if there is none, or if it is too small for the entries to be moved.
 func (l *Log) prepareNext() error {
 	l.rotation.Lock()
-	ready, tailBytes := l.next != nil && l.next.size >= l.lacks, l.tail.size
+	ready, tailBytes := l.next != nil && l.next.size >= l.sizeNeeded, l.tail.size
 	var s spare
-	if n := len(l.spares); !ready && n > 0 && l.spares[n-1].size >= l.lacks {
+	if n := len(l.spares); !ready && n > 0 && l.spares[n-1].size >= l.sizeNeeded {
 		s, l.spares = l.spares[n-1], l.spares[:n-1]
 	}
 	l.rotation.Unlock()
@@ -189,17 +186,17 @@ func (l *Log) prepareNext() error {
 		}
 	}
 	seq := l.tail.seq + 1
-	if err := l.name(s.temp, seq); errors.Is(err, fs.ErrNotExist) {
+	if err := l.install(s.temp, seq); errors.Is(err, fs.ErrNotExist) {
 		return s.file.Close() // the spare was deleted, and the next call makes another one
 	} else if err != nil {
-		// What the directory holds after a crash is unknown now, and a later success would say nothing of it.
+		// The directory's durable state is now unknown, and a successful retry would not prove anything.
 		return l.fail(errors.Join(err, s.file.Close()))
 	}
 	l.next = &segment{seq: seq, file: s.file, size: s.size, zeroed: s.zeroed}
 	return nil
 }
 
-// makeSpare makes a new file, unless the last try failed and too little was appended since.
+// makeSpare creates a new file, unless the last attempt failed and too little was appended since.
 func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 	written := l.Stats().Written
 	if l.prepareErr != nil && written-l.prepareFailed < uint64(tailBytes/prepareTries) {
@@ -209,7 +206,7 @@ func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 	if l.isLight() {
 		s.size = min(s.size, segmentBytesLight)
 	}
-	s.size = max(s.size, l.lacks, l.leastSegmentBytes())
+	s.size = max(s.size, l.sizeNeeded, l.minSegmentBytes())
 	if s.file, s.zeroed, err = l.createBlank(s.temp, s.size); err != nil {
 		l.prepareErr, l.prepareFailed = fmt.Errorf("wal: prepare a segment: %w", err), written
 		return spare{}, l.prepareErr
@@ -218,19 +215,19 @@ func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 	return s, nil
 }
 
-// rotate starts the next segment, which has space for a frame of frameBytes. The segment becomes part of the log with
-// its first frame, which restates all groups: only then can those before it go.
+// rotate starts the next segment, with space for a frame of frameBytes. The segment joins the log once its checkpoint
+// is durable; only then can earlier segments be reclaimed.
 func (l *Log) rotate(frameBytes int64) error {
-	var restated []byte
+	var checkpoint []byte
 	var records uint32
 	if l.lsn > 1 {
-		restated, records = l.restate()
+		checkpoint, records = l.encodeCheckpoint()
 	}
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	s := l.next
-	l.next = nil // before anything can fail: it may be closed or half started then
-	if size := blockBytes + roundUp(int64(len(restated))) + frameBytes; s == nil || s.size < size {
+	l.next = nil // first, because a failure can leave it closed or half initialized
+	if size := blockBytes + roundUp(int64(len(checkpoint))) + frameBytes; s == nil || s.size < size {
 		var err error
 		if s, err = l.replaceNext(s, max(size, min(segmentBytesSmall, l.options.SegmentBytes))); err != nil {
 			return err
@@ -240,8 +237,8 @@ func (l *Log) rotate(frameBytes int64) error {
 		return err
 	}
 	offset := int64(blockBytes)
-	if restated != nil {
-		b, err := l.put(s, offset, restated, records)
+	if checkpoint != nil {
+		b, err := l.put(s, offset, checkpoint, records)
 		if err != nil {
 			return err
 		}
@@ -255,8 +252,8 @@ func (l *Log) rotate(frameBytes int64) error {
 	return nil
 }
 
-// replaceNext makes the next segment while Append waits. One that was prepared and is too small gives way: making
-// it larger would leave a doubt, after a failure, of whether its size is durable.
+// replaceNext creates the next segment while Append waits. A prepared segment that is too small is replaced, not
+// extended: after a failure it would be unknown whether its new size is durable.
 func (l *Log) replaceNext(prepared *segment, size int64) (*segment, error) {
 	const temp = segmentPrefix + "append" + tempSuffix
 	if prepared != nil {
@@ -269,7 +266,7 @@ func (l *Log) replaceNext(prepared *segment, size int64) (*segment, error) {
 		return nil, err
 	}
 	seq := l.tail.seq + 1
-	if err := l.name(temp, seq); err != nil {
+	if err := l.install(temp, seq); err != nil {
 		f.Close()
 		return nil, err
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// batchOf is about one block of entries after those of m, and forgets all but the last kept ones if kept is not zero.
+// batchOf returns about one block of entries that follow those of m. If kept is nonzero, it compacts all but the last
+// kept entries.
 func batchOf(m model, text string, kept raft.Index) []Save {
 	g := m.group(1)
 	s := put(1, 1, g.last()+1, text, strings.Repeat("x", 3000))
@@ -53,8 +54,8 @@ func bytesOf(t testing.TB, d *memfs.FS) (bytes int64) {
 	return bytes
 }
 
-// However long a log is used, its directory has space for what is alive, the segment in use, and the spares; opening
-// it reads no more than that, and using it writes no zeros any more.
+// However long a log is used, its directory holds only the live data, the current segment and the spares. Open reads no
+// more than that, and appends eventually need no zero-filling.
 func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -72,7 +73,7 @@ func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
 		}
 		if i == 300 {
 			d.SetHook(nil)
-			l = holds(t, d, small, m)
+			l = mustRecover(t, d, small, m)
 		}
 		m = fill(t, l, m, 1, 20)
 		if err := l.Prepare(); err != nil {
@@ -80,7 +81,7 @@ func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
 		}
 		st := l.Stats()
 		if bytes := bytesOf(t, d); bytes != st.Bytes || bytes > int64(boundSegments)*small.SegmentBytes {
-			t.Fatalf("after %d batches the folder has %d bytes, and the log says %+v", i, bytes, st)
+			t.Fatalf("after %d batches the directory has %d bytes, but Stats reports %+v", i, bytes, st)
 		}
 	}
 	if st := l.Stats(); creates > 0 || st.Recycled < 30 {
@@ -105,7 +106,7 @@ func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
 	}
 }
 
-// Many segments go at once. A crash between any two operations leaves no hole, whatever names it keeps.
+// Many segments are reclaimed at once. A crash between any two operations leaves no gap, whichever names survive.
 func TestD5_CrashWhileSegmentsAreGivenBack(t *testing.T) {
 	for n := 1; ; n++ {
 		d := memfs.New()
@@ -120,7 +121,7 @@ func TestD5_CrashWhileSegmentsAreGivenBack(t *testing.T) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		d.SetHook(nil)
-		f := &life{disk: d, acked: m, pending: m}
+		f := &workload{disk: d, acked: m, pending: m}
 		for what, c := range f.clones(8) {
 			what = fmt.Sprintf("crash at operation %d, %s", n, what)
 			l, then := f.recover(t, c, what)
@@ -138,8 +139,8 @@ func TestD5_CrashWhileSegmentsAreGivenBack(t *testing.T) {
 	}
 }
 
-// A snapshot is installed, or the log is compacted, in one batch with what follows, and segments are given back. A
-// crash at any operation leaves the log as it was or as it shall be, and nothing between.
+// One batch installs a snapshot or compacts the log, along with new entries, and segments are reclaimed. A crash at any
+// operation leaves either the old state or the new one.
 func TestN5_CrashWhileASnapshotIsInstalled(t *testing.T) {
 	for _, save := range []Save{
 		install(1, 2, 200, 2, "behind", "the snapshot"),
@@ -153,7 +154,7 @@ func TestN5_CrashWhileASnapshotIsInstalled(t *testing.T) {
 		for n := 1; ; n++ {
 			d := memfs.New()
 			l := mustOpen(t, d, small)
-			f := &life{disk: d, acked: fill(t, l, model{}, 20, 0)}
+			f := &workload{disk: d, acked: fill(t, l, model{}, 20, 0)}
 			f.pending = f.acked.apply([]Save{save})
 			hook := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 			d.SetHook(hook.Hook)
@@ -177,7 +178,7 @@ func TestN5_CrashWhileASnapshotIsInstalled(t *testing.T) {
 	}
 }
 
-// Entries that a snapshot has replaced, in segments that are still there and in those that were used again, stay void.
+// Entries that a snapshot has replaced never reappear, from remaining segments or from recycled ones.
 func TestN2_OldEntriesStayVoid(t *testing.T) {
 	for _, prepare := range []bool{false, true} {
 		d := memfs.New()
@@ -192,8 +193,8 @@ func TestN2_OldEntriesStayVoid(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			holds(t, d.KillClone(), small, m)
-			l = holds(t, d, small, m)
+			mustRecover(t, d.KillClone(), small, m)
+			l = mustRecover(t, d, small, m)
 			s := put(1, 3, lastOf(m, 1)+1, fmt.Sprint("new ", i))
 			mustAppend(t, l, s)
 			m = m.apply([]Save{s})
@@ -201,8 +202,8 @@ func TestN2_OldEntriesStayVoid(t *testing.T) {
 	}
 }
 
-// A segment that is used again holds frames of its former life, whole, in every block: after the new ones they are
-// nothing, and so they are where a write was torn.
+// A recycled segment holds intact stale frames in every block. They are ignored after the new frames, and also where a
+// write was torn.
 func TestD11_RecycledSegments(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -227,7 +228,7 @@ func TestD11_RecycledSegments(t *testing.T) {
 		if old == 0 && l.offset < l.tail.size {
 			t.Fatalf("segment %d has no old frames behind offset %d", l.tail.seq, l.offset)
 		}
-		holds(t, d.KillClone(), small, m)
+		mustRecover(t, d.KillClone(), small, m)
 		if at := l.offset; at < l.tail.size && i%4 == 1 {
 			disk, cut := d.KillClone(), m
 			m = fill(t, l, m, 1, 5)
@@ -239,7 +240,7 @@ func TestD11_RecycledSegments(t *testing.T) {
 	}
 }
 
-// Each thing by which an old frame differs from the next new one is enough by itself.
+// Each difference between a stale frame and the expected next one is enough on its own to exclude it.
 func TestD11_OldFrameThatFitsAlmost(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -248,7 +249,7 @@ func TestD11_OldFrameThatFitsAlmost(t *testing.T) {
 	}{
 		{"a frame of another segment", func(f *frame) { f.seq-- }, ""},
 		{"an older frame", func(f *frame) { f.lsn-- }, ""},
-		{"a frame behind another one", func(f *frame) { f.prevCRC++ }, "was written after it"}, // its write went astray
+		{"a different previous frame", func(f *frame) { f.prevCRC++ }, "was written after it"}, // a misdirected write
 		{"a later frame", func(f *frame) { f.lsn++ }, "was written after it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -258,21 +259,21 @@ func TestD11_OldFrameThatFitsAlmost(t *testing.T) {
 			mustAppend(t, s.log, next)
 			file, at := s.at(sampleBatches)
 			after := contentsOf(t, s.disk, file)
-			holds(t, s.disk, small, s.last().apply([]Save{next}))
+			mustRecover(t, s.disk, small, s.last().apply([]Save{next}))
 			reseal(after[at:], c.edit)
 			rewrite(t, before, file, after)
 			if c.want != "" {
-				if ce := refused(t, before); !strings.Contains(ce.Error(), c.want) {
+				if ce := mustReject(t, before); !strings.Contains(ce.Error(), c.want) {
 					t.Errorf("error is %v", ce)
 				}
 				return
 			}
-			holds(t, before, small, s.last())
+			mustRecover(t, before, small, s.last())
 		})
 	}
 }
 
-// A segment is not given back while somebody reads in it.
+// A segment is not reclaimed while it is being read.
 func TestReadersKeepTheirSegment(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -282,7 +283,7 @@ func TestReadersKeepTheirSegment(t *testing.T) {
 		if op != memfs.OpReadAt || reading > 0 {
 			return nil
 		}
-		reading++ // the first record is about to be read: meanwhile all is forgotten
+		reading++ // compact everything just before the first record is read
 		m = fill(t, l, m, 10, 1)
 		for range 3 {
 			if err := l.Prepare(); err != nil {
@@ -308,10 +309,10 @@ func TestReadersKeepTheirSegment(t *testing.T) {
 	if _, err := l.Entries(1, 1, 6, 1<<20); !errors.Is(err, ErrNotFound) {
 		t.Errorf("entries that are forgotten: %v", err)
 	}
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }
 
-// What frees space on a full disk is tried first, and then the next segment is tried for again.
+// On a full disk, Prepare first reclaims space, and then retries the next segment.
 func TestD9_GivingBackMakesRoom(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -327,14 +328,13 @@ func TestD9_GivingBackMakesRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	m = fill(t, l, m, 8, 1)
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }
 
-// A segment that is removed frees space, too: the next one is tried for at once, and not only when much more was
-// appended.
+// Removing a segment frees space too, so the next segment is retried at once, not only after many more appends.
 func TestD9_RemovingMakesRoom(t *testing.T) {
 	const more = 16 * blockBytes
-	o := Options{SegmentBytes: segmentBytesSmall + more, ID: 7} // a new log's segments are smaller, and not used again
+	o := Options{SegmentBytes: segmentBytesSmall + more, ID: 7} // new segments are smaller, so not recycled
 	d := memfs.New()
 	l := mustOpen(t, d, o)
 	large := strings.Repeat("x", segmentBytesSmall*2/3)
@@ -344,13 +344,13 @@ func TestD9_RemovingMakesRoom(t *testing.T) {
 	if err := l.Prepare(); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("Prepare: %v", err)
 	}
-	mustAppend(t, l, forget(1, 1, 3, 1))
+	mustAppend(t, l, compactTo(1, 1, 3, 1))
 	if err := l.Prepare(); err != nil || l.Stats().Removed != 1 {
 		t.Fatalf("Prepare: %v, %+v", err, l.Stats())
 	}
 }
 
-// A spare that cannot be made is given up; the log goes on.
+// If recycling fails, the spare is dropped and the log continues.
 func TestSpareThatCannotBeMade(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -368,15 +368,15 @@ func TestSpareThatCannotBeMade(t *testing.T) {
 	m = fill(t, l, m, 20, 1)
 	old := func(name string) bool { return strings.HasPrefix(name, segmentName(1)) }
 	if slices.ContainsFunc(namesOf(t, d), old) {
-		t.Errorf("the folder holds %q", namesOf(t, d))
+		t.Errorf("the directory contains %q", namesOf(t, d))
 	}
-	holds(t, d.CrashClone(memfs.CrashConfig{Probability: 0.5, Rand: rand.New(rand.NewPCG(1, 1))}), small, m)
+	mustRecover(t, d.CrashClone(memfs.CrashConfig{Probability: 0.5, Rand: rand.New(rand.NewPCG(1, 1))}), small, m)
 }
 
-// Of the frames in a new segment one in many brings zeros for the others, and none does in a segment that is used
-// again. Where a system cannot reserve blocks the file is filled with zeros before.
+// In a new segment, an occasional frame zero-fills ahead for the others; in a recycled segment none does. Without
+// preallocation, the whole file is zero-filled in advance.
 func TestZeroesAhead(t *testing.T) {
-	const frames = 1 + zeroesBytes/blockBytes // one with zeros, and those that it brings them for
+	const frames = 1 + zeroesBytes/blockBytes // one frame that zero-fills, plus those that it covers
 	for _, reserves := range []bool{true, false} {
 		o := Options{SegmentBytes: 4 * zeroesBytes, ID: 7}
 		d := memfs.New()
@@ -408,12 +408,12 @@ func TestZeroesAhead(t *testing.T) {
 		if writes != 2*frames+zeros || files != 0 {
 			t.Errorf("reserved %v: %d frames took %d writes, and %d to other files", reserves, 2*frames, writes, files)
 		}
-		holds(t, d.CrashClone(memfs.CrashConfig{}), o, m)
+		mustRecover(t, d.CrashClone(memfs.CrashConfig{}), o, m)
 	}
 }
 
-// A segment that is used again may never have been filled: a restart ends the one in use. Its blocks that were
-// only reserved need zeros as in a new one, or each frame there waits for the file system's journal.
+// A recycled segment may never have been filled, because a restart ends the current one. Its blocks that were only
+// preallocated need zero-filling as in a new segment, or each frame there waits for the file system's journal.
 func TestZeroesAheadWhereNothingWasWritten(t *testing.T) {
 	o := Options{SegmentBytes: 4 * zeroesBytes, ID: 7}
 	d := memfs.New()
@@ -421,11 +421,11 @@ func TestZeroesAheadWhereNothingWasWritten(t *testing.T) {
 	m := model{}
 	for restarted := range 2 {
 		if restarted == 1 {
-			l = holds(t, d, o, m)
+			l = mustRecover(t, d, o, m)
 		}
 		m = fill(t, l, m, 1, 1)
 		prepare(t, l, 1)
-		for l.next != nil { // into a segment of full size: a new one, and after the restart the same again
+		for l.next != nil { // into a full-size segment: a new one, and after the restart the same one recycled
 			m = fill(t, l, m, 1, 1)
 		}
 		m = fill(t, l, m, 2, 1)
@@ -441,14 +441,14 @@ func TestZeroesAheadWhereNothingWasWritten(t *testing.T) {
 	}
 }
 
-// When a name could not be made durable nothing is known of the directory, whatever a later call reports. So the log
-// stops, as after a failed write.
+// After a failed directory sync, the directory's state is unknown, whatever a later call reports. So the log stops, as
+// after a failed write.
 func TestD3_NameThatIsNotDurableStopsTheLog(t *testing.T) {
 	for n := 1; ; n++ {
 		d := memfs.New()
 		l := mustOpen(t, d, small)
 		m := fill(t, l, model{}, 30, 0)
-		fill(t, l, m, 1, 1) // all but the last segment can go: some are kept for later, and the next one is made of one
+		fill(t, l, m, 1, 1) // all but the last segment are dead: some become spares, and one of those the next segment
 		fault := &memfs.Fault{
 			N: n, Err: syscall.EIO, Match: func(op memfs.Op, _ string) bool { return op == memfs.OpSyncDir },
 		}
@@ -466,8 +466,8 @@ func TestD3_NameThatIsNotDurableStopsTheLog(t *testing.T) {
 	}
 }
 
-// Where a system cannot reserve blocks a segment has its size all the same, and a full disk is found by Prepare,
-// which may fail, and not by Append.
+// Without preallocation a segment still has its full size, so a full disk is detected by Prepare, which may fail, and
+// not by Append.
 func TestD9_FullDiskThatCannotReserve(t *testing.T) {
 	d := memfs.New()
 	d.SetHook(func(op memfs.Op, _ string) error {
@@ -491,11 +491,11 @@ func TestD9_FullDiskThatCannotReserve(t *testing.T) {
 		t.Errorf("two segments of %d bytes have %d", small.SegmentBytes, bytes)
 	}
 	m = fill(t, l, m, 10, 0)
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }
 
-// A file that could neither be made nor removed is in the way of the next try. That must not fail for it for ever,
-// or each Append that needs a segment would wait for one.
+// A file whose creation and removal both failed must not block later attempts forever, or each Append that needs a
+// segment would have to wait for one.
 func TestHalfMadeSegmentGivesWay(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -510,17 +510,17 @@ func TestHalfMadeSegmentGivesWay(t *testing.T) {
 	}
 	d.SetHook(nil)
 	if names := namesOf(t, d); len(names) != 2 {
-		t.Fatalf("the folder holds %q", names)
+		t.Fatalf("the directory contains %q", names)
 	}
 	m := fill(t, l, model{}, 1, 0)
 	if err := l.Prepare(); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, d, small, m)
+	mustRecover(t, d, small, m)
 }
 
-// Stats responds at any moment, also while a segment is being started. On a stuck disk that takes for ever, and is
-// why people ask.
+// Stats never blocks, even during a rotation. On a stuck disk a rotation takes forever, which is just when operators
+// need the statistics.
 func TestStatsWhileTheDiskWorks(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)

@@ -2,4 +2,4 @@
 
 package wal
 
-const raced = false
+const raceEnabled = false

@@ -11,28 +11,28 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Entries returns a group's entries from index from on, at most to index to and about bytesMax bytes of them by
+// Entries returns a group's entries in the inclusive range from..to, limited to about bytesMax bytes as measured by
 // raft.Entry.Size, but at least one. The caller owns the entries, whose Data share memory.
 //
-// It fails with ErrNotFound if the log does not hold entry from. The log may have held it when the caller last
-// looked, because another leader's entries supersede. Any other failure stops the log: something that was
-// acknowledged cannot be read, and so is lost. With Options.Corrupt, a *CorruptError does not stop it.
+// It fails with ErrNotFound if the log does not hold entry from. That can happen even if the caller has just seen it,
+// because a new leader's entries may have superseded it. Any other failure stops the log, because an acknowledged entry
+// that cannot be read is lost. With Options.Corrupt, a *CorruptError does not stop it.
 func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
 	if from > to {
 		must.Be(false, "a range of entries is not empty: %d..%d", from, to)
 	}
-	pieces, err := l.plan(g, from, to, bytesMax)
+	refs, err := l.pinRecords(g, from, to, bytesMax)
 	if err != nil {
 		return nil, err
 	}
-	defer unpin(pieces)
+	defer unpin(refs)
 	var count raft.Index
-	for _, p := range pieces {
+	for _, p := range refs {
 		count += p.last + 1 - max(p.first, from)
 	}
 	es := make([]raft.Entry, 0, count)
 	var bytes uint64
-	for _, p := range pieces {
+	for _, p := range refs {
 		got, err := p.read(l.logDir)
 		if l.tolerates(p.segment, err) {
 			return nil, err
@@ -58,17 +58,17 @@ func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]r
 	return es, nil
 }
 
-// piece is a record to read, of which the entries up to last are wanted.
-type piece struct {
+// recordRef identifies a record to read. Only its entries up to last are wanted.
+type recordRef struct {
 	span
 	group   raft.GroupID
 	segment *segment
 	last    raft.Index
 }
 
-// plan lists the records to read. It takes them from the index at one moment: entries that are superseded while they
-// are read may be returned, but never a mixture with those that supersede them.
-func (l *Log) plan(id raft.GroupID, from, to raft.Index, bytesMax uint64) ([]piece, error) {
+// pinRecords lists the records to read, and pins their segments. It reads the index atomically: entries that are
+// superseded during the read may be returned, but never mixed with their replacements.
+func (l *Log) pinRecords(id raft.GroupID, from, to raft.Index, bytesMax uint64) ([]recordRef, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if l.err != nil {
@@ -82,32 +82,32 @@ func (l *Log) plan(id raft.GroupID, from, to raft.Index, bytesMax uint64) ([]pie
 		return nil, fmt.Errorf("wal: group %d: %w: %d..%d of a log %d..%d", id, ErrNotFound, from, to, g.first, g.last)
 	}
 	to = min(to, g.last)
-	var pieces []piece
+	var refs []recordRef
 	var bytes uint64
 	for k := g.find(from); k < len(g.spans) && g.spans[k].first <= to; k++ {
-		if len(pieces) > 0 && bytes >= bytesMax {
+		if len(refs) > 0 && bytes >= bytesMax {
 			break
 		}
-		p := piece{span: g.spans[k], group: id, last: min(to, g.end(k))}
+		p := recordRef{span: g.spans[k], group: id, last: min(to, g.end(k))}
 		p.segment = l.segmentOf(p.span)
-		if p.first >= from { // else nearly all of it may be below from
+		if p.first >= from { // otherwise most of the record may lie before from
 			bytes += uint64(p.length)
 		}
-		p.segment.readers.Add(1) // or the file could become another segment while it is read
-		pieces = append(pieces, p)
+		p.segment.readers.Add(1) // keeps the file from being recycled during the read
+		refs = append(refs, p)
 	}
-	return pieces, nil
+	return refs, nil
 }
 
-// unpin lets go of the segments that plan has taken hold of.
-func unpin(pieces []piece) {
-	for _, p := range pieces {
+// unpin releases the segments that pinRecords has pinned.
+func unpin(refs []recordRef) {
+	for _, p := range refs {
 		p.segment.readers.Add(-1)
 	}
 }
 
 // read reads the record back and verifies that it is still what was written.
-func (p piece) read(d logDir) ([]raft.Entry, error) {
+func (p recordRef) read(d logDir) ([]raft.Entry, error) {
 	b := make([]byte, p.length)
 	if _, err := p.segment.file.ReadAt(b, int64(p.offset)); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read group %d from entry %d: %w", p.group, p.first, err)

@@ -9,11 +9,11 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Reader reads a log to which nobody appends, and changes nothing on disk.
+// Reader gives read-only access to a log that is not open for appending.
 type Reader struct{ log *Log }
 
-// Read reads the log in dir as Open would recover it, and fails as Open does. A directory that is not there is an empty
-// log. As for Open, the caller ensures that nobody else uses the directory.
+// Read reads the log in dir as Open would recover it, and returns the same errors. A missing directory is an empty log.
+// As for Open, the caller must ensure exclusive use of the directory.
 func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -30,8 +30,8 @@ func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 		}
 		return &Reader{log: newLog(fsys, dir, o)}, nil
 	}
-	// The held frame is read where it is. Open would keep it, too, and write it anew.
-	err := r.settle()
+	// The pending frame is read in place. Open would keep it too, but rewrite it.
+	err := r.applyPending()
 	if lost := l.missing(); err == nil && len(lost) > 0 {
 		err = &CorruptError{
 			File:   l.path(segmentName(l.firstSeq)),
@@ -46,10 +46,10 @@ func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 	return &Reader{log: l}, nil
 }
 
-// Groups returns what is in the log, ascending by group. The caller owns it.
+// Groups returns the state of all groups, ascending by ID. The caller owns the result.
 func (r *Reader) Groups() []Recovered { return r.log.Groups() }
 
-// Group returns what is in the log of one group, as Log.Group does.
+// Group returns the state of one group, like Log.Group.
 func (r *Reader) Group(id raft.GroupID) Recovered { return r.log.Group(id) }
 
 // Entries returns entries as Log.Entries does.

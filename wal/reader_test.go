@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// readOnly is a hook that fails what would change a disk.
+// readOnly is a hook that fails every operation that would modify the disk.
 func readOnly(op memfs.Op, _ string) error {
 	switch op {
 	case memfs.OpOpen, memfs.OpList, memfs.OpReadAt:
@@ -16,8 +16,7 @@ func readOnly(op memfs.Op, _ string) error {
 	return errors.New("this changes the disk")
 }
 
-// TestReadIsOpenWithoutChanges: whatever state a process has left the log in, Read finds what Open would, and writes
-// nothing.
+// TestReadIsOpenWithoutChanges: whatever state the log was left in, Read finds the same as Open, and writes nothing.
 func TestReadIsOpenWithoutChanges(t *testing.T) {
 	for _, words := range []string{
 		"", "open", "open prepare", "open append", "open append append prepare", "open append open open",
@@ -42,7 +41,7 @@ func TestReadIsOpenWithoutChanges(t *testing.T) {
 	}
 }
 
-// TestReadRefusesDamage: a log that Open would reject is not read either.
+// TestReadRefusesDamage: Read rejects a log that Open would reject.
 func TestReadRefusesDamage(t *testing.T) {
 	f := startAfter(t, "open append append append")
 	disk := f.disk.KillClone()
@@ -50,6 +49,6 @@ func TestReadRefusesDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Read(disk, dir, small); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("Read says %v, want that the log is damaged", err)
+		t.Errorf("Read returned %v, want a corruption error", err)
 	}
 }

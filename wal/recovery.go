@@ -11,41 +11,41 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// recovery rebuilds a log from its files and decides, where bytes are not valid, between an interrupted write and
-// corruption. The package documentation has the argument. Nothing on disk changes before it has decided.
+// recovery rebuilds a log from its files, and decides whether invalid bytes are an interrupted write or corruption. The
+// package documentation has the argument. Nothing on disk changes before that decision.
 type recovery struct {
 	log      *Log
-	segments []*found // in use, by seq
-	spare    *found   // the segment after them: prepared, or of an interrupted rotation; nil if there is none
-	temps    []string // names of files that a crash left half-made
+	segments []*segmentFile // in use, by seq
+	spare    *segmentFile   // the next segment, prepared or left by an interrupted rotation; may be nil
+	temps    []string       // names of leftover temporary files
 	opened   []vfs.File
 
-	b   []byte // the segment that is being read, as far as it is loaded
+	b   []byte // the loaded prefix of the current segment
 	lsn uint64 // of the next frame
 	crc uint32 // of the last frame
 
-	// held is the last frame read. It is applied once something says that it was durable. What is held at the end may
-	// be sound in the page cache only, so resume writes it anew.
-	held *held
+	// pending is the last frame read. It is applied once a later write proves that it was durable. The frame that is
+	// still pending at the end may be valid only in the page cache, so resume rewrites it.
+	pending *pendingFrame
 }
 
-// found is a file with a segment's name.
-type found struct {
+// segmentFile is a segment file found during recovery.
+type segmentFile struct {
 	segment
 	header header
-	valid  bool // its header is
+	valid  bool // the header is valid
 }
 
-type held struct {
+type pendingFrame struct {
 	frame
-	payload  []byte
-	in       *found // where it was read
-	at       int64
-	offset   int64 // where it is from now on, in segment seq
-	restates bool  // it is the first one of its segment
+	payload      []byte
+	in           *segmentFile // where it was read
+	at           int64
+	offset       int64 // its offset from now on, in segment seq
+	isCheckpoint bool  // it is the first frame of its segment
 }
 
-// RecoveredPosition returns the Position that Open has found. Open may write the last batch again, at the next one.
+// RecoveredPosition returns the Position that Open found. Open may rewrite the last batch at the next position.
 func (l *Log) RecoveredPosition() uint64 { return l.recovered }
 
 func (r *recovery) run() error {
@@ -62,14 +62,15 @@ func (r *recovery) run() error {
 	return r.log.rewriteSummary()
 }
 
-// read reads the log, but for the held frame, and changes nothing. reusable says that there is a blank segment.
+// read reads the log without applying the pending frame or changing the disk. reusable means that there is a blank
+// segment.
 func (r *recovery) read() (reusable bool, err error) {
 	r.lsn++ // the first frame of a new log
 	files, err := r.list()
 	if err != nil {
 		return false, err
 	}
-	if err := r.judgeHeaders(files); err != nil {
+	if err := r.checkHeaders(files); err != nil {
 		return false, err
 	}
 	if len(r.segments) > 0 {
@@ -78,20 +79,20 @@ func (r *recovery) read() (reusable bool, err error) {
 	if err := r.readSegments(); err != nil {
 		return false, err
 	}
-	if reusable, err = r.judgeSpare(); err != nil {
+	if reusable, err = r.checkSpare(); err != nil {
 		return false, err
 	}
 	return reusable, r.checkSummary()
 }
 
 // list opens the files with a segment's name and reads their headers.
-func (r *recovery) list() ([]*found, error) {
+func (r *recovery) list() ([]*segmentFile, error) {
 	l := r.log
 	names, err := l.fs.List(l.dir)
 	if err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
-	var files []*found
+	var files []*segmentFile
 	for _, name := range names {
 		if isTempName(name) {
 			r.temps = append(r.temps, name)
@@ -105,7 +106,7 @@ func (r *recovery) list() ([]*found, error) {
 			return nil, fmt.Errorf("wal: %w", err)
 		}
 		r.opened = append(r.opened, file)
-		f := &found{segment: segment{seq: seq, file: file}}
+		f := &segmentFile{segment: segment{seq: seq, file: file}}
 		if err := r.readHeader(f); err != nil {
 			return nil, err
 		}
@@ -114,7 +115,7 @@ func (r *recovery) list() ([]*found, error) {
 	return files, nil
 }
 
-func (r *recovery) readHeader(f *found) error {
+func (r *recovery) readHeader(f *segmentFile) error {
 	l := r.log
 	size, err := f.file.Size()
 	if err != nil {
@@ -155,8 +156,8 @@ func readFull(f vfs.File, b []byte, offset int64) error {
 	return err
 }
 
-// judgeHeaders determines which segments are in use. Behind them there may be one more, which was prepared.
-func (r *recovery) judgeHeaders(files []*found) error {
+// checkHeaders determines which segments are in use. One more, prepared but unused, may follow them.
+func (r *recovery) checkHeaders(files []*segmentFile) error {
 	used := 0
 	for i, f := range files {
 		if f.valid {
@@ -192,28 +193,28 @@ func (r *recovery) judgeHeaders(files []*found) error {
 	return nil
 }
 
-// loadBytes is how much of a segment is read at a time. The checksums then find it in the CPU's cache, the kernel reads
-// ahead meanwhile, and the unused end of a segment is not read.
+// loadBytes is how much of a segment is read at a time. The data is then still in the CPU cache for checksumming, the
+// kernel reads ahead meanwhile, and the unused end of a segment is not read.
 const loadBytes = 256 << 10
 
-// load extends r.b to the offset end of a segment, at least. r.b is empty, or the start of that segment.
-func (r *recovery) load(f *found, end int64) error {
-	has := int64(len(r.b))
-	if has >= min(end, f.size) {
+// load extends r.b to at least the offset end of a segment. r.b must be empty, or a prefix of that segment.
+func (r *recovery) load(f *segmentFile, end int64) error {
+	loaded := int64(len(r.b))
+	if loaded >= min(end, f.size) {
 		return nil
 	}
 	if int64(cap(r.b)) < f.size {
 		r.b = make([]byte, 0, f.size)
 	}
-	r.b = r.b[:min(max(end, has+loadBytes), f.size)]
-	if err := readFull(f.file, r.b[has:], has); err != nil {
+	r.b = r.b[:min(max(end, loaded+loadBytes), f.size)]
+	if err := readFull(f.file, r.b[loaded:], loaded); err != nil {
 		return fmt.Errorf("wal: %w", err)
 	}
 	return nil
 }
 
 // loadFrame loads as much as the frame at an offset claims to have, and returns the bytes from there on.
-func (r *recovery) loadFrame(f *found, at int64) ([]byte, error) {
+func (r *recovery) loadFrame(f *segmentFile, at int64) ([]byte, error) {
 	err := r.load(f, at+frameHeaderBytes)
 	if err == nil {
 		err = r.load(f, at+claimedBytes(r.b[min(at, f.size):]))
@@ -251,52 +252,52 @@ func (r *recovery) readSegment(i int) error {
 		}
 		fr, payload, ok := parseFrame(b, f.seq, r.log.seed)
 		if !ok || fr.lsn != r.lsn || fr.prevCRC != r.crc {
-			if err := r.judgeEnd(i, at); err != nil {
+			if err := r.checkEnd(i, at); err != nil {
 				return err
 			}
 			break
 		}
-		h := &held{frame: fr, payload: payload, in: f, at: at, offset: at}
-		h.restates = at == blockBytes && fr.lsn > 1
-		if err := r.hold(h); err != nil {
+		h := &pendingFrame{frame: fr, payload: payload, in: f, at: at, offset: at}
+		h.isCheckpoint = at == blockBytes && fr.lsn > 1
+		if err := r.setPending(h); err != nil {
 			return err
 		}
 		at += fr.bytes()
 	}
 	f.end = at
-	f.zeroed = at // the blocks after it may only be reserved, and that shows when the segment is used again
+	f.zeroed = at // later blocks may be only preallocated, which matters when the segment is recycled
 	if !last {
 		next := r.segments[i+1]
 		if next.header.firstLSN != r.lsn || next.header.prevCRC != r.crc {
 			return r.corrupt(next, 0, fmt.Sprintf("it continues frame %d, but %s ends with a different frame %d",
 				next.header.firstLSN-1, segmentName(f.seq), r.lsn-1))
 		}
-		return r.settle() // a segment is started when all before it is durable
+		return r.applyPending() // a segment is started only when all earlier frames are durable
 	}
-	if r.held != nil && r.held.lsn < f.header.syncedLSN {
-		return r.settle()
+	if r.pending != nil && r.pending.lsn < f.header.syncedLSN {
+		return r.applyPending()
 	}
-	if r.held != nil {
-		r.held.payload = append([]byte(nil), r.held.payload...) // r.b is read into again
+	if r.pending != nil {
+		r.pending.payload = append([]byte(nil), r.pending.payload...) // r.b will be reused
 	}
 	return nil
 }
 
-// hold settles the frame before h, which h says was durable, and keeps h.
-func (r *recovery) hold(h *held) error {
-	if err := r.settle(); err != nil {
+// setPending applies the previous frame, which h proves durable, and makes h the pending frame.
+func (r *recovery) setPending(h *pendingFrame) error {
+	if err := r.applyPending(); err != nil {
 		return err
 	}
 	if h.flags != 0 {
 		return fmt.Errorf("wal: %s at offset %d: %w: frame flags %x", r.path(h.in), h.at, ErrUnsupported, h.flags)
 	}
-	r.held, r.lsn, r.crc = h, h.lsn+1, h.crc
+	r.pending, r.lsn, r.crc = h, h.lsn+1, h.crc
 	return nil
 }
 
-// judgeEnd is called where the frames of segment i end: there is no frame r.lsn at offset at. It returns an error if
-// that frame was durable once, and nil if its write was interrupted or never started.
-func (r *recovery) judgeEnd(i int, at int64) error {
+// checkEnd is called where the frames of segment i end: there is no frame r.lsn at offset at. It returns an error if
+// that frame was once durable, and nil if its write was interrupted or never started.
+func (r *recovery) checkEnd(i int, at int64) error {
 	f := r.segments[i]
 	if err := r.load(f, f.size); err != nil {
 		return err
@@ -323,9 +324,9 @@ func (r *recovery) judgeEnd(i int, at int64) error {
 	return nil
 }
 
-// nextFrame finds the first valid frame from offset at on whose LSN is lsn or later. It looks at every block, because
-// a corrupt frame does not say where the next one starts.
-func (r *recovery) nextFrame(f *found, at int64, lsn uint64) (int64, frame) {
+// nextFrame finds the first valid frame at or after offset at whose LSN is at least lsn. It checks every block, because
+// the length of a corrupt frame cannot be trusted.
+func (r *recovery) nextFrame(f *segmentFile, at int64, lsn uint64) (int64, frame) {
 	for ; at < f.size; at += blockBytes {
 		if fr, _, ok := parseFrame(r.b[at:], f.seq, r.log.seed); ok && fr.lsn >= lsn {
 			return at, fr
@@ -334,9 +335,9 @@ func (r *recovery) nextFrame(f *found, at int64, lsn uint64) (int64, frame) {
 	return -1, frame{}
 }
 
-// judgeSpare looks at the segment after the last one in use, whose header was never durable: so there can be no frames
-// of it, only of segments that the file was before. reusable says that there is such a segment.
-func (r *recovery) judgeSpare() (reusable bool, err error) {
+// checkSpare checks the segment after the last one in use. Its header was never durable, so it must hold no frames of
+// its own, only stale ones from before it was recycled. reusable means that it exists and can be reused.
+func (r *recovery) checkSpare() (reusable bool, err error) {
 	f := r.spare
 	if f == nil {
 		return false, nil
@@ -353,13 +354,13 @@ func (r *recovery) judgeSpare() (reusable bool, err error) {
 	return f.size >= segmentBytesMin && f.size%blockBytes == 0, nil
 }
 
-// settle applies the held frame: puts its records into the index.
-func (r *recovery) settle() error {
-	h := r.held
+// applyPending adds the records of the pending frame to the index.
+func (r *recovery) applyPending() error {
+	h := r.pending
 	if h == nil {
 		return nil
 	}
-	r.held = nil
+	r.pending = nil
 	rest := h.payload
 	group := raft.GroupID(0)
 	for n := uint32(0); n < h.records; n++ {
@@ -374,14 +375,14 @@ func (r *recovery) settle() error {
 		}
 		at := h.offset + frameHeaderBytes + int64(len(h.payload)-len(rest))
 		switch {
-		case !h.restates:
+		case !h.isCheckpoint:
 			err = r.log.restore(&rec, h.seq, at, record[:len(record)-len(left)])
 		case n > 0 && rec.Group <= group:
 			err = fmt.Errorf("group %d follows group %d in a checkpoint", rec.Group, group)
 		case h.in == r.segments[0]:
 			err = r.log.restoreGroup(&rec)
 		default:
-			err = r.log.checkRestated(&rec)
+			err = r.log.verifyCheckpoint(&rec)
 		}
 		if err != nil {
 			return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d has a valid checksum but is inconsistent: %v",
@@ -389,7 +390,7 @@ func (r *recovery) settle() error {
 		}
 		group, rest = rec.Group, left
 	}
-	if h.restates && h.records != r.log.groupCount() {
+	if h.isCheckpoint && h.records != r.log.groupCount() {
 		return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d has a valid checksum but is inconsistent: its checkpoint "+
 			"has %d of %d groups", h.lsn, h.records, r.log.groupCount()))
 	}
@@ -400,9 +401,9 @@ func (r *recovery) settle() error {
 	return nil
 }
 
-func (r *recovery) path(f *found) string { return r.log.path(segmentName(f.seq)) }
+func (r *recovery) path(f *segmentFile) string { return r.log.path(segmentName(f.seq)) }
 
-// closeFiles closes what was opened, after a failure.
+// closeFiles closes all opened files after a failure.
 func (r *recovery) closeFiles() {
 	for _, f := range r.opened {
 		f.Close()

@@ -7,30 +7,31 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// resume makes the log ready to append: in a segment of its own, which restates all groups and repeats the held
-// frame. It never appends after what a crash may have torn, because bytes of the torn write that stand further on
-// could join the chain again.
+// resume makes the log ready for appends, in a new segment that starts with a checkpoint and a copy of the pending
+// frame. It never appends after a possibly torn frame, because leftover bytes of the torn write could become part of
+// the chain again.
 func (r *recovery) resume(reusable bool) error {
 	l := r.log
-	if h := r.held; h != nil && (h.restates || h.records == 0) {
-		// What it says the new segment says too: of the groups, or that the frame before it was durable.
-		if err := r.settle(); err != nil {
+	if h := r.pending; h != nil && (h.isCheckpoint || h.records == 0) {
+		// No copy is needed: the new segment has its own checkpoint, and also confirms that the previous frame was
+		// durable.
+		if err := r.applyPending(); err != nil {
 			return err
 		}
 		r.lsn, r.crc = h.lsn, h.prevCRC
 	}
 	cut := header{firstLSN: r.lsn, prevCRC: r.crc}
-	if r.held != nil {
-		cut = header{firstLSN: r.held.lsn, prevCRC: r.held.prevCRC}
+	if r.pending != nil {
+		cut = header{firstLSN: r.pending.lsn, prevCRC: r.pending.prevCRC}
 	}
 	seq := uint64(1)
 	if n := len(r.segments); n > 0 {
 		last := r.segments[n-1]
 		seq = last.seq + 1
-		restating := min(last.header.firstLSN-1, 1) // frames
-		if cut.firstLSN <= last.header.firstLSN+restating {
-			// Nothing before the cut is in it, so nothing says that its header is durable: a segment after it could
-			// outlive it. Replacing it also keeps restarts from leaving a segment each.
+		checkpoints := min(last.header.firstLSN-1, 1) // 0 or 1
+		if cut.firstLSN <= last.header.firstLSN+checkpoints {
+			// It holds nothing before the cut, so nothing proves that its header is durable, and a later segment could
+			// survive a crash without it. Replacing it also keeps each restart from adding a segment.
 			seq, r.segments = last.seq, r.segments[:n-1]
 			cut = header{firstLSN: last.header.firstLSN, prevCRC: last.header.prevCRC}
 		}
@@ -60,24 +61,24 @@ func (r *recovery) resume(reusable bool) error {
 	return nil
 }
 
-// firstFrames makes the frames that segment s starts with, and settles the held one.
+// firstFrames builds the initial frames of segment s, and applies the pending frame.
 func (r *recovery) firstFrames(s *segment) (frames []byte, err error) {
 	l := r.log
 	if l.lsn > 1 {
-		b, records := l.restate()
+		b, records := l.encodeCheckpoint()
 		frames = l.seal(s, b, records)
 	}
 	//mutant:false wal-last-frame-dropped
-	if h := r.held; h != nil {
+	if h := r.pending; h != nil {
 		b := append(make([]byte, frameHeaderBytes), h.payload...)
 		h.seq, h.offset = s.seq, blockBytes+int64(len(frames))
 		frames = append(frames, l.seal(s, b, h.records)...)
-		err = r.settle()
+		err = r.applyPending()
 	}
 	return frames, err
 }
 
-// makeSegment makes s, complete and synced before it gets its name: until then recovery would find what it found now.
+// makeSegment writes and syncs s before it renames it, so that until then recovery would find the log unchanged.
 func (r *recovery) makeSegment(s *segment, h header, frames []byte, reusable bool) error {
 	const temp = segmentPrefix + "open" + tempSuffix
 	l := r.log
@@ -103,10 +104,10 @@ func (r *recovery) makeSegment(s *segment, h header, frames []byte, reusable boo
 			return err
 		}
 	}
-	return l.name(temp, s.seq)
+	return l.install(temp, s.seq)
 }
 
-// makeBlank gives s a file of at least s.size zeros named temp, for which it takes the blank spare segment if it can.
+// makeBlank gives s a zeroed file named temp of at least s.size bytes, reusing the spare segment if possible.
 func (r *recovery) makeBlank(s *segment, temp string, reusable bool) (err error) {
 	l := r.log
 	if reusable && r.spare.size >= s.size {
@@ -115,7 +116,7 @@ func (r *recovery) makeBlank(s *segment, temp string, reusable bool) (err error)
 			return err
 		}
 		r.spare = nil
-		// Else a crash could give the old name back to a file that is half made into another segment.
+		// Otherwise a crash could restore the old name of a file that is partly rewritten as another segment.
 		//mutant:nil wal-spare-rename-not-synced
 		return l.fs.SyncDir(l.dir)
 	}
@@ -129,7 +130,7 @@ func (r *recovery) makeBlank(s *segment, temp string, reusable bool) (err error)
 func (r *recovery) closeOthers() {
 	for _, f := range r.opened {
 		if !slices.ContainsFunc(r.log.segments, func(s *segment) bool { return s.file == vfs.File(f) }) {
-			f.Close() // it was only read, so its error says nothing
+			f.Close() // it was only read, so the error does not matter
 		}
 	}
 }

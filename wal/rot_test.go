@@ -18,12 +18,12 @@ import (
 type sample struct {
 	disk   *memfs.FS
 	log    *Log
-	models []model // after so many batches
+	models []model // indexed by the number of batches
 }
 
 const (
 	sampleBatches = 10
-	sampleFrames  = 7 // in the first segment; the second one begins with one that restates
+	sampleFrames  = 7 // in the first segment; the second one starts with a checkpoint
 )
 
 func newSample(t testing.TB) *sample {
@@ -60,8 +60,8 @@ func (s *sample) tryAppend(i int) error {
 	return err
 }
 
-// beginSegment fills the second segment, and loses power when the third one has its header, durably, and no frame yet.
-func (s *sample) beginSegment() error {
+// crashDuringRotation fills the second segment, and loses power when the third has a durable header but no frame yet.
+func (s *sample) crashDuringRotation() error {
 	if err := s.log.Prepare(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (s *sample) last() model { return s.models[len(s.models)-1] }
 
 func segmentPath(seq int) string { return path.Join(dir, segmentName(uint64(seq))) }
 
-// at is where batch i is, counted from 0.
+// at returns the location of batch i, counted from 0.
 func (s *sample) at(i int) (file string, offset int64) {
 	second := i / sampleFrames
 	return segmentPath(1 + second), int64(1+i%sampleFrames+second) * blockBytes
@@ -109,7 +109,7 @@ func contentsOf(t testing.TB, d *memfs.FS, name string) []byte {
 	return b
 }
 
-// rewrite gives a file other contents, durably.
+// rewrite durably replaces a file's contents.
 func rewrite(t testing.TB, d *memfs.FS, name string, b []byte) {
 	t.Helper()
 	f, err := d.Open(name)
@@ -122,15 +122,15 @@ func rewrite(t testing.TB, d *memfs.FS, name string, b []byte) {
 	}
 }
 
-// refused opens a corrupt log, which must fail, and change nothing: it must fail again in the same way.
-func refused(t testing.TB, d *memfs.FS) *CorruptError {
+// mustReject opens a corrupt log. Open must fail without changing anything, and then fail again in the same way.
+func mustReject(t testing.TB, d *memfs.FS) *CorruptError {
 	t.Helper()
 	d.SetHook(func(op memfs.Op, name string) error {
 		switch op {
 		case memfs.OpMkdirAll, memfs.OpList, memfs.OpOpen, memfs.OpReadAt:
 			return nil
 		}
-		t.Errorf("%v %s while a damaged log is opened", op, name)
+		t.Errorf("%v %s while a corrupt log is opened", op, name)
 		return nil
 	})
 	defer d.SetHook(nil)
@@ -138,7 +138,7 @@ func refused(t testing.TB, d *memfs.FS) *CorruptError {
 	for range 2 {
 		l, err := Open(d, dir, small)
 		if err == nil {
-			t.Fatalf("opened a damaged log: %+v", l.Groups())
+			t.Fatalf("opened a corrupt log: %+v", l.Groups())
 		}
 		if !errors.Is(err, ErrCorrupt) || !errors.As(err, &ce) {
 			t.Fatalf("error is %v", err)
@@ -147,16 +147,16 @@ func refused(t testing.TB, d *memfs.FS) *CorruptError {
 	return ce
 }
 
-// The catalogue's own scenario: one bit of the third of ten.
+// The catalogue's own scenario: one flipped bit in the third of ten batches.
 func TestD2_RotInTheMiddleIsRefused(t *testing.T) {
 	s := newSample(t)
 	file, offset := s.at(2)
 	if err := s.disk.Flip(file, offset+frameHeaderBytes+20, 0x10); err != nil {
 		t.Fatal(err)
 	}
-	ce := refused(t, s.disk)
+	ce := mustReject(t, s.disk)
 	if ce.File != file || ce.Offset != offset {
-		t.Errorf("damage is said to be in %s at %d, want %s at %d", ce.File, ce.Offset, file, offset)
+		t.Errorf("corruption is reported in %s at %d, want %s at %d", ce.File, ce.Offset, file, offset)
 	}
 	if want := []Range{{1, 3, 3}, {2, 5, 6}}; !slices.Equal(ce.Lost, want) {
 		t.Errorf("lost is %v, want %v", ce.Lost, want)
@@ -169,29 +169,29 @@ func TestD2_RotInTheMiddleIsRefused(t *testing.T) {
 	}
 }
 
-// place is a block of a segment.
-type place struct{ segment, block int }
+// blockID identifies a block of a segment.
+type blockID struct{ segment, block int }
 
-// Each byte of each block, and the log in each state: corruption is rejected; it is cut off where nothing on disk says
-// that the bytes were durable, which is so for the last frame until the next one, Vouch, Close or Open; and it does no
-// harm where the bytes say nothing.
+// Corrupts each byte of each block, for each state of the log. The log is rejected, with two exceptions. It is
+// truncated if nothing on disk confirms that the bytes were durable, which holds for the last frame until the next
+// frame, Vouch, Close or Open. And corruption of unused bytes is harmless.
 func TestD2_AnyByte(t *testing.T) {
 	const harmless, cut = "harmless", "cut"
 	for _, v := range []struct {
-		name string
-		then func(s *sample) error
-		not  map[place]string // refused
+		name       string
+		then       func(s *sample) error
+		exceptions map[blockID]string // blocks whose corruption is not rejected
 	}{
-		{"killed", func(*sample) error { return nil }, map[place]string{{2, 4}: cut}},
-		{"vouched for", func(s *sample) error { return s.log.Vouch() }, map[place]string{{2, 5}: harmless}},
-		{"closed", func(s *sample) error { return s.log.Close() }, map[place]string{{2, 5}: harmless}},
-		{"reopened", (*sample).reopen, map[place]string{{2, 4}: harmless}}, // it is repeated in segment 3
+		{"killed", func(*sample) error { return nil }, map[blockID]string{{2, 4}: cut}},
+		{"confirmed", func(s *sample) error { return s.log.Vouch() }, map[blockID]string{{2, 5}: harmless}},
+		{"closed", func(s *sample) error { return s.log.Close() }, map[blockID]string{{2, 5}: harmless}},
+		{"reopened", (*sample).reopen, map[blockID]string{{2, 4}: harmless}}, // it is repeated in segment 3
 		{"closed and reopened", func(s *sample) error {
 			return errors.Join(s.log.Close(), s.reopen())
-		}, map[place]string{{2, 5}: harmless}},
-		{"prepared", func(s *sample) error { return s.log.Prepare() }, map[place]string{{2, 4}: cut}},
-		// The third one's header says that the second one's last frame was durable; nothing says that the header was.
-		{"killed while a segment begins", (*sample).beginSegment, map[place]string{{3, 0}: harmless}},
+		}, map[blockID]string{{2, 5}: harmless}},
+		{"prepared", func(s *sample) error { return s.log.Prepare() }, map[blockID]string{{2, 4}: cut}},
+		// The third segment's header confirms the second one's last frame, but nothing confirms that header.
+		{"killed during a rotation", (*sample).crashDuringRotation, map[blockID]string{{3, 0}: harmless}},
 	} {
 		t.Run(v.name, func(t *testing.T) {
 			s := newSample(t)
@@ -205,16 +205,16 @@ func TestD2_AnyByte(t *testing.T) {
 			for i, name := range names {
 				b := contentsOf(t, s.disk, path.Join(dir, name))
 				for offset := range b {
-					at := place{i + 1, offset / blockBytes}
-					want, isException := v.not[at]
-					end := meaningful(b[at.block*blockBytes:])
+					at := blockID{i + 1, offset / blockBytes}
+					want, isException := v.exceptions[at]
+					end := usedBytes(b[at.block*blockBytes:])
 					if padding := offset%blockBytes - end; padding >= 0 {
 						if padding%509 != 0 {
-							continue // a few of them will do
+							continue // a sample is enough
 						}
 						want = harmless
 					} else if !isException {
-						want = "refused"
+						want = "rejected"
 					}
 					d := s.disk.KillClone()
 					if err := d.Flip(path.Join(dir, name), int64(offset), 1<<(offset%8)); err != nil {
@@ -224,7 +224,7 @@ func TestD2_AnyByte(t *testing.T) {
 					got := fmt.Sprint(err)
 					switch {
 					case errors.Is(err, ErrCorrupt):
-						got = "refused"
+						got = "rejected"
 					case err == nil && s.last().diff(l) == nil:
 						got = harmless
 					case err == nil && s.models[sampleBatches-1].diff(l) == nil:
@@ -239,8 +239,8 @@ func TestD2_AnyByte(t *testing.T) {
 	}
 }
 
-// meaningful is how many bytes of a block are read at all.
-func meaningful(b []byte) int {
+// usedBytes returns how many bytes of a block recovery reads.
+func usedBytes(b []byte) int {
 	if _, err := parseHeader(b); err == nil {
 		return headerBytes
 	}
@@ -255,7 +255,7 @@ func (s *sample) reopen() (err error) {
 	return err
 }
 
-// Damage of every other kind to bytes that were durable.
+// All other kinds of corruption of durable bytes.
 func TestD2_DamageIsRefused(t *testing.T) {
 	block := func(b []byte, n int) []byte { return b[n*blockBytes : (n+1)*blockBytes] }
 	edit := func(seg int, f func(b []byte)) func(*testing.T, *sample) {
@@ -282,7 +282,7 @@ func TestD2_DamageIsRefused(t *testing.T) {
 		{"zeros at the end of a full segment", edit(1, func(b []byte) { clear(block(b, 7)) }), "no valid frame 7"},
 		{"D12 lost write", edit(2, func(b []byte) { clear(block(b, 2)) }),
 			"group 1 entries 8..8, group 2 entries 15..16"},
-		{"D12 two writes that changed places", edit(2, func(b []byte) {
+		{"D12 two writes that were swapped", edit(2, func(b []byte) {
 			x := slices.Clone(block(b, 1))
 			copy(block(b, 1), block(b, 2))
 			copy(block(b, 2), x)
@@ -340,13 +340,13 @@ func TestD2_DamageIsRefused(t *testing.T) {
 			}
 			rewrite(t, s.disk, segmentPath(1), contentsOf(t, other.disk, segmentPath(1)))
 		}, "it continues frame 7, but wal-0000000000000001 ends with a different frame 7"},
-		{"segments of another history before one that has begun", func(t *testing.T, s *sample) {
+		{"segments of another history before a newly started one", func(t *testing.T, s *sample) {
 			other := &sample{disk: memfs.New(), models: []model{{}}}
 			other.log = mustOpen(t, other.disk, small)
 			for other.log.tail.seq < 3 {
 				other.append(t, len(other.models)+20)
 			}
-			if err := s.beginSegment(); err != nil {
+			if err := s.crashDuringRotation(); err != nil {
 				t.Fatal(err)
 			}
 			for _, seq := range []int{1, 2} {
@@ -357,7 +357,7 @@ func TestD2_DamageIsRefused(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)
 			c.do(t, s)
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), c.want) {
+			if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 		})
@@ -376,12 +376,12 @@ func TestD1_AnySectorsOfTheLastWriteSurvive(t *testing.T) {
 	}
 }
 
-// tearEvery gives a disk any part of the sectors that a write at offset at has made of a file. The log must hold what
-// whole says if all of the frame is there, and else what cut says.
+// tearEvery tries every subset of the sectors of a write at offset at. The log must match whole if the entire frame
+// survived, and cut otherwise.
 func tearEvery(t *testing.T, disk *memfs.FS, file string, at int64, after []byte, cut, whole model) {
 	t.Helper()
 	before := contentsOf(t, disk, file)
-	frame := after[at:][:meaningful(after[at:])]
+	frame := after[at:][:usedBytes(after[at:])]
 	for mask := range 256 {
 		b := slices.Clone(before)
 		for k := range 8 {
@@ -393,18 +393,18 @@ func tearEvery(t *testing.T, disk *memfs.FS, file string, at int64, after []byte
 		d := disk.KillClone()
 		rewrite(t, d, file, b)
 		want := cut
-		if bytes.Equal(b[at:][:len(frame)], frame) { // sectors that are lost may have been the same before
+		if bytes.Equal(b[at:][:len(frame)], frame) { // a lost sector may have had the same content before
 			want = whole
 		}
-		l := holds(t, d, small, want)
-		// What was cut stays cut.
+		l := mustRecover(t, d, small, want)
+		// The truncation is permanent.
 		mustAppend(t, l, put(3, 1, 1, "next"))
-		holds(t, d, small, want.apply([]Save{put(3, 1, 1, "next")}))
+		mustRecover(t, d, small, want.apply([]Save{put(3, 1, 1, "next")}))
 	}
 }
 
-// A torn frame whose lost sectors turn up after recovery has cut it, valid in every respect, is not taken up again; nor
-// are frames that a client's data looks like.
+// A torn frame is not resurrected if its lost sectors appear after recovery has truncated it, although it is then fully
+// valid. Client data that looks like a frame is ignored too.
 func TestD11_StaleFramesNeverRejoin(t *testing.T) {
 	s := newSample(t)
 	next := put(1, 1, 11, "never acknowledged")
@@ -412,16 +412,16 @@ func TestD11_StaleFramesNeverRejoin(t *testing.T) {
 	mustAppend(t, s.log, next)
 	after := contentsOf(t, s.disk, segmentPath(2))
 
-	holds(t, before, small, s.last()) // its write never began
+	mustRecover(t, before, small, s.last()) // its write never started
 	rewrite(t, before, segmentPath(2), after)
-	holds(t, before, small, s.last())
+	mustRecover(t, before, small, s.last())
 	other := put(1, 1, 11, "acknowledged")
 	l := mustOpen(t, before, small)
 	mustAppend(t, l, other)
-	holds(t, before, small, s.last().apply([]Save{other}))
+	mustRecover(t, before, small, s.last().apply([]Save{other}))
 }
 
-// Recovery replaces a segment of which nothing is left by a new file, so what was torn in it cannot come back either.
+// Recovery replaces a segment without live frames by a new file, so a torn frame in it cannot reappear either.
 func TestD11_ReplacedSegmentHasNothingOfTheOldOne(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -430,16 +430,16 @@ func TestD11_ReplacedSegmentHasNothingOfTheOldOne(t *testing.T) {
 	if err := d.Flip(segmentPath(1), blockBytes, 1); err != nil { // as if torn
 		t.Fatal(err)
 	}
-	l = holds(t, d, small, model{})
+	l = mustRecover(t, d, small, model{})
 	b := contentsOf(t, d, segmentPath(1))
 	if !isZero(b[blockBytes:]) {
 		t.Fatal("the new segment is not empty")
 	}
 	mustAppend(t, l, put(1, 1, 1, "new"))
-	holds(t, d, small, model{}.apply([]Save{put(1, 1, 1, "new")}))
+	mustRecover(t, d, small, model{}.apply([]Save{put(1, 1, 1, "new")}))
 }
 
-// A frame that is written in the page cache only, because its sync failed, is made durable before it counts.
+// A frame that is only in the page cache, because its sync failed, is made durable before Open returns it.
 func TestD3_WhatOpenFindsIsDurable(t *testing.T) {
 	s := newSample(t)
 	s.disk.SetHook((&memfs.Fault{
@@ -450,11 +450,11 @@ func TestD3_WhatOpenFindsIsDurable(t *testing.T) {
 		t.Fatalf("Append: %v", err)
 	}
 	found := s.last().apply([]Save{save})
-	holds(t, s.disk, small, found)
-	holds(t, s.disk.CrashClone(memfs.CrashConfig{}), small, found)
+	mustRecover(t, s.disk, small, found)
+	mustRecover(t, s.disk.CrashClone(memfs.CrashConfig{}), small, found)
 }
 
-// A disk that loses one acknowledged write is found out by the next frame.
+// The next frame reveals that the disk lost an acknowledged write.
 func TestD12_LostWriteIsRefused(t *testing.T) {
 	s := newSample(t)
 	s.disk.SetHook((&memfs.Fault{
@@ -462,7 +462,7 @@ func TestD12_LostWriteIsRefused(t *testing.T) {
 	}).Hook)
 	s.append(t, 10)
 	s.append(t, 11)
-	ce := refused(t, s.disk)
+	ce := mustReject(t, s.disk)
 	if want := []Range{{1, 11, 11}, {2, 21, 22}}; !slices.Equal(ce.Lost, want) {
 		t.Errorf("lost is %v, want %v", ce.Lost, want)
 	}
@@ -490,15 +490,15 @@ func TestReadBackFindsRot(t *testing.T) {
 	}
 }
 
-// Random corruption of a random log: never a panic, never a log that there never was.
+// Random corruption of a random log never causes a panic, and never recovers a state that did not exist.
 func TestD2_RandomDamage(t *testing.T) {
 	seeds := 40
-	if raced {
+	if raceEnabled {
 		seeds = 5
 	}
 	for seed := range uint64(seeds) {
 		rnd := rand.New(rand.NewPCG(seed, 6))
-		f := &life{
+		f := &workload{
 			disk: memfs.New(), rnd: rnd, acked: model{}, pending: model{}, history: []model{{}}, cold: seed%2 == 1,
 		}
 		if err := f.run(30); err != nil {
@@ -525,7 +525,7 @@ func TestD2_RandomDamage(t *testing.T) {
 				}
 				continue
 			}
-			// Where the corruption reaches to the end of the log, it is cut like an interrupted write.
+			// Corruption that extends to the end of the log is truncated like an interrupted write.
 			if !slices.ContainsFunc(f.history, func(m model) bool { return m.diff(l) == nil }) {
 				t.Fatalf("seed %d: the log was never so: %+v", seed, l.Groups())
 			}
@@ -533,9 +533,9 @@ func TestD2_RandomDamage(t *testing.T) {
 	}
 }
 
-// Append has started a segment, and before its own frame is durable Prepare gives back all others. What is known
-// of the groups is then in one frame, and nothing follows it. If that frame is corrupt, terms and votes are lost,
-// and the log is not taken for an empty one.
+// Append has started a segment, and Prepare reclaims all others before the batch's own frame is durable. The groups'
+// state then exists only in the checkpoint, and nothing follows it. If that frame is corrupt, terms and votes are lost,
+// and the log must not be mistaken for an empty one.
 func TestD2_OnlyTheRestatementIsLeft(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
@@ -548,22 +548,22 @@ func TestD2_OnlyTheRestatementIsLeft(t *testing.T) {
 	if len(l.segments) != 1 {
 		t.Fatalf("%d segments are left", len(l.segments))
 	}
-	holds(t, d.CrashClone(memfs.CrashConfig{}), small, model{}.apply([]Save{voted}))
+	mustRecover(t, d.CrashClone(memfs.CrashConfig{}), small, model{}.apply([]Save{voted}))
 	if err := d.Flip(segmentPath(2), blockBytes+frameHeaderBytes, 1); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, d)
+	mustReject(t, d)
 }
 
-// Any number of the oldest segments may be missing, if nothing in them is alive; else the log is rejected, and what is
-// missing is named.
+// Any number of the oldest segments may be missing if they had no live entries. Otherwise the log is rejected, and the
+// error names the missing entries.
 func TestMissingOldestSegments(t *testing.T) {
-	seeds, refusals, losses := 40, 0, 0
-	if raced {
-		seeds = 8 // fewer have no segment that can be missed
+	seeds, rejections, losses := 40, 0, 0
+	if raceEnabled {
+		seeds = 8 // with fewer, no log has a dispensable segment
 	}
 	for seed := range uint64(seeds) {
-		f := &life{
+		f := &workload{
 			disk: memfs.New(), rnd: rand.New(rand.NewPCG(seed, 7)), acked: model{}, pending: model{},
 			cold: seed%2 == 1,
 		}
@@ -577,7 +577,7 @@ func TestMissingOldestSegments(t *testing.T) {
 		d := f.disk.KillClone()
 		var live int64
 		for _, s := range l.segments[:len(l.segments)-1] {
-			want := bytesIn(f.acked, l, s.seq)
+			want := rangesIn(f.acked, l, s.seq)
 			if err := d.Remove(segmentPath(int(s.seq))); err != nil {
 				t.Fatal(err)
 			}
@@ -586,20 +586,20 @@ func TestMissingOldestSegments(t *testing.T) {
 				f.recover(t, d.KillClone(), fmt.Sprintf("seed %d, without %s", seed, segmentName(s.seq)))
 				continue
 			}
-			refusals++
-			ce := refused(t, d.KillClone())
+			rejections++
+			ce := mustReject(t, d.KillClone())
 			if !slices.Equal(ce.Lost, want) {
 				t.Fatalf("seed %d, without %s: lost is %v, want %v", seed, segmentName(s.seq), ce.Lost, want)
 			}
 		}
 	}
-	if refusals == 0 || losses == 0 {
-		t.Fatalf("%d logs were refused, and %d opened", refusals, losses)
+	if rejections == 0 || losses == 0 {
+		t.Fatalf("%d logs were rejected, and %d opened", rejections, losses)
 	}
 }
 
-// bytesIn lists the runs of entries that are in segments up to seq.
-func bytesIn(m model, l *Log, seq uint64) (rs []Range) {
+// rangesIn lists the ranges of entries in the segments up to seq.
+func rangesIn(m model, l *Log, seq uint64) (rs []Range) {
 	for id := raft.GroupID(1); id <= 3; id++ {
 		g := l.groups[id]
 		for i := m.group(id).base + 1; g != nil && i <= g.last; i++ {

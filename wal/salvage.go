@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Salvaged is what can still be read of a corrupt log. It keeps no file open.
+// Salvaged is the readable part of a corrupt log. It keeps no file open.
 //
 // The summary says which entries the log had, by index and term. Any valid frame can supply one, even a superseded
 // frame, because entries with the same index and term are equal (§3.5).
@@ -64,19 +64,19 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 		}
 	}
 	//mutant:true wal-salvage-trusts-the-tail
-	s.Complete = known.intact && len(scan.unsure) == 0 && (known.sealed || scan.ends)
+	s.Complete = known.intact && len(scan.unsure) == 0 && (known.sealed || scan.atEnd)
 	for id := range s.extents {
 		s.trimExtents(id)
 	}
 	return s, nil
 }
 
-// scanner indexes frames, and brings the summary up to date with those that a power loss has kept out of it.
+// scanner indexes frames, and replays onto the summary those that it is missing because of a power loss.
 type scanner struct {
 	*Salvaged
 	seed   uint32
 	unsure map[raft.GroupID]bool // groups whose logs a lost frame after the summary's last one may have changed
-	ends   bool                  // nothing durable followed the last frame so far
+	atEnd  bool                  // no durable frame follows the last one seen so far
 }
 
 func (s *scanner) segment(seq uint64, b []byte) {
@@ -92,9 +92,9 @@ func (s *scanner) segment(seq uint64, b []byte) {
 		case f.seq != seq || f.lsn < position:
 		case seq < s.summary.segment: // Open reuses the numbers of the last frames in a new segment
 		case f.lsn == position:
-			s.ends = fullSize || valid && at+f.bytes()+blockBytes <= size
+			s.atEnd = fullSize || valid && at+f.bytes()+blockBytes <= size
 		case f.lsn > position+1 || !fullSize: // otherwise it is a torn write, as for Open
-			s.ends = false
+			s.atEnd = false
 		}
 		if valid {
 			at += f.bytes()
@@ -106,7 +106,7 @@ func (s *scanner) segment(seq uint64, b []byte) {
 
 func (s *scanner) frame(f frame, payload []byte, at int64) {
 	if f.lsn > s.summary.position+1 {
-		s.loseFrame()
+		s.markFrameLost()
 	}
 	isNew := f.lsn > s.summary.position
 	if isNew {
@@ -115,7 +115,7 @@ func (s *scanner) frame(f frame, payload []byte, at int64) {
 	for rest := payload; len(rest) > 0; {
 		rec, left, err := wire.DecodeRecord(rest)
 		if err != nil {
-			s.loseFrame()
+			s.markFrameLost()
 			return
 		}
 		record := rest[:len(rest)-len(left)]
@@ -123,22 +123,22 @@ func (s *scanner) frame(f frame, payload []byte, at int64) {
 			offset: uint32(at + frameHeaderBytes + int64(len(payload)-len(rest))),
 			length: uint32(len(record)), crc: crc32.Checksum(record, castagnoli),
 		})
-		if isNew && s.bridges(&rec) {
+		if isNew && s.canReplay(&rec) {
 			s.summary.replay(&rec)
 		}
 		rest = left
 	}
 }
 
-func (s *scanner) loseFrame() {
+func (s *scanner) markFrameLost() {
 	for id := range s.summary.groups {
 		s.unsure[id] = true
 	}
 }
 
-// bridges reports whether a record can be replayed. After a lost frame that needs an entry of the same term as the last
-// known one: all entries in between are then of that term too.
-func (s *scanner) bridges(rec *wire.Record) bool {
+// canReplay reports whether a record can be replayed. After a lost frame, that requires an entry with the same term as
+// the last known one: all entries in between then have that term too.
+func (s *scanner) canReplay(rec *wire.Record) bool {
 	if !s.unsure[rec.Group] || !s.Summarized {
 		return true
 	}
@@ -167,7 +167,7 @@ func (s *scanner) index(rec *wire.Record, segment uint64, record span) {
 	s.extents[rec.Group] = all
 }
 
-// replay applies a record. Entries that a lost frame had get the term 0.
+// replay applies a record. Entries from a lost frame get term 0.
 func (s *summary) replay(rec *wire.Record) {
 	g := s.group(rec.Group)
 	switch rec.Kind {
@@ -177,10 +177,10 @@ func (s *summary) replay(rec *wire.Record) {
 		g.HardState = rec.HardState
 	case wire.RecordGroup:
 		g.HardState = rec.HardState
-		g.begin(rec.First, rec.BaseTerm)
+		g.startAt(rec.First, rec.BaseTerm)
 		g.endAt(rec.Last)
 	case wire.RecordBegin:
-		if g.begin(rec.First, rec.BaseTerm); rec.Reset {
+		if g.startAt(rec.First, rec.BaseTerm); rec.Reset {
 			g.endAt(rec.First - 1)
 			g.Members = raft.Entry{}
 		}
@@ -197,7 +197,7 @@ func (s *summary) replay(rec *wire.Record) {
 	}
 }
 
-func (g *Summary) begin(first raft.Index, base raft.Term) {
+func (g *Summary) startAt(first raft.Index, base raft.Term) {
 	term, has := g.Term(first)
 	g.Terms = slices.DeleteFunc(g.Terms, func(r raft.TermRun) bool { return r.First <= first })
 	if has {
@@ -232,7 +232,7 @@ func (s *Salvaged) trimExtents(id raft.GroupID) {
 	s.extents[id] = kept
 }
 
-// Groups returns what the log had, ascending by group. The caller must not change it.
+// Groups returns the state that each group had in the log, ascending by ID. The caller must not modify it.
 func (s *Salvaged) Groups() (all []Summary) {
 	for _, id := range s.summary.ids() {
 		all = append(all, s.Group(id))
@@ -240,7 +240,7 @@ func (s *Salvaged) Groups() (all []Summary) {
 	return all
 }
 
-// Group returns what the log had of one group: Summary{} if nothing.
+// Group returns the state that one group had in the log, or Summary{} if it is unknown.
 func (s *Salvaged) Group(id raft.GroupID) Summary {
 	if g := s.summary.groups[id]; g != nil {
 		return *g
@@ -291,14 +291,14 @@ func (s *Salvaged) read(id raft.GroupID, x extent) ([]raft.Entry, error) {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
 	defer f.Close()
-	return piece{span: x.record, group: id, segment: &segment{seq: x.segment, file: f}, last: x.last}.read(s.logDir)
+	return recordRef{span: x.record, group: id, segment: &segment{seq: x.segment, file: f}, last: x.last}.read(s.logDir)
 }
 
 // WriteSummary stores Groups and Complete in a new summary, for a later Salvage of the same segments.
 func (s *Salvaged) WriteSummary(name string) error {
 	all := s.summary
 	if all.sealed = s.Complete; !s.Complete {
-		all.position += positionLeap // or the later Salvage would find the last frame, and miss a lost one before it
+		all.position += positionLeap // or a later Salvage would find the last frame and miss a lost one before it
 	}
 	b := all.encode(s.id)
 	f, err := writeSummaryFile(s.fs, name, b, int64(len(b)))
@@ -308,13 +308,13 @@ func (s *Salvaged) WriteSummary(name string) error {
 	return f.Close()
 }
 
-// Position returns the last batch that the log is known to have had.
+// Position returns the position of the last batch that the log is known to have had.
 func (s *Salvaged) Position() uint64 { return s.summary.position }
 
-// positionLeap exceeds the frames of a segment, and so all that can follow the summary's last fsync.
+// positionLeap exceeds the number of frames in a segment, and so the number that can follow the summary's last fsync.
 const positionLeap = 1 << 20
 
-// Successor creates an empty log in dir, which must have no segments. Its Position is after all of the salvaged log.
+// Successor creates an empty log in dir, which must have no segments. Its Position exceeds all of the salvaged log's.
 func (s *Salvaged) Successor(dir string, o Options) (*Log, error) {
 	return open(s.fs, dir, o, s.summary.position+positionLeap)
 }

@@ -8,18 +8,17 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Save is what one group wants to be durable, in this order: its hard state, where its log starts, its entries. All of
-// a Save is durable, or nothing.
+// Save is one group's update to persist, applied in this order: hard state, first index, entries. A Save is atomic.
 type Save struct {
 	Group     raft.GroupID
 	HardState raft.HardState // always the current one, changed or not
 
-	// First, unless it is zero, says that the log starts with entry First, whose predecessor has BaseTerm (0 only
-	// if First is 1): what is before may be forgotten. First never goes back, and is at most the index after the
-	// log's last one, unless with Reset.
+	// First, if nonzero, is the log's new first index: earlier entries may be discarded. BaseTerm is the term of entry
+	// First-1, and is 0 only if First is 1. First never decreases. Without Reset, it is at most the last index plus
+	// one.
 	First    raft.Index
 	BaseTerm raft.Term
-	// Reset voids all that was in the log before this Save, also entries from First on: a snapshot replaced it.
+	// Reset discards the whole existing log, including entries from First on, because a snapshot replaced it.
 	Reset bool
 
 	// Entries may start at or below the log's last index: they then supersede the entry at their first index and all
@@ -27,18 +26,18 @@ type Save struct {
 	Entries []raft.Entry
 }
 
-// staged is an effect on the index of the frame that is being made.
+// staged is a pending index update from the frame that is being built.
 type staged struct {
 	group  *group
 	record wire.Record
 	span   span // if there are entries; offset is in the frame's payload
 }
 
-// recordBytesMax is about how much data is put into one record, because a record is read back as a whole.
+// recordBytesMax is the approximate limit on one record's data, because a record is always read back whole.
 const recordBytesMax = 64 << 10
 
-// encode puts the batch's records after the frame header's reserved space in buf and lists what they do in staged. Each
-// Save is checked against what those before it leave, before it is on disk for ever.
+// encode writes the batch's records to buf, after the space for the frame header, and lists their index updates in
+// staged. Each Save is validated against the state after the preceding ones, before anything reaches the disk.
 func (l *Log) encode(batch []Save) (records uint32) {
 	l.resetBuf()
 	l.staged = l.staged[:0]
@@ -64,25 +63,26 @@ func (l *Log) encode(batch []Save) (records uint32) {
 // The checks branch before they assert, because the arguments of an assertion cost an allocation each.
 
 func (l *Log) encodeState(g *group, s *Save) {
-	was, is := g.stagedState, s.HardState
-	if is.CurrentTerm < was.CurrentTerm {
-		must.Be(false, "term of group %d never falls: %d after %d", g.id, is.CurrentTerm, was.CurrentTerm)
+	prev, next := g.stagedState, s.HardState
+	if next.CurrentTerm < prev.CurrentTerm {
+		must.Be(false, "term of group %d never decreases: %d after %d", g.id, next.CurrentTerm, prev.CurrentTerm)
 	}
-	if is.CurrentTerm == was.CurrentTerm && was.VotedFor != 0 && is.VotedFor != was.VotedFor {
-		must.Be(false, "group %d votes once in term %d: %d after %d", g.id, is.CurrentTerm, is.VotedFor, was.VotedFor)
+	if next.CurrentTerm == prev.CurrentTerm && prev.VotedFor != 0 && next.VotedFor != prev.VotedFor {
+		must.Be(false, "group %d votes once in term %d: %d after %d",
+			g.id, next.CurrentTerm, next.VotedFor, prev.VotedFor)
 	}
-	if is == was {
+	if next == prev {
 		return
 	}
-	l.buf = wire.AppendStateRecord(l.buf, g.id, is)
-	l.staged = append(l.staged, staged{group: g, record: wire.Record{Kind: wire.RecordState, HardState: is}})
-	g.stagedState = is
+	l.buf = wire.AppendStateRecord(l.buf, g.id, next)
+	l.staged = append(l.staged, staged{group: g, record: wire.Record{Kind: wire.RecordState, HardState: next}})
+	g.stagedState = next
 }
 
 func (l *Log) encodeBegin(g *group, s *Save) {
 	if s.First == 0 {
 		if s.Reset || s.BaseTerm != 0 {
-			must.Be(false, "a log of group %d that begins anew begins somewhere: behind term %d, reset %v",
+			must.Be(false, "a Save of group %d with BaseTerm or Reset also sets First: base term %d, reset %v",
 				g.id, s.BaseTerm, s.Reset)
 		}
 		return
@@ -104,26 +104,27 @@ func (l *Log) encodeBegin(g *group, s *Save) {
 
 func (l *Log) checkBegin(g *group, s *Save) {
 	if s.First < g.stagedFirst {
-		must.Be(false, "the log of group %d, which begins with entry %d, never begins earlier: %d",
+		must.Be(false, "the first index of group %d never decreases: %d, then %d",
 			g.id, g.stagedFirst, s.First)
 	}
 	if s.First > g.stagedLast+1 && !s.Reset {
-		must.Be(false, "group %d forgets entries that it has: before %d in a log %d..%d",
+		must.Be(false, "group %d compacts only entries that it has: first index %d, log %d..%d",
 			g.id, s.First, g.stagedFirst, g.stagedLast)
 	}
 	if (s.First == 1) != (s.BaseTerm == 0) || s.BaseTerm > s.HardState.CurrentTerm {
-		must.Be(false, "the log of group %d begins behind an entry of a term up to %d: with %d behind term %d",
+		must.Be(false, "group %d has a valid base term, at most %d: first index %d, base term %d",
 			g.id, s.HardState.CurrentTerm, s.First, s.BaseTerm)
 	}
 	if s.First == g.stagedFirst || !s.Reset {
 		if t := l.stagedTerm(g, s.First-1); t != s.BaseTerm {
-			must.Be(false, "the log of group %d begins behind the entry %d that it has, of term %d: behind term %d",
+			must.Be(false, "the base term of group %d matches its entry %d of term %d: base term %d",
 				g.id, s.First-1, t, s.BaseTerm)
 		}
 	}
 }
 
-// stagedTerm is the term of entry i, which is in the group's log as the batch makes it, or just before its first one.
+// stagedTerm returns the term of entry i, taking the staged records into account. i must be in
+// stagedFirst-1..stagedLast.
 func (l *Log) stagedTerm(g *group, i raft.Index) raft.Term {
 	if i == g.stagedFirst-1 {
 		return g.stagedBase
@@ -176,7 +177,7 @@ func checkEntries(g *group, s *Save) {
 			g.id, g.stagedFirst, g.stagedLast, first)
 	}
 	if first == g.stagedFirst && term < g.stagedBase {
-		must.Be(false, "terms of group %d do not fall behind term %d, with which its log begins: %d",
+		must.Be(false, "entries of group %d have at least its base term %d: term %d",
 			g.id, g.stagedBase, term)
 	}
 	for i := range s.Entries {

@@ -10,15 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Cursor is how far Scrub has come. The zero value is the start of the log.
+// Cursor is Scrub's position in the log. The zero value is the start.
 type Cursor struct {
 	segment uint64
-	last    uint64 // the last segment when the pass started, or a busy log would never let it end
+	last    uint64 // the last segment when the pass started; otherwise a pass over a busy log would never finish
 	offset  int64
 }
 
 // Scrub verifies about bytesMax bytes of the log's frames, and reports whether it has reached the end. It passes
-// corruption to Options.Corrupt. An error is one of the disk, and says nothing about the files.
+// corruption to Options.Corrupt. A returned error is an I/O error, and does not mean that the files are corrupt.
 func (l *Log) Scrub(c *Cursor, bytesMax int64) (done bool, err error) {
 	for bytesMax > 0 {
 		s, end := l.pinSegment(c)
@@ -39,7 +39,7 @@ func (l *Log) Scrub(c *Cursor, bytesMax int64) (done bool, err error) {
 	return false, nil
 }
 
-// CheckFiles is Scrub for files that were deleted or truncated. It reads none.
+// CheckFiles is like Scrub, but detects only deleted or truncated files. It reads no data.
 func (l *Log) CheckFiles() error {
 	for c := (Cursor{}); ; c.segment++ {
 		s, _ := l.pinSegment(&c)

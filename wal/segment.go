@@ -18,78 +18,77 @@ import (
 type segment struct {
 	seq  uint64
 	file vfs.File
-	size int64 // bytes, a multiple of blockBytes
-	live int64 // bytes of records in it that the index refers to; guarded by Log.mu
-	end  int64 // of its durable frames; guarded by Log.mu
+	size int64 // in bytes; a multiple of blockBytes
+	live int64 // bytes of its records that the index refers to; guarded by Log.mu
+	end  int64 // end offset of its durable frames; guarded by Log.mu
 
 	corrupt bool // guarded by Log.mu
 
-	// zeroed is up to where its blocks were written, if only with zeros; owned by the goroutine that appends. See
-	// clearAhead.
+	// zeroed is the offset up to which its blocks have been written, with data or zeros. It is owned by the appending
+	// goroutine. See zeroAhead.
 	zeroed int64
 
-	// readers is how many records are being read in the file. It rises under Log.mu, while the index refers to the
-	// record.
+	// readers counts the records that are being read from the file. It is incremented under Log.mu, while the index
+	// refers to the record.
 	readers atomic.Int32
 }
 
 const (
-	// segmentBytesDefault is a fraction of what a member lets its log grow between two snapshots. A log writes
-	// zeros only until it has made all the segments that it needs at a time. The smaller a segment is, the fewer
-	// zeros these are.
+	// segmentBytesDefault is a fraction of a log's growth between two snapshots. A log writes zeros only until it has
+	// created all the segments that it needs at once, so smaller segments mean less zero-filling.
 	segmentBytesDefault = 16 << 20
 	sparesMaxDefault    = 6
-	// segmentBytesSmall is the size of a segment for which a caller waits: the first one, and one that Append
-	// makes because Prepare has not done so yet.
+	// segmentBytesSmall is the size of a segment that a caller has to wait for: the first one, and any that Append
+	// creates because Prepare has not.
 	segmentBytesSmall = 1 << 20
-	// segmentBytesLight is the size of a segment while fewer bytes than that are alive in the whole log. Each batch
-	// takes a block at least. So a log of few small entries goes through many segments, and would otherwise take
-	// hundreds of times more space than its entries.
+	// segmentBytesLight is the segment size while the whole log has fewer live bytes than that. Each batch takes at
+	// least one block, so a log of a few small entries cycles through many segments, and would otherwise take hundreds
+	// of times more space than its entries.
 	segmentBytesLight = 4 << 20
 	sparesMaxLight    = 2
 	segmentBytesMin   = 2 * blockBytes
 	segmentBytesMax   = frameBytesMax
-	// fileBytesMax is the largest segment that can be: made for one frame, which follows the one that restates.
+	// fileBytesMax is the largest possible segment: a header, a checkpoint and one frame of the maximum size.
 	fileBytesMax = blockBytes + 2*frameBytesMax
 
 	segmentPrefix = "wal-"
 	tempSuffix    = ".tmp"
-	// zeroesBytes are written at a time. That is a part of a second's writes where these are many, and one sync in
-	// hundreds where they are few.
+	// zeroesBytes is how many zeros are written at a time. That covers a fraction of a second under heavy load, and
+	// hundreds of syncs under light load.
 	zeroesBytes = 1 << 20
-	// largeFrameBytes is the mean size of frames from which no zeros are written: to write each byte twice then costs
-	// more than the journal does.
+	// largeFrameBytes is the mean frame size at which zero-filling stops: writing each byte twice then costs more than
+	// the journal does.
 	largeFrameBytes = 128 << 10
 )
 
 func segmentName(seq uint64) string { return fmt.Sprintf("%s%016x", segmentPrefix, seq) }
 
-// parseSegmentName accepts exactly what segmentName makes.
+// parseSegmentName is the inverse of segmentName, and accepts nothing else.
 func parseSegmentName(name string) (seq uint64, ok bool) {
 	seq, err := strconv.ParseUint(strings.TrimPrefix(name, segmentPrefix), 16, 64)
 	return seq, err == nil && seq > 0 && name == segmentName(seq)
 }
 
-// isTempName recognises the files that a crash may leave half-made.
+// isTempName recognizes the temporary files that a crash may leave behind.
 func isTempName(name string) bool {
 	return strings.HasPrefix(name, segmentPrefix) && strings.HasSuffix(name, tempSuffix)
 }
 
-// header is a segment's first block. The package documentation has its picture.
+// header is a segment's first block. See the package documentation for its layout.
 type header struct {
 	id        uint64
 	seq       uint64
 	size      uint64
-	firstLSN  uint64 // of the segment's first frame; what earlier segments hold from it on is dead
-	syncedLSN uint64 // frames below it were durable when the header became so
+	firstLSN  uint64 // of the segment's first frame; frames from this LSN on in earlier segments are dead
+	syncedLSN uint64 // frames below it were durable once the header was
 	prevCRC   uint32 // of frame firstLSN-1
 }
 
 const (
-	headerMagic    = 0x6c617761736c6162 // "balsawal"
-	headerVersion  = 1
-	headerBytes    = 64
-	headerCRCAfter = 60
+	headerMagic     = 0x6c617761736c6162 // "balsawal"
+	headerVersion   = 1
+	headerBytes     = 64
+	headerCRCOffset = 60
 )
 
 // seal writes the header to b, a block of zeros.
@@ -103,17 +102,17 @@ func (h header) seal(b []byte) {
 	le.PutUint64(b[40:], h.firstLSN)
 	le.PutUint64(b[48:], h.syncedLSN)
 	le.PutUint32(b[56:], h.prevCRC)
-	le.PutUint32(b[headerCRCAfter:], crc32.Checksum(b[:headerCRCAfter], castagnoli))
+	le.PutUint32(b[headerCRCOffset:], crc32.Checksum(b[:headerCRCOffset], castagnoli))
 }
 
 var errNoHeader = errors.New("no valid header")
 
-// parseHeader fails with errNoHeader for anything that is not a whole header, and with ErrUnsupported for a newer one.
+// parseHeader fails with errNoHeader if b is not a valid header, and with ErrUnsupported for a newer format.
 func parseHeader(b []byte) (header, error) {
 	le := binary.LittleEndian
 	//mutant:false 3 wal-header-checksum-ignored
 	if len(b) < headerBytes || le.Uint64(b) != headerMagic ||
-		le.Uint32(b[headerCRCAfter:]) != crc32.Checksum(b[:headerCRCAfter], castagnoli) {
+		le.Uint32(b[headerCRCOffset:]) != crc32.Checksum(b[:headerCRCOffset], castagnoli) {
 		return header{}, errNoHeader
 	}
 	if v := le.Uint32(b[8:]); v != headerVersion {
@@ -129,7 +128,7 @@ func parseHeader(b []byte) (header, error) {
 	}, nil
 }
 
-// logDir makes the log's files.
+// logDir creates and names the log's files.
 type logDir struct {
 	fs  vfs.FS
 	dir string
@@ -138,13 +137,12 @@ type logDir struct {
 
 func (d logDir) path(name string) string { return path.Join(d.dir, name) }
 
-// createBlank makes a file that reads as zeros under a temporary name, and syncs it. Its blocks are reserved, so
-// that appending to it cannot fail for lack of free space. They are zeroed up to the offset that is returned: see
-// clearAhead.
+// createBlank creates and syncs a file of zeros under a temporary name. It is preallocated, so appending to it cannot
+// fail for lack of free space. Zeros were physically written up to the returned offset: see zeroAhead.
 func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, err error) {
 	name := d.path(temp)
 	f, err = d.fs.Create(name)
-	if errors.Is(err, fs.ErrExist) { // left by a failure that could not remove it either
+	if errors.Is(err, fs.ErrExist) { // left by an earlier failure whose cleanup failed too
 		if err := d.fs.Remove(name); err != nil {
 			return nil, 0, err
 		}
@@ -160,7 +158,7 @@ func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, 
 		err = f.Sync()
 	}
 	if err != nil {
-		// The file was never in use, so its failure says nothing of the log: free its space.
+		// The file was never in use, so this failure does not affect the log. Free its space.
 		return nil, 0, errors.Join(err, f.Close(), d.fs.Remove(name))
 	}
 	return f, zeroed, nil
@@ -169,8 +167,8 @@ func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, 
 // zeroes is never written to.
 var zeroes [zeroesBytes]byte
 
-// fillZeroes reserves a file's blocks where the system has no other way. It syncs every part, because the syncs of
-// Append wait for what the disk has been given before them.
+// fillZeroes allocates a file's blocks on systems without preallocation. It syncs after each part, because Append's
+// syncs have to wait for all earlier writes to the disk.
 func fillZeroes(f vfs.File, size int64) error {
 	for at := int64(0); at < size; at += int64(len(zeroes)) {
 		if _, err := f.WriteAt(zeroes[:min(int64(len(zeroes)), size-at)], at); err != nil {
@@ -183,10 +181,10 @@ func fillZeroes(f vfs.File, size int64) error {
 	return nil
 }
 
-// clearAhead writes zeros after a frame that is about to be written to s, if it is the first to come so far. A sync
-// after the first write to a reserved block waits for the file system's journal, too. So one sync in many pays for all
-// blocks up to the next zeros, and the others only overwrite.
-func (l *Log) clearAhead(s *segment, at, frameBytes int64) error {
+// zeroAhead writes zeros after a frame that is about to be written to s, if the frame extends past s.zeroed. The sync
+// after the first write to a preallocated block also waits for the file system's journal. This way one sync pays that
+// cost for many blocks, and the following frames only overwrite.
+func (l *Log) zeroAhead(s *segment, at, frameBytes int64) error {
 	l.meanFrame += (frameBytes - l.meanFrame) / 8
 	end := at + frameBytes
 	if end <= s.zeroed {
@@ -201,9 +199,9 @@ func (l *Log) clearAhead(s *segment, at, frameBytes int64) error {
 	return err
 }
 
-// name adds a complete, synced file to the log, durably. Files have a segment's name only then,
-// so a file of that name that is too short or has no header was corrupt, or has never been in use.
-func (d logDir) name(temp string, seq uint64) error {
+// install durably renames a complete, synced file to its segment name. No file gets such a name earlier, so a segment
+// that is too short or has no header is corrupt, or has never been in use.
+func (d logDir) install(temp string, seq uint64) error {
 	if err := d.fs.Rename(d.path(temp), d.path(segmentName(seq))); err != nil {
 		return err
 	}
@@ -211,8 +209,8 @@ func (d logDir) name(temp string, seq uint64) error {
 	return d.fs.SyncDir(d.dir)
 }
 
-// start makes a blank segment part of the log. It syncs the header before any frame follows: a header that is not
-// valid then indicates corruption if there are frames, and an unused segment if there are none.
+// start makes a blank segment part of the log. It syncs the header before any frame is written, so an invalid header
+// means corruption if there are frames, and an unused segment if there are none.
 func (d logDir) start(s *segment, h header) error {
 	h.id, h.seq, h.size = d.id, s.seq, uint64(s.size)
 	var block [blockBytes]byte

@@ -10,16 +10,16 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// startAfter is a life of group 1 by these words. The log is then to be opened again.
-func startAfter(t *testing.T, words string) *life {
+// startAfter runs a workload on group 1 with the space-separated operations in words. The caller then reopens the log.
+func startAfter(t *testing.T, words string) *workload {
 	t.Helper()
-	f := &life{disk: memfs.New(), acked: model{}, pending: model{}}
+	f := &workload{disk: memfs.New(), acked: model{}, pending: model{}}
 	var l *Log
 	for word := range strings.FieldsSeq(words) {
 		var err error
 		last := f.acked.group(1).last()
 		switch word {
-		case "open": // the one before was killed
+		case "open": // the previous process was killed
 			l, err = f.open(f.disk)
 		case "append":
 			err = f.append(l, []Save{put(1, 1, last+1, "a")})
@@ -27,8 +27,8 @@ func startAfter(t *testing.T, words string) *life {
 			for tail := l.tail; err == nil && l.tail == tail; last++ {
 				err = f.append(l, []Save{put(1, 1, last+1, "a")})
 			}
-		case "forget": // all entries: then a segment goes once it is not the last one
-			err = f.append(l, []Save{forget(1, 1, last+1, 1)})
+		case "forget": // compact all entries, so that every segment but the last is dead
+			err = f.append(l, []Save{compactTo(1, 1, last+1, 1)})
 		case "prepare":
 			err = l.Prepare()
 		default:
@@ -41,18 +41,18 @@ func startAfter(t *testing.T, words string) *life {
 	return f
 }
 
-// A start fails, or loses power, at any operation. The log that it leaves opens and has everything, whichever
-// sectors and names survive of those that were not synced. If a segment was prepared the start takes its file,
-// perhaps for another number: under the old one it would be rejected.
+// Open fails, or loses power, at any operation. The log must still open and have all its data, whichever unsynced
+// sectors and names survive. If a segment was prepared, Open reuses its file, perhaps under another number: under the
+// old one it would be rejected.
 func TestCrashAtEveryOperationOfAStart(t *testing.T) {
 	seeds := 20
-	if raced {
+	if raceEnabled {
 		seeds = 2
 	}
 	for _, c := range []struct {
 		words    string
-		prepared int    // the number of the segment that is; 0: none
-		made     uint64 // the number of the segment that the start makes
+		prepared int    // number of the prepared segment; 0 if there is none
+		made     uint64 // number of the segment that Open creates
 	}{
 		{"", 0, 1},
 		{"open", 0, 1},
@@ -63,13 +63,13 @@ func TestCrashAtEveryOperationOfAStart(t *testing.T) {
 		{"open append append prepare", 2, 2},
 		{"open append open open", 0, 2},
 		{"open append open open prepare", 3, 2},
-		{"open append rotate forget open prepare", 4, 4}, // it was a segment
+		{"open append rotate forget open prepare", 4, 4}, // a recycled segment
 		{"open append rotate forget open prepare open prepare", 5, 4},
 	} {
 		t.Run(c.words, func(t *testing.T) {
 			f := startAfter(t, c.words)
 			before := f.disk
-			if c.prepared > 0 && meaningful(contentsOf(t, before, segmentPath(c.prepared))) > 0 {
+			if c.prepared > 0 && usedBytes(contentsOf(t, before, segmentPath(c.prepared))) > 0 {
 				t.Fatalf("segment %d is in use:\n%v", c.prepared, before)
 			}
 			for _, fault := range []error{memfs.ErrCrashed, syscall.EIO} {

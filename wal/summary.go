@@ -28,15 +28,15 @@ const summaryBytes = 1 << 20
 
 // summaryWriter appends to the summary. Guarded by Log.writing.
 type summaryWriter struct {
-	file    vfs.File // nil: there is no summary
-	size    int64
-	offset  int64  // of the next record
-	segment uint64 // the log's last segment at the last fsync, or at the last attempt to create the file
-	buf     []byte
-	noted   bool // NoteMembers has written a record since the last fsync
+	file            vfs.File // nil: there is no summary
+	size            int64
+	offset          int64  // of the next record
+	segment         uint64 // the log's last segment at the last fsync, or at the last attempt to create the file
+	buf             []byte
+	membersUnsynced bool // NoteMembers has written a record since the last fsync
 }
 
-// summarized is what the summary has of a group, as far as needed to determine what has changed.
+// summarized is the part of a group's last summary record that is needed to detect changes.
 type summarized struct {
 	position  uint64
 	hardState raft.HardState
@@ -45,7 +45,7 @@ type summarized struct {
 	members   raft.Index
 }
 
-func (g *group) outline(position uint64) summarized {
+func (g *group) summarizedAt(position uint64) summarized {
 	s := summarized{position: position, hardState: g.hardState, first: g.first, members: g.members.Index}
 	if n := len(g.terms); n > 0 {
 		s.lastRun = g.terms[n-1]
@@ -53,7 +53,7 @@ func (g *group) outline(position uint64) summarized {
 	return s
 }
 
-// state returns the group as the summary has it. The result shares memory with g.
+// state returns the group's Summary. The result shares memory with g.
 func (g *group) state() Summary {
 	return Summary{Members: g.members, Recovered: Recovered{
 		Group: g.id, HardState: g.hardState, FirstIndex: g.first, BaseTerm: g.baseTerm, LastIndex: g.last,
@@ -61,7 +61,7 @@ func (g *group) state() Summary {
 	}}
 }
 
-// Summary is Group with the last configuration.
+// Summary is like Group, but also returns the last configuration.
 func (l *Log) Summary(id raft.GroupID) Summary {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -75,7 +75,7 @@ func (l *Log) Summary(id raft.GroupID) Summary {
 // batch.
 func (l *Log) NoteMembers(id raft.GroupID, members raft.Entry) error {
 	if known := l.Summary(id).Members; known.Index >= members.Index || bytes.Equal(known.Data, members.Data) {
-		return nil // without waiting for a batch
+		return nil // fast path that does not wait for a batch in progress
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -93,7 +93,7 @@ func (l *Log) NoteMembers(id raft.GroupID, members raft.Entry) error {
 	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
 		return l.restoreSummary()
 	}
-	g.summarized.members, w.noted = members.Index, true
+	g.summarized.members, w.membersUnsynced = members.Index, true
 	if err := l.writeSummaryRecord(false); err != nil {
 		return l.fail(err)
 	}
@@ -117,22 +117,22 @@ func (l *Log) summarize(changed []staged, sync bool) error {
 	w.buf = beginSummaryRecord(w.buf[:0], position, l.tail.seq, false)
 	for i := range changed {
 		g := changed[i].group
-		was, is := g.summarized, g.outline(position)
+		prev, next := g.summarized, g.summarizedAt(position)
 		switch {
 		case changed[i].record.Kind == wire.RecordRemoved:
 			w.buf, sync = appendSummary(w.buf, newGroup(g.id).state(), true), true
-		case was.position != position:
-			full := was.first != is.first || was.lastRun != is.lastRun || was.members != is.members
+		case prev.position != position:
+			full := prev.first != next.first || prev.lastRun != next.lastRun || prev.members != next.members
 			w.buf = appendSummary(w.buf, g.state(), full)
 			//mutant:false 2 wal-summary-vote-not-synced
-			sync = sync || was.hardState != is.hardState || was.members != is.members
-			g.summarized = is
+			sync = sync || prev.hardState != next.hardState || prev.members != next.members
+			g.summarized = next
 		}
 	}
 	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
 		return l.rewriteSummary()
 	}
-	return l.writeSummaryRecord(sync || rotated || w.noted)
+	return l.writeSummaryRecord(sync || rotated || w.membersUnsynced)
 }
 
 // sealBytes is the space that is kept free for the record of sealSummary.
@@ -157,11 +157,11 @@ func (l *Log) writeSummaryRecord(sync bool) error {
 	if w.offset += int64(len(w.buf)); !sync {
 		return nil
 	}
-	// Without the header's offset, a corrupt record of a vote would pass for the end of the file.
+	// Without the synced offset in the header, a corrupt vote record would look like the end of the file.
 	if _, err := w.file.WriteAt(summaryHeader(l.id, w.offset), 0); err != nil {
 		return err
 	}
-	w.segment, w.noted = l.tail.seq, false
+	w.segment, w.membersUnsynced = l.tail.seq, false
 	//mutant:nil wal-summary-not-synced
 	return w.file.Sync()
 }
@@ -174,13 +174,13 @@ func (l *Log) rewriteSummary() error {
 		return nil
 	}
 	if w.file != nil {
-		w.file.Close() // its contents are obsolete, and so is its error
+		w.file.Close() // its contents are obsolete, so the error does not matter
 	}
 	*w = summaryWriter{segment: l.tail.seq}
 	all := summary{position: l.Position(), segment: l.tail.seq, groups: map[raft.GroupID]*Summary{}}
 	for _, g := range l.order {
 		state := g.state()
-		all.groups[g.id], g.summarized = &state, g.outline(all.position)
+		all.groups[g.id], g.summarized = &state, g.summarizedAt(all.position)
 	}
 	b := all.encode(l.id)
 	size := max(min(summaryBytes, l.options.SegmentBytes), roundUp(4*int64(len(b))))
@@ -225,8 +225,8 @@ func RemoveSummary(fsys vfs.FS, name string) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// checkSummary returns an error if the log ends before a batch that the summary knows to have been durable. The
-// segments alone cannot distinguish that from a torn write.
+// checkSummary returns an error if the log ends before a batch that the summary records as durable. The segments alone
+// cannot distinguish that from a torn write.
 func (r *recovery) checkSummary() error {
 	l := r.log
 	s, err := readSummary(l.fs, l.options.Summary, l.id)

@@ -22,7 +22,7 @@ const (
 	summaryRecordHeaderBytes = 8
 )
 
-// Summary is a group's log without the data of its entries. That of a Salvaged has no Configurations.
+// Summary is a group's log without the entries' data. One from a Salvaged has no Configurations.
 type Summary struct {
 	Recovered
 	// Members has the Index and Data of the last configuration entry, which may be compacted. It is zero if that is
@@ -30,7 +30,7 @@ type Summary struct {
 	Members raft.Entry
 }
 
-// Term returns the term of entry i, and false unless that is in the log or just before it.
+// Term returns the term of entry i. ok is false unless i is in FirstIndex-1..LastIndex.
 func (r Recovered) Term(i raft.Index) (t raft.Term, ok bool) {
 	if i+1 < r.FirstIndex || i > r.LastIndex {
 		return 0, false
@@ -47,14 +47,14 @@ func (r Recovered) Term(i raft.Index) (t raft.Term, ok bool) {
 type summary struct {
 	groups   map[raft.GroupID]*Summary
 	position uint64 // of the last batch that it reflects
-	segment  uint64 // the last one at that time
+	segment  uint64 // the log's last segment at that time
 	sealed   bool   // no batch follows
 	intact   bool   // it has every record that was fsynced
 }
 
 func (s *summary) ids() []raft.GroupID { return slices.Sorted(maps.Keys(s.groups)) }
 
-// group returns a group, which it adds if there is none.
+// group returns a group, adding it if necessary.
 func (s *summary) group(id raft.GroupID) *Summary {
 	if s.groups[id] == nil {
 		s.groups[id] = &Summary{Recovered: Recovered{Group: id, FirstIndex: 1}}
