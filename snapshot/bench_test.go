@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// BenchmarkWrite writes a snapshot of 16 MiB, durably, in place of the one before.
+// BenchmarkWrite durably writes a snapshot of 16 MiB that replaces the previous one.
 func BenchmarkWrite(b *testing.B) {
 	next := at(10)
 	bench(b, func(s *Store, _ Meta, content []byte) error {
@@ -18,7 +18,7 @@ func BenchmarkWrite(b *testing.B) {
 	})
 }
 
-// BenchmarkVerify reads one, with its checksums.
+// BenchmarkVerify reads a snapshot and verifies its checksums.
 func BenchmarkVerify(b *testing.B) {
 	bench(b, func(s *Store, m Meta, _ []byte) error { return s.Verify(m) })
 }

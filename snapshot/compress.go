@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// The blocks of a compressed snapshot hold a gzip stream. Compression lies above the blocks, so a transfer verifies
-// and resumes such a file without decompressing it.
+// The blocks of a compressed snapshot hold a gzip stream. Compression is layered above the blocks, so a transfer can
+// verify and resume such a file without decompressing it.
 
 type writerFunc func([]byte) (int, error)
 

@@ -16,7 +16,7 @@ func compressed(m Meta) Meta {
 	return m
 }
 
-// A receiver that is not told of the compression resumes the transfer, and reads the content, also after a restart.
+// A receiver that does not know about the compression resumes the transfer and reads the content, even after a restart.
 func TestCompressedTransfer(t *testing.T) {
 	for _, n := range []int{0, 1, 12 * blockBytes} {
 		content := make([]byte, n)

@@ -14,58 +14,58 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// life is a host that writes, receives, prunes and opens again, until its disk fails.
-type life struct {
+// workload simulates a host that writes, receives, prunes and reopens snapshots until its disk fails.
+type workload struct {
 	disk *memfs.FS
 	rnd  *rand.Rand
 
 	store     *Store
 	known     map[snapshotKey]Meta // acknowledged by Commit, or found by Open, and not pruned
-	uncertain map[snapshotKey]bool // whose Commit or pruning has failed: they may be there after an Open
-	receiving Meta                 // what the next transfer is of
+	uncertain map[snapshotKey]bool // their Commit or pruning failed, so Open may or may not find them
+	receiving Meta                 // the snapshot of the next transfer
 	last      raft.Index
 }
 
-func newLife(d *memfs.FS, rnd *rand.Rand) *life {
-	f := &life{disk: d, rnd: rnd, known: make(map[snapshotKey]Meta), uncertain: make(map[snapshotKey]bool)}
+func newWorkload(d *memfs.FS, rnd *rand.Rand) *workload {
+	f := &workload{disk: d, rnd: rnd, known: make(map[snapshotKey]Meta), uncertain: make(map[snapshotKey]bool)}
 	f.receiving = f.nextMeta()
 	return f
 }
 
-// syncBytes of the lives is small, so that transfers sync often.
-const lifeSyncBytes = 30_000
+// workloadSyncBytes is small, so that transfers sync often.
+const workloadSyncBytes = 30_000
 
-func (f *life) nextMeta() Meta {
+func (f *workload) nextMeta() Meta {
 	f.last += 3
 	return at(f.last)
 }
 
-// lifeContent is small for most snapshots, and of more than one block for some.
-func lifeContent(m Meta) []byte {
+// workloadContent is small for most snapshots, and longer than one block for some.
+func workloadContent(m Meta) []byte {
 	size := 500
 	if m.Index%9 == 0 {
 		size = blockBytes + 40_000
 	}
-	if lifeContents[m.key()] == nil {
-		lifeContents[m.key()] = contentOf(m, size)
+	if workloadContents[m.key()] == nil {
+		workloadContents[m.key()] = contentOf(m, size)
 	}
-	return lifeContents[m.key()]
+	return workloadContents[m.key()]
 }
 
-var lifeContents = make(map[snapshotKey][]byte)
+var workloadContents = make(map[snapshotKey][]byte)
 
-// files are the snapshots' as another member has them.
+// files caches the snapshot files that another member would send.
 type files map[snapshotKey][]byte
 
 func (fs files) of(t testing.TB, m Meta) []byte {
 	if fs[m.key()] == nil {
-		fs[m.key()] = fileOf(t, m, lifeContent(m))
+		fs[m.key()] = fileOf(t, m, workloadContent(m))
 	}
 	return fs[m.key()]
 }
 
-// run does some random steps. It returns the errors of the steps that failed, and goes on after them as far as it can.
-func (f *life) run(t testing.TB, fs files, steps int) error {
+// run performs random steps. It continues after a failed step where it can, and returns all errors.
+func (f *workload) run(t testing.TB, fs files, steps int) error {
 	var errs []error
 	for range steps {
 		if err := f.step(t, fs); err != nil {
@@ -75,7 +75,7 @@ func (f *life) run(t testing.TB, fs files, steps int) error {
 	return errors.Join(errs...)
 }
 
-func (f *life) step(t testing.TB, fs files) error {
+func (f *workload) step(t testing.TB, fs files) error {
 	if f.store == nil {
 		return f.open(f.disk)
 	}
@@ -93,14 +93,14 @@ func (f *life) step(t testing.TB, fs files) error {
 	return nil
 }
 
-func (f *life) write() error {
+func (f *workload) write() error {
 	m := f.nextMeta()
 	w, err := f.store.Create(m)
 	if err != nil {
 		return err
 	}
 	defer w.Abort()
-	content := lifeContent(m)
+	content := workloadContent(m)
 	k := f.rnd.IntN(len(content))
 	_, err1 := w.Write(content[:k])
 	_, err2 := w.Write(content[k:])
@@ -115,7 +115,7 @@ func (f *life) write() error {
 	return nil
 }
 
-func (f *life) receive(t testing.TB, fs files) error {
+func (f *workload) receive(t testing.TB, fs files) error {
 	m := f.receiving
 	file := fs.of(t, m)
 	r, err := f.store.Receive(m, int64(len(file)))
@@ -147,7 +147,7 @@ func (f *life) receive(t testing.TB, fs files) error {
 	return nil
 }
 
-func (f *life) prune() error {
+func (f *workload) prune() error {
 	keep := raft.Index(f.rnd.IntN(int(f.last) + 1))
 	newest, _, err := f.store.Latest(1)
 	if err != nil {
@@ -162,7 +162,7 @@ func (f *life) prune() error {
 	return f.store.Prune(1, keep)
 }
 
-func (f *life) verify() error {
+func (f *workload) verify() error {
 	m, found, err := f.store.Latest(1)
 	if err != nil || !found {
 		return err
@@ -170,14 +170,14 @@ func (f *life) verify() error {
 	return f.store.Verify(m)
 }
 
-// open opens the directory on a disk. All that was acknowledged is there and whole, nothing is half there, and what
-// was not acknowledged is whole if it is there. What was found is known from then on.
-func (f *life) open(d *memfs.FS) error {
+// open opens the directory on a disk, and checks that every acknowledged snapshot is there and every snapshot found is
+// complete. The snapshots found count as known from then on.
+func (f *workload) open(d *memfs.FS) error {
 	s, err := Open(d, dir, Options{ClusterID: clusterID})
 	if err != nil {
 		return err
 	}
-	s.syncBytes = lifeSyncBytes
+	s.syncBytes = workloadSyncBytes
 	if _, _, err := s.Latest(1); err != nil {
 		return fmt.Errorf("latest: %w", err)
 	}
@@ -198,11 +198,11 @@ func (f *life) open(d *memfs.FS) error {
 	return nil
 }
 
-// recover opens the directory on a disk that f has left, reads all that is there, completes the transfer that was under
-// way, and turns the power off.
-func (f *life) recover(t *testing.T, fs files, d *memfs.FS, what string) {
+// recover opens the directory on a disk that f has left, reads all snapshots, completes the interrupted transfer, and
+// simulates a power failure.
+func (f *workload) recover(t *testing.T, fs files, d *memfs.FS, what string) {
 	t.Helper()
-	then := &life{known: maps.Clone(f.known), uncertain: f.uncertain}
+	then := &workload{known: maps.Clone(f.known), uncertain: f.uncertain}
 	if err := then.open(d); err != nil {
 		t.Fatalf("%s: %v\n%v", what, err, d)
 	}
@@ -228,13 +228,13 @@ func (f *life) recover(t *testing.T, fs files, d *memfs.FS, what string) {
 		t.Fatalf("%s, and powered off: %v\n%v", what, err, d)
 	}
 	for _, m := range then.store.List(1) {
-		if b, err := get(then.store, m); err != nil || !bytes.Equal(b, lifeContent(m)) {
+		if b, err := get(then.store, m); err != nil || !bytes.Equal(b, workloadContent(m)) {
 			t.Fatalf("%s, and powered off: %v: %v", what, m, err)
 		}
 	}
 }
 
-// clones are the disks that a failure at this moment may leave.
+// clones returns the disk states that a failure at this moment may leave.
 func clones(d *memfs.FS, seeds int) map[string]*memfs.FS {
 	clones := map[string]*memfs.FS{
 		"killed":                    d.KillClone(),
@@ -249,18 +249,18 @@ func clones(d *memfs.FS, seeds int) map[string]*memfs.FS {
 	return clones
 }
 
-// faultAtEvery runs a life once for every operation that it does, with the fault at that operation (if it is final, at
-// all later ones too), and looks at all that may be left of it.
+// faultAtEvery runs a workload once per disk operation, injecting the fault at that operation (and at all later ones if
+// final is set). It then checks every disk state that may result.
 func faultAtEvery(t *testing.T, fault error, final bool, seed uint64) {
 	t.Helper()
 	fs := make(files)
 	stride := 1
-	if raced {
+	if raceEnabled {
 		stride = 15
 	}
 	for n := 1; ; n += stride {
 		hook := &memfs.Fault{N: n, Err: fault, Final: final}
-		f := newLife(memfs.New(), rand.New(rand.NewPCG(seed, 3)))
+		f := newWorkload(memfs.New(), rand.New(rand.NewPCG(seed, 3)))
 		f.disk.SetHook(hook.Hook)
 		err := f.run(t, fs, 20)
 		if err != nil && !errors.Is(err, fault) || errors.Is(err, ErrCorrupt) {
@@ -276,38 +276,38 @@ func faultAtEvery(t *testing.T, fault error, final bool, seed uint64) {
 	}
 }
 
-// D6 and N5 are the catalogue's names for what a crash finds in programs that omit a sync of a file or of a directory.
+// D6 and N5 are the catalogue's names for crash bugs caused by a missing file or directory sync.
 func TestD6_N5_CrashAtEveryOperation(t *testing.T) {
 	for seed := range uint64(2) {
 		faultAtEvery(t, memfs.ErrCrashed, true, seed)
 	}
 }
 
-// D3: the sync after one that failed succeeds, and makes nothing durable of what the first was for.
+// D3: a sync that follows a failed one succeeds, but does not make the earlier data durable.
 func TestD3_ErrorAtEveryOperation(t *testing.T) {
 	for seed := range uint64(2) {
 		faultAtEvery(t, syscall.EIO, false, 10+seed)
 	}
 }
 
-// D3, with a process that dies of the error before it can clean up: its successor must not take what it reads from the
-// page cache for what is on the disk.
+// D3, with a process that dies before it can clean up: the next process must not assume that data in the page cache is
+// on disk.
 func TestD3_DiskFailsForGood(t *testing.T) {
 	for seed := range uint64(2) {
 		faultAtEvery(t, syscall.EIO, true, 20+seed)
 	}
 }
 
-// Several crashes after each other, each on the disk that the one before has left.
+// Several consecutive crashes, each on the disk that the previous one left.
 func TestCrashAfterCrash(t *testing.T) {
 	seeds := 30
-	if testing.Short() || raced {
+	if testing.Short() || raceEnabled {
 		seeds = 5
 	}
 	fs := make(files)
 	for seed := range uint64(seeds) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
-		f := newLife(memfs.New(), rnd)
+		f := newWorkload(memfs.New(), rnd)
 		for n := range 10 {
 			hook := &memfs.Fault{N: 1 + rnd.IntN(80), Err: memfs.ErrCrashed, Final: true}
 			f.disk.SetHook(hook.Hook)
@@ -325,21 +325,21 @@ func TestCrashAfterCrash(t *testing.T) {
 	}
 }
 
-// D9: on a full disk a Writer and a Receiver fail with an error that says so, leave nothing behind, and touch nothing.
-// When there is free space again all goes on.
+// D9: on a full disk, a Writer and a Receiver fail with ENOSPC, leave no files behind, and change no others. They work
+// again once there is free space.
 func TestD9_FullDisk(t *testing.T) {
 	old := contentOf(at(1), 500)
 	content := contentOf(at(2), blockBytes+40_000)
 	file := fileOf(t, at(2), content)
 	for _, what := range []string{"write", "receive"} {
 		full := 0
-		for room := int64(0); ; room += 7001 {
+		for free := int64(0); ; free += 7001 {
 			d := memfs.New()
 			s := mustOpen(t, d)
-			s.syncBytes = lifeSyncBytes
+			s.syncBytes = workloadSyncBytes
 			mustPut(t, s, at(1), old)
 			size := int64(len(contentsOf(t, d, filePath(at(1)))))
-			d.SetCapacity(size + room)
+			d.SetCapacity(size + free)
 			try := func() error {
 				if what == "write" {
 					return put(s, at(2), content)
@@ -380,7 +380,7 @@ func TestD9_FullDisk(t *testing.T) {
 	}
 }
 
-// What an earlier failure could not remove is in nobody's way, and nothing of it is used.
+// A file that an earlier failure could not remove blocks nothing, and is not reused.
 func TestLeftoversAreReplaced(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -415,7 +415,7 @@ func TestLeftoversAreReplaced(t *testing.T) {
 	expect(t, s, at(4), content)
 }
 
-// RemoveGroup succeeds only when the files are gone that earlier calls failed to remove.
+// RemoveGroup succeeds only once the files that earlier calls failed to remove are gone.
 func TestRemoveGroupRetries(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -435,7 +435,7 @@ func TestRemoveGroupRetries(t *testing.T) {
 	expectIndexes(t, mustOpen(t, d))
 }
 
-// A prune whose removal fails says so; the next Open finds the file again.
+// Prune reports a failed removal, and the next Open finds the file again.
 func TestPruneFails(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)

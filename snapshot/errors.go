@@ -6,32 +6,32 @@ import (
 )
 
 var (
-	// ErrCorrupt is wrapped by a *CorruptError: a file is not what was written.
+	// ErrCorrupt is wrapped by a *CorruptError: a file differs from what was written.
 	ErrCorrupt = errors.New("snapshot corrupt")
-	// ErrUnsupported is returned for a snapshot that a newer version of Balsa wrote. It is left as it is: use that
-	// version.
+	// ErrUnsupported is returned for a snapshot that a newer version of Balsa wrote. The file is left unchanged: use
+	// that version.
 	ErrUnsupported = errors.New("snapshot written by a newer version")
-	// ErrNotFound is returned for a snapshot that the store does not have, perhaps because it was pruned: ask for
-	// the Latest.
+	// ErrNotFound is returned for a snapshot that the store does not have, perhaps because it was pruned: call Latest.
 	ErrNotFound = errors.New("no such snapshot")
-	// ErrExists is returned by Create and Receive for a snapshot that is there already: use it.
+	// ErrExists is returned by Create and Receive if the snapshot already exists: use it.
 	ErrExists = errors.New("snapshot exists")
-	// ErrBusy is returned by Create and Receive while somebody else writes, receives or removes what they would. Only a
-	// snapshot that was pruned and is still being read makes one wait for long; others end with the caller's own call.
+	// ErrBusy is returned by Create and Receive while another caller is writing, receiving or removing the same
+	// snapshot. It lasts long only for a pruned snapshot that is still being read; otherwise it ends when that caller
+	// finishes.
 	ErrBusy = errors.New("snapshot in use")
-	// ErrOffset is returned by Receiver.Write for data that does not start at Offset or goes beyond the size.
-	// Nothing was written, and the receiver goes on: send what starts at its Offset.
+	// ErrOffset is returned by Receiver.Write for data that does not start at Offset or exceeds the size. Nothing was
+	// written, and the Receiver remains usable: resend from its Offset.
 	ErrOffset = errors.New("chunk out of order")
-	// ErrIncomplete is returned by Receiver.Commit while bytes are missing. The receiver goes on: send them.
+	// ErrIncomplete is returned by Receiver.Commit while bytes are missing. The Receiver remains usable: send them.
 	ErrIncomplete = errors.New("snapshot not completely received")
-	// ErrClosed is returned by calls on a Writer, Reader or Receiver that has ended by Commit, Abort or Close.
+	// ErrClosed is returned by calls on a Writer, Reader or Receiver after Commit, Abort or Close.
 	ErrClosed = errors.New("already closed")
 )
 
-// CorruptError says where a snapshot, or what was received of one, is corrupt. It wraps ErrCorrupt.
+// CorruptError locates corruption in a complete or partially received snapshot. It wraps ErrCorrupt.
 type CorruptError struct {
 	File   string
-	Offset int64 // in bytes, of the header, block or trailer that is corrupt
+	Offset int64 // byte offset of the corrupt header, block or trailer
 	Reason string
 }
 

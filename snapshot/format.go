@@ -9,18 +9,18 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// The package documentation has the pictures.
+// See the package documentation for the layout.
 const (
 	fileMagic    = "balsasnp"
 	trailerMagic = "bEnd"
-	versionWhole = 1
-	versionSmall = 2 // see Meta.Small; the same in all else
-	versionGzip  = 3 // see Meta.Compressed; likewise
+	versionFull  = 1
+	versionSmall = 2 // see Meta.Small; same layout
+	versionGzip  = 3 // see Meta.Compressed; same layout
 
 	headerStartBytes = 16 // magic, version and length: the same in every version
 	headerFixedBytes = 52
 	headerBytesMax   = headerFixedBytes + ConfigurationBytesMax
-	blockBytes       = 64 << 10 // of content
+	blockBytes       = 64 << 10 // content bytes per block
 	blockHeaderBytes = 8
 	trailerBytes     = 24
 	trailerCRCOffset = 20
@@ -51,34 +51,35 @@ func (m Meta) version() uint32 {
 	if m.Compressed {
 		return versionGzip
 	}
-	return versionWhole
+	return versionFull
 }
 
-// headerLength reads a header's start. The bound keeps a corrupt length from making a reader allocate.
+// headerLength parses the length from the start of a header. The bound keeps a corrupt length from causing a huge
+// allocation.
 func headerLength(b []byte) (int64, error) {
 	if len(b) < headerStartBytes || string(b[:8]) != fileMagic {
 		return 0, errors.New("no header")
 	}
 	n := binary.LittleEndian.Uint32(b[12:])
 	if n < headerStartBytes+4 || n > headerBytesMax {
-		return 0, fmt.Errorf("header of %d bytes", n)
+		return 0, fmt.Errorf("invalid header length of %d bytes", n)
 	}
 	return int64(n), nil
 }
 
-// parseHeader reads a header of the length that it says it has. The configuration is b's.
+// parseHeader parses a header, which must be exactly as long as its length field says. The configuration aliases b.
 func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 	le := binary.LittleEndian
 	if crc32.Checksum(b[:len(b)-4], castagnoli) != headerCRC(b) {
 		return Meta{}, 0, errors.New("header checksum mismatch")
 	}
 	v := le.Uint32(b[8:])
-	if v < versionWhole || v > versionGzip {
+	if v < versionFull || v > versionGzip {
 		return Meta{}, 0, fmt.Errorf("%w: format %d, this version reads %d to %d",
-			ErrUnsupported, v, versionWhole, versionGzip)
+			ErrUnsupported, v, versionFull, versionGzip)
 	}
 	if len(b) < headerFixedBytes {
-		return Meta{}, 0, fmt.Errorf("header of %d bytes", len(b))
+		return Meta{}, 0, fmt.Errorf("invalid header length of %d bytes", len(b))
 	}
 	m = Meta{
 		Group:         raft.GroupID(le.Uint64(b[24:])),
@@ -93,18 +94,18 @@ func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 
 func headerCRC(b []byte) uint32 { return binary.LittleEndian.Uint32(b[len(b)-4:]) }
 
-// sealBlock fills in the header of the block whose content stands in b after the header's reserved space, and returns
-// its checksum, which the next block's continues.
-func sealBlock(b []byte, crcBefore uint32) (crc uint32) {
+// sealBlock fills in the header of the block in b, whose content follows the space reserved for the header. It returns
+// the block's checksum, to which the next block's is chained.
+func sealBlock(b []byte, prevCRC uint32) (crc uint32) {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], uint32(len(b)-blockHeaderBytes))
-	crc = blockCRC(b, crcBefore)
+	crc = blockCRC(b, prevCRC)
 	le.PutUint32(b[4:], crc)
 	return crc
 }
 
-func blockCRC(b []byte, crcBefore uint32) uint32 {
-	return crc32.Update(crc32.Update(crcBefore, castagnoli, b[:4]), castagnoli, b[blockHeaderBytes:])
+func blockCRC(b []byte, prevCRC uint32) uint32 {
+	return crc32.Update(crc32.Update(prevCRC, castagnoli, b[:4]), castagnoli, b[blockHeaderBytes:])
 }
 
 // appendTrailer appends the trailer to an empty b. sum is the IEEE checksum of all bytes before the trailer.
@@ -117,7 +118,7 @@ func appendTrailer(b []byte, content int64, sum, crcOfHeader uint32) []byte {
 	return le.AppendUint32(b, crc32.Update(crcOfHeader, castagnoli, b))
 }
 
-// trailer is what a valid one says.
+// trailer holds the fields of a valid trailer.
 type trailer struct {
 	content int64
 	sum     uint32
@@ -132,7 +133,7 @@ func parseTrailer(b []byte, crcOfHeader uint32) (tr trailer, ok bool) {
 	return trailer{content: int64(le.Uint64(b[8:])), sum: le.Uint32(b[trailerSumOffset:])}, true
 }
 
-// fileBytes is the size of a file with so much content; -1 if no file has.
+// fileBytes returns the size of a file with the given header and content sizes, or -1 if the content size is invalid.
 func fileBytes(headerBytes, content int64) int64 {
 	if content < 0 || content > 1<<60 {
 		return -1
@@ -141,7 +142,7 @@ func fileBytes(headerBytes, content int64) int64 {
 	return headerBytes + content + blocks*blockHeaderBytes + trailerBytes
 }
 
-// isFileSize reports whether a file with this header can have size bytes.
+// isFileSize reports whether size is a possible file size for a header of this length.
 func isFileSize(headerBytes, size int64) bool {
 	if size < headerBytes+trailerBytes || size > 1<<60 {
 		return false

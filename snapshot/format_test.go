@@ -29,7 +29,7 @@ var goldenSnapshots = []struct {
 		append(make([]byte, blockBytes), "end"...)},
 }
 
-// The bytes are a promise to snapshots that were written, and to members of other versions.
+// The format must stay compatible with existing snapshots, and with members of other versions.
 func TestGolden(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -68,15 +68,15 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// resealHeader makes the header's checksum right.
+// resealHeader recomputes the header's checksum.
 func resealHeader(file []byte) []byte {
 	n := binary.LittleEndian.Uint32(file[12:])
 	binary.LittleEndian.PutUint32(file[n-4:], crc32.Checksum(file[:n-4], castagnoli))
 	return file
 }
 
-// A header with a right checksum that is too short for what a header has is corruption, on the disk and from a peer,
-// and no reason to stop.
+// A header that has a valid checksum but is too short is reported as corruption, on disk or from a peer, and does not
+// panic.
 func TestHeaderThatIsTooShort(t *testing.T) {
 	for n := headerStartBytes + 4; n < headerFixedBytes; n++ {
 		file := fileOf(t, at(5), []byte("x"))
@@ -90,7 +90,7 @@ func TestHeaderThatIsTooShort(t *testing.T) {
 	}
 }
 
-// A snapshot of a newer version is distinguished from a corrupt one, and left as it is.
+// A snapshot of a newer version is distinguished from a corrupt one, and left unchanged.
 func TestNewerVersionIsNotCorrupt(t *testing.T) {
 	file := fileOf(t, at(5), []byte("x"))
 	file[8] = 4

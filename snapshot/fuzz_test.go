@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// FuzzFile opens and reads files of arbitrary bytes. Whatever they are nothing panics, and a file that is accepted is
-// byte for byte what a Writer writes of its content, so that no content has two files and no file two contents.
+// FuzzFile opens and reads arbitrary files. Nothing may panic, and an accepted file must be byte for byte what a Writer
+// produces for its content, so that contents and files map one to one.
 func FuzzFile(f *testing.F) {
 	golden := goldenSnapshots[1]
 	file := fileOf(f, golden.meta, golden.content)
@@ -25,14 +25,14 @@ func FuzzFile(f *testing.F) {
 		}
 		d := memfs.New()
 		switch kind % 4 {
-		case 0: // these bytes
-		case 1: // a sound file with some bytes changed
+		case 0: // the raw input
+		case 1: // a valid file with some bytes changed
 			edits := b
 			b = bytes.Clone(file)
 			for i := 0; i+2 <= len(edits); i += 2 {
 				b[int(edits[i])%len(b)] ^= edits[i+1]
 			}
-		case 2: // with some bytes of the header changed, and its checksum right
+		case 2: // some header bytes changed, with a valid checksum
 			edits := b
 			b = bytes.Clone(file)
 			for i := 0; i < len(edits) && i < 52; i++ {
@@ -41,7 +41,7 @@ func FuzzFile(f *testing.F) {
 			if n, err := headerLength(b); err == nil && n <= int64(len(b)) {
 				resealHeader(b)
 			}
-		case 3: // blocks of arbitrary lengths, and a trailer, with right checksums
+		case 3: // blocks of arbitrary lengths and a trailer, with valid checksums
 			b = sealedBlocks(golden.meta, b)
 		}
 		plant(t, d, filePath(golden.meta), b)
@@ -49,7 +49,7 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// sealedBlocks is a file of blocks that are described by lengths and what is in them, not all of them well.
+// sealedBlocks builds a file from the block lengths and contents that b encodes. It may be malformed.
 func sealedBlocks(m Meta, b []byte) []byte {
 	file := appendHeader(nil, m, clusterID)
 	header := headerCRC(file)
@@ -66,14 +66,14 @@ func sealedBlocks(m Meta, b []byte) []byte {
 		file = append(file, block...)
 		content += len(block) - blockHeaderBytes
 	}
-	content += len(b) // one byte left: a length that is wrong by one
+	content += len(b) // a leftover byte makes the length off by one
 	return append(file, appendTrailer(nil, int64(content), crc32.ChecksumIEEE(file), header)...)
 }
 
 func checkFile(t *testing.T, d *memfs.FS, m Meta, file []byte) {
 	s, err := Open(d, dir, Options{ClusterID: clusterID})
 	if err != nil {
-		return // another cluster's
+		return // belongs to another cluster
 	}
 	content, err := get(s, m)
 	if err != nil {
@@ -92,8 +92,8 @@ func checkFile(t *testing.T, d *memfs.FS, m Meta, file []byte) {
 	}
 }
 
-// FuzzReceiver sends chunks of right and wrong bytes, at right and wrong places, with breaks and restarts. What Commit
-// accepts is one of the two that were sent, and no mixture.
+// FuzzReceiver sends valid and invalid chunks at valid and invalid offsets, with interruptions and restarts. Commit
+// must accept only one of the two files that were sent, never a mixture.
 func FuzzReceiver(f *testing.F) {
 	m := at(5)
 	content := contentOf(m, blockBytes+700)

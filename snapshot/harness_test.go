@@ -22,14 +22,14 @@ const (
 	clusterID = 0xba15a
 )
 
-// at is the meta of a snapshot of group 1 in the tests.
+// at returns the Meta of group 1's snapshot at index i.
 func at(i raft.Index) Meta { return meta(1, i) }
 
 func meta(g raft.GroupID, i raft.Index) Meta {
 	return Meta{Group: g, Index: i, Term: raft.Term(2 + i/10), Configuration: fmt.Appendf(nil, "config %d", i)}
 }
 
-// contentOf is n bytes that are a snapshot's and no other's.
+// contentOf returns n bytes that are unique to the snapshot m.
 func contentOf(m Meta, n int) []byte {
 	rnd := rand.NewPCG(uint64(m.Group), uint64(m.Index))
 	b := make([]byte, n+8)
@@ -85,7 +85,7 @@ func sameMeta(a, b Meta) bool {
 	return a.key() == b.key() && bytes.Equal(a.Configuration, b.Configuration)
 }
 
-// expect checks that a snapshot is there and has this content.
+// expect checks that a snapshot exists and has this content.
 func expect(t testing.TB, s *Store, m Meta, content []byte) {
 	t.Helper()
 	b, err := get(s, m)
@@ -97,7 +97,7 @@ func expect(t testing.TB, s *Store, m Meta, content []byte) {
 	}
 }
 
-// fileOf is the file of a snapshot, as another member has it.
+// fileOf returns the snapshot file that another member would send.
 func fileOf(t testing.TB, m Meta, content []byte) []byte {
 	t.Helper()
 	d := memfs.New()
@@ -125,7 +125,7 @@ func contentsOf(t testing.TB, d *memfs.FS, name string) []byte {
 	return b
 }
 
-// plant makes a file of these bytes, durably, in place of what has its name.
+// plant durably creates or replaces a file with these bytes.
 func plant(t testing.TB, d *memfs.FS, name string, b []byte) {
 	t.Helper()
 	err := d.MkdirAll(path.Dir(name))
@@ -149,7 +149,7 @@ func mustReceive(t testing.TB, s *Store, m Meta, size int) *Receiver {
 	return r
 }
 
-// send writes what r lacks of file, up to byte end, in chunks.
+// send writes file to r in chunks, from r's offset up to end.
 func send(r *Receiver, file []byte, end, chunk int) error {
 	for r.Offset() < int64(end) {
 		from := r.Offset()
@@ -160,7 +160,7 @@ func send(r *Receiver, file []byte, end, chunk int) error {
 	return nil
 }
 
-// names lists the directory, without the digits that are the same everywhere.
+// names lists the directory, omitting the digits that all names share.
 func names(t testing.TB, d *memfs.FS) string {
 	t.Helper()
 	ns, err := d.List(dir)

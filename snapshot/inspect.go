@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// inspect makes the entry of a file with a snapshot's name, from its header, trailer and size. What is wrong with these
-// is in the entry; the error is for what says nothing of the file, and for a file that is another cluster's.
+// inspect builds the entry for a snapshot file from its header, trailer and size. Corruption or an unsupported format
+// is recorded in the entry. An error is returned only for an I/O failure or for another cluster's file.
 func (s *Store) inspect(p snapshotKey) (*entry, error) {
 	name := s.path(p.name())
 	file, err := s.fs.Open(name)
@@ -23,14 +23,14 @@ func (s *Store) inspect(p snapshotKey) (*entry, error) {
 	if e.size, err = file.Size(); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
-	m, clusterID, err := readEnds(file, name, e.size)
+	m, clusterID, err := readHeaderAndTrailer(file, name, e.size)
 	var ce *CorruptError
 	switch {
 	case errors.Is(err, ErrUnsupported) || errors.As(err, &ce):
 		e.err = err
 	case err != nil:
 		return nil, fmt.Errorf("snapshot: read %s: %w", name, err)
-	case clusterID != s.clusterID.Load() && !slices.Contains(s.former, clusterID):
+	case clusterID != s.clusterID.Load() && !slices.Contains(s.previousIDs, clusterID):
 		return nil, condition.New(condition.ForeignFiles, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: "+
 			"it is from another cluster's data directory", name, clusterID, s.clusterID.Load()), "")
 	case m.key() != p:
@@ -41,8 +41,8 @@ func (s *Store) inspect(p snapshotKey) (*entry, error) {
 	return e, nil
 }
 
-// readEnds reads the header and the trailer of a file, and whether it is as long as they say.
-func readEnds(file vfs.File, name string, size int64) (m Meta, clusterID uint64, err error) {
+// readHeaderAndTrailer parses a file's header and trailer, and checks the file size against them.
+func readHeaderAndTrailer(file vfs.File, name string, size int64) (m Meta, clusterID uint64, err error) {
 	corrupt := func(offset int64, reason string) (Meta, uint64, error) {
 		return Meta{}, 0, &CorruptError{File: name, Offset: offset, Reason: reason}
 	}

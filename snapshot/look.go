@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Look opens the directory to see what is in it, and changes nothing on disk: what Open would remove stays. The Store
-// is for Groups, List, Latest and Read alone. A directory that is not there has no snapshots.
+// Look opens the directory read-only: it does not even remove the files that Open would. The Store supports only
+// Groups, List, Latest and Read. A missing directory has no snapshots.
 func Look(fsys vfs.FS, dir string, o Options) (*Store, error) {
 	s := newStore(fsys, dir, o)
 	names, err := fsys.List(dir)

@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestFormerClusters: what was written under a former id of the cluster is good here, and told from what others can
-// use.
+// TestFormerClusters: a snapshot written under a previous cluster ID is valid here, and is marked as unusable by other
+// members.
 func TestFormerClusters(t *testing.T) {
 	d := memfs.New()
 	old, fresh := at(5), at(8)
@@ -19,14 +19,14 @@ func TestFormerClusters(t *testing.T) {
 
 	_, err := Open(d, dir, Options{ClusterID: 9, Former: []uint64{7}})
 	if err == nil || !strings.Contains(err.Error(), "another cluster's") {
-		t.Errorf("a snapshot of a cluster that the folder never belonged to: %v", err)
+		t.Errorf("a snapshot of a cluster that the directory never belonged to: %v", err)
 	}
 	s, err := Open(d, dir, Options{ClusterID: 9, Former: []uint64{7, clusterID}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, err := get(s, old); err != nil || !bytes.Equal(got, content) {
-		t.Errorf("the former cluster's snapshot is read as %d bytes, %v", len(got), err)
+		t.Errorf("the previous cluster's snapshot is read as %d bytes, %v", len(got), err)
 	}
 	mustPut(t, s, fresh, content)
 	for _, m := range []Meta{old, fresh} {
@@ -35,19 +35,19 @@ func TestFormerClusters(t *testing.T) {
 			t.Fatal(err)
 		}
 		if former := st.Former(); former != (m.Index == old.Index) {
-			t.Errorf("the snapshot of %v is of a former cluster: %v", m, former)
+			t.Errorf("the snapshot of %v is from a previous cluster: %v", m, former)
 		}
 		st.Close()
 	}
 }
 
-// TestLookChangesNothing: what Open would remove is still there.
+// TestLookChangesNothing: files that Open would remove are kept.
 func TestLookChangesNothing(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
 	mustPut(t, s, at(5), contentOf(at(5), 1000))
 	mustPut(t, s, meta(3, 7), nil)
-	if _, err := s.Create(at(9)); err != nil { // and its process dies
+	if _, err := s.Create(at(9)); err != nil { // left unfinished, as if the process died
 		t.Fatal(err)
 	}
 	d = d.KillClone()
@@ -57,7 +57,7 @@ func TestLookChangesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after := d.String(); after != before || !strings.Contains(before, tempSuffix) {
-		t.Errorf("the folder was\n%sand is now\n%s", before, after)
+		t.Errorf("the directory was\n%sand is now\n%s", before, after)
 	}
 	if got := fmt.Sprint(looked.Groups()); got != "[1 3]" {
 		t.Errorf("groups %v", got)
@@ -66,6 +66,6 @@ func TestLookChangesNothing(t *testing.T) {
 		t.Errorf("the newest is %v, %v, %v", m, ok, err)
 	}
 	if none, err := Look(d, "nowhere", Options{}); err != nil || len(none.Groups()) != 0 {
-		t.Errorf("a folder that is not there: %v, %v", none, err)
+		t.Errorf("missing directory: %v, %v", none, err)
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Meta says which snapshot it is. Group, Index and Term name it within a cluster.
+// Meta is a snapshot's metadata. Group, Index and Term identify the snapshot within a cluster.
 type Meta struct {
 	Group raft.GroupID
-	Index raft.Index // of the last entry that the snapshot stands in for
-	Term  raft.Term  // that entry's
-	// Configuration is the group's at Index, in bytes that only the caller reads; at most ConfigurationBytesMax. It is
-	// not changed by anybody once it is here.
+	Index raft.Index // last included index
+	Term  raft.Term  // last included term
+	// Configuration is the group's configuration at Index, opaque to this package and at most ConfigurationBytesMax
+	// long. It must not be modified once it is set.
 	Configuration []byte
-	// Small says that the content alone does not stand in for the log: the caller has the rest elsewhere. Releases that
-	// do not know small snapshots reject them.
+	// Small means that the content alone does not replace the log: the caller keeps the rest of the state elsewhere.
+	// Releases without support for small snapshots reject them.
 	Small bool
 	// Compressed says that the file holds the content as a gzip stream. Only Create needs it: Read and Receive detect
 	// it. 0.1.0 and 0.2.0 reject such a file with ErrUnsupported. It excludes Small.
@@ -33,8 +33,8 @@ func (m Meta) String() string {
 	return fmt.Sprintf("group %d index %d term %d", m.Group, m.Index, m.Term)
 }
 
-// standsIn reports whether m can be used where o was asked for, which is of the same entry.
-func (m Meta) standsIn(o Meta) bool { return !m.Small || o.Small }
+// satisfies reports whether m can be used in place of o, a snapshot at the same index and term.
+func (m Meta) satisfies(o Meta) bool { return !m.Small || o.Small }
 
 func (m Meta) validate() error {
 	switch {
@@ -43,7 +43,8 @@ func (m Meta) validate() error {
 	case m.Small && m.Compressed:
 		return errors.New("a small snapshot cannot be compressed")
 	case len(m.Configuration) > ConfigurationBytesMax:
-		return fmt.Errorf("configuration of %d bytes, at most %d", len(m.Configuration), ConfigurationBytesMax)
+		return fmt.Errorf("configuration is %d bytes long; the limit is %d",
+			len(m.Configuration), ConfigurationBytesMax)
 	}
 	return nil
 }
@@ -71,8 +72,8 @@ func (p snapshotKey) name() string {
 	return fmt.Sprintf("%s%016x-%016x-%016x", namePrefix, p.group, p.index, p.term)
 }
 
-// parseName is the inverse of name for what stands before the suffix. ok is false for all names that are not this
-// package's.
+// parseName is the inverse of name, and also returns the suffix. ok is false for names that this package did not
+// create.
 func parseName(name string) (p snapshotKey, suffix string, ok bool) {
 	for _, s := range []string{tempSuffix, partSuffix} {
 		if rest, found := strings.CutSuffix(name, s); found {
@@ -86,7 +87,7 @@ func parseName(name string) (p snapshotKey, suffix string, ok bool) {
 	}
 	var n [3]uint64
 	for i, field := range fields {
-		n[i], _ = strconv.ParseUint(field, 16, 64) // what is wrong differs from name below
+		n[i], _ = strconv.ParseUint(field, 16, 64) // on a parse error, the comparison with name below fails
 	}
 	p = snapshotKey{raft.GroupID(n[0]), raft.Index(n[1]), raft.Term(n[2])}
 	return p, suffix, p.name() == name

@@ -2,4 +2,4 @@
 
 package snapshot
 
-const raced = false
+const raceEnabled = false

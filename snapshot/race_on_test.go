@@ -2,5 +2,5 @@
 
 package snapshot
 
-// The race detector makes tests of one goroutine slow and finds nothing in them, so they do less under it.
-const raced = true
+// The race detector slows down single-goroutine tests and finds nothing in them, so they do less work under it.
+const raceEnabled = true

@@ -10,21 +10,21 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Reader reads a snapshot's content; it is an io.Reader. What it returns has passed its block's checksum, but the
-// content is complete only where Read returns io.EOF: the trailer was checked then.
+// Reader is an io.Reader for a snapshot's content. Returned data has passed its block's checksum, but the content is
+// known to be complete only when Read returns io.EOF, after the trailer has been checked.
 type Reader struct {
 	stream *Stream
 	meta   Meta
 	scan   scan
-	rest   []byte // of the block that was read last
-	err    error  // that follows rest
+	rest   []byte // unread part of the current block
+	err    error  // returned once rest is consumed
 
-	gzip    *gzip.Reader // of a compressed snapshot, from the first Read on
-	gzipErr error        // ends the decompressed content
+	gzip    *gzip.Reader // for a compressed snapshot; created by the first Read
+	gzipErr error        // sticky error or io.EOF from decompression
 }
 
-// Read opens a snapshot's content. The Reader must be closed; until then the file stays, also if it is pruned. Read
-// fails with ErrNotFound if there is none, and with why it cannot be used if it is known to be corrupt.
+// Read opens a snapshot's content. The Reader must be closed; until then the file is kept even if it is pruned. Read
+// fails with ErrNotFound if the snapshot does not exist, and with the recorded error if it is known to be corrupt.
 func (s *Store) Read(m Meta) (*Reader, error) {
 	st, err := s.Stream(m)
 	if err != nil {
@@ -33,21 +33,21 @@ func (s *Store) Read(m Meta) (*Reader, error) {
 	r := &Reader{stream: st, meta: st.entry.meta}
 	r.scan = scan{
 		file: st.file, name: s.path(r.meta.key().name()), header: appendHeader(nil, r.meta, st.entry.cluster),
-		size: st.Size(), have: st.Size(),
+		size: st.Size(), available: st.Size(),
 	}
 	return r, nil
 }
 
-// Meta is the snapshot's, with its Configuration.
+// Meta returns the snapshot's metadata, including its Configuration.
 func (r *Reader) Meta() Meta { return r.meta }
 
-// Size is the file's, in bytes, as Stream.Size.
+// Size returns the file size in bytes, like Stream.Size.
 func (r *Reader) Size() int64 { return r.stream.Size() }
 
-// Offset is how many bytes of the file have been read and checked.
+// Offset returns how many bytes of the file have been read and verified.
 func (r *Reader) Offset() int64 { return r.scan.offset }
 
-// Read implements io.Reader. Corruption is a *CorruptError; the store remembers it.
+// Read implements io.Reader. Corruption is returned as a *CorruptError, and recorded in the store.
 func (r *Reader) Read(b []byte) (n int, err error) {
 	if r.meta.Compressed {
 		return r.decompress(b)
@@ -70,7 +70,7 @@ func (r *Reader) readBlocks(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// Close ends the reading. Its error is that of removing the file if it was pruned meanwhile.
+// Close closes the Reader. If the snapshot was pruned meanwhile, it returns any error from removing the file.
 func (r *Reader) Close() error {
 	if r.err == nil || r.err == io.EOF {
 		r.err = ErrClosed
@@ -79,8 +79,8 @@ func (r *Reader) Close() error {
 	return r.stream.Close()
 }
 
-// Verify reads the whole snapshot and returns nil if it is what was written. Corruption is a *CorruptError; the store
-// remembers it. For a member whose snapshot others reject, and for idle hours.
+// Verify reads the whole snapshot and returns nil if it is intact. Corruption is returned as a *CorruptError, and
+// recorded in the store. Use it when other members reject a snapshot, or as a background check.
 func (s *Store) Verify(m Meta) error {
 	r, err := s.Read(m)
 	if err != nil {
@@ -90,19 +90,19 @@ func (s *Store) Verify(m Meta) error {
 	return errors.Join(err, r.Close())
 }
 
-// Stream gives a snapshot's file as it is, header and checksums included, for a member that receives it. It may be
-// used by many goroutines at once. The bytes are not checked here, but by the member that receives them. If it
-// finds corruption, Verify reports whether the local copy is corrupt.
+// Stream reads a snapshot's raw file, including the header and checksums, to send it to another member. It is safe for
+// concurrent use. The bytes are verified by the receiver, not here. If the receiver finds corruption, Verify reports
+// whether the local copy is corrupt.
 type Stream struct {
 	store *Store
 	entry *entry
 	file  vfs.File
-	once  sync.Once // of Close
-	err   error     // Close's
+	once  sync.Once // guards Close
+	err   error     // result of Close
 }
 
-// Stream opens a snapshot's file. The Stream must be closed; until then the file stays, also if it is pruned. It
-// fails as Read does.
+// Stream opens a snapshot's file. The Stream must be closed; until then the file is kept even if it is pruned. It
+// returns the same errors as Read.
 func (s *Store) Stream(m Meta) (*Stream, error) {
 	e, err := s.acquire(m)
 	if err != nil {
@@ -110,26 +110,26 @@ func (s *Store) Stream(m Meta) (*Stream, error) {
 	}
 	file, err := s.openFile(e)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("snapshot: %w", err), s.leave(e))
+		return nil, errors.Join(fmt.Errorf("snapshot: %w", err), s.unref(e))
 	}
 	return &Stream{store: s, entry: e, file: file}, nil
 }
 
-// Meta is the snapshot's, with its Configuration.
+// Meta returns the snapshot's metadata, including its Configuration.
 func (st *Stream) Meta() Meta { return st.entry.meta }
 
-// Former reports whether the snapshot was written under a previous cluster ID: members that know only the
-// present one reject its file.
+// Former reports whether the snapshot was written under a previous cluster ID. Members that know only the current ID
+// reject its file.
 func (st *Stream) Former() bool { return st.entry.cluster != st.store.clusterID.Load() }
 
-// Size is the file's, in bytes: what Receive needs to know.
+// Size returns the file size in bytes, which the receiver passes to Receive.
 func (st *Stream) Size() int64 { return st.entry.size }
 
 // ReadAt implements io.ReaderAt.
 func (st *Stream) ReadAt(b []byte, offset int64) (int, error) { return st.file.ReadAt(b, offset) }
 
-// Close ends the streaming. Its error is that of removing the file if it was pruned meanwhile.
+// Close closes the Stream. If the snapshot was pruned meanwhile, it returns any error from removing the file.
 func (st *Stream) Close() error {
-	st.once.Do(func() { st.err = errors.Join(st.file.Close(), st.store.leave(st.entry)) })
+	st.once.Do(func() { st.err = errors.Join(st.file.Close(), st.store.unref(st.entry)) })
 	return st.err
 }

@@ -10,25 +10,26 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Receiver puts together a snapshot's file from what another member streams. Nobody sees the snapshot before Commit.
+// Receiver assembles a snapshot file from the chunks that another member sends. The snapshot is not visible before
+// Commit.
 //
-// After a failure of the disk, and when what came is no such snapshot, all that was received is removed and every call
-// returns that error; Receive then starts anew. Bytes of two different snapshots cannot mix: the first block that does
-// not continue what is there ends the receiver.
+// After a disk error, or if the data is not the expected snapshot, the partial file is removed and every call returns
+// that error; the next Receive starts from scratch. Two different snapshots cannot be mixed: the first block that
+// breaks the checksum chain fails the Receiver.
 type Receiver struct {
-	store *Store
-	meta  Meta
-	part  *part
-	file  vfs.File
-	scan  scan  // follows what is written, as far as blocks are whole
-	named bool  // the directory was synced, so the file is there after a crash
-	err   error // why nothing more can be done
+	store     *Store
+	meta      Meta
+	part      *part
+	file      vfs.File
+	scan      scan  // verifies each block once it is completely written
+	dirSynced bool  // the directory was synced, so the file survives a crash
+	err       error // sticky: returned by all later calls
 }
 
-// Receive starts to receive a snapshot whose file has size bytes, or goes on where an earlier Receiver of the very
-// same ended, in an earlier process too; what there is of any other snapshot of the group is removed. The Receiver
-// must be ended by Commit, Close or Abort. Receive fails with ErrExists if the snapshot is there and is not known
-// to be corrupt, and with ErrBusy while the group has another Receiver, or the same snapshot is being made.
+// Receive starts to receive a snapshot whose file has size bytes, or resumes an earlier transfer of the same snapshot,
+// even one from a previous process. A partial file of any other snapshot of the group is removed. The caller must
+// finish with Commit, Close or Abort. Receive fails with ErrExists if the snapshot exists and is not known to be
+// corrupt, and with ErrBusy while the group has another Receiver or the same snapshot is being written.
 func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	err := m.validate()
 	m.Configuration, m.Compressed = bytes.Clone(m.Configuration), false
@@ -36,14 +37,14 @@ func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	if err == nil && !isFileSize(int64(len(header)), size) {
 		err = fmt.Errorf("invalid snapshot size of %d bytes", size)
 	}
-	var now, old *part
+	var current, old *part
 	if err == nil {
-		now, old, err = s.claimPart(m, size)
+		current, old, err = s.claimPart(m, size)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("snapshot: receive %v: %w", m, err)
 	}
-	r := &Receiver{store: s, meta: m, part: now}
+	r := &Receiver{store: s, meta: m, part: current}
 	r.scan = scan{name: s.path(r.name()), header: header, size: size}
 	if !m.Small {
 		m.Compressed = true
@@ -72,8 +73,8 @@ func (r *Receiver) interrupted() error {
 	return nil
 }
 
-// claimPart reserves the group's slot for a transfer, and the snapshot's name. old is what was there before.
-func (s *Store) claimPart(m Meta, size int64) (now, old *part, err error) {
+// claimPart reserves the group's transfer slot and the snapshot's name. old is the slot's previous content.
+func (s *Store) claimPart(m Meta, size int64) (current, old *part, err error) {
 	p := m.key()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,18 +90,18 @@ func (s *Store) claimPart(m Meta, size int64) (now, old *part, err error) {
 	return g.part, old, nil
 }
 
-// endPart ends the use of the group's slot for transfers; left is what can be resumed, or nil.
-func (s *Store) endPart(p snapshotKey, left *part) {
+// releasePart releases the group's transfer slot. resumable is the partial file that remains, or nil.
+func (s *Store) releasePart(p snapshotKey, resumable *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups[p.group]
-	must.Be(g.part.open, "the transfer of a snapshot of group %d is ended by who has it", p.group)
-	g.part = left
+	must.Be(g.part.open, "the transfer slot of group %d is held when it is released", p.group)
+	g.part = resumable
 }
 
 func (r *Receiver) name() string { return r.part.key.name() + partSuffix }
 
-// open opens the file, with what can be resumed of old.
+// open opens the partial file. It resumes old if that is the same snapshot, and removes it otherwise.
 func (r *Receiver) open(old *part) (err error) {
 	if old != nil && old.key == r.part.key && (old.size == r.scan.size || old.size < 0) {
 		return r.resume(old)
@@ -115,110 +116,112 @@ func (r *Receiver) open(old *part) (err error) {
 	return err
 }
 
-// resume keeps the part's start as far as it is on the disk and its checksums are right.
+// resume keeps the prefix of the partial file that is durable and has valid checksums.
 func (r *Receiver) resume(old *part) (err error) {
 	if r.file, err = r.store.fs.Open(r.store.path(r.name())); err != nil {
 		return err
 	}
 	r.scan.file = r.file
-	has, err := r.file.Size()
+	fileSize, err := r.file.Size()
 	if err != nil {
 		return err
 	}
 	trusted := old.trusted
 	if trusted < 0 {
-		trusted = r.boundary(has)
+		trusted = r.syncedBoundary(fileSize)
 	}
-	r.scan.have = min(trusted, has, r.scan.size)
-	// Whatever is not valid there, of another snapshot perhaps or lost in a crash, can be sent again.
+	r.scan.available = min(trusted, fileSize, r.scan.size)
+	// Invalid data, perhaps from another snapshot or lost in a crash, can simply be sent again.
 	err = r.scan.run(r.interrupted)
-	if err != nil && err != errMore && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupported) {
+	if err != nil && err != errNeedMore && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupported) {
 		return err
 	}
-	r.scan.have = r.scan.offset
+	r.scan.available = r.scan.offset
 	return r.file.Truncate(r.scan.offset)
 }
 
-// boundary returns the offset below which all of a part with so many bytes was synced: Write has synced at every
-// multiple of syncBytes before it wrote beyond. What is above that may be in the page cache only, and count as
-// clean there because a sync failed, in a process that died of it. No later sync would bring it to the disk, and
-// no checksum would detect it.
-func (r *Receiver) boundary(has int64) int64 {
-	if has == 0 {
+// syncedBoundary returns the offset below which a partial file of this size is known to be synced: Write syncs at every
+// multiple of syncBytes before it writes beyond it. Data above that offset may exist only in the page cache, marked
+// clean by a failed sync in a process that then exited. No later sync would write it to disk, and no checksum would
+// detect that.
+func (r *Receiver) syncedBoundary(fileSize int64) int64 {
+	if fileSize == 0 {
 		return 0
 	}
-	return (has - 1) / r.store.syncBytes * r.store.syncBytes
+	return (fileSize - 1) / r.store.syncBytes * r.store.syncBytes
 }
 
-// Meta is what is being received.
+// Meta returns the metadata of the snapshot being received.
 func (r *Receiver) Meta() Meta { return r.meta }
 
-// Size is the file's when all has come, in bytes.
+// Size returns the size of the complete file in bytes.
 func (r *Receiver) Size() int64 { return r.scan.size }
 
-// Offset is where the next bytes must start.
-func (r *Receiver) Offset() int64 { return r.scan.have }
+// Offset returns the offset at which the next chunk must start.
+func (r *Receiver) Offset() int64 { return r.scan.available }
 
-// Write adds the file's bytes from offset on, which must be Offset. It does not keep data. It fails with ErrOffset, and
-// nothing is lost, if they start elsewhere or go beyond Size; with a *CorruptError if they cannot be this snapshot's.
+// Write appends a chunk at offset, which must equal Offset. It does not retain data. If the chunk starts elsewhere or
+// extends beyond Size, it fails with ErrOffset and keeps what was received. If the chunk cannot belong to this
+// snapshot, it fails with a *CorruptError.
 func (r *Receiver) Write(offset int64, data []byte) error {
 	if r.err != nil {
 		return r.err
 	}
-	if offset != r.scan.have || int64(len(data)) > r.scan.size-r.scan.have {
+	if offset != r.scan.available || int64(len(data)) > r.scan.size-r.scan.available {
 		return fmt.Errorf("snapshot: receive %v: got %d bytes at offset %d, expected offset %d of %d: %w",
-			r.meta, len(data), offset, r.scan.have, r.scan.size, ErrOffset)
+			r.meta, len(data), offset, r.scan.available, r.scan.size, ErrOffset)
 	}
 	for len(data) > 0 {
-		part := min(writtenBytes, r.store.syncBytes)
-		n := min(int64(len(data)), part-r.scan.have%part)
-		if _, err := r.file.WriteAt(data[:n], r.scan.have); err != nil {
+		interval := min(unsyncedBytesMax, r.store.syncBytes)
+		n := min(int64(len(data)), interval-r.scan.available%interval)
+		if _, err := r.file.WriteAt(data[:n], r.scan.available); err != nil {
 			return r.fail(err)
 		}
-		r.scan.have += n
+		r.scan.available += n
 		data = data[n:]
-		if r.scan.have%part == 0 { // at the multiples of syncBytes before anything is written beyond: see boundary
+		if r.scan.available%interval == 0 { // includes every multiple of syncBytes: see syncedBoundary
 			if err := r.sync(); err != nil {
 				return r.fail(err)
 			}
 		}
 	}
-	if err := r.scan.run(nil); err != nil && err != errMore {
+	if err := r.scan.run(nil); err != nil && err != errNeedMore {
 		return r.fail(err)
 	}
 	return nil
 }
 
-// sync makes durable what has come, and that it is there.
+// sync makes the received data and the file's directory entry durable.
 func (r *Receiver) sync() error {
 	if err := r.file.Sync(); err != nil {
 		return err
 	}
-	if r.named {
+	if r.dirSynced {
 		return nil
 	}
-	r.named = true
+	r.dirSynced = true
 	return r.store.fs.SyncDir(r.store.dir)
 }
 
-// Commit checks the whole file as it is on the disk and makes it durable, and then visible. It fails with
-// ErrIncomplete, and nothing is lost, while bytes are missing. After any other error the snapshot is not there,
-// except that, if the directory could not be synced, the next Open may find it.
+// Commit verifies the whole file on disk, makes it durable, and then makes it visible. While bytes are missing, it
+// fails with ErrIncomplete and keeps what was received. After any other error the snapshot does not exist, except that
+// the next Open may find it if only the directory sync failed.
 func (r *Receiver) Commit() error {
 	if r.err != nil {
 		return r.err
 	}
-	if r.scan.have < r.scan.size {
+	if r.scan.available < r.scan.size {
 		return fmt.Errorf("snapshot: commit %v: %d of %d bytes: %w",
-			r.meta, r.scan.have, r.scan.size, ErrIncomplete)
+			r.meta, r.scan.available, r.scan.size, ErrIncomplete)
 	}
 	//mutant:skip received-snapshot-not-synced
 	if err := r.file.Sync(); err != nil {
 		return r.fail(err)
 	}
-	// Once more from the start: hours may have passed since the first bytes were checked.
+	// Verify again from the start: hours may have passed since the first bytes were checked.
 	all := scan{
-		file: r.file, name: r.scan.name, header: r.scan.header, size: r.scan.size, have: r.scan.size, buf: r.scan.buf,
+		file: r.file, name: r.scan.name, header: r.scan.header, size: r.scan.size,
+		available: r.scan.size, buf: r.scan.buf,
 	}
 	//mutant:false received-snapshot-not-verified
 	if err := all.run(r.interrupted); err != nil {
@@ -226,12 +229,12 @@ func (r *Receiver) Commit() error {
 	}
 	r.meta.Compressed = bytes.Equal(r.scan.header, r.scan.gzipHeader)
 	r.err = ErrClosed
-	defer r.store.endPart(r.part.key, nil)
+	defer r.store.releasePart(r.part.key, nil)
 	return r.store.publish(r.file, r.name(), r.meta, r.scan.size)
 }
 
-// Close ends the receiver and keeps what has come, for the next Receive of the same snapshot. It does nothing after
-// Commit, Close, Abort or an error.
+// Close closes the Receiver and keeps the partial file, so that the next Receive of the same snapshot resumes it. It
+// does nothing after Commit, Close, Abort or an error.
 func (r *Receiver) Close() error {
 	if r.err != nil {
 		return nil
@@ -245,11 +248,11 @@ func (r *Receiver) Close() error {
 	}
 	r.err = ErrClosed
 	r.store.release(r.part.key)
-	r.store.endPart(r.part.key, &part{key: r.part.key, size: r.scan.size, trusted: r.scan.have})
+	r.store.releasePart(r.part.key, &part{key: r.part.key, size: r.scan.size, trusted: r.scan.available})
 	return nil
 }
 
-// Abort gives the transfer up and removes what has come. It does nothing after Commit, Close, Abort or an error.
+// Abort cancels the transfer and removes the partial file. It does nothing after Commit, Close, Abort or an error.
 func (r *Receiver) Abort() {
 	if r.err == nil {
 		r.discard(ErrClosed)
@@ -265,7 +268,8 @@ func (r *Receiver) fail(err error) error {
 	return err
 }
 
-// discard removes what was received. If that fails, a Receive of the same snapshot does it, or the next Open finds it.
+// discard removes the partial file. If that fails, the next Receive of the same snapshot removes it, or the next Open
+// finds it.
 func (r *Receiver) discard(err error) {
 	r.err = err
 	if r.file != nil {
@@ -273,5 +277,5 @@ func (r *Receiver) discard(err error) {
 	}
 	r.store.removeFile(r.name())
 	r.store.release(r.part.key)
-	r.store.endPart(r.part.key, nil)
+	r.store.releasePart(r.part.key, nil)
 }

@@ -24,7 +24,7 @@ func TestReceive(t *testing.T) {
 			s.syncBytes = 50_000
 			r := mustReceive(t, s, at(5), len(file))
 			if r.Offset() != 0 || r.Size() != int64(len(file)) || !sameMeta(r.Meta(), at(5)) {
-				t.Fatalf("begins at %d of %d, %v", r.Offset(), r.Size(), r.Meta())
+				t.Fatalf("starts at %d of %d, %v", r.Offset(), r.Size(), r.Meta())
 			}
 			ok(t, send(r, file, len(file), chunk))
 			expectIndexes(t, s)
@@ -61,8 +61,8 @@ func TestReceiverInterrupted(t *testing.T) {
 	expect(t, s, at(5), content)
 }
 
-// C6: a broken transfer goes on where it was, wherever that is: in the same process, after the process was killed, and
-// after the machine lost power.
+// C6: an interrupted transfer resumes from any offset: in the same process, after the process was killed, and after a
+// power failure.
 func TestC6_ResumeAtEveryOffset(t *testing.T) {
 	const syncBytes = 64
 	small := fileOf(t, at(5), contentOf(at(5), 150))
@@ -90,12 +90,12 @@ func TestC6_ResumeAtEveryOffset(t *testing.T) {
 			}
 			r = mustReceive(t, s, at(5), len(file))
 			least := int64(end)
-			for _, loses := range []string{"reopen kill power", "power"} { // also the file's size
+			for _, loses := range []string{"reopen kill power", "power"} { // these also lose the file size
 				if strings.Contains(loses, strings.Fields(how)[0]) {
 					least = max(0, least-1) / syncBytes * syncBytes
 				}
 			}
-			// What is resumed are whole blocks: all that can be checked.
+			// Only whole blocks are kept, because only those can be verified.
 			head := int64(headerFixedBytes + len(at(5).Configuration))
 			if least < int64(len(file)) {
 				least = max(0, least-head)/(blockHeaderBytes+blockBytes)*(blockHeaderBytes+blockBytes) + head
@@ -112,7 +112,7 @@ func TestC6_ResumeAtEveryOffset(t *testing.T) {
 				t.Fatalf("%s: the file differs", what)
 			}
 			if got := names(t, d); got != "1/5" {
-				t.Fatalf("%s: the folder has %s", what, got)
+				t.Fatalf("%s: the directory contains %s", what, got)
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func TestC6_ResumeAtEveryOffset(t *testing.T) {
 	resume(t, large, len(large), 30_000)
 }
 
-// Chunks that are not what comes next change nothing; the transfer goes on.
+// Out-of-order chunks change nothing, and the transfer continues.
 func TestHostileChunks(t *testing.T) {
 	content := contentOf(at(5), 200_000)
 	file := fileOf(t, at(5), content)
@@ -144,13 +144,13 @@ func TestHostileChunks(t *testing.T) {
 		}{
 			{at + 1, file[:1]},                  // a gap
 			{size, file[:1]},                    // a gap to the end
-			{size, nil},                         // nothing, too far
+			{size, nil},                         // empty, at the wrong offset
 			{1 << 62, file[:1]},                 // far beyond
-			{-1, file[:1]},                      // before the beginning
+			{-1, file[:1]},                      // negative offset
 			{-1 << 63, file[:1]},                //
 			{at - 1, file[:1]},                  // an overlap
 			{at, append(file, 1)[at:]},          // one byte too many
-			{at, make([]byte, 2*len(file))},     // much too many
+			{at, make([]byte, 2*len(file))},     // far too many bytes
 			{at - 1000, file[max(0, at-1000):]}, // the rest again
 		} {
 			is(t, r.Write(c.offset, c.data), ErrOffset)
@@ -184,7 +184,7 @@ func TestHostileSizes(t *testing.T) {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}
-	// One that could be is believed, and costs nothing.
+	// A plausible size is accepted, without a large allocation.
 	huge := head + trailerBytes + (1<<40)*(blockHeaderBytes+blockBytes)
 	allocated := testing.AllocsPerRun(1, func() {
 		r, err := s.Receive(at(5), huge)
@@ -196,7 +196,7 @@ func TestHostileSizes(t *testing.T) {
 	if allocated > 1000 {
 		t.Errorf("%v allocations", allocated)
 	}
-	// A size that is wrong by whole blocks is found out at the trailer, or at the end.
+	// A size that is off by whole blocks is detected at the trailer, or at the end.
 	file := fileOf(t, at(5), contentOf(at(5), 2*blockBytes))
 	const block = blockHeaderBytes + blockBytes
 	r := mustReceive(t, s, at(5), len(file)+block)
@@ -208,7 +208,7 @@ func TestHostileSizes(t *testing.T) {
 	}
 }
 
-// The file of another snapshot, of another group or of another cluster is rejected with its header.
+// The file of another snapshot, group or cluster is rejected at its header.
 func TestHeaderOfAnother(t *testing.T) {
 	s := mustOpen(t, memfs.New())
 	newer := at(5)
@@ -227,8 +227,8 @@ func TestHeaderOfAnother(t *testing.T) {
 	is(t, r.Write(0, file), ErrCorrupt)
 }
 
-// Two members may have different bytes for one snapshot. What came from one and what the other sends never mix, and the
-// transfer that begins anew succeeds.
+// Two members may have different bytes for the same snapshot. Their chunks are never mixed, and the restarted transfer
+// succeeds.
 func TestResumeFromAnotherMember(t *testing.T) {
 	content := contentOf(at(5), 4*blockBytes)
 	different := bytes.Clone(content)
@@ -267,7 +267,7 @@ func TestResumeFromAnotherMember(t *testing.T) {
 		expect(t, s, at(5), different)
 		ok(t, s.Prune(1, 6))
 	}
-	// Of another size it cannot be the same, and nothing is sent in vain.
+	// A different size means a different file, so the transfer restarts at once.
 	r := mustReceive(t, s, at(7), len(first))
 	ok(t, send(r, fileOf(t, at(7), content), 3*blockBytes, 1<<20))
 	ok(t, r.Close())
@@ -276,7 +276,7 @@ func TestResumeFromAnotherMember(t *testing.T) {
 		t.Errorf("goes on at %d", r.Offset())
 	}
 	r.Abort()
-	// Where the bytes are the same, another member goes on.
+	// If the bytes are the same, another member can resume the transfer.
 	s = mustOpen(t, memfs.New())
 	r = mustReceive(t, s, at(5), len(first))
 	ok(t, send(r, first, 100_000, 1<<20))
@@ -289,7 +289,7 @@ func TestResumeFromAnotherMember(t *testing.T) {
 	ok(t, r.Commit())
 }
 
-// N12: another snapshot comes before the first is complete, newer or, from another leader, older.
+// N12: another snapshot arrives before the first is complete: a newer one, or an older one from another leader.
 func TestN12_AnotherReplacesAnUnfinished(t *testing.T) {
 	for _, next := range []raft.Index{9, 7} {
 		for _, restart := range []bool{false, true} {
@@ -310,15 +310,15 @@ func TestN12_AnotherReplacesAnUnfinished(t *testing.T) {
 				s.syncBytes = 100
 			}
 			if got := names(t, d); got != "1/1 1/8.part" {
-				t.Fatalf("the folder has %s", got)
+				t.Fatalf("the directory contains %s", got)
 			}
 			second := fileOf(t, at(next), contentOf(at(next), 2000))
 			r = mustReceive(t, s, at(next), len(second))
 			if r.Offset() != 0 {
-				t.Fatalf("begins at %d", r.Offset())
+				t.Fatalf("starts at %d", r.Offset())
 			}
 			if got, want := names(t, d), fmt.Sprintf("1/1 1/%d.part", next); got != want {
-				t.Fatalf("the folder has %s, want %s", got, want)
+				t.Fatalf("the directory contains %s, want %s", got, want)
 			}
 			ok(t, send(r, second, len(second), 300))
 			ok(t, r.Commit())
@@ -328,7 +328,7 @@ func TestN12_AnotherReplacesAnUnfinished(t *testing.T) {
 	}
 }
 
-// Of two parts, as a crash may leave them, the newer stays.
+// If a crash leaves two partial files, the newer one is kept.
 func TestOpenKeepsOnePart(t *testing.T) {
 	d := memfs.New()
 	for _, m := range []Meta{at(8), at(7), at(9), meta(2, 1)} {
@@ -336,13 +336,13 @@ func TestOpenKeepsOnePart(t *testing.T) {
 	}
 	s := mustOpen(t, d)
 	if got := names(t, d); got != "1/9.part 2/1.part" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
-	// Prune forgets what is not needed any more, also if there is no snapshot.
+	// Prune removes an obsolete partial file, even if there is no snapshot.
 	ok(t, s.Prune(1, 9))
 	ok(t, s.Prune(2, 9))
 	if got := names(t, d); got != "1/9.part" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 	file := fileOf(t, at(9), nil)
 	r := mustReceive(t, s, at(9), len(file))
@@ -352,7 +352,7 @@ func TestOpenKeepsOnePart(t *testing.T) {
 	expect(t, s, at(9), nil)
 }
 
-// A part of any bytes at all is no danger: what cannot be used of it is sent again.
+// A partial file with arbitrary bytes is harmless: its unusable part is sent again.
 func TestPartsOfAnyBytes(t *testing.T) {
 	content := contentOf(at(5), 1000)
 	file := fileOf(t, at(5), content)
@@ -393,7 +393,7 @@ func flipped(b []byte, i int) []byte {
 	return b
 }
 
-// A receiver whose file cannot be read back gives up with the disk's error, which is not corruption.
+// A receiver that cannot read its file back fails with the I/O error, not with a corruption error.
 func TestReceiveReadsBack(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -417,7 +417,7 @@ func TestReceiveReadsBack(t *testing.T) {
 	}
 }
 
-// D3: what Close could not make durable is not kept: nobody would ask for that sync again.
+// D3: data that Close could not sync is discarded, because that sync would never be repeated.
 func TestD3_CloseWhoseSyncFails(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -436,7 +436,7 @@ func TestD3_CloseWhoseSyncFails(t *testing.T) {
 	expect(t, mustOpen(t, d.CrashClone(memfs.CrashConfig{})), at(5), contentOf(at(5), 1000))
 }
 
-// The disk is never asked for more than syncBytes and a block at once: the log waits on the same disk.
+// No sync covers more than syncBytes plus one block, because the WAL waits on the same disk.
 func TestSyncsInParts(t *testing.T) {
 	const syncBytes = 100_000
 	content := contentOf(at(5), 10*blockBytes)

@@ -14,9 +14,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// expectDamaged opens a directory whose snapshot is corrupt. It must be found at once or when it is read, never be
-// taken for valid or for absent, and be left as it is, however often the directory is opened.
-func expectDamaged(t testing.TB, d *memfs.FS, m Meta, what string) *CorruptError {
+// expectCorrupt opens a directory with a corrupt snapshot. The corruption must be detected by Open or by a read. The
+// snapshot must never count as valid or absent, and must stay unchanged however often the directory is opened.
+func expectCorrupt(t testing.TB, d *memfs.FS, m Meta, what string) *CorruptError {
 	t.Helper()
 	before := contentsOf(t, d, filePath(m))
 	var ce *CorruptError
@@ -27,7 +27,7 @@ func expectDamaged(t testing.TB, d *memfs.FS, m Meta, what string) *CorruptError
 				t.Fatalf("%s: verified: %v", what, err)
 			}
 		}
-		// Known by now, and remembered.
+		// By now the corruption has been detected and recorded.
 		got, found, err := s.Latest(m.Group)
 		if found && got.Index >= m.Index {
 			t.Fatalf("%s: latest is %v", what, got)
@@ -53,14 +53,14 @@ func TestFlipAtEveryByte(t *testing.T) {
 	mustPut(t, mustOpen(t, d), at(4), []byte("old"))
 	for i := range file {
 		for bit := range 8 {
-			if raced && bit != i%8 {
+			if raceEnabled && bit != i%8 {
 				continue
 			}
 			what := fmt.Sprintf("bit %d of byte %d", bit, i)
 			bad := bytes.Clone(file)
 			bad[i] ^= 1 << bit
 			plant(t, d, filePath(at(5)), bad)
-			expectDamaged(t, d, at(5), what)
+			expectCorrupt(t, d, at(5), what)
 			expect(t, mustOpen(t, d), at(4), []byte("old"))
 		}
 	}
@@ -73,7 +73,7 @@ func TestFlipInManyBlocks(t *testing.T) {
 		bad := bytes.Clone(file)
 		bad[i] ^= 0x10
 		plant(t, d, filePath(at(5)), bad)
-		ce := expectDamaged(t, d, at(5), fmt.Sprint("byte ", i))
+		ce := expectCorrupt(t, d, at(5), fmt.Sprint("byte ", i))
 		if ce.Offset > int64(i) || int64(i)-ce.Offset > blockHeaderBytes+blockBytes {
 			t.Fatalf("byte %d: found at %d", i, ce.Offset)
 		}
@@ -91,7 +91,7 @@ func TestFlipAtEveryByteOfATransfer(t *testing.T) {
 			t.Fatalf("%s: %v", what, err)
 		}
 		if got := names(t, d); got != "1/4" {
-			t.Fatalf("%s: the folder has %s", what, got)
+			t.Fatalf("%s: the directory contains %s", what, got)
 		}
 		expectIndexes(t, s, 4)
 	}
@@ -118,8 +118,8 @@ func TestFlipAtEveryByteOfATransfer(t *testing.T) {
 	expect(t, s, at(5), contentOf(at(5), 100))
 }
 
-// A file that was cut, or has bytes after its end, is never mistaken for a short or a complete one, and Open sees it
-// without reading the blocks.
+// A file that is truncated or has trailing bytes is never mistaken for a valid one. Open detects that without reading
+// the blocks.
 func TestD1_CutAtEveryLength(t *testing.T) {
 	d := memfs.New()
 	for _, size := range []int{0, 100} {
@@ -129,20 +129,20 @@ func TestD1_CutAtEveryLength(t *testing.T) {
 			if _, _, err := mustOpen(t, d).Latest(1); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("cut to %d of %d bytes: %v", n, len(file), err)
 			}
-			expectDamaged(t, d, at(5), fmt.Sprintf("cut to %d of %d bytes", n, len(file)))
+			expectCorrupt(t, d, at(5), fmt.Sprintf("truncated to %d of %d bytes", n, len(file)))
 			plant(t, d, filePath(at(5)), append(bytes.Clone(file[:n]), make([]byte, len(file)-n)...))
 			if tail := file[n:]; !bytes.Equal(tail, make([]byte, len(tail))) {
-				expectDamaged(t, d, at(5), fmt.Sprintf("zeros from byte %d on", n))
+				expectCorrupt(t, d, at(5), fmt.Sprintf("zeros from byte %d on", n))
 			}
 		}
 		for _, more := range [][]byte{{0}, make([]byte, 24), file, file[len(file)-24:]} {
 			plant(t, d, filePath(at(5)), append(bytes.Clone(file), more...))
-			expectDamaged(t, d, at(5), fmt.Sprintf("%d bytes more", len(more)))
+			expectCorrupt(t, d, at(5), fmt.Sprintf("%d bytes more", len(more)))
 		}
 	}
 }
 
-// Whole blocks with right checksums of their own, at wrong places.
+// Intact blocks with valid checksums, in the wrong positions.
 func TestD12_MisplacedBlocks(t *testing.T) {
 	const block = blockHeaderBytes + blockBytes
 	content := contentOf(at(5), 4*blockBytes)
@@ -150,16 +150,16 @@ func TestD12_MisplacedBlocks(t *testing.T) {
 	head := len(file) - trailerBytes - 4*block
 	part := func(b []byte, i int) []byte { return b[head+i*block:][:block] }
 	other := fileOf(t, at(6), content) // the same content, another index
-	changed := bytes.Clone(content)    // another try at the same index:
-	changed[0] ^= 1                    // with another first block,
-	again := fileOf(t, at(5), changed) // the same content from there on
+	changed := bytes.Clone(content)    // another snapshot at the same index:
+	changed[0] ^= 1                    // with a different first block,
+	again := fileOf(t, at(5), changed) // and the same content after it
 	end := func(b []byte) []byte { return b[len(b)-trailerBytes:] }
 	trailer := end(file)
 	shorter := fileOf(t, at(5), content[:3*blockBytes])
 	for _, c := range []struct {
 		what  string
 		parts [][]byte
-		want  int // the block at which it is found
+		want  int // the block at which it is detected
 	}{
 		{"swapped", [][]byte{part(file, 0), part(file, 2), part(file, 1), part(file, 3), trailer}, 1},
 		{"one missing", [][]byte{part(file, 0), part(file, 2), part(file, 3), trailer}, -1},
@@ -179,7 +179,7 @@ func TestD12_MisplacedBlocks(t *testing.T) {
 		d := memfs.New()
 		bad := append(bytes.Clone(file[:head]), slices.Concat(c.parts...)...)
 		plant(t, d, filePath(at(5)), bad)
-		ce := expectDamaged(t, d, at(5), c.what)
+		ce := expectCorrupt(t, d, at(5), c.what)
 		if want := int64(head + c.want*block); c.want >= 0 && ce.Offset != want {
 			t.Errorf("%s: found at %d, want %d: %v", c.what, ce.Offset, want, ce)
 		}
@@ -198,30 +198,30 @@ func TestD12_MisplacedBlocks(t *testing.T) {
 	}
 }
 
-// Files with right checksums that no Writer writes. If they passed, one content would have several files. What the size
-// betrays is found by Open already.
+// Files with valid checksums that no Writer produces. If they were accepted, one content would have several files. Open
+// already detects those whose size is inconsistent.
 func TestOnlyWhatAWriterWrites(t *testing.T) {
 	short := []byte{1, 0, 'x'}          // a block, as sealedBlocks reads it
 	full := []byte{3, 0, 'x', 'y', 'z'} // likewise
 	for _, c := range []struct {
-		what   string
-		blocks []byte
-		lie    int64 // in the trailer, about the content
-		atOpen bool
+		what      string
+		blocks    []byte
+		sizeError int64 // error in the trailer's content length
+		atOpen    bool
 	}{
 		{what: "sound", blocks: slices.Concat(full, short)},
 		{what: "a short block before another", blocks: slices.Concat(short, short), atOpen: true},
 		{what: "a short block before a full one", blocks: slices.Concat(short, full)},
-		{what: "a trailer that says too much", blocks: full, lie: 1, atOpen: true},
-		{what: "a trailer that says too little", blocks: full, lie: -1, atOpen: true},
-		{what: "a trailer that says nothing", blocks: full, lie: -blockBytes, atOpen: true},
-		{what: "a trailer that says a negative number", blocks: full, lie: -blockBytes - 1, atOpen: true},
-		{what: "a trailer that says more than there can be", blocks: full, lie: 1 << 62, atOpen: true},
+		{what: "a trailer that says too much", blocks: full, sizeError: 1, atOpen: true},
+		{what: "a trailer that says too little", blocks: full, sizeError: -1, atOpen: true},
+		{what: "a trailer that says nothing", blocks: full, sizeError: -blockBytes, atOpen: true},
+		{what: "a trailer that says a negative number", blocks: full, sizeError: -blockBytes - 1, atOpen: true},
+		{what: "a trailer that says more than there can be", blocks: full, sizeError: 1 << 62, atOpen: true},
 	} {
 		file := sealedBlocks(at(5), c.blocks)
 		body := file[:len(file)-trailerBytes]
 		header := headerCRC(body[:headerFixedBytes+len(at(5).Configuration)])
-		content := int64(binary.LittleEndian.Uint64(file[len(body)+8:])) + c.lie
+		content := int64(binary.LittleEndian.Uint64(file[len(body)+8:])) + c.sizeError
 		file = append(bytes.Clone(body), appendTrailer(nil, content, crc32.ChecksumIEEE(body), header)...)
 		d := memfs.New()
 		plant(t, d, filePath(at(5)), file)
@@ -233,7 +233,7 @@ func TestOnlyWhatAWriterWrites(t *testing.T) {
 		if _, _, err := s.Latest(1); errors.Is(err, ErrCorrupt) != c.atOpen {
 			t.Errorf("%s: after open: %v", c.what, err)
 		}
-		expectDamaged(t, d, at(5), c.what)
+		expectCorrupt(t, d, at(5), c.what)
 		s = mustOpen(t, memfs.New())
 		if r, err := s.Receive(at(5), int64(len(file))); err == nil {
 			is(t, r.Write(0, file), ErrCorrupt)
@@ -241,11 +241,11 @@ func TestOnlyWhatAWriterWrites(t *testing.T) {
 	}
 }
 
-// A change that no crc32c can see: a multiple of its polynomial. The whole file's checksum has another one.
+// A change that crc32c cannot detect: a multiple of its polynomial. The whole-file checksum uses a different one.
 func TestChangeThatTheBlocksChecksumMisses(t *testing.T) {
 	content := contentOf(at(5), 3000)
 	changed := bytes.Clone(content)
-	multiple := 1 | uint64(crc32.Castagnoli)<<1 // its 33 coefficients, the highest first, as the bits come
+	multiple := 1 | uint64(crc32.Castagnoli)<<1 // its 33 coefficients, highest first, in bit order
 	x := binary.LittleEndian.AppendUint64(nil, multiple<<3)
 	for i, b := range x {
 		changed[1000+i] ^= b
@@ -258,13 +258,13 @@ func TestChangeThatTheBlocksChecksumMisses(t *testing.T) {
 	copy(file[from:], changed)
 	d := memfs.New()
 	plant(t, d, filePath(at(5)), file)
-	if ce := expectDamaged(t, d, at(5), "changed"); !strings.Contains(ce.Reason, "file checksum") {
+	if ce := expectCorrupt(t, d, at(5), "changed"); !strings.Contains(ce.Reason, "file checksum") {
 		t.Errorf("found otherwise: %v", ce)
 	}
 }
 
-// N13: the newest snapshot is corrupt, an older one is there, and the log may start after the older one. The store says
-// so, and goes on saying so, until the caller has got another.
+// N13: the newest snapshot is corrupt, an older one exists, and the log may start after the older one. The store keeps
+// reporting that until the caller has obtained a replacement.
 func TestN13_DamagedNewestIsReported(t *testing.T) {
 	for _, c := range []struct {
 		what   string
@@ -302,16 +302,16 @@ func TestN13_DamagedNewestIsReported(t *testing.T) {
 				t.Fatalf("latest is %v, %v, %v", m, found, err)
 			}
 			expectIndexes(t, s, 10, 20)
-			// N15: corruption is no reason to remove what is valid, nor the corrupt file.
+			// N15: corruption removes neither valid snapshots nor the corrupt file.
 			ok(t, s.Prune(1, 1000))
 			expectIndexes(t, s, 20)
 			if got := names(t, d); got != "1/20 1/30" {
-				t.Fatalf("the folder has %s", got)
+				t.Fatalf("the directory contains %s", got)
 			}
-			// From another member, the very same.
+			// Receive the same snapshot from another member.
 			r := mustReceive(t, s, at(30), len(file))
 			ok(t, send(r, file, len(file), len(file)))
-			is2(t, s, at(20))
+			expectLatest(t, s, at(20))
 			ok(t, r.Commit())
 			for range 2 {
 				if m, found, err := s.Latest(1); !found || err != nil || !sameMeta(m, at(30)) {
@@ -322,20 +322,21 @@ func TestN13_DamagedNewestIsReported(t *testing.T) {
 			}
 			ok(t, s.Prune(1, 1000))
 			if got := names(t, d); got != "1/30" {
-				t.Fatalf("the folder has %s", got)
+				t.Fatalf("the directory contains %s", got)
 			}
 		})
 	}
 }
 
-func is2(t *testing.T, s *Store, want Meta) {
+func expectLatest(t *testing.T, s *Store, want Meta) {
 	t.Helper()
 	if m, found, err := s.Latest(1); !found || !errors.Is(err, ErrCorrupt) || !sameMeta(m, want) {
 		t.Fatalf("latest is %v, %v, %v", m, found, err)
 	}
 }
 
-// N15: when all is corrupt nothing is removed; when something newer is valid, the corrupt one goes like any other.
+// N15: if all snapshots are corrupt, none is removed. Once a newer one is valid, a corrupt one is pruned like any
+// other.
 func TestN15_DamageRemovesNothing(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -350,7 +351,7 @@ func TestN15_DamageRemovesNothing(t *testing.T) {
 	expectIndexes(t, s)
 	ok(t, s.Prune(1, 1000))
 	if got := names(t, d); got != "1/10 1/20" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 	mustPut(t, s, at(20), []byte("y"))
 	mustPut(t, s, at(30), []byte("z"))
@@ -360,19 +361,19 @@ func TestN15_DamageRemovesNothing(t *testing.T) {
 	expect(t, s, at(20), []byte("y"))
 	ok(t, s.Prune(1, 15))
 	if got := names(t, d); got != "1/20 1/30" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 }
 
-// A snapshot under another's name: a group would restore another group's state.
+// A snapshot under another one's name is rejected, or a group could restore another group's state.
 func TestWrongName(t *testing.T) {
 	file := fileOf(t, meta(2, 5), []byte("x"))
 	d := memfs.New()
 	plant(t, d, filePath(at(5)), file)
-	expectDamaged(t, d, at(5), "renamed")
+	expectCorrupt(t, d, at(5), "renamed")
 }
 
-// Damage that appears while the store is open is found by the next reader, and remembered.
+// Corruption that appears while the store is open is detected by the next reader, and recorded.
 func TestDamageWhileOpen(t *testing.T) {
 	for _, offset := range []int64{3, 80, 200_000} {
 		d := memfs.New()
@@ -383,8 +384,8 @@ func TestDamageWhileOpen(t *testing.T) {
 		b, err := get(s, at(2))
 		is(t, err, ErrCorrupt)
 		if !bytes.HasPrefix(contentOf(at(2), 200_000), b) {
-			t.Error("damaged bytes were given out")
+			t.Error("corrupt bytes were returned")
 		}
-		is2(t, s, at(1))
+		expectLatest(t, s, at(1))
 	}
 }

@@ -11,33 +11,33 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// scan reads a snapshot's file from its start and checks every byte of it. One goroutine at a time uses it.
+// scan reads a snapshot file sequentially and verifies every byte. It is not safe for concurrent use.
 type scan struct {
-	file   io.ReaderAt
-	name   string // for errors
-	header []byte // that the file must have
-	size   int64  // that the file must have when it is complete
-	have   int64  // of which so much is there
+	file      io.ReaderAt
+	name      string // for errors
+	header    []byte // expected header
+	size      int64  // expected size of the complete file
+	available int64  // bytes in the file so far
 
 	gzipHeader []byte // replaces header if the file has it: a Receiver is not told whether a snapshot is compressed
 
-	// Invariant: all below offset is what was written, and the fields here follow from it. What is not valid
-	// changes none.
+	// Invariant: everything below offset is verified, and the following fields are derived from it. Invalid data
+	// changes none of them.
 	offset  int64
-	crc     uint32 // of the block, or header, before offset
-	sum     uint32 // IEEE, of all before offset
+	crc     uint32 // checksum of the block or header that ends at offset
+	sum     uint32 // IEEE checksum of all bytes before offset
 	content int64
-	short   bool // the last block was: no other follows
+	short   bool // the last block was short, so no block may follow
 	ended   bool // the trailer was read
 
 	buf []byte // reused
 }
 
-// errMore is returned by next while the bytes that it needs have not come.
-var errMore = errors.New("more bytes needed")
+// errNeedMore is returned by next if the bytes that it needs have not been received yet.
+var errNeedMore = errors.New("more bytes needed")
 
-// next checks what comes next and returns its content, which is valid until the following call: of a block some, of the
-// header none. It returns io.EOF after the trailer, and there only.
+// next verifies the next header, block or trailer. For a block it returns the content, which is valid until the
+// following call. It returns io.EOF only after a valid trailer.
 func (s *scan) next() ([]byte, error) {
 	switch {
 	case s.ended:
@@ -58,12 +58,12 @@ func (s *scan) next() ([]byte, error) {
 	return nil, s.trailer(b)
 }
 
-// read returns the next n bytes, or all there are to the file's end.
+// read returns the next n bytes, or fewer at the end of the file.
 func (s *scan) read(n int64) ([]byte, error) {
-	must.Be2(s.have <= s.size, "a file has %d of its %d bytes", s.have, s.size)
+	must.Be2(s.available <= s.size, "available bytes do not exceed the file size: %d <= %d", s.available, s.size)
 	n = min(n, s.size-s.offset)
-	if n > s.have-s.offset {
-		return nil, errMore
+	if n > s.available-s.offset {
+		return nil, errNeedMore
 	}
 	if int64(cap(s.buf)) < n {
 		s.buf = make([]byte, n)
@@ -102,7 +102,7 @@ func (s *scan) readHeader() error {
 		return s.corrupt(fmt.Sprintf("the header belongs to another snapshot: %v of cluster %x", m, clusterID))
 	}
 	s.crc = headerCRC(b)
-	s.passed(b)
+	s.advance(b)
 	return nil
 }
 
@@ -119,13 +119,13 @@ func (s *scan) block(b []byte, n uint32) ([]byte, error) {
 	s.crc = crc
 	s.content += int64(n)
 	s.short = n < blockBytes
-	s.passed(b)
+	s.advance(b)
 	return b[blockHeaderBytes:], nil
 }
 
 func (s *scan) trailer(b []byte) error {
 	if len(b) != trailerBytes {
-		return s.corrupt(fmt.Sprintf("the file has %d bytes, but the trailer says %d", len(b), trailerBytes))
+		return s.corrupt(fmt.Sprintf("found %d bytes after the last block; a trailer has %d", len(b), trailerBytes))
 	}
 	tr, ok := parseTrailer(b, headerCRC(s.header))
 	switch sum := crc32.Update(s.sum, crc32.IEEETable, b[:trailerSumOffset]); {
@@ -137,12 +137,12 @@ func (s *scan) trailer(b []byte) error {
 		return s.corrupt("file checksum mismatch")
 	}
 	s.ended = true
-	s.passed(b)
+	s.advance(b)
 	return io.EOF
 }
 
-// passed goes on past b, which is valid.
-func (s *scan) passed(b []byte) {
+// advance moves past b, which has been verified.
+func (s *scan) advance(b []byte) {
 	s.sum = crc32.Update(s.sum, crc32.IEEETable, b)
 	s.offset += int64(len(b))
 }
@@ -151,8 +151,8 @@ func (s *scan) corrupt(reason string) error {
 	return &CorruptError{File: s.name, Offset: s.offset, Reason: reason}
 }
 
-// run checks all that is there. It returns nil if that is a complete snapshot, errMore if it can still become one.
-// interrupted is asked before each block; it may be nil.
+// run verifies all available bytes. It returns nil if the snapshot is complete, and errNeedMore if it is valid so far.
+// interrupted is called before each block; it may be nil.
 func (s *scan) run(interrupted func() error) error {
 	for {
 		if interrupted != nil {
@@ -168,7 +168,7 @@ func (s *scan) run(interrupted func() error) error {
 	}
 }
 
-// readFull reads all of b. A file that ends earlier than its size says is a failure of the disk, not corruption.
+// readFull fills b. A file that is shorter than its reported size counts as an I/O error, not as corruption.
 func readFull(file io.ReaderAt, b []byte, offset int64) error {
 	n, err := file.ReadAt(b, offset)
 	switch {

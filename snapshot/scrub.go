@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Corrupt returns a group's snapshots that are known to be corrupt, the newest last, and the error of that one.
+// Corrupt returns a group's snapshots that are known to be corrupt, oldest first, and the error of the newest one.
 func (s *Store) Corrupt(id raft.GroupID) (ms []Meta, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,7 +33,7 @@ func (s *Store) Scrub(m Meta) (io.ReadCloser, error) {
 		return nil, err
 	}
 	pagecache.Drop(r.stream.file, 0, 0)
-	s.leave(r.stream.entry) // a failure to remove the file is recorded, and retried
+	s.unref(r.stream.entry) // a failure to remove the file is recorded, and retried
 	return struct {
 		io.Reader
 		io.Closer
@@ -48,7 +48,7 @@ func (s *Store) openFile(e *entry) (vfs.File, error) {
 		err = &CorruptError{File: name, Reason: "the file is missing"}
 	} else if err != nil {
 		return nil, err
-	} else if size, unknown := file.Size(); unknown == nil && size < e.size {
+	} else if size, sizeErr := file.Size(); sizeErr == nil && size < e.size {
 		file.Close()
 		err = &CorruptError{File: name, Offset: size, Reason: "the file is truncated"}
 	} else {
@@ -58,7 +58,7 @@ func (s *Store) openFile(e *entry) (vfs.File, error) {
 	return nil, err
 }
 
-// keepEvidence moves the file of e to Options.Evidence if it is corrupt, and reports whether it has.
+// keepEvidence moves the file of e to Options.Evidence if it is corrupt, and reports whether it did.
 func (s *Store) keepEvidence(e *entry) bool {
 	s.mu.Lock()
 	keep := s.evidence != "" && errors.Is(e.err, ErrCorrupt)

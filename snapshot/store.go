@@ -14,72 +14,73 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Options of a store. The zero value is good.
+// Options configures a Store. The zero value is valid.
 type Options struct {
 	// ClusterID identifies the cluster: a snapshot that was written under another is rejected.
 	ClusterID uint64
-	// Former are the previous cluster IDs. Snapshots that were written under one of them are good here, and of
-	// no use to members that know only the present id: see Stream.Former.
+	// Former lists the previous cluster IDs. Snapshots written under one of them are valid here, but unusable by
+	// members that know only the current ID: see Stream.Former.
 	Former []uint64
 	// Corrupt, if it is set, is called once for each snapshot that a read finds corrupt.
 	Corrupt func(raft.GroupID, error)
-	// Evidence, if it is set, is the name under which the last corrupt snapshot is kept when it is removed.
+	// Evidence, if it is set, is the path to which a corrupt snapshot is moved instead of being deleted. Only the last
+	// one is kept.
 	Evidence string
 }
 
-// Store is a directory of snapshots. It is safe for concurrent use; the Writers, Readers and Receivers that it gives
-// are each for one goroutine at a time. There must be one Store for a directory, in one process.
+// Store is a directory of snapshots. It is safe for concurrent use, but its Writers, Readers and Receivers are not. A
+// directory must be used by only one Store, in one process.
 type Store struct {
-	fs        vfs.FS
-	dir       string
-	clusterID atomic.Uint64
-	former    []uint64
-	corrupt   func(raft.GroupID, error)
-	evidence  string
+	fs          vfs.FS
+	dir         string
+	clusterID   atomic.Uint64
+	previousIDs []uint64
+	corrupt     func(raft.GroupID, error)
+	evidence    string
 
 	interrupted func(raft.GroupID) error // see InterruptReceivers; may be nil
 	syncBytes   int64
 
-	mu     sync.Mutex // guards what follows and the entries; held across no I/O
+	mu     sync.Mutex // guards the following fields and the entries; never held during I/O
 	groups map[raft.GroupID]*group
-	// claimed are the snapshots whose file a Writer or Receiver is making or whose removal is in progress. Nobody else
-	// gives a file that name, or removes it, meanwhile.
+	// claimed holds the snapshots whose file is being written, received or removed. Only the claimant may create or
+	// remove a file with that name.
 	claimed map[snapshotKey]bool
 }
 
-// syncBytesDefault is how much is written between two syncs: so much a transfer loses when its process is killed,
-// at most twice as much when the host loses power, and so much the log's own syncs may have to wait for. What a
-// Receiver holds to is said of its multiples (see boundary), so it may grow by doubling, but not shrink, or what
-// older versions received would be believed too far.
+// syncBytesDefault is the maximum number of bytes written between two syncs. A transfer loses up to this much if its
+// process is killed, and up to twice as much after a power failure. It also bounds the data that a WAL sync may have to
+// wait for. Resuming relies on a sync at each multiple (see syncedBoundary), so it may be doubled but never reduced:
+// otherwise too much of a partial file from an older version would be trusted.
 const syncBytesDefault = 8 << 20
 
 type group struct {
-	entries []*entry // ascending by group, index and term
-	part    *part    // nil: nothing is being received, and nothing can be resumed
-	stuck   []string // files that could not be removed; RemoveGroup tries again
+	entries   []*entry // ascending by group, index and term
+	part      *part    // nil: nothing is being received, and nothing can be resumed
+	unremoved []string // files that could not be removed; RemoveGroup tries again
 }
 
-// entry is a file with a snapshot's name.
+// entry is a snapshot file.
 type entry struct {
 	meta    Meta   // without Configuration if corrupt
-	cluster uint64 // that it was written under
+	cluster uint64 // the cluster ID that it was written under
 	size    int64
-	err     error // why it cannot be used, as far as known; nil: it can
+	err     error // why it is unusable; nil if no problem is known
 	readers int
-	pruned  bool // out of the group's entries; its last reader removes the file
+	pruned  bool // removed from the group's entries; its last reader deletes the file
 }
 
-// part is what was received of a snapshot.
+// part is a partially received snapshot.
 type part struct {
 	key     snapshotKey
-	open    bool  // a Receiver has it, or a call that removes it
-	size    int64 // that the transfer said; -1 if that was in an earlier process
-	trusted int64 // so much is on the disk if its checksums are right; -1 likewise
+	open    bool  // in use by a Receiver, or being removed
+	size    int64 // size of the complete file; -1 if the transfer is from a previous process
+	trusted int64 // length of the durable prefix, subject to its checksums; -1 like size
 }
 
-// Open opens the directory, and makes it if there is none. It removes what Writers left unfinished, keeps what
-// Receivers did, and checks the ends of every snapshot. A corrupt one does not make it fail: see Latest. It fails if
-// the disk does, and if a snapshot is another cluster's.
+// Open opens the directory, creating it if necessary. It removes unfinished files of Writers, keeps those of Receivers,
+// and checks the header and trailer of every snapshot. A corrupt snapshot is not an error: see Latest. Open fails on an
+// I/O error, and if a snapshot belongs to another cluster.
 func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 	s := newStore(fsys, dir, o)
 	if err := fsys.MkdirAll(dir); err != nil {
@@ -90,12 +91,12 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
 	for _, name := range names {
-		if err := s.found(name); err != nil {
+		if err := s.register(name); err != nil {
 			return nil, err
 		}
 	}
-	// An earlier process may have renamed a file and died before it synced the directory. The caller relies on what it
-	// is told here, perhaps by compacting its log, so a loss of power must not undo that name.
+	// A previous process may have renamed a file and died before it synced the directory. The caller may compact its
+	// log because that snapshot exists, so a power failure must not undo the rename.
 	if err := fsys.SyncDir(dir); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
@@ -104,7 +105,7 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 
 func newStore(fsys vfs.FS, dir string, o Options) *Store {
 	s := &Store{
-		fs: fsys, dir: dir, former: o.Former, syncBytes: syncBytesDefault,
+		fs: fsys, dir: dir, previousIDs: o.Former, syncBytes: syncBytesDefault,
 		groups: make(map[raft.GroupID]*group), claimed: make(map[snapshotKey]bool),
 		corrupt: o.Corrupt, evidence: o.Evidence,
 	}
@@ -115,8 +116,8 @@ func newStore(fsys vfs.FS, dir string, o Options) *Store {
 // SetClusterID replaces Options.ClusterID. The store must be empty.
 func (s *Store) SetClusterID(id uint64) { s.clusterID.Store(id) }
 
-// found registers a file of the directory. Names come in ascending order.
-func (s *Store) found(name string) error {
+// register records a file found in the directory. It is called in ascending name order.
+func (s *Store) register(name string) error {
 	p, suffix, ok := parseName(name)
 	if !ok {
 		return nil
@@ -126,7 +127,7 @@ func (s *Store) found(name string) error {
 	case tempSuffix:
 		return s.removeFile(name)
 	case partSuffix:
-		if g.part != nil { // a crash kept the removal of the older from becoming durable
+		if g.part != nil { // a crash undid the removal of the older one
 			if err := s.removeFile(g.part.key.name() + partSuffix); err != nil {
 				return err
 			}
@@ -149,24 +150,24 @@ func (s *Store) groupLocked(id raft.GroupID) *group {
 	return s.groups[id]
 }
 
-// find is where the snapshot of p is, or would be.
+// find returns the position of p in entries, or the position at which it would be inserted.
 func (g *group) find(p snapshotKey) (i int, found bool) {
 	return slices.BinarySearchFunc(g.entries, p, func(e *entry, p snapshotKey) int { return e.meta.key().compare(p) })
 }
 
-// insert adds e in order. A corrupt entry that is there is replaced, and so is a small one by a whole one.
+// insert adds e in order. It replaces an unusable entry with the same key, or a small snapshot if e is a full one.
 func (g *group) insert(e *entry) {
 	i, found := g.find(e.meta.key())
 	if found {
-		must.Be(g.entries[i].err != nil || !g.entries[i].meta.standsIn(e.meta),
-			"only a snapshot that cannot be used is replaced, not that of %v", e.meta)
+		must.Be(g.entries[i].err != nil || !g.entries[i].meta.satisfies(e.meta),
+			"a snapshot is replaced only if it is unusable or small: %v", e.meta)
 		g.entries[i] = e
 		return
 	}
 	g.entries = slices.Insert(g.entries, i, e)
 }
 
-// newest is where the newest entry is that can be used, as far as known; -1 if there is none.
+// newest returns the position of the newest entry that is not known to be unusable, or -1.
 func (g *group) newest() int {
 	for i := len(g.entries) - 1; i >= 0; i-- {
 		if g.entries[i].err == nil {
@@ -190,9 +191,9 @@ func (s *Store) List(id raft.GroupID) (ms []Meta) {
 	return ms
 }
 
-// Latest returns a group's newest snapshot that is not known to be corrupt; ok is false if there is none. The error
-// says that there is a newer one that cannot be used: a *CorruptError, or ErrUnsupported. Then m may be older than the
-// log's start, and m and the log together lack what is between: do not go on from m without looking.
+// Latest returns a group's newest snapshot that is not known to be corrupt; ok is false if there is none. An error
+// means that a newer snapshot exists but is unusable: it is a *CorruptError or ErrUnsupported. In that case there may
+// be a gap between m and the first index of the log, so check for one before recovering from m.
 func (s *Store) Latest(id raft.GroupID) (m Meta, ok bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,8 +211,8 @@ func (s *Store) Latest(id raft.GroupID) (m Meta, ok bool, err error) {
 	return g.entries[i].meta, true, err
 }
 
-// End returns the entry with which a group's newest snapshot ends, and its term; zeros if there is none. The snapshot
-// may be corrupt: its name says this.
+// End returns the last included index and term of a group's newest snapshot, or zeros if there is none. They come from
+// the file name, so they are known even if the snapshot is corrupt.
 func (s *Store) End(id raft.GroupID) (raft.Index, raft.Term) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,30 +224,30 @@ func (s *Store) End(id raft.GroupID) (raft.Index, raft.Term) {
 	return newest.Index, newest.Term
 }
 
-// Prune removes a group's snapshots below keep, and what was received of one below keep and is not being received now.
-// It never removes the newest sound one, nor what is newer than that. One that is being read or streamed is gone for
-// List at once, and its file when the last reader closes. An error means that a file is still there; the next Open
-// finds it again.
+// Prune removes a group's snapshots with an index below keep, and an inactive partial transfer below keep. It never
+// removes the newest valid snapshot or any newer one. A snapshot that is being read or streamed disappears from List at
+// once, and its file is deleted when the last reader closes. An error means that a file remains; the next Open finds it
+// again.
 func (s *Store) Prune(id raft.GroupID, keep raft.Index) error {
-	return s.removeTaken(s.takeOld(id, keep))
+	return s.removeDetached(s.detachOld(id, keep))
 }
 
-// removeTaken removes the files of entries that were taken out of their group, and of what was received.
-func (s *Store) removeTaken(entries []*entry, old *part) error {
+// removeDetached deletes the files of entries that were detached from their group, and the partial file old.
+func (s *Store) removeDetached(entries []*entry, old *part) error {
 	var errs []error
 	for _, e := range entries {
 		errs = append(errs, s.removePruned(e))
 	}
 	if old != nil {
 		errs = append(errs, s.removeFile(old.key.name()+partSuffix))
-		s.endPart(old.key, nil)
+		s.releasePart(old.key, nil)
 	}
 	return errors.Join(errs...)
 }
 
-// RemoveGroup removes all that there is of a group: snapshots, sound or not, and what was received of one. It must not
-// be called while a snapshot of the group is being written or received. What is being read goes when its last reader
-// closes. An error means that a file is still there: call it again, or the next Open finds the file.
+// RemoveGroup removes all of a group's snapshots, valid or not, and its partial transfer. It must not be called while a
+// snapshot of the group is being written or received. A file that is being read is deleted when its last reader closes.
+// An error means that a file remains: call it again, or the next Open finds the file.
 func (s *Store) RemoveGroup(id raft.GroupID) error {
 	s.mu.Lock()
 	g := s.groups[id]
@@ -254,13 +255,13 @@ func (s *Store) RemoveGroup(id raft.GroupID) error {
 		s.mu.Unlock()
 		return nil
 	}
-	var unread []*entry
+	var unused []*entry
 	kept := g.entries[:0:0]
 	for _, e := range g.entries {
 		if s.claimed[e.meta.key()] {
 			kept = append(kept, e)
-		} else if s.takeOut(e) {
-			unread = append(unread, e)
+		} else if s.detach(e) {
+			unused = append(unused, e)
 		}
 	}
 	g.entries = kept
@@ -271,25 +272,25 @@ func (s *Store) RemoveGroup(id raft.GroupID) error {
 	if old != nil {
 		old.open = true
 	}
-	stuck := g.stuck
-	g.stuck = nil
+	unremoved := g.unremoved
+	g.unremoved = nil
 	s.mu.Unlock()
-	return errors.Join(s.removeTaken(unread, old), s.removeStuck(id, stuck))
+	return errors.Join(s.removeDetached(unused, old), s.retryRemoval(id, unremoved))
 }
 
-// removeStuck tries again to remove files. If one stayed, the next Open would take it for a snapshot of the member that
-// has joined the group since.
-func (s *Store) removeStuck(id raft.GroupID, names []string) (failed error) {
+// retryRemoval tries again to delete files. If one remained and the host rejoined the group, the next Open would
+// mistake it for a snapshot of the new member.
+func (s *Store) retryRemoval(id raft.GroupID, names []string) (failed error) {
 	for _, name := range names {
 		if err := s.removeFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.noteStuck(id, name)
+			s.recordUnremoved(id, name)
 			failed = err
 		}
 	}
 	return failed
 }
 
-// Remove removes a snapshot, whichever it is. If it is being read, its file goes when the last reader closes.
+// Remove removes a snapshot, even the newest. If it is being read, its file is deleted when the last reader closes.
 func (s *Store) Remove(m Meta) error {
 	s.mu.Lock()
 	g, p := s.groupLocked(m.Group), m.key()
@@ -301,16 +302,17 @@ func (s *Store) Remove(m Meta) error {
 	e := g.entries[i]
 	g.entries = slices.Delete(g.entries, i, i+1)
 	e.pruned, s.claimed[p] = true, true
-	unread := e.readers == 0
+	unused := e.readers == 0
 	s.mu.Unlock()
-	if !unread {
+	if !unused {
 		return nil
 	}
 	return s.removePruned(e)
 }
 
-// takeOld takes what Prune is to remove out of the group, and claims it. It returns those that nobody reads.
-func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old *part) {
+// detachOld detaches and claims everything that Prune removes. It returns the entries without readers, and the partial
+// transfer.
+func (s *Store) detachOld(id raft.GroupID, keep raft.Index) (unused []*entry, old *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups[id]
@@ -326,8 +328,8 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 			kept = append(kept, e)
 			continue
 		}
-		if s.takeOut(e) {
-			unread = append(unread, e)
+		if s.detach(e) {
+			unused = append(unused, e)
 		}
 	}
 	g.entries = kept
@@ -335,18 +337,18 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 		pt.open = true
 		old = pt
 	}
-	return unread, old
+	return unused, old
 }
 
-// takeOut marks an entry that is taken out of its group, and claims its file. It reports whether nobody reads it: then
-// the caller removes the file.
-func (s *Store) takeOut(e *entry) (unread bool) {
+// detach marks an entry as pruned and claims its file. It reports whether the entry has no readers, in which case the
+// caller deletes the file.
+func (s *Store) detach(e *entry) (unused bool) {
 	e.pruned = true
 	s.claimed[e.meta.key()] = true
 	return e.readers == 0
 }
 
-// removePruned removes the file of an entry that is out of its group and has no reader.
+// removePruned deletes the file of a pruned entry that has no readers.
 func (s *Store) removePruned(e *entry) error {
 	p := e.meta.key()
 	defer s.release(p)
@@ -358,20 +360,20 @@ func (s *Store) removePruned(e *entry) error {
 		return nil
 	}
 	if err != nil {
-		s.noteStuck(e.meta.Group, p.name())
+		s.recordUnremoved(e.meta.Group, p.name())
 	}
 	return err
 }
 
-func (s *Store) noteStuck(id raft.GroupID, name string) {
+func (s *Store) recordUnremoved(id raft.GroupID, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g := s.groupLocked(id); !slices.Contains(g.stuck, name) {
-		g.stuck = append(g.stuck, name)
+	if g := s.groupLocked(id); !slices.Contains(g.unremoved, name) {
+		g.unremoved = append(g.unremoved, name)
 	}
 }
 
-// claim reserves the name of m's file for the caller, which makes it.
+// claim reserves the name of m's file for the caller, which will create it.
 func (s *Store) claim(m Meta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -384,7 +386,7 @@ func (s *Store) claimLocked(m Meta) error {
 		return ErrBusy
 	}
 	if g := s.groups[p.group]; g != nil {
-		if i, found := g.find(p); found && g.entries[i].err == nil && g.entries[i].meta.standsIn(m) {
+		if i, found := g.find(p); found && g.entries[i].err == nil && g.entries[i].meta.satisfies(m) {
 			return ErrExists
 		}
 	}
@@ -398,7 +400,7 @@ func (s *Store) release(p snapshotKey) {
 	delete(s.claimed, p)
 }
 
-// acquire finds the snapshot and keeps its file until as many calls of leave.
+// acquire looks up the snapshot and adds a reference, which keeps its file until the matching unref.
 func (s *Store) acquire(m Meta) (*entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -418,10 +420,10 @@ func (s *Store) acquire(m Meta) (*entry, error) {
 	return e, nil
 }
 
-// leave undoes acquire, and removes the file if it was pruned meanwhile and nobody else reads it.
-func (s *Store) leave(e *entry) error {
+// unref undoes acquire. It deletes the file if the snapshot was pruned meanwhile and this was the last reader.
+func (s *Store) unref(e *entry) error {
 	s.mu.Lock()
-	must.Be(e.readers > 0, "the snapshot of %v is left by one who has acquired it", e.meta)
+	must.Be(e.readers > 0, "the snapshot of %v is acquired before it is released", e.meta)
 	e.readers--
 	last := e.pruned && e.readers == 0
 	s.mu.Unlock()
@@ -444,8 +446,8 @@ func (s *Store) markCorrupt(e *entry, err error) {
 	}
 }
 
-// publish makes a file that is written and synced the snapshot of m. After an error only Open can tell whether it is.
-// p is claimed before and free after.
+// publish renames a written and synced file to the name of snapshot m. After an error, only Open can determine whether
+// the snapshot exists. The caller has claimed m, and publish releases it.
 func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 	defer s.release(m.key())
 	err := file.Close()
@@ -453,10 +455,10 @@ func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 		err = s.fs.Rename(s.path(name), s.path(m.key().name()))
 	}
 	if err != nil {
-		s.removeFile(name) // the error that counts is err
+		s.removeFile(name) // best effort: err is the error to report
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	// Without this the caller would compact its log, and a loss of power could then bring back the directory as it was.
+	// Without this, a power failure could undo the rename after the caller has compacted its log.
 	//mutant:skip snapshot-name-not-synced
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
@@ -467,7 +469,7 @@ func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 	return nil
 }
 
-// create makes an empty file, replacing what an earlier failure may have left of that name.
+// create creates an empty file, replacing any file that an earlier failure left under that name.
 func (s *Store) create(name string) (vfs.File, error) {
 	file, err := s.fs.Create(s.path(name))
 	if err == nil || !errors.Is(err, fs.ErrExist) {

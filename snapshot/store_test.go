@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Content of every size around a block's, written and read in pieces of several sizes.
+// Contents of every size near the block size, written and read in pieces of several sizes.
 func TestWriteAndRead(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -138,7 +138,7 @@ func TestMetaIsChecked(t *testing.T) {
 	expect(t, s, m, []byte("x"))
 }
 
-// Nobody sees a snapshot before Commit, and nothing is left of one that was aborted.
+// A snapshot is not visible before Commit, and an aborted one leaves nothing behind.
 func TestAbort(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -195,7 +195,7 @@ func TestOneAtATime(t *testing.T) {
 	r = mustReceive(t, s, at(2), len(file))
 	r.Abort()
 	if got := names(t, d); got != "1/1" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 }
 
@@ -227,8 +227,7 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// A corrupt snapshot that is being made anew is left to its Writer: a removal would set its name free, or take
-// away the new file.
+// Prune skips a corrupt snapshot that is being rewritten: removing it would release its name, or delete the new file.
 func TestPruneLeavesWhatIsMadeAnew(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -247,7 +246,7 @@ func TestPruneLeavesWhatIsMadeAnew(t *testing.T) {
 	expectIndexes(t, s, 2)
 }
 
-// When a file could not be made, for want of a descriptor say, the same snapshot can be tried for again.
+// If a file cannot be created, for example for lack of descriptors, the same snapshot can be retried.
 func TestCreateAfterAFailure(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -260,7 +259,7 @@ func TestCreateAfterAFailure(t *testing.T) {
 	expect(t, s, at(1), []byte("x"))
 }
 
-// N9: what is being sent stays until it is sent, however often its group compacts.
+// N9: a snapshot that is being sent is kept until the transfer ends, however often its group compacts.
 func TestN9_PrunedWhileStreamed(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
@@ -279,7 +278,7 @@ func TestN9_PrunedWhileStreamed(t *testing.T) {
 	_, err = s.Create(at(1)) // it would take the name of a file that is about to be removed
 	is(t, err, ErrBusy)
 	if got := names(t, d); got != "1/1 1/3" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 	b := make([]byte, st.Size())
 	if _, err := st.ReadAt(b, 0); err != nil || !bytes.Equal(b, file) {
@@ -291,7 +290,7 @@ func TestN9_PrunedWhileStreamed(t *testing.T) {
 	ok(t, st.Close())
 	ok(t, st.Close())
 	if got := names(t, d); got != "1/1 1/3" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, contentOf(at(1), 1000)) {
 		t.Fatalf("the content differs, %v", err)
@@ -301,34 +300,34 @@ func TestN9_PrunedWhileStreamed(t *testing.T) {
 	_, err = r.Read(b)
 	is(t, err, ErrClosed)
 	if got := names(t, d); got != "1/3" {
-		t.Fatalf("the folder has %s", got)
+		t.Fatalf("the directory contains %s", got)
 	}
 	mustPut(t, s, at(1), []byte("new"))
 	expect(t, s, at(1), []byte("new"))
 }
 
-// What is not this package's is not touched; what a Writer left is removed.
+// Open ignores unrelated files, and removes a Writer's temporary file.
 func TestOpenKeepsStrangers(t *testing.T) {
 	d := memfs.New()
 	name := at(1).key().name()
-	strangers := []string{
+	unrelated := []string{
 		"README", "snap-1-2-3", ".tmp", "snap---",
 		strings.ToUpper(name), name + ".tmp.tmp", name + ".bak", name + "0", "x" + name,
 		strings.Replace(name, "snap-", "", 1), strings.Replace(name, "-0000", "-+000", 1),
 	}
-	for _, n := range append(strangers, name+".tmp") {
+	for _, n := range append(unrelated, name+".tmp") {
 		plant(t, d, dir+"/"+n, []byte("x"))
 	}
 	s := mustOpen(t, d)
 	mustPut(t, s, at(1), []byte("x"))
 	ok(t, s.Prune(1, 100))
-	slices.Sort(strangers)
+	slices.Sort(unrelated)
 	got, err := d.List(dir)
 	ok(t, err)
-	want := append(slices.Clone(strangers), name)
+	want := append(slices.Clone(unrelated), name)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
-		t.Fatalf("the folder has %q, want %q", got, want)
+		t.Fatalf("the directory contains %q, want %q", got, want)
 	}
 }
 
@@ -341,7 +340,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	}
 }
 
-// Streams, readers, writers, receivers and prunings of several groups at once, for the race detector.
+// Concurrent streams, readers, writers, receivers and pruning for several groups, for the race detector.
 func TestAllAtOnce(t *testing.T) {
 	s := mustOpen(t, memfs.New())
 	s.syncBytes = 5000
@@ -411,8 +410,8 @@ func TestAllAtOnce(t *testing.T) {
 	expect(t, s, meta(7, 1000), contentOf(meta(7, 1000), 100_000))
 }
 
-// TestSmallSnapshots: a small snapshot says so after a restart, and gives way to a whole one of the same entry, never
-// the other way round. Remove takes away also the newest one.
+// TestSmallSnapshots: a small snapshot is still marked as small after a restart. A full snapshot at the same index
+// replaces it, but never the reverse. Remove deletes even the newest snapshot.
 func TestSmallSnapshots(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)

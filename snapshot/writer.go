@@ -10,28 +10,27 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Writer writes the content of a new snapshot; it is an io.Writer. Nobody sees the snapshot before Commit. After an
-// error, of a full disk too, the unfinished file is removed and every call returns that error.
+// Writer is an io.Writer for the content of a new snapshot. The snapshot is not visible before Commit. After any error,
+// including a full disk, the temporary file is removed and every call returns that error.
 type Writer struct {
 	store *Store
 	meta  Meta
-	name  string // of the unfinished file
+	name  string // name of the temporary file
 	file  vfs.File
 	gzip  *gzip.Writer // nil unless meta.Compressed
 
 	offset      int64 // where the next block goes
-	synced      int64 // below which the file was synced
+	synced      int64 // the file is synced up to this offset
 	content     int64
 	crcOfHeader uint32
-	crc         uint32 // of the block, or header, before
-	sum         uint32 // IEEE, of all before offset
-	buf         []byte // the block that is being filled, with its header's reserved space; reused
-	err         error  // why nothing more can be done
+	crc         uint32 // checksum of the previous block, or of the header
+	sum         uint32 // IEEE checksum of all bytes before offset
+	buf         []byte // the current block, including space for its header; reused
+	err         error  // sticky: returned by all later calls
 }
 
-// Create starts a snapshot. The Writer must be ended, by Commit or by Abort. Create fails with ErrExists if the
-// snapshot is there and is not known to be corrupt, and with ErrBusy if it is being made. A whole snapshot
-// replaces a small one.
+// Create starts a snapshot. The caller must finish with Commit or Abort. Create fails with ErrExists if the snapshot
+// exists and is not known to be corrupt, and with ErrBusy if it is being written. A full snapshot replaces a small one.
 func (s *Store) Create(m Meta) (*Writer, error) {
 	if err := m.validate(); err != nil {
 		return nil, fmt.Errorf("snapshot: create %v: %w", m, err)
@@ -60,7 +59,7 @@ func (s *Store) Create(m Meta) (*Writer, error) {
 	return w, nil
 }
 
-// Write adds to the content. It does not keep b.
+// Write appends to the content. It does not retain b.
 func (w *Writer) Write(b []byte) (n int, err error) {
 	if w.err != nil {
 		return 0, w.err
@@ -92,19 +91,19 @@ func (w *Writer) writeBlock() error {
 	return w.writeBuf()
 }
 
-// writtenBytes is how much a Writer or a Receiver lets gather before it syncs, at most; it divides a store's
-// syncBytes, or is more. While it syncs, the log's own syncs wait, and with them all callers.
-const writtenBytes = 256 << 10
+// unsyncedBytesMax is how much a Writer or Receiver writes before it syncs. It divides a store's syncBytes, or exceeds
+// it. It is small because a snapshot sync delays the WAL's syncs, and with them all callers.
+const unsyncedBytesMax = 256 << 10
 
-// writeBuf writes buf, and makes it an empty block.
+// writeBuf writes buf, and resets it to an empty block.
 func (w *Writer) writeBuf() error {
 	if _, err := w.file.WriteAt(w.buf, w.offset); err != nil {
 		return w.fail(err)
 	}
 	w.offset += int64(len(w.buf))
 	w.sum = crc32.Update(w.sum, crc32.IEEETable, w.buf)
-	// In parts: one sync of everything at the end would keep the disk from the log for as long as it takes.
-	if w.offset-w.synced >= min(writtenBytes, w.store.syncBytes) {
+	// Sync incrementally: one large sync at the end would stall the WAL for its whole duration.
+	if w.offset-w.synced >= min(unsyncedBytesMax, w.store.syncBytes) {
 		if err := w.sync(); err != nil {
 			return err
 		}
@@ -122,8 +121,8 @@ func (w *Writer) sync() error {
 	return nil
 }
 
-// Commit makes the snapshot durable, and then visible. After an error it is not there, except that, if the directory
-// could not be synced, the next Open may find it.
+// Commit makes the snapshot durable, and then visible. After an error the snapshot does not exist, except that the next
+// Open may find it if only the directory sync failed.
 func (w *Writer) Commit() error {
 	if w.err != nil {
 		return w.err
@@ -151,7 +150,7 @@ func (w *Writer) Commit() error {
 	return w.store.publish(w.file, w.name, w.meta, size)
 }
 
-// Abort gives the snapshot up and removes the unfinished file. It does nothing after Commit, Abort or an error.
+// Abort discards the snapshot and removes the temporary file. It does nothing after Commit, Abort or an error.
 func (w *Writer) Abort() {
 	if w.err == nil {
 		w.discard(ErrClosed)
@@ -164,7 +163,7 @@ func (w *Writer) fail(err error) error {
 	return err
 }
 
-// discard removes the unfinished file. If that fails, the next Create or Open does it.
+// discard removes the temporary file. If that fails, the next Create or Open removes it.
 func (w *Writer) discard(err error) {
 	w.err = err
 	w.file.Close()
