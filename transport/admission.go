@@ -11,12 +11,12 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// ErrUnknownSender is what an error of Config.Admit wraps when this member takes no connections from the id at all,
-// whatever its data directory. Other errors of Admit mean that it has the wrong data directory.
+// ErrUnknownSender is wrapped by an error of Config.Admit to reject a member ID regardless of its data directory. Any
+// other error from Admit means that the peer has the wrong data directory.
 var ErrUnknownSender = errors.New("connections from this member are rejected")
 
 // ErrRejected is wrapped by LaneStats.LastErr if a server responds at the peer's address, but the handshake fails for a
-// reason that needs an operator: it is of another cluster, has another ID, or differs in TLS or in the protocol.
+// reason that needs an operator: it belongs to another cluster, has another ID, or differs in TLS or protocol.
 var ErrRejected = errors.New("balsa: the handshake with the server was rejected")
 
 // rejection makes an error wrap ErrRejected, and keeps its text.
@@ -24,17 +24,17 @@ type rejection struct{ error }
 
 func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
 
-// classify marks the errors of a connection attempt that a retry will not cure.
+// classify marks the connection errors that a retry will not fix.
 func classify(err error) error {
-	r, refused := errors.AsType[*rejectedError](err)
-	if refused && r.verdict == wire.WrongIncarnation {
+	r, rejected := errors.AsType[*rejectedError](err)
+	if rejected && r.verdict == wire.WrongIncarnation {
 		err = condition.New(condition.RejectsDirectory, err, "")
-	} else if refused && r.verdict == wire.WrongMember {
+	} else if rejected && r.verdict == wire.WrongMember {
 		err = condition.New(condition.OtherMember, err, "")
 	}
 	// A proxy aborts the handshake while its server is down.
-	badTLS := errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)
-	if refused || badTLS || errors.Is(err, errWrongCertificate) ||
+	badTLS := errors.Is(err, errTLSHandshake) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)
+	if rejected || badTLS || errors.Is(err, errWrongCertificate) ||
 		errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion) {
 		return rejection{err}
 	}
@@ -49,18 +49,18 @@ type rejectedError struct {
 
 func (r *rejectedError) Error() string { return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason) }
 
-// isPeers reports whether the peer itself rejected us, and not another process that now has its address.
-func (r *rejectedError) isPeers() bool {
+// isFromPeer reports whether the peer itself rejected us, and not another process that now has its address.
+func (r *rejectedError) isFromPeer() bool {
 	return r.verdict != wire.WrongCluster && r.verdict != wire.WrongMember
 }
 
-// isFinal reports whether the peer's other addresses need not be tried. A server that waits with an empty directory
-// rejects an unknown sender too, while the peer may have moved with its own.
-func (r *rejectedError) isFinal() bool { return r.isPeers() && r.verdict != wire.UnknownSender }
+// isFinal reports whether there is no need to try the peer's other addresses. UnknownSender is not final: it may come
+// from a server that waits with an empty data directory, while the peer has moved elsewhere with its data.
+func (r *rejectedError) isFinal() bool { return r.isFromPeer() && r.verdict != wire.UnknownSender }
 
-// judge says whether the sender of h is let in. That it is no peer is no reason: its configuration may be newer than
-// this member's, or this member is new and has none.
-func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
+// checkHello decides whether to admit the sender of h. The sender need not be a known peer: its configuration may be
+// newer than this member's, or this member may be new and have none.
+func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	c, cluster := &t.config, t.cluster.Load()
 	switch {
 	case slices.Contains(c.Former, h.ClusterID):
@@ -99,8 +99,8 @@ func (c *Config) checkIDs(h wire.Hello) (wire.Verdict, error) {
 	return wire.Accepted, nil
 }
 
-// admit asks the configuration. It must be called without a lock that a call of Stats takes, and again after the
-// connection is where Recheck finds it: what is known may have changed since, and Recheck have passed.
+// admit calls Config.Admit. The caller must not hold a lock that Stats takes. It must call admit again after it has
+// registered the connection, because a Recheck in between would have missed that connection.
 func (t *Transport) admit(id raft.NodeID, incarnation uint64) (wire.Verdict, error) {
 	if t.config.Admit == nil {
 		return wire.Accepted, nil
@@ -115,10 +115,10 @@ func (t *Transport) admit(id raft.NodeID, incarnation uint64) (wire.Verdict, err
 	return wire.WrongIncarnation, err
 }
 
-// Recheck calls Config.Admit again for every open connection, and closes those that it now rejects, so that a
-// rejected peer learns why when it redials. Rejected guests are dropped. Packets queued for a removed peer are written
-// all the same. It asks in the goroutine that calls, and does not wait for the connections' ends. Call it when what
-// Admit says has changed.
+// Recheck calls Config.Admit again for every open connection, and closes those that it now rejects, so that a rejected
+// peer learns the reason when it redials. Rejected guests are dropped. Packets queued for a removed peer are still
+// written. Recheck calls Admit on the caller's goroutine, and does not wait for the connections to finish. Call it
+// whenever Admit's decisions may have changed.
 func (t *Transport) Recheck() {
 	if t.config.Admit == nil {
 		return
@@ -150,7 +150,7 @@ func (p *peer) recheck() {
 	}
 	for _, out := range outbounds {
 		if _, err := p.t.admit(p.id, out.incarnation); err != nil {
-			p.breakOff(out.conn, err)
+			p.disconnect(out.conn, err)
 		}
 	}
 	if !guest {
@@ -160,18 +160,18 @@ func (p *peer) recheck() {
 		p.t.mu.Lock()
 		defer p.t.mu.Unlock()
 		if p.isGuest() {
-			p.t.end(p)
+			p.t.drop(p)
 		}
 	}
 }
 
-// outbound is a connection to a peer whose handshake response came from that data directory.
+// outbound is a connection to a peer, with the incarnation from the peer's handshake response.
 type outbound struct {
 	conn        net.Conn
 	incarnation uint64
 }
 
-// connections returns what Admit was asked for and let be.
+// connections returns the admitted connections, the peer's last reported incarnation, and whether it is a guest.
 func (p *peer) connections() (ins []*inbound, outs []outbound, incarnation uint64, guest bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,20 +180,20 @@ func (p *peer) connections() (ins []*inbound, outs []outbound, incarnation uint6
 		if l.in != nil {
 			ins = append(ins, l.in)
 		}
-		if l.connected && !p.leaving { // it should still hear that it was removed, which may be why it is rejected
+		if l.connected && !p.leaving { // a removed peer must still learn of its removal
 			outs = append(outs, outbound{l.conn, l.incarnation})
 		}
 	}
 	return ins, outs, p.incarnation, p.guest
 }
 
-// breakOff ends the connection conn to the peer, unless it has ended.
-func (p *peer) breakOff(conn net.Conn, why error) {
+// disconnect closes the outbound connection conn, unless it is already closed.
+func (p *peer) disconnect(conn net.Conn, cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.lanes {
 		if l := &p.lanes[i]; l.conn == conn {
-			l.breakOff(why)
+			l.disconnect(cause)
 		}
 	}
 }

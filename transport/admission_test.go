@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// What is advertised is what was asked for, or what can be dialled.
+// The advertised address is the configured one, or else one that can be dialed.
 func TestAdvertise(t *testing.T) {
 	for _, c := range []struct{ advertise, own, listen, want string }{
 		{"a:1", "b:1", "c:1", "a:1"},
@@ -62,15 +62,15 @@ func TestAdvertise(t *testing.T) {
 	}
 }
 
-var errWiped = errors.New("its folder was wiped; add it under a new id")
+var errWiped = errors.New("its data directory was wiped; add it under a new id")
 
-// wipes is an Admit that rejects incarnation 1 of each member that it is given.
-type wipes struct {
+// wipedSet provides an Admit that rejects incarnation 1 of each member added to it.
+type wipedSet struct {
 	mu  sync.Mutex
 	ids map[raft.NodeID]bool
 }
 
-func (w *wipes) add(id raft.NodeID) {
+func (w *wipedSet) add(id raft.NodeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ids == nil {
@@ -79,7 +79,7 @@ func (w *wipes) add(id raft.NodeID) {
 	w.ids[id] = true
 }
 
-func (w *wipes) admit(id raft.NodeID, incarnation uint64) error {
+func (w *wipedSet) admit(id raft.NodeID, incarnation uint64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ids[id] && incarnation == 1 {
@@ -88,16 +88,16 @@ func (w *wipes) admit(id raft.NodeID, incarnation uint64) error {
 	return nil
 }
 
-// Recheck closes what is rejected now, in both directions, and nothing else; guests that are rejected end.
+// Recheck closes only the connections that are now rejected, in both directions, and drops rejected guests.
 func TestRecheck(t *testing.T) {
-	var w wipes
+	var w wipedSet
 	peer, other := newFakePeer(t), newFakePeer(t)
 	m := start1(t, 1, func(c *Config) {
 		c.Admit = w.admit
 		c.Peers = map[raft.NodeID]string{2: peer.address(), 3: other.address()}
 	})
 	accept := func(l fakePeer, incarnation uint64) fake {
-		f, _ := l.take()
+		f, _ := l.acceptHello()
 		f.write(wire.AppendAnswer(nil,
 			wire.Answer{Verdict: wire.Accepted, Boot: 1, Incarnation: incarnation, FrameBytesMax: 1 << 20}))
 		return f
@@ -133,9 +133,9 @@ func TestRecheck(t *testing.T) {
 	}
 	eventually(t, "the cause is known", func() bool { return m.peer(t, 2).LastErr == errWiped })
 	if _, ok := m.guest(4); ok {
-		t.Error("a guest that is refused stays")
+		t.Error("a rejected guest was not dropped")
 	}
-	for i, id := range []raft.NodeID{2, 3, 5} { // those of another data directory, or member, go on
+	for i, id := range []raft.NodeID{2, 3, 5} { // other incarnations and members stay connected
 		f := []fake{ins[1], ins[2], ins[4]}[i]
 		if p := []wire.Packet{chunk(1), numbered(1), chunk(2)}[i]; true {
 			f.write(frameOf(p))
@@ -149,14 +149,14 @@ func TestRecheck(t *testing.T) {
 	}
 	f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 4, To: 1, Incarnation: 1})
 	if a := f.readResponse(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() {
-		t.Errorf("answer %+v", a)
+		t.Errorf("response %+v", a)
 	}
 	if _, ok := m.guest(4); ok {
-		t.Error("a refused hello made a guest")
+		t.Error("a rejected hello created a guest")
 	}
 }
 
-// A guest that is rejected ends although no connection from it is there just now.
+// A rejected guest is dropped even if it currently has no connection.
 func TestRecheckEndsAbsentGuests(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		var rejecting atomic.Bool
@@ -180,11 +180,11 @@ func TestRecheckEndsAbsentGuests(t *testing.T) {
 		}
 		rejecting.Store(true)
 		m.Recheck()
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 	})
 }
 
-// A configuration that changes while a connection is being opened, so that Recheck does not find it, rejects it too.
+// A connection is rejected even if the configuration changes during its handshake, where Recheck misses it.
 func TestAdmitIsAskedAgain(t *testing.T) {
 	var asked atomic.Int64
 	l := newFakePeer(t)
@@ -198,11 +198,11 @@ func TestAdmitIsAskedAgain(t *testing.T) {
 	})
 	f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 1})
 	if a := f.readResponse(); a.Verdict != wire.WrongIncarnation || a.Reason != errWiped.Error() || asked.Load() != 2 {
-		t.Errorf("answer %+v, asked %d times", a, asked.Load())
+		t.Errorf("response %+v, Admit called %d times", a, asked.Load())
 	}
 	f.waitClosed()
 	m.SetPeer(2, l.address())
-	out, _ := l.take()
+	out, _ := l.acceptHello()
 	out.accept()
 	out.waitClosed()
 	m.waitUnreachable(t, 2)
@@ -218,7 +218,7 @@ func TestHandlerIsToldOfRefusals(t *testing.T) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"})
 		m.Send(2, chunk(1))
 		said := 0
-		verdict := func(i int) wire.Verdict { // each but those that reject nothing
+		verdict := func(i int) wire.Verdict { // cycles through the rejecting verdicts
 			if i >= int(wire.Told) {
 				i++
 			}
@@ -244,12 +244,12 @@ func TestHandlerIsToldOfRefusals(t *testing.T) {
 			conn.Close()
 			synctest.Wait()
 			if len(m.refused) != said || len(m.unreachable) != said {
-				t.Fatalf("told of %d refusals and %d failures, want %d", len(m.refused), len(m.unreachable), said)
+				t.Fatalf("notified of %d rejections and %d failures, want %d", len(m.refused), len(m.unreachable), said)
 			}
 		}
 		for i := 1; i <= said; i++ {
-			if got, want := <-m.refused, (refused{2, verdict(i), fmt.Sprint("reason ", i)}); got != want {
-				t.Errorf("told %+v, want %+v", got, want)
+			if got, want := <-m.refused, (refusedCall{2, verdict(i), fmt.Sprint("reason ", i)}); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}
 		conn, _ := l.Accept()
@@ -257,12 +257,12 @@ func TestHandlerIsToldOfRefusals(t *testing.T) {
 		l.Close()
 		time.Sleep(time.Minute)
 		if len(m.refused) != 0 || said == 0 || said == 10 {
-			t.Errorf("told of %d more refusals, after %d of 10 answers", len(m.refused), said)
+			t.Errorf("notified of %d more rejections, after %d of 10 responses", len(m.refused), said)
 		}
 	})
 }
 
-// Members of two clusters learn which each is of, and what to do about it.
+// Members of different clusters learn both cluster IDs, and what to do about it.
 func TestClustersThatMeet(t *testing.T) {
 	a := start1(t, 1, nil)
 	b := start1(t, 2, func(c *Config) {
@@ -274,15 +274,15 @@ func TestClustersThatMeet(t *testing.T) {
 		"or restart the misconfigured member with its own cluster's ID and members"
 	select {
 	case r := <-b.refused:
-		if r != (refused{1, wire.WrongCluster, want}) {
-			t.Errorf("told %+v", r)
+		if r != (refusedCall{1, wire.WrongCluster, want}) {
+			t.Errorf("got %+v", r)
 		}
-	case <-time.After(patience):
-		t.Fatal("not told")
+	case <-time.After(waitTimeout):
+		t.Fatal("no rejection was reported")
 	}
 	eventually(t, "both logs say it", func() bool { return a.logs.count(want) == 1 && b.logs.count(want) == 1 })
 	if s := a.Stats(); len(s.Peers) != 0 {
-		t.Errorf("a stranger of another cluster is a guest: %+v", s.Peers)
+		t.Errorf("a member of another cluster became a guest: %+v", s.Peers)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestFormerCluster(t *testing.T) {
 		8 << 60: "was forced into a new cluster",
 		5 << 60: "cluster ID mismatch",
 	} {
-		verdict, err := tr.judge(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
+		verdict, err := tr.checkHello(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
 		if verdict != wire.WrongCluster || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("cluster %x: %v, %v; want %q", cluster, verdict, err, want)
 		} else if n := len(err.Error()); n > 512 { // the limit of a response's reason

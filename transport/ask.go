@@ -13,18 +13,18 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Ask asks the member at peer, host:port, which cluster it belongs to, and which member others reach at the
-// address about. The response's Verdict is Told. It is what that member knows, which may be old.
+// Ask queries the member at peer (host:port) for its cluster ID, and for the member that is registered at the address
+// about. The response's Verdict is Told. It reflects that member's view, which may be stale.
 func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	return (*TLS)(nil).Ask(ctx, peer, about)
 }
 
-// Ask is Ask for members that speak TLS. If t is nil, they do not.
+// Ask is like the function Ask, but uses TLS unless t is nil.
 func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	return Config{TLS: t}.Ask(ctx, peer, about)
 }
 
-// Ask is the function Ask over c.Network and c.TLS, for a caller that has no Transport. It reads no other field.
+// Ask is like the function Ask, but uses c.Network and c.TLS. It needs no Transport and reads no other field.
 func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeoutDefault)
 	defer cancel()
@@ -34,12 +34,12 @@ func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error
 	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about)
 }
 
-// Connect dials a peer address over c.Network, and does the handshake of c.TLS. It reads no other field.
+// Connect dials a peer address over c.Network, and performs the TLS handshake if c.TLS is set. It reads no other field.
 func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
 	return c.network().secured(c.TLS, func(string, error) {}).dial(ctx, peer)
 }
 
-// Ask is the function Ask over the network of t.
+// Ask is like the function Ask, but uses t's network.
 func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
 	defer cancel()
@@ -53,7 +53,7 @@ func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer
 		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
 	}
 	if err != nil {
-		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, plain(err))
+		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, unwrapOpError(err))
 	}
 	return a, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A server that knows only addresses learns the cluster and the member. Its query is not a rejection, and nobody's
-// connection.
+// A server that knows only addresses learns the cluster ID and the member ID. Its query counts neither as a rejection
+// nor as a peer connection.
 func TestAsk(t *testing.T) {
 	t.Parallel()
 	m := start1(t, 2, func(c *Config) {
@@ -49,17 +49,17 @@ func TestAskInVain(t *testing.T) {
 	defer silent.Close()
 	other := newFakePeer(t)
 	go func() {
-		f, _ := other.take()
+		f, _ := other.acceptHello()
 		f.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.WrongCluster, Reason: "of an earlier version"}))
 	}()
 	for _, c := range []struct {
 		peer, about, want string
 		timeout           time.Duration
 	}{
-		{"127.0.0.1:1", "n9:1", "ask 127.0.0.1:1: connect: connection refused", patience},
+		{"127.0.0.1:1", "n9:1", "ask 127.0.0.1:1: connect: connection refused", waitTimeout},
 		{silent.Addr().String(), "n9:1", "timed out waiting for a response", time.Second}, // once it is connected
-		{other.address(), "n9:1", "the peer rejected the query: wrong cluster: of an earlier version", patience},
-		{silent.Addr().String(), "n9 :1", "no address has", patience},
+		{other.address(), "n9:1", "the peer rejected the query: wrong cluster: of an earlier version", waitTimeout},
+		{silent.Addr().String(), "n9 :1", "not visible ASCII", waitTimeout},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
 		_, err := Ask(ctx, c.peer, c.about)

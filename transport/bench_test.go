@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// window holds how many packets are in flight: as Raft does, the benchmarks wait for responses.
+// window limits the packets in flight: like Raft, the benchmarks wait for responses.
 type window struct{ slots chan struct{} }
 
 func (w window) Receive(_ raft.NodeID, batch []wire.Packet) {
@@ -22,7 +22,7 @@ func (w window) Unreachable(raft.NodeID) {}
 
 func (w window) Refused(raft.NodeID, wire.Verdict, string) {}
 
-// BenchmarkThroughput is one direction of one connection, with at most 256 packets in flight.
+// BenchmarkThroughput measures one direction of one connection, with at most 256 packets in flight.
 func BenchmarkThroughput(b *testing.B) {
 	for _, c := range []struct {
 		name   string
@@ -104,7 +104,7 @@ func (e *echo) Unreachable(raft.NodeID) {}
 
 func (e *echo) Refused(raft.NodeID, wire.Verdict, string) {}
 
-// BenchmarkRoundTrip is one packet there and back; Raw is the same over bare connections.
+// BenchmarkRoundTrip measures one packet's round trip. Raw does the same over bare connections.
 func BenchmarkRoundTrip(b *testing.B) {
 	for _, size := range []int{0, 128} {
 		eachSecurity(b, fmt.Sprint(size), func(b *testing.B, secure *TLS) {

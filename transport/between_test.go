@@ -13,13 +13,13 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// What comes just between two steps of a connection.
+// Races between two steps of a connection.
 
-// A transport closes when a peer has said hello and its connection is not yet where Close finds it. Nobody else would
-// end it: Close would wait for as long as the peer lives.
+// The transport closes after a peer's hello, but before its connection is registered. The connection must still be
+// closed, or Close would block for as long as the peer lives.
 func TestClosedBetweenHelloAndAcceptance(t *testing.T) {
 	n := tcp()
-	n.dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody is there") }
+	n.dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("unreachable") }
 	m, err := tryStart(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: "n2:1"} }, n)
 	if err != nil {
 		t.Fatal(err)
@@ -35,22 +35,21 @@ func TestClosedBetweenHelloAndAcceptance(t *testing.T) {
 	}
 }
 
-// A packet is put for a connection that is wanted only while there is something to send, just when it has been idle for
-// long enough.
+// A packet is queued for an on-demand connection just as that reaches its idle timeout.
 func TestPutAsAnIdleConnectionEnds(t *testing.T) {
-	synctest.Test(t, putAsAnIdleConnectionEnds) // a packet that is lost would be waited for: that is a deadlock there
+	synctest.Test(t, putAsAnIdleConnectionEnds) // a lost packet shows up as a deadlock in the bubble
 }
 
 func putAsAnIdleConnectionEnds(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1000)
-	o.serve(1<<20, true)
+	o.configure(1<<20, true)
 	o.wantPing()
 	if _, ok := o.take(nil); !ok {
 		t.Fatal("no ping")
 	}
 	o.put(numbered(1))
-	if o.endIdle(1) {
+	if o.abortIfIdle(1) {
 		t.Error("idle with a packet that waits")
 	}
 	expectTaken := func(n int) {
@@ -63,7 +62,7 @@ func putAsAnIdleConnectionEnds(t *testing.T) {
 
 	o.wantPing()
 	o.take(nil)
-	if !o.endIdle(1) {
+	if !o.abortIfIdle(1) {
 		t.Fatal("the connection stays with nothing to send")
 	}
 	o.put(numbered(2)) // for the next connection
@@ -73,8 +72,7 @@ func putAsAnIdleConnectionEnds(t *testing.T) {
 	expectTaken(2)
 }
 
-// A peer that could not be reached has another address now: it is dialled there at once, and not when the pause is
-// over.
+// When an unreachable peer's address changes, the new one is dialed at once, without waiting for the backoff.
 func TestMovedDuringAPause(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1", map[raft.NodeID]string{2: "old"})

@@ -16,7 +16,7 @@ import (
 
 const chunkBytes = 256 << 10
 
-// chunk is the n-th chunk of a snapshot.
+// chunk returns the n-th chunk of a snapshot.
 func chunk(n int) wire.Packet {
 	return wire.Packet{Group: 5, Message: raft.InstallSnapshot{
 		Term: 3, LeaderID: 1, LastIncludedIndex: 100, LastIncludedTerm: 2,
@@ -24,7 +24,7 @@ func chunk(n int) wire.Packet {
 	}}
 }
 
-// drain returns what the member has been handed, after everything has happened that needs no time to pass.
+// drain returns the packets delivered to the member, once all goroutines are blocked.
 func (m *member) drain() (got []wire.Packet) {
 	for {
 		synctest.Wait()
@@ -37,7 +37,7 @@ func (m *member) drain() (got []wire.Packet) {
 	}
 }
 
-// A snapshot on a slow link does not delay the heartbeats beside it, and both arrive in their order.
+// A snapshot on a slow link does not delay concurrent heartbeats, and each class arrives in order.
 func TestSnapshotDoesNotDelayHeartbeats(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, b := n.start2(t)
@@ -75,12 +75,12 @@ func TestSnapshotDoesNotDelayHeartbeats(t *testing.T) {
 	})
 }
 
-// The bulk connection is there while there are chunks, and for IdleTimeout longer.
+// The bulk connection stays open while there are chunks, and for IdleTimeout afterwards.
 func TestBulkConnectionComesAndGoes(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, b := n.start2(t)
 		time.Sleep(time.Minute)
-		if c := n.bulkDialled(); c != 0 {
+		if c := n.bulkDialed(); c != 0 {
 			t.Fatalf("%d bulk connections for nothing", c)
 		}
 		for want := 1; want <= 2; want++ {
@@ -90,7 +90,7 @@ func TestBulkConnectionComesAndGoes(t *testing.T) {
 					t.Fatalf("chunk %d: got %d packets", i, len(got))
 				}
 				time.Sleep(idleTimeoutDefault * 9 / 10)
-				if c := n.bulkDialled(); c != want || !a.peer(t, 2).Bulk.Connected {
+				if c := n.bulkDialed(); c != want || !a.peer(t, 2).Bulk.Connected {
 					t.Fatalf("%d bulk connections dialled, want %d, still there", c, want)
 				}
 			}
@@ -102,7 +102,7 @@ func TestBulkConnectionComesAndGoes(t *testing.T) {
 				t.Fatal("the acceptor's end is still there")
 			}
 		}
-		if c := n.bulkDialled(); c != 2 {
+		if c := n.bulkDialed(); c != 2 {
 			t.Errorf("%d bulk connections, want 2", c)
 		}
 		if a.logs.count("failed to open snapshot connection") > 0 || len(a.unreachable) > 0 {
@@ -111,8 +111,8 @@ func TestBulkConnectionComesAndGoes(t *testing.T) {
 	})
 }
 
-// A peer that goes in the middle of a snapshot, and comes back: chunks flow again, and only the main connection speaks
-// of its absence.
+// A peer stops in the middle of a snapshot and restarts. Chunks flow again, and only the main connection reports the
+// peer as unreachable.
 func TestPeerRestartsWithinASnapshot(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, b := n.start2(t)
@@ -127,7 +127,7 @@ func TestPeerRestartsWithinASnapshot(t *testing.T) {
 				t.Fatalf("round %d: %d chunks arrived in time for two", round, len(got))
 			}
 			b.Close()
-			for range 30 { // their sender does not know, or does not care
+			for range 30 { // the sender keeps sending regardless
 				a.Send(2, chunk(2))
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -136,12 +136,12 @@ func TestPeerRestartsWithinASnapshot(t *testing.T) {
 				s.Bulk.DroppedBroken < before.Bulk.DroppedBroken+30 {
 				t.Errorf("round %d: stats %+v", round, s)
 			}
-			if told := uint64(len(a.unreachable)); told != s.Breaks {
-				t.Errorf("round %d: told %d times that the peer is unreachable, for %d failures of the main connection",
-					round, told, s.Breaks)
+			if reports := uint64(len(a.unreachable)); reports != s.Breaks {
+				t.Errorf("round %d: the peer was reported unreachable %d times, for %d failures of the main connection",
+					round, reports, s.Breaks)
 			}
 			b = n.start1(t, 2, "n2", map[raft.NodeID]string{1: "n1"})
-			time.Sleep(3 * time.Second) // and until the last of the old chunks has come
+			time.Sleep(3 * time.Second) // also lets the last old chunk arrive
 			b.drain()
 			a.Send(2, chunk(3))
 			a.Send(2, numbered(1))
@@ -156,7 +156,7 @@ func TestPeerRestartsWithinASnapshot(t *testing.T) {
 	})
 }
 
-// When bulk connections alone fail, the peer is not called unreachable.
+// If only bulk connections fail, the peer is not reported as unreachable.
 func TestBulkConnectionFails(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, b := n.start2(t)
@@ -177,7 +177,7 @@ func TestBulkConnectionFails(t *testing.T) {
 			s.Bulk.DroppedBroken+s.Bulk.DroppedFull < 80 {
 			t.Errorf("stats %+v", s.Bulk)
 		}
-		if c := n.bulkDialled(); c < 5 || c > 20 { // in 10 s: after 20 to 640 ms, then every second
+		if c := n.bulkDialed(); c < 5 || c > 20 { // in 10 s: after 20 to 640 ms, then every second
 			t.Errorf("%d attempts", c)
 		}
 		if c := a.logs.count("cut off"); c != 1 {
@@ -194,11 +194,11 @@ func TestBulkConnectionFails(t *testing.T) {
 	})
 }
 
-// Chunks that nobody takes cost a bounded amount of memory and then their connection, and the peer nothing.
+// Unread chunks use bounded memory and eventually break their connection, but do not affect the main one.
 func TestBulkConnectionStalls(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, b := n.start2(t)
-		n.bulkRate = 1 // byte a second
+		n.bulkRate = 1 // byte per second
 		for i := range 100 {
 			a.Send(2, chunk(i))
 		}
@@ -214,14 +214,14 @@ func TestBulkConnectionStalls(t *testing.T) {
 		}
 		time.Sleep(idleTimeoutDefault + time.Second)
 		p := a.peer(t, 2)
-		silent := p.Bulk.LastErr == errSilent || p.Bulk.LastErr == errHungUp // the one here or the one there came first
-		if !silent || p.Bulk.OutboxBytes != 0 || p.Breaks != 0 || len(a.unreachable) != 0 {
+		timedOut := p.Bulk.LastErr == errIdleTimeout || p.Bulk.LastErr == errClosedByPeer // either side can be first
+		if !timedOut || p.Bulk.OutboxBytes != 0 || p.Breaks != 0 || len(a.unreachable) != 0 {
 			t.Errorf("stats %+v", p)
 		}
 	})
 }
 
-// stuck is a handler that does not take chunks until it is let go.
+// stuck is a handler that blocks on chunks until it is released.
 type stuck struct {
 	handler
 	release chan struct{}
@@ -234,7 +234,7 @@ func (s stuck) Receive(from raft.NodeID, batch []wire.Packet) {
 	s.handler.Receive(from, batch)
 }
 
-// A handler that blocks on chunks backs up these alone.
+// A handler that blocks on chunks backs up only the bulk connection.
 func TestHandlerBlocksOnChunks(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		b := &member{id: 2, got: make(chan delivery, 16), logs: &logs{}}
@@ -268,7 +268,7 @@ func TestHandlerBlocksOnChunks(t *testing.T) {
 	})
 }
 
-// Close ends a bulk connection in each of its states: about to be dialled, being written, pausing, idle.
+// Close ends a bulk connection in every state: before the dial, writing, in backoff, and idle.
 func TestCloseEndsBulkConnections(t *testing.T) {
 	for name, prepare := range map[string]func(*member, *memory){
 		"never used": func(*member, *memory) {},
@@ -308,7 +308,8 @@ func TestCloseEndsBulkConnections(t *testing.T) {
 	}
 }
 
-// A member has at most one connection of each class from a peer, the newest; one of another class does not end it.
+// A member keeps only the newest inbound connection per peer and class. A connection of another class does not replace
+// it.
 func TestOneConnectionOfEachClass(t *testing.T) {
 	m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"} })
 	h := wire.Hello{ClusterID: cluster, From: 2, To: 1}
@@ -335,8 +336,8 @@ func TestOneConnectionOfEachClass(t *testing.T) {
 	}
 }
 
-// What a peer sends on the wrong connection costs it that connection: a handler may wait for space for chunks and yet
-// never wait for them with a heartbeat in its hands.
+// A packet of the wrong class closes the connection. So a handler may block on chunks without ever holding up a
+// heartbeat.
 func TestPacketOfTheWrongClass(t *testing.T) {
 	m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"} })
 	for _, c := range []struct {

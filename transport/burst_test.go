@@ -2,7 +2,7 @@ package transport
 
 import "testing"
 
-// TestBurstIsForgotten: a buffer that was as large as a burst is not kept for what comes after it.
+// TestBurstIsForgotten: a buffer that grew during a burst is not retained afterwards.
 func TestBurstIsForgotten(t *testing.T) {
 	var o outbox
 	o.init(64<<20, 64<<20)

@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A peer that stops is reported at once, and one that comes back on its port is connected to again, both ways.
+// A peer that stops is reported at once. When it restarts on the same port, both directions reconnect.
 func TestPeerRestarts(t *testing.T) {
 	t.Parallel()
 	address := loopback.Address(t)
@@ -49,7 +49,7 @@ func TestPeerRestarts(t *testing.T) {
 	}
 }
 
-// A peer that accepts and never reads costs a bounded amount of memory, and then its connection.
+// A peer that accepts but never reads uses bounded memory, and is eventually disconnected.
 func TestPeerThatNeverReads(t *testing.T) {
 	t.Parallel()
 	l := newFakePeer(t)
@@ -59,7 +59,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 		c.OutboxBytesMax = bound
 		c.IdleTimeout = time.Second
 	})
-	f, _ := l.take()
+	f, _ := l.acceptHello()
 	f.accept()
 	m.waitConnected(t, 2)
 	large := entries(1, 256<<10)
@@ -77,7 +77,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 	}
 }
 
-// A peer that goes without a word is noticed, whether anything is written or not.
+// A peer that disappears silently is detected, whether or not anything is written.
 func TestSilentPeer(t *testing.T) {
 	t.Parallel()
 	l := newFakePeer(t)
@@ -85,10 +85,10 @@ func TestSilentPeer(t *testing.T) {
 		c.Peers = map[raft.NodeID]string{2: l.address()}
 		c.IdleTimeout = 200 * time.Millisecond
 	})
-	f, _ := l.take()
+	f, _ := l.acceptHello()
 	f.accept()
 	m.waitUnreachable(t, 2)
-	f.waitClosed() // it had been sent pings until then
+	f.waitClosed() // it received pings until then
 	if err := m.peer(t, 2).LastErr; err == nil || !strings.Contains(err.Error(), "idle timeout") {
 		t.Errorf("cause %v", err)
 	}
@@ -96,7 +96,7 @@ func TestSilentPeer(t *testing.T) {
 	in.waitClosed()
 }
 
-// Signs of life keep a connection that carries nothing.
+// Keepalives keep an idle connection open.
 func TestIdleConnectionStays(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a, _ := n.start2(t)
@@ -107,19 +107,19 @@ func TestIdleConnectionStays(t *testing.T) {
 	})
 }
 
-// A peer that lost its power and came back knows nothing of our connection, and TCP may take minutes to say so. Its
-// own hello says so at once.
+// A peer that restarted after a power failure does not know our connection, which TCP may take minutes to report. Its
+// own hello reveals the restart at once.
 func TestHelloOfARestartedPeer(t *testing.T) {
 	l := newFakePeer(t)
 	m := start1(t, 1, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{2: l.address()}
 		c.IdleTimeout = time.Hour
 	})
-	f, _ := l.take()
-	f.accept() // by the process of Boot 1
+	f, _ := l.acceptHello()
+	f.accept() // as the process with Boot 1
 	m.waitConnected(t, 2)
 	m.Send(2, chunk(0))
-	bulk, h := l.take()
+	bulk, h := l.acceptHello()
 	if h.Class != wire.Bulk {
 		t.Errorf("hello %+v", h)
 	}
@@ -133,20 +133,20 @@ func TestHelloOfARestartedPeer(t *testing.T) {
 	f.waitClosed()
 	bulk.waitClosed()
 	m.waitUnreachable(t, 2)
-	l.take() // it dials again
+	l.acceptHello() // it dials again
 	if err := m.peer(t, 2).LastErr; err != errRestarted {
 		t.Errorf("cause %v", err)
 	}
 }
 
-// An inbound connection makes a member that was waiting dial at once.
+// An inbound connection makes a member in backoff dial at once.
 func TestInboundConnectionHurriesTheDialler(t *testing.T) {
 	t.Parallel()
 	address := loopback.Address(t)
 	hurry := func() time.Duration {
 		m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: address} })
 		defer m.Close()
-		// The pauses were 20 to 640 ms long, and the next one takes a second.
+		// The backoff delays were 20 to 640 ms, and the next one is a second.
 		eventually(t, "the pause is long", func() bool { return m.peer(t, 2).Breaks >= 7 })
 		inner, err := net.Listen("tcp", address)
 		if err != nil {
@@ -155,7 +155,7 @@ func TestInboundConnectionHurriesTheDialler(t *testing.T) {
 		defer inner.Close()
 		start := time.Now()
 		dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()
-		f, _ := fakePeer{t, inner}.take()
+		f, _ := fakePeer{t, inner}.acceptHello()
 		f.accept()
 		return time.Since(start)
 	}
@@ -164,13 +164,13 @@ func TestInboundConnectionHurriesTheDialler(t *testing.T) {
 		if took < 600*time.Millisecond {
 			return
 		}
-		if try == 5 { // not each time because the host stalled
-			t.Fatalf("the dialler took %v", took)
+		if try == 5 { // retried, because the host may have stalled
+			t.Fatalf("the dialer took %v", took)
 		}
 	}
 }
 
-// blocked is a handler that does not return until it is let go.
+// blocked is a handler that does not return until it is released.
 type blocked struct {
 	entered chan raft.NodeID
 	release chan struct{}
@@ -192,8 +192,8 @@ func (b blocked) Unreachable(raft.NodeID) {}
 
 func (b blocked) Refused(raft.NodeID, wire.Verdict, string) {}
 
-// A handler that blocks on one peer's packets backs up that peer alone. When that peer dials again its packets wait
-// for those of the old connection: one goroutine at a time, in order.
+// A handler that blocks on one peer's packets backs up only that peer. If the peer redials, its new packets wait for
+// those of the old connection: they are delivered in order, by one goroutine at a time.
 func TestBlockedHandler(t *testing.T) {
 	h := blocked{make(chan raft.NodeID, 10), make(chan struct{}), 2, make(chan delivery, 10)}
 	tr, err := Listen(Config{ID: 1, ClusterID: cluster, Listen: "127.0.0.1:0", Logger: newSilentLogger(),
@@ -249,7 +249,7 @@ func newest(m *member, id raft.NodeID, class wire.Class) string {
 	return in.conn.RemoteAddr().String()
 }
 
-// Whatever a peer sends after its hello, the worst is the loss of its connection.
+// Invalid data after the hello does no more harm than closing that connection.
 func TestHostilePeer(t *testing.T) {
 	ms := startAll(t, 2, nil)
 	m := ms[0]
@@ -297,7 +297,7 @@ func TestHostilePeer(t *testing.T) {
 	m.next(t)
 }
 
-// reframe makes a frame with a right checksum of any payload.
+// reframe wraps any payload in a frame with a valid checksum.
 func reframe(payload []byte) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, uint32(len(payload)))
 	b = append(append(b, 0, 0, 0, 0), payload...)
@@ -305,7 +305,7 @@ func reframe(payload []byte) []byte {
 	return b
 }
 
-// A packet that no frame can hold is dropped and counted; those around it arrive.
+// A packet that exceeds the maximum frame size is dropped and counted. The packets around it arrive.
 func TestPacketTooLarge(t *testing.T) {
 	ms := startAll(t, 2, nil)
 	small := start1(t, 3, func(c *Config) {
@@ -318,7 +318,7 @@ func TestPacketTooLarge(t *testing.T) {
 	for _, m := range []*member{ms[0], small} {
 		to := 4 - m.id
 		m.Send(to, numbered(1))
-		m.Send(to, entries(1, 50_000)) // the smaller limit of the two holds
+		m.Send(to, entries(1, 50_000)) // the smaller of the two limits applies
 		m.Send(to, entries(1, 49_000))
 		for range 100 { // together they exceed the smaller limit
 			m.Send(to, entries(1, 1000))
@@ -342,13 +342,13 @@ func TestPacketTooLarge(t *testing.T) {
 	}
 }
 
-// An address can change, and a peer can go and come back.
+// A peer's address can change, and a peer can be removed and added again.
 func TestSetPeer(t *testing.T) {
 	ms := startAll(t, 2, nil)
 	a, b := ms[0], ms[1]
 	moved := newFakePeer(t)
 	a.SetPeer(2, moved.address())
-	f, h := moved.take()
+	f, h := moved.acceptHello()
 	if h.To != 2 {
 		t.Errorf("hello %+v", h)
 	}
@@ -377,7 +377,7 @@ func TestSetPeer(t *testing.T) {
 	}
 	f.waitClosed()
 	f.Close()
-	b.waitUnreachable(t, 1) // its connection was ended too
+	b.waitUnreachable(t, 1) // its connection was closed too
 	eventually(t, "the removed peer comes back as a guest", func() bool {
 		p, ok := a.guest(2)
 		return ok && p.Address == b.Addr()
@@ -392,7 +392,7 @@ func TestSetPeer(t *testing.T) {
 	}
 }
 
-// Close ends everything, in the middle of everything, and calls after it do nothing.
+// Close stops everything, whatever is in progress, and later calls do nothing.
 func TestCloseLeavesNothing(t *testing.T) {
 	l := newFakePeer(t) // never responds to a hello
 	ms := startAll(t, 3, func(c *Config) {
@@ -400,7 +400,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 		c.HandshakeTimeout = time.Hour
 	})
 	dialRaw(t, ms[0])
-	l.take()
+	l.acceptHello()
 	done := make(chan struct{})
 	var senders sync.WaitGroup
 	for _, m := range ms {
@@ -451,7 +451,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	})
 }
 
-// A frame is read right however the stream is cut.
+// A frame is decoded correctly however the stream is split into reads.
 func TestFramesInPieces(t *testing.T) {
 	var stream []byte
 	var want int
@@ -465,7 +465,7 @@ func TestFramesInPieces(t *testing.T) {
 	want += 2
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, pieceMax := range []int{1, 7, 1000, readBufferBytes, 1 << 30} {
-		r := newFrameReader(&pieces{stream, rng, pieceMax}, 1<<20)
+		r := newFrameReader(&chunkedReader{stream, rng, pieceMax}, 1<<20)
 		got := 0
 		for {
 			p, err := r.next()
@@ -480,13 +480,13 @@ func TestFramesInPieces(t *testing.T) {
 	}
 }
 
-type pieces struct {
+type chunkedReader struct {
 	b   []byte
 	rng *rand.Rand
 	max int
 }
 
-func (p *pieces) Read(b []byte) (int, error) {
+func (p *chunkedReader) Read(b []byte) (int, error) {
 	n := min(1+p.rng.IntN(p.max), len(p.b), len(b))
 	copy(b, p.b[:n])
 	p.b = p.b[n:]
@@ -502,7 +502,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{3, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7}, false)
 	f.Fuzz(func(t *testing.T, b []byte, fix bool) {
 		const bytesMax = 1 << 16
-		if fix && len(b) >= frameHeadBytes { // a fuzzer does not find checksums
+		if fix && len(b) >= frameHeadBytes { // a fuzzer cannot guess checksums
 			b = bytes.Clone(b)
 			binary.LittleEndian.PutUint32(b, uint32(len(b)-frameHeadBytes))
 			seal(b)

@@ -25,8 +25,8 @@ type peerStream struct {
 	net.Conn
 	peer        *peer
 	incoming    bool   // opened by the peer
-	incarnation uint64 // of the peer's data directory
-	boot        uint64 // of its process
+	incarnation uint64 // identifies the peer's data directory
+	boot        uint64 // identifies the peer's process
 }
 
 // peerStreamsMax bounds the open inbound streams of one peer.
@@ -35,17 +35,17 @@ const peerStreamsMax = 64
 var errPeerStreamsFull = fmt.Errorf("too many peer streams: this member already has %d open from the dialing member",
 	peerStreamsMax)
 
-// Close ends the stream. The application calls it; the transport ends the remaining streams with hangUp.
+// Close closes the stream. The application calls it; the transport closes the remaining streams with closeStreams.
 func (c *peerStream) Close() error {
-	c.peer.heardNow() // so that a guest stays for as long as after its other connections
+	c.peer.markActive() // restarts a guest's idle timeout, as closing any other connection does
 	c.peer.mu.Lock()
 	delete(c.peer.peerStreams, c)
 	c.peer.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// hold registers c with its peer, so that it is closed when the peer stops.
-func (c *peerStream) hold() error {
+// register adds c to its peer's streams, so that it is closed when the peer stops.
+func (c *peerStream) register() error {
 	p := c.peer
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,10 +68,10 @@ func (c *peerStream) hold() error {
 	return nil
 }
 
-// hangUp ends the streams for which over is true. The caller holds the mutex.
-func (p *peer) hangUp(over func(*peerStream) bool) {
+// closeStreams closes the streams for which match returns true. The caller holds the mutex.
+func (p *peer) closeStreams(match func(*peerStream) bool) {
 	for c := range p.peerStreams {
-		if over(c) {
+		if match(c) {
 			delete(p.peerStreams, c)
 			c.Conn.Close()
 		}
@@ -95,9 +95,9 @@ func (p *peer) recheckPeerStreams() {
 	}
 }
 
-// Dial opens a peer stream to another member, at the addresses to which its packets are sent. The connection belongs
-// to the caller, which sees by its own protocol, or by deadlines, whether the other end is still there. It ends
-// when the peer does, has restarted, or is rejected by Config.Admit. ctx bounds the opening alone.
+// Dial opens a peer stream to another member, at the addresses to which its packets are sent. The caller owns the
+// connection, and must detect a dead peer with its own protocol or with deadlines. The connection is closed when the
+// peer is removed, restarts, or is rejected by Config.Admit. ctx applies only to opening it.
 func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) {
 	return t.DialGroup(ctx, to, 0)
 }
@@ -141,11 +141,11 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStrea
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		r, refused := errors.AsType[*rejectedError](failure)
-		if refused && r.isFinal() || errors.Is(failure, ErrNoConversation) {
+		r, rejected := errors.AsType[*rejectedError](failure)
+		if rejected && r.isFinal() || errors.Is(failure, ErrNoConversation) {
 			return nil, failure
 		}
-		if i == 0 || refused && r.isPeers() {
+		if i == 0 || rejected && r.isFromPeer() {
 			err = failure
 		}
 	}
@@ -161,13 +161,13 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 	}
 	conn, err := p.t.net.dial(ctx, address)
 	if err != nil {
-		return nil, plain(err)
+		return nil, unwrapOpError(err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	c, err := p.handshakeStream(conn, group, known)
 	if !stop() && err == nil {
 		c.Close()
-		return nil, ctx.Err() // conn has the deadline now
+		return nil, ctx.Err() // the expired deadline has made conn unusable
 	}
 	switch {
 	case err == nil:
@@ -178,7 +178,7 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 		err = errors.New("it closed the connection without responding")
 	}
 	conn.Close()
-	return nil, plain(err)
+	return nil, unwrapOpError(err)
 }
 
 // handshakeStream asks whether the other end of conn supports peer streams, and then sends the hello.
@@ -215,10 +215,10 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 		return nil, &rejectedError{a.Verdict, a.Reason}
 	}
 	c := &peerStream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
-	if err := c.hold(); err != nil {
+	if err := c.register(); err != nil {
 		return nil, err
 	}
-	if _, err := t.admit(p.id, a.Incarnation); err != nil { // once it is where Recheck finds it
+	if _, err := t.admit(p.id, a.Incarnation); err != nil { // after register, so that no Recheck is missed
 		c.Close()
 		return nil, err
 	}
@@ -226,16 +226,16 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 }
 
 const (
-	// routesByGroup is Answer.At of a member that reads forGroup. A member of 0.2.0 sends zero, and would close the
-	// connection at that question.
+	// routesByGroup is the Answer.At of a member that understands forGroup. A member running 0.2.0 sends zero, and
+	// would close the connection on that query.
 	routesByGroup = 1
-	// forGroup, followed by a group in hexadecimal, is the address of a question that gets no response. It names the
+	// forGroup, followed by a group ID in hexadecimal, is the address in a query that gets no response. It selects the
 	// listener for the hello that follows.
 	forGroup = "+group:"
 )
 
-// agree responds to the query that precedes a peer stream, and returns the hello that follows it, and its group.
-func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
+// negotiateStream responds to the query that precedes a peer stream, and returns the following hello and its group.
+func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := wire.Answer{
 		Verdict: wire.Told, ClusterID: t.cluster.Load(), Member: t.config.ID, Incarnation: t.config.Incarnation,
 		At: routesByGroup,
@@ -256,47 +256,47 @@ func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	return h, raft.GroupID(group), err
 }
 
-// take passes to the application the stream that the sender of h opens on conn.
-func (t *Transport) take(conn net.Conn, h wire.Hello, group raft.GroupID) {
+// serveStream passes the stream that the sender of h opens on conn to the application.
+func (t *Transport) serveStream(conn net.Conn, h wire.Hello, group raft.GroupID) {
 	l := t.queues.of(group)
 	if err := l.reserve(); err != nil {
-		t.notTaken(conn, err)
+		t.rejectStream(conn, err)
 		return
 	}
-	if c := t.welcomeTo(conn, h); c != nil {
+	if c := t.acceptStream(conn, h); c != nil {
 		l.deliver(c)
 		return
 	}
 	l.release()
 }
 
-// notTaken rejects a stream during its handshake.
-func (t *Transport) notTaken(conn net.Conn, why error) {
-	t.reject(conn, wire.NotTaken, why)
+// rejectStream rejects a stream during its handshake.
+func (t *Transport) rejectStream(conn net.Conn, cause error) {
+	t.reject(conn, wire.NotTaken, cause)
 	conn.Close()
-	if why != errNoListener { // which is no fault, and is asked again and again
-		t.turnedAway(conn, why)
+	if cause != errNoListener { // that case is normal, and dialers keep retrying
+		t.recordRejection(conn, cause)
 	}
 }
 
-// welcomeTo accepts the stream. It returns nil if that has failed, and conn has ended.
-func (t *Transport) welcomeTo(conn net.Conn, h wire.Hello) *peerStream {
-	p, err := t.sender(h)
+// acceptStream completes the stream's handshake. On failure it closes conn and returns nil.
+func (t *Transport) acceptStream(conn net.Conn, h wire.Hello) *peerStream {
+	p, err := t.acquireSender(h)
 	if err != nil {
 		conn.Close()
 		return nil
 	}
-	defer t.left(p.id)
+	defer t.releaseSender(p.id)
 	c := &peerStream{Conn: conn, peer: p, incoming: true, incarnation: h.Incarnation, boot: h.Boot}
-	if err := c.hold(); err != nil {
-		t.notTaken(conn, err)
+	if err := c.register(); err != nil {
+		t.rejectStream(conn, err)
 		return nil
 	}
-	err = t.letIn(conn, h) // again: a Recheck may have come before it could find c
+	err = t.admitHello(conn, h) // again: a Recheck may have run before c was registered
 	if err != nil {
-		t.turnedAway(conn, err)
+		t.recordRejection(conn, err)
 	} else {
-		err = t.accepted(conn)
+		err = t.sendAccepted(conn)
 	}
 	if err != nil {
 		c.Close()

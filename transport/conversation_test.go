@@ -29,24 +29,24 @@ func dialStream(t *testing.T, from, to *member) (here, there net.Conn) {
 	return here, there
 }
 
-// expectEnd checks that the other side, or the transport, has ended the stream.
+// expectEnd checks that the other side or the transport has closed the stream.
 func expectEnd(t *testing.T, what string, conns ...net.Conn) {
 	t.Helper()
 	for _, c := range conns {
-		c.SetReadDeadline(time.Now().Add(patience))
+		c.SetReadDeadline(time.Now().Add(waitTimeout))
 		if n, err := c.Read(make([]byte, 1)); err == nil || isTimeout(err) {
-			t.Errorf("%s: the conversation goes on: read %d bytes, %v", what, n, err)
+			t.Errorf("%s: the stream is still open: read %d bytes, %v", what, n, err)
 		}
 	}
 }
 
-// expectAlive checks that what is written at one end comes out at the other.
+// expectAlive checks that bytes written at one end can be read at the other.
 func expectAlive(t *testing.T, here, there net.Conn) {
 	t.Helper()
 	for _, c := range [][2]net.Conn{{here, there}, {there, here}} {
 		said, heard := []byte("hello"), make([]byte, 5)
 		go c[0].Write(said)
-		c[1].SetReadDeadline(time.Now().Add(patience))
+		c[1].SetReadDeadline(time.Now().Add(waitTimeout))
 		if _, err := io.ReadFull(c[1], heard); err != nil || string(heard) != string(said) {
 			t.Fatalf("heard %q, %v", heard, err)
 		}
@@ -54,7 +54,7 @@ func expectAlive(t *testing.T, here, there net.Conn) {
 	}
 }
 
-// Both programs write and read what they like, also after the handshake's time and without signs of life.
+// Both applications can exchange arbitrary data, even after the handshake timeout and without keepalives.
 func TestConversation(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
@@ -83,11 +83,11 @@ func TestConversation(t *testing.T) {
 	})
 }
 
-// A program that not accepting peer streams says so, before the first call of Listener and after it was closed.
+// Dial is rejected before the first call of Listener, and after the listener was closed.
 func TestNoListener(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
-		refused := func(when string) {
+		expectRejected := func(when string) {
 			t.Helper()
 			_, err := one.Dial(t.Context(), 2)
 			if err == nil || !strings.Contains(err.Error(), errNoListener.Error()) ||
@@ -95,7 +95,7 @@ func TestNoListener(t *testing.T) {
 				t.Errorf("%s: %v", when, err)
 			}
 		}
-		refused("before Listener")
+		expectRejected("before Listener")
 		l := two.Listener()
 		if two.Listener() != l {
 			t.Error("there are two listeners at once")
@@ -109,7 +109,7 @@ func TestNoListener(t *testing.T) {
 		if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("accepted from a listener that is closed: %v", err)
 		}
-		refused("after it was closed")
+		expectRejected("after it was closed")
 		dialStream(t, one, two)
 		if two.logs.count("rejected connection") != 0 {
 			t.Errorf("it is no fault:\n%s", two.logs)
@@ -117,23 +117,23 @@ func TestNoListener(t *testing.T) {
 	})
 }
 
-// A member of 0.1.0 responds to the query like any other, and is not asked for more.
+// A member running 0.1.0 responds to the query as to any other, and is sent no hello.
 func TestConversationWithTheFirstRelease(t *testing.T) {
 	old := newFakePeer(t)
 	one := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: old.address()} })
-	told := wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster})
-	main, _ := old.take()
+	response := wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster})
+	main, _ := old.acceptHello()
 	dial := func() error {
 		failed := make(chan error, 1)
 		go func() {
 			_, err := one.Dial(t.Context(), 2)
 			failed <- err
 		}()
-		f, h := old.take()
+		f, h := old.acceptHello()
 		if !h.Question() || h.Class != wire.Main {
-			t.Errorf("it is greeted with %+v", h)
+			t.Errorf("unexpected hello %+v", h)
 		}
-		f.write(told)
+		f.write(response)
 		f.Close()
 		return <-failed
 	}
@@ -147,13 +147,13 @@ func TestConversationWithTheFirstRelease(t *testing.T) {
 	}
 }
 
-// A peer stream is admitted as any connection is, and ends when it would not be any more.
+// A peer stream is admitted like any connection, and is closed once Admit rejects it.
 func TestConversationsAreAdmitted(t *testing.T) {
-	var refuses atomic.Uint64
+	var rejectedID atomic.Uint64
 	ms := startAll(t, 3, func(c *Config) {
 		c.Incarnation = uint64(c.ID)
 		c.Admit = func(id raft.NodeID, incarnation uint64) error {
-			if refuses.Load() == uint64(id) && incarnation == uint64(id) {
+			if rejectedID.Load() == uint64(id) && incarnation == uint64(id) {
 				return errWiped
 			}
 			return nil
@@ -163,26 +163,26 @@ func TestConversationsAreAdmitted(t *testing.T) {
 	here, there := dialStream(t, one, two)
 	back, from := dialStream(t, two, one)
 	also, other := dialStream(t, one, three)
-	refuses.Store(2)
+	rejectedID.Store(2)
 	one.Recheck()
-	expectEnd(t, "begun here", here, there)
-	expectEnd(t, "begun there", back, from)
+	expectEnd(t, "outbound", here, there)
+	expectEnd(t, "inbound", back, from)
 	expectAlive(t, also, other)
 	if _, err := one.Dial(t.Context(), 2); !errors.Is(err, errWiped) {
-		t.Errorf("dialled who is refused: %v", err)
+		t.Errorf("dialing a rejected member: %v", err)
 	}
 	if _, err := two.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), errWiped.Error()) {
-		t.Errorf("let in who is refused: %v", err)
+		t.Errorf("dialing from a rejected member: %v", err)
 	}
 	two.SetPeer(1, "")
-	refuses.Store(0)
+	rejectedID.Store(0)
 	one.SetPeer(3, "")
 	expectEnd(t, "with a peer that was removed", also, other)
 }
 
-// The configuration can change while a stream is being opened, where Recheck does not see it.
+// The configuration can change during a stream's handshake, where Recheck misses it.
 func TestConversationIsAdmittedAgain(t *testing.T) {
-	for name, asked := range map[string]int64{"at the acceptor": 1, "at the dialler": 2} {
+	for name, asked := range map[string]int64{"at the acceptor": 1, "at the dialer": 2} {
 		t.Run(name, func(t *testing.T) {
 			inMemory(t, func(t *testing.T, n *memory) {
 				var asks atomic.Int64
@@ -207,7 +207,7 @@ func TestConversationIsAdmittedAgain(t *testing.T) {
 				one.waitConnected(t, 2)
 				synctest.Wait()
 				two.Listener()
-				asks.Store(asked - 2) // the acceptor asks before it as well
+				asks.Store(asked - 2) // the acceptor also calls Admit first
 				if c, err := one.Dial(t.Context(), 2); err == nil || !strings.Contains(err.Error(), errWiped.Error()) {
 					t.Errorf("%v, %v", c, err)
 				}
@@ -216,12 +216,12 @@ func TestConversationIsAdmittedAgain(t *testing.T) {
 	}
 }
 
-// When a peer comes back as another process, streams with the previous one end at once, whatever TCP knows.
+// When a peer restarts, streams to its previous process are closed at once, without waiting for TCP.
 func TestConversationWithAnEarlierProcess(t *testing.T) {
 	one := start1(t, 1, nil)
 	l := one.Listener()
 	hello := wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 7, Class: wire.Conversation}
-	begin := func() (fake, net.Conn) {
+	openStream := func() (fake, net.Conn) {
 		f := dialAs(t, one, hello).mustAccept()
 		c, err := l.Accept()
 		if err != nil {
@@ -229,16 +229,15 @@ func TestConversationWithAnEarlierProcess(t *testing.T) {
 		}
 		return f, c
 	}
-	f, c := begin()
-	begin()
+	f, c := openStream()
+	openStream()
 	expectAlive(t, f, c)
 	hello.Boot++
-	begin()
+	openStream()
 	expectEnd(t, "with the earlier process", c)
 }
 
-// Streams that a peer opens, and those that nobody accepts, are bounded. A peer that is over a bound is
-// notified.
+// The inbound streams per peer and the accept backlog are bounded. A peer that exceeds a limit is notified.
 func TestConversationsAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
@@ -259,11 +258,11 @@ func TestConversationsAreBounded(t *testing.T) {
 			return c
 		}
 		var last net.Conn
-		for range waitingMax {
+		for range backlogMax {
 			last = mustDial(two)
 		}
-		mustReject(three, errWaitingFull)
-		for range waitingMax {
+		mustReject(three, errBacklogFull)
+		for range backlogMax {
 			l.Accept()
 		}
 		mustReject(two, errPeerStreamsFull)
@@ -280,12 +279,12 @@ func TestConversationsAreBounded(t *testing.T) {
 		}
 		mustDial(two)
 		if n := one.logs.count("rejected connection"); n != 2 {
-			t.Errorf("%d refusals are logged, and two have causes that differ", n)
+			t.Errorf("%d rejections were logged, want one for each of the two causes", n)
 		}
 	})
 }
 
-// A guest stays while there is a peer stream with it.
+// A guest does not expire while it has a peer stream.
 func TestConversationWithAGuest(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start1(t, 1, "n1:1", nil)
@@ -301,12 +300,12 @@ func TestConversationWithAGuest(t *testing.T) {
 		here.Close()
 		there.Close()
 		time.Sleep(time.Minute)
-		one.expectNobody(t)
-		two.expectNobody(t)
+		one.expectNoPeers(t)
+		two.expectNoPeers(t)
 	})
 }
 
-// Dial tries the peer's addresses in turn, ends with its context, and says what is wrong.
+// Dial tries the peer's addresses in turn, honors its context, and returns descriptive errors.
 func TestDialInVain(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		silent, _ := n.listen("silent:1")
@@ -329,7 +328,7 @@ func TestDialInVain(t *testing.T) {
 			c.Places = map[raft.NodeID][]string{3: {"stranger:1", "three:1"}}
 		})
 		if c, err := one.Dial(t.Context(), 3); err != nil {
-			t.Errorf("it is at its third place: %v", err)
+			t.Errorf("dialing the peer at its third address: %v", err)
 		} else if c.Close() != nil {
 			t.Error("it is closed already")
 		}
@@ -344,9 +343,9 @@ func TestDialInVain(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		began := time.Now()
-		if _, err := one.Dial(ctx, 5); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(began))
+		started := time.Now()
+		if _, err := one.Dial(ctx, 5); !errors.Is(err, context.DeadlineExceeded) || time.Since(started) != time.Second {
+			t.Errorf("%v after %v", err, time.Since(started))
 		}
 		ended := make(chan error)
 		go func() {
@@ -361,8 +360,7 @@ func TestDialInVain(t *testing.T) {
 	})
 }
 
-// An unidentified client that queries for peer streams and then says nothing, or something else, costs no more than any
-// other.
+// An unidentified client that queries for peer streams and then sends nothing, or garbage, is handled like any other.
 func TestHostileConversations(t *testing.T) {
 	one := start1(t, 1, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
 	one.Listener()
@@ -374,7 +372,7 @@ func TestHostileConversations(t *testing.T) {
 	} {
 		f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
 		if a := f.readResponse(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
-			t.Errorf("%s: answer %+v", name, a)
+			t.Errorf("%s: response %+v", name, a)
 		}
 		f.write(next)
 		f.waitClosed()
@@ -382,18 +380,18 @@ func TestHostileConversations(t *testing.T) {
 	f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
 	f.readResponse()
 	before := one.Stats().Refused
-	f.Close() // it wanted to know no more
-	eventually(t, "it is no stranger any more", func() bool {
+	f.Close() // it only wanted the response
+	eventually(t, "the unidentified connection is gone", func() bool {
 		one.mu.Lock()
 		defer one.mu.Unlock()
 		return len(one.unidentified) == 0
 	})
 	if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
-		t.Errorf("%+v, %d refused before", s, before)
+		t.Errorf("%+v, %d rejected before", s, before)
 	}
 }
 
-// A member of 0.2.0 would close the connection at a question that names a group, so it gets the hello alone.
+// A member running 0.2.0 would close the connection on a query that names a group, so it gets only the hello.
 func TestGroupIsNotNamedToOlderMembers(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		older, _ := n.listen("older:1")

@@ -15,7 +15,7 @@
 //	hello{cluster, from, to, ...}  ---->
 //	                               <----  response: accepted, or rejected and why
 //	frame, frame, frame ...        ---->
-//	                               <----  a byte now and then: a keepalive
+//	                               <----  periodic keepalive byte
 //
 // An idle dialer sends an empty keepalive frame twice per second, and the acceptor acknowledges what it reads with one
 // byte, about three times per second. Each side closes the connection after Config.IdleTimeout of silence. That detects
@@ -52,7 +52,7 @@
 //	                               <----  response: I am member to; 0.1.0: no member, and it disconnects
 //	hello{cluster, from, to, ...}  ---->
 //	                               <----  response: accepted, or rejected and why
-//	what the programs like         <--->
+//	application data               <--->
 //
 // # HTTP
 //
@@ -85,7 +85,7 @@
 //
 // A peer has three per class: one that dials and then writes, one that reads keepalives while there is a connection,
 // and one that reads the peer's packets and calls Handler.Receive while the peer is connected. A guest, and a removed
-// peer with unsent packets, has one more that waits for it to end. One further goroutine accepts connections. Close
+// peer with unsent packets, has one more that finally stops it. One further goroutine accepts connections. Close
 // waits for all of them.
 //
 // # Limits

@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// How queued packets leave an outbox. The lane's writer takes all that waits, and may block. But to wake it costs more
-// than a small write, and it may get a CPU late: a goroutine that calls fsync just then keeps its CPU from the others.
-// So flush writes small batches itself while the writer is idle, without blocking.
+// Queued packets leave an outbox in two ways. The lane's writer takes everything that is queued, and may block. But
+// waking it costs more than a small write, and it may be scheduled late, because a goroutine in fsync holds on to its
+// CPU. So while the writer is idle, flush writes small batches itself, without blocking.
 
 func init() {
 	batchsend.Of = func(transport any) batchsend.Sender {
@@ -37,29 +37,29 @@ func (s batchSender) Flush(to raft.NodeID, mayWait bool) {
 // the encryption and the copy run in parallel with the caller.
 const directBytesMax = 128 << 10
 
-// noWaiter is a socket that can be written without blocking.
-type noWaiter interface {
-	// setNoWait says whether Write keeps what the socket cannot take as a backlog, instead of blocking. It reports
-	// whether Write cannot block from now on.
+// nonblockingWriter is a socket that can be written without blocking.
+type nonblockingWriter interface {
+	// setNoWait sets whether Write buffers the bytes that the socket cannot accept in a backlog, instead of blocking.
+	// It reports whether Write is now guaranteed not to block.
 	setNoWait(bool) bool
 	// hasBacklog reports whether bytes wait for the next blocking Write.
 	hasBacklog() bool
 }
 
-// direct is the connection as flush uses it. The outbox's mutex guards it.
+// direct is the connection state that flush uses for direct writes. The outbox's mutex guards it.
 type direct struct {
 	conn   net.Conn
-	socket noWaiter // below conn; nil if there is none
-	idle   bool     // the writer waits in take, and socket does not block
+	socket nonblockingWriter // the socket underlying conn; nil if there is none
+	idle   bool              // the writer waits in take, and socket does not block
 }
 
 // attach lets flush write to conn while the lane's writer is idle.
 func (o *outbox) attach(conn net.Conn) {
-	below := conn
+	underlying := conn
 	if c, ok := conn.(*secureConn); ok {
-		below = c.NetConn()
+		underlying = c.NetConn()
 	}
-	socket, _ := below.(noWaiter)
+	socket, _ := underlying.(nonblockingWriter)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.direct = direct{conn: conn, socket: socket}
@@ -71,7 +71,7 @@ func (d *direct) setIdle(idle bool) {
 
 func (d *direct) hasBacklog() bool { return d.socket != nil && d.socket.hasBacklog() }
 
-// flush sends what waits. If mayWait, it can instead leave that to the next flush, for up to corkTime.
+// flush sends the queued packets. If mayWait is set, it can defer them to the next flush, for up to corkTime.
 func (o *outbox) flush(mayWait bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -84,7 +84,7 @@ func (o *outbox) flush(mayWait bool) {
 	}
 }
 
-// writeDirect writes what waits. The write does not block, so the mutex stays held.
+// writeDirect writes the queued packets. The write does not block, so the mutex stays held.
 func (o *outbox) writeDirect() {
 	o.cork.release()
 	o.closeFrame()
@@ -94,7 +94,7 @@ func (o *outbox) writeDirect() {
 		sending()
 	}
 	if _, err := o.direct.conn.Write(o.buf); err != nil {
-		o.broken = plain(err)
+		o.broken = unwrapOpError(err)
 		o.cond.Signal()
 		return
 	}
@@ -116,10 +116,10 @@ func (o *outbox) uncork() {
 	}
 }
 
-// corkTime is how long packets that may wait do so. A client that waits for each write has its next one by then.
+// corkTime is how long non-urgent packets are held back. A sequential client sends its next write within that time.
 const corkTime = time.Millisecond
 
-// corkSkipsMax bounds the backoff of a cork: after so many flushes it tries again.
+// corkSkipsMax bounds a cork's backoff: after this many flushes it tries again.
 const corkSkipsMax = 255
 
 // cork holds packets back so that they share a write, and their receiver's wake-up, with the next ones. It backs off
@@ -127,11 +127,11 @@ const corkSkipsMax = 255
 type cork struct {
 	timer   *time.Timer
 	holding bool
-	backoff int // how many flushes do not wait after a wait in vain
-	skips   int // how many of them are left
+	backoff int // flushes that skip corking after the timer has expired
+	skips   int // skips remaining in the current backoff
 }
 
-// hold reports whether what is queued is to wait. If so, o is uncorked within corkTime unless release is called.
+// hold reports whether to hold back the queued packets. If so, o is uncorked within corkTime unless release is called.
 func (c *cork) hold(o *outbox) bool {
 	switch {
 	case c.holding:
@@ -147,7 +147,7 @@ func (c *cork) hold(o *outbox) bool {
 	return true
 }
 
-// release records that what is queued is being written.
+// release records that the queued packets are being written.
 func (c *cork) release() {
 	if c.holding {
 		c.timer.Stop()
@@ -155,7 +155,7 @@ func (c *cork) release() {
 	}
 }
 
-// expire records that corkTime has passed, and reports whether packets have waited in vain.
+// expire records that corkTime has passed, and reports whether packets are still held back.
 func (c *cork) expire() bool {
 	if !c.holding {
 		return false

@@ -129,7 +129,7 @@ func flushing(t *testing.T) (o *outbox, writes func() uint64) {
 		for batch, ok := o.take(nil); ok; batch, ok = o.take(batch) {
 		}
 	}()
-	t.Cleanup(func() { o.breakOff(errMoved) })
+	t.Cleanup(func() { o.abort(errMoved) })
 	synctest.Wait()
 	return o, func() uint64 {
 		synctest.Wait()

@@ -11,11 +11,11 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A frame is what is checked as one:
+// A frame is the unit of checksumming:
 //
 //	payload length u32 | crc32c u32 of the length and the payload | payload: packets x ( length u32 | packet )
 //
-// The checksum covers the length too, so that a run of zeros is no frame. A payload of no packets is a sign of life.
+// The checksum also covers the length, so that a run of zeros is not a valid frame. An empty frame is a keepalive.
 const (
 	frameHeadBytes  = 8
 	packetHeadBytes = 4
@@ -26,18 +26,19 @@ const (
 	readBufferBytes  = 256 << 10
 	// readBufferBytesMin is the size with which a read buffer starts. It grows to readBufferBytes when reads fill it.
 	readBufferBytesMin = 16 << 10
-	// growBytesMax bounds what a frame's length alone makes the reader allocate; beyond it, memory follows the bytes.
+	// growBytesMax bounds the allocation that a frame's length field alone can cause. Beyond it, the buffer grows as
+	// bytes arrive.
 	growBytesMax = 1 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frameSum is the checksum of the frame whose bytes are b: of everything but the checksum itself.
+// frameSum returns the checksum of the frame b. It covers everything except the checksum field.
 func frameSum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:4], castagnoli), castagnoli, b[frameHeadBytes:])
 }
 
-// seal writes the checksums of the frames in b, whose lengths are already there.
+// seal fills in the checksums of the frames in b, whose lengths are already set.
 func seal(b []byte) {
 	for len(b) > 0 {
 		n := frameHeadBytes + int(binary.LittleEndian.Uint32(b))
@@ -46,22 +47,22 @@ func seal(b []byte) {
 	}
 }
 
-// frameReader takes packets off a stream of frames.
+// frameReader decodes packets from a stream of frames.
 type frameReader struct {
 	r          io.Reader
-	bytesMax   int               // of a payload
-	pinged     func()            // called with each frame of no packets; nil: nobody is
-	stamped    func(stamp.Stamp) // called with each stamp; nil: they are malformed
+	bytesMax   int               // maximum payload size
+	onPing     func()            // called for each empty frame; may be nil
+	onStamp    func(stamp.Stamp) // called for each stamp; if nil, a stamp is malformed input
 	buf        []byte
-	start, end int // what is read and not yet decoded
+	start, end int // buf[start:end] is read but not yet decoded
 }
 
 func newFrameReader(r io.Reader, bytesMax int) *frameReader {
 	return &frameReader{r: r, bytesMax: bytesMax, buf: make([]byte, readBufferBytesMin)}
 }
 
-// next returns the packets of all frames that have arrived, after waiting for at least one packet. They, and the bytes
-// they alias, are the caller's. With an error come the packets before it. It never returns neither.
+// next waits for at least one packet, and returns the packets of all frames that have arrived. The caller owns them and
+// the bytes that they alias. On an error it also returns the packets before it. It always returns packets or an error.
 func (f *frameReader) next() ([]wire.Packet, error) {
 	for {
 		packets, err := f.drain()
@@ -74,8 +75,8 @@ func (f *frameReader) next() ([]wire.Packet, error) {
 	}
 }
 
-// fill reads once into the buffer, which is not full: drain leaves less than one frame there, and takes frames that
-// do not fit elsewhere.
+// fill reads once into the buffer. There is always space: drain leaves less than one frame in it, and reads oversized
+// frames into a separate buffer.
 func (f *frameReader) fill() error {
 	if f.end == len(f.buf) && len(f.buf) < readBufferBytes {
 		f.buf = append(make([]byte, 0, 2*f.end), f.buf...)[:2*f.end]
@@ -89,7 +90,7 @@ func (f *frameReader) fill() error {
 	n, err := f.r.Read(f.buf[f.end:])
 	f.end += n
 	if n > 0 {
-		return nil // an error comes again
+		return nil // the next Read repeats any error
 	}
 	if err == io.EOF && f.start < f.end {
 		return io.ErrUnexpectedEOF
@@ -97,7 +98,7 @@ func (f *frameReader) fill() error {
 	return err
 }
 
-// drain decodes the whole frames in the buffer.
+// drain decodes the complete frames in the buffer.
 func (f *frameReader) drain() (packets []wire.Packet, err error) {
 	for f.end-f.start >= frameHeadBytes {
 		head := f.buf[f.start:f.end]
@@ -109,19 +110,19 @@ func (f *frameReader) drain() (packets []wire.Packet, err error) {
 		n := frameHeadBytes + int(payload)
 		if n > readBufferBytes {
 			if len(packets) > 0 {
-				return packets, nil // those first: the rest of a large frame may take long
+				return packets, nil // deliver these first: the rest of a large frame may take long
 			}
-			return f.large(n)
+			return f.readLarge(n)
 		}
 		if n > len(head) {
 			return packets, nil
 		}
 		f.start += n
-		if payload == 0 && f.pinged != nil {
-			f.pinged()
+		if payload == 0 && f.onPing != nil {
+			f.onPing()
 		}
-		if s, ok := decodeStamp(head[:n]); ok && f.stamped != nil {
-			f.stamped(s)
+		if s, ok := decodeStamp(head[:n]); ok && f.onStamp != nil {
+			f.onStamp(s)
 			continue
 		}
 		packets, err = decodeFrame(packets, head[:n], false)
@@ -132,8 +133,8 @@ func (f *frameReader) drain() (packets []wire.Packet, err error) {
 	return packets, nil
 }
 
-// large reads a frame of n bytes that does not fit into the buffer into memory of its own.
-func (f *frameReader) large(n int) ([]wire.Packet, error) {
+// readLarge reads a frame of n bytes that does not fit into the buffer into a separate allocation.
+func (f *frameReader) readLarge(n int) ([]wire.Packet, error) {
 	frame := make([]byte, 0, min(n, growBytesMax))
 	frame = append(frame, f.buf[f.start:f.end]...)
 	f.start, f.end = 0, 0
@@ -153,8 +154,8 @@ func (f *frameReader) large(n int) ([]wire.Packet, error) {
 	return decodeFrame(nil, frame, true)
 }
 
-// decodeFrame appends the packets of frame to packets. Unless frame is owned, which gives it away, packets that alias
-// their bytes are decoded from a copy.
+// decodeFrame appends the packets of frame to packets. owned means that they may alias frame; otherwise packets that
+// would alias it are decoded from a copy.
 func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet, error) {
 	//mutant:false peer-frame-checksum-ignored
 	if sum, want := frameSum(frame), binary.LittleEndian.Uint32(frame[4:]); sum != want {
@@ -165,7 +166,7 @@ func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet
 	packets = slices.Grow(packets, countPackets(b))
 	for len(b) > 0 {
 		if len(b) < packetHeadBytes {
-			return packets, fmt.Errorf("%w: %d bytes at the end of a frame", wire.ErrMalformed, len(b))
+			return packets, fmt.Errorf("%w: %d stray bytes at the end of a frame", wire.ErrMalformed, len(b))
 		}
 		n := int64(binary.LittleEndian.Uint32(b))
 		if n > int64(len(b)-packetHeadBytes) {
@@ -174,7 +175,7 @@ func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet
 		}
 		end := packetHeadBytes + int(n)
 		if !owned && wire.HasData(b[packetHeadBytes:end]) {
-			b, owned = append([]byte(nil), b...), true // once for all that follow in the frame
+			b, owned = append([]byte(nil), b...), true // one copy serves the rest of the frame
 		}
 		p, err := wire.DecodePacket(b[packetHeadBytes:end])
 		if err != nil {
@@ -186,8 +187,8 @@ func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet
 	return packets, nil
 }
 
-// countPackets returns how many packets start in a payload's first frameBytesTarget bytes. With many groups these are
-// hundreds. It looks no further, because nothing of them is checked yet.
+// countPackets returns how many packets start in a payload's first frameBytesTarget bytes, which can be hundreds with
+// many groups. It stops there because the packets have not been validated yet.
 func countPackets(b []byte) (n int) {
 	for at, end := int64(0), int64(min(len(b), frameBytesTarget)); at+packetHeadBytes <= end; n++ {
 		at += packetHeadBytes + int64(binary.LittleEndian.Uint32(b[at:]))

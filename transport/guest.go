@@ -7,64 +7,64 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A guest is a member that SetPeer did not name and that has said hello: of a configuration that is newer than this
-// member's, or older, or the first that a new member hears. Raft responds to it, so it is a peer at the address that it
-// gave. These are the differences:
+// A guest is a member that has sent a hello but was not added with SetPeer: its configuration is newer or older than
+// this member's, or this member is new and has none. Raft must respond to it, so it is treated as a peer at its
+// advertised address, with these differences:
 //
-//   - its connections are dialled when there is something to send and end when there is nothing, those of class Main
-//     too: two guests of each other would else stay so for ever, each for the other's connection;
-//   - it ends when there was no connection from it, and no peer stream with it, for IdleTimeout;
+//   - its connections, including those of class Main, are dialed on demand and closed when idle: otherwise two members
+//     that are each other's guests would keep each other from ever expiring;
+//   - it expires after IdleTimeout without an inbound connection or a peer stream;
 //   - there are at most guestsMax, with a small outbox each;
-//   - while it gives no address, what is sent to it is dropped.
+//   - packets to it are dropped while it advertises no address.
 //
-// SetPeer makes a peer of it, and never the other way round: a peer that is removed ends, and its next hello makes
-// another one.
+// SetPeer turns a guest into a peer, but never the reverse: a removed peer is stopped, and its next hello creates a new
+// guest.
 const (
 	guestsMax     = 64
-	guestBytesMax = 4 << 20 // what waits for one on the main connection
+	guestBytesMax = 4 << 20 // outbox limit of a guest's main lane
 )
 
-// sender returns the peer that said h, and counts the connection that it came on, until left.
-func (t *Transport) sender(h wire.Hello) (*peer, error) {
+// acquireSender returns the peer that sent h, adding a guest if needed. It counts the connection until releaseSender.
+func (t *Transport) acquireSender(h wire.Hello) (*peer, error) {
 	t.mu.Lock()
 	if t.closed {
 		t.mu.Unlock()
 		return nil, ErrClosed
 	}
-	p, crowded := (*t.peers.Load())[h.From], false
-	met := p != nil
-	if !met {
-		p, crowded = t.invite(h)
+	p, evicted := (*t.peers.Load())[h.From], false
+	known := p != nil
+	if !known {
+		p, evicted = t.addGuest(h)
 	}
-	p.heard(h)
+	p.handleHello(h)
 	t.receiving[p.id].users++
 	t.mu.Unlock()
-	if !met {
+	if !known {
 		t.config.Logger.Info("accepted connection from a member that is not in the configuration",
 			"member-id", h.From.Hex(), "address", h.Address)
 	}
-	if crowded {
+	if evicted {
 		t.log.Warn("too many connections from members that are not in the configuration; closed the longest idle",
 			"limit", guestsMax)
 	}
 	return p, nil
 }
 
-// invite makes a guest of the sender of h, and says whether another had to give way. The caller holds the mutex.
-func (t *Transport) invite(h wire.Hello) (p *peer, crowded bool) {
+// addGuest adds the sender of h as a guest, and reports whether another guest was evicted. The caller holds the mutex.
+func (t *Transport) addGuest(h wire.Hello) (p *peer, evicted bool) {
 	oldest, n := t.oldestGuest()
 	if n >= guestsMax {
-		t.end(oldest)
+		t.drop(oldest)
 	}
 	return t.add(h.From, h.Address, true), n >= guestsMax
 }
 
-// oldestGuest returns the guest that was heard least recently and how many there are. The caller holds the mutex.
+// oldestGuest returns the least recently active guest and the number of guests. The caller holds the mutex.
 func (t *Transport) oldestGuest() (oldest *peer, n int) {
 	for _, p := range *t.peers.Load() {
 		if p.isGuest() {
 			n++
-			if oldest == nil || p.heardAt.Load() < oldest.heardAt.Load() {
+			if oldest == nil || p.activeAt.Load() < oldest.activeAt.Load() {
 				oldest = p
 			}
 		}
@@ -72,9 +72,9 @@ func (t *Transport) oldestGuest() (oldest *peer, n int) {
 	return oldest, n
 }
 
-// retire ends the guest p if it is time, and otherwise returns how long it will be until it can be; zero means that
-// there is nothing to wait for.
-func (t *Transport) retire(p *peer) time.Duration {
+// expireGuest drops the guest p if it has been idle for long enough, and otherwise returns the time until it could
+// expire. Zero means that no further check is needed.
+func (t *Transport) expireGuest(p *peer) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p.ctx.Err() != nil || !p.isGuest() {
@@ -82,13 +82,13 @@ func (t *Transport) retire(p *peer) time.Duration {
 	}
 	left := p.idleLeft()
 	if left <= 0 {
-		t.end(p)
+		t.drop(p)
 		return 0
 	}
 	return left
 }
 
-// idleLeft is how much longer a guest may stay if no connection from it comes.
+// idleLeft returns the time until a guest expires if it opens no new connection.
 func (p *peer) idleLeft() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +101,7 @@ func (p *peer) idleLeft() time.Duration {
 			return idle
 		}
 	}
-	return idle - (p.t.uptime() - time.Duration(p.heardAt.Load()))
+	return idle - (p.t.uptime() - time.Duration(p.activeAt.Load()))
 }
 
 func (p *peer) isGuest() bool {
@@ -110,16 +110,17 @@ func (p *peer) isGuest() bool {
 	return p.guest
 }
 
-// left ends the count of a connection from the member id.
-func (t *Transport) left(id raft.NodeID) {
+// releaseSender stops counting a connection from the member id.
+func (t *Transport) releaseSender(id raft.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.yield(id)
+	t.unrefReceiveLocks(id)
 }
 
-// yield ends the count of a connection from the member id, or of a peer of that id. When nobody is counted, nobody is
-// delivering its packets, and unknown senders with ever new ids leave nothing behind. The caller holds the mutex.
-func (t *Transport) yield(id raft.NodeID) {
+// unrefReceiveLocks drops a connection's or peer's reference to the receiveLocks of the member id. With no references
+// left, no packets are being delivered, so the entry is deleted: senders with ever-changing IDs must not leak memory.
+// The caller holds the mutex.
+func (t *Transport) unrefReceiveLocks(id raft.NodeID) {
 	r := t.receiving[id]
 	if r.users--; r.users == 0 {
 		delete(t.receiving, id)

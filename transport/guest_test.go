@@ -33,7 +33,7 @@ func (n *memory) handshake(t *testing.T, m *member, id raft.NodeID, address stri
 	return f
 }
 
-// guest returns what m says about the guest id, and whether there is one.
+// guest returns m's statistics for the guest id, and whether it exists.
 func (m *member) guest(id raft.NodeID) (p PeerStats, ok bool) {
 	for _, p := range m.Stats().Peers {
 		if p.ID == id {
@@ -43,8 +43,8 @@ func (m *member) guest(id raft.NodeID) (p PeerStats, ok bool) {
 	return p, false
 }
 
-// expectNobody checks that m has no peer, and has kept nothing of those that it had.
-func (m *member) expectNobody(t *testing.T) {
+// expectNoPeers checks that m has no peers, and no state left from earlier ones.
+func (m *member) expectNoPeers(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
 	m.mu.Lock()
@@ -55,7 +55,7 @@ func (m *member) expectNobody(t *testing.T) {
 	}
 }
 
-// startJoiner starts member 1, which knows nobody, and member 2, which knows it.
+// startJoiner starts member 1 without peers, and member 2 with member 1 as its peer.
 func (n *memory) startJoiner(t *testing.T) (joiner, other *member) {
 	t.Helper()
 	joiner = n.start1(t, 1, "n1:1", nil)
@@ -64,7 +64,7 @@ func (n *memory) startJoiner(t *testing.T) (joiner, other *member) {
 	return joiner, other
 }
 
-// A member that knows nobody hears any member that says hello, and can respond; it dials only to do so.
+// A member without peers accepts any member's hello and can respond. It dials only when it has something to send.
 func TestGuestIsAnswered(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		joiner, other := n.startJoiner(t)
@@ -73,33 +73,33 @@ func TestGuestIsAnswered(t *testing.T) {
 			t.Errorf("got %+v", d)
 		}
 		time.Sleep(time.Minute)
-		if p, ok := joiner.guest(2); !ok || p.Address != "n2:1" || p.Connected || n.mainDialled() != 1 {
-			t.Errorf("before it answers, after %d connections: %+v", n.mainDialled(), p)
+		if p, ok := joiner.guest(2); !ok || p.Address != "n2:1" || p.Connected || n.mainDialed() != 1 {
+			t.Errorf("before it responds, after %d connections: %+v", n.mainDialed(), p)
 		}
 		for i := range 3 {
 			joiner.Send(2, numbered(i))
 			joiner.Send(2, chunk(i))
 			if got := other.drain(); len(got) != 2 {
-				t.Fatalf("%d: answers %v", i, got)
+				t.Fatalf("%d: responses %v", i, got)
 			}
 			time.Sleep(idleTimeoutDefault / 2)
 		}
-		if n.mainDialled() != 2 || n.bulkDialled() != 1 {
-			t.Errorf("%d main and %d bulk connections", n.mainDialled(), n.bulkDialled())
+		if n.mainDialed() != 2 || n.bulkDialed() != 1 {
+			t.Errorf("%d main and %d bulk connections", n.mainDialed(), n.bulkDialed())
 		}
 		time.Sleep(2 * idleTimeoutDefault)
 		p, ok := joiner.guest(2)
 		if !ok || p.Connected || p.Bulk.Connected || p.Breaks+p.Bulk.Breaks != 0 || len(joiner.unreachable) != 0 {
-			t.Errorf("after nothing was answered for long: %+v", p)
+			t.Errorf("after a long time without responses: %+v", p)
 		}
 		joiner.Send(2, numbered(9))
 		if got := other.drain(); len(got) != 1 || got[0] != numbered(9) {
-			t.Errorf("answers %v", got)
+			t.Errorf("responses %v", got)
 		}
 	})
 }
 
-// A guest stays while a connection from it lives, and for IdleTimeout longer.
+// A guest is kept while it has an inbound connection, and for IdleTimeout afterwards.
 func TestGuestEnds(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
@@ -116,9 +116,9 @@ func TestGuestEnds(t *testing.T) {
 			t.Fatal("the guest ended although it came back")
 		}
 		f.Close()
-		m.Send(2, numbered(1)) // it is tried in vain meanwhile
+		m.Send(2, numbered(1)) // dials to it fail meanwhile
 		time.Sleep(2 * idleTimeoutDefault)
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 		before := m.Stats().DroppedUnknown
 		if m.Send(2, numbered(1)); m.Stats().DroppedUnknown != before+1 {
 			t.Error("a packet to a guest that ended was not dropped")
@@ -126,7 +126,7 @@ func TestGuestEnds(t *testing.T) {
 	})
 }
 
-// Two members that are guests of each other, as when each removed the other, do not keep each other for ever.
+// Two members that are each other's guests, as when each has removed the other, eventually expire each other.
 func TestGuestsOfEachOtherEnd(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		a := n.start1(t, 1, "n1:1", nil)
@@ -135,7 +135,7 @@ func TestGuestsOfEachOtherEnd(t *testing.T) {
 		a.waitConnected(t, 2)
 		b.Send(1, numbered(1))
 		synctest.Wait()
-		a.SetPeer(2, "") // b dials again, to say what it has to
+		a.SetPeer(2, "") // b redials to send its packets
 		for range 30 {
 			time.Sleep(100 * time.Millisecond)
 			a.Send(2, numbered(2))
@@ -149,12 +149,12 @@ func TestGuestsOfEachOtherEnd(t *testing.T) {
 			}
 		}
 		time.Sleep(4 * idleTimeoutDefault)
-		a.expectNobody(t)
-		b.expectNobody(t)
+		a.expectNoPeers(t)
+		b.expectNoPeers(t)
 	})
 }
 
-// The number of guests is limited, and the one that was silent longest gives way.
+// The number of guests is limited, and the least recently active one is evicted.
 func TestGuestsAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"})
@@ -188,7 +188,7 @@ func TestGuestsAreBounded(t *testing.T) {
 		if c := m.logs.count("too many connections from members"); c != 1 {
 			t.Errorf("%d log lines", c)
 		}
-		synctest.Wait() // until the connections of those that gave way have gone
+		synctest.Wait() // until the evicted guests' connections are closed
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if len(m.receiving) != guestsMax+1 {
@@ -197,12 +197,12 @@ func TestGuestsAreBounded(t *testing.T) {
 	})
 }
 
-// A guest that gives no address is heard and costs nothing; it gets responses from when it gives one until it gives
-// none.
+// A guest without an address can send packets, and uses no outbox. It gets responses only while it advertises an
+// address.
 func TestGuestWithoutAddress(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
-		// It has nobody to dial, or its connection would replace those that the test makes.
+		// It must have no peers, or its connection would replace those that the test opens.
 		other := n.start1(t, 2, "n2:1", nil)
 		f := n.handshake(t, m, 2, "")
 		f.write(frameOf(numbered(1)))
@@ -228,7 +228,7 @@ func TestGuestWithoutAddress(t *testing.T) {
 		n.handshake(t, m, 2, "n2:1")
 		send(0)
 		if got := other.drain(); len(got) != 2 {
-			t.Errorf("answers %v", got)
+			t.Errorf("responses %v", got)
 		}
 		n.handshake(t, m, 2, "")
 		synctest.Wait()
@@ -239,20 +239,20 @@ func TestGuestWithoutAddress(t *testing.T) {
 	})
 }
 
-// A guest's newest hello says where it is.
+// A guest's newest hello determines its address.
 func TestGuestMoves(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
 		n.handshake(t, m, 2, "old:1")
 		m.Send(2, numbered(1))
-		synctest.Wait() // it is tried in vain
+		synctest.Wait() // the dial fails
 		other := n.start1(t, 2, "new:1", map[raft.NodeID]string{1: "n1:1"})
 		other.waitConnected(t, 1)
 		m.Send(2, numbered(2))
 		if got := other.drain(); len(got) != 1 || got[0] != numbered(2) {
-			t.Errorf("answers %v", got)
+			t.Errorf("responses %v", got)
 		}
-		// The address of one in the configuration is the configuration's to say.
+		// A configured peer's address comes from the configuration.
 		m.SetPeer(2, "new:1")
 		other.Close() // or it would dial again, and replace this connection
 		n.handshake(t, m, 2, "old:1")
@@ -262,7 +262,8 @@ func TestGuestMoves(t *testing.T) {
 	})
 }
 
-// SetPeer makes a peer of a guest without breaking anything: it is connected to for good, and has a peer's outbox size.
+// SetPeer turns a guest into a peer without disconnecting it. The connection becomes permanent, and the outbox gets a
+// peer's limit.
 func TestGuestBecomesPeer(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		joiner, other := n.startJoiner(t)
@@ -271,12 +272,12 @@ func TestGuestBecomesPeer(t *testing.T) {
 		f := n.handshake(t, joiner, 3, "") // one that had no address
 		out := &(*joiner.peers.Load())[2].lanes[wire.Main].out
 		if out.bytesMax != guestBytesMax {
-			t.Errorf("a guest has room for %d bytes", out.bytesMax)
+			t.Errorf("a guest's outbox limit is %d bytes", out.bytesMax)
 		}
 		joiner.SetPeer(2, "n2:1")
 		joiner.SetPeer(3, "n2:1")
 		if out.bytesMax != outboxBytesMaxDefault {
-			t.Errorf("a peer has room for %d bytes", out.bytesMax)
+			t.Errorf("a peer's outbox limit is %d bytes", out.bytesMax)
 		}
 		time.Sleep(time.Hour)
 		if p := joiner.peer(t, 2); p.Guest || !p.Connected || p.Breaks != 0 {
@@ -297,7 +298,8 @@ func TestGuestBecomesPeer(t *testing.T) {
 	})
 }
 
-// The packets of a guest that ended while the handler has some of them come before those of its next life.
+// If a guest is dropped while the handler is processing its packets, those precede the packets sent after it
+// reconnects.
 func TestGuestsTakeTurns(t *testing.T) {
 	h := blocked{make(chan raft.NodeID, 10), make(chan struct{}), 2, make(chan delivery, 10)}
 	tr, err := Listen(Config{ID: 1, ClusterID: cluster, Listen: "127.0.0.1:0", Logger: newSilentLogger()}, h)
@@ -319,9 +321,9 @@ func TestGuestsTakeTurns(t *testing.T) {
 		func() bool { return len(m.Stats().Peers) == 1 && newest(m, 2, wire.Main) != "" })
 	second.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if _, err := wire.ReadAnswer(second); !isTimeout(err) {
-		t.Errorf("the second was answered while the first is being handed on: %v", err)
+		t.Errorf("the second connection got a response while the first was delivering packets: %v", err)
 	}
-	second.SetReadDeadline(time.Now().Add(patience))
+	second.SetReadDeadline(time.Now().Add(waitTimeout))
 	release()
 	second.mustAccept().write(frameOf(numbered(2)))
 	for want := 1; want <= 2; want++ {
@@ -337,7 +339,7 @@ func TestGuestsTakeTurns(t *testing.T) {
 	})
 }
 
-// A member that is let in while the transport closes does not become a guest: nobody would end it.
+// A member that is admitted while the transport closes does not become a guest, because nothing would stop it.
 func TestCloseAsAGuestComes(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		deciding := make(chan struct{})
@@ -362,11 +364,11 @@ func TestCloseAsAGuestComes(t *testing.T) {
 		close(deciding)
 		f.waitClosed()
 		<-closed
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 	})
 }
 
-// Close ends guests in every state: heard, responded to, being dialled, without an address, leaving.
+// Close stops guests in every state: connected, responded to, being dialed, without an address, and being removed.
 func TestCloseEndsGuests(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{8: "n8:1", 9: "n9:1"})

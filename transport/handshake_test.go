@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Each hello is rejected with a verdict and a reason that say what is wrong, to the dialler and, once, in the log.
+// Each invalid hello is rejected with a verdict and a reason, which are sent to the dialer and logged once.
 func TestHelloIsRefused(t *testing.T) {
 	m := start1(t, 2, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{1: "127.0.0.1:1", 3: "127.0.0.1:1"}
@@ -57,19 +57,19 @@ func TestHelloIsRefused(t *testing.T) {
 			f := dialRaw(t, m)
 			f.write(c.hello)
 			if a := f.readResponse(); a.Verdict != c.verdict || !strings.Contains(a.Reason, c.reason) {
-				t.Errorf("%s: answer %+v, want %v with %q", c.name, a, c.verdict, c.reason)
+				t.Errorf("%s: response %+v, want %v with %q", c.name, a, c.verdict, c.reason)
 			}
 			f.waitClosed()
 		}
 		eventually(t, "a log line for "+c.name, func() bool { return m.logs.count(c.reason) > 0 })
 		if n := m.logs.count(c.reason); n != 1 {
-			t.Errorf("%s: %d log lines of three refusals", c.name, n)
+			t.Errorf("%s: %d log lines for three rejections", c.name, n)
 		}
 	}
 	dialAs(t, m, right).mustAccept()
 	dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 2, Incarnation: 7}).mustAccept()
 	if s := m.Stats(); s.Refused != 21 || len(s.Peers) != 2 {
-		t.Errorf("%d refusals counted, want 21; %d peers, want 2", s.Refused, len(s.Peers))
+		t.Errorf("%d rejections counted, want 21; %d peers, want 2", s.Refused, len(s.Peers))
 	}
 }
 
@@ -78,13 +78,13 @@ func hello(h wire.Hello, change func(*wire.Hello)) []byte {
 	return wire.AppendHello(nil, h)
 }
 
-// withChecksum makes the checksum at b's end right.
+// withChecksum recomputes the checksum at the end of b.
 func withChecksum(b []byte) []byte {
 	n := len(b) - 4
 	return binary.LittleEndian.AppendUint32(bytes.Clone(b[:n]), crc32.Checksum(b[:n], castagnoli))
 }
 
-// Two members that reject each other say why, once, keep trying, and connect when the cause is gone.
+// Two members that reject each other log the cause once, keep retrying, and connect when it is fixed.
 func TestRefusedDialerTriesOn(t *testing.T) {
 	var known atomic.Bool
 	a := start1(t, 1, func(c *Config) {
@@ -96,7 +96,7 @@ func TestRefusedDialerTriesOn(t *testing.T) {
 		}
 	})
 	b := start1(t, 2, func(c *Config) { c.Peers = map[raft.NodeID]string{1: a.Addr()} })
-	eventually(t, "the refusal is known", func() bool {
+	eventually(t, "the rejection is reported", func() bool {
 		err := b.peer(t, 1).LastErr
 		return err != nil && strings.Contains(err.Error(),
 			"rejected, unknown sender: connections from this member are rejected: n2 is not known here")
@@ -104,7 +104,7 @@ func TestRefusedDialerTriesOn(t *testing.T) {
 	eventually(t, "three attempts", func() bool { return b.peer(t, 1).Breaks >= 3 })
 	b.waitUnreachable(t, 1)
 	if n := b.logs.count("unknown sender"); n != 1 {
-		t.Errorf("%d log lines of the refusals:\n%s", n, b.logs)
+		t.Errorf("%d log lines for the rejections:\n%s", n, b.logs)
 	}
 	known.Store(true)
 	a.SetPeer(2, b.Addr())
@@ -120,7 +120,7 @@ func TestAdmitIsAskedWhenDialling(t *testing.T) {
 		c.Incarnation = 77
 		c.Admit = func(raft.NodeID, uint64) error { return errors.New("wiped") }
 	})
-	f, h := l.take()
+	f, h := l.acceptHello()
 	if h.ClusterID != cluster || h.From != 1 || h.To != 2 || h.Incarnation != 77 || h.Boot == 0 {
 		t.Errorf("hello %+v", h)
 	}
@@ -132,27 +132,27 @@ func TestAdmitIsAskedWhenDialling(t *testing.T) {
 	}
 }
 
-// A peer that accepts and says nothing, or hangs up, is unreachable; the cause says which.
+// A peer that accepts and then stays silent or disconnects is unreachable. The cause distinguishes the two.
 func TestNoAnswer(t *testing.T) {
 	l := newFakePeer(t)
 	m := start1(t, 1, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{2: l.address()}
 		c.HandshakeTimeout = 100 * time.Millisecond
 	})
-	f, _ := l.take()
+	f, _ := l.acceptHello()
 	m.waitUnreachable(t, 2)
 	f.waitClosed()
 	if err := m.peer(t, 2).LastErr; fmt.Sprint(err) != "no handshake response within 100ms" {
 		t.Errorf("cause %v", err)
 	}
 	for m.logs.count("it closed the connection during the handshake") == 0 { // one may have timed out before
-		f, _ = l.take()
+		f, _ = l.acceptHello()
 		f.Close()
 		m.waitUnreachable(t, 2)
 	}
 }
 
-// What unidentified clients send, or do not send, costs them their connection and nobody else anything.
+// Unidentified clients that send garbage or nothing lose their connection, and affect no other.
 func TestHostileStrangers(t *testing.T) {
 	t.Parallel()
 	ms := startAll(t, 2, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
@@ -169,18 +169,18 @@ func TestHostileStrangers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := dialRaw(t, m)
-			f.Write(b) // the other side may have hung up in the middle
+			f.Write(b) // the other side may have disconnected already
 			f.waitClosed()
 		})
 	}
 	ms[1].Send(1, numbered(1))
 	m.next(t)
 	if p := ms[1].peer(t, 1); p.Breaks != before {
-		t.Errorf("strangers broke the members' connection: %+v", p)
+		t.Errorf("unidentified clients broke the members' connection: %+v", p)
 	}
 }
 
-// However many unidentified clients connect and send nothing, a member gets in.
+// A member can connect however many unidentified clients connect and send nothing.
 func TestManyStrangers(t *testing.T) {
 	m := start1(t, 1, func(c *Config) {
 		c.HandshakeTimeout = time.Hour
@@ -197,11 +197,11 @@ func TestManyStrangers(t *testing.T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := len(m.unidentified); n > unidentifiedMax {
-		t.Errorf("%d strangers are waited for, the limit is %d", n, unidentifiedMax)
+		t.Errorf("%d unidentified connections are open; the limit is %d", n, unidentifiedMax)
 	}
 }
 
-// A taken port is one line that says so.
+// A port that is in use gives a one-line error.
 func TestTakenPort(t *testing.T) {
 	a := start1(t, 1, nil)
 	_, err := tryStart(t, 2, func(c *Config) { c.Listen = a.Addr() }, tcp())
@@ -227,7 +227,7 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// Accepting goes on after errors such as a lack of file descriptors.
+// The listener keeps accepting after errors such as running out of file descriptors.
 func TestAcceptSurvivesErrors(t *testing.T) {
 	t.Parallel()
 	n := tcp()

@@ -17,8 +17,8 @@ import (
 
 const (
 	cluster = 0xba15a
-	// patience is how long a test waits for what must happen; nothing waits that long when all is well.
-	patience = 30 * time.Second
+	// waitTimeout bounds a test's wait for an expected event. A passing test never waits that long.
+	waitTimeout = 30 * time.Second
 )
 
 // member is a transport under test, with a handler that forwards the calls it receives.
@@ -27,7 +27,7 @@ type member struct {
 	id          raft.NodeID
 	got         chan delivery
 	unreachable chan raft.NodeID
-	refused     chan refused
+	refused     chan refusedCall
 	logs        *logs
 }
 
@@ -36,8 +36,8 @@ type delivery struct {
 	packet wire.Packet
 }
 
-// refused holds the arguments of Handler.Refused.
-type refused struct {
+// refusedCall holds the arguments of Handler.Refused.
+type refusedCall struct {
 	peer    raft.NodeID
 	verdict wire.Verdict
 	reason  string
@@ -61,13 +61,13 @@ func (h handler) Receive(from raft.NodeID, batch []wire.Packet) {
 func (h handler) Unreachable(peer raft.NodeID) {
 	select {
 	case h.m.unreachable <- peer:
-	default: // nobody counts beyond the channel's capacity
+	default: // no test counts beyond the channel's capacity
 	}
 }
 
 func (h handler) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	select {
-	case h.m.refused <- refused{peer, verdict, reason}:
+	case h.m.refused <- refusedCall{peer, verdict, reason}:
 	default:
 	}
 }
@@ -85,7 +85,7 @@ func start1(t testing.TB, id raft.NodeID, change func(*Config)) *member {
 func tryStart(t testing.TB, id raft.NodeID, change func(*Config), n network) (*member, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &member{id: id, got: make(chan delivery, 16), unreachable: make(chan raft.NodeID, 1000),
-		refused: make(chan refused, 1000), logs: &logs{}}
+		refused: make(chan refusedCall, 1000), logs: &logs{}}
 	c := Config{ID: id, ClusterID: cluster, Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(m.logs, nil))}
 	if change != nil {
 		change(&c)
@@ -127,13 +127,13 @@ func startAll(t testing.TB, n int, change func(*Config)) []*member {
 	return ms
 }
 
-// next returns what the member is handed next.
+// next returns the next packet delivered to the member.
 func (m *member) next(t testing.TB) delivery {
 	t.Helper()
 	select {
 	case d := <-m.got:
 		return d
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("n%d received nothing; its log:\n%s", m.id, m.logs)
 		panic("unreachable")
 	}
@@ -147,8 +147,8 @@ func (m *member) waitUnreachable(t testing.TB, peer raft.NodeID) {
 			if id == peer {
 				return
 			}
-		case <-time.After(patience):
-			t.Fatalf("n%d was not told that n%d is unreachable; its log:\n%s", m.id, peer, m.logs)
+		case <-time.After(waitTimeout):
+			t.Fatalf("n%d was not notified that n%d is unreachable; its log:\n%s", m.id, peer, m.logs)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
-	for end := time.Now().Add(patience); !cond(); <-poll.C {
+	for end := time.Now().Add(waitTimeout); !cond(); <-poll.C {
 		if time.Now().After(end) {
 			t.Fatalf("did not happen: %s", what)
 		}
@@ -218,7 +218,7 @@ func entries(n, dataBytes int) wire.Packet {
 	return wire.Packet{Group: 5, Message: m}
 }
 
-// fake is the other end of a connection, made by hand.
+// fake is the other end of a connection, driven by the test.
 type fake struct {
 	t *testing.T
 	net.Conn
@@ -239,7 +239,7 @@ func dialRaw(t *testing.T, m *member) fake {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	return fake{t, conn}
 }
 
@@ -262,12 +262,12 @@ func (f fake) readResponse() wire.Answer {
 func (f fake) mustAccept() fake {
 	f.t.Helper()
 	if a := f.readResponse(); a.Verdict != wire.Accepted {
-		f.t.Fatalf("answer %+v", a)
+		f.t.Fatalf("response %+v", a)
 	}
 	return f
 }
 
-// waitClosed reads until the other side ends the connection.
+// waitClosed reads until the other side closes the connection.
 func (f fake) waitClosed() {
 	f.t.Helper()
 	var b [512]byte
@@ -281,7 +281,7 @@ func (f fake) waitClosed() {
 	}
 }
 
-// fakePeer listens as a peer would. The test accepts by hand.
+// fakePeer listens as a peer would. The test accepts connections explicitly.
 type fakePeer struct {
 	t *testing.T
 	net.Listener
@@ -299,16 +299,16 @@ func newFakePeer(t *testing.T) fakePeer {
 
 func (l fakePeer) address() string { return l.Addr().String() }
 
-// take accepts a connection and reads the hello.
-func (l fakePeer) take() (fake, wire.Hello) {
+// acceptHello accepts a connection and reads the hello.
+func (l fakePeer) acceptHello() (fake, wire.Hello) {
 	l.t.Helper()
-	l.Listener.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	l.Listener.(*net.TCPListener).SetDeadline(time.Now().Add(waitTimeout))
 	conn, err := l.Accept()
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	h, err := wire.ReadHello(conn)
 	if err != nil {
 		l.t.Fatal(err)
@@ -321,7 +321,7 @@ func (f fake) accept() {
 	f.write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Accepted, Boot: 1, FrameBytesMax: 1 << 20}))
 }
 
-// frameOf returns the frame of what put took.
+// frameOf returns the packets as an outbox frames them.
 func frameOf(packets ...wire.Packet) []byte {
 	var o outbox
 	o.init(1<<30, 1<<30)

@@ -16,8 +16,8 @@ import (
 )
 
 // The peer port gets HTTP requests from etcd members, which dial it many times per second until they are replaced, and
-// from scripts written for etcd's peer port. etcd exits if it gets 403 or 410, which it takes for its removal.
-// So its own requests get no response, and no other request gets one of these codes.
+// from scripts written for etcd's peer port. etcd exits on a 403 or 410, which it interprets as its own removal. So its
+// requests get no response, and no other request gets one of these codes.
 //
 // One line and a few headers are parsed here, so that the library does not link net/http.
 
@@ -101,5 +101,5 @@ func (r httpRequest) respond(conn net.Conn, status, contentType string, body []b
 	if r.method != "HEAD" {
 		response = append(response, body...)
 	}
-	conn.Write(response) // if that fails the client has gone
+	conn.Write(response) // a write error means that the client is gone
 }

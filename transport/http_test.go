@@ -18,7 +18,7 @@ func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
 		h2  bool // curl offers h2 and http/1.1, etcd no protocol at all
 	}{"plaintext": {}, "TLS": {secure, false}, "TLS with ALPN": {secure, true}} {
 		t.Run(name, func(t *testing.T) {
-			m := start1(t, 1, func(config *Config) { config.TLS, config.HandshakeTimeout = c.tls, patience })
+			m := start1(t, 1, func(config *Config) { config.TLS, config.HandshakeTimeout = c.tls, waitTimeout })
 			m.Listener().(*listener).HandleGet(func(path string) []byte {
 				return map[string][]byte{"/version": []byte("{}")}[path]
 			})
@@ -43,7 +43,7 @@ func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
 // httpDo returns the status code 0 if there is no response.
 type httpDo func(method, path, etcdMember string) (code int, body string)
 
-// TestEtcdMemberDials: an etcd member gets no response that it could take for its removal, and is logged once.
+// TestEtcdMemberDials: an etcd member gets no response that it could mistake for its removal, and is logged once.
 func TestEtcdMemberDials(t *testing.T) {
 	eachHTTPClient(t, func(t *testing.T, m *member, do httpDo) {
 		const rounds = 3

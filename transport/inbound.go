@@ -14,17 +14,17 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// inbound is a connection that a peer dialled.
+// inbound is a connection that a peer dialed.
 type inbound struct {
 	conn        net.Conn
-	incarnation uint64        // of the dialler's data directory, as its hello gave it
-	interval    time.Duration // of looking for signs of life
+	incarnation uint64        // identifies the dialer's data directory; from its hello
+	interval    time.Duration // between idle checks
 
-	// Of the goroutine that reads.
-	deadlineSet, ponged time.Time
-	silent              int // intervals without a sign of life
-	received            *atomic.Uint64
-	stamped             func(stamp.Stamp) // nil if the connection carries no stamps
+	// Owned by the reading goroutine.
+	deadlineSet, lastPong time.Time
+	silent                int // consecutive intervals without any data
+	received              *atomic.Uint64
+	onStamp               func(stamp.Stamp) // nil if the connection carries no stamps
 
 	once   sync.Once
 	closed chan struct{}
@@ -32,7 +32,7 @@ type inbound struct {
 
 func newInbound(conn net.Conn, incarnation uint64, idle time.Duration, received *atomic.Uint64) *inbound {
 	return &inbound{
-		conn: conn, incarnation: incarnation, interval: idle / silentMax, received: received,
+		conn: conn, incarnation: incarnation, interval: idle / idleChecks, received: received,
 		closed: make(chan struct{}),
 	}
 }
@@ -44,10 +44,10 @@ func (in *inbound) close() {
 	})
 }
 
-// Read reads from the connection for the frame reader, and shows the other side that it did.
+// Read reads from the connection for the frame reader, and acknowledges the read with a keepalive.
 func (in *inbound) Read(b []byte) (int, error) {
 	for {
-		// Deadlines are not free, and reads are many: it is enough that one is nearly right.
+		// Setting a deadline on every read is costly, and an approximate one is enough.
 		if now := time.Now(); now.Sub(in.deadlineSet) > in.interval/4 {
 			in.deadlineSet = now
 			in.conn.SetReadDeadline(now.Add(in.interval))
@@ -61,31 +61,31 @@ func (in *inbound) Read(b []byte) (int, error) {
 		if !isTimeout(err) {
 			return 0, err
 		}
-		if in.silent++; in.silent >= silentMax {
-			return 0, errSilent
+		if in.silent++; in.silent >= idleChecks {
+			return 0, errIdleTimeout
 		}
 		in.deadlineSet = time.Time{}
 	}
 }
 
-// pong shows the dialler a sign of life, unless it did so a moment ago. It also keeps Linux from acknowledging
-// every packet on its own, as it does where an application never responds.
+// pong sends the dialer a keepalive, at most once per pongInterval. That also keeps Linux from acknowledging each
+// packet separately, as it does on connections where the application never responds.
 func (in *inbound) pong() error {
 	now := time.Now()
-	if now.Sub(in.ponged) < pongInterval {
+	if now.Sub(in.lastPong) < pongInterval {
 		return nil
 	}
-	return in.show(now, pongSign)
+	return in.writePong(now, pongKeepalive)
 }
 
-// What an acceptor writes. Diallers of 0.1.0 take either for a sign of life.
+// The bytes that an acceptor writes. Dialers running 0.1.0 treat both as keepalives.
 const (
-	pongSign     = 0
-	pongResponse = 1 // the immediate response to an empty frame
+	pongKeepalive = 0
+	pongResponse  = 1 // the immediate response to an empty frame
 )
 
-func (in *inbound) show(now time.Time, pong byte) error {
-	in.ponged = now
+func (in *inbound) writePong(now time.Time, pong byte) error {
+	in.lastPong = now
 	in.conn.SetWriteDeadline(now.Add(in.interval))
 	_, err := in.conn.Write([]byte{pong})
 	return err
@@ -96,34 +96,34 @@ func (in *inbound) show(now time.Time, pong byte) error {
 func (t *Transport) serve(accepted *unidentifiedConn) {
 	accepted.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
 	conn, h, err := t.handshake(accepted)
-	t.forget(accepted)
+	t.untrackUnidentified(accepted)
 	if err == nil && h.Class == wire.Conversation {
-		t.take(conn, h, accepted.group)
+		t.serveStream(conn, h, accepted.group)
 		return
 	}
 	defer conn.Close()
 	if err != nil {
-		t.turnedAway(conn, err)
+		t.recordRejection(conn, err)
 		return
 	}
-	p, err := t.sender(h)
+	p, err := t.acquireSender(h)
 	if err != nil {
 		return
 	}
-	defer t.left(p.id)
+	defer t.releaseSender(p.id)
 	l := &p.lanes[h.Class]
 	in := newInbound(conn, h.Incarnation, t.config.IdleTimeout, &l.receivedBytes)
 	defer in.close()
 	if !l.accept(in) {
 		return
 	}
-	defer l.leave(in)
-	if err := t.letIn(conn, h); err != nil { // again: a Recheck may have come before it could find in
-		t.turnedAway(conn, err)
+	defer l.releaseInbound(in)
+	if err := t.admitHello(conn, h); err != nil { // again: a Recheck may have run before in was registered
+		t.recordRejection(conn, err)
 		return
 	}
-	if err := t.accepted(conn); err != nil {
-		return // the dialler tries again, and knows why
+	if err := t.sendAccepted(conn); err != nil {
+		return // the dialer sees the error and retries
 	}
 	if err = p.acceptStamps(in, h); err == nil {
 		err = l.receive(in)
@@ -145,18 +145,18 @@ func hostOf(conn net.Conn) string {
 	return address
 }
 
-// errSaidNothing is the end of a connection on which nothing came. Those who look whether the port is open, as load
-// balancers do, make such connections all the time.
-var errSaidNothing = errors.New("it connected but sent no handshake")
+// errNoHandshake reports a connection that was closed without sending anything. Port probes, such as a load balancer's
+// health checks, do that all the time.
+var errNoHandshake = errors.New("it connected but sent no handshake")
 
-// turnedAway counts and logs that conn was not let in.
-func (t *Transport) turnedAway(conn net.Conn, why error) {
-	if errors.Is(why, net.ErrClosed) || errors.Is(why, errQueryServed) || errors.Is(why, errSaidNothing) {
+// recordRejection counts and logs a rejected connection.
+func (t *Transport) recordRejection(conn net.Conn, cause error) {
+	if errors.Is(cause, net.ErrClosed) || errors.Is(cause, errQueryServed) || errors.Is(cause, errNoHandshake) {
 		return // closed locally (evicted, or shutting down) and already reported; or the dialer was done
 	}
-	t.refused.Add(1)
-	if why != errEtcd {
-		t.rejectLog.Warn("rejected connection on peer endpoint", "from", hostOf(conn), "cause", why)
+	t.rejected.Add(1)
+	if cause != errEtcd {
+		t.rejectLog.Warn("rejected connection on peer endpoint", "from", hostOf(conn), "cause", cause)
 	}
 }
 
@@ -165,57 +165,57 @@ func (t *Transport) handshake(accepted *unidentifiedConn) (conn net.Conn, h wire
 	if conn = accepted.Conn; t.net.handshake != nil {
 		conn, err = t.net.handshake(accepted)
 	}
-	if err == errClear {
+	if err == errTLSRequired {
 		if _, failure := wire.ReadHello(conn); failure == nil {
-			t.reject(conn, wire.WrongVersion, errTLS)
+			t.reject(conn, wire.WrongVersion, errTLSDisabled)
 		}
 	}
 	if err == nil {
-		h, err = t.welcome(conn, accepted)
+		h, err = t.acceptHello(conn, accepted)
 	}
 	return conn, h, err
 }
 
-// welcome reads the dialer's hello. If the hello is rejected, it notifies the dialer and returns an error.
-func (t *Transport) welcome(conn net.Conn, accepted *unidentifiedConn) (wire.Hello, error) {
+// acceptHello reads the dialer's hello. If the hello is rejected, it notifies the dialer and returns an error.
+func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire.Hello, error) {
 	var head bytes.Buffer
 	h, err := wire.ReadHello(io.TeeReader(conn, &head))
-	accepted.spoke.Store(head.Len() > 0)
+	accepted.sentData.Store(head.Len() > 0)
 	switch {
 	case err != nil && bytes.HasPrefix(head.Bytes(), []byte{tlsHandshakeByte}):
-		return h, errTLS
+		return h, errTLSDisabled
 	case err != nil && isHTTP(head.Bytes()):
 		return h, t.serveHTTP(conn, head.Bytes())
-	case head.Len() == 0 && isGone(err) && !isSecure(conn):
-		return h, errSaidNothing
+	case head.Len() == 0 && isClosedByPeer(err) && !isSecure(conn):
+		return h, errNoHandshake
 	}
 	if err == nil && h.Question() && h.Address == wire.AboutConversations {
-		h, accepted.group, err = t.agree(conn)
+		h, accepted.group, err = t.negotiateStream(conn)
 	}
 	if errors.Is(err, wire.ErrVersion) {
 		t.reject(conn, wire.WrongVersion, err)
 	}
 	if err != nil {
-		return h, plain(err)
+		return h, unwrapOpError(err)
 	}
 	if h.Question() {
 		return h, t.serveQuery(conn, h)
 	}
-	if err := t.letIn(conn, h); err != nil {
+	if err := t.admitHello(conn, h); err != nil {
 		return h, err
 	}
-	if err := t.vetCaller(h); err != nil {
+	if err := t.vetInbound(h); err != nil {
 		t.reject(conn, wire.UnknownSender, err)
 		return h, fmt.Errorf("member %x: %w", h.From, err)
 	}
 	return h, nil
 }
 
-// letIn returns nil if the sender of h may come in. Otherwise it says so to the dialler.
-func (t *Transport) letIn(conn net.Conn, h wire.Hello) error {
+// admitHello returns nil if the sender of h is admitted. Otherwise it sends the dialer a rejection.
+func (t *Transport) admitHello(conn net.Conn, h wire.Hello) error {
 	verdict, err := t.bind(conn, h)
 	if err == nil {
-		verdict, err = t.judge(h)
+		verdict, err = t.checkHello(h)
 	}
 	if err == nil {
 		//mutant:skip peer-certificate-not-verified
@@ -231,12 +231,12 @@ func (t *Transport) letIn(conn net.Conn, h wire.Hello) error {
 }
 
 // reject sends the dialer the verdict and the reason. A write error cannot be reported to anyone.
-func (t *Transport) reject(conn net.Conn, v wire.Verdict, why error) {
-	conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: v, Reason: why.Error()}))
+func (t *Transport) reject(conn net.Conn, v wire.Verdict, cause error) {
+	conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: v, Reason: cause.Error()}))
 }
 
-// accepted notifies the dialer that it may send.
-func (t *Transport) accepted(conn net.Conn) error {
+// sendAccepted notifies the dialer that it may send.
+func (t *Transport) sendAccepted(conn net.Conn) error {
 	a := wire.Answer{
 		Verdict: wire.Accepted, Incarnation: t.config.Incarnation, Boot: t.boot,
 		FrameBytesMax: uint32(t.config.FrameBytesMax),
@@ -247,9 +247,8 @@ func (t *Transport) accepted(conn net.Conn) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// accept makes in the lane's connection from the peer. It ends the one before, and waits until nothing that came
-// on that one is being handed on. It reports false if in itself was replaced or closed before that, or the peer
-// removed.
+// accept makes in the lane's inbound connection. It closes the previous one, and waits until that one has stopped
+// delivering packets. It returns false if in itself is replaced or closed in the meantime, or the peer is removed.
 func (l *lane) accept(in *inbound) bool {
 	p := l.peer
 	p.mu.Lock()
@@ -258,33 +257,33 @@ func (l *lane) accept(in *inbound) bool {
 	}
 	l.in = in
 	if p.ctx.Err() != nil {
-		in.close() // stop may have run before in was there to be closed
+		in.close() // stop may have run before in was registered
 	}
 	p.mu.Unlock()
 	select {
 	case l.receiving <- struct{}{}:
 	case <-in.closed:
-		l.gone(in)
+		l.unregisterInbound(in)
 		return false
 	}
 	select {
 	case <-in.closed: // both may have been ready
-		l.leave(in)
+		l.releaseInbound(in)
 		return false
 	default:
 		return true
 	}
 }
 
-// leave lets the lane's next connection from the peer hand on its packets.
-func (l *lane) leave(in *inbound) {
-	l.gone(in)
+// releaseInbound lets the lane's next inbound connection deliver its packets.
+func (l *lane) releaseInbound(in *inbound) {
+	l.unregisterInbound(in)
 	<-l.receiving
 }
 
-// gone forgets in, which has ended. A guest that seemed to have a connection would stay for ever.
-func (l *lane) gone(in *inbound) {
-	l.peer.heardNow()
+// unregisterInbound forgets the closed connection in. A guest that appeared to have a connection would never expire.
+func (l *lane) unregisterInbound(in *inbound) {
+	l.peer.markActive()
 	l.peer.mu.Lock()
 	defer l.peer.mu.Unlock()
 	if l.in == in {
@@ -292,25 +291,25 @@ func (l *lane) gone(in *inbound) {
 	}
 }
 
-// receive hands on what in carries until it ends.
+// receive delivers the packets from in to the handler until the connection closes.
 func (l *lane) receive(in *inbound) error {
 	t := l.peer.t
 	frames := newFrameReader(in, t.config.FrameBytesMax)
-	frames.stamped = in.stamped
-	frames.pinged = func() {
-		if in.show(time.Now(), pongResponse) != nil {
-			in.conn.Close() // the next read says so
+	frames.onStamp = in.onStamp
+	frames.onPing = func() {
+		if in.writePong(time.Now(), pongResponse) != nil {
+			in.conn.Close() // the next read reports the failure
 		}
 	}
 	for {
 		packets, err := frames.next()
-		if n := l.belong(packets); n < len(packets) {
+		if n := l.validPrefix(packets); n < len(packets) {
 			err = fmt.Errorf("%w: %T on a connection of class %v", wire.ErrMalformed, packets[n].Message, l.class)
 			packets = packets[:n]
 		}
 		if len(packets) > 0 {
 			l.receivedPackets.Add(uint64(len(packets)))
-			l.peer.heardNow()
+			l.peer.markActive()
 			t.handler.Receive(l.peer.id, packets)
 		}
 		if err == io.EOF {
@@ -322,8 +321,8 @@ func (l *lane) receive(in *inbound) error {
 	}
 }
 
-// belong returns how many packets come before one that must not travel on this lane: the handler may rely on it.
-func (l *lane) belong(packets []wire.Packet) int {
+// validPrefix returns the number of packets before the first one of another class. The handler relies on this check.
+func (l *lane) validPrefix(packets []wire.Packet) int {
 	for i := range packets {
 		if classOf(packets[i].Message) != l.class {
 			return i

@@ -15,60 +15,60 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// lane is what a peer has of each class: the packets and the connection to it, and the connection from it. The main
-// lane keeps its connection to the peer open. The bulk lane, and a guest's main lane, opens one when there is something
-// to send, and ends it when there has been nothing for Config.IdleTimeout.
+// lane is a peer's state for one traffic class: the outbox, the outbound connection and the inbound connection. The
+// main lane keeps its outbound connection open. The bulk lane and a guest's main lane dial on demand, and disconnect
+// after Config.IdleTimeout with nothing to send.
 type lane struct {
 	peer  *peer
 	class wire.Class
 	out   outbox
-	wake  chan struct{} // 1: cuts the pause before the next attempt short
+	wake  chan struct{} // capacity 1; interrupts the backoff before the next dial
 	ended chan struct{} // closed when run has returned
 
-	// receiving is held by the one connection whose packets are handed on. A newer one waits for it, or packets of the
-	// older could be handed on after its own.
-	receiving chan struct{} // 1; the transport's, so that it outlives a peer that is removed and added again
+	// receiving is a lock held by the connection that is delivering packets. A newer connection waits for it, or
+	// packets from the older one could be delivered out of order.
+	receiving chan struct{} // capacity 1; owned by the transport, so it survives removing and re-adding the peer
 
 	receivedPackets, receivedBytes atomic.Uint64
-	malformed                      atomic.Uint64 // connections from the peer that ended because of what it sent
+	malformed                      atomic.Uint64 // inbound connections closed because of malformed data
 
-	pinged atomic.Int64 // the transport's uptime when the outstanding ping was written; zero: none
+	pingSentAt atomic.Int64 // the transport's uptime when the outstanding ping was written; zero: none
 
 	redialed redialed // owned by run
 
 	// Guarded by the peer's mutex.
-	conn        net.Conn // to the peer, from dial to end
-	at          string   // the address that conn was dialled at
+	conn        net.Conn // outbound; set from dial until close
+	address     string   // the address that conn was dialed at
 	connected   bool     // conn's hello was accepted
-	boot        uint64   // of the process that accepted conn
-	incarnation uint64   // of its data directory
+	boot        uint64   // identifies the process that accepted conn
+	incarnation uint64   // identifies its data directory
 	breaks      uint64
-	lost        uint64 // of them, those that could be used before
+	lost        uint64 // breaks of established connections
 	lastErr     error
-	hinted      time.Time
-	in          *inbound // from the peer: the newest
+	lastWake    time.Time
+	in          *inbound // the newest inbound connection
 }
 
-// turns are the lane.receiving of all peers that have one id, one after the other.
-type turns struct {
+// receiveLocks holds the lane.receiving locks of one member ID. Successive peers with that ID share them.
+type receiveLocks struct {
 	lanes [wire.Classes]chan struct{} // by class
-	// users are the peers, and the connections from them, that may use it; guarded by the transport's mutex.
+	// users counts the peers and inbound connections that refer to it. The transport's mutex guards it.
 	users int
 }
 
-func newTurns() *turns {
-	t := &turns{}
+func newReceiveLocks() *receiveLocks {
+	t := &receiveLocks{}
 	for i := range t.lanes {
 		t.lanes[i] = make(chan struct{}, 1)
 	}
 	return t
 }
 
-// bulkBytesMax bounds the chunks of snapshots that wait for one peer. Chunks over it are dropped, and sent again
-// when no response arrives. A larger queue would only hold chunks that were sent again already.
+// bulkBytesMax bounds the snapshot chunks queued for one peer. Excess chunks are dropped, and retransmitted when no
+// response arrives. A larger queue would only hold chunks that have already been retransmitted.
 const bulkBytesMax = 8 << 20
 
-// classOf says on which connection m travels.
+// classOf returns the class of connection that carries m.
 func classOf(m raft.Message) wire.Class {
 	if _, ok := m.(raft.InstallSnapshot); ok {
 		return wire.Bulk
@@ -83,12 +83,12 @@ func (l *lane) init(p *peer, class wire.Class, receiving chan struct{}) {
 	if track := p.t.config.Track; track != nil {
 		l.out.track = func(packet wire.Packet) func() { return track(p.id, packet) }
 	}
-	l.out.open(p.hasDialAddress())
-	l.serve(p.guest)
+	l.out.setOpen(p.hasDialAddress())
+	l.configure(p.guest)
 }
 
-// serve sets the lane up for a peer or a guest.
-func (l *lane) serve(guest bool) {
+// configure sets the lane up for a peer or a guest.
+func (l *lane) configure(guest bool) {
 	bytesMax := l.peer.t.config.OutboxBytesMax
 	switch {
 	case l.class == wire.Bulk:
@@ -96,12 +96,12 @@ func (l *lane) serve(guest bool) {
 	case guest:
 		bytesMax = min(bytesMax, guestBytesMax)
 	}
-	l.out.serve(bytesMax, guest || l.class == wire.Bulk)
+	l.out.configure(bytesMax, guest || l.class == wire.Bulk)
 }
 
-// stop ends what the lane's goroutines wait for. The caller holds the mutex and has cancelled the peer's context.
+// stop unblocks the lane's goroutines. The caller holds the mutex and has canceled the peer's context.
 func (l *lane) stop() {
-	l.out.breakOff(errMoved) // also where there is no connection yet that could break
+	l.out.abort(errMoved) // needed even if there is no connection yet
 	if l.conn != nil {
 		l.conn.Close()
 	}
@@ -110,68 +110,68 @@ func (l *lane) stop() {
 	}
 }
 
-// breakOff ends the connection to the peer, if there is one. The caller holds the mutex.
-func (l *lane) breakOff(why error) {
+// disconnect closes the outbound connection, if there is one. The caller holds the mutex.
+func (l *lane) disconnect(cause error) {
 	if l.connected {
-		l.out.breakOff(why)
-		l.at = "" // or ConnectedAt would report a peer that has restarted elsewhere at its old address
+		l.out.abort(cause)
+		l.address = "" // or ConnectedAt would report a peer that has restarted elsewhere at its old address
 	}
 	if l.conn != nil {
 		l.conn.Close()
 	}
 }
 
-// hurry makes the next attempt to connect start at once.
-func (l *lane) hurry() {
+// skipBackoff makes the next connection attempt start at once.
+func (l *lane) skipBackoff() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
 	}
 }
 
-// heard is called with each hello from the peer, of any class. The peer can be reached again. If the hello comes
-// from another process than the one that accepted our connection, that connection leads nowhere, which TCP might
-// not say for minutes. The caller holds the mutex.
-func (l *lane) heard(h wire.Hello) {
+// handleHello is called for each hello from the peer, of any class, which shows that the peer is reachable again. If
+// the hello comes from a different process than the one that accepted our connection, that connection is dead, which
+// TCP might not report for minutes. The caller holds the mutex.
+func (l *lane) handleHello(h wire.Hello) {
 	if l.connected {
 		if l.boot != h.Boot {
-			l.breakOff(errRestarted)
+			l.disconnect(errRestarted)
 		}
 		return
 	}
-	// Two members that both accept and then break would otherwise hurry each other on without a pause.
-	if now := time.Now(); now.Sub(l.hinted) > backoffMax {
-		l.hinted = now
-		l.hurry()
+	// Rate-limited, or two members whose connections break right after the handshake would redial in a tight loop.
+	if now := time.Now(); now.Sub(l.lastWake) > backoffMax {
+		l.lastWake = now
+		l.skipBackoff()
 	}
 }
 
 // session opens a connection and writes to it until it breaks. It returns how long packets could be written.
-func (l *lane) session() (lived time.Duration, err error) {
+func (l *lane) session() (lifetime time.Duration, err error) {
 	p := l.peer
 	conn, err := l.connect()
 	if err == nil {
 		start := time.Now()
 		l.pump(conn)
-		lived = time.Since(start)
+		lifetime = time.Since(start)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// Under the mutex, so that nobody breaks off the next connection for the sake of this one.
+	// Under the mutex, so that a disconnect meant for this connection cannot hit the next one.
 	if broken := l.out.reset(); broken != nil {
 		err = broken
 	}
-	l.conn, l.connected, l.at = nil, false, ""
+	l.conn, l.connected, l.address = nil, false, ""
 	if err != errIdle {
 		l.breaks++
-		if lived > 0 {
+		if lifetime > 0 {
 			l.lost++
 		}
-		if l.lastErr = err; lived == 0 {
+		if l.lastErr = err; lifetime == 0 {
 			l.lastErr = classify(err)
 		}
 	}
-	return lived, err
+	return lifetime, err
 }
 
 // connect dials the peer's addresses in turn until the peer responds. It returns the error of the likeliest address, or
@@ -179,7 +179,7 @@ func (l *lane) session() (lived time.Duration, err error) {
 func (l *lane) connect() (conn net.Conn, err error) {
 	addresses, moves := l.peer.dialAddresses()
 	if len(addresses) == 0 {
-		return nil, errNowhere
+		return nil, errEphemeralPort
 	}
 	for _, address := range addresses {
 		if l.peer.hasMoved(moves) {
@@ -189,11 +189,11 @@ func (l *lane) connect() (conn net.Conn, err error) {
 		if failure == nil {
 			return found, nil
 		}
-		r, refused := errors.AsType[*rejectedError](failure)
+		r, rejected := errors.AsType[*rejectedError](failure)
 		switch {
-		case refused && r.isFinal(), failure == errMoved:
+		case rejected && r.isFinal(), failure == errMoved:
 			return nil, failure
-		case err == nil, refused && r.isPeers():
+		case err == nil, rejected && r.isFromPeer():
 			err = failure
 		}
 	}
@@ -210,27 +210,27 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	defer cancel()
 	conn, err := l.dial(ctx, address)
 	if err != nil {
-		return nil, plain(err)
+		return nil, unwrapOpError(err)
 	}
 	if err := l.handshake(ctx, conn, address, moves); err != nil {
 		conn.Close()
 		p.t.identifyCluster(ctx, address, err)
-		return nil, plain(err)
+		return nil, unwrapOpError(err)
 	}
 	p.t.config.Logger.Info("connected to peer", "member-id", p.id.Hex(), "address", address,
 		"class", l.class.String())
 	return conn, nil
 }
 
-// Why a connection ended.
+// Reasons why a connection was closed.
 var (
-	errSilent    = errors.New("idle timeout")
-	errHungUp    = errors.New("closed by the peer")
-	errMoved     = errors.New("the peer was removed, or its address changed")
-	errRestarted = errors.New("the peer has restarted")
-	errNowhere   = errors.New("it listens on an ephemeral port and has not advertised it yet")
-	errIdle      = errors.New("nothing to send")   // no failure
-	errFlushed   = errors.New("all data was sent") // the peer leaves
+	errIdleTimeout   = errors.New("idle timeout")
+	errClosedByPeer  = errors.New("closed by the peer")
+	errMoved         = errors.New("the peer was removed, or its address changed")
+	errRestarted     = errors.New("the peer has restarted")
+	errEphemeralPort = errors.New("it listens on an ephemeral port and has not advertised it yet")
+	errIdle          = errors.New("nothing to send")   // not a failure
+	errFlushed       = errors.New("all data was sent") // the peer is being removed
 )
 
 // handshake sends the hello and reads the response before ctx ends, and makes conn the lane's connection.
@@ -239,7 +239,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	p.mu.Lock()
 	moved := p.moves != moves || p.ctx.Err() != nil
 	if !moved {
-		l.conn, l.at = conn, address // from now on stop and moveTo close it
+		l.conn, l.address = conn, address // from now on stop and moveTo close it
 	}
 	p.mu.Unlock()
 	if moved {
@@ -277,11 +277,11 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	p.mu.Lock()
 	l.connected, l.boot, l.incarnation, p.incarnation = true, a.Boot, a.Incarnation, a.Incarnation
 	p.mu.Unlock()
-	_, err = p.t.admit(p.id, a.Incarnation) // again: a Recheck may have come before it was connected
+	_, err = p.t.admit(p.id, a.Incarnation) // again: a Recheck may have run before connected was set
 	return err
 }
 
-// write writes what is put into the outbox until the connection breaks, or it was the last.
+// write writes batches from the outbox until the connection breaks or the last batch has been written.
 func (l *lane) write(conn net.Conn) {
 	l.out.attach(conn)
 	var batch []byte
@@ -295,25 +295,25 @@ func (l *lane) write(conn net.Conn) {
 			sending()
 		}
 		if l.out.pinging {
-			l.pinged.CompareAndSwap(0, int64(l.peer.t.uptime()))
+			l.pingSentAt.CompareAndSwap(0, int64(l.peer.t.uptime()))
 		}
 		if _, err := conn.Write(batch); err != nil {
-			l.out.breakOff(plain(err))
+			l.out.abort(unwrapOpError(err))
 			return
 		}
 	}
 }
 
-// watch reads signs of life, and asks for them, until there are none. On a lane that connects only to send it also
-// ends when there has been nothing to send for IdleTimeout. It sets no deadline on the writer: it closes the
-// connection at its end, which ends a write that hangs.
+// watch reads keepalives and requests pings until the peer stops responding. On an on-demand lane it also returns after
+// IdleTimeout with nothing to send. It sets no write deadline: it closes the connection when it returns, which unblocks
+// a stuck write.
 func (l *lane) watch(conn net.Conn) {
 	idle := l.peer.t.config.IdleTimeout
-	interval := min(pingInterval, idle/silentMax)
-	patience := int(idle / interval)
+	interval := min(pingInterval, idle/idleChecks)
+	timeoutIntervals := int(idle / interval)
 	var b [64]byte
-	asked := time.Now()
-	l.pinged.Store(0) // that one was lost with its connection
+	lastPing := time.Now()
+	l.pingSentAt.Store(0) // an outstanding ping was lost with the previous connection
 	l.peer.noteContact()
 	for silent := 0; ; {
 		conn.SetReadDeadline(time.Now().Add(interval))
@@ -321,49 +321,49 @@ func (l *lane) watch(conn net.Conn) {
 		if n > 0 {
 			silent = 0
 			l.peer.noteContact()
-			if l.handlePongs(b[:n]) && time.Since(asked) >= askInterval {
-				asked = time.Now()
+			if l.handlePongs(b[:n]) && time.Since(lastPing) >= roundTripInterval {
+				lastPing = time.Now()
 				l.out.wantPing()
 			}
 			continue
 		}
 		if isTimeout(err) {
-			if l.out.endIdle(patience) {
+			if l.out.abortIfIdle(timeoutIntervals) {
 				break
 			}
 			l.out.wantPing()
-			if silent++; silent < patience {
+			if silent++; silent < timeoutIntervals {
 				continue
 			}
-			err = errSilent
+			err = errIdleTimeout
 		}
 		if err == io.EOF {
-			err = errHungUp
+			err = errClosedByPeer
 		}
-		l.out.breakOff(plain(err))
+		l.out.abort(unwrapOpError(err))
 		break
 	}
 	conn.Close()
 }
 
 // handlePongs processes the peer's keepalive bytes, and reports whether round-trip times are being measured.
-func (l *lane) handlePongs(signs []byte) bool {
+func (l *lane) handlePongs(pongs []byte) bool {
 	report := l.peer.t.config.RoundTrip
 	if report == nil || l.class != wire.Main {
 		return false
 	}
-	if at := l.pinged.Load(); at > 0 && slices.Contains(signs, pongResponse) {
-		l.pinged.Store(0)
+	if at := l.pingSentAt.Load(); at > 0 && slices.Contains(pongs, pongResponse) {
+		l.pingSentAt.Store(0)
 		report(l.peer.id, l.peer.t.uptime()-time.Duration(at))
 	}
 	return true
 }
 
-// startingTime is for how long after its own start a member says nothing of peers where nobody listens yet.
-const startingTime = 3 * time.Second
+// startupGrace is how long after its own start a member does not log peers that are not listening yet.
+const startupGrace = 3 * time.Second
 
-// failed reports that the connection broke, or could not be made, because of err.
-func (l *lane) failed(lived time.Duration, err error) {
+// reportFailure reports that the connection broke, or could not be established, because of err.
+func (l *lane) reportFailure(lifetime time.Duration, err error) {
 	p := l.peer
 	p.mu.Lock()
 	address, leaving := p.address, p.leaving
@@ -378,10 +378,10 @@ func (l *lane) failed(lived time.Duration, err error) {
 		return
 	}
 	switch {
-	case lived > 0:
+	case lifetime > 0:
 		p.t.config.Logger.Warn("lost the connection to peer", "member-id", p.id.Hex(), "address", address, "cause", err)
-	case p.t.uptime() < startingTime && errors.Is(err, syscall.ECONNREFUSED):
-		// Most likely it is only just being started, as this member is.
+	case p.t.uptime() < startupGrace && errors.Is(err, syscall.ECONNREFUSED):
+		// The peer is probably still starting, like this member.
 	case isWrongCluster(err):
 		// Bitnami's entrypoint for etcd reads the log until it sees this attribute.
 		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "error", "cluster ID mismatch",

@@ -14,23 +14,23 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A peer that is removed is a guest again when it says hello again, and not before. A guest that is removed ends.
+// A removed peer becomes a guest only when it sends another hello. A removed guest is dropped.
 func TestRemovedPeerIsAGuest(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "nowhere:1"})
 		f := n.handshake(t, m, 2, "n2:1")
 		m.SetPeer(2, "")
 		time.Sleep(2 * flushTimeout)
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 		f.waitClosed()
 		n.handshake(t, m, 2, "n2:1")
 		if p, ok := m.guest(2); !ok || p.Address != "n2:1" {
 			t.Errorf("peer %+v", p)
 		}
 		m.SetPeer(2, "")
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 
-		// While it leaves, it may say hello again, or be added again.
+		// While it is draining, it may send another hello or be added again.
 		n.mainRate = 1
 		for range 3 {
 			n.start1(t, 2, "n2:1", nil)
@@ -54,7 +54,7 @@ func TestRemovedPeerIsAGuest(t *testing.T) {
 			if _, ok := m.guest(2); !ok {
 				t.Error("no guest")
 			}
-			time.Sleep(2 * flushTimeout) // the end of the one that left must not end it
+			time.Sleep(2 * flushTimeout) // the old peer's timeout must not stop the new one
 			if _, ok := m.guest(2); !ok {
 				t.Error("no guest")
 			}
@@ -62,7 +62,8 @@ func TestRemovedPeerIsAGuest(t *testing.T) {
 	})
 }
 
-// What waits for a peer when it is removed is written, and then its connections end. Nothing is said of it.
+// Packets queued for a peer are still written after its removal, and then its connections close. No failure is
+// reported.
 func TestRemovedPeerHearsTheLast(t *testing.T) {
 	t.Parallel()
 	l, n := newFakePeer(t), tcp()
@@ -79,13 +80,13 @@ func TestRemovedPeerHearsTheLast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, _ := l.take()
+	f, _ := l.acceptHello()
 	f.accept()
 	m.waitConnected(t, 2)
 	in := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 1}).mustAccept()
 	const large = 16
 	for range large {
-		m.Send(2, entries(1, 512<<10)) // together more than sockets hold, so some of it waits
+		m.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
 	}
 	m.Send(2, numbered(1))
 	bulk := m.peer(t, 2).Bulk
@@ -121,7 +122,7 @@ func TestRemovedPeerHearsTheLast(t *testing.T) {
 	}
 }
 
-// halfClosed knows which ways of a connection were closed.
+// halfClosed records which directions of a connection were closed.
 type halfClosed struct {
 	*net.TCPConn
 	written, closed atomic.Bool
@@ -137,7 +138,7 @@ func (c *halfClosed) Close() error {
 	return c.TCPConn.Close()
 }
 
-// What waits for a removed peer is written although it is rejected by now, perhaps because it is removed.
+// Packets queued for a removed peer are written even if it is now rejected, perhaps because of its removal.
 func TestRemovedPeerIsRefused(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		var rejecting atomic.Bool
@@ -163,21 +164,21 @@ func TestRemovedPeerIsRefused(t *testing.T) {
 		m.Recheck()
 		synctest.Wait()
 		if newest(other, 1, wire.Main) == "" || other.peer(t, 1).Connected {
-			t.Error("it is not as a refused peer that leaves should be")
+			t.Error("unexpected state for a rejected peer that is being removed")
 		}
 		if d := other.next(t); !reflect.DeepEqual(d.packet, entries(1, 5000)) {
 			t.Errorf("got a %T", d.packet.Message)
 		}
 		time.Sleep(flushTimeout)
 		if newest(other, 1, wire.Main) != "" || m.Stats().Refused == 0 {
-			t.Error("the refused peer is still heard")
+			t.Error("the rejected peer is still connected")
 		}
-		m.expectNobody(t)
+		m.expectNoPeers(t)
 	})
 }
 
-// A removed peer that takes nothing, or is not there, ends all the same, in about a second; one with nothing to be
-// written at once.
+// A removed peer that does not read or is down is still stopped within about a second, and at once if nothing is
+// queued.
 func TestRemovedPeerDoesNotStay(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -197,7 +198,7 @@ func TestRemovedPeerDoesNotStay(t *testing.T) {
 			n.mainRate = 10_000
 			m.Send(2, entries(1, 5000))
 		}, flushTimeout * 503 / 1000},
-		{"does not answer", func(t *testing.T, n *memory, m *member) {
+		{"does not respond", func(t *testing.T, n *memory, m *member) {
 			n.listen("n2:1")
 			time.Sleep(backoffMax)
 			m.Send(2, numbered(1))
@@ -216,7 +217,7 @@ func TestRemovedPeerDoesNotStay(t *testing.T) {
 					m.waitConnected(t, 2)
 				}
 				m.SetPeer(2, "")
-				told := len(m.unreachable)
+				reports := len(m.unreachable)
 				synctest.Wait()
 				start := time.Now()
 				for leaves := true; leaves; {
@@ -231,9 +232,9 @@ func TestRemovedPeerDoesNotStay(t *testing.T) {
 				if took := time.Since(start); took < c.ends-50*time.Millisecond || took > c.ends+50*time.Millisecond {
 					t.Errorf("it took %v, want %v", took, c.ends)
 				}
-				m.expectNobody(t)
-				if len(m.unreachable) != told {
-					t.Error("the handler was told of a removed peer")
+				m.expectNoPeers(t)
+				if len(m.unreachable) != reports {
+					t.Error("a removed peer was reported to the handler")
 				}
 			})
 		})

@@ -14,9 +14,9 @@ import (
 type listener struct {
 	t      *Transport
 	group  raft.GroupID
-	shared *listener        // has the streams of groups that never had a listener; nil in that queue itself
-	seats  chan struct{}    // semaphore: one slot per stream that is not accepted yet
-	ready  chan *peerStream // never full: each holds a slot of seats
+	shared *listener        // queues streams for groups that never had a listener; nil in that queue itself
+	slots  chan struct{}    // semaphore: one slot per stream that is not accepted yet
+	ready  chan *peerStream // never full: each queued stream holds a slot
 	ctx    context.Context  // ends when the listener is closed
 	cancel context.CancelFunc
 	once   sync.Once
@@ -31,18 +31,18 @@ type acceptQueues struct {
 	open    int       // listeners that accept from shared
 }
 
-// waitingMax bounds the streams that wait in one accept queue.
-const waitingMax = 64
+// backlogMax bounds the streams that wait in one accept queue.
+const backlogMax = 64
 
 var (
 	errNoListener  = errors.New("the application on this member is not accepting peer streams")
-	errWaitingFull = fmt.Errorf("accept backlog is full: %d peer streams are waiting for the application on "+
-		"this member", waitingMax)
+	errBacklogFull = fmt.Errorf("accept backlog is full: %d peer streams are waiting for the application on "+
+		"this member", backlogMax)
 )
 
-// Listener returns the listener for streams that peers open with Dial. They are rejected before the first call of
-// Listener, and after the listener was closed until the next one. There is one at a time: while it is open, each call
-// returns it. Its Accept fails once it, or the transport, is closed, with an error that wraps net.ErrClosed.
+// Listener returns the listener for streams that peers open with Dial. Streams are rejected while no listener is open.
+// There is one listener at a time: while it is open, every call returns it. Once the listener or the transport is
+// closed, Accept fails with an error that wraps net.ErrClosed.
 func (t *Transport) Listener() net.Listener { return t.GroupListener(context.Background(), 0) }
 
 // GroupListener is Listener for the streams that peers open with DialGroup. It is closed when ctx ends.
@@ -70,7 +70,7 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 }
 
 func (t *Transport) newListener(ctx context.Context) *listener {
-	l := &listener{t: t, seats: make(chan struct{}, waitingMax), ready: make(chan *peerStream, waitingMax)}
+	l := &listener{t: t, slots: make(chan struct{}, backlogMax), ready: make(chan *peerStream, backlogMax)}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	return l
 }
@@ -123,11 +123,11 @@ func (l *listener) Close() error {
 			l.shared.Close()
 		}
 	})
-	l.dismiss()
+	l.closeQueued()
 	return nil
 }
 
-// Addr is where this member listens for its peers.
+// Addr returns the address on which this member listens for peers.
 func (l *listener) Addr() net.Addr { return l.t.listeners[0].Addr() }
 
 func (l *listener) isClosed() bool { return l.ctx.Err() != nil || l.t.ctx.Err() != nil }
@@ -138,25 +138,25 @@ func (l *listener) reserve() error {
 		return errNoListener
 	}
 	select {
-	case l.seats <- struct{}{}:
+	case l.slots <- struct{}{}:
 		return nil
 	default:
-		return errWaitingFull
+		return errBacklogFull
 	}
 }
 
-func (l *listener) release() { <-l.seats }
+func (l *listener) release() { <-l.slots }
 
 // deliver queues a stream that has reserved a slot.
 func (l *listener) deliver(c *peerStream) {
 	l.ready <- c
 	if l.isClosed() {
-		l.dismiss() // Close may have looked before c was there
+		l.closeQueued() // Close may have drained the queue before c was added
 	}
 }
 
-// dismiss ends all that wait.
-func (l *listener) dismiss() {
+// closeQueued closes all queued streams.
+func (l *listener) closeQueued() {
 	for {
 		select {
 		case c := <-l.ready:

@@ -15,16 +15,16 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// memory is a network for tests in a bubble of synctest: its time is the bubble's, so waiting is free and exact, and a
-// goroutine that outlives the test fails it.
+// memory is a network for tests in a synctest bubble. Time is simulated, so waiting is free and exact, and a goroutine
+// that outlives the test fails it.
 type memory struct {
 	mu        sync.Mutex
 	listeners map[string]*memoryListener
-	dialled   []wire.Class // the hellos, in their order
+	dialed    []wire.Class // the class of each hello, in order
 	tried     map[string]bool
-	bulkRate  int   // bytes a second on connections of class bulk; 0 is no limit
-	mainRate  int   // and of class main
-	bulkDown  error // what breaks a connection of class bulk at its hello
+	bulkRate  int   // bytes per second on bulk connections; 0 is no limit
+	mainRate  int   // the same for main connections
+	bulkDown  error // if set, bulk connections fail with it at their hello
 }
 
 // inMemory runs test in a bubble.
@@ -68,13 +68,13 @@ func (n *memory) dialAs(t *testing.T, m *member, h wire.Hello) fake {
 	return f
 }
 
-func (n *memory) bulkDialled() int { return n.count(wire.Bulk) }
-func (n *memory) mainDialled() int { return n.count(wire.Main) }
+func (n *memory) bulkDialed() int { return n.count(wire.Bulk) }
+func (n *memory) mainDialed() int { return n.count(wire.Main) }
 
 func (n *memory) count(class wire.Class) (count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, c := range n.dialled {
+	for _, c := range n.dialed {
 		if c == class {
 			count++
 		}
@@ -139,14 +139,14 @@ func (l *memoryListener) Addr() net.Addr  { return l }
 func (l *memoryListener) Network() string { return "memory" }
 func (l *memoryListener) String() string  { return l.address }
 
-// memoryConn is the dialler's end.
+// memoryConn is the dialer's end.
 type memoryConn struct {
 	net.Conn
-	n       *memory
-	greeted bool
-	class   wire.Class
-	once    sync.Once
-	closed  chan struct{}
+	n         *memory
+	helloSent bool
+	class     wire.Class
+	once      sync.Once
+	closed    chan struct{}
 }
 
 func (c *memoryConn) Close() error {
@@ -180,13 +180,13 @@ func (c *memoryConn) Write(b []byte) (written int, err error) {
 func (c *memoryConn) limits(b []byte) (rate int, err error) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
-	if !c.greeted {
+	if !c.helloSent {
 		h, err := wire.ReadHello(bytes.NewReader(b))
 		if err != nil {
 			return 0, err
 		}
-		c.greeted, c.class = true, h.Class
-		c.n.dialled = append(c.n.dialled, c.class)
+		c.helloSent, c.class = true, h.Class
+		c.n.dialed = append(c.n.dialed, c.class)
 		if c.class == wire.Bulk {
 			return 0, c.n.bulkDown
 		}

@@ -10,28 +10,27 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/rawsock"
 )
 
-// Network is how members reach each other. A net.ListenConfig and a net.Dialer together are one:
+// Network is how members reach each other. A net.ListenConfig and a net.Dialer together implement it:
 //
 //	&struct {
 //		net.ListenConfig
 //		net.Dialer
 //	}{}
 //
-// The argument network is always "tcp". Connections are streams as those of TCP are: they keep to their deadlines, also
-// to those that are changed while a call waits, and Close ends all calls. Those that have a CloseWrite, as
-// *net.TCPConn has, can end without a loss of what was written last.
+// The network argument is always "tcp". Connections must behave like TCP streams: they honor deadlines, including those
+// changed during a blocked call, and Close unblocks all calls. If they implement CloseWrite, as *net.TCPConn does, they
+// can be shut down without losing the last bytes written.
 type Network interface {
 	Listen(ctx context.Context, network, address string) (net.Listener, error)
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// network is how the transport reaches the outside.
+// network holds the functions with which the transport listens and dials.
 type network struct {
 	listen func(address string) (net.Listener, error)
 	dial   func(ctx context.Context, address string) (net.Conn, error)
-	// handshake, if set, wraps an accepted connection, as TLS does. It may take as long as the
-	// connection's deadline allows, so it is never called where others wait. It returns a connection with each error,
-	// too.
+	// handshake, if set, wraps an accepted connection, as TLS does. It may block until the connection's deadline, so it
+	// is never called from the accept loop. It returns a connection even with an error.
 	handshake func(net.Conn) (net.Conn, error)
 }
 
@@ -40,11 +39,11 @@ func (c Config) network() network {
 	if c.Network == nil {
 		return tcp()
 	}
-	return over(c.Network)
+	return adaptNetwork(c.Network)
 }
 
-// tcp relies on the net package's defaults: no delay of small writes, and keep-alive probes. It takes unix://PATH for a
-// Unix socket.
+// tcp returns the default network. It relies on package net's defaults: TCP_NODELAY and keepalive probes. An address of
+// the form unix://PATH selects a Unix socket.
 func tcp() network {
 	return network{
 		listen: func(address string) (net.Listener, error) {
@@ -65,7 +64,7 @@ func tcp() network {
 	}
 }
 
-// socketListener names its Unix socket as peers dial it.
+// socketListener reports its Unix socket address in the form that peers dial.
 type socketListener struct {
 	net.Listener
 	address string
@@ -73,8 +72,8 @@ type socketListener struct {
 
 func (l socketListener) Addr() net.Addr { return &net.UnixAddr{Net: "unix", Name: l.address} }
 
-// over returns n as the transport uses it.
-func over(n Network) network {
+// adaptNetwork adapts n to the transport's network type.
+func adaptNetwork(n Network) network {
 	return network{
 		listen: func(address string) (net.Listener, error) { return n.Listen(context.Background(), "tcp", address) },
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
@@ -83,8 +82,8 @@ func over(n Network) network {
 	}
 }
 
-// halfClose ends what is written to conn and leaves what is read. If both were closed at once, with a sign of life
-// not yet read, TCP would throw away what the peer has not read. It reports false if conn cannot do so.
+// halfClose shuts down only the write side of conn. A full close with an unread keepalive would make TCP discard the
+// data that the peer has not read yet. It returns false if conn cannot be half-closed.
 func halfClose(conn net.Conn) bool {
 	c, ok := conn.(interface{ CloseWrite() error })
 	return ok && c.CloseWrite() == nil
@@ -95,8 +94,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// isGone reports whether err says that the other side has ended the connection.
-func isGone(err error) bool {
+// isClosedByPeer reports whether err means that the other side has closed the connection.
+func isClosedByPeer(err error) bool {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return true
 	}
@@ -105,9 +104,9 @@ func isGone(err error) bool {
 		!errors.Is(err, net.ErrClosed)
 }
 
-// plain strips err of what net puts around it: addresses that the caller names anyway, and ports that differ from one
-// attempt to the next, so that the same cause has the same text.
-func plain(err error) error {
+// unwrapOpError strips the net.OpError from err, so that the same cause always has the same text. The wrapper adds only
+// addresses, which the caller logs anyway, and ports that differ between attempts.
+func unwrapOpError(err error) error {
 	if op := (*net.OpError)(nil); errors.As(err, &op) {
 		return op.Err
 	}

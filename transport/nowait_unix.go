@@ -11,13 +11,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/rawsock"
 )
 
-// noWaitConn is a socket whose Write can be set not to block. It lies below TLS, which cannot resume a partial write:
-// so what the kernel does not take is kept, and goes out before the bytes of the next blocking Write.
+// noWaitConn is a socket whose Write can be made non-blocking. It sits below TLS, which cannot resume a partial write,
+// so bytes that the kernel does not accept are buffered, and sent ahead of the next blocking Write.
 type noWaitConn struct {
 	net.Conn
-	raw    syscall.RawConn
-	noWait atomic.Bool
-	behind atomic.Bool // backlog is not empty
+	raw        syscall.RawConn
+	noWait     atomic.Bool
+	backlogged atomic.Bool // backlog is not empty
 
 	mu      sync.Mutex
 	backlog []byte
@@ -25,7 +25,7 @@ type noWaitConn struct {
 	try     func(uintptr) bool // held here so that Write allocates nothing
 }
 
-// withNoWait returns conn as a noWaiter if it is a socket.
+// withNoWait wraps conn in a nonblockingWriter if it is a socket.
 func withNoWait(conn net.Conn) net.Conn {
 	s, ok := conn.(syscall.Conn)
 	if !ok {
@@ -53,7 +53,7 @@ func (c *noWaitConn) setNoWait(on bool) bool {
 	return true
 }
 
-func (c *noWaitConn) hasBacklog() bool { return c.behind.Load() }
+func (c *noWaitConn) hasBacklog() bool { return c.backlogged.Load() }
 
 // Write implements net.Conn.
 func (c *noWaitConn) Write(b []byte) (int, error) {
@@ -64,7 +64,7 @@ func (c *noWaitConn) Write(b []byte) (int, error) {
 	}
 	if backlog := c.backlog; backlog != nil {
 		c.backlog = nil
-		c.behind.Store(false)
+		c.backlogged.Store(false)
 		if _, err := c.Conn.Write(backlog); err != nil {
 			return 0, err
 		}
@@ -77,7 +77,7 @@ func (c *noWaitConn) writeNoWait(b []byte) (err error) {
 		err = c.raw.Write(c.try)
 	}
 	c.backlog, c.unsent = append(c.backlog, c.unsent...), nil
-	c.behind.Store(c.backlog != nil)
+	c.backlogged.Store(c.backlog != nil)
 	return err
 }
 

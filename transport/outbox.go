@@ -7,30 +7,30 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// outbox holds the packets on their way to one peer, encoded as frames, until flush or the lane's writer takes them
-// all at once.
+// outbox is the send queue for one peer. It holds packets, encoded as frames, until flush or the lane's writer takes
+// them all at once.
 type outbox struct {
 	mu   sync.Mutex
 	cond sync.Cond // signalled when the lane's goroutine has something to do
 
-	// What it is for.
+	// Configuration.
 	bytesMax int
-	lazy     bool // a connection is wanted only while there is something to send
-	shut     bool // nothing can be put: the peer gave no address, or is removed
-	last     bool // the connection ends when what waits is written; only when shut
+	lazy     bool // connect only while there is something to send
+	closed   bool // rejects packets: the peer advertised no address, or was removed
+	draining bool // disconnect once the queue is written; implies closed
 
-	// What waits. Invariant: buf is whole frames but for their checksums, the last of which starts at frame and may
-	// grow; its length is written when it is closed.
+	// The queue. Invariant: buf holds complete frames without checksums. The last one starts at frame and may still
+	// grow; closeFrame fills in its length.
 	buf     []byte
 	frame   int
 	packets int
 
-	// What the writer has taken and is writing.
+	// The batch that the writer is writing.
 	writingBytes   int
 	writingPackets int
 
-	spare       []byte // the batch that the writer has given back
-	smallWrites int    // batches in a row of at most keepIdleBytes
+	spare       []byte // buffer of the writer's previous batch, for reuse
+	smallWrites int    // consecutive batches of at most keepIdleBytes
 
 	// See flush.go.
 	direct direct
@@ -38,15 +38,15 @@ type outbox struct {
 
 	stamper stamper
 
-	// Of Config.Track, if that is set.
+	// Used only if Config.Track is set.
 	track   func(wire.Packet) func()
-	waiting []func() // of what waits
-	writing []func() // of what the writer has taken; the writer's own
+	waiting []func() // callbacks for the queued packets
+	writing []func() // callbacks for the batch being written; owned by the writer
 
 	ping          bool  // an empty frame is due
-	pinging       bool  // the writer has taken one; the writer's own
+	pinging       bool  // the current batch includes one; owned by the writer
 	pings         int   // written since the last packet
-	broken        error // why the connection that the writer serves has ended
+	broken        error // why the writer's connection has ended
 	frameBytesMax int   // the smaller of this member's limit and the peer's
 
 	count outboxCounts
@@ -58,12 +58,12 @@ type outboxCounts struct {
 	droppedFull, droppedLarge, droppedBroken uint64
 }
 
-// smallPacketBytes is what votes, heartbeats and acknowledgements stay below. The last sixteenth of an outbox is for
-// them: a backlog of entries must not silence a member.
+// smallPacketBytes is an upper bound on the size of votes, heartbeats and acknowledgements. The last sixteenth of an
+// outbox is reserved for them, so that a backlog of entries cannot block them.
 const smallPacketBytes = 4 << 10
 
-// A burst must not hold memory for ever. A buffer is kept for the next batch if it has at most keepBytes, and only
-// until idleWrites batches in a row have had at most keepIdleBytes.
+// A burst must not pin memory forever. A buffer is reused for the next batch if it has at most keepBytes, and only
+// until idleWrites consecutive batches have had at most keepIdleBytes.
 const (
 	keepBytes     = 4 << 20
 	keepIdleBytes = 32 << 10
@@ -75,64 +75,64 @@ func (o *outbox) init(bytesMax, frameBytesMax int) {
 	o.cond.L = &o.mu
 }
 
-// serve changes how much may wait, and whether a connection is wanted while nothing does.
-func (o *outbox) serve(bytesMax int, lazy bool) {
+// configure sets the size limit, and whether to connect only on demand.
+func (o *outbox) configure(bytesMax int, lazy bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.bytesMax, o.lazy = bytesMax, lazy
 	o.cond.Signal()
 }
 
-// open says whether there is anywhere to send to. If there is not, what waits is dropped.
-func (o *outbox) open(open bool) {
+// setOpen sets whether the peer has an address to send to. If it has none, queued packets are dropped.
+func (o *outbox) setOpen(open bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.shut = !open
-	if o.shut {
+	o.closed = !open
+	if o.closed {
 		o.count.droppedBroken += uint64(o.packets)
 		o.buf, o.frame, o.packets, o.waiting = nil, 0, 0, nil
 	}
 	o.cond.Signal()
 }
 
-// finish lets what waits be written, and nothing be put any more; then it breaks the connection off for errFlushed.
+// finish rejects further packets. Once the queued ones are written, the connection ends with errFlushed.
 func (o *outbox) finish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.shut, o.last = true, true
+	o.closed, o.draining = true, true
 	o.cond.Signal()
 }
 
-// verdict says what became of a packet.
-type verdict uint8
+// putResult says whether a packet was queued, or why it was dropped.
+type putResult uint8
 
 const (
-	queued verdict = iota
+	queued putResult = iota
 	full
 	tooLarge
-	nowhere
+	noAddress
 )
 
-// put encodes p after what waits, unless the outbox is full, and wakes the lane's writer.
-func (o *outbox) put(p wire.Packet) verdict {
+// put encodes p at the end of the queue, unless the outbox is full, and wakes the lane's writer.
+func (o *outbox) put(p wire.Packet) putResult {
 	defer o.cond.Signal()
 	return o.queue(p)
 }
 
 // queue is put for a caller that calls flush afterwards.
-func (o *outbox) queue(p wire.Packet) verdict {
+func (o *outbox) queue(p wire.Packet) putResult {
 	size := packetHeadBytes + wire.PacketSizeMax(p)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.shut {
-		return nowhere
+	if o.closed {
+		return noAddress
 	}
 	limit := o.bytesMax
 	if size > smallPacketBytes {
 		limit -= limit / 16
 	}
 	held := len(o.buf) + o.writingBytes
-	// A packet larger than the whole outbox must still be able to go when nothing else does.
+	// An empty outbox accepts even a packet that exceeds its limit, or that packet could never be sent.
 	if held > 0 && held+size > limit {
 		o.count.droppedFull++
 		return full
@@ -171,8 +171,8 @@ func (o *outbox) closeFrame() {
 	}
 }
 
-// take waits for something to write and returns all of it, as frames without checksums. The caller gives back the
-// batch that it took before, which thereby counts as written. It reports false when the connection is broken.
+// take waits for something to write and returns all of it, as frames without checksums. The caller passes back its
+// previous batch, which then counts as written. It returns false if the connection is broken.
 func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -181,12 +181,12 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 	}
 	o.writingBytes, o.writingPackets, o.spare = 0, 0, written
 	o.direct.setIdle(true)
-	for len(o.buf) == 0 && !o.ping && !o.last && o.broken == nil {
+	for len(o.buf) == 0 && !o.ping && !o.draining && o.broken == nil {
 		o.cond.Wait()
 	}
 	o.direct.setIdle(false)
 	o.cork.release()
-	if o.last && len(o.buf) == 0 && !o.direct.hasBacklog() && o.broken == nil {
+	if o.draining && len(o.buf) == 0 && !o.direct.hasBacklog() && o.broken == nil {
 		o.broken = errFlushed
 	}
 	if o.broken != nil {
@@ -217,7 +217,7 @@ func (o *outbox) countWrite(bytes, packets int) {
 	}
 }
 
-// reusable returns a buffer that was written, emptied, or nil if it is too large to keep.
+// reusable returns b emptied for reuse, or nil if it is too large to keep.
 func (o *outbox) reusable(b []byte) []byte {
 	if cap(b) > keepBytes || cap(b) > 2*keepIdleBytes && o.smallWrites >= idleWrites {
 		return nil
@@ -225,7 +225,7 @@ func (o *outbox) reusable(b []byte) []byte {
 	return b[:0]
 }
 
-// wantPing makes the writer write something even if nothing waits.
+// wantPing makes the writer send an empty frame, even if nothing is queued.
 func (o *outbox) wantPing() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -233,32 +233,32 @@ func (o *outbox) wantPing() {
 	o.cond.Signal()
 }
 
-// await waits, when there is no connection, until one is wanted. It reports false if none will be any more.
-func (o *outbox) await() bool {
+// awaitDemand blocks until a connection is needed. It returns false if none will ever be needed again.
+func (o *outbox) awaitDemand() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.broken == nil && !o.last && o.lazy && len(o.buf) == 0 {
+	for o.broken == nil && !o.draining && o.lazy && len(o.buf) == 0 {
 		o.cond.Wait()
 	}
-	return o.broken == nil && !(o.last && len(o.buf) == 0)
+	return o.broken == nil && !(o.draining && len(o.buf) == 0)
 }
 
-// endIdle breaks the connection off for errIdle if it is wanted only while there is something to send, and nothing but
-// pings, at least so many, was written lately. What is put from then on stays for the next connection.
-func (o *outbox) endIdle(pings int) bool {
+// abortIfIdle ends an on-demand connection with errIdle if at least the given number of pings was written since the
+// last packet. Packets queued afterwards wait for the next connection.
+func (o *outbox) abortIfIdle(pings int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.lazy || o.pings < pings || len(o.buf) > 0 || o.broken != nil {
 		return false
 	}
 	o.broken = errIdle
-	o.buf = nil // nothing should hold memory until there is something again
+	o.buf = nil // free the buffer while idle
 	o.cond.Signal()
 	return true
 }
 
-// breakOff makes take fail with err, and with the first such err if there are more.
-func (o *outbox) breakOff(err error) {
+// abort makes take fail with err. If it is called more than once, the first error wins.
+func (o *outbox) abort(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.broken == nil {
@@ -267,15 +267,15 @@ func (o *outbox) breakOff(err error) {
 	o.cond.Signal()
 }
 
-// flushed reports whether the connection has ended because the last of what waited was written.
+// flushed reports whether the connection has ended because the outbox was drained.
 func (o *outbox) flushed() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.broken == errFlushed
 }
 
-// reset drops what waits and what was being written when the connection broke, and returns why it broke. A connection
-// that ended for errIdle did not break, and nothing is dropped.
+// reset drops the queued packets and the batch that was being written when the connection broke, and returns the cause.
+// errIdle is not a failure, and drops nothing.
 func (o *outbox) reset() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -290,14 +290,14 @@ func (o *outbox) reset() error {
 	return err
 }
 
-// limitFrames keeps packets from the outbox that the peer would not take.
+// limitFrames sets the maximum frame size, so that packets too large for the peer are not queued.
 func (o *outbox) limitFrames(bytesMax int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.frameBytesMax = bytesMax
 }
 
-// counts returns the counters and the bytes that are held.
+// counts returns the counters and the number of bytes queued or being written.
 func (o *outbox) counts() (c outboxCounts, held int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// fill puts p until the outbox is full, and checks the bound on the way.
+// fill queues p until the outbox is full, and checks the size limit at each step.
 func fill(t *testing.T, o *outbox, p wire.Packet) (put int) {
 	t.Helper()
 	for o.put(p) == queued {
@@ -19,17 +19,17 @@ func fill(t *testing.T, o *outbox, p wire.Packet) (put int) {
 	return put
 }
 
-// The bound holds for what waits and what is being written together, and entries leave space for votes.
+// The limit covers queued bytes plus those being written, and entries leave space for votes.
 func TestOutboxBound(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1<<20)
 	large, small := entries(1, 64<<10), numbered(1)
 	if n := fill(t, &o, large); n < 10 {
-		t.Errorf("room for %d packets of 64 KiB in 1 MiB", n)
+		t.Errorf("space for %d packets of 64 KiB in 1 MiB", n)
 	}
-	fill(t, &o, entries(1, smallPacketBytes)) // the smallest that is not small
+	fill(t, &o, entries(1, smallPacketBytes)) // just too large to count as small
 	if n := fill(t, &o, small); n < 500 {
-		t.Errorf("room for %d small packets beside others", n)
+		t.Errorf("space for %d small packets beside others", n)
 	}
 	batch, ok := o.take(nil)
 	if !ok {
@@ -47,11 +47,11 @@ func TestOutboxBound(t *testing.T) {
 		t.Errorf("%d bytes are held", held)
 	}
 	if o.reset(); o.put(entries(1, 1<<20-100)) != queued {
-		t.Error("a packet nearly as large as the outbox found no room in an empty one")
+		t.Error("a packet nearly as large as the outbox did not fit into an empty one")
 	}
 }
 
-// A packet that is rejected for its size leaves no trace in the bytes.
+// A packet that is rejected for its size leaves the buffer unchanged.
 func TestOutboxTooLarge(t *testing.T) {
 	for _, before := range [][]wire.Packet{nil, {numbered(1)}, {entries(1, 900)}} {
 		var o, clean outbox
@@ -59,7 +59,7 @@ func TestOutboxTooLarge(t *testing.T) {
 		clean.init(1<<20, 1000)
 		for i, p := range append(before, numbered(2)) {
 			if i == len(before) && o.put(entries(1, 2000)) != tooLarge {
-				t.Fatal("not refused")
+				t.Fatal("not rejected")
 			}
 			o.put(p)
 			clean.put(p)
@@ -72,18 +72,17 @@ func TestOutboxTooLarge(t *testing.T) {
 	}
 }
 
-// The first cause for which a connection is broken is the one that is reported, and it does not outlive the
-// connection.
+// The first cause of a connection's failure is the one reported, and it is cleared for the next connection.
 func TestOutboxBroken(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1000)
 	o.put(numbered(1))
-	o.breakOff(errSilent)
-	o.breakOff(errHungUp)
+	o.abort(errIdleTimeout)
+	o.abort(errClosedByPeer)
 	if _, ok := o.take(nil); ok {
 		t.Error("taken from a broken outbox")
 	}
-	if err := o.reset(); err != errSilent {
+	if err := o.reset(); err != errIdleTimeout {
 		t.Errorf("cause %v", err)
 	}
 	o.put(numbered(2))
@@ -96,7 +95,7 @@ func TestOutboxBroken(t *testing.T) {
 	}
 }
 
-// A connection is idle only when nothing but enough pings has been written, and nothing that is put later is lost.
+// A connection is idle only after enough consecutive pings, and packets queued later are not lost.
 func TestOutboxIdle(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1000)
@@ -109,37 +108,37 @@ func TestOutboxIdle(t *testing.T) {
 	}
 	ping()
 	ping()
-	if o.put(numbered(1)); o.endIdle(2) {
+	if o.put(numbered(1)); o.abortIfIdle(2) {
 		t.Error("idle with a packet that waits")
 	}
-	if o.take(nil); o.endIdle(2) {
+	if o.take(nil); o.abortIfIdle(2) {
 		t.Error("idle with a packet that is being written")
 	}
 	ping()
-	if o.endIdle(2) {
+	if o.abortIfIdle(2) {
 		t.Error("idle after one ping")
 	}
 	ping()
-	if o.endIdle(2) {
+	if o.abortIfIdle(2) {
 		t.Error("ended although the connection is to stay")
 	}
-	o.serve(1<<20, true)
-	if !o.endIdle(2) {
+	o.configure(1<<20, true)
+	if !o.abortIfIdle(2) {
 		t.Fatal("not idle after two pings")
 	}
 	o.put(numbered(2))
-	o.breakOff(errHungUp)
+	o.abort(errClosedByPeer)
 	if _, ok := o.take(nil); ok {
 		t.Error("taken for a connection that is being closed")
 	}
 	if err := o.reset(); err != errIdle {
 		t.Errorf("cause %v", err)
 	}
-	if _, held := o.counts(); held == 0 || !o.await() {
+	if _, held := o.counts(); held == 0 || !o.awaitDemand() {
 		t.Fatal("nothing to connect for")
 	}
 	b, ok := o.take(nil)
-	if !ok || len(b) != len(frameOf(numbered(2))) || o.endIdle(1) {
+	if !ok || len(b) != len(frameOf(numbered(2))) || o.abortIfIdle(1) {
 		t.Errorf("took %x, %v", b, ok)
 	}
 	o.wantPing()
@@ -147,21 +146,21 @@ func TestOutboxIdle(t *testing.T) {
 	if c, held := o.counts(); c.droppedBroken != 0 || c.sentPackets != 1 || held != frameHeadBytes {
 		t.Errorf("counts %+v", c)
 	}
-	if o.breakOff(errMoved); o.await() {
+	if o.abort(errMoved); o.awaitDemand() {
 		t.Error("something to connect for when the peer is gone")
 	}
 }
 
-// What waits in an outbox that finishes is written, nothing is put any more, and then the connection ends.
+// After finish, the queued packets are written, new ones are rejected, and then the connection ends.
 func TestOutboxFinishes(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1000)
 	o.put(numbered(1))
 	o.finish()
-	if v := o.put(numbered(2)); v != nowhere {
+	if v := o.put(numbered(2)); v != noAddress {
 		t.Errorf("put: %v", v)
 	}
-	if !o.await() {
+	if !o.awaitDemand() {
 		t.Fatal("no connection is wanted for what waits")
 	}
 	b, ok := o.take(nil)
@@ -174,7 +173,7 @@ func TestOutboxFinishes(t *testing.T) {
 	if _, ok := o.take(b); ok || !o.flushed() {
 		t.Error("not flushed when it was written")
 	}
-	if err := o.reset(); err != errFlushed || o.await() {
+	if err := o.reset(); err != errFlushed || o.awaitDemand() {
 		t.Errorf("after the end: %v, or a connection is wanted", err)
 	}
 	if c, held := o.counts(); c.sentPackets != 1 || c.droppedBroken != 0 || held != 0 {
@@ -182,21 +181,21 @@ func TestOutboxFinishes(t *testing.T) {
 	}
 }
 
-// While there is nowhere to send to nothing is held, and no connection is wanted.
+// Without an address, nothing is queued and no connection is needed.
 func TestOutboxShut(t *testing.T) {
 	var o outbox
 	o.init(1<<20, 1000)
-	o.serve(1<<20, true)
+	o.configure(1<<20, true)
 	o.put(numbered(1))
-	o.open(false)
-	if v := o.put(numbered(2)); v != nowhere {
+	o.setOpen(false)
+	if v := o.put(numbered(2)); v != noAddress {
 		t.Errorf("put: %v", v)
 	}
 	if c, held := o.counts(); c.droppedBroken != 1 || held != 0 {
 		t.Errorf("counts %+v, %d bytes held", c, held)
 	}
-	o.open(true)
-	if v := o.put(numbered(3)); v != queued || !o.await() {
+	o.setOpen(true)
+	if v := o.put(numbered(3)); v != queued || !o.awaitDemand() {
 		t.Errorf("put: %v, or no connection is wanted", v)
 	}
 }

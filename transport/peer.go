@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// peer is another member. SetPeer has named it, or it is a guest, or it was removed and is about to end.
+// peer is another member: one added with SetPeer, a guest, or a removed one whose outbox is being drained.
 type peer struct {
 	t      *Transport
 	id     raft.NodeID
@@ -19,21 +19,21 @@ type peer struct {
 	cancel context.CancelFunc
 	lanes  [wire.Classes]lane // by class
 
-	heardAt atomic.Int64 // the transport's uptime when something came from it, or a connection from it ended
+	activeAt atomic.Int64 // the transport's uptime when data last arrived or an inbound connection closed
 
 	mu          sync.Mutex
 	guest       bool     // changes once, to false
 	leaving     bool     // changes once, to true
-	address     string   // SetPeer's, or a guest's own; empty: of a guest that gave none
+	address     string   // from SetPeer, or advertised by a guest; empty if a guest advertised none
 	moves       int      // how often address has changed
 	others      []string // alternative addresses, newest first
-	incarnation uint64   // as the peer last gave it
+	incarnation uint64   // as last reported by the peer
 	lastContact time.Time
 
 	peerStreams map[*peerStream]struct{} // the open streams; nil until there is one
 }
 
-func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *turns) *peer {
+func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *receiveLocks) *peer {
 	p := &peer{t: t, id: id, address: address, guest: guest, others: slices.Clone(t.config.Places[id])}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	for i := range p.lanes {
@@ -48,11 +48,11 @@ func (p *peer) start() {
 		p.t.running.Go(p.lanes[i].run)
 	}
 	if p.guest {
-		p.t.running.Go(p.attend)
+		p.t.running.Go(p.expireWhenIdle)
 	}
 }
 
-// stop ends them, soon.
+// stop signals the peer's goroutines to exit, without waiting for them.
 func (p *peer) stop() {
 	p.cancel()
 	p.mu.Lock()
@@ -60,71 +60,71 @@ func (p *peer) stop() {
 	for i := range p.lanes {
 		p.lanes[i].stop()
 	}
-	p.hangUp(func(*peerStream) bool { return true })
+	p.closeStreams(func(*peerStream) bool { return true })
 }
 
-// leave lets what waits for the peer be written, and ends its connections then. What it sends until then is handed on.
+// leave drains the peer's outboxes and then closes its connections. Until then its packets are still delivered.
 func (p *peer) leave() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.leaving = true
 	for i := range p.lanes {
 		p.lanes[i].out.finish()
-		p.lanes[i].hurry()
+		p.lanes[i].skipBackoff()
 	}
-	p.t.running.Go(p.depart)
+	p.t.running.Go(p.dropWhenDrained)
 }
 
-// settle makes the peer one of the configuration, at that address.
-func (p *peer) settle(address string) {
+// configure makes p a configured peer at address. A guest stops being one.
+func (p *peer) configure(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.guest {
 		p.guest = false
 		for i := range p.lanes {
-			p.lanes[i].serve(false)
+			p.lanes[i].configure(false)
 		}
 	}
 	p.moveTo(address)
 }
 
-// moveTo changes the address. Connections to others end. The caller holds the mutex.
+// moveTo changes the address, and closes connections to other addresses. The caller holds the mutex.
 func (p *peer) moveTo(address string) {
 	if p.address == address {
 		return
 	}
 	if !p.guest {
-		p.mayBeAt(p.address) // it may be there yet, and come to the new address later, or never
+		p.addAddress(p.address) // it may still be there, and move later or never
 	}
 	p.address = address
 	p.moves++
 	for i := range p.lanes {
 		l := &p.lanes[i]
-		l.out.open(p.hasDialAddress())
-		if l.connected && l.at == address {
-			continue // the configuration has followed the peer, and nothing need be sent again
+		l.out.setOpen(p.hasDialAddress())
+		if l.connected && l.address == address {
+			continue // already connected to the new address, so no packets need to be lost
 		}
-		l.breakOff(errMoved)
-		l.hurry()
+		l.disconnect(errMoved)
+		l.skipBackoff()
 	}
 }
 
-// heard is called with each hello of the peer itself.
-func (p *peer) heard(h wire.Hello) {
-	p.heardNow()
+// handleHello is called for each hello from the peer.
+func (p *peer) handleHello(h wire.Hello) {
+	p.markActive()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.incarnation = h.Incarnation
 	if p.guest {
-		p.moveTo(h.Address) // nobody else knows it
+		p.moveTo(h.Address) // the hello is the only source of a guest's address
 	} else {
-		p.mayBeAt(h.Address)
+		p.addAddress(h.Address)
 	}
 	for i := range p.lanes {
-		p.lanes[i].heard(h)
+		p.lanes[i].handleHello(h)
 	}
-	// Those with another process of the peer lead nowhere, which TCP might not say for minutes.
-	p.hangUp(func(c *peerStream) bool { return c.boot != h.Boot })
+	// Streams to a previous process of the peer are dead, which TCP might not report for minutes.
+	p.closeStreams(func(c *peerStream) bool { return c.boot != h.Boot })
 }
 
-func (p *peer) heardNow() { p.heardAt.Store(int64(p.t.uptime())) }
+func (p *peer) markActive() { p.activeAt.Store(int64(p.t.uptime())) }

@@ -8,15 +8,15 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A peer can come back at another address than SetPeer named, and then nobody but the peer may know of it. So a peer
-// has several candidate addresses: SetPeer's address, the one in its newest hello, those of Config.Places, and those at
-// which it was found (see seek). They are dialed in turn until one responds as this peer. A wrong one costs an attempt
-// and no more, because the hello names the member that it is meant for, and every other member rejects it.
+// A peer can restart at a different address than the one given to SetPeer, and may be the only member that knows it. So
+// a peer has several candidate addresses: SetPeer's, the one in its newest hello, those in Config.Places, and those
+// found by discovery (see seek). They are dialed in turn until this peer responds. A wrong address costs only one
+// attempt, because the hello names the intended member, and every other member rejects it.
 
 // otherAddressesMax bounds a peer's addresses other than SetPeer's. The oldest is evicted.
 const otherAddressesMax = 8
 
-// AnyPort reports whether a member that listens at address takes any port that is free.
+// AnyPort reports whether address asks for an ephemeral port (port 0).
 func AnyPort(address string) bool { return strings.HasSuffix(address, ":0") && !IsSocket(address) }
 
 // dialAddresses returns the peer's candidate addresses, likeliest first, and a counter that grows with each change of
@@ -25,7 +25,7 @@ func (p *peer) dialAddresses() (all []string, moves int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, candidate := range append([]string{p.address}, p.others...) {
-		// A member that takes any port is at port 0 until it has said which one it has.
+		// A member with an ephemeral port is listed with port 0 until it advertises the real one.
 		if candidate != "" && !AnyPort(candidate) && !slices.Contains(all, candidate) {
 			all = append(all, candidate)
 		}
@@ -36,16 +36,16 @@ func (p *peer) dialAddresses() (all []string, moves int) {
 // hasDialAddress reports whether the peer has any address. The caller holds the mutex, if the peer is already shared.
 func (p *peer) hasDialAddress() bool { return p.address != "" || len(p.others) > 0 }
 
-// hasMoved reports whether SetPeer has named another address since there were so many moves.
+// hasMoved reports whether SetPeer has changed the address since dialAddresses returned moves.
 func (p *peer) hasMoved(moves int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.moves != moves
 }
 
-// mayBeAt takes in that the peer may be reached at address. If it is news, the next attempt to connect is made at once.
-// The caller holds the mutex.
-func (p *peer) mayBeAt(address string) {
+// addAddress records a candidate address for the peer. A new one triggers an immediate connection attempt. The caller
+// holds the mutex.
+func (p *peer) addAddress(address string) {
 	if address == "" {
 		return
 	}
@@ -58,13 +58,13 @@ func (p *peer) mayBeAt(address string) {
 	}
 	for i := range p.lanes {
 		if !p.lanes[i].connected {
-			p.lanes[i].hurry()
+			p.lanes[i].skipBackoff()
 		}
 	}
 }
 
-// ConnectedAt returns where each peer is reached now. SetPeer's address is dialled first: a peer that is reached at
-// another one is not reached where it should be.
+// ConnectedAt returns the address at which each peer is connected. SetPeer's address is dialed first, so any other
+// address means that the peer is unreachable at its configured one.
 func (t *Transport) ConnectedAt() map[raft.NodeID]string {
 	all := map[raft.NodeID]string{}
 	for id, p := range *t.peers.Load() {
@@ -75,12 +75,12 @@ func (t *Transport) ConnectedAt() map[raft.NodeID]string {
 	return all
 }
 
-// connectedAt is the address at which the peer was dialled, empty if there is no connection.
+// connectedAt returns the address at which the peer was dialed, or "" if there is no connection.
 func (p *peer) connectedAt() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if main := &p.lanes[wire.Main]; main.connected {
-		return main.at
+		return main.address
 	}
 	return ""
 }

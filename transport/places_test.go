@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// start starts a member whose configuration change completes.
+// start starts a member with a Config that change adjusts.
 func (n *memory) start(t *testing.T, id raft.NodeID, address string, change func(*Config)) *member {
 	t.Helper()
 	m, err := tryStart(t, id, func(c *Config) {
@@ -30,8 +30,8 @@ func (n *memory) start(t *testing.T, id raft.NodeID, address string, change func
 	return m
 }
 
-// A peer that comes back at another address says so in its hello, and is dialled there. When SetPeer follows, its
-// connection stays.
+// A peer that restarts at another address advertises it in its hello, and is dialed there. A later SetPeer with that
+// address keeps the connection.
 func TestPeerMoves(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start(t, 1, "n1:1", func(c *Config) { c.Peers = map[raft.NodeID]string{2: "old:1"} })
@@ -61,7 +61,7 @@ func TestPeerMoves(t *testing.T) {
 	})
 }
 
-// SetPeer's address comes first, whatever others there are. One that leads nowhere yet costs no connection for long.
+// SetPeer's address is dialed before all others. If it is not reachable yet, the peer is only briefly disconnected.
 func TestConfiguredPlaceIsFirst(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 2, "n2:1", func(c *Config) { c.ListenAlso, c.Advertise = []string{"n2:2"}, "n2:2" })
@@ -78,12 +78,12 @@ func TestConfiguredPlaceIsFirst(t *testing.T) {
 		synctest.Wait()
 		one.waitConnected(t, 2)
 		if one.ConnectedAt()[2] != "n2:1" {
-			t.Errorf("told of an address that leads nowhere yet, it is connected at %v", one.ConnectedAt())
+			t.Errorf("after SetPeer with an unreachable address, it is connected at %v", one.ConnectedAt())
 		}
 	})
 }
 
-// An address that has passed to another member, of this cluster or another, costs an attempt.
+// An address that now belongs to another member, of this cluster or another, costs only one attempt.
 func TestPlaceOfSomebodyElse(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 3, "three:1", func(c *Config) {})
@@ -95,23 +95,23 @@ func TestPlaceOfSomebodyElse(t *testing.T) {
 		})
 		one.waitConnected(t, 2)
 		if one.logs.count("address=two:1") != 1 || len(one.refused) != 0 {
-			t.Errorf("%d refusals are told, which were not the peer's", len(one.refused))
+			t.Errorf("%d rejections were reported that did not come from the peer", len(one.refused))
 		}
 	})
 }
 
-// Members that have all moved find each other by a list that does not say whose the addresses are.
+// Members that have all moved find each other from a list of addresses without member IDs.
 func TestSeek(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
-		today := []string{"new1:1", "new2:1", "new3:1", "nobody:1"}
+		current := []string{"new1:1", "new2:1", "new3:1", "nobody:1"}
 		var ms []*member
 		for id := range raft.NodeID(3) {
-			ms = append(ms, n.start(t, id+1, today[id], func(c *Config) {
+			ms = append(ms, n.start(t, id+1, current[id], func(c *Config) {
 				c.Peers = map[raft.NodeID]string{1: "old1:1", 2: "old2:1", 3: "old3:1"}
-				c.Seek = func(context.Context) []string { return today }
+				c.Seek = func(context.Context) []string { return current }
 			}))
 		}
-		begin := time.Now()
+		started := time.Now()
 		for _, m := range ms {
 			for id := range raft.NodeID(3) {
 				if id+1 != m.id {
@@ -119,13 +119,13 @@ func TestSeek(t *testing.T) {
 				}
 			}
 		}
-		if took := time.Since(begin); took > 2*time.Second {
+		if took := time.Since(started); took > 2*time.Second {
 			t.Errorf("it took %v", took)
 		}
 	})
 }
 
-// A member that knows nobody yet, and is not where the others dial it, handshakes with those that it finds.
+// A member without peers that is not at its configured address handshakes with the members that it discovers.
 func TestSeekBeforeItKnowsAnybody(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		leader := n.start(t, 1, "n1:1", func(c *Config) { c.Peers = map[raft.NodeID]string{2: "old:1"} })
@@ -140,7 +140,7 @@ func TestSeekBeforeItKnowsAnybody(t *testing.T) {
 	})
 }
 
-// An older member does not know that a question about no address is about itself.
+// An older member does not know that a query with an empty address refers to itself.
 func TestSeekFindsOlderMembers(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 2, "n2:1", func(c *Config) {
@@ -167,12 +167,12 @@ func TestPlacesAreBounded(t *testing.T) {
 		addresses, _ := (*one.peers.Load())[2].dialAddresses()
 		if len(addresses) != otherAddressesMax+1 || addresses[0] != "nowhere:1" ||
 			addresses[1] != string(rune('a'+3*otherAddressesMax-1))+":1" {
-			t.Errorf("places %q", addresses)
+			t.Errorf("addresses %q", addresses)
 		}
 	})
 }
 
-// A list without end is not asked without end.
+// The number of queries is bounded, however long the address list is.
 func TestSeekAsksSoMany(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		var list []string

@@ -11,13 +11,13 @@ import (
 
 // The goroutines. Each is counted in Transport.running, or its starter waits for it.
 
-// accept takes connections from a listener until the transport closes.
+// accept accepts connections from a listener until the transport closes.
 func (t *Transport) accept(l net.Listener) {
-	pause := newPause()
+	retry := newBackoff()
 	for {
 		conn, err := l.Accept()
 		if err == nil {
-			pause.reset()
+			retry.reset()
 			if s := t.trackUnidentified(rawsock.Wrap(conn)); s != nil {
 				t.running.Go(func() { t.serve(s) })
 			} else {
@@ -28,42 +28,41 @@ func (t *Transport) accept(l net.Listener) {
 		if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		// Most likely the process has no file descriptor left. Peers that are connected go on; the others must find
-		// somebody here when one is free again.
-		t.log.Warn("failed to accept peer connection; retrying", "cause", plain(err))
-		if !pause.wait(t.ctx.Done(), nil) {
+		// Most likely the process is out of file descriptors. Connected peers are unaffected, and the others must be
+		// able to connect once a descriptor is free again.
+		t.log.Warn("failed to accept peer connection; retrying", "cause", unwrapOpError(err))
+		if !retry.wait(t.ctx.Done(), nil) {
 			return
 		}
 	}
 }
 
-// run keeps a connection to the peer, on some lanes only while there is something to send, until the peer is stopped or
-// has left.
+// run maintains the outbound connection until the peer is stopped or its outbox is drained after removal. Some lanes
+// connect only on demand.
 func (l *lane) run() {
 	defer close(l.ended)
 	defer l.redialed.discard()
-	p, pause := l.peer, newPause()
-	for l.out.await() {
-		lived, err := l.session()
+	p, retry := l.peer, newBackoff()
+	for l.out.awaitDemand() {
+		lifetime, err := l.session()
 		l.redialed.discard()
-		l.failed(lived, err)
+		l.reportFailure(lifetime, err)
 		if p.ctx.Err() != nil {
 			return
 		}
-		// Only a connection that has lasted earns an attempt at once. One that breaks as soon as it is made must
-		// not be made in a tight loop. That happens with a member that another one with the same id keeps
-		// replacing.
-		if lived >= backoffMax {
-			pause.reset()
+		// Redial immediately only after a long-lived connection. One that breaks right away must not be redialed in a
+		// tight loop. That happens when two processes with the same member ID keep replacing each other.
+		if lifetime >= backoffMax {
+			retry.reset()
 			continue
 		}
-		if !pause.poll(p.ctx.Done(), l.wake, l.redialer(err)) {
+		if !retry.poll(p.ctx.Done(), l.wake, l.redialer(err)) {
 			return
 		}
 	}
 }
 
-// pump writes to conn until it breaks. The outbox knows why it did.
+// pump writes to conn until it breaks. The outbox records the cause.
 func (l *lane) pump(conn net.Conn) {
 	watched := make(chan struct{})
 	go func() {
@@ -72,14 +71,14 @@ func (l *lane) pump(conn net.Conn) {
 	}()
 	l.write(conn)
 	if !l.out.flushed() || !halfClose(conn) {
-		conn.Close() // and if not, watch does it when the peer has, or stop
+		conn.Close() // after a half-close, watch or stop closes it instead
 	}
 	<-watched
 }
 
-// attend ends the guest when no connection from it has come for IdleTimeout.
-func (p *peer) attend() {
-	for left := p.t.config.IdleTimeout; left > 0; left = p.t.retire(p) {
+// expireWhenIdle drops the guest after IdleTimeout without an inbound connection.
+func (p *peer) expireWhenIdle() {
+	for left := p.t.config.IdleTimeout; left > 0; left = p.t.expireGuest(p) {
 		select {
 		case <-time.After(left):
 		case <-p.ctx.Done():
@@ -88,8 +87,8 @@ func (p *peer) attend() {
 	}
 }
 
-// depart ends a removed peer when what waited for it is written, or could not be in flushTimeout.
-func (p *peer) depart() {
+// dropWhenDrained drops a removed peer once its outboxes are drained, or after flushTimeout.
+func (p *peer) dropWhenDrained() {
 	ctx, cancel := context.WithTimeout(p.ctx, flushTimeout)
 	defer cancel()
 	for i := range p.lanes {
@@ -100,21 +99,21 @@ func (p *peer) depart() {
 	}
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
-	p.t.end(p)
+	p.t.drop(p)
 }
 
-// pause is a wait that doubles from backoffMin to backoffMax.
-type pause struct{ next time.Duration }
+// backoff is an exponential backoff from backoffMin to backoffMax.
+type backoff struct{ next time.Duration }
 
-func newPause() *pause { return &pause{backoffMin} }
+func newBackoff() *backoff { return &backoff{backoffMin} }
 
-func (w *pause) reset() { w.next = backoffMin }
+func (w *backoff) reset() { w.next = backoffMin }
 
-// wait waits, and reports false if stop ended it. Something on early ends it too.
-func (w *pause) wait(stop, early <-chan struct{}) bool { return w.poll(stop, early, nil) }
+// wait sleeps for the current delay, or until early is signaled. It returns false if stop interrupted it.
+func (w *backoff) wait(stop, early <-chan struct{}) bool { return w.poll(stop, early, nil) }
 
 // poll is wait. It also ends early when ready, which is called every redialInterval unless it is nil, returns true.
-func (w *pause) poll(stop, early <-chan struct{}, ready func() bool) bool {
+func (w *backoff) poll(stop, early <-chan struct{}, ready func() bool) bool {
 	timer := time.NewTimer(w.next)
 	defer timer.Stop()
 	w.next = min(2*w.next, backoffMax)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPauseDoublesAndIsCutShort(t *testing.T) {
-	w := newPause()
+	w := newBackoff()
 	early, stop := make(chan struct{}, 1), make(chan struct{})
 	for _, want := range []time.Duration{20, 40, 80} {
 		if w.next != want*time.Millisecond {
@@ -30,27 +30,27 @@ func TestPauseDoublesAndIsCutShort(t *testing.T) {
 	}
 }
 
-// Two members that accept each other and then break must not do so in a tight loop.
+// Two members whose connections break right after the handshake must not redial in a tight loop.
 func TestConnectionsThatBreakAtOnce(t *testing.T) {
 	t.Parallel()
 	l := newFakePeer(t)
 	m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: l.address()} })
 	start := time.Now()
 	for range 6 {
-		f, _ := l.take()
+		f, _ := l.acceptHello()
 		f.accept()
 		m.waitConnected(t, 2)
 		f.Close()
 		m.waitUnreachable(t, 2)
 		dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()
 	}
-	// 20, 40, 80, 160 ms and so on, one of which the first hello cuts short.
+	// 20, 40, 80, 160 ms and so on; the first hello skips one delay.
 	if took := time.Since(start); took < 140*time.Millisecond {
 		t.Errorf("six connections in %v", took)
 	}
 }
 
-// A connection that was replaced while it waited must not hand anything on, nor keep the next from it.
+// A connection that was replaced while it waited must not deliver packets, nor block the next one.
 func TestReplacedWhileWaiting(t *testing.T) {
 	m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"} })
 	l := &(*m.peers.Load())[2].lanes[wire.Main]
@@ -61,7 +61,7 @@ func TestReplacedWhileWaiting(t *testing.T) {
 			t.Fatal("accepted after it was closed")
 		}
 		if len(l.receiving) != 0 {
-			t.Fatal("nobody can receive any more")
+			t.Fatal("the receive lock was not released")
 		}
 		if l.in != nil {
 			t.Fatal("a connection that has ended counts as one")

@@ -10,20 +10,21 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Members can all come back at new addresses at once, as containers do, and be given a list of today's addresses that
-// does not say whose each is. So while a peer cannot be reached this member asks at each of Config.Seek's addresses who
-// is there, and dials the peer that it finds. A member that is found and is not a peer still gets one handshake: it
-// may be waiting for this one at an old address, as a leader does for a member that it has just added.
+// Peer discovery. All members can restart at new addresses at once, as containers do, with only a list of the current
+// addresses that does not say which member has which. So while a peer is unreachable, this member queries each address
+// from Config.Seek for its member ID, and dials the peers that it finds. A discovered member that is not a peer still
+// gets one handshake: it may be dialing this member at an old address, as a leader does for a member that it has just
+// added.
 
 const (
 	seekPauseMin  = 100 * time.Millisecond
-	seekPauseIdle = time.Second     // while every peer is reached
+	seekPauseIdle = time.Second     // while every peer is connected
 	seekPauseMax  = 5 * time.Second // the backoff stops growing here
-	// seekMax bounds the addresses that are asked at once.
+	// seekMax bounds the addresses that are queried concurrently.
 	seekMax = 64
 )
 
-// seek looks for peers that cannot be reached, until the transport closes.
+// seek discovers the addresses of unreachable peers until the transport closes.
 func (t *Transport) seek() {
 	pause := seekPauseMin
 	for {
@@ -32,31 +33,31 @@ func (t *Transport) seek() {
 		case <-t.ctx.Done():
 			return
 		}
-		if t.isUnbound() || !t.missesPeers() {
+		if t.isUnbound() || !t.needsDiscovery() {
 			pause = seekPauseIdle
 			continue
 		}
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
 		addresses := t.config.Seek(ctx)
 		cancel()
-		t.askAll(addresses[:min(len(addresses), seekMax)])
+		t.probeAll(addresses[:min(len(addresses), seekMax)])
 		pause = min(2*pause, seekPauseMax)
 	}
 }
 
-// missesPeers reports whether a peer cannot be reached, or there is none, as with a member that knows nobody yet.
-func (t *Transport) missesPeers() bool {
-	named := 0
+// needsDiscovery reports whether a configured peer is unreachable, or there are no configured peers yet.
+func (t *Transport) needsDiscovery() bool {
+	configured := 0
 	for _, p := range *t.peers.Load() {
 		if p.isGuest() {
 			continue
 		}
-		named++
+		configured++
 		if !p.isConnected() {
 			return true
 		}
 	}
-	return named == 0
+	return configured == 0
 }
 
 func (p *peer) isConnected() bool {
@@ -65,27 +66,27 @@ func (p *peer) isConnected() bool {
 	return p.lanes[wire.Main].connected
 }
 
-func (t *Transport) askAll(addresses []string) {
-	var asked sync.WaitGroup
+func (t *Transport) probeAll(addresses []string) {
+	var wg sync.WaitGroup
 	for _, address := range addresses {
-		asked.Go(func() { t.askAt(address) })
+		wg.Go(func() { t.probe(address) })
 	}
-	asked.Wait()
+	wg.Wait()
 }
 
-// askAt identifies the member at an address, and records the address for it.
-func (t *Transport) askAt(address string) {
+// probe identifies the member at an address, and records the address for it.
+func (t *Transport) probe(address string) {
 	if address == t.config.Advertise || slices.Contains(t.ownAddresses(), address) {
 		return
 	}
-	id := t.whoIsAt(address)
+	id := t.memberAt(address)
 	if id == 0 || id == t.config.ID {
 		return
 	}
 	if p := (*t.peers.Load())[id]; p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.mayBeAt(address)
+		p.addAddress(address)
 		return
 	}
 	t.handshakeOnce(id, address)
@@ -98,9 +99,9 @@ func (t *Transport) ownAddresses() (all []string) {
 	return all
 }
 
-// whoIsAt returns the member of this cluster that responds at an address, zero if none does.
-func (t *Transport) whoIsAt(address string) raft.NodeID {
-	// A member that does not understand the first question may know itself by this address.
+// memberAt returns the member of this cluster that responds at an address, or zero.
+func (t *Transport) memberAt(address string) raft.NodeID {
+	// A member that does not understand the first query may still recognize its own address.
 	for _, about := range []string{"", address} {
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
 		a, err := t.net.ask(ctx, address, about)

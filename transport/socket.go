@@ -28,7 +28,7 @@ func certifiedName(address string) string {
 	return endpoint.Endpoint{Network: network, Address: rest}.ServerName()
 }
 
-// ListenAt is net.Listen, but takes over the socket that a killed server has left.
+// ListenAt is like net.Listen, but replaces a stale Unix socket left by a killed server.
 func ListenAt(network, address string) (net.Listener, error) {
 	l, err := net.Listen(network, address)
 	if network != "unix" || !errors.Is(err, syscall.EADDRINUSE) {
@@ -39,8 +39,8 @@ func ListenAt(network, address string) (net.Listener, error) {
 		c.Close()
 	}
 	// Another error may come from a server that is only busy.
-	isLeft := errors.Is(err, syscall.ECONNREFUSED)
-	if info, err := os.Lstat(address); isLeft && err == nil && info.Mode()&os.ModeSocket != 0 {
+	isStale := errors.Is(err, syscall.ECONNREFUSED)
+	if info, err := os.Lstat(address); isStale && err == nil && info.Mode()&os.ModeSocket != 0 {
 		os.Remove(address)
 	}
 	return net.Listen(network, address)

@@ -58,7 +58,7 @@ func appendFingerprints(b []byte, prints []stamp.Fingerprint) []byte {
 	return b
 }
 
-// readFingerprints reads their frame, and nothing after it.
+// readFingerprints reads the fingerprint frame, and nothing beyond it.
 func readFingerprints(r io.Reader) ([]stamp.Fingerprint, error) {
 	frame := make([]byte, frameHeadBytes)
 	if _, err := io.ReadFull(r, frame); err != nil {
@@ -66,14 +66,14 @@ func readFingerprints(r io.Reader) ([]stamp.Fingerprint, error) {
 	}
 	n := binary.LittleEndian.Uint32(frame)
 	if n > stamp.FingerprintsMax*fingerprintBytes || n%fingerprintBytes != 0 {
-		return nil, fmt.Errorf("%w: fingerprints of %d bytes", wire.ErrMalformed, n)
+		return nil, fmt.Errorf("%w: invalid fingerprint frame length of %d bytes", wire.ErrMalformed, n)
 	}
 	frame = append(frame, make([]byte, n)...)
 	if _, err := io.ReadFull(r, frame[frameHeadBytes:]); err != nil {
 		return nil, wire.NoEOF(err)
 	}
 	if binary.LittleEndian.Uint32(frame[4:]) != frameSum(frame) {
-		return nil, fmt.Errorf("%w: fingerprints with a checksum mismatch", wire.ErrMalformed)
+		return nil, fmt.Errorf("%w: fingerprint frame checksum mismatch", wire.ErrMalformed)
 	}
 	prints := make([]stamp.Fingerprint, n/fingerprintBytes)
 	_, err := binary.Decode(frame[frameHeadBytes:], binary.LittleEndian, prints)
@@ -98,7 +98,7 @@ func (p *peer) verifyRecorded(conn net.Conn) error {
 	}
 	s, ok := decodeStamp(frame)
 	if !ok {
-		return fmt.Errorf("%w: the handshake lacks its stamp", wire.ErrMalformed)
+		return fmt.Errorf("%w: the handshake has no valid stamp", wire.ErrMalformed)
 	}
 	if p.t.tracker.Verify(p.id, s) != nil {
 		return errReverted // the host has logged the details
@@ -128,11 +128,11 @@ func (l *lane) dialStamps(conn net.Conn, a wire.Answer) error {
 func (p *peer) acceptStamps(in *inbound, h wire.Hello) error {
 	if !p.t.exchangesStamps(h.Boot) {
 		if p.t.tracker != nil {
-			p.t.tracker.Compare(p.id, nil) // what its predecessor has sent no longer holds
+			p.t.tracker.Compare(p.id, nil) // the fingerprints from the peer's previous process are stale
 		}
 		return nil
 	}
-	in.stamped = func(s stamp.Stamp) { p.t.tracker.Record(p.id, h.Incarnation, s) }
+	in.onStamp = func(s stamp.Stamp) { p.t.tracker.Record(p.id, h.Incarnation, s) }
 	in.conn.SetDeadline(time.Now().Add(p.t.config.HandshakeTimeout))
 	defer in.conn.SetDeadline(time.Time{})
 	if err := p.sendRecorded(in.conn, h.Incarnation); err != nil {

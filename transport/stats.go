@@ -9,49 +9,49 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Stats is what the transport has counted since it started.
+// Stats holds the transport's counters since it started.
 type Stats struct {
 	Peers          []PeerStats // ascending by ID
-	DroppedUnknown uint64      // packets to members that are no peers, or that gave no address
+	DroppedUnknown uint64      // packets to unknown members, or to members without an address
 	Refused        uint64      // rejected connections
 }
 
 // PeerStats is one peer's part of Stats.
 type PeerStats struct {
 	ID          raft.NodeID
-	Guest       bool      // SetPeer did not name it; it has said hello
-	Address     string    // of a guest the one that it gave, which may be none
-	Incarnation uint64    // as the peer last gave it; zero if it never did
-	LaneStats             // of everything but snapshots
-	Bulk        LaneStats // of snapshots
-	LastContact time.Time // of its last handshake or keepalive response; zero if there was none
+	Guest       bool      // it has sent a hello, but was not added with SetPeer
+	Address     string    // for a guest, its advertised address, which may be empty
+	Incarnation uint64    // as last reported by the peer; zero if unknown
+	LaneStats             // all traffic except snapshots
+	Bulk        LaneStats // snapshot traffic
+	LastContact time.Time // time of its last handshake or keepalive response; zero if there was none
 }
 
-// LaneStats is what goes to and comes from a peer on the connections of one class.
+// LaneStats describes the traffic to and from a peer on the connections of one class.
 type LaneStats struct {
 	Connected bool   // packets can be written
 	TLS       bool   // they are encrypted
-	Breaks    uint64 // connections to it that broke, and attempts that failed
-	Lost      uint64 // of them, connections that could be used before
-	LastErr   error  // of the last break or attempt that failed; nil if there was none
+	Breaks    uint64 // broken outbound connections and failed attempts
+	Lost      uint64 // the Breaks of established connections
+	LastErr   error  // cause of the last break or failed attempt; nil if there was none
 
-	OutboxBytes   int    // waiting, or being written
+	OutboxBytes   int    // queued or being written
 	SentPackets   uint64 // written to the connection; not necessarily received
 	SentBytes     uint64
 	Writes        uint64
 	DroppedFull   uint64 // packets dropped because the outbox was full
-	DroppedLarge  uint64 // packets that no frame can hold
-	DroppedBroken uint64 // packets that waited, or were being written, when the connection broke
+	DroppedLarge  uint64 // packets dropped because they exceed the maximum frame size
+	DroppedBroken uint64 // packets that were queued or being written when the connection broke
 
 	ReceivedPackets uint64
 	ReceivedBytes   uint64
-	Malformed       uint64 // connections from it that ended because of what it sent
+	Malformed       uint64 // inbound connections closed because of malformed data
 }
 
 // Refused returns the number of rejected connections.
-func (t *Transport) Refused() uint64 { return t.refused.Load() }
+func (t *Transport) Refused() uint64 { return t.rejected.Load() }
 
-// Stats returns the counters as they are now.
+// Stats returns the current counters.
 func (t *Transport) Stats() Stats {
 	s := Stats{DroppedUnknown: t.droppedUnknown.Load(), Refused: t.Refused()}
 	for _, p := range *t.peers.Load() {

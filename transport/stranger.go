@@ -11,15 +11,15 @@ import (
 // unidentifiedConn is an accepted connection that has not identified itself yet.
 type unidentifiedConn struct {
 	net.Conn
-	host  string
-	spoke atomic.Bool  // it has sent something
-	group raft.GroupID // whose listener it has asked for; zero: none
+	host     string
+	sentData atomic.Bool  // it has sent something
+	group    raft.GroupID // the group whose listener it requested, or zero
 }
 
 func (s *unidentifiedConn) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
-	if n > 0 && !s.spoke.Load() {
-		s.spoke.Store(true)
+	if n > 0 && !s.sentData.Load() {
+		s.sentData.Store(true)
 	}
 	return n, err
 }
@@ -36,7 +36,7 @@ func (t *Transport) trackUnidentified(conn net.Conn) *unidentifiedConn {
 		evicted := t.unidentified[i]
 		evicted.Close()
 		t.unidentified = slices.Delete(t.unidentified, i, i+1)
-		t.refused.Add(1)
+		t.rejected.Add(1)
 		t.rejectLog.Warn("too many unidentified connections on the peer port; closed one",
 			"from", evicted.host, "limit", unidentifiedMax)
 	}
@@ -45,16 +45,16 @@ func (t *Transport) trackUnidentified(conn net.Conn) *unidentifiedConn {
 	return s
 }
 
-// oldestOfLargestGroup groups connections by their host, and by whether they have sent something. If simply the oldest
-// were closed, a flood would close a peer's connection before the round trips of its handshake have ended.
+// oldestOfLargestGroup picks the connection to evict. It groups connections by host, and by whether they have sent
+// data. If the oldest overall were evicted, a flood would close a peer's connection before its handshake completes.
 func oldestOfLargestGroup(all []*unidentifiedConn) int {
 	type group struct {
-		host  string
-		spoke bool
+		host     string
+		sentData bool
 	}
 	sizes, oldest := map[group]int{}, 0
 	for i, largest := len(all)-1, 0; i >= 0; i-- {
-		g := group{all[i].host, all[i].spoke.Load()}
+		g := group{all[i].host, all[i].sentData.Load()}
 		if sizes[g]++; sizes[g] >= largest {
 			largest, oldest = sizes[g], i
 		}
@@ -62,7 +62,7 @@ func oldestOfLargestGroup(all []*unidentifiedConn) int {
 	return oldest
 }
 
-func (t *Transport) forget(s *unidentifiedConn) {
+func (t *Transport) untrackUnidentified(s *unidentifiedConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if i := slices.Index(t.unidentified, s); i >= 0 {

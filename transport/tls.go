@@ -12,16 +12,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TLS secures all that members say to each other. Package balsa explains the fields to those who set them.
+// TLS secures all traffic between members. Package balsa documents the fields.
 //
-// Everything runs inside TLS: the hello, packets, peer streams, and the queries of servers that are not members
-// yet. The acceptor says with one byte that it has accepted the dialler's certificate, because in TLS 1.3 the dialler's
-// handshake ends before that:
+// Everything runs inside TLS: the hello, packets, peer streams, and the queries of servers that are not members yet.
+// The acceptor sends one byte to confirm that it has accepted the dialer's certificate, because in TLS 1.3 the dialer's
+// handshake completes before that check:
 //
-//	dialler                               acceptor
-//	TLS handshake                  <--->   which looks at the dialler's certificate last
+//	dialer                                acceptor
+//	TLS handshake                  <--->   verifies the dialer's certificate last
 //	                               <----  certified
-//	hello or question              ---->
+//	hello or query                 ---->
 type TLS struct {
 	Accept, Dial *tls.Config
 	OrClear      bool
@@ -31,8 +31,8 @@ type TLS struct {
 
 const (
 	certified = 0x06
-	// tlsProtocol is what both sides say that they speak. So a gRPC connection that was meant for another port, with
-	// other certificates of the same CA, ends in the handshake.
+	// tlsProtocol is the ALPN protocol name. It makes the handshake fail for a gRPC connection that was meant for
+	// another port, even if its certificates are from the same CA.
 	tlsProtocol = "balsa-peer"
 	// tlsHandshakeByte is the first byte of every TLS connection. A hello starts with a letter.
 	tlsHandshakeByte = 0x16
@@ -51,17 +51,17 @@ func (c *TLS) Check() error {
 		return errors.New("TLS.Dial has no certificate; other members would reject this one")
 	}
 	if c.Accept.GetConfigForClient == nil {
-		if _, err := accepting(c.Accept); err != nil {
+		if _, err := serverConfig(c.Accept); err != nil {
 			return err
 		}
 	}
-	_, err := dialling(c.Dial, "")
+	_, err := clientConfig(c.Dial, "")
 	return err
 }
 
-// accepting returns c as it takes only those that show a certificate of the cluster.
-func accepting(c *tls.Config) (*tls.Config, error) {
-	c = common(c)
+// serverConfig returns a copy of c for accepted connections. It requires a verified client certificate.
+func serverConfig(c *tls.Config) (*tls.Config, error) {
+	c = baseConfig(c)
 	c.GetConfigForClient = nil
 	c.NextProtos = append(c.NextProtos, "http/1.1") // see serveHTTP
 	verifies := c.VerifyConnection != nil || c.VerifyPeerCertificate != nil
@@ -73,15 +73,15 @@ func accepting(c *tls.Config) (*tls.Config, error) {
 		c.ClientCAs = c.RootCAs
 	}
 	if c.ClientCAs == nil {
-		// crypto/tls would take every certificate of a CA that the operating system knows.
+		// crypto/tls would trust every CA in the system's root store.
 		return nil, errors.New("TLS.Accept has neither ClientCAs nor RootCAs; set one to the trusted CAs")
 	}
 	return c, nil
 }
 
-// dialling returns c for a connection to address.
-func dialling(c *tls.Config, address string) (*tls.Config, error) {
-	c = common(c)
+// clientConfig returns a copy of c for dialing address.
+func clientConfig(c *tls.Config, address string) (*tls.Config, error) {
+	c = baseConfig(c)
 	if c.ServerName == "" {
 		c.ServerName = certifiedName(address)
 	}
@@ -102,34 +102,34 @@ func dialling(c *tls.Config, address string) (*tls.Config, error) {
 	return c, nil
 }
 
-// common returns a copy of c with what both sides of a connection have in common.
-func common(c *tls.Config) *tls.Config {
+// baseConfig returns a copy of c with the settings that both sides of a connection share.
+func baseConfig(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.NextProtos = []string{tlsProtocol}
 	if c.MinVersion == 0 && c.MaxVersion == 0 {
 		c.MinVersion = tls.VersionTLS13
 	}
-	// A session that is resumed would be one of a certificate that may have been withdrawn.
+	// A resumed session could belong to a certificate that has since been revoked.
 	c.SessionTicketsDisabled, c.ClientSessionCache = true, nil
-	// The outbox gathers small packets for one write. They should share a record, too.
+	// The outbox batches small packets into one write. They should share a TLS record, too.
 	c.DynamicRecordSizingDisabled = true
 	return c
 }
 
-// secured returns n with its connections secured as c specifies. clear receives the reason when TLS is possible but
-// unused.
-func (n network) secured(c *TLS, clear func(address string, why error)) network {
+// secured returns n with its connections secured as c specifies. onPlaintext is called with the cause when a dial falls
+// back to plaintext.
+func (n network) secured(c *TLS, onPlaintext func(address string, cause error)) network {
 	if c == nil {
 		return n
 	}
-	plain := n.dial
+	dialPlain := n.dial
 	n.dial = func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := c.dial(ctx, plain, address)
-		if err == nil || !errors.Is(err, errNoTLS) || !c.OrClear || ctx.Err() != nil {
+		conn, err := c.dial(ctx, dialPlain, address)
+		if err == nil || !errors.Is(err, errTLSHandshake) || !c.OrClear || ctx.Err() != nil {
 			return conn, err
 		}
-		clear(address, err)
-		return plain(ctx, address)
+		onPlaintext(address, err)
+		return dialPlain(ctx, address)
 	}
 	n.handshake = c.Greet
 	return n
@@ -137,18 +137,18 @@ func (n network) secured(c *TLS, clear func(address string, why error)) network 
 
 // dial returns a connection whose two ends have accepted each other's certificates.
 func (c *TLS) dial(
-	ctx context.Context, plain func(context.Context, string) (net.Conn, error), address string,
+	ctx context.Context, dialPlain func(context.Context, string) (net.Conn, error), address string,
 ) (net.Conn, error) {
-	config, err := dialling(c.Dial, address)
+	config, err := clientConfig(c.Dial, address)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := plain(ctx, address)
+	raw, err := dialPlain(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	if deadline, ok := ctx.Deadline(); ok && c.OrClear {
-		// What a member without TLS makes of this may take long, and time must be left to try again without.
+		// A member without TLS may be slow to fail the handshake, so leave time for a plaintext retry.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
@@ -162,12 +162,12 @@ func (c *TLS) dial(
 	if !stop() {
 		err = errTLSTimeout
 	}
-	if isGone(err) {
+	if isClosedByPeer(err) {
 		err = errTLSAborted
 	}
 	if err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("%w: %w", errNoTLS, plainTLS(err))
+		return nil, fmt.Errorf("%w: %w", errTLSHandshake, normalizeTLSError(err))
 	}
 	return conn, nil
 }
@@ -183,12 +183,12 @@ func (c *secureConn) awaitCertified() error {
 	return nil
 }
 
-// Greet performs the server-side handshake on conn, which has a deadline, and returns the connection on which
-// the hello comes. It returns a connection with each error, too.
+// Greet performs the server-side handshake on conn, which must have a deadline, and returns the connection from which
+// to read the hello. It returns a connection even with an error.
 func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
-	if _, err := conn.Read(first); isGone(err) {
-		return conn, errSaidNothing
+	if _, err := conn.Read(first); isClosedByPeer(err) {
+		return conn, errNoHandshake
 	} else if err != nil {
 		return conn, err
 	}
@@ -198,34 +198,34 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	case c.OrClear:
 		return conn, nil
 	default:
-		return conn, errClear
+		return conn, errTLSRequired
 	}
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		config := c.Accept
 		if config.GetConfigForClient != nil {
-			now, err := config.GetConfigForClient(hello)
+			current, err := config.GetConfigForClient(hello)
 			if err != nil {
 				return nil, err
 			}
-			if now != nil {
-				config = now
+			if current != nil {
+				config = current
 			}
 		}
-		return accepting(config)
+		return serverConfig(config)
 	}}
 	secure := &secureConn{tls.Server(conn, config)}
 	if err := secure.Handshake(); err != nil {
-		return secure, fmt.Errorf("%w: %w", errNoTLS, plainTLS(err))
+		return secure, fmt.Errorf("%w: %w", errTLSHandshake, normalizeTLSError(err))
 	}
 	if secure.ConnectionState().NegotiatedProtocol != tlsProtocol {
-		return secure, nil // an HTTP client would take the byte for the start of a response
+		return secure, nil // an HTTP client would mistake the byte for the start of a response
 	}
 	_, err := secure.Write([]byte{certified})
 	return secure, err
 }
 
-// errNoTLS is wrapped by the error of a handshake that has failed.
-var errNoTLS = errors.New("TLS handshake failed")
+// errTLSHandshake is wrapped by the error of a failed TLS handshake.
+var errTLSHandshake = errors.New("TLS handshake failed")
 
 var (
 	errTLSAborted       = errors.New("it aborted the TLS handshake; it may not have TLS enabled")
@@ -233,14 +233,14 @@ var (
 	errWrongCertificate = errors.New("its certificate is not valid")
 )
 
-// What a connection ends for if one side speaks TLS and the other does not.
+// The errors for a connection on which only one side uses TLS.
 var (
-	errClear = errors.New("it does not use TLS, but this member requires it: enable TLS on both or neither")
-	errTLS   = errors.New("it uses TLS, but this member does not: enable TLS on both or neither")
+	errTLSRequired = errors.New("it does not use TLS, but this member requires it: enable TLS on both or neither")
+	errTLSDisabled = errors.New("it uses TLS, but this member does not: enable TLS on both or neither")
 )
 
-// plainTLS gives the same cause the same text, whenever it is found, and says which side has found it.
-func plainTLS(err error) error {
+// normalizeTLSError gives the same cause the same text every time, and says which side detected it.
+func normalizeTLSError(err error) error {
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "remote error" {
 		return fmt.Errorf("it rejected this member: remote error: %w", op.Err)
 	}
@@ -251,14 +251,14 @@ func plainTLS(err error) error {
 		return fmt.Errorf("its certificate is expired or not yet valid: it is valid from %v to %v",
 			c.Cert.NotBefore, c.Cert.NotAfter)
 	}
-	return plain(err)
+	return unwrapOpError(err)
 }
 
 // secureConn is a connection with TLS.
 type secureConn struct{ *tls.Conn }
 
-// Close ends the connection at once. That of crypto/tls may wait for a peer that does not read, and connections are
-// closed under locks.
+// Close closes the underlying connection at once. tls.Conn.Close may block on a peer that does not read, and
+// connections are closed while locks are held.
 func (c *secureConn) Close() error { return c.NetConn().Close() }
 
 // prefixedConn is a connection that replays the bytes already read from it.
@@ -281,7 +281,7 @@ func isSecure(conn net.Conn) bool {
 	return ok
 }
 
-// verify returns an error if the certificate of the other end of conn is not that of a member.
+// verify returns an error if TLS.VerifyMember rejects the certificate of conn's other end for this member ID.
 func (t *Transport) verify(conn net.Conn, member raft.NodeID) error {
 	c, ok := conn.(*secureConn)
 	if !ok || t.config.TLS.VerifyMember == nil {

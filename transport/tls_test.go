@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// secured returns what a member needs that has a certificate of ca with the names.
+// secured returns the TLS settings of a member with a certificate from ca for these names.
 func secured(t testing.TB, ca *certs.CA, names ...string) *TLS {
 	p := papers.New(t, ca, names...)
 	own, err := p.Dial("").GetClientCertificate(nil)
@@ -38,12 +38,12 @@ func secure2(t *testing.T, one, two *TLS) (a, b *member) {
 }
 
 // waitRejected waits until b cannot reach a, and a has counted and logged that.
-func waitRejected(t *testing.T, a, b *member, why string) {
+func waitRejected(t *testing.T, a, b *member, cause string) {
 	t.Helper()
 	b.waitUnreachable(t, a.id)
 	eventually(t, "the connection is counted", func() bool { return a.Refused() > 0 })
-	eventually(t, "the log says why: "+why, func() bool {
-		return strings.Contains(a.logs.String(), "from=127.0.0.1 cause=\""+why)
+	eventually(t, "the log says why: "+cause, func() bool {
+		return strings.Contains(a.logs.String(), "from=127.0.0.1 cause=\""+cause)
 	})
 	if b.peer(t, a.id).Connected {
 		t.Errorf("n%d is connected to n%d", b.id, a.id)
@@ -55,7 +55,7 @@ func TestTLS(t *testing.T) {
 	for name, set := range map[string]func(*TLS){
 		"only":          func(*TLS) {},
 		"or clear":      func(c *TLS) { c.OrClear = true },
-		"by functions":  byFunctions,
+		"by functions":  useCallbacks,
 		"TLS 1.2":       func(c *TLS) { c.Accept.MaxVersion = tls.VersionTLS12 },
 		"by an address": func(c *TLS) { c.Dial.ServerName = "" },
 	} {
@@ -78,14 +78,14 @@ func TestTLS(t *testing.T) {
 				t.Errorf("there was a connection without TLS")
 			}
 			if n := a.Refused() + b.Refused(); n > 0 {
-				t.Errorf("%d connections were refused", n)
+				t.Errorf("%d connections were rejected", n)
 			}
 		})
 	}
 }
 
-// byFunctions makes c ask functions for all that a connection needs.
-func byFunctions(c *TLS) {
+// useCallbacks makes c provide its certificates and settings through callbacks.
+func useCallbacks(c *TLS) {
 	fixed := c.Accept
 	c.Accept = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return fixed, nil }}
 	c.Dial = &tls.Config{
@@ -106,41 +106,41 @@ func TestTLSRefuses(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		one, two *TLS
-		why      string // in the log of member 1, which two dials
-		told     string // reported to member 2
+		logged   string // in the log of member 1, which member 2 dials
+		reported string // reported to member 2
 	}{
 		{"another cluster's certificate", good(), trusting(secured(t, papers.NewCA(t)), good()),
 			"TLS handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority",
 			"it rejected this member: remote error: tls: "},
-		{"no certificate", good(), without(good()), "TLS handshake failed: tls: client didn't provide a certificate",
+		{"no certificate", good(), noCert(good()), "TLS handshake failed: tls: client didn't provide a certificate",
 			"it rejected this member: remote error: tls: certificate required"},
 		{"no TLS", good(), nil, "it does not use TLS, but this member requires it",
 			"rejected, wrong version: it uses TLS, but this member does not"},
 		{"no TLS here", nil, good(), "it uses TLS, but this member does not",
 			"TLS handshake failed: it aborted the TLS handshake; it may not have TLS enabled"},
-		{"another member's certificate", named(secured(t, ca, "n1")), secured(t, ca, "n3"),
+		{"another member's certificate", requireMemberName(secured(t, ca, "n1")), secured(t, ca, "n3"),
 			"member 2 of cluster ba15a: unknown sender: its certificate is not valid for member 2: x509: ",
 			"unknown sender: its certificate is not valid for member 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, b := secure2(t, c.one, c.two)
-			waitRejected(t, a, b, c.why)
-			if cause := b.peer(t, 1).LastErr; !strings.Contains(cause.Error(), c.told) {
-				t.Errorf("member 2 knows %q, want %q", cause, c.told)
+			waitRejected(t, a, b, c.logged)
+			if cause := b.peer(t, 1).LastErr; !strings.Contains(cause.Error(), c.reported) {
+				t.Errorf("member 2 got %q, want %q", cause, c.reported)
 			}
 		})
 	}
 }
 
-// trusting returns c as it believes those that other believes.
+// trusting returns c changed to trust the CAs that other trusts.
 func trusting(c, other *TLS) *TLS {
 	c.Dial = c.Dial.Clone()
 	c.Dial.RootCAs = other.Dial.RootCAs
 	return c
 }
 
-// without returns c as it shows no certificate to those whom it dials.
-func without(c *TLS) *TLS {
+// noCert returns c changed to present no certificate when it dials.
+func noCert(c *TLS) *TLS {
 	c.Dial = c.Dial.Clone()
 	c.Dial.Certificates = nil
 	c.Dial.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -149,28 +149,28 @@ func without(c *TLS) *TLS {
 	return c
 }
 
-// named returns c as it demands a name of each member.
-func named(c *TLS) *TLS {
+// requireMemberName returns c changed to require each member's name in its certificate.
+func requireMemberName(c *TLS) *TLS {
 	c.VerifyMember = func(id raft.NodeID, certificate *x509.Certificate) error {
 		return certificate.VerifyHostname(fmt.Sprintf("n%d", id))
 	}
 	return c
 }
 
-// TestTLSOfAnotherMember: whoever has taken the address of a member, and has a certificate of the cluster, is not
-// spoken with.
+// TestTLSOfAnotherMember: a server that has taken over a member's address is rejected, even with a certificate of the
+// cluster.
 func TestTLSOfAnotherMember(t *testing.T) {
 	ca := papers.NewCA(t)
-	a, b := secure2(t, secured(t, ca, "n3"), named(secured(t, ca, "n2")))
+	a, b := secure2(t, secured(t, ca, "n3"), requireMemberName(secured(t, ca, "n2")))
 	b.waitUnreachable(t, 1)
 	if cause := b.peer(t, 1).LastErr; cause == nil || !strings.Contains(cause.Error(), "not valid for member 1") {
 		t.Errorf("the cause is %v", cause)
 	}
 	if _, err := b.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "not valid for member 1") {
-		t.Errorf("a conversation ends with %v", err)
+		t.Errorf("opening a peer stream returned %v", err)
 	}
 	if b.peer(t, 1).Connected || len(a.Stats().Peers) != 1 {
-		t.Error("it was greeted")
+		t.Error("it received a hello")
 	}
 }
 
@@ -226,7 +226,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 	}
 }
 
-// TestHealthChecks: those who look whether the port is open, and say nothing, are no intruders.
+// TestHealthChecks: port probes that send nothing are neither counted nor logged as rejections.
 func TestHealthChecks(t *testing.T) {
 	for name, secure := range map[string]*TLS{"clear": nil, "TLS": secured(t, papers.NewCA(t))} {
 		t.Run(name, func(t *testing.T) {
@@ -248,13 +248,13 @@ func TestHealthChecks(t *testing.T) {
 			})
 			eventually(t, "the intruder is counted", func() bool { return m.Refused() > 0 })
 			if n := m.Refused(); n != 1 || m.logs.count("\n") != 1 {
-				t.Errorf("%d were refused, and the log says:\n%s", n, m.logs.String())
+				t.Errorf("%d were rejected, and the log says:\n%s", n, m.logs.String())
 			}
 		})
 	}
 }
 
-// TestTLSOrClear: where TLS does not work, members speak without it, and say so.
+// TestTLSOrClear: if TLS fails, members fall back to plaintext and log it.
 func TestTLSOrClear(t *testing.T) {
 	orClear := func(c *TLS) *TLS {
 		c.OrClear = true
@@ -264,7 +264,7 @@ func TestTLSOrClear(t *testing.T) {
 	for name, two := range map[string]*TLS{
 		"no TLS there":                   nil,
 		"another cluster's certificates": orClear(secured(t, papers.NewCA(t))),
-		"a certificate that is refused":  orClear(trusting(secured(t, papers.NewCA(t)), secured(t, ca))),
+		"a certificate that is rejected": orClear(trusting(secured(t, papers.NewCA(t)), secured(t, ca))),
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := secure2(t, orClear(secured(t, ca)), two)
@@ -274,7 +274,7 @@ func TestTLSOrClear(t *testing.T) {
 				t.Error("there is a connection with TLS")
 			}
 			if a.logs.count("falling back to plaintext")+b.logs.count("falling back to plaintext") == 0 {
-				t.Error("nobody is told")
+				t.Error("the fallback was not logged")
 			}
 			b.Listener()
 			if _, err := a.Dial(t.Context(), 2); err != nil {
@@ -287,14 +287,14 @@ func TestTLSOrClear(t *testing.T) {
 	}
 }
 
-// TestRemovedPeerHearsTheLastByTLS: what waits for a peer when it is removed is written, and the connection ends then.
+// TestRemovedPeerHearsTheLastByTLS: packets queued for a removed peer are written before the connection closes.
 func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
 	both := secured(t, papers.NewCA(t))
 	a, b := secure2(t, both, both)
 	a.waitConnected(t, 2)
 	const large = 16
 	for range large {
-		a.Send(2, entries(1, 512<<10)) // together more than sockets hold, so some of it waits
+		a.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
 	}
 	a.Send(2, numbered(1))
 	a.SetPeer(2, "")
@@ -306,7 +306,7 @@ func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
 	}
 }
 
-// TestConversationByTLS: what an application has written before it closes a peer stream arrives.
+// TestConversationByTLS: data written before a peer stream is closed still arrives.
 func TestConversationByTLS(t *testing.T) {
 	both := secured(t, papers.NewCA(t))
 	a, b := secure2(t, both, both)
@@ -334,9 +334,9 @@ func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
 	handshakeIsOldest := func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return len(m.unidentified) > 0 && m.unidentified[0].spoke.Load()
+		return len(m.unidentified) > 0 && m.unidentified[0].sentData.Load()
 	}
-	eventually(t, "the handshake has begun", handshakeIsOldest)
+	eventually(t, "the handshake has started", handshakeIsOldest)
 	for range 2 * unidentifiedMax {
 		dialRaw(t, m)
 	}

@@ -9,29 +9,29 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// TestTrack: each packet is reported when it is put, and when the connection starts to write it, which is before
-// it arrives. Packets that are dropped with a connection are never reported as written.
+// TestTrack: each packet is reported when it is queued, and again when the connection starts to write it, before it
+// arrives. Packets that are dropped with a connection are never reported as written.
 func TestTrack(t *testing.T) {
 	var mu sync.Mutex
-	var told []string
-	tell := func(what string, to raft.NodeID, p wire.Packet) {
+	var events []string
+	record := func(what string, to raft.NodeID, p wire.Packet) {
 		mu.Lock()
 		defer mu.Unlock()
-		told = append(told, fmt.Sprintf("%s %d to n%d", what, p.Message.(raft.ReadIndex).Seq, to))
+		events = append(events, fmt.Sprintf("%s %d to n%d", what, p.Message.(raft.ReadIndex).Seq, to))
 	}
 	seen := func() []string {
 		mu.Lock()
 		defer mu.Unlock()
-		return told
+		return events
 	}
 	ms := startAll(t, 2, func(c *Config) {
 		if c.ID == 1 {
 			c.Track = func(to raft.NodeID, p wire.Packet) func() {
-				tell("put", to, p)
+				record("put", to, p)
 				if p.Message.(raft.ReadIndex).Seq == 2 {
 					return nil
 				}
-				return func() { tell("sending", to, p) }
+				return func() { record("sending", to, p) }
 			}
 		}
 	})
@@ -41,14 +41,14 @@ func TestTrack(t *testing.T) {
 	}
 	want := "[put 1 to n2 sending 1 to n2 put 2 to n2 put 3 to n2 sending 3 to n2]"
 	if got := fmt.Sprint(seen()); got != want {
-		t.Errorf("told %s, want %s", got, want)
+		t.Errorf("got %s, want %s", got, want)
 	}
 
 	var o outbox
 	o.init(1<<20, 1<<20)
 	o.track = func(wire.Packet) func() { return func() {} }
 	o.put(numbered(1))
-	o.breakOff(errHungUp)
+	o.abort(errClosedByPeer)
 	o.reset()
 	o.put(numbered(2))
 	if _, ok := o.take(nil); !ok || len(o.writing) != 1 {

@@ -21,7 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Config says which member this is, and which are its peers. ID and Listen are required.
+// Config identifies this member and its peers. ID and Listen are required.
 type Config struct {
 	ID        raft.NodeID
 	ClusterID uint64
@@ -30,21 +30,21 @@ type Config struct {
 	Bind func(cluster uint64, peer raft.NodeID) error
 	// Network is how members listen and dial; TCP by default.
 	Network Network
-	// TLS secures the connections with other members. Without it they are in the clear.
+	// TLS secures the connections with other members. Without it they use plaintext.
 	TLS *TLS
-	// Former are the previous cluster IDs: clusters that this member belonged to before its data directory became a new
-	// one. Their members are rejected like those of any other cluster, with a reason that explains what happened.
+	// Former lists the previous cluster IDs: clusters that this member belonged to before it was forced into a new one.
+	// Their members are rejected like those of any other cluster, with a reason that explains what happened.
 	Former []uint64
 	// Incarnation identifies this member's data directory. Peers receive it, and may reject this member if they know
 	// another.
 	Incarnation uint64
-	// Listen is the address to accept peers' connections on, as host:port; port 0 takes any that is free.
+	// Listen is the address to accept peers' connections on, as host:port. Port 0 picks a free port.
 	Listen string
 	// Advertise is where others reach this member, as host:port of at most 255 bytes. Every member that this one
 	// dials receives it, so that a member that does not know this one can respond.
 	//
-	// By default it is this member's own address among Peers, or else the address that is listened on. If that is
-	// a wildcard, it is empty, and members that do not know this one cannot respond to it.
+	// It defaults to this member's own address in Peers, or else to the listen address. If that is a wildcard, it is
+	// empty, and members that do not know this one cannot respond to it.
 	Advertise string
 	// Peers are the addresses of the members, as host:port. This member's own may be among them.
 	Peers map[raft.NodeID]string
@@ -53,72 +53,72 @@ type Config struct {
 	// Places are alternative addresses of members, besides the one that SetPeer names, which is dialed first. A
 	// member that restarts at a different address is found there, or announces its new address in its hello.
 	Places map[raft.NodeID][]string
-	// Seek, if it is set, returns addresses at which members may be found, without saying which. It is called
-	// again and again while a peer cannot be reached, and by a member that has no peers; ctx bounds it.
+	// Seek is an optional peer discovery callback. It returns addresses at which members may be found, without their
+	// IDs. It is called repeatedly while a peer is unreachable or this member has no peers, and must honor ctx.
 	Seek func(ctx context.Context) []string
-	// Admit, if it is set, decides whether peer may be the member with the data directory of that incarnation. It is
-	// asked about every connection with a member of the right cluster, in either direction.
+	// Admit, if it is set, decides whether to accept peer with the data directory that incarnation identifies. It is
+	// called for every connection with a member of the same cluster, in either direction.
 	//
 	// An error rejects the connection. The verdict is UnknownSender if it wraps ErrUnknownSender, and
 	// WrongIncarnation otherwise. Its text is logged, and sent to the other side if it dialed, so it should
 	// say what to do.
 	//
-	// Admit is called from several goroutines, may be asked more than once about one connection, and must not call
-	// the transport. See Recheck.
+	// Admit is called concurrently, may be called more than once per connection, and must not call the transport. See
+	// Recheck.
 	Admit func(peer raft.NodeID, incarnation uint64) error
-	// Vet, if it is set, is called before this member says hello to a peer, and before it accepts a peer's hello. It
-	// can ask the peer questions. After an error there is no connection. It is called from several goroutines.
+	// Vet, if it is set, is called before this member sends a hello to a peer, and before it accepts a peer's hello. It
+	// can query the peer. An error prevents the connection. It is called concurrently.
 	Vet func(Meeting) error
 	// MeetCluster, if it is set, is called with the cluster ID of a server that has rejected this member at a peer's
 	// address, because it belongs to another cluster. It is called from several goroutines.
 	MeetCluster func(id uint64)
-	// Find, if it is set, serves queries to this member (see Ask). It returns the member that others reach at
-	// address, or zero; the incarnation of its data directory, or zero if it has not shown one; and the log
-	// index of the configuration that says so. It is called from several goroutines.
+	// Find, if it is set, serves queries to this member (see Ask). It returns the member that is registered at address,
+	// or zero; the incarnation of its data directory, or zero if it has not reported one; and the log index of the
+	// configuration that this is based on. It is called concurrently.
 	Find func(address string) (member raft.NodeID, incarnation uint64, at raft.Index)
-	// Track, if it is set, is called with each packet that is put for a peer. If it returns a function, that is
-	// called when the connection starts to write the packet. Neither may block or call the transport, or keep
-	// anything of the packet.
+	// Track, if it is set, is called with each packet that is queued for a peer. If it returns a function, that is
+	// called when the connection starts to write the packet. Neither may block, call the transport, or retain any part
+	// of the packet.
 	Track func(to raft.NodeID, p wire.Packet) (sending func())
 	// RoundTrip, if it is set, is called about once a second for each peer. It receives how long the peer took to
 	// respond to a ping that was sent after everything that was queued for it. It must not block or call the
 	// transport.
 	RoundTrip func(peer raft.NodeID, took time.Duration)
-	// Logger receives what operators should know; slog.Default by default.
+	// Logger receives messages for operators; slog.Default by default.
 	Logger *slog.Logger
 
-	// OutboxBytesMax bounds what waits for one peer, encoded; 64 MiB by default. It should hold what the members let be
-	// in flight to one peer: the unacknowledged entries of all groups, and on a follower its forwarded proposals.
-	// Snapshots are not among it: up to 8 MiB of their chunks wait for one peer besides.
+	// OutboxBytesMax bounds the encoded packets queued for one peer; 64 MiB by default. It should hold everything that
+	// can be in flight to one peer: the unacknowledged entries of all groups, and on a follower its forwarded
+	// proposals. Snapshot chunks have a separate queue of 8 MiB per peer.
 	OutboxBytesMax int
-	// FrameBytesMax bounds one packet, with four bytes to spare, in both directions; 64 MiB by default. It must exceed
-	// the largest command. Members may differ while it is being changed: the smaller limit holds.
+	// FrameBytesMax bounds the size of one packet plus four bytes, in both directions; 64 MiB by default. It must
+	// exceed the largest command. Members may have different values during a change: the smaller one applies.
 	FrameBytesMax int
 	// HandshakeTimeout bounds the opening of a connection, by either side; 2 s by default.
 	HandshakeTimeout time.Duration
-	// IdleTimeout is how long a connection may show no sign of life before it counts as broken; 5 s by default.
-	// Signs come about every half second, so it should be at least 1 s. It is also how long a connection for snapshots
-	// stays open when there are none.
+	// IdleTimeout is how long a connection may be silent before it counts as broken; 5 s by default. Keepalives arrive
+	// about every half second, so it should be at least 1 s. It is also how long an unused snapshot connection stays
+	// open.
 	IdleTimeout time.Duration
 }
 
-// Handler takes what comes from peers. A member that is not in the configuration and has said hello is a peer
-// here, too.
+// Handler receives packets and connection events from peers. That includes members that have connected but are not in
+// the configuration.
 type Handler interface {
-	// Receive takes packets that peer from has sent, in its order. The slice, the packets and the bytes that they
-	// alias belong to the handler. A batch is of one class: either InstallSnapshots alone, or none. Receive is called
-	// from one goroutine at a time for one peer and class; the calls of two peers, or of two classes, overlap.
+	// Receive delivers packets from a peer, in the order in which they were sent. The handler owns the slice, the
+	// packets and the bytes that they alias. A batch has one class: it holds only InstallSnapshots, or none. Calls for
+	// one peer and class are sequential; calls for different peers or classes may be concurrent.
 	//
-	// It may block until there is free space: then that peer's connection of that class, and no other, backs up. The
-	// peer takes one that is stuck for its IdleTimeout for broken. It must return soon once Close has been called.
+	// It may block, which applies backpressure only to that peer's connection of that class. The peer treats a
+	// connection that is stuck for its IdleTimeout as broken. Receive must return promptly once Close has been called.
 	Receive(from raft.NodeID, batch []wire.Packet)
-	// Unreachable says that the main connection to peer has broken, or that one could not be made, and that what was on
-	// its way is lost. It is called once for each such failure, so again and again while a peer is down. It must not
-	// block. Lost snapshot chunks are not reported: their sender notices the missing responses.
+	// Unreachable reports that the main connection to peer has broken or could not be established, and that the packets
+	// in flight are lost. It is called once per failure, so repeatedly while a peer is down. It must not block. Lost
+	// snapshot chunks are not reported: their sender notices the missing responses.
 	Unreachable(peer raft.NodeID)
-	// Refused reports a rejection: peer rejected our main connection. The verdict and the reason from its response are
-	// untrusted input. It is called once for each rejection, before Unreachable, so again and
-	// again while the cause lasts. It must not block.
+	// Refused reports that peer rejected our main connection. The verdict and the reason from its response are
+	// untrusted input. It is called once per rejection, before Unreachable, so repeatedly while the cause lasts. It
+	// must not block.
 	Refused(peer raft.NodeID, verdict wire.Verdict, reason string)
 }
 
@@ -128,34 +128,34 @@ var ErrClosed = errors.New("transport: closed")
 // Transport is one member's connections to its peers. It is safe for concurrent use.
 type Transport struct {
 	config    Config
-	boot      uint64 // random; peers see from it that this process is another than before
+	boot      uint64 // random boot ID, from which peers detect a restart
 	started   time.Time
 	handler   Handler
-	tracker   stamp.Tracker // of handler; nil if it has none
+	tracker   stamp.Tracker // the handler's; nil if it has none
 	log       *ratelog.Dedup
 	rejectLog *ratelog.Dedup // separate: unidentified clients can cause any number
 	net       network
-	listeners []net.Listener  // Config.Listen's first
+	listeners []net.Listener  // the first is for Config.Listen
 	ctx       context.Context // ends when Close starts
 	cancel    context.CancelFunc
-	running   sync.WaitGroup // every goroutine
+	running   sync.WaitGroup // counts all goroutines
 
 	binding chan struct{} // a semaphore, held during Config.Bind
 	cluster atomic.Uint64 // Config.ClusterID, or what Config.Bind has accepted
 
-	// peers are those that can be sent to, guests among them. The map is replaced, never changed, so that Send needs no
-	// lock that others hold.
+	// peers holds the members that can be sent to, including guests. The map is copy-on-write, so that Send needs no
+	// shared lock.
 	peers          atomic.Pointer[map[raft.NodeID]*peer]
 	droppedUnknown atomic.Uint64
-	refused        atomic.Uint64
+	rejected       atomic.Uint64
 	queues         acceptQueues                             // for peer streams
 	get            atomic.Pointer[func(path string) []byte] // see HandleGet
 
 	mu           sync.Mutex
 	closed       bool
-	unidentified []*unidentifiedConn    // accepted, handshake not finished; oldest first
-	leaving      map[raft.NodeID]*peer  // removed, and not yet ended
-	receiving    map[raft.NodeID]*turns // of each id that has a peer, or still a connection from an earlier one
+	unidentified []*unidentifiedConn           // accepted, handshake not finished; oldest first
+	leaving      map[raft.NodeID]*peer         // removed, but still draining
+	receiving    map[raft.NodeID]*receiveLocks // for each ID with a peer or an inbound connection
 }
 
 const (
@@ -164,14 +164,13 @@ const (
 	handshakeTimeoutDefault = 2 * time.Second
 	idleTimeoutDefault      = 5 * time.Second
 
-	// pingInterval is how long a dialer hears nothing before it writes a ping, unless its
-	// IdleTimeout asks for more haste.
+	// pingInterval is how long a dialer waits for a keepalive before it sends a ping. A short IdleTimeout reduces it.
 	pingInterval = 500 * time.Millisecond
-	// silentMax is in how many parts an IdleTimeout is waited for. A process that was stopped finds all its deadlines
-	// passed when it goes on; it must look for what has arrived meanwhile before it calls its peers silent.
-	silentMax = 4
-	// askInterval is how often a peer is pinged for RoundTrip, though it shows signs of life.
-	askInterval = time.Second
+	// idleChecks is the number of intervals into which IdleTimeout is split. A process that was suspended finds all its
+	// deadlines expired when it resumes; it must read what has arrived meanwhile before it times out its peers.
+	idleChecks = 4
+	// roundTripInterval is how often a responsive peer is pinged for Config.RoundTrip.
+	roundTripInterval = time.Second
 	// pongInterval is the minimum interval between an acceptor's keepalives, except for responses to pings.
 	pongInterval = 300 * time.Millisecond
 
@@ -181,7 +180,7 @@ const (
 	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 32).
 	redialInterval = 40 * time.Millisecond
 
-	// flushTimeout is how long what waits for a peer may take to be written after the peer was removed.
+	// flushTimeout bounds the time spent writing queued packets to a removed peer.
 	flushTimeout = time.Second
 
 	// unidentifiedMax bounds connections that have not identified themselves. A new one evicts an older one: see
@@ -205,10 +204,10 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = slog.Default()
 	}
 	if c.OutboxBytesMax < 0 {
-		return c, fmt.Errorf("transport: Config.OutboxBytesMax is %d", c.OutboxBytesMax)
+		return c, fmt.Errorf("transport: Config.OutboxBytesMax is %d; it cannot be negative", c.OutboxBytesMax)
 	}
 	if c.FrameBytesMax < 0 || int64(c.FrameBytesMax) > math.MaxInt32 {
-		return c, fmt.Errorf("transport: Config.FrameBytesMax is %d, it can be up to %d",
+		return c, fmt.Errorf("transport: Config.FrameBytesMax is %d; it must be between 0 and %d",
 			c.FrameBytesMax, math.MaxInt32)
 	}
 	if c.HandshakeTimeout < 0 || c.IdleTimeout < 0 {
@@ -230,8 +229,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// advertised returns what Advertise is by default; listening is the listener's address.
-func (c Config) advertised(listening string) string {
+// defaultAdvertise returns the default for Advertise. listening is the listener's address.
+func (c Config) defaultAdvertise(listening string) string {
 	for _, address := range [...]string{c.Peers[c.ID], listening} {
 		if CheckAdvertise(address) == nil {
 			return address
@@ -253,7 +252,7 @@ func CheckAdvertise(address string) error {
 	case err != nil:
 		return err // it names the address
 	case host == "" || port == "" || port == "0":
-		return fmt.Errorf("address %q lacks its host or its port", address)
+		return fmt.Errorf("address %q has no host or no port", address)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
 		return fmt.Errorf("address %q is a wildcard address; use one that peers can dial", address)
@@ -267,7 +266,7 @@ func defaultTo[T int | time.Duration](v *T, value T) {
 	}
 }
 
-// Listen starts the transport: it listens, and dials every peer. Packets are handed to h from now on.
+// Listen starts the transport: it listens, and dials every peer. From then on packets are delivered to h.
 func Listen(c Config, h Handler) (*Transport, error) { return start(c, h, c.network()) }
 
 func start(c Config, h Handler, n network) (*Transport, error) {
@@ -289,17 +288,17 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		log:       ratelog.NewDedup(c.Logger),
 		rejectLog: ratelog.NewDedup(c.Logger),
 		leaving:   map[raft.NodeID]*peer{},
-		receiving: map[raft.NodeID]*turns{},
+		receiving: map[raft.NodeID]*receiveLocks{},
 	}
 	t.cluster.Store(c.ClusterID)
 	if t.tracker = stamp.TrackerOf(h); t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32
 	}
-	t.net = n.secured(c.TLS, func(address string, why error) {
-		t.log.Warn("TLS connection to peer failed; falling back to plaintext", "address", address, "cause", why)
+	t.net = n.secured(c.TLS, func(address string, cause error) {
+		t.log.Warn("TLS connection to peer failed; falling back to plaintext", "address", address, "cause", cause)
 	})
 	if c.Advertise == "" {
-		t.config.Advertise = c.advertised(t.Addr())
+		t.config.Advertise = c.defaultAdvertise(t.Addr())
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.peers.Store(&map[raft.NodeID]*peer{})
@@ -321,7 +320,7 @@ func listenAll(n network, addresses []string) (ls []net.Listener, err error) {
 		l, err := n.listen(address)
 		if err != nil {
 			closeAll(ls)
-			return nil, fmt.Errorf("transport: cannot listen on %s for peers: %w", address, plain(err))
+			return nil, fmt.Errorf("transport: cannot listen on %s for peers: %w", address, unwrapOpError(err))
 		}
 		ls = append(ls, l)
 	}
@@ -340,7 +339,7 @@ func newBoot() uint64 {
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// hello is what this member says to another one first.
+// hello returns the handshake message that this member sends to another one.
 func (t *Transport) hello(to raft.NodeID, class wire.Class) wire.Hello {
 	c := &t.config
 	return wire.Hello{
@@ -351,15 +350,15 @@ func (t *Transport) hello(to raft.NodeID, class wire.Class) wire.Hello {
 
 func (t *Transport) uptime() time.Duration { return time.Since(t.started) }
 
-// Addr returns the address that is listened on, as host:port with the port that was taken.
+// Addr returns the listen address as host:port, with the port that was actually bound.
 func (t *Transport) Addr() string { return t.listeners[0].Addr().String() }
 
-// Send queues p for the peer, an InstallSnapshot apart from everything else. It never blocks. p is encoded before Send
-// returns, so nothing of it is kept. If the outbox is full, or there is no such peer, or p is too large, it is dropped
-// and counted in Stats; a packet that is queued can be lost all the same.
+// Send queues p for the peer; an InstallSnapshot goes to a separate queue. It never blocks. p is encoded before Send
+// returns, and is not retained. If the outbox is full, the peer is unknown or p is too large, p is dropped and counted
+// in Stats. A queued packet can still be lost.
 func (t *Transport) Send(to raft.NodeID, p wire.Packet) { t.send(to, p, (*outbox).put) }
 
-func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) verdict) {
+func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) putResult) {
 	peer := (*t.peers.Load())[to]
 	if peer == nil {
 		t.droppedUnknown.Add(1)
@@ -370,7 +369,7 @@ func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.P
 		put = (*outbox).put // Flush does not cover it
 	}
 	switch put(&peer.lanes[class].out, p) {
-	case nowhere:
+	case noAddress:
 		t.droppedUnknown.Add(1)
 	case tooLarge:
 		t.log.Warn("packet to peer exceeds the maximum frame size; raise FrameBytesMax on all members",
@@ -378,9 +377,9 @@ func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.P
 	}
 }
 
-// SetPeer makes peers of this member include id at address, or changes its address, which opens a new connection. An
-// empty address removes the peer: what waits for it is still written, for about a second at most, and then its
-// connections are closed. It can come back like anyone who says hello.
+// SetPeer adds the peer id at address, or changes its address, which opens a new connection. An empty address removes
+// the peer: its queued packets are still written, for about a second at most, and then its connections are closed. Like
+// any other member, it can reconnect as a guest.
 func (t *Transport) SetPeer(id raft.NodeID, address string) {
 	if id == t.config.ID || id == 0 {
 		return
@@ -396,9 +395,9 @@ func (t *Transport) SetPeer(id raft.NodeID, address string) {
 		t.add(id, address, false)
 	case p == nil:
 	case address != "":
-		p.settle(address)
+		p.configure(address)
 	case p.isGuest():
-		t.end(p)
+		t.drop(p)
 	default:
 		t.replace(id, nil)
 		t.leaving[id] = p
@@ -406,14 +405,14 @@ func (t *Transport) SetPeer(id raft.NodeID, address string) {
 	}
 }
 
-// add makes a peer or guest of id, which has none. The caller holds the mutex.
+// add creates a peer or guest for id, which must not have one. The caller holds the mutex.
 func (t *Transport) add(id raft.NodeID, address string, guest bool) *peer {
 	if p := t.leaving[id]; p != nil {
-		t.end(p) // or its connection and the new one would replace each other
+		t.drop(p) // or its connection and the new one would replace each other
 	}
 	receiving := t.receiving[id]
 	if receiving == nil {
-		receiving = newTurns()
+		receiving = newReceiveLocks()
 		t.receiving[id] = receiving
 	}
 	receiving.users++
@@ -423,8 +422,8 @@ func (t *Transport) add(id raft.NodeID, address string, guest bool) *peer {
 	return p
 }
 
-// end ends a peer at once, unless it has ended already. The caller holds the mutex.
-func (t *Transport) end(p *peer) {
+// drop stops and unregisters a peer at once, unless that has already happened. The caller holds the mutex.
+func (t *Transport) drop(p *peer) {
 	switch {
 	case (*t.peers.Load())[p.id] == p:
 		t.replace(p.id, nil)
@@ -434,10 +433,10 @@ func (t *Transport) end(p *peer) {
 		return
 	}
 	p.stop()
-	t.yield(p.id)
+	t.unrefReceiveLocks(p.id)
 }
 
-// replace makes p, or nobody, the peer of that id. The caller holds the mutex.
+// replace sets the peer for id to p, or deletes it if p is nil. The caller holds the mutex.
 func (t *Transport) replace(id raft.NodeID, p *peer) {
 	peers := maps.Clone(*t.peers.Load())
 	delete(peers, id)
@@ -447,8 +446,8 @@ func (t *Transport) replace(id raft.NodeID, p *peer) {
 	t.peers.Store(&peers)
 }
 
-// Close stops the transport and waits until everything that it started has ended, so no method of the handler is
-// running or will be called after it. Packets that wait are dropped.
+// Close stops the transport and waits for all its goroutines, so no handler method is running or called after it
+// returns. Queued packets are dropped.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	if !t.closed {
@@ -461,7 +460,7 @@ func (t *Transport) Close() error {
 		for _, p := range *t.peers.Load() {
 			p.stop()
 		}
-		// Those that leave are stopped by depart, which sees that ctx has ended.
+		// Removed peers are stopped by dropWhenDrained, which sees that ctx is canceled.
 	}
 	t.mu.Unlock()
 	t.running.Wait()

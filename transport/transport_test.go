@@ -8,14 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Everybody sends to everybody, and each hears the others in their order.
+// Every member sends to every other, and receives each sender's packets in order.
 func TestPacketsArriveInOrder(t *testing.T) {
 	ms := startAll(t, 3, nil)
 	const n = 2000
 	for i := range n {
 		for _, m := range ms {
 			for _, to := range ms {
-				m.Send(to.id, numbered(i)) // to oneself too: that is dropped
+				m.Send(to.id, numbered(i)) // packets to itself are dropped
 			}
 		}
 	}
@@ -41,7 +41,7 @@ func TestPacketsArriveInOrder(t *testing.T) {
 	}
 }
 
-// What was sent arrives whole, whatever its size, and belongs to the receiver from then on.
+// A packet of any size arrives intact, and the receiver then owns it.
 func TestPacketsArriveWhole(t *testing.T) {
 	ms := startAll(t, 2, nil)
 	sent := []wire.Packet{
@@ -61,7 +61,7 @@ func TestPacketsArriveWhole(t *testing.T) {
 	for range sent {
 		got = append(got, ms[1].next(t).packet)
 	}
-	for range 200 { // what the reader reuses is overwritten now
+	for range 200 { // overwrites any buffer that the reader reuses
 		ms[0].Send(2, entries(10, 500))
 		ms[1].next(t)
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Meeting is a connection that is about to be made, for Config.Vet.
+// Meeting describes a pending connection for Config.Vet.
 type Meeting struct {
 	Peer raft.NodeID
-	// Called: the peer has dialled this member, and not the other way round.
+	// Called is true for an inbound connection: the peer dialed this member.
 	Called bool
-	// Address is where the peer is said to be. It is empty if the peer has dialled and advertises none.
+	// Address is the peer's presumed address. It is empty if the peer dialed and advertises none.
 	Address string
 	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.
 	Ask func(about string) (wire.Answer, error)
@@ -21,8 +21,8 @@ type Meeting struct {
 
 var errNoAddress = errors.New("it did not advertise an address")
 
-// vet asks Config.Vet about the peer at an address.
-func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, called bool) error {
+// vet calls Config.Vet for the peer at an address.
+func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, isInbound bool) error {
 	if t.config.Vet == nil {
 		return nil
 	}
@@ -32,31 +32,32 @@ func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, c
 		}
 		return t.Ask(ctx, address, about)
 	}
-	return t.config.Vet(Meeting{Peer: peer, Called: called, Address: address, Ask: ask})
+	return t.config.Vet(Meeting{Peer: peer, Called: isInbound, Address: address, Ask: ask})
 }
 
-// vetCaller asks Config.Vet about the sender of h. A process to which there is a connection has passed already. It may
-// well be reached elsewhere than its hello says.
-func (t *Transport) vetCaller(h wire.Hello) error {
+// vetInbound calls Config.Vet for the sender of h. It skips a process to which there is an outbound connection: that
+// one was already vetted, possibly at a different address than the one in its hello.
+func (t *Transport) vetInbound(h wire.Hello) error {
 	if p := (*t.peers.Load())[h.From]; p != nil {
 		p.mu.Lock()
 		main := &p.lanes[wire.Main]
-		passed := main.connected && main.boot == h.Boot
+		vetted := main.connected && main.boot == h.Boot
 		p.mu.Unlock()
-		if passed {
+		if vetted {
 			return nil
 		}
 	}
 	return t.vet(t.ctx, h.From, h.Address, true)
 }
 
-// identifyCluster calls Config.MeetCluster if a handshake has failed for the cluster ID. A rejection lacks the ID.
+// identifyCluster calls Config.MeetCluster after a cluster ID mismatch. It has to query for the ID, because the
+// rejection does not include it.
 func (t *Transport) identifyCluster(ctx context.Context, address string, cause error) {
 	var r *rejectedError
 	if t.config.MeetCluster == nil || !errors.As(cause, &r) || r.verdict != wire.WrongCluster {
 		return
 	}
-	if a, err := t.Ask(ctx, address, ""); err == nil { // else the next dial asks again
+	if a, err := t.Ask(ctx, address, ""); err == nil { // on failure, the next dial retries
 		t.config.MeetCluster(a.ClusterID)
 	}
 }

@@ -19,14 +19,14 @@ type conn struct {
 }
 
 // connect returns the two ends of a new connection between hosts.
-func connect(from, to *Host, here, there address) (dialler, acceptor *conn) {
+func connect(from, to *Host, localAddr, remoteAddr address) (dialer, acceptor *conn) {
 	n := from.net
-	out, in := newStream(n, way{from.name, to.name}), newStream(n, way{to.name, from.name})
+	out, in := newStream(n, route{from.name, to.name}), newStream(n, route{to.name, from.name})
 	out.back, in.back = in, out
-	dialler = &conn{host: from, local: here, remote: there, in: in, out: out}
-	acceptor = &conn{host: to, local: there, remote: here, in: out, out: in}
-	from.conns[dialler], to.conns[acceptor] = struct{}{}, struct{}{}
-	return dialler, acceptor
+	dialer = &conn{host: from, local: localAddr, remote: remoteAddr, in: in, out: out}
+	acceptor = &conn{host: to, local: remoteAddr, remote: localAddr, in: out, out: in}
+	from.conns[dialer], to.conns[acceptor] = struct{}{}, struct{}{}
+	return dialer, acceptor
 }
 
 // Read implements net.Conn.
@@ -42,10 +42,10 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, c.fail("read", os.ErrDeadlineExceeded)
 		case len(b) == 0:
 			return 0, nil
-		case len(s.got) > 0:
-			read := copy(b, s.got)
-			if s.got = s.got[read:]; len(s.got) == 0 {
-				s.got = nil
+		case len(s.unread) > 0:
+			read := copy(b, s.unread)
+			if s.unread = s.unread[read:]; len(s.unread) == 0 {
+				s.unread = nil
 			}
 			s.held -= read
 			s.changed.Broadcast()
@@ -86,7 +86,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	}
 }
 
-// CloseWrite says that nothing more comes, and leaves what is read.
+// CloseWrite shuts down the write side. The connection can still be read.
 func (c *conn) CloseWrite() error {
 	return c.do("close", func() {
 		c.out.finish()
@@ -94,16 +94,16 @@ func (c *conn) CloseWrite() error {
 	})
 }
 
-// Close implements net.Conn. What was written still arrives, unless something that came was not read.
+// Close implements net.Conn. Written data still arrives, unless there is unread data, which resets the connection.
 func (c *conn) Close() error {
 	return c.do("close", func() {
-		c.in.hush()
+		c.in.closeRead()
 		c.out.finish()
-		c.leave()
+		c.shutdown()
 	})
 }
 
-// do changes an open connection.
+// do runs change under the network's mutex, or fails if the connection is closed.
 func (c *conn) do(op string, change func()) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -114,8 +114,8 @@ func (c *conn) do(op string, change func()) error {
 	return nil
 }
 
-// leave ends all calls at this end.
-func (c *conn) leave() {
+// shutdown marks this end as closed, and unblocks its calls.
+func (c *conn) shutdown() {
 	c.closed = true
 	delete(c.host.conns, c)
 	c.read.set(time.Time{}, nil)
@@ -124,16 +124,16 @@ func (c *conn) leave() {
 	c.out.changed.Broadcast()
 }
 
-// vanish is the end of a connection whose host has crashed. The other end is not notified.
-func (c *conn) vanish() {
+// crash closes a connection whose host has crashed. The other end is not notified.
+func (c *conn) crash() {
 	for _, s := range []*stream{c.in, c.out} {
 		s.sent = nil
 		delete(c.host.net.streams, s)
 	}
-	c.leave()
+	c.shutdown()
 }
 
-// fail returns an error as those of package net are.
+// fail wraps err in a net.OpError, as package net does.
 func (c *conn) fail(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
@@ -162,7 +162,7 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return c.do("set", func() { c.write.set(t, &c.out.changed) })
 }
 
-// deadline is when the calls of one kind end.
+// deadline is a read or write deadline.
 type deadline struct {
 	at    time.Time // zero: none
 	timer *time.Timer
@@ -170,7 +170,7 @@ type deadline struct {
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-// set changes the deadline. When it has passed, those that wait for changed are woken.
+// set changes the deadline. When it expires, the goroutines waiting on changed are woken.
 func (d *deadline) set(t time.Time, changed *sync.Cond) {
 	if d.timer != nil {
 		d.timer.Stop()

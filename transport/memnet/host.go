@@ -29,7 +29,7 @@ type address struct {
 func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return net.JoinHostPort(a.host, strconv.Itoa(a.port)) }
 
-// resolve returns an address as h understands it: its own names all mean h. So does a loopback address, unless a host
+// resolve parses an address from h's point of view: all local names mean h. So does a loopback address, unless a host
 // has that name: tests can then run a server at 127.0.0.1 and its clients on other hosts.
 func (h *Host) resolve(text string) (a address, err error) {
 	name, port, err := net.SplitHostPort(text)
@@ -47,8 +47,8 @@ func (h *Host) resolve(text string) (a address, err error) {
 	return a, nil
 }
 
-// any returns a port on which nothing listens.
-func (h *Host) any() int {
+// freePort returns a port on which nothing listens.
+func (h *Host) freePort() int {
 	for {
 		if h.net.port++; h.net.port >= 1<<16 {
 			h.net.port = firstPort
@@ -80,7 +80,7 @@ func (h *Host) Listen(ctx context.Context, network, at string) (net.Listener, er
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: a, Err: err}
 	}
 	if a.port == 0 {
-		a.port = h.any()
+		a.port = h.freePort()
 	}
 	l := newListener(h, a)
 	h.listeners[a.port] = l
@@ -117,11 +117,11 @@ func (h *Host) dial(ctx context.Context, network, to string) (*conn, address, er
 	if n.hosts[a.host] == nil {
 		return nil, a, &net.DNSError{Err: "no such host", Name: a.host, IsNotFound: true}
 	}
-	w := way{h.name, a.host}
-	there := time.Now().Add(n.links[w].Delay + n.links[way{a.host, h.name}].Delay)
+	w := route{h.name, a.host}
+	connectedAt := time.Now().Add(n.links[w].Delay + n.links[route{a.host, h.name}].Delay)
 	for {
 		peer := n.hosts[a.host]
-		switch wait := time.Until(there); {
+		switch wait := time.Until(connectedAt); {
 		case ctx.Err() != nil:
 			return nil, a, dialContextError(ctx)
 		case h.crashed:
@@ -137,19 +137,19 @@ func (h *Host) dial(ctx context.Context, network, to string) (*conn, address, er
 	}
 }
 
-// accept lets from connect to h at a.
+// accept connects the host from to h's listener at a.
 func (h *Host) accept(from *Host, a address) (*conn, error) {
 	l := h.listeners[a.port]
 	if l == nil || len(l.waiting) >= backlog {
 		return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	}
-	dialler, acceptor := connect(from, h, address{from.name, from.any()}, a)
+	dialer, acceptor := connect(from, h, address{from.name, from.freePort()}, a)
 	l.waiting = append(l.waiting, acceptor)
 	l.changed.Signal()
-	return dialler, nil
+	return dialer, nil
 }
 
-// wakeAfter signals changed in a while.
+// wakeAfter signals changed after d.
 func (n *Network) wakeAfter(d time.Duration) {
 	time.AfterFunc(d, func() {
 		n.mu.Lock()
@@ -174,10 +174,10 @@ func (h *Host) Crash() {
 	defer h.net.mu.Unlock()
 	h.crashed = true
 	for c := range h.conns {
-		c.vanish()
+		c.crash()
 	}
 	for _, l := range h.listeners {
-		l.end()
+		l.shutdown()
 	}
 	h.net.changed.Broadcast()
 }

@@ -44,18 +44,18 @@ func (l *listener) Close() error {
 	if l.closed {
 		return l.fail("close")
 	}
-	l.end()
+	l.shutdown()
 	return nil
 }
 
-func (l *listener) end() {
+func (l *listener) shutdown() {
 	l.closed = true
 	delete(l.host.listeners, l.at.port)
 	for _, c := range l.waiting {
 		if !c.closed {
-			c.in.hush()
+			c.in.closeRead()
 			c.out.reset()
-			c.leave()
+			c.shutdown()
 		}
 	}
 	l.waiting = nil

@@ -21,7 +21,7 @@ type pair struct {
 	a, b net.Conn
 }
 
-// inBubble runs test with a connection from a to b, in a bubble: a call that hangs for ever fails it.
+// inBubble runs test with a connection from a to b, in a synctest bubble, so a call that hangs fails it.
 func inBubble(t *testing.T, test func(p pair)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,25 +49,25 @@ func (p pair) write(c net.Conn, text string) {
 	}
 }
 
-// expect reads from c, and compares what comes, and how long that has taken.
+// expect reads from c, and checks the result and the elapsed time.
 func (p pair) expect(c net.Conn, want string, after time.Duration) {
 	p.t.Helper()
-	began := time.Now()
-	c.SetReadDeadline(began.Add(time.Minute))
+	started := time.Now()
+	c.SetReadDeadline(started.Add(time.Minute))
 	b := make([]byte, 100)
 	n, err := c.Read(b)
 	got := string(b[:n])
 	if err != nil {
 		got = err.Error()
 	}
-	if took := time.Since(began); got != want || took != after {
+	if took := time.Since(started); got != want || took != after {
 		p.t.Errorf("%q after %v, want %q after %v", got, took, want, after)
 	}
 }
 
 const nothing = "read tcp b:80->a:49152: i/o timeout"
 
-// TestOneWay: a link that is down in one direction holds back what goes there, and only that.
+// TestOneWay: a link that is down in one direction holds back only the data in that direction.
 func TestOneWay(t *testing.T) {
 	inBubble(t, func(p pair) {
 		p.write(p.a, "1")
@@ -83,7 +83,7 @@ func TestOneWay(t *testing.T) {
 	})
 }
 
-// TestDelay: what is sent arrives when it should, in its order, also if the link gets faster meanwhile.
+// TestDelay: data arrives on time and in order, even if the link gets faster meanwhile.
 func TestDelay(t *testing.T) {
 	inBubble(t, func(p pair) {
 		p.net.BothWays("a", "b", Link{Delay: 30 * time.Millisecond})
@@ -93,15 +93,15 @@ func TestDelay(t *testing.T) {
 		p.expect(p.b, "12", 30*time.Millisecond)
 		p.write(p.b, "3")
 		p.expect(p.a, "3", 30*time.Millisecond)
-		began := time.Now()
+		started := time.Now()
 		_, err := p.net.Host("a").DialContext(p.t.Context(), "tcp", "b:80")
-		if took := time.Since(began); err != nil || took != 30*time.Millisecond {
+		if took := time.Since(started); err != nil || took != 30*time.Millisecond {
 			p.t.Errorf("a connection took %v: %v", took, err)
 		}
 	})
 }
 
-// TestEnds: how a connection ends at one end, and what the other end sees.
+// TestEnds: what the other end sees for each way of closing a connection.
 func TestEnds(t *testing.T) {
 	const reset = "read tcp b:80->a:49152: read: connection reset by peer"
 	for name, test := range map[string]struct {
@@ -150,8 +150,8 @@ func TestEnds(t *testing.T) {
 	}
 }
 
-// TestWriteWaits: a writer does not get ahead of its reader without bound, and is woken when there is free space, or
-// when nobody will read.
+// TestWriteWaits: a writer blocks when it is too far ahead of its reader, and is woken when there is free space or the
+// reader is gone.
 func TestWriteWaits(t *testing.T) {
 	inBubble(t, func(p pair) {
 		all := bytes.Repeat([]byte("0123456789"), windowBytes/5)
@@ -171,12 +171,12 @@ func TestWriteWaits(t *testing.T) {
 			p.b.Close()
 		}()
 		if _, err := p.a.Write(all); !errors.Is(err, syscall.EPIPE) {
-			p.t.Errorf("a writer without a reader is told %v", err)
+			p.t.Errorf("a writer without a reader got %v", err)
 		}
 	})
 }
 
-// TestDial: who is dialled, and what the dialer sees.
+// TestDial: which host an address reaches, and the errors that the dialer sees.
 func TestDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
@@ -203,11 +203,11 @@ func TestDial(t *testing.T) {
 		at := l.Addr().String()
 		expect("who listens", at, at)
 		expect("another port", "b:1", "dial tcp b:1: connect: connection refused")
-		expect("nobody's name", "c:1", "dial tcp c:1: lookup c: no such host")
+		expect("unknown host", "c:1", "dial tcp c:1: lookup c: no such host")
 		n.OneWay("b", "a", Link{Down: true})
-		expect("whose answer is lost", at, "dial tcp "+at+": i/o timeout")
+		expect("response lost", at, "dial tcp "+at+": i/o timeout")
 		time.AfterFunc(time.Second/2, func() { n.OneWay("b", "a", Link{}) })
-		expect("whose link is mended meanwhile", at, at)
+		expect("link healed during the dial", at, at)
 		if _, err := b.Listen(t.Context(), "tcp", at); !errors.Is(err, syscall.EADDRINUSE) {
 			t.Errorf("the port is taken: %v", err)
 		}
@@ -224,7 +224,7 @@ func TestDial(t *testing.T) {
 		}
 		expect("who is back", at, at)
 		l.Close()
-		expect("who does not listen any more", at, "dial tcp "+at+": connect: connection refused")
+		expect("listener closed", at, "dial tcp "+at+": connect: connection refused")
 	})
 }
 

@@ -10,13 +10,13 @@ type Network struct {
 	mu      sync.Mutex // guards everything here, and all hosts, listeners and connections
 	changed sync.Cond  // signalled when a link, a host or a listener has changed
 	hosts   map[string]*Host
-	links   map[way]Link
-	streams map[*stream]struct{} // those that may yet carry something
-	port    int                  // the last that was given to somebody who asked for any
+	links   map[route]Link
+	streams map[*stream]struct{} // streams that may still carry data
+	port    int                  // the last ephemeral port assigned
 }
 
-// way is from one host to another.
-type way struct{ from, to string }
+// route is the one-way path from one host to another.
+type route struct{ from, to string }
 
 // Link is the condition of the path from one host to another. The zero Link is healthy.
 type Link struct {
@@ -32,7 +32,7 @@ const firstPort = 49152
 // New returns a network without hosts.
 func New() *Network {
 	n := &Network{
-		hosts: map[string]*Host{}, links: map[way]Link{}, streams: map[*stream]struct{}{}, port: firstPort - 1,
+		hosts: map[string]*Host{}, links: map[route]Link{}, streams: map[*stream]struct{}{}, port: firstPort - 1,
 	}
 	n.changed.L = &n.mu
 	return n
@@ -55,26 +55,26 @@ func (n *Network) Host(name string) *Host {
 func (n *Network) OneWay(from, to string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.set(way{from, to}, l)
+	n.set(route{from, to}, l)
 }
 
 // BothWays sets the links in both directions between two hosts to l.
 func (n *Network) BothWays(a, b string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.set(way{a, b}, l)
-	n.set(way{b, a}, l)
+	n.set(route{a, b}, l)
+	n.set(route{b, a}, l)
 }
 
-func (n *Network) set(w way, l Link) {
+func (n *Network) set(w route, l Link) {
 	n.links[w] = l
 	for s := range n.streams {
-		if s.way == w {
-			s.arrive()
+		if s.route == w {
+			s.deliverDue()
 		}
 	}
 	n.changed.Broadcast()
 }
 
-// isUp reports whether packets go from one host to the other and back.
-func (n *Network) isUp(w way) bool { return !n.links[w].Down && !n.links[way{w.to, w.from}].Down }
+// isUp reports whether the links in both directions are up.
+func (n *Network) isUp(w route) bool { return !n.links[w].Down && !n.links[route{w.to, w.from}].Down }

@@ -13,36 +13,36 @@ const windowBytes = 256 << 10
 // stream is one direction of a connection.
 type stream struct {
 	net     *Network
-	way     way
+	route   route
 	back    *stream   // the other direction
-	changed sync.Cond // signalled when a call at either end may have to look again
+	changed sync.Cond // signaled when a blocked call at either end may be able to proceed
 
-	sent []packet // in flight, oldest first
-	got  []byte   // has arrived, and is not read
-	held int      // bytes in sent and got
+	sent   []packet // in flight, oldest first
+	unread []byte   // delivered but unread
+	held   int      // bytes in sent and unread
 
-	finished bool  // the writer has said that nothing more comes
-	end      error // returned to the reader after got; nil while more may come
-	deaf     bool  // the reader has closed the connection
+	finished   bool  // the writer has closed its side
+	end        error // returned to the reader once unread is empty; nil while more may arrive
+	readClosed bool  // the reader has closed the connection
 }
 
-// packet is what was written at once, or the news that the connection has ended.
+// packet is the data of one write, or a notification that the connection was closed or reset.
 type packet struct {
-	at   time.Time // when it arrives at the earliest
+	at   time.Time // earliest delivery time
 	data []byte
 	end  error
 }
 
-func newStream(n *Network, w way) *stream {
-	s := &stream{net: n, way: w}
+func newStream(n *Network, w route) *stream {
+	s := &stream{net: n, route: w}
 	s.changed.L = &n.mu
 	n.streams[s] = struct{}{}
 	return s
 }
 
-// send puts p on its way.
+// send queues p for delivery after the link's delay.
 func (s *stream) send(p packet) {
-	delay := s.net.links[s.way].Delay
+	delay := s.net.links[s.route].Delay
 	p.at = time.Now().Add(delay)
 	s.sent = append(s.sent, p)
 	s.held += len(p.data)
@@ -50,52 +50,52 @@ func (s *stream) send(p packet) {
 		time.AfterFunc(delay, func() {
 			s.net.mu.Lock()
 			defer s.net.mu.Unlock()
-			s.arrive()
+			s.deliverDue()
 		})
 		return
 	}
-	s.arrive()
+	s.deliverDue()
 }
 
-// arrive takes in what has arrived by now.
-func (s *stream) arrive() {
-	if s.net.links[s.way].Down {
+// deliverDue delivers the packets that are due, unless the link is down.
+func (s *stream) deliverDue() {
+	if s.net.links[s.route].Down {
 		return
 	}
 	now := time.Now()
 	for len(s.sent) > 0 && !s.sent[0].at.After(now) {
 		p := s.sent[0]
 		s.sent = s.sent[1:]
-		s.take(p)
+		s.deliver(p)
 	}
 	s.changed.Broadcast()
 }
 
-func (s *stream) take(p packet) {
+func (s *stream) deliver(p packet) {
 	switch {
-	case p.end == nil && s.deaf:
+	case p.end == nil && s.readClosed:
 		s.held -= len(p.data)
 		s.back.reset()
 	case p.end == nil:
-		s.got = append(s.got, p.data...)
+		s.unread = append(s.unread, p.data...)
 	case p.end == io.EOF:
 		s.end = io.EOF
 	default:
-		s.lose(p.end)
+		s.abort(p.end)
 		s.back.changed.Broadcast() // wake its writer too
 	}
-	if s.end != nil && s.deaf || s.end != nil && s.end != io.EOF {
+	if s.end != nil && s.readClosed || s.end != nil && s.end != io.EOF {
 		delete(s.net.streams, s)
 	}
 }
 
-// lose ends the stream with an error, and drops what was not read.
-func (s *stream) lose(err error) {
-	s.held -= len(s.got)
-	s.got, s.end = nil, err
+// abort ends the stream with an error, and drops unread data.
+func (s *stream) abort(err error) {
+	s.held -= len(s.unread)
+	s.unread, s.end = nil, err
 }
 
-// finish says that nothing more comes.
+// finish sends EOF to the reader.
 func (s *stream) finish() {
 	if !s.finished {
 		s.finished = true
@@ -111,11 +111,11 @@ func (s *stream) reset() {
 	}
 }
 
-// hush is the reader's end of the stream.
-func (s *stream) hush() {
-	s.deaf = true
-	if len(s.got) > 0 {
-		s.lose(syscall.ECONNRESET)
+// closeRead closes the reader's side. Unread data resets the connection.
+func (s *stream) closeRead() {
+	s.readClosed = true
+	if len(s.unread) > 0 {
+		s.abort(syscall.ECONNRESET)
 		s.back.reset()
 	}
 	if s.end != nil {
