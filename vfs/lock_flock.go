@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// lockFile uses flock, which the kernel releases when the process ends. The file itself stays: removing it would
-// let two processes each hold a lock on a file of this name.
+// lockFile uses flock, which the kernel releases when the process exits. The file is never removed: otherwise two
+// processes could each lock a different file with this name.
 func lockFile(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
@@ -36,8 +36,8 @@ func lockFile(name string) (io.Closer, error) {
 // flock is a lock that is held.
 type flock struct{ *os.File }
 
-// Close releases the lock before it closes the file. If the program has just started another one, that has the file
-// open, too, for a moment, and would hold the lock for as long.
+// Close unlocks explicitly before it closes the file. A child process that was just forked briefly shares the
+// descriptor, and would keep holding the lock.
 func (l flock) Close() error {
 	return errors.Join(syscall.Flock(int(l.Fd()), syscall.LOCK_UN), l.File.Close())
 }

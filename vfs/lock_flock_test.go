@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// TestLockOfAProgramThatStartsOthers: a process that has just been started has all files of its parent, until it begins
-// with its own program. A lock that the parent gives up meanwhile is free.
+// TestLockOfAProgramThatStartsOthers: a forked child shares its parent's descriptors until it calls exec. A lock that
+// the parent releases meanwhile must be free.
 func TestLockOfAProgramThatStartsOthers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "lock")
 	first, err := lockFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	child, err := syscall.Dup(int(first.(flock).Fd())) // what the child has
+	child, err := syscall.Dup(int(first.(flock).Fd())) // the child's descriptor
 	if err != nil {
 		t.Fatal(err)
 	}

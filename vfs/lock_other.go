@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// lockFile makes the file and removes it when the lock is closed. This system has no lock that ends with the
-// process: after a crash the operator removes the file, which the error names.
+// lockFile creates the file, and removes it when the lock is closed. This system has no lock that is released on
+// process exit, so after a crash the operator must remove the file named in the error.
 func lockFile(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm)
 	if errors.Is(err, fs.ErrExist) {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// lockFile opens the file for nobody else; Windows closes it when the process ends.
+// lockFile opens the file with exclusive access. Windows closes it when the process exits.
 func lockFile(name string) (io.Closer, error) {
 	const sharingViolation = syscall.Errno(32)
 	p, err := syscall.UTF16PtrFromString(name)

@@ -14,8 +14,8 @@ import (
 
 // OS is the operating system's file system. Its errors are *fs.PathError or *os.LinkError, which name the path.
 //
-// While a lock is held, operations in the lock file's directory fail if its path has come to lead to another one, as
-// after a mount.
+// While a lock is held, operations in the lock file's directory fail if its path now refers to a different directory,
+// for example after a mount.
 func OS() FS {
 	if simdisk.Installed != nil {
 		return simdisk.Installed.(FS)
@@ -37,7 +37,7 @@ func (osFS) Create(name string) (File, error) {
 
 func (osFS) Open(name string) (File, error) { return openFile(name, os.O_RDWR) }
 
-// checkPins fails if one of the names is in a locked directory that was exchanged.
+// checkPins fails if one of the names is in a locked directory that has been replaced.
 func checkPins(op string, names ...string) error {
 	for _, name := range names {
 		if err := dirpin.Check(filepath.FromSlash(name)); err != nil {
@@ -113,7 +113,7 @@ func (f osFS) MkdirAll(dir string) error {
 			return &fs.PathError{Op: "mkdir", Path: dir, Err: syscall.ENOTDIR}
 		}
 	}
-	// Also when the directory was there: a process that made it may have been killed before it got here.
+	// Sync even if the directory existed: the process that created it may have been killed before its sync.
 	return f.SyncDir(parent)
 }
 

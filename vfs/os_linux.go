@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// osFile syncs with fdatasync, which spares the journal commit that fsync makes for the time of last modification.
+// osFile syncs with fdatasync, which avoids the journal commit that fsync needs for the modification time.
 type osFile struct {
 	*os.File
 	conn      syscall.RawConn
@@ -31,7 +31,8 @@ func newOSFile(f *os.File) (File, error) {
 	return of, nil
 }
 
-// Allocate does not write: the blocks are marked, and a sync after the first write to each has to unmark it.
+// Allocate writes nothing: the extents are marked unwritten, so the sync after the first write to each must also update
+// metadata.
 func (f *osFile) Allocate(size int64) error {
 	var err error
 	if closed := f.conn.Control(func(fd uintptr) {
@@ -49,8 +50,8 @@ func (f *osFile) Allocate(size int64) error {
 	return nil
 }
 
-// Sync goes through RawConn, and not through Fd, because that keeps the descriptor from being closed and given
-// to another file meanwhile.
+// Sync uses RawConn rather than Fd, so that the descriptor cannot be closed and reused for another file during the
+// call.
 func (f *osFile) Sync() error {
 	if err := f.conn.Control(f.fdatasync); err != nil {
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: fs.ErrClosed}

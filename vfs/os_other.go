@@ -7,10 +7,10 @@ import (
 	"os"
 )
 
-// osFile syncs with what os.File.Sync is on this system; on macOS that is F_FULLFSYNC.
+// osFile syncs with os.File.Sync, which is F_FULLFSYNC on macOS.
 type osFile struct{ *os.File }
 
-// Allocate is not there on all systems, nor where it is the same everywhere.
+// Allocate is unsupported: preallocation is missing on some of these systems, and differs among the others.
 func (f *osFile) Allocate(int64) error { return errors.ErrUnsupported }
 
 func newOSFile(f *os.File) (File, error) { return &osFile{f}, nil }

@@ -20,7 +20,7 @@ func TestOSSyncAllocatesNothing(t *testing.T) {
 	defer f.Close()
 	b := []byte("x")
 	least := 1e9
-	for range 10 { // all goroutines' are counted: at times the runtime and package testing have some to make
+	for range 10 { // retried: allocations of all goroutines count, including the runtime's and package testing's
 		if least = min(least, testing.AllocsPerRun(3, func() { f.WriteAt(b, 0); f.Sync() })); least == 0 {
 			return
 		}

@@ -4,5 +4,5 @@ package vfs
 
 import "os"
 
-// syncDir does nothing: these systems cannot sync a directory, they order the changes of names themselves.
+// syncDir does nothing: these systems cannot sync a directory, and order directory updates themselves.
 func syncDir(*os.File) error { return nil }

@@ -27,16 +27,16 @@ func (c CrashConfig) keep() bool {
 	return c.Rand.Float64() < c.Probability
 }
 
-// tear returns what of a change survives that is made to what is there.
-func (c CrashConfig) tear(ch change, is *contents) change {
+// tear returns ch, or with probability Tear a torn version of it that keeps part of the sector in current.
+func (c CrashConfig) tear(ch change, current *contents) change {
 	if c.Tear == 0 || ch.sector < 0 || c.Rand.Float64() >= c.Tear {
 		return ch
 	}
-	torn, new := *is.sector(ch.sector), ch.data
+	torn, new := *current.sector(ch.sector), ch.data
 	if new == nil {
 		new = &zeroes
 	}
-	first, end := differ(&torn, new)
+	first, end := diffRange(&torn, new)
 	if first == end {
 		return ch
 	}
@@ -49,9 +49,8 @@ func (c CrashConfig) tear(ch change, is *contents) change {
 	return ch
 }
 
-// differ returns from where and up to where two sectors have other bytes. To tear one elsewhere leaves all of one
-// of them.
-func differ(a, b *sector) (first, end int) {
+// diffRange returns the range in which two sectors differ. A tear outside it would just yield one of the two sectors.
+func diffRange(a, b *sector) (first, end int) {
 	for end = sectorBytes; end > 0 && a[end-1] == b[end-1]; end-- {
 	}
 	for first < end && a[first] == b[first] {
@@ -94,7 +93,7 @@ func (d *FS) crashCloneLocked(c CrashConfig) *FS {
 				c.tear(ch, &after).apply(&after)
 			}
 		}
-		// A sector can survive beyond the size that would show it.
+		// A sector can survive although the size change that covers it was lost.
 		after.resize(after.size)
 		return &inode{now: after, durable: after.clone()}
 	})
@@ -131,7 +130,7 @@ func (d *FS) KillClone() *FS {
 	return clone
 }
 
-// cloneNames clones each file once, in the order of the names: the order in which chance is asked must not vary.
+// cloneNames clones each file once, in name order, so that random numbers are drawn in a deterministic order.
 func cloneNames(names map[string]*inode, cloned map[*inode]*inode, f func(*inode) *inode) map[string]*inode {
 	clone := make(map[string]*inode, len(names))
 	for _, name := range sortedNames(names) {

@@ -20,7 +20,7 @@ var zeroes sector
 // contents are a file's bytes at one time.
 type contents struct {
 	size    int64
-	sectors []*sector // of all that is below size, perhaps with nils missing at the end
+	sectors []*sector // the sectors below size; trailing nil sectors may be omitted
 }
 
 func (c *contents) sector(i int64) *sector {
@@ -39,7 +39,7 @@ func (c *contents) set(i int64, s *sector) {
 	}
 }
 
-// resize cuts the bytes from size on, or adds zeros.
+// resize truncates the contents to size, or extends them with zeros.
 func (c *contents) resize(size int64) {
 	c.size = size
 	whole, part := size/sectorBytes, size%sectorBytes
@@ -67,12 +67,12 @@ func (c *contents) flip(offset int64, mask byte) {
 	c.set(offset/sectorBytes, &s)
 }
 
-// inode is a file, whatever its names.
+// inode is a file, independent of its names.
 type inode struct {
-	now      contents // as programs see it
-	durable  contents // as a crash leaves it, before unsynced
-	unsynced []change // what makes now of durable, in order
-	name     string   // that it has now, or had last
+	now      contents // what reads return
+	durable  contents // what survives any crash
+	unsynced []change // the changes from durable to now, in order
+	name     string   // current or last name
 }
 
 // change is a sector that was written, or a size that was set.
@@ -80,7 +80,7 @@ type change struct {
 	sector int64 // -1: size
 	data   *sector
 	size   int64
-	lost   bool // a Sync failed to make it durable: it may have got to the platter, but no Sync will bring it there
+	lost   bool // its Sync failed: it may have reached the disk, but no later Sync writes it
 }
 
 func (ch change) apply(c *contents) {
@@ -138,7 +138,7 @@ func isZero(b []byte) bool {
 	return true
 }
 
-// sync makes durable what no earlier Sync has failed on.
+// sync makes all changes durable, except those whose earlier Sync failed.
 func (n *inode) sync() {
 	anyLost := false
 	for _, ch := range n.unsynced {
@@ -159,8 +159,8 @@ func (n *inode) sync() {
 	n.unsynced = slices.DeleteFunc(n.unsynced, func(ch change) bool { return !ch.lost || synced[ch.sector] })
 }
 
-// lose is what a failed Sync does: the changes count as clean though they may not be durable.
-func (n *inode) lose() {
+// failSync models a failed Sync: the changes are marked clean although they may not be durable.
+func (n *inode) failSync() {
 	for i := range n.unsynced {
 		n.unsynced[i].lost = true
 	}
@@ -181,7 +181,7 @@ type file struct {
 	closed bool
 }
 
-// opened is the result of an opening that ended with err.
+// opened returns f, or err if opening it failed.
 func (f *file) opened(err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
@@ -192,15 +192,15 @@ func (f *file) opened(err error) (vfs.File, error) {
 	return f, nil
 }
 
-// nameNow is the name that hooks and errors report: a file that was renamed is known by its new one.
-func (f *file) nameNow() string {
+// currentName returns the name that hooks and errors report, which follows renames.
+func (f *file) currentName() string {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
 	return f.inode.name
 }
 
 func (f *file) do(op Op, run func() error) error {
-	return f.disk.do(op, f.nameNow(), func() error {
+	return f.disk.do(op, f.currentName(), func() error {
 		if f.closed {
 			return fs.ErrClosed
 		}
@@ -230,7 +230,7 @@ func (f *file) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// WriteAt implements vfs.File. On a full disk it writes what there is space for.
+// WriteAt implements vfs.File. On a full disk it writes as much as fits.
 func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 	ran := false
 	err = f.do(OpWriteAt, func() error {
@@ -240,13 +240,13 @@ func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 		}
 		var full error
 		n = len(b)
-		if room := f.inode.now.size + f.disk.freeBytesLocked() - off; int64(n) > room {
-			n, full = int(max(room, 0)), syscall.ENOSPC
+		if available := f.inode.now.size + f.disk.freeBytesLocked() - off; int64(n) > available {
+			n, full = int(max(available, 0)), syscall.ENOSPC
 		}
 		f.inode.write(b[:n], off)
 		return full
 	})
-	if err == nil && !ran { // a hook pretends
+	if err == nil && !ran { // a hook faked success
 		n = len(b)
 	}
 	return n, err
@@ -263,7 +263,7 @@ func (f *file) Sync() error {
 	if err != nil && !ran {
 		f.disk.mu.Lock()
 		defer f.disk.mu.Unlock()
-		f.inode.lose()
+		f.inode.failSync()
 	}
 	return err
 }

@@ -13,20 +13,20 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// FS is a disk. It is safe for concurrent use.
+// FS is an in-memory disk. It is safe for concurrent use.
 type FS struct {
 	mu       sync.Mutex // guards everything below, and every inode
 	hook     Hook
 	capacity int64 // in bytes; zero: no limit
 	dirs     map[string]bool
-	names    map[string]*inode // as programs see them
-	durable  map[string]*inode // as a crash leaves them, before pending
-	pending  []nameOp          // what makes names of durable, in order
+	names    map[string]*inode // the visible names
+	durable  map[string]*inode // the names that survive any crash
+	pending  []nameOp          // the changes from durable to names, in order
 	locks    map[string]bool
 	crashed  bool // see Crash
 }
 
-// nameOp is a change of names that is not durable yet: a removal, a creation, or both at once for a rename.
+// nameOp is a directory update that is not durable yet: a removal, a creation, or both at once for a rename.
 type nameOp struct {
 	removed, added string // empty: none
 	file           *inode
@@ -41,8 +41,8 @@ func (o nameOp) apply(names map[string]*inode) {
 	}
 }
 
-// in reports whether o changes one of the directories.
-func (o nameOp) in(dirs map[string]bool) bool {
+// touches reports whether o changes one of the directories.
+func (o nameOp) touches(dirs map[string]bool) bool {
 	return o.removed != "" && dirs[path.Dir(o.removed)] || o.added != "" && dirs[path.Dir(o.added)]
 }
 
@@ -73,7 +73,7 @@ func (d *FS) Used() (bytes int64) {
 	return bytes
 }
 
-// do runs one operation: the hook first, then op under the lock. A hook that returns ErrPretend skips op.
+// do runs one operation: the hook first, then f under the lock. A hook that returns ErrPretend skips f.
 func (d *FS) do(op Op, name string, f func() error) error {
 	err := d.callHook(op, name)
 	if err == nil {
@@ -88,7 +88,7 @@ func (d *FS) do(op Op, name string, f func() error) error {
 	return pathError(op, name, err)
 }
 
-// callHook calls without the lock, so that a hook may use the disk or wait.
+// callHook calls the hook without the lock, so that it may use the disk or block.
 func (d *FS) callHook(op Op, name string) error {
 	d.mu.Lock()
 	hook := d.hook
@@ -238,15 +238,15 @@ func (d *FS) SyncDir(dir string) error {
 	})
 }
 
-// syncNamesLocked makes the changes in dir durable. A rename between two directories becomes so with either of them,
-// and takes with it what was changed before in the other: else a crash could bring the old name back beside the new
+// syncNamesLocked makes the changes in dir durable. A rename between two directories becomes durable when either is
+// synced, along with all earlier changes in the other: otherwise a crash could bring back the old name beside the new
 // one.
 func (d *FS) syncNamesLocked(dir string) {
 	dirs := map[string]bool{dir: true}
 	keep := make([]bool, len(d.pending))
 	for i := len(d.pending) - 1; i >= 0; i-- {
 		o := d.pending[i]
-		if keep[i] = !o.in(dirs); keep[i] {
+		if keep[i] = !o.touches(dirs); keep[i] {
 			continue
 		}
 		for _, name := range []string{o.removed, o.added} {
@@ -255,15 +255,15 @@ func (d *FS) syncNamesLocked(dir string) {
 			}
 		}
 	}
-	var left []nameOp
+	var remaining []nameOp
 	for i, o := range d.pending {
 		if keep[i] {
-			left = append(left, o)
+			remaining = append(remaining, o)
 		} else {
 			o.apply(d.durable)
 		}
 	}
-	d.pending = left
+	d.pending = remaining
 }
 
 // Lock implements vfs.FS. A clone has no locks: the processes that held them are gone.
@@ -308,11 +308,11 @@ func (d *FS) freeBytesLocked() int64 {
 	if d.capacity == 0 {
 		return 1 << 62
 	}
-	room := d.capacity
+	free := d.capacity
 	for _, n := range d.names {
-		room -= n.now.size
+		free -= n.now.size
 	}
-	return max(room, 0)
+	return max(free, 0)
 }
 
 // Flip inverts the bits of mask in one stored byte, in both the visible and the durable state, to simulate corruption.

@@ -42,10 +42,10 @@ func write(t *testing.T, f vfs.File, off int64, b string) {
 	ok(t, err)
 }
 
-// fill is n sectors of one letter.
+// fill returns n sectors of one letter.
 func fill(letter string, n int) string { return strings.Repeat(letter, n*512) }
 
-// letters is the first byte of each sector of a file, or "none" if there is no file; a zero shows as a dot.
+// letters returns the first byte of each sector of a file, or "none" if there is no file. A zero shows as a dot.
 func letters(t *testing.T, d *memfs.FS, name string) string {
 	t.Helper()
 	f, err := d.Open(name)
@@ -69,7 +69,7 @@ func letters(t *testing.T, d *memfs.FS, name string) string {
 	return s.String()
 }
 
-// outcomes is what a file may look like after a crash, and how often of n.
+// outcomes simulates n crashes, and counts how often each content of the file results.
 func outcomes(t *testing.T, d *memfs.FS, name string, n uint64) map[string]int {
 	m := make(map[string]int)
 	for seed := range n {
@@ -123,7 +123,7 @@ func TestSectorKeepsAnyOfItsUnsyncedVersions(t *testing.T) {
 	}
 }
 
-// torn returns the beginning of file f as a crash leaves it that tears what is not synced.
+// torn returns the first n bytes of file f after a crash that tears unsynced sectors.
 func torn(t *testing.T, d *memfs.FS, seed uint64, n int) []byte {
 	t.Helper()
 	clone := d.CrashClone(memfs.CrashConfig{Probability: 1, Tear: 1, Rand: rand.New(rand.NewPCG(seed, 0))})
@@ -165,8 +165,7 @@ func TestTornSectorsKeepWhatWasThere(t *testing.T) {
 	}
 }
 
-// What is written is often a few bytes, and the rest of their sector is as it was: a tear is among those few, or
-// it would be none.
+// A write often changes only a few bytes of a sector. The tear must fall among those, or it would have no effect.
 func TestTearsAreInWhatWasWritten(t *testing.T) {
 	d := memfs.New()
 	f := create(t, d, "f")
@@ -205,7 +204,7 @@ func TestHooksKnowFilesByTheirNewNames(t *testing.T) {
 	ok(t, err)
 	ok(t, again.Sync())
 	if got := strings.Join(names, " "); got != "old new new new new" {
-		t.Errorf("the hook was told of %s", got)
+		t.Errorf("the hook saw %s", got)
 	}
 }
 
@@ -230,7 +229,7 @@ func TestNamesAreDurableWithSyncDir(t *testing.T) {
 	f := create(t, d, "a")
 	write(t, f, 0, fill("a", 1))
 	ok(t, f.Sync())
-	want(t, letters(t, lost(d), "a"), "none") // its contents are, and it cannot be found
+	want(t, letters(t, lost(d), "a"), "none") // its contents are durable, but its name is not
 	ok(t, d.SyncDir("."))
 	want(t, letters(t, lost(d), "a"), "a")
 	ok(t, d.Rename("a", "b"))
@@ -300,7 +299,7 @@ func TestD3_SyncSucceedsAfterAFailedOneAndTheDataIsGone(t *testing.T) {
 	if got := outcomes(t, d, "a", 50); got["ab"] == 0 || got[".b"] == 0 || len(got) != 2 {
 		t.Fatalf("got %v", got)
 	}
-	write(t, f, 0, fill("c", 1)) // writing it anew does
+	write(t, f, 0, fill("c", 1)) // rewriting it does
 	ok(t, f.Sync())
 	want(t, letters(t, lost(d), "a"), "cb")
 }
@@ -388,7 +387,7 @@ func TestFlip(t *testing.T) {
 		g.ReadAt(b, 0)
 		want(t, string(b), "aac")
 	}
-	b := make([]byte, 3) // a clone is a disk of its own
+	b := make([]byte, 3) // a clone is independent of the original
 	g, err := c.Open("a")
 	ok(t, err)
 	g.ReadAt(b, 0)
@@ -442,7 +441,7 @@ func TestHookMayUseTheDisk(t *testing.T) {
 	want(t, letters(t, clone, "a"), "") // before the write
 }
 
-// TestCrash: a process that outlives the crash of its machine in a test is not told that anything is durable.
+// TestCrash: code that keeps running after a simulated crash never gets a successful sync.
 func TestCrash(t *testing.T) {
 	d := memfs.New()
 	f, err := d.Create("a")

@@ -28,7 +28,7 @@ func Test(t *testing.T, newFS func(t *testing.T) (d vfs.FS, dir string)) {
 		{"allocate", testAllocate},
 		{"remove", testRemove},
 		{"rename", testRename},
-		{"list and folders", testListAndFolders},
+		{"list and directories", testListAndDirectories},
 		{"lock", testLock},
 		{"close", testClose},
 		{"errors name the path", testErrorsNameThePath},
@@ -82,8 +82,8 @@ func (f *fixture) write(file vfs.File, off int64, text string) {
 	}
 }
 
-// holds checks a file's size and all of its bytes.
-func (f *fixture) holds(file vfs.File, want string) {
+// wantContents checks a file's size and all of its bytes.
+func (f *fixture) wantContents(file vfs.File, want string) {
 	f.Helper()
 	size, err := file.Size()
 	f.ok(err)
@@ -95,21 +95,21 @@ func (f *fixture) holds(file vfs.File, want string) {
 	}
 }
 
-// named checks the contents of the file that has a name.
-func (f *fixture) named(name, want string) {
+// wantFile opens the named file and checks its contents.
+func (f *fixture) wantFile(name, want string) {
 	f.Helper()
 	file, err := f.fs.Open(f.path(name))
 	f.ok(err)
-	f.holds(file, want)
+	f.wantContents(file, want)
 	f.ok(file.Close())
 }
 
-func (f *fixture) lists(dir string, want ...string) {
+func (f *fixture) wantList(dir string, want ...string) {
 	f.Helper()
 	got, err := f.fs.List(dir)
 	f.ok(err)
 	if !slices.Equal(got, want) {
-		f.Fatalf("folder lists %q, want %q", got, want)
+		f.Fatalf("directory contains %q, want %q", got, want)
 	}
 }
 
@@ -117,7 +117,7 @@ func testCreateAndOpen(f *fixture) {
 	_, err := f.fs.Open(f.path("a"))
 	f.is(err, fs.ErrNotExist)
 	a := f.create("a", "one")
-	f.holds(a, "one")
+	f.wantContents(a, "one")
 	_, err = f.fs.Create(f.path("a"))
 	f.is(err, fs.ErrExist)
 	_, err = f.fs.Create(f.path("no/a"))
@@ -127,20 +127,20 @@ func testCreateAndOpen(f *fixture) {
 	f.write(again, 0, "ONE")
 	f.ok(again.Sync())
 	f.ok(again.Close())
-	f.holds(a, "ONE")
+	f.wantContents(a, "ONE")
 	_, err = f.fs.Open(f.path("a/b"))
 	if err == nil {
-		f.Fatal("a file was opened as a folder")
+		f.Fatal("a file was opened as a directory")
 	}
 }
 
 func testReadAndWrite(f *fixture) {
 	a := f.create("a", "")
-	f.holds(a, "")
+	f.wantContents(a, "")
 	f.write(a, 3, "def")
-	f.holds(a, "\x00\x00\x00def")
+	f.wantContents(a, "\x00\x00\x00def")
 	f.write(a, 0, "abc")
-	f.holds(a, "abcdef")
+	f.wantContents(a, "abcdef")
 	b := make([]byte, 2)
 	n, err := a.ReadAt(b, 4)
 	if n != 2 || err != nil && err != io.EOF || string(b) != "ef" {
@@ -151,30 +151,30 @@ func testReadAndWrite(f *fixture) {
 		f.Fatalf("read %d bytes at the end, %v", n, err)
 	}
 	if n, err = a.ReadAt(b, 100); n != 0 || err != io.EOF {
-		f.Fatalf("read %d bytes behind the end, %v", n, err)
+		f.Fatalf("read %d bytes past the end, %v", n, err)
 	}
 	if _, err = a.ReadAt(b, -1); err == nil {
-		f.Fatal("read before the beginning")
+		f.Fatal("a read at a negative offset succeeded")
 	}
 	if _, err = a.WriteAt(b, -1); err == nil {
-		f.Fatal("wrote before the beginning")
+		f.Fatal("a write at a negative offset succeeded")
 	}
 	long := strings.Repeat("0123456789", 1000)
 	f.write(a, 1, long)
 	f.write(a, 700, "------")
-	f.holds(a, "a"+long[:699]+"------"+long[705:])
+	f.wantContents(a, "a"+long[:699]+"------"+long[705:])
 }
 
 func testTruncate(f *fixture) {
 	a := f.create("a", strings.Repeat("x", 2000))
 	f.ok(a.Truncate(700))
-	f.holds(a, strings.Repeat("x", 700))
-	f.ok(a.Truncate(1500)) // what was cut off must not come back
-	f.holds(a, strings.Repeat("x", 700)+strings.Repeat("\x00", 800))
+	f.wantContents(a, strings.Repeat("x", 700))
+	f.ok(a.Truncate(1500)) // truncated bytes must not reappear
+	f.wantContents(a, strings.Repeat("x", 700)+strings.Repeat("\x00", 800))
 	f.ok(a.Truncate(0))
-	f.holds(a, "")
+	f.wantContents(a, "")
 	f.ok(a.Truncate(3))
-	f.holds(a, "\x00\x00\x00")
+	f.wantContents(a, "\x00\x00\x00")
 	f.ok(a.Sync())
 }
 
@@ -185,11 +185,11 @@ func testAllocate(f *fixture) {
 	} else {
 		f.ok(err)
 	}
-	f.holds(a, "one"+strings.Repeat("\x00", 4997))
+	f.wantContents(a, "one"+strings.Repeat("\x00", 4997))
 	f.ok(a.Sync())
 	f.write(a, 4000, "two")
-	f.ok(a.Allocate(4001)) // it has that already
-	f.holds(a, "one"+strings.Repeat("\x00", 3997)+"two"+strings.Repeat("\x00", 997))
+	f.ok(a.Allocate(4001)) // already that large
+	f.wantContents(a, "one"+strings.Repeat("\x00", 3997)+"two"+strings.Repeat("\x00", 997))
 	f.ok(a.Close())
 	f.is(a.Allocate(1), fs.ErrClosed)
 }
@@ -200,10 +200,10 @@ func testRemove(f *fixture) {
 	f.ok(f.fs.Remove(f.path("a")))
 	_, err := f.fs.Open(f.path("a"))
 	f.is(err, fs.ErrNotExist)
-	f.holds(a, "one") // open files outlive their name
+	f.wantContents(a, "one") // open files outlive their name
 	f.create("a", "two")
-	f.named("a", "two")
-	f.holds(a, "one")
+	f.wantFile("a", "two")
+	f.wantContents(a, "one")
 }
 
 func testRename(f *fixture) {
@@ -211,23 +211,23 @@ func testRename(f *fixture) {
 	a := f.create("a", "one")
 	f.create("b", "two")
 	f.ok(f.fs.Rename(f.path("a"), f.path("b")))
-	f.lists(f.dir, "b")
-	f.named("b", "one")
+	f.wantList(f.dir, "b")
+	f.wantFile("b", "one")
 	f.write(a, 0, "1")
-	f.named("b", "1ne")
+	f.wantFile("b", "1ne")
 	f.ok(f.fs.Rename(f.path("b"), f.path("b")))
-	f.named("b", "1ne")
+	f.wantFile("b", "1ne")
 	f.ok(f.fs.MkdirAll(f.path("d")))
 	f.ok(f.fs.Rename(f.path("b"), f.path("d/c")))
-	f.lists(f.dir, "d")
-	f.named("d/c", "1ne")
+	f.wantList(f.dir, "d")
+	f.wantFile("d/c", "1ne")
 	f.is(f.fs.Rename(f.path("d/c"), f.path("no/c")), fs.ErrNotExist)
 	f.ok(f.fs.SyncDir(f.dir))
 	f.ok(f.fs.SyncDir(f.path("d")))
 }
 
-func testListAndFolders(f *fixture) {
-	f.lists(f.dir)
+func testListAndDirectories(f *fixture) {
+	f.wantList(f.dir)
 	_, err := f.fs.List(f.path("no"))
 	f.is(err, fs.ErrNotExist)
 	f.is(f.fs.SyncDir(f.path("no")), fs.ErrNotExist)
@@ -236,16 +236,16 @@ func testListAndFolders(f *fixture) {
 	for _, name := range []string{"b", "a", "x/c", "x/y/d"} {
 		f.create(name, "")
 	}
-	f.lists(f.dir, "a", "b", "x")
-	f.lists(f.path("x"), "c", "y")
-	f.lists(f.path("x/y"), "d")
+	f.wantList(f.dir, "a", "b", "x")
+	f.wantList(f.path("x"), "c", "y")
+	f.wantList(f.path("x/y"), "d")
 	if f.fs.MkdirAll(f.path("a")) == nil || f.fs.MkdirAll(f.path("a/z")) == nil {
-		f.Fatal("a file became a folder")
+		f.Fatal("a file became a directory")
 	}
 	_, err = f.fs.Create(f.path("x"))
 	f.is(err, fs.ErrExist)
 	if _, err := f.fs.Open(f.path("x")); err == nil {
-		f.Fatal("a folder was opened as a file")
+		f.Fatal("a directory was opened as a file")
 	}
 }
 
@@ -275,7 +275,7 @@ func testClose(f *fixture) {
 	f.is(a.Sync(), fs.ErrClosed)
 	f.is(a.Truncate(0), fs.ErrClosed)
 	f.is(a.Close(), fs.ErrClosed)
-	f.named("a", "one")
+	f.wantFile("a", "one")
 }
 
 func testErrorsNameThePath(f *fixture) {
