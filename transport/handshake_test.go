@@ -22,11 +22,11 @@ func TestHelloIsRefused(t *testing.T) {
 		c.Peers = map[raft.NodeID]string{1: "127.0.0.1:1", 3: "127.0.0.1:1"}
 		c.Admit = func(peer raft.NodeID, incarnation uint64) error {
 			if peer == 9 {
-				return fmt.Errorf("%w: n9 was removed; erase its data folder and add it as a new member",
+				return fmt.Errorf("%w: n9 was removed; erase its data directory and add it as a new member",
 					ErrUnknownSender)
 			}
 			if peer == 3 && incarnation != 7 {
-				return fmt.Errorf("n3 has lost its data folder, incarnation %d instead of 7; add it as a new member",
+				return fmt.Errorf("n3 has lost its data directory, incarnation %d instead of 7; add it as a new member",
 					incarnation)
 			}
 			return nil
@@ -50,7 +50,7 @@ func TestHelloIsRefused(t *testing.T) {
 		{"own id", hello(right, func(h *wire.Hello) { h.From = 2 }), wire.UnknownSender, "duplicate member ID"},
 		{"nobody", hello(right, func(h *wire.Hello) { h.From = 0 }), wire.UnknownSender, "IDs start at 1"},
 		{"wiped", hello(right, func(h *wire.Hello) { h.From, h.Incarnation = 3, 8 }), wire.WrongIncarnation,
-			"n3 has lost its data folder"},
+			"n3 has lost its data directory"},
 		{"later version", laterVersion, wire.WrongVersion, "2, this member speaks 1"},
 	} {
 		for range 3 {
