@@ -89,7 +89,7 @@ func (b *backupBench) puts(ctx context.Context, system, dir string) (err error) 
 	if system != "archive" {
 		return nil
 	}
-	// Polling the archive takes CPU, so the lag is measured apart from the throughput.
+	// Polling the archive takes CPU, so the lag is measured separately from the throughput.
 	loading, stop := context.WithCancel(ctx)
 	stopped := make(chan Result)
 	go func() { stopped <- load.until(loading) }()
@@ -108,8 +108,8 @@ func (b *backupBench) longestLag(ctx context.Context, c *serverCluster, archive 
 	}
 	var pending []probe
 	var longest time.Duration
-	for began := time.Now(); time.Since(began) < b.length || len(pending) > 0; sleep(ctx, 50*time.Millisecond) {
-		if time.Since(began) < b.length {
+	for started := time.Now(); time.Since(started) < b.length || len(pending) > 0; sleep(ctx, 50*time.Millisecond) {
+		if time.Since(started) < b.length {
 			r, err := c.client.kv().Put(ctx, &pb.PutRequest{Key: []byte("probe")})
 			if err != nil {
 				return 0, err
@@ -117,7 +117,7 @@ func (b *backupBench) longestLag(ctx context.Context, c *serverCluster, archive 
 			pending = append(pending, probe{r.Header.Revision, time.Now()})
 		}
 		archived, err := archivedRevision(ctx, archive)
-		if ctx.Err() != nil || time.Since(began) > b.length+time.Minute {
+		if ctx.Err() != nil || time.Since(started) > b.length+time.Minute {
 			return 0, errors.Join(errors.New("the archive did not catch up"), err, ctx.Err())
 		}
 		for ; len(pending) > 0 && pending[0].revision <= archived; pending = pending[1:] {

@@ -75,9 +75,9 @@ func (b *backupBench) backUp(ctx context.Context, megabytes int, dir, file, arch
 		return b.command(ctx, section, "snapshot", b.balsa, "snapshot", "save", file, "--endpoints", endpoint)
 	})
 	step("archive", []string{"--backup-url", archive}, func(*serverCluster) error {
-		for began := time.Now(); ctx.Err() == nil && time.Since(began) < serverTimeout; sleep(ctx, time.Second/10) {
+		for started := time.Now(); ctx.Err() == nil && time.Since(started) < serverTimeout; sleep(ctx, time.Second/10) {
 			if revision, _ := archivedRevision(ctx, archive); revision > 1 {
-				b.results.add(section, "time, s", "archive", time.Since(began).Seconds())
+				b.results.add(section, "time, s", "archive", time.Since(started).Seconds())
 				return nil
 			}
 		}
@@ -91,7 +91,7 @@ func (b *backupBench) command(ctx context.Context, section section, system strin
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	began := time.Now()
+	started := time.Now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (b *backupBench) command(ctx context.Context, section section, system strin
 	if !cmd.ProcessState.Success() {
 		return fmt.Errorf("%v: %w: %s", command, context.Cause(running), &stderr)
 	}
-	b.results.add(section, "time, s", system, time.Since(began).Seconds())
+	b.results.add(section, "time, s", system, time.Since(started).Seconds())
 	b.results.add(section, "CPU, s", system, (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
 	b.results.add(section, "peak memory, MiB", system, peak)
 	return nil

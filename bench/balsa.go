@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 )
 
-// leaderTimeout is how long a cluster may take until it has a leader.
+// leaderTimeout is how long a cluster may take to elect a leader.
 const leaderTimeout = 30 * time.Second
 
 // counter is the state machine of Balsa's members. It counts the commands.
@@ -46,13 +46,13 @@ func (c *counter) Restore(r io.Reader) error {
 	return err
 }
 
-// balsaMachine is a state machine that tells how many commands it has executed.
+// balsaMachine is a state machine that reports how many commands it has applied.
 type balsaMachine interface {
 	balsa.StateMachine[[]byte, struct{}]
-	executed() uint64
+	appliedCount() uint64
 }
 
-func (c *counter) executed() uint64 { return c.n.Load() }
+func (c *counter) appliedCount() uint64 { return c.n.Load() }
 
 type balsaCluster struct {
 	nodes    []*balsa.Node[[]byte, struct{}]
@@ -65,7 +65,7 @@ func startBalsa(dir string) (*cluster, error) {
 	return startBalsaWith(dir, nil)
 }
 
-// startBalsaTLS starts three members that speak TLS.
+// startBalsaTLS starts three members that use TLS.
 func startBalsaTLS(dir string) (*cluster, error) {
 	c, err := newCertificates(dir)
 	if err != nil {
@@ -86,7 +86,7 @@ func startBalsaWith(dir string, tls *balsa.TLS) (*cluster, error) {
 	return c.cluster(), nil
 }
 
-// openBalsa starts members with the defaults, as a program would. tls may be nil.
+// openBalsa starts members with the default settings, as an application would. tls may be nil.
 func openBalsa(dir string, n int, newMachine func() balsaMachine, tls *balsa.TLS) (*balsaCluster, error) {
 	members, err := balsaMembers(n)
 	if err != nil {
@@ -139,7 +139,7 @@ func balsaWrite(n *balsa.Node[[]byte, struct{}]) func(context.Context, []byte) e
 	}
 }
 
-// balsaMembers returns members at ports that are free at this moment.
+// balsaMembers returns members on ports that are currently free.
 func balsaMembers(n int) (members []balsa.Member, err error) {
 	ports, err := freePorts(n)
 	for i, port := range ports {
@@ -173,7 +173,7 @@ func (c *balsaCluster) awaitLeader() (*balsa.Node[[]byte, struct{}], error) {
 
 func (c *balsaCluster) applied() (all []uint64) {
 	for _, m := range c.machines {
-		all = append(all, m.executed())
+		all = append(all, m.appliedCount())
 	}
 	return all
 }

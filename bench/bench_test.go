@@ -24,7 +24,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestMain lets the test's own program be the process that bench starts for each system.
+// TestMain lets the test binary act as the process that bench starts for each system.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "-only" || os.Args[1] == childCommand || os.Args[1] == floorCommand) {
 		main()
@@ -33,12 +33,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// errUnlucky is the error of a measurement that may have had bad luck: the machine stood still for its 120 ms, or
-// there was an election.
-var errUnlucky = errors.New("not as it should be")
+// errUnlucky marks a measurement that may have failed by chance: the host stalled during its 120 ms, or there was an
+// election.
+var errUnlucky = errors.New("unexpected result")
 
-// TestSystems: every system starts, performs each operation that it has, and applies on all members what it has
-// acknowledged.
+// TestSystems: every system starts, performs each operation that it supports, and applies all acknowledged writes on
+// all members.
 func TestSystems(t *testing.T) {
 	w := workload{ops: operations, conc: []int{1, 32}, payload: 64, warmUp: 20 * time.Millisecond,
 		length: 120 * time.Millisecond}
@@ -71,7 +71,7 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// TestLost: a system is found out if its members do not apply what it has acknowledged.
+// TestLost: a system whose members do not apply its acknowledged writes is detected.
 func TestLost(t *testing.T) {
 	c := &cluster{applied: func() []uint64 { return []uint64{10, 9, 10} }}
 	err := awaitApplied(c, 10, 20*time.Millisecond)
@@ -80,7 +80,7 @@ func TestLost(t *testing.T) {
 	}
 }
 
-// TestCommand runs the whole program, with processes of its own.
+// TestCommand runs the whole command, with its child processes.
 func TestCommand(t *testing.T) {
 	dir := t.TempDir()
 	output, results := filepath.Join(dir, "report.html"), filepath.Join(dir, "results.json")
@@ -109,7 +109,7 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-// TestScale runs all parts, with processes of their own. Two runs make one report.
+// TestScale runs all parts, with their child processes. Two runs produce one report.
 func TestScale(t *testing.T) {
 	for _, counts := range []*[]int{&callerCounts, &connectionCounts, &memberCounts, &commandSizes} {
 		all := *counts
@@ -179,8 +179,8 @@ func TestGroups(t *testing.T) {
 	checkReport(t, results, map[string]int{"idle": 1, "groups": 3, "per group": 2})
 }
 
-// TestStore measures a store of very few keys, in two runs that make one report. The second run finds a store that the
-// first one has filled.
+// TestStore measures a store of very few keys, in two runs that produce one report. The second run reuses the store
+// that the first one filled.
 func TestStore(t *testing.T) {
 	defer func(all string) { etcdProgram = all }(etcdProgram)
 	etcdProgram = "" // it takes minutes to build
@@ -218,7 +218,7 @@ func TestStore(t *testing.T) {
 	}
 }
 
-// sizes is a server that answers a put with an error unless the value is as long as the key says.
+// sizes is a server that fails a put unless the value has the length encoded in the key.
 type sizes struct{ pb.UnimplementedKVServer }
 
 func (sizes) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
@@ -228,7 +228,7 @@ func (sizes) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	return &pb.PutResponse{}, nil
 }
 
-// TestLean: requests of all sizes arrive, more at once than the server takes, and errors are told.
+// TestLean: requests of all sizes arrive, even beyond the flow control window, and errors are reported.
 func TestLean(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -272,7 +272,7 @@ func TestLean(t *testing.T) {
 	}
 }
 
-// TestLedger: a snapshot does not see what comes after it, and restores what came before it.
+// TestLedger: a snapshot restores the commands before it, and is unaffected by later ones.
 func TestLedger(t *testing.T) {
 	l := newLedger(2 * ledgerChunk)
 	put := func(commands ...string) {
@@ -300,8 +300,8 @@ func TestLedger(t *testing.T) {
 	if err := again.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	if again.executed() != 2 || again.at != ledgerChunk+2 || string(again.chunks[1][:3]) != "ab\x00" ||
+	if again.appliedCount() != 2 || again.at != ledgerChunk+2 || string(again.chunks[1][:3]) != "ab\x00" ||
 		again.chunks[0][0] != 'a' || l.chunks[0][0] != 'c' {
-		t.Errorf("%d commands, the next at %d, %q", again.executed(), again.at, again.chunks[1][:3])
+		t.Errorf("%d commands, the next at %d, %q", again.appliedCount(), again.at, again.chunks[1][:3])
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// checkout is the root of the repository. This command runs in its directory bench.
+// checkout is the root of the repository, relative to the bench directory in which this command runs.
 const checkout = ".."
 
 // buildServer builds the balsa binary from a source tree.
@@ -35,7 +35,7 @@ func buildGo(ctx context.Context, dir, program string) error {
 	return nil
 }
 
-// buildEtcd returns the path of one of etcd's programs. The first call on a machine builds it, which takes minutes.
+// buildEtcd returns the path of one of etcd's binaries. The first call on a host builds it, which takes minutes.
 func buildEtcd(ctx context.Context, program string) (string, error) {
 	dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", program)
 	return filepath.Join(dir, program), err

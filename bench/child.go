@@ -13,21 +13,21 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// childSpec says what a child process measures. The process prints points as lines of JSON.
+// childSpec describes what a child process measures. The process prints points as JSON lines.
 type childSpec struct {
 	Kind           string // see runChild
 	Dir            string
-	Entries        []uint64 // log: the lengths at which it is measured
-	Voters         int      // members
-	State          int      // soak: bytes of the state machine
+	Entries        []uint64 // kind log: the log lengths at which to measure
+	Voters         int      // kind members: the cluster size
+	State          int      // kind soak: the state machine's size in bytes
 	WarmUp, Length time.Duration
 
-	// These are for the kind member, one of three processes. The member that leads makes the writes.
+	// For the kind member, which is one of three processes. The leader issues the writes.
 	Member       balsa.NodeID
 	Members      []balsa.Member
 	Writes, Step uint64
 
-	// These are for the kinds with many groups.
+	// For the kinds with many groups.
 	Section         section
 	System          string
 	Groups, Callers int
@@ -35,7 +35,7 @@ type childSpec struct {
 
 func (s childSpec) String() string { return fmt.Sprintf("%s: %s", s.Section, s.System) }
 
-// point is what a child process has measured of one system in one section.
+// point holds a child process's measurements of one system in one section.
 type point struct {
 	Section section
 	System  string
@@ -45,10 +45,10 @@ type point struct {
 // childCommand is the first argument of a child process.
 const childCommand = "scale-child"
 
-// child runs a child process, and reports its points. setup is about how long it takes apart from its load.
+// child runs a child process, and reports its points. setup is its approximate run time apart from the load.
 func (r *runner) child(ctx context.Context, spec childSpec, setup time.Duration) error {
 	spec.WarmUp, spec.Length = r.warmUp, cmp.Or(spec.Length, r.length)
-	ctx, cancel := context.WithTimeout(ctx, 4*(setup+spec.WarmUp+spec.Length)+time.Minute) // for a cluster that hangs
+	ctx, cancel := context.WithTimeout(ctx, 4*(setup+spec.WarmUp+spec.Length)+time.Minute) // in case the cluster hangs
 	defer cancel()
 	return r.inDirectory(func(dir string) error {
 		spec.Dir = dir
@@ -63,7 +63,7 @@ func (r *runner) childProcess(ctx context.Context, spec childSpec) *exec.Cmd {
 	return r.benchProcess(ctx, "", childCommand, string(text))
 }
 
-// runChild does what the childSpec in its input says.
+// runChild runs the measurement that its childSpec argument describes.
 func runChild(args []string, stdin io.Reader, stdout io.Writer) error {
 	var spec childSpec
 	if len(args) != 1 {
@@ -87,10 +87,10 @@ func runChild(args []string, stdin io.Reader, stdout io.Writer) error {
 	return errors.Join(err, failed)
 }
 
-// logSettled is how many entries a log must have before a measurement hardly changes its length.
+// logSettled is the log length above which a measurement hardly changes that length.
 const logSettled = 500_000
 
-// growLog measures a cluster each time that its log has had a given number of entries.
+// growLog measures a cluster each time its log reaches one of the given lengths.
 func growLog(spec childSpec, emit func(point)) (err error) {
 	b, err := openBalsa(spec.Dir, 3, func() balsaMachine { return &counter{} }, nil)
 	if err != nil {
@@ -124,7 +124,7 @@ func growLog(spec childSpec, emit func(point)) (err error) {
 	return awaitApplied(c, acknowledged, callTimeout)
 }
 
-// fill makes n writes, as fast as the cluster takes them.
+// fill issues n writes, as fast as the cluster accepts them.
 func fill(write func(context.Context) error, n uint64) error {
 	return forEach(int(n), fillConc, func(int) error { return write(context.Background()) })
 }

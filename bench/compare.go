@@ -18,7 +18,7 @@ func runCompare(ctx context.Context, r *runner, args []string) error {
 	rev := fs.String("rev", "", "the `commit` to compare with (default: HEAD if the tree has changes, else HEAD~1)")
 	ops := fs.String("ops", "write,read", "a `list` of the library's operations; if empty, only the server is measured")
 	conc := fs.String("conc", "1,64,512", "a `list` of numbers of the library's callers")
-	const about = "Compare the working tree with a commit, by turns. With -loads '', only the library is measured."
+	const about = "Compare the working tree with a commit, alternately. With -loads '', only the library is measured."
 	defaults := map[string]string{"clients": "1,256", "seconds": "1", "warm-up": "0.3"}
 	if err := b.parse(fs, about, defaults, args); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (b *serverBench) compareServer(ctx context.Context, commit, tree string) er
 	return b.measure(ctx, engines)
 }
 
-// compareLibrary measures the commit with its own build of this command: today's may need API that the commit lacks.
+// compareLibrary measures the commit with its own build of this command, because the current one may need newer APIs.
 func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w workload) error {
 	old := system{name: "balsa", title: commit, program: tree + ".bench"}
 	if err := buildGo(ctx, filepath.Join(tree, "bench"), old.program); err != nil {

@@ -20,19 +20,19 @@ import (
 	"time"
 )
 
-// connectionClients is how many requests are under way at the same time, over any number of connections.
+// connectionClients is the number of requests in flight, whatever the number of connections.
 const connectionClients = 1000
 
-// steadyRate is a load, in puts a second, that the server can take over any number of connections. At full speed
-// the cost of a put depends on how many other puts share its sync and its system calls. At the same load the
-// figures show what the connections cost.
+// steadyRate is a load, in puts per second, that the server can sustain with any number of connections. At full speed,
+// the cost of a put depends on how many others share its sync and system calls. At a fixed rate, the figures isolate
+// the cost of the connections.
 const steadyRate = 4000
 
 // steadyName is the name of the series of Balsa at steadyRate.
 var steadyName = fmt.Sprintf("Balsa at %s per second", number(steadyRate))
 
-// runConnections measures the floor first. Then it builds the program, starts its "dev", and measures that with
-// its "bench".
+// runConnections measures the floor first. Then it builds the balsa binary, starts "balsa dev", and measures it with
+// "balsa bench".
 func (s *scale) runConnections(ctx context.Context) error {
 	program, err := s.buildTree(ctx)
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *scale) measureFloor(ctx context.Context, program, dir string) error {
 func (s *scale) measureConnections(ctx context.Context, name, program string, server *exec.Cmd, endpoints string,
 	limits ...string) error {
 	for i, n := range connectionCounts {
-		// In the first run the heap grows, and connections are made for the first time.
+		// The first run is a warm-up, in which the heap grows and the first connections are opened.
 		if i == 0 {
 			if _, err := benchServer(ctx, program, endpoints, n, "--duration", s.length.String()); err != nil {
 				return err
@@ -103,8 +103,8 @@ func (s *scale) measureConnections(ctx context.Context, name, program string, se
 	return nil
 }
 
-// freeDevPort returns a first port for "balsa dev" with three members, so that all their ports are free. They are
-// below the ports that the system gives to connections, because this program makes thousands of those.
+// freeDevPort returns a base port at which all ports of a three-member "balsa dev" are free. They are below the
+// ephemeral port range, because this command opens thousands of connections.
 func freeDevPort() (int, error) {
 	var err error
 	for range 1000 {
@@ -136,7 +136,7 @@ func startDev(ctx context.Context, program, dir string) (*exec.Cmd, string, erro
 	if err != nil {
 		return nil, "", err
 	}
-	// This makes the output a pipe. If it were the null device, the program would take it for a terminal.
+	// This makes the output a pipe. balsa would mistake the null device for a terminal.
 	cmd.Stdout = io.Discard
 	if err := cmd.Start(); err != nil {
 		return nil, "", err
@@ -151,7 +151,7 @@ func startDev(ctx context.Context, program, dir string) (*exec.Cmd, string, erro
 			return cmd, fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", port, port+100, port+200), nil
 		}
 	}
-	return nil, "", fmt.Errorf("balsa dev has ended: %w: %s", cmd.Wait(), &all)
+	return nil, "", fmt.Errorf("balsa dev exited: %w: %s", cmd.Wait(), &all)
 }
 
 // serverRun is the part of the report of "balsa bench" that is used here.
@@ -184,11 +184,10 @@ func benchServer(ctx context.Context, program, endpoints string, connections int
 	return r.Operations[0], nil
 }
 
-// clockTicks is how many units a second Linux uses to count the CPU time of processes. It is USER_HZ, which is the
-// same everywhere.
+// clockTicks is USER_HZ, the number of ticks per second in which Linux reports CPU time. It is the same everywhere.
 const clockTicks = 100
 
-// processCPU returns the time that a process has used of all processors. It is zero if there is no /proc.
+// processCPU returns a process's total CPU time. It is zero if there is no /proc.
 func processCPU(pid int) time.Duration {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, rest, _ := strings.Cut(string(b), ") ") // the name can contain anything

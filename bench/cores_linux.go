@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownCores returns the numbers of the processors that this process may use.
+// ownCores returns the CPUs that this process may run on.
 func ownCores() (cores []int) {
 	var set unix.CPUSet
 	if unix.SchedGetaffinity(0, &set) != nil {
@@ -23,8 +23,8 @@ func ownCores() (cores []int) {
 	return cores
 }
 
-// confine lets a process use only some processors. Linux does that for each thread, and a thread that is not confined
-// yet may start others. So it goes on until it finds no new one.
+// confine sets a process's CPU affinity. Linux sets it per thread, and a thread that is not confined yet may start
+// others, so confine repeats until it finds no new thread.
 func confine(pid int, cores []int) error {
 	var set unix.CPUSet
 	for _, core := range cores {
@@ -40,7 +40,7 @@ func confine(pid int, cores []int) error {
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
 			if err := unix.SchedSetaffinity(id, &set); err != nil && !errors.Is(err, unix.ESRCH) {
-				return fmt.Errorf("confine process %d to the processors %v: %w", pid, cores, err)
+				return fmt.Errorf("confine process %d to CPUs %v: %w", pid, cores, err)
 			}
 			done[id] = true
 		}

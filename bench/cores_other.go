@@ -4,7 +4,7 @@ package main
 
 import "errors"
 
-// ownCores does not know.
+// ownCores returns nil: the CPU affinity is unknown on this system.
 func ownCores() []int { return nil }
 
 func confine(int, []int) error { return errors.ErrUnsupported }

@@ -48,8 +48,8 @@ type dragonboatCluster struct {
 	machines []dragonboatMachine
 }
 
-// startDragonboat starts members with tan, the faster of its two logs, and with an election timeout of one second,
-// as etcd and hashicorp/raft have it.
+// startDragonboat starts members with tan, the faster of its two log stores, and with a one-second election timeout,
+// like etcd and hashicorp/raft.
 func startDragonboat(dir string) (*cluster, error) {
 	quietDragonboat()
 	c := &dragonboatCluster{}
@@ -66,7 +66,7 @@ func startDragonboat(dir string) (*cluster, error) {
 		followerWrite: dragonboatWrite(follower),
 		read: func(context.Context) error {
 			r, err := leader.ReadIndex(dragonboatShard, callTimeout)
-			return dragonboatAnswer(r, err)
+			return awaitDragonboat(r, err)
 		},
 		applied: c.applied,
 		close:   c.close,
@@ -88,19 +88,19 @@ func dragonboatWriteTo(m *dragonboat.NodeHost, shard uint64) func(context.Contex
 	session := m.GetNoOPSession(shard)
 	return func(_ context.Context, command []byte) error {
 		r, err := m.Propose(session, command, callTimeout)
-		return dragonboatAnswer(r, err)
+		return awaitDragonboat(r, err)
 	}
 }
 
-// dragonboatAnswer waits until a request has ended, and returns it to its pool.
-func dragonboatAnswer(r *dragonboat.RequestState, err error) error {
+// awaitDragonboat waits until a request completes, and returns it to its pool.
+func awaitDragonboat(r *dragonboat.RequestState, err error) error {
 	if err != nil {
 		return err
 	}
 	defer r.Release()
-	if answer := <-r.ResultC(); !answer.Completed() {
+	if result := <-r.ResultC(); !result.Completed() {
 		return fmt.Errorf("not completed: timeout %v, terminated %v, rejected %v, dropped %v",
-			answer.Timeout(), answer.Terminated(), answer.Rejected(), answer.Dropped())
+			result.Timeout(), result.Terminated(), result.Rejected(), result.Dropped())
 	}
 	return nil
 }

@@ -11,10 +11,10 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// etcd/raft leaves the disk, the network and the loop around the core to the program. Here these are as in etcd's
-// own server: its log (package wal, which syncs what must be synced), its settings, its order of steps, and its
-// way to batch and to read. See etcdserver/raft.go and etcdserver/read there. What the server adds for clients is
-// left out: a gRPC call, a request in protobuf, the store.
+// etcd/raft leaves storage, the network and the Ready loop to the application. Here they follow etcd's own server: its
+// WAL (package wal, which syncs when required), its settings, its order of steps, and its batching and reads. See
+// etcdserver/raft.go and etcdserver/read there. The server's client path is left out: gRPC, protobuf requests and the
+// store.
 
 type etcdCluster struct{ members []*etcdMember }
 

@@ -29,7 +29,7 @@ const (
 	etcdSnapshotKeptTail = 5_000
 )
 
-// etcdMember is one member: the core, its log and its connections.
+// etcdMember is one member: the Raft node, its WAL and its connections.
 type etcdMember struct {
 	id      uint64
 	node    raft.Node
@@ -48,11 +48,10 @@ type etcdMember struct {
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
-	failed  atomic.Pointer[error] // the first error of the disk
+	failed  atomic.Pointer[error] // the first disk error
 }
 
-// etcdApply is what one step of the core gives to the state machine. saved is closed once the rest of that step is
-// on disk.
+// etcdApply passes one Ready to the state machine. saved is closed once that Ready is on disk.
 type etcdApply struct {
 	raft.Ready
 	saved chan struct{}
@@ -101,8 +100,8 @@ func (m *etcdMember) write(ctx context.Context, command []byte) error {
 	}
 }
 
-// run is etcd's loop. It applies entries at the same time as the rest. A leader first sends and then saves; other
-// members first save and then send.
+// run is etcd's Ready loop. Entries are applied concurrently with it. A leader sends before it saves; other members
+// save before they send.
 func (m *etcdMember) run() {
 	ticker := time.NewTicker(etcdTick)
 	defer ticker.Stop()
@@ -127,7 +126,7 @@ func (m *etcdMember) ready(rd raft.Ready) error {
 		m.lead.Store(rd.SoftState.Lead)
 	}
 	if n := len(rd.ReadStates); n > 0 {
-		m.reads.answered(rd.ReadStates[n-1])
+		m.reads.handleReadState(rd.ReadStates[n-1])
 	}
 	work := etcdApply{rd, make(chan struct{})}
 	select {
@@ -137,7 +136,7 @@ func (m *etcdMember) ready(rd raft.Ready) error {
 	}
 	leads := m.lead.Load() == m.id
 	if leads {
-		m.net.send(rd.Messages) // at the same time as its own write (thesis §10.2.1)
+		m.net.send(rd.Messages) // in parallel with its own disk write (thesis §10.2.1)
 	}
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		meta := rd.Snapshot.GetMetadata()
@@ -164,7 +163,7 @@ func (m *etcdMember) ready(rd raft.Ready) error {
 	return nil
 }
 
-// apply gives committed entries to the state machine, which counts them.
+// apply passes committed entries to the state machine, which counts them.
 func (m *etcdMember) apply() {
 	var conf *raftpb.ConfState
 	compacted := uint64(0)
@@ -181,7 +180,7 @@ func (m *etcdMember) apply() {
 			if c := m.applyEntries(rd.CommittedEntries); c != nil {
 				conf = c
 			}
-			m.reads.hasApplied()
+			m.reads.notifyApplied()
 			if at := m.applied.Load(); at >= compacted+etcdSnapshotEntries {
 				compacted = at
 				select {
@@ -195,7 +194,7 @@ func (m *etcdMember) apply() {
 	}
 }
 
-// applyEntries applies entries. If one of them changes the members, it returns the new members.
+// applyEntries applies entries. If one of them is a configuration change, it returns the new configuration.
 func (m *etcdMember) applyEntries(entries []*raftpb.Entry) (conf *raftpb.ConfState) {
 	if len(entries) == 0 {
 		return nil
@@ -229,7 +228,7 @@ func (m *etcdMember) compact(at uint64, conf *raftpb.ConfState) {
 	}
 }
 
-// failure returns the reason why the member does not answer.
+// failure returns the reason why the member has stopped.
 func (m *etcdMember) failure() error {
 	if err := m.failed.Load(); err != nil {
 		return *err
@@ -249,8 +248,7 @@ func (m *etcdMember) close() error {
 	return err
 }
 
-// etcdWaits are the callers that wait for an entry, by its ID. They are in several parts, so that they seldom wait
-// for the same lock.
+// etcdWaits holds the callers that wait for an entry, by its ID. It is sharded to reduce lock contention.
 type etcdWaits [64]struct {
 	mu sync.Mutex
 	m  map[uint64]chan struct{}
@@ -270,7 +268,7 @@ func (w *etcdWaits) register(id uint64) <-chan struct{} {
 	return c
 }
 
-// trigger ends the wait for id, if a caller here waits for it.
+// trigger wakes the local caller that waits for id, if there is one.
 func (w *etcdWaits) trigger(id uint64) {
 	part := &w[id%uint64(len(w))]
 	part.mu.Lock()

@@ -20,7 +20,7 @@ const (
 	etcdFrameByteMax = 64 << 20
 )
 
-// etcdNet has one connection to each peer for what it sends, and one from each peer for what it receives.
+// etcdNet has one outbound and one inbound connection per peer.
 type etcdNet struct {
 	m        *etcdMember
 	listener net.Listener
@@ -46,12 +46,12 @@ func newEtcdNet(m *etcdMember, listeners map[uint64]net.Listener) *etcdNet {
 	return n
 }
 
-// send never blocks. If a peer does not take a message in time, it is dropped, and raft sends it again.
+// send never blocks. If a peer's outbox is full, the message is dropped, and raft retransmits it.
 func (n *etcdNet) send(messages []*raftpb.Message) {
 	acknowledges := func(msg *raftpb.Message) bool { return msg.GetType() == raftpb.MsgAppResp }
 	for i, msg := range messages {
 		if acknowledges(msg) && slices.ContainsFunc(messages[i+1:], acknowledges) {
-			continue // of several acknowledgements, the last one says it all
+			continue // the last of several acknowledgements supersedes the others
 		}
 		to := msg.GetTo()
 		outbox, ok := n.outboxes[to]
@@ -69,10 +69,10 @@ func (n *etcdNet) send(messages []*raftpb.Message) {
 	}
 }
 
-// write sends what is in the outbox, and flushes the connection when the outbox is empty.
+// write sends the messages in the outbox, and flushes the connection when the outbox is empty.
 func (n *etcdNet) write(address string, outbox <-chan *raftpb.Message) {
 	conn, err := net.Dial("tcp", address)
-	if err != nil || !n.keep(conn) {
+	if err != nil || !n.track(conn) {
 		return
 	}
 	defer conn.Close()
@@ -101,7 +101,7 @@ func (n *etcdNet) write(address string, outbox <-chan *raftpb.Message) {
 func (n *etcdNet) accept() {
 	for {
 		conn, err := n.listener.Accept()
-		if err != nil || !n.keep(conn) {
+		if err != nil || !n.track(conn) {
 			return
 		}
 		n.stopped.Go(func() { n.read(conn) })
@@ -134,9 +134,8 @@ func (n *etcdNet) read(conn net.Conn) {
 	}
 }
 
-// keep remembers a connection, so that it can be closed. It returns false if everything is closed already, and
-// conn as well.
-func (n *etcdNet) keep(conn net.Conn) bool {
+// track registers a connection, so that close can close it. If n is already closed, it closes conn and returns false.
+func (n *etcdNet) track(conn net.Conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {

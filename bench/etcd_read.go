@@ -9,10 +9,10 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// etcdReadRetry is how long etcd waits for the answer to a ReadIndex before it asks again.
+// etcdReadRetry is how long etcd waits for a ReadIndex response before it retries.
 const etcdReadRetry = 500 * time.Millisecond
 
-// etcdReads answers linearizable reads as etcd does: all reads that come during one round share the next one.
+// etcdReads serves linearizable reads as etcd does: all reads that arrive during one round share the next one.
 type etcdReads struct {
 	m        *etcdMember
 	wanted   chan struct{}
@@ -20,7 +20,7 @@ type etcdReads struct {
 	appliedc chan struct{}
 
 	mu   sync.Mutex
-	next chan struct{} // guarded by mu; closed when the next round is answered
+	next chan struct{} // guarded by mu; closed when the next round completes
 }
 
 func newEtcdReads(m *etcdMember) *etcdReads {
@@ -48,16 +48,16 @@ func (r *etcdReads) wait(ctx context.Context) error {
 	}
 }
 
-// answered takes an answer of the core. run fetches it from here.
-func (r *etcdReads) answered(state raft.ReadState) {
+// handleReadState passes a ReadIndex response to run.
+func (r *etcdReads) handleReadState(state raft.ReadState) {
 	select {
 	case r.states <- state:
 	case <-r.m.stop:
 	}
 }
 
-// hasApplied tells the reads that applied has risen.
-func (r *etcdReads) hasApplied() {
+// notifyApplied signals that the applied index has advanced.
+func (r *etcdReads) notifyApplied() {
 	select {
 	case r.appliedc <- struct{}{}:
 	default:
@@ -76,7 +76,7 @@ func (r *etcdReads) run() {
 		done := r.next
 		r.next = make(chan struct{})
 		r.mu.Unlock()
-		index, ok := r.ask(&round)
+		index, ok := r.readIndex(&round)
 		for ok && r.m.applied.Load() < index {
 			select {
 			case <-r.appliedc:
@@ -91,8 +91,8 @@ func (r *etcdReads) run() {
 	}
 }
 
-// ask returns the commit index that a majority has confirmed. ok is false once the member stops.
-func (r *etcdReads) ask(round *uint64) (index uint64, ok bool) {
+// readIndex returns a commit index that a quorum has confirmed. ok is false once the member stops.
+func (r *etcdReads) readIndex(round *uint64) (index uint64, ok bool) {
 	first := *round + 1
 	retry := time.NewTicker(etcdReadRetry)
 	defer retry.Stop()

@@ -13,17 +13,17 @@ import (
 	"sync"
 )
 
-// The floor is the work that no system can leave out: three disks and the sockets between them, without a
-// protocol. The leader takes the waiting commands as one batch, and sends it to both followers. Meanwhile it
-// writes the batch to its own disk. It answers once this disk and one follower have synced the batch. There are no
-// elections, terms, checks or recovery, and there is no state machine.
+// The floor is a baseline: the work that no system can avoid, which is three disks and the sockets between them,
+// without a protocol. The leader batches the waiting commands, and sends the batch to both followers while it writes it
+// to its own disk. It responds once its disk and one follower have synced the batch. There are no elections, terms,
+// checks or recovery, and there is no state machine.
 
 const (
-	floorFileBytes = 64 << 20 // filled with zeros beforehand, and then overwritten again and again
+	floorFileBytes = 64 << 20 // zero-filled in advance, then overwritten repeatedly
 	floorBatchMax  = 4096     // commands
 )
 
-// floorCall is a command of a caller, or a batch from a follower.
+// floorCall is a caller's command, or a batch forwarded by a follower.
 type floorCall struct {
 	data []byte
 	done chan error
@@ -118,7 +118,7 @@ func (c *floorCluster) start(dir string) error {
 			*peers = append(*peers, p)
 		}
 	}
-	// A follower passes a command on to the leader, as one of the leader's calls.
+	// A follower forwards commands to the leader, which queues them like its own.
 	address, err := c.listen(func(b []byte) error { return callFloor(c.writes, b) })
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ type floorLink struct {
 func newFloorLink(own *floorDisk, peers []*floorPeer) *floorLink {
 	l := &floorLink{peers: peers, acks: make(chan *floorPeer, 1<<16)}
 	for _, p := range peers {
-		go p.readAnswers(l.acks)
+		go p.readAcks(l.acks)
 	}
 	if own != nil {
 		l.toDisk, l.diskDone = make(chan []byte, 1), make(chan error, 1)
@@ -180,7 +180,7 @@ func newFloorLink(own *floorDisk, peers []*floorPeer) *floorLink {
 	return l
 }
 
-// round returns once one of the peers has answered the frame, and the disk has it, if there is one.
+// round returns once one peer has acknowledged the frame and, for writes, the leader's disk has synced it.
 func (l *floorLink) round(frame []byte) error {
 	if l.toDisk != nil {
 		l.toDisk <- frame[8:]
@@ -188,8 +188,8 @@ func (l *floorLink) round(frame []byte) error {
 	err := sendFloor(l.peers, frame)
 	for got := false; !got && err == nil; {
 		p := <-l.acks
-		p.owed--
-		got, err = p.owed == 0, p.err
+		p.unacked--
+		got, err = p.unacked == 0, p.err
 	}
 	if l.toDisk != nil {
 		err = errors.Join(err, <-l.diskDone)
@@ -197,7 +197,7 @@ func (l *floorLink) round(frame []byte) error {
 	return err
 }
 
-// writeLoop carries out the calls of a queue in batches.
+// writeLoop processes the calls of a queue in batches.
 func (l *floorLink) writeLoop(queue chan floorCall) {
 	if l.toDisk != nil {
 		defer close(l.toDisk)
@@ -213,8 +213,7 @@ func (l *floorLink) writeLoop(queue chan floorCall) {
 	}
 }
 
-// floorReads are reads that share rounds: all reads that come during one round wait for the next one, on one
-// channel.
+// floorReads batches reads: all reads that arrive during one round wait for the next one, on one channel.
 type floorReads struct {
 	wanted chan struct{}
 	mu     sync.Mutex
@@ -254,7 +253,7 @@ func (r *floorReads) loop(l *floorLink) {
 	}
 }
 
-// takeFloorBatch takes all waiting calls, and makes one frame of them: its length, and then the commands.
+// takeFloorBatch dequeues all waiting calls, and encodes them as one frame: its length, then the commands.
 func takeFloorBatch(queue chan floorCall, first floorCall, calls []floorCall, frame []byte) ([]floorCall, []byte) {
 	calls = append(calls, first)
 	frame = append(append(frame, make([]byte, 8)...), first.data...)
@@ -277,24 +276,24 @@ func sendFloor(peers []*floorPeer, frame []byte) error {
 		if _, err := p.conn.Write(frame); err != nil {
 			return err
 		}
-		p.owed++
+		p.unacked++
 	}
 	return nil
 }
 
-// floorPeer is a connection on which frames are sent, and answered in the same order. owed belongs to floorLink:
-// it is how many answers are still to come.
+// floorPeer is a connection on which frames are sent and acknowledged in order. unacked counts the outstanding
+// acknowledgements, and is owned by floorLink.
 type floorPeer struct {
-	conn net.Conn
-	owed int
-	err  error // written before the last answer
+	conn    net.Conn
+	unacked int
+	err     error // written before the last acknowledgement
 }
 
-func (p *floorPeer) readAnswers(acks chan<- *floorPeer) {
+func (p *floorPeer) readAcks(acks chan<- *floorPeer) {
 	r := bufio.NewReader(p.conn)
-	var answer [8]byte
+	var ack [8]byte
 	for {
-		if _, err := io.ReadFull(r, answer[:]); err != nil {
+		if _, err := io.ReadFull(r, ack[:]); err != nil {
 			p.err = err
 			acks <- p
 			return
@@ -308,17 +307,17 @@ func (c *floorCluster) dial(address string) (*floorPeer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.keep(conn)
+	c.track(conn)
 	return &floorPeer{conn: conn}, nil
 }
 
-func (c *floorCluster) keep(conn net.Conn) {
+func (c *floorCluster) track(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.conns = append(c.conns, conn)
 }
 
-// listen accepts frames, and answers each of them once do has returned.
+// listen accepts frames, and acknowledges each one after do has returned.
 func (c *floorCluster) listen(do func([]byte) error) (address string, err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -331,7 +330,7 @@ func (c *floorCluster) listen(do func([]byte) error) (address string, err error)
 			if err != nil {
 				return
 			}
-			c.keep(conn)
+			c.track(conn)
 			c.serving.Go(func() { serveFloor(conn, do) })
 		}
 	})

@@ -11,15 +11,16 @@ import (
 // fewCallers is how many callers each group has in the second comparison.
 const fewCallers = 16
 
-// runGroups measures many groups on three hosts in one process. It compares writes to one group with writes to many:
-// with as many callers in all, where hardly any two writes share a round of messages, and with as many per group.
+// runGroups measures many groups on three hosts in one process. It compares writes to one group with writes to many,
+// first with the same total number of callers, so that few writes share a round of messages, and then with the same
+// number per group.
 func runGroups(ctx context.Context, r *runner, args []string) error {
 	fs := flag.NewFlagSet("groups", flag.ContinueOnError)
-	idle := fs.Int("idle", 10_000, "how many `groups` do nothing")
+	idle := fs.Int("idle", 10_000, "how many `groups` are idle")
 	active := fs.Int("active", 1000, "how many `groups` are written to")
 	callers := fs.Int("callers", 512, "how many callers write, to one group and to many")
 	defaults := map[string]string{"seconds": "3", "warm-up": "3"}
-	if err := r.parse(fs, "Measure many Raft groups, beside one group and dragonboat.", defaults, args); err != nil {
+	if err := r.parse(fs, "Compare many Raft groups with one group and dragonboat.", defaults, args); err != nil {
 		return err
 	}
 	if err := cmp.Or(within("-idle", *idle, 1, 1e6), within("-active", *active, 1, 1e6),

@@ -13,8 +13,8 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// startDragonboatGroups starts three hosts with a number of groups. They have dragonboat's default log, which all
-// groups share. With tan, which one group is faster with, each group would have a file of its own, and a sync.
+// startDragonboatGroups starts three hosts with n groups. They use dragonboat's default log store, which all groups
+// share. tan is faster for one group, but would give each group its own file and its own sync.
 func startDragonboatGroups(dir string, n int) (*cluster, error) {
 	quietDragonboat()
 	c := &dragonboatCluster{}
@@ -22,7 +22,7 @@ func startDragonboatGroups(dir string, n int) (*cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
-	return &cluster{write: inTurn(writes), applied: c.applied, close: c.close}, nil
+	return &cluster{write: roundRobin(writes), applied: c.applied, close: c.close}, nil
 }
 
 func (c *dragonboatCluster) startGroups(dir string, n int) ([]func(context.Context, []byte) error, error) {
@@ -43,7 +43,7 @@ func (c *dragonboatCluster) startGroups(dir string, n int) ([]func(context.Conte
 		}
 		c.members, c.machines = append(c.members, m), append(c.machines, dragonboatMachine{new(atomic.Uint64)})
 	}
-	err = forEach(n*len(c.members), joinsAtOnce, func(i int) error {
+	err = forEach(n*len(c.members), joinConcurrency, func(i int) error {
 		host := i % len(c.members)
 		return c.members[host].StartReplica(members, false,
 			func(_, _ uint64) statemachine.IStateMachine { return c.machines[host] },

@@ -17,18 +17,18 @@ import (
 )
 
 const (
-	dozen     = 12  // entries of an idle group
-	newGroups = 200 // that are timed
+	idleEntries = 12  // entries per idle group
+	newGroups   = 200 // groups whose creation is timed
 
-	// joinsAtOnce is how many groups are joined, or written to, at a time.
-	joinsAtOnce = 256
+	// joinConcurrency is how many groups are joined, or written to, at a time.
+	joinConcurrency = 256
 )
 
-// balsaHosts are three hosts in this process, with a number of groups that are on all of them.
+// balsaHosts are three hosts in this process. Every group has a member on each of them.
 type balsaHosts struct {
 	members  []balsa.Member
 	hosts    []*balsa.Host
-	groups   [][]*balsa.Node[[]byte, struct{}] // of each group its members, by host
+	groups   [][]*balsa.Node[[]byte, struct{}] // indexed by group, then by host
 	machines [][]*counter
 }
 
@@ -61,7 +61,7 @@ func (b *balsaHosts) close() error {
 	return errors.Join(errs...)
 }
 
-// join has all hosts join a group, and returns its members.
+// join joins a group on all hosts, and returns its members.
 func (b *balsaHosts) join(id balsa.GroupID) ([]*balsa.Node[[]byte, struct{}], []*counter, error) {
 	nodes := make([]*balsa.Node[[]byte, struct{}], len(b.hosts))
 	machines := make([]*counter, len(b.hosts))
@@ -76,15 +76,15 @@ func (b *balsaHosts) join(id balsa.GroupID) ([]*balsa.Node[[]byte, struct{}], []
 	return nodes, machines, nil
 }
 
-// add joins groups, with the IDs from 1, and writes some entries to each.
+// add joins n groups, with IDs starting at 1, and writes some entries to each.
 func (b *balsaHosts) add(n, entries int) error {
 	b.groups, b.machines = make([][]*balsa.Node[[]byte, struct{}], n), make([][]*counter, n)
-	return forEach(n, joinsAtOnce, func(i int) (err error) {
+	return forEach(n, joinConcurrency, func(i int) (err error) {
 		if b.groups[i], b.machines[i], err = b.join(balsa.GroupID(i + 1)); err != nil {
 			return err
 		}
 		return forEach(entries, entries, func(int) error {
-			ctx, cancel := context.WithTimeout(context.Background(), 4*leaderTimeout) // all begin at once
+			ctx, cancel := context.WithTimeout(context.Background(), 4*leaderTimeout) // all groups start at once
 			defer cancel()
 			_, err := b.groups[i][i%len(b.hosts)].Propose(ctx, make([]byte, 128))
 			return err
@@ -92,12 +92,12 @@ func (b *balsaHosts) add(n, entries int) error {
 	})
 }
 
-// forEach calls do for 0 to n-1, some at a time, until one fails.
-func forEach(n, together int, do func(int) error) error {
+// forEach calls do for 0 to n-1, with limited concurrency, until a call fails.
+func forEach(n, concurrency int, do func(int) error) error {
 	var next atomic.Int64
 	var failed atomic.Pointer[error]
 	var all sync.WaitGroup
-	for range together {
+	for range concurrency {
 		all.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n && failed.Load() == nil; i = int(next.Add(1)) - 1 {
 				if err := do(i); err != nil {
@@ -113,7 +113,7 @@ func forEach(n, together int, do func(int) error) error {
 	return nil
 }
 
-// idleGroups measures what groups cost that do nothing, and how soon a new one beside them serves.
+// idleGroups measures the cost of idle groups, and how soon an additional new group serves requests.
 func idleGroups(spec childSpec, emit func(point)) (err error) {
 	b, err := openBalsaHosts(spec.Dir)
 	if err != nil {
@@ -122,10 +122,10 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 	defer func() { err = errors.Join(err, b.close()) }()
 	before := heapBytes()
 	start := time.Now()
-	if err := b.add(spec.Groups, dozen); err != nil {
+	if err := b.add(spec.Groups, idleEntries); err != nil {
 		return err
 	}
-	began := time.Since(start)
+	creationTime := time.Since(start)
 	awaitQuiet(spec.Length)
 	cpu := cpuTime()
 	start = time.Now()
@@ -134,7 +134,7 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 		"CPU, % of a core":      100 * float64(cpuTime()-cpu) / float64(time.Since(start)),
 		"memory per member, KB": float64(heapBytes()-before) / 1000 / float64(spec.Groups*len(b.hosts)),
 		"goroutines":            float64(runtime.NumGoroutine()),
-		"time to create them, with a dozen entries each, s": began.Seconds(),
+		"time to create them, with a dozen entries each, s": creationTime.Seconds(),
 	}
 	if files, err := os.ReadDir("/proc/self/fd"); err == nil {
 		all["open files"] = float64(len(files))
@@ -143,7 +143,7 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 	for _, h := range b.hosts {
 		disk += float64(h.Status().LogBytes)
 	}
-	all["WAL bytes per byte of their entries"] = disk / float64(spec.Groups*len(b.hosts)*dozen*128)
+	all["WAL bytes per byte of their entries"] = disk / float64(spec.Groups*len(b.hosts)*idleEntries*128)
 	serve := func(context.Context) error {
 		nodes, _, err := b.join(balsa.GroupID(spec.Groups) + balsa.GroupID(newGroup.Add(1)))
 		if err != nil {
@@ -156,7 +156,7 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 	for range newGroups {
 		one.call(context.Background(), serve, time.Now())
 	}
-	r := seen([]caller{one}, time.Second)
+	r := aggregate([]caller{one}, time.Second)
 	all["time until a new group serves, p50, us"], all["time until a new group serves, p99, us"] = r.P50us, r.P99us
 	emit(point{section{"idle", float64(spec.Groups), "groups"}, balsaSystem.title, all})
 	return one.err
@@ -164,16 +164,16 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 
 var newGroup atomic.Uint64
 
-// heapBytes returns what is alive in memory, with the stacks of goroutines.
+// heapBytes returns the size of the live heap plus the goroutine stacks.
 func heapBytes() int64 {
 	runtime.GC()
-	runtime.GC() // what the first one has found in pools
+	runtime.GC() // frees what the first collection evicted from sync.Pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// awaitQuiet waits until this process hardly does anything any more, but for ten times as long as a run at most.
+// awaitQuiet waits until this process is nearly idle, for at most ten times length.
 func awaitQuiet(length time.Duration) {
 	for range 10 {
 		before := cpuTime()
@@ -206,19 +206,19 @@ func startBalsaGroups(dir string, n int) (*cluster, error) {
 	if err := b.add(n, 1); err != nil {
 		return nil, errors.Join(err, b.close())
 	}
-	time.Sleep(4 * time.Second) // until each group is led by the member that is to lead it
+	time.Sleep(4 * time.Second) // until each group's preferred member is its leader
 	writes := make([]func(context.Context, []byte) error, n)
 	for i, nodes := range b.groups {
 		leader := nodes[0].Status().Leader
 		writes[i] = balsaWrite(nodes[max(leader, 1)-1])
 	}
 	return &cluster{
-		write: inTurn(writes),
+		write: roundRobin(writes),
 		applied: func() []uint64 {
 			all := make([]uint64, len(b.hosts))
 			for _, machines := range b.machines {
 				for host, m := range machines {
-					all[host] += m.executed()
+					all[host] += m.appliedCount()
 				}
 			}
 			return all
@@ -227,8 +227,8 @@ func startBalsaGroups(dir string, n int) (*cluster, error) {
 	}, nil
 }
 
-// inTurn returns a function that calls all of them, one after the other.
-func inTurn(writes []func(context.Context, []byte) error) func(context.Context, []byte) error {
+// roundRobin returns a function that calls the next of writes on each call.
+func roundRobin(writes []func(context.Context, []byte) error) func(context.Context, []byte) error {
 	var next atomic.Uint64
 	return func(ctx context.Context, command []byte) error {
 		return writes[next.Add(1)%uint64(len(writes))](ctx, command)

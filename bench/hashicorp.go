@@ -48,10 +48,10 @@ func (hashicorpSnapshot) Release() {}
 type hashicorpCluster struct {
 	members  []*raft.Raft
 	machines []*hashicorpMachine
-	closers  []io.Closer // what the members do not close by themselves
+	closers  []io.Closer // resources that the members do not close themselves
 }
 
-// startHashicorp starts members with the log that Consul and Vault use. It allows batches, which are off by
+// startHashicorp starts members with the log store that Consul and Vault use. It enables batching, which is off by
 // default.
 func startHashicorp(dir string) (*cluster, error) {
 	c := &hashicorpCluster{}
@@ -61,7 +61,7 @@ func startHashicorp(dir string) (*cluster, error) {
 	}
 	return &cluster{
 		write: func(_ context.Context, command []byte) error { return leader.Apply(command, callTimeout).Error() },
-		// A follower does not take writes. The program has to find the leader itself.
+		// Followers do not forward writes: the application has to find the leader itself.
 		followerWrite: nil,
 		read:          func(context.Context) error { return leader.VerifyLeader().Error() },
 		applied:       c.applied,

@@ -16,17 +16,16 @@ import (
 // ledgerChunk is how many bytes of a ledger are copied at a time.
 const ledgerChunk = 64 << 10
 
-// ledger is a state machine with a large state: it keeps the last commands, in a ring. A snapshot shares the
-// ring's chunks. Apply copies a chunk before it writes to it while a snapshot has it. So a snapshot does not hold
-// up the commands after it.
+// ledger is a state machine with a large state: a ring buffer of the latest commands. Its chunks are copy-on-write and
+// shared with snapshots, so a snapshot does not delay later commands.
 type ledger struct {
-	n         atomic.Uint64 // commands that were executed
-	snapshots atomic.Uint64 // snapshots that were taken
+	n         atomic.Uint64 // commands applied
+	snapshots atomic.Uint64 // snapshots taken
 
 	// Apply, Snapshot and Restore own these. They are called one at a time.
 	chunks [][]byte
-	shared []bool // a snapshot has the chunk
-	at     int    // the place of the next command
+	shared []bool // whether a snapshot refers to the chunk
+	at     int    // offset of the next command
 }
 
 func newLedger(stateBytes int) *ledger {
@@ -37,7 +36,7 @@ func newLedger(stateBytes int) *ledger {
 	return l
 }
 
-func (l *ledger) executed() uint64 { return l.n.Load() }
+func (l *ledger) appliedCount() uint64 { return l.n.Load() }
 
 func (l *ledger) Apply(batch iter.Seq[balsa.Entry[[]byte, struct{}]]) error {
 	n := uint64(0)
@@ -88,7 +87,7 @@ func (l *ledger) Restore(r io.Reader) error {
 	for i := range l.chunks {
 		l.chunks[i], l.shared[i] = make([]byte, ledgerChunk), false
 		if _, err := io.ReadFull(r, l.chunks[i]); err != nil {
-			return fmt.Errorf("the snapshot ends early: %w", err)
+			return fmt.Errorf("the snapshot is truncated: %w", err)
 		}
 	}
 	l.n.Store(binary.LittleEndian.Uint64(head[:]))

@@ -58,8 +58,8 @@ func byOperation(s system, result Result) (section, string) {
 }
 
 // libraries measures a workload on each system in each round. It fails if any call does.
-func (r *runner) libraries(ctx context.Context, systems []system, w workload, place placement) error {
-	limit := 2*time.Duration(len(w.ops)*len(w.conc))*(w.warmUp+w.length) + time.Minute // for a system that hangs
+func (r *runner) libraries(ctx context.Context, systems []system, w workload, locate placement) error {
+	limit := 2*time.Duration(len(w.ops)*len(w.conc))*(w.warmUp+w.length) + time.Minute // in case a system hangs
 	conc := strings.ReplaceAll(strings.Trim(fmt.Sprint(w.conc), "[]"), " ", ",")
 	return inRounds(r, systems, func(s system, _ int) error {
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -70,7 +70,7 @@ func (r *runner) libraries(ctx context.Context, systems []system, w workload, pl
 				"-ops", strings.Join(w.ops, ","), "-conc", conc, "-payload", fmt.Sprint(w.payload),
 				"-seconds", fmt.Sprint(w.length.Seconds()), "-warm-up", fmt.Sprint(w.warmUp.Seconds()),
 			), func(result Result) {
-				at, system := place(s, result)
+				at, system := locate(s, result)
 				r.results.addAll(at, system, result.figures())
 				failed = cmp.Or(failed, result.err())
 			})

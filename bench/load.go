@@ -17,8 +17,7 @@ import (
 // callTimeout is how long the last calls of a run may take after its end.
 const callTimeout = 10 * time.Second
 
-// Result is one run: one system, one operation, and a number of callers. Each caller waits for its answer before
-// it calls again.
+// Result describes one run: one system, one operation, and a number of callers in a closed loop.
 type Result struct {
 	Op          string  `json:"op"`
 	Conc        int     `json:"concurrency"`
@@ -26,8 +25,8 @@ type Result struct {
 	P50us       float64 `json:"p50us"`
 	P99us       float64 `json:"p99us"`
 	P999us      float64 `json:"p999us"`
-	CPUusPerOp  float64 `json:"cpuUsPerOp"`  // of the whole process: of three members and the callers
-	BytesPerOp  float64 `json:"bytesPerOp"`  // allocated on the heap, of the whole process
+	CPUusPerOp  float64 `json:"cpuUsPerOp"`  // for the whole process: three members and the callers
+	BytesPerOp  float64 `json:"bytesPerOp"`  // heap allocations of the whole process
 	AllocsPerOp float64 `json:"allocsPerOp"` // of the whole process
 	Failed      int64   `json:"failed"`
 	FirstError  string  `json:"firstError,omitempty"`
@@ -44,17 +43,17 @@ func (r Result) err() error {
 
 func (r Result) figures() figures {
 	all := figures{valOps: r.OpsPerSec, valP50: r.P50us, valP99: r.P99us, valP999: r.P999us, valCPU: r.CPUusPerOp}
-	if r.AllocsPerOp > 0 { // they are not known for a server
+	if r.AllocsPerOp > 0 { // unknown for a server
 		all[valAllocs], all["bytes allocated per operation"] = r.AllocsPerOp, r.BytesPerOp
 	}
 	return all
 }
 
-// commandBytes is the size of a command, unless a flag or a load says otherwise.
+// commandBytes is the default size of a command.
 const commandBytes = 128
 
-// commands makes commands of one size, no two of them equal. Each has memory of its own, as in a program: a system
-// that keeps the command pays for that.
+// commands generates distinct commands of one size. Each is a separate allocation, as in an application, so a system
+// that retains commands pays for that.
 type commands struct {
 	payload int
 	n       atomic.Uint64
@@ -70,11 +69,11 @@ func (c *commands) next() []byte {
 
 // drive calls do from conc goroutines for the given time, and measures the calls.
 func drive(do func(context.Context) error, conc int, length time.Duration) Result {
-	// All calls share one context. What a context for each call costs is not the cost of the systems.
+	// All calls share one context, so that the cost of creating contexts is not charged to the systems.
 	ctx, cancel := context.WithTimeout(context.Background(), length+callTimeout)
 	defer cancel()
 	callers := make([]caller, conc)
-	runtime.GC() // garbage from before must not count
+	runtime.GC() // earlier garbage must not count
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	cpuBefore, start := cpuTime(), time.Now()
@@ -86,7 +85,7 @@ func drive(do func(context.Context) error, conc int, length time.Duration) Resul
 	took, cpu := time.Since(start), cpuTime()-cpuBefore
 	runtime.ReadMemStats(&after)
 
-	r := seen(callers, took)
+	r := aggregate(callers, took)
 	ops := float64(max(r.done, 1))
 	r.CPUusPerOp = us(cpu) / ops
 	r.BytesPerOp = float64(after.TotalAlloc-before.TotalAlloc) / ops
@@ -94,8 +93,8 @@ func drive(do func(context.Context) error, conc int, length time.Duration) Resul
 	return r
 }
 
-// seen returns what the callers have seen together.
-func seen(callers []caller, took time.Duration) Result {
+// aggregate combines the measurements of all callers.
+func aggregate(callers []caller, took time.Duration) Result {
 	var h latency.Histogram
 	r := Result{Conc: len(callers)}
 	for i := range callers {
@@ -111,7 +110,7 @@ func seen(callers []caller, took time.Duration) Result {
 	return r
 }
 
-// caller is one goroutine of a run, and what it has seen.
+// caller is one goroutine of a run, with its measurements.
 type caller struct {
 	latencies latency.Histogram
 	failed    int64
@@ -124,7 +123,7 @@ func (c *caller) run(ctx context.Context, do func(context.Context) error, end ti
 	}
 }
 
-// call calls do once, counts its time since it was due, and returns the time after it.
+// call calls do once, records the latency since it was due, and returns the completion time.
 func (c *caller) call(ctx context.Context, do func(context.Context) error, due time.Time) time.Time {
 	err := do(ctx)
 	done := time.Now()
@@ -136,12 +135,12 @@ func (c *caller) call(ctx context.Context, do func(context.Context) error, due t
 	if c.err == nil {
 		c.err = err
 	}
-	// Without a pause, a system that refuses at once would be called in a busy loop.
+	// Without a pause, a system that rejects calls at once would be called in a busy loop.
 	time.Sleep(time.Millisecond)
 	return time.Now()
 }
 
-// cpuTime returns the time that this process has used of all processors.
+// cpuTime returns this process's total CPU time.
 func cpuTime() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
@@ -152,7 +151,7 @@ func cpuTime() time.Duration {
 
 func us(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
 
-// workload is what every system has to do.
+// workload is the set of runs that every system performs.
 type workload struct {
 	ops     []string
 	conc    []int
@@ -161,8 +160,8 @@ type workload struct {
 	length  time.Duration // of a run
 }
 
-// measure starts a system in dir, performs the whole workload, and reports each run. At the end every member must
-// have applied what was acknowledged.
+// measure starts a system in dir, performs the whole workload, and reports each run. At the end every member must have
+// applied all acknowledged writes.
 func measure(s system, dir string, w workload, report func(Result) error) (err error) {
 	c, err := s.start(dir)
 	if err != nil {
@@ -191,7 +190,7 @@ func measure(s system, dir string, w workload, report func(Result) error) (err e
 	return awaitApplied(c, acknowledged, callTimeout)
 }
 
-// awaitApplied waits until every member has applied what was acknowledged. Only then do the figures count.
+// awaitApplied waits until every member has applied all acknowledged writes. Only then are the figures valid.
 func awaitApplied(c *cluster, acknowledged uint64, timeout time.Duration) error {
 	if c.applied == nil {
 		return nil

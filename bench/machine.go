@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/latency"
 )
 
-// machine describes the machine on which the figures were measured.
+// machine describes the host on which the figures were measured.
 type machine struct {
 	Time  string `json:"time"`
 	CPU   string `json:"cpu"`
@@ -21,12 +21,12 @@ type machine struct {
 	OS    string `json:"os"`
 	Go    string `json:"go"`
 	Dir   string `json:"dir"`
-	// SyncUs is the median time of a write of 4 KiB with its sync, on a file whose blocks exist already.
+	// SyncUs is the median latency of a 4 KiB write plus sync, on a file whose blocks are already allocated.
 	SyncUs   float64  `json:"syncUs"`
 	Versions []string `json:"versions"`
 }
 
-// syncFastUs is a time that no disk can reach if it keeps what it has synced.
+// syncFastUs is a sync latency that no durable disk can reach.
 const syncFastUs = 5
 
 func describeMachine(dir string) (machine, error) {
@@ -44,12 +44,12 @@ func (m machine) String() string {
 	s := fmt.Sprintf("%s, %d cores, %s, %s; a write of 4 KiB and its sync take %s us in %s",
 		m.CPU, m.Cores, m.OS, m.Go, number(m.SyncUs), m.Dir)
 	if m.SyncUs < syncFastUs {
-		s += "\nThat is no disk: name a folder on one with -dir, or what is measured is memory."
+		s += "\nThat is too fast for a disk, so the figures measure memory. Set -dir to a directory on a disk."
 	}
 	return s
 }
 
-// syncTime measures what a sync takes, before any system uses the disk.
+// syncTime measures the sync latency, before any system uses the disk.
 func syncTime(dir string) (float64, error) {
 	const writes, size = 200, 4096
 	path := filepath.Join(dir, fmt.Sprintf("balsa-bench-sync-%d", os.Getpid()))
@@ -80,7 +80,7 @@ func syncTime(dir string) (float64, error) {
 	return us(h.Quantile(0.5)), nil
 }
 
-// cpuModel returns the name of the processor. It is empty if there is no /proc.
+// cpuModel returns the CPU's model name, or a placeholder if there is no /proc.
 func cpuModel() string {
 	b, _ := os.ReadFile("/proc/cpuinfo")
 	for line := range strings.Lines(string(b)) {
@@ -88,7 +88,7 @@ func cpuModel() string {
 			return strings.TrimSpace(value)
 		}
 	}
-	return "a processor of unknown make"
+	return "unknown CPU"
 }
 
 func kernel() string {
@@ -99,7 +99,7 @@ func kernel() string {
 	return " " + strings.TrimSpace(string(b))
 }
 
-// versions returns the versions of the systems' modules, and the commit of the folder in which this program runs.
+// versions returns the versions of the systems' modules, and the commit of the working directory.
 func versions() (all []string) {
 	if commit, err := exec.Command("git", "describe", "--always", "--dirty=, changed", "--abbrev=12",
 		"--exclude=*").Output(); err == nil {

@@ -1,7 +1,7 @@
-// Command bench measures Balsa beside etcd, other Raft libraries, and its own earlier commits. See README.md.
+// Command bench compares Balsa with etcd, other Raft libraries, and its own earlier commits. See README.md.
 //
-// Each subcommand is a set of loads. All of them use the runner (runner.go), which measures systems by turns, and add
-// their figures to the report (report.go), which has medians and ratios.
+// Each subcommand is a set of loads. All of them use the runner (runner.go), which measures the systems in alternating
+// rounds, and add their figures to the report (report.go), which computes medians and ratios.
 package main
 
 import (

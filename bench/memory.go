@@ -14,11 +14,11 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// memorySteps is how often the memory of the members is measured.
+// memorySteps is how many times the members' memory is measured.
 const memorySteps = 10
 
-// runMemory starts three members, each in a process of its own, and measures the memory that they occupy while the
-// leader is written to. The members end when their input ends.
+// runMemory starts three members, each in its own process, and measures their memory while the leader handles writes.
+// The members exit when their stdin is closed.
 func (s *scale) runMemory(ctx context.Context) error {
 	members, err := balsaMembers(3)
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *scale) runMemory(ctx context.Context) error {
 	})
 }
 
-// oneMember runs a member until stdin ends. If it leads, it makes the writes.
+// oneMember runs a member until stdin is closed. If it is the leader, it issues the writes.
 func oneMember(spec childSpec, stdin io.Reader, emit func(point)) (err error) {
 	machine := &counter{}
 	n, err := openBalsaMember(spec.Dir, spec.Member, spec.Members, machine, nil)
@@ -83,7 +83,7 @@ func oneMember(spec childSpec, stdin io.Reader, emit func(point)) (err error) {
 			led = true
 			go func() { filling <- fillMember(n, spec.Writes) }()
 		}
-		for done := machine.executed(); next <= done && next <= spec.Writes; next += spec.Step {
+		for done := machine.appliedCount(); next <= done && next <= spec.Writes; next += spec.Step {
 			emit(memoryPoint(memberName(n, led), next))
 			if next+spec.Step > spec.Writes && next < spec.Writes {
 				next = spec.Writes - spec.Step // the last step must end with the last write

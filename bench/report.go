@@ -19,7 +19,7 @@ type report struct {
 	Rows []*row
 }
 
-// origin says how and where figures were measured.
+// origin records how and where figures were measured.
 type origin struct {
 	Command string
 	Machine machine
@@ -49,7 +49,7 @@ type row struct {
 	Values  map[string][]float64 // by system, one for each round
 }
 
-// figures are values by their metric.
+// figures maps metrics to values.
 type figures map[string]float64
 
 // The metrics of most loads, in the order in which they are shown.
@@ -100,7 +100,7 @@ func (t *report) writeJSON(path string) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
-// readReport reads a file of -json. Without a path, the report is empty.
+// readReport reads a file written by -json. Without a path, the report is empty.
 func readReport(path string) (*report, error) {
 	t := &report{}
 	if path == "" {
@@ -221,13 +221,13 @@ func ratioText(values, base []float64) string {
 	return fmt.Sprintf("%.2f (%.2f..%.2f)", median(ratios), slices.Min(ratios), slices.Max(ratios))
 }
 
-// median returns the median of one value or more.
+// median returns the median of a non-empty slice.
 func median(all []float64) float64 {
 	all = slices.Sorted(slices.Values(all))
 	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 }
 
-// number returns three significant digits of a small number, and a large one with commas.
+// number formats a small number with three significant digits, and a large one with thousands separators.
 func number(n float64) string {
 	if n < 100 {
 		return fmt.Sprintf("%.3g", n)

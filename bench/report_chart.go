@@ -88,7 +88,7 @@ func writeChart(b *bytes.Buffer, rows []*row, systems []string) {
 			x.position(v), chartHeight-chartBottom+18, number(v))
 	}
 	for i, system := range systems {
-		fmt.Fprintf(b, `<g class="s%d">`, i%colours)
+		fmt.Fprintf(b, `<g class="s%d">`, i%colors)
 		writeLine(b, rows, system, x, y)
 		b.WriteString("</g>\n")
 	}

@@ -20,7 +20,7 @@ const dayChartStyle = `text { font: 13px system-ui, sans-serif; fill: #1a1a1a } 
 
 var errNoChart = errors.New("-chart needs -loads day, and two systems")
 
-// dayChart draws the ratios of the second system to the first in the phases of the load day, as an SVG file.
+// dayChart draws the ratios of the second system to the first for each phase of the "day" load, as an SVG file.
 func (t *report) dayChart() ([]byte, error) {
 	var body strings.Builder
 	height, systems := 0, systemsOf(t.Rows)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The page loads nothing from elsewhere.
+// The page loads no external resources.
 const pageStyle = `
 :root { color-scheme: light dark; --text: #1a1a1a; --back: #fff; --rule: #ddd; --soft: #666 }
 @media (prefers-color-scheme: dark) { :root { --text: #e8e8e8; --back: #16181b; --rule: #383c42; --soft: #a0a4aa } }
@@ -25,8 +25,8 @@ td { padding: .25em .8em; text-align: right; border-bottom: 1px solid var(--rule
 td:first-child { text-align: left } tr:first-child { font-weight: 600 }
 `
 
-// colours is the number of the classes s0, s1 and so on.
-const colours = 6
+// colors is the number of CSS classes s0, s1 and so on.
+const colors = 6
 
 // page returns the report as HTML.
 func (t *report) page() []byte {
@@ -58,7 +58,7 @@ func writePlots(b *bytes.Buffer, load []*row) {
 	systems := systemsOf(load)
 	b.WriteString("<p>")
 	for i, system := range systems {
-		fmt.Fprintf(b, `<span class="s%d">%s</span>`, i%colours, html.EscapeString(system))
+		fmt.Fprintf(b, `<span class="s%d">%s</span>`, i%colors, html.EscapeString(system))
 	}
 	b.WriteString(`</p><div class="plots">`)
 	for _, rows := range groupBy(load, func(r *row) string { return r.Metric }) {

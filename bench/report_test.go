@@ -45,7 +45,7 @@ func TestReportPage(t *testing.T) {
 	}
 }
 
-// checkPage checks that the page is well formed, loads nothing from elsewhere, and has its points within the plots.
+// checkPage checks that the page is well formed, loads no external resources, and has its points within the plots.
 func checkPage(t *testing.T, page []byte) {
 	t.Helper()
 	limits := map[string][2]float64{

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// runner has what all subcommands share: the common flags, a temporary directory, and the report.
+// runner holds the state that all subcommands share: the common flags, a temporary directory, and the report.
 type runner struct {
 	args             []string
 	stdout, progress io.Writer
@@ -64,7 +64,7 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 	return within("-rounds", r.rounds, 1, 1_000_000)
 }
 
-// run calls measure while r.work exists. It reports what was measured, also after a failure.
+// run calls measure while r.work exists. It reports the measurements even after a failure.
 func (r *runner) run(measure func() error) error {
 	earlier, err := readReport(r.with)
 	if err != nil {
@@ -96,7 +96,7 @@ func (r *runner) run(measure func() error) error {
 }
 
 // inRounds measures each system once per round, and stops at the first failure. It reverses the order in every second
-// round, so that a drift in the machine's speed favours no system.
+// round, so that a drift in the host's speed favors no system.
 func inRounds[T any](r *runner, systems []T, measure func(system T, round int) error) error {
 	systems = slices.Clone(systems)
 	for round := 1; round <= r.rounds; round++ {
@@ -121,8 +121,8 @@ func (r *runner) inDirectory(use func(dir string) error) error {
 	return use(dir)
 }
 
-// benchProcess returns a command that runs a build of bench, by default this one. Each measurement gets a process, so
-// that it does not pay for what another has left on the heap.
+// benchProcess returns a command that runs a build of bench, by default this one. Each measurement gets its own
+// process, so that it does not pay for another one's garbage.
 func (r *runner) benchProcess(ctx context.Context, program string, args ...string) *exec.Cmd {
 	self, err := os.Executable()
 	cmd := exec.CommandContext(ctx, cmp.Or(program, self), args...)
@@ -147,9 +147,9 @@ func readOutput[T any](cmd *exec.Cmd, use func(T)) error {
 	return errors.Join(err, cmd.Wait())
 }
 
-func within[T int | uint64 | time.Duration](name string, value, least, most T) error {
-	if value < least || value > most {
-		return fmt.Errorf("%s must be within %v..%v", name, least, most)
+func within[T int | uint64 | time.Duration](name string, value, low, high T) error {
+	if value < low || value > high {
+		return fmt.Errorf("%s must be within %v..%v", name, low, high)
 	}
 	return nil
 }

@@ -15,14 +15,14 @@ import (
 type scale struct {
 	*runner
 	entries uint64 // the length of the longest log
-	writes  uint64 // for the part memory
+	writes  uint64 // for the "memory" part
 	soak    time.Duration
 	state   int // MiB of the state machine in the soak
 	store   storeSettings
 }
 
 const (
-	scaleConc = 64 // how many callers there are, unless a part says otherwise
+	scaleConc = 64 // default number of callers
 	fillConc  = 512
 	mib       = 1 << 20
 )
@@ -54,7 +54,7 @@ var (
 	commandSizes     = []int{1024, 4096, 16384}
 )
 
-// runScale measures one part after the other, also after one has failed.
+// runScale measures the parts in order, and continues after a failure.
 func runScale(ctx context.Context, r *runner, args []string) error {
 	s := &scale{runner: r}
 	fs := flag.NewFlagSet("scale", flag.ContinueOnError)
@@ -94,7 +94,7 @@ func runScale(ctx context.Context, r *runner, args []string) error {
 	})
 }
 
-// writesTime returns about how long n writes take on a slow machine.
+// writesTime estimates how long n writes take on a slow host.
 func writesTime(n uint64) time.Duration { return time.Duration(n/30_000)*time.Second + 10*time.Second }
 
 func (s *scale) runLog(ctx context.Context) error {
@@ -119,12 +119,12 @@ func (s *scale) runMembers(ctx context.Context) error {
 	})
 }
 
-// runSoak measures the floor first, for a tenth of the time: it has the pauses of the machine itself.
+// runSoak measures the floor first, for a tenth of the time, to show the pauses that the host itself causes.
 func (s *scale) runSoak(ctx context.Context) error {
 	w := s.workload([]string{opWrite}, fillConc)
 	w.length = s.soak / 10
-	place := func(sys system, _ Result) (section, string) { return wholeSoak, sys.title }
-	if err := s.libraries(ctx, []system{floorSystem}, w, place); err != nil {
+	locate := func(sys system, _ Result) (section, string) { return wholeSoak, sys.title }
+	if err := s.libraries(ctx, []system{floorSystem}, w, locate); err != nil {
 		return err
 	}
 	return s.child(ctx, childSpec{Kind: "soak", Length: s.soak, State: s.state * mib}, 0)

@@ -12,7 +12,7 @@ import (
 )
 
 // serverBench compares servers of the etcd API. Each system is three processes with default settings, which start with
-// empty directories in each round. The clients share the machine with them.
+// empty directories in each round. The clients run on the same host.
 type serverBench struct {
 	*runner
 	loads       []serverLoad
@@ -57,7 +57,7 @@ func runServer(ctx context.Context, r *runner, args []string) error {
 		"a name that ends with -tls uses mTLS; ratios are to the first")
 	etcd := fs.String("etcd", "", "the `path` of etcd (default: build "+etcdProgram+" from Go modules, once)")
 	chart := fs.String("chart", "", "an SVG `file` for the ratios of the second system to the first in the load day")
-	if err := b.parse(fs, "Compare Balsa's server with etcd: three members of each, by turns.", nil, args); err != nil {
+	if err := b.parse(fs, "Compare Balsa's server with etcd, with three members each.", nil, args); err != nil {
 		return err
 	}
 	if len(b.loads) == 0 || len(list(*systems)) == 0 {
@@ -83,7 +83,7 @@ func runServer(ctx context.Context, r *runner, args []string) error {
 	})
 }
 
-// engines builds the systems of the flag -systems.
+// engines builds the systems that -systems names.
 func (b *serverBench) engines(ctx context.Context, systems []string, etcd string) (all []engine, err error) {
 	certs, err := newCertificates(b.work)
 	if err != nil {

@@ -32,17 +32,17 @@ const (
 	portStep = 100
 )
 
-// serverProcess is a member, a process of its own.
+// serverProcess is a member that runs in its own process.
 type serverProcess struct {
 	engine    engine
 	name, dir string
 	port      int      // for clients
 	peerPort  int      // zero: port+1
-	cluster   []string // further arguments, which say to which cluster it belongs
+	cluster   []string // additional arguments that select its cluster
 
-	cmd   *exec.Cmd
-	ended chan struct{} // closed after the end of the process, when err is set
-	err   error
+	cmd    *exec.Cmd
+	exited chan struct{} // closed after the process has exited and err is set
+	err    error
 }
 
 func (p *serverProcess) address() string { return fmt.Sprintf("127.0.0.1:%d", p.port) }
@@ -56,13 +56,13 @@ func (p *serverProcess) url(port int) string {
 	return fmt.Sprintf("http://127.0.0.1:%d", port)
 }
 
-// start starts the process. It does not wait until the server answers.
+// start starts the process. It does not wait until the server is ready.
 func (p *serverProcess) start(ctx context.Context) error {
 	log, err := os.Create(p.logFile())
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the process has its own
+	defer log.Close() // the child has its own descriptor
 	url := p.url(p.port)
 	args := slices.Concat(p.engine.args[:min(1, len(p.engine.args))], []string{
 		"--name", p.name, "--data-dir", p.dir, "--listen-client-urls", url, "--advertise-client-urls", url,
@@ -73,15 +73,15 @@ func (p *serverProcess) start(ctx context.Context) error {
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
-	p.ended = make(chan struct{})
+	p.exited = make(chan struct{})
 	go func() {
 		p.err = p.cmd.Wait()
-		close(p.ended)
+		close(p.exited)
 	}()
 	return nil
 }
 
-// stop sends a signal, and waits for the end of the process.
+// stop sends a signal, and waits for the process to exit.
 func (p *serverProcess) stop(signal syscall.Signal) error {
 	if p.cmd == nil || p.cmd.Process == nil {
 		return nil
@@ -89,11 +89,11 @@ func (p *serverProcess) stop(signal syscall.Signal) error {
 	p.cmd.Process.Signal(signal)
 	late := time.AfterFunc(serverTimeout, func() { p.cmd.Process.Kill() })
 	defer late.Stop()
-	<-p.ended
+	<-p.exited
 	var exit *exec.ExitError
 	if errors.As(p.err, &exit) {
 		if how, ok := exit.Sys().(syscall.WaitStatus); ok && how.Signaled() && how.Signal() == signal {
-			return nil // etcd ends by SIGTERM, too, after it has closed its files
+			return nil // etcd re-raises SIGTERM after a clean shutdown
 		}
 	}
 	if p.err != nil {
@@ -102,7 +102,7 @@ func (p *serverProcess) stop(signal syscall.Signal) error {
 	return nil
 }
 
-// failure returns why the process has ended, with the end of its log.
+// failure returns the process's exit error, with the tail of its log.
 func (p *serverProcess) failure() error {
 	log, _ := os.ReadFile(p.logFile())
 	return fmt.Errorf("%s, %s: %w: %s", p.engine.name, p.name, p.err, log[max(0, len(log)-1000):])
@@ -114,7 +114,7 @@ type serverCluster struct {
 	client  *storeClient
 }
 
-// open starts n members with their data below dir, and returns when all of them serve. Existing data is used again.
+// open starts n members with their data below dir, and returns when all of them are ready. Existing data is reused.
 func (r *storeRun) open(ctx context.Context, e engine, dir string, n int) (*serverCluster, error) {
 	var ports []int
 	for i := range n {
@@ -162,13 +162,13 @@ func startServers(ctx context.Context, e engine, dir string, ports []int) (*serv
 	return c, nil
 }
 
-// await waits until every member answers a linearizable read. It ends early if a process does.
+// await waits until every member serves a linearizable read. It fails early if a process exits.
 func (c *serverCluster) await(ctx context.Context) error {
 	for i, p := range c.members {
 		waiting, cancel := context.WithTimeout(ctx, serverTimeout)
 		go func() {
 			select {
-			case <-p.ended:
+			case <-p.exited:
 				cancel()
 			case <-waiting.Done():
 			}
@@ -177,17 +177,17 @@ func (c *serverCluster) await(ctx context.Context) error {
 		cancel()
 		if err != nil {
 			select {
-			case <-p.ended:
+			case <-p.exited:
 				return p.failure()
 			default:
-				return fmt.Errorf("%s, %s does not answer: %w", p.engine.name, p.name, err)
+				return fmt.Errorf("%s, %s does not respond: %w", p.engine.name, p.name, err)
 			}
 		}
 	}
 	return nil
 }
 
-// stop ends all members at the same time.
+// stop stops all members at the same time.
 func (c *serverCluster) stop(signal syscall.Signal) error {
 	if c.client != nil {
 		c.client.close()
@@ -203,7 +203,7 @@ func (c *serverCluster) stop(signal syscall.Signal) error {
 	return all
 }
 
-// cpu returns the time that all members have used of all processors.
+// cpu returns the total CPU time of all members.
 func (c *serverCluster) cpu() (sum time.Duration) {
 	for _, p := range c.members {
 		sum += processCPU(p.cmd.Process.Pid)
@@ -224,11 +224,11 @@ func (c *serverCluster) residentMiB() (sum float64) {
 	return sum
 }
 
-// written returns how many bytes were written to the members' disk, the journal of the file system included. What other
-// programs write counts, too.
+// written returns how many bytes were written to the members' disk, including the file system's journal and the writes
+// of other processes.
 func (c *serverCluster) written() float64 { return diskWritten(filepath.Dir(c.members[0].dir)) }
 
-// procField returns a number from a file in /proc that has a line for each. It is zero if there is no /proc.
+// procField returns a named numeric field from a process's file in /proc. It is zero if there is no /proc.
 func procField(pid int, file, name string) float64 {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	for line := range strings.Lines(string(b)) {

@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/latency"
 )
 
-// The names of the results of the load day, which its chart selects.
+// The result names of the "day" load, which its chart selects.
 const (
 	daySection = "day: "
 	dayCPU     = "CPU of all members, ms"
@@ -28,12 +28,12 @@ const (
 	steadyInterval = 5 * time.Millisecond
 )
 
-// dayLoad is what a Kubernetes cluster does to its store in a day, one thing at a time.
+// dayLoad simulates a day of a Kubernetes cluster's requests, one phase at a time.
 type dayLoad struct {
 	*loadRun
 	kube    *kubeLoad
-	order   []int // of the objects, in which they are written
-	created int64 // the revision after the phase create
+	order   []int // the order in which the objects are written
+	created int64 // the revision after the "create" phase
 	admin   *storeClient
 }
 
@@ -121,7 +121,7 @@ func watchPrefix(prefix string, after int64) *pb.WatchCreateRequest {
 	}
 }
 
-// watched calls do, and waits until a watcher on each member has received so many events after a revision.
+// watched calls do, and waits until a watcher on each member has received the given number of events after a revision.
 func (d *dayLoad) watched(ctx context.Context, after int64, events int, do func() error) error {
 	streams, err := d.watchers(ctx, serverMembers, serverMembers, watchPrefix(podsPrefix, after))
 	if err != nil {
@@ -135,7 +135,7 @@ func (d *dayLoad) watched(ctx context.Context, after int64, events int, do func(
 	return awaitEvents(int64(events), eventTimeout, streams...)
 }
 
-// onEachMember calls list for all members at once. It has to return the number of all objects.
+// onEachMember calls list on all members concurrently. list must return the total number of objects.
 func (d *dayLoad) onEachMember(times int, list func(pb.KVClient) (int, error)) error {
 	return forEach(times*serverMembers, serverMembers, func(i int) error {
 		n, err := list(pb.NewKVClient(d.client.conns[i%serverMembers]))

@@ -181,8 +181,8 @@ func listPods(ctx context.Context, kv pb.KVClient, limit int64, keysOnly bool) (
 	}
 }
 
-// listAndCompact runs until stop is closed. The watchers have started after the revision first. It compacts only what
-// all of them have received, because the server would cancel one that is behind.
+// listAndCompact runs until stop is closed. The watchers started after revision first. It compacts only revisions that
+// all of them have received, because the server would cancel a watcher that is behind.
 func (k *kubeLoad) listAndCompact(ctx context.Context, stop <-chan struct{}, admin pb.KVClient, first int64,
 	streams []*watchStream, lists *latency.Histogram) error {
 	ticker := time.NewTicker(listPause)
@@ -229,8 +229,8 @@ func objectValue(size int) []byte {
 	return all[at : at+size]
 }
 
-// objectText is what objects are cut from: recurring field names, and some random identifiers. Deflate shrinks an
-// object to about a quarter. Zeros would flatter a store that compresses, and random bytes would penalize it.
+// objectText is the source of object values: recurring field names, and some random identifiers. Deflate shrinks an
+// object to about a quarter. Zeros would favor a store that compresses, and random bytes would penalize it.
 var objectText = sync.OnceValue(func() (b []byte) {
 	fields := strings.Fields(`metadata labels annotations ownerReferences containers image imagePullPolicy resources
 		limits requests volumeMounts mountPath env ports containerPort protocol readinessProbe securityContext

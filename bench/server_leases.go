@@ -35,7 +35,7 @@ func (r *loadRun) leases(ctx context.Context) error {
 		go sendKeepAlives(ctx, stream, s, count)
 		go func() { fail(countRenewals(stream, &renewed)) }()
 	}
-	sleep(ctx, 4*r.warmUp) // the grants leave work behind
+	sleep(ctx, 4*r.warmUp) // lets background work from the grants finish
 	profiled := r.startProfiles(ctx)
 	cpu, before, start := r.cpu(), renewed.Load(), time.Now()
 	if sleep(ctx, r.length); ctx.Err() != nil {

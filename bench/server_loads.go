@@ -45,7 +45,7 @@ func (l serverLoad) String() string { return l.name }
 
 const serverMembers = 3
 
-// loadRun is a cluster, and the load that runs on it now.
+// loadRun is a cluster and its current load.
 type loadRun struct {
 	*serverBench
 	*serverCluster // its first member is the leader, and its client sends the load
@@ -146,7 +146,7 @@ func (r *loadRun) record(metric string, value float64) {
 	r.results.add(r.section, metric, r.system, value)
 }
 
-// dial opens a connection of its own to a member, until ctx ends.
+// dial opens a dedicated connection to a member, which is closed when ctx ends.
 func (r *loadRun) dial(ctx context.Context, member int, token bearerToken) (*grpc.ClientConn, error) {
 	conn, err := r.members[member%serverMembers].dial(token)
 	if err == nil {

@@ -141,7 +141,7 @@ func (r *loadRun) watchOn(ctx context.Context, member int, requests ...*pb.Watch
 	return openWatch(ctx, conn, requests...)
 }
 
-// watchers opens n streams with one watcher each, on the first members by turns.
+// watchers opens n streams with one watcher each, round-robin over the first members.
 func (r *loadRun) watchers(ctx context.Context, n, members int, request *pb.WatchCreateRequest) (
 	[]*watchStream, error) {
 	streams := make([]*watchStream, n)
@@ -166,7 +166,7 @@ func (r *loadRun) watchAll(ctx context.Context) error {
 	return r.throughput(ctx, r.putAny(), drainPuts(streams...))
 }
 
-// watchKeys measures puts beside watchers of other keys, and then with a watcher of each written key too.
+// watchKeys measures puts with watchers on other keys, and then with a watcher on each written key too.
 func (r *loadRun) watchKeys(ctx context.Context) error {
 	const streams = 10
 	keys := uint64(r.scaled(10_000))
@@ -275,7 +275,7 @@ func (r *loadRun) watchLatency(ctx context.Context) error {
 	return nil
 }
 
-// watchStalled measures what watchers that do not read cost their member. They must get all events afterwards.
+// watchStalled measures the cost to a member of watchers that do not read. They must get all events afterwards.
 func (r *loadRun) watchStalled(ctx context.Context) error {
 	// The store and the buffers grow under the first load, which must not count as the watchers' memory.
 	if _, err := r.drive(ctx, r.putAny(), r.length); err != nil {

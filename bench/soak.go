@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/latency"
 )
 
-// soakWindows is into how many windows a soak is divided, if each lasts at least a second.
+// soakWindows is the number of windows in a soak, provided that each lasts at least a second.
 const soakWindows = 60
 
 var wholeSoak = section{Title: "soak"}
@@ -48,7 +48,7 @@ func (c *soakCaller) take(h *latency.Histogram) error {
 	return c.err
 }
 
-// soak writes for a long time, and makes a point of each window.
+// soak writes for a long time, and emits a point for each window.
 func soak(spec childSpec, emit func(point)) (err error) {
 	var ledgers []*ledger
 	b, err := openBalsa(spec.Dir, 3, func() balsaMachine {

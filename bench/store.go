@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// The part store measures the server's store. Each row of it starts servers as processes of their own, and writes to
+// The "store" part measures the server's store. Each of its rows starts servers in separate processes, and writes to
 // them through the etcd API.
 
-// storeSettings are the flags of the part store.
+// storeSettings are the flags of the "store" part.
 type storeSettings struct {
 	engines []engine // without their program
 	rows    []storeRow
 	keys    uint64
 	others  int
-	shared  bool   // a member that joins has no processors of its own
+	shared  bool   // a joining member gets no dedicated CPUs
 	filled  string // the directory that keeps filled stores for later runs; none if empty
 }
 
@@ -34,11 +34,11 @@ const (
 	memoryEngine = "memory"
 	// noQuota lets a store grow beyond the default quota.
 	noQuota = "--quota-backend-bytes=-1"
-	// spareMax is how much of the disk stays free. On a small disk it is half of what is free at the beginning.
+	// spareMax is how much disk space is left free. On a small disk it is half of the initial free space.
 	spareMax = 10e9
 )
 
-// storeRow is a step of the part that can run alone.
+// storeRow is a step of the part that can run on its own.
 type storeRow struct {
 	name, about string
 	run         func(*storeRun, context.Context) error
@@ -66,12 +66,12 @@ func (s *storeSettings) flags(fs *flag.FlagSet) (rows *string) {
 		})
 	fs.Uint64Var(&s.keys, "keys", 10_000_000, "store: how many `keys` a full store has; other sizes follow from it")
 	fs.IntVar(&s.others, "others", 2, "store: how many members there are when an empty one joins")
-	fs.BoolVar(&s.shared, "shared", false, "store: a member that joins shares the processors with the others")
+	fs.BoolVar(&s.shared, "shared", false, "store: a member that joins shares the CPUs with the others")
 	fs.StringVar(&s.filled, "filled", "", "store: the `directory` that keeps filled stores for later runs")
 	return rows
 }
 
-// check completes the settings. rows is the flag of that name.
+// check validates and completes the settings. rows is the value of the flag of that name.
 func (s *storeSettings) check(rows string) (err error) {
 	if s.engines == nil {
 		s.engines = []engine{{name: "server"}}
@@ -83,14 +83,14 @@ func (s *storeSettings) check(rows string) (err error) {
 // storeRun is a run of the part.
 type storeRun struct {
 	*scale
-	filled  string // has the filled stores
+	filled  string // the directory with the filled stores
 	engines []engine
-	port    int     // the first one of a cluster; there is one at a time
-	spare   float64 // how many bytes of the disk stay free
+	port    int     // base port; only one cluster runs at a time
+	spare   float64 // bytes of disk space to leave free
 	row     string
 }
 
-// runStore measures one row after the other. If a row fails, the others are measured all the same.
+// runStore measures the rows in order, and continues after a failure.
 func (s *scale) runStore(ctx context.Context) error {
 	program, err := s.buildTree(ctx)
 	if err != nil {
@@ -112,11 +112,11 @@ func (s *scale) runStore(ctx context.Context) error {
 	var failed error
 	for _, row := range s.store.rows {
 		r.row = row.name
-		r.tell("%s", row.about)
+		r.logf("%s", row.about)
 		if err := r.runRow(ctx, row); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", row.name, err))
-			first, _, _ := strings.Cut(err.Error(), "\n") // all of it comes at the end
-			r.tell("FAILED: %s", first)
+			first, _, _ := strings.Cut(err.Error(), "\n") // the full error is printed at the end
+			r.logf("FAILED: %s", first)
 		}
 		if ctx.Err() != nil {
 			break
@@ -125,23 +125,23 @@ func (s *scale) runStore(ctx context.Context) error {
 	return failed
 }
 
-// runRow runs a row, unless that fills the disk.
+// runRow runs a row, and cancels it before it fills the disk.
 func (r *storeRun) runRow(ctx context.Context, row storeRow) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go r.watchSpace(ctx, cancel)
 	err := row.run(r, ctx)
 	if ctx.Err() != nil {
-		return context.Cause(ctx) // the other errors only follow from it
+		return context.Cause(ctx) // the other errors are only its consequences
 	}
 	return err
 }
 
-func (r *storeRun) tell(format string, args ...any) {
+func (r *storeRun) logf(format string, args ...any) {
 	fmt.Fprintf(r.progress, "  "+r.row+": "+format+"\n", args...)
 }
 
-// record reports what was measured of an engine.
+// record reports an engine's measurements.
 func (r *storeRun) record(e engine, what string, keys uint64, values figures) {
 	r.results.addAll(section{what, float64(keys), "keys"}, e.name, values)
 }
@@ -156,7 +156,7 @@ func (r *storeRun) each(measure func(engine) error) error {
 	return nil
 }
 
-// watchSpace ends a row before it fills the disk.
+// watchSpace cancels a row before it fills the disk.
 func (r *storeRun) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
 	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
 		if free, err := freeBytes(r.work); err != nil || free < r.spare {
@@ -166,25 +166,25 @@ func (r *storeRun) watchSpace(ctx context.Context, cancel context.CancelCauseFun
 	}
 }
 
-// needSpace returns an error if there is certainly not enough space for so many bytes.
+// needSpace returns an error if there is certainly not enough free space for the given number of bytes.
 func (r *storeRun) needSpace(bytes float64) error {
 	free, err := freeBytes(r.work)
 	if err == nil && free-r.spare < bytes {
-		return fmt.Errorf("needs %s GB of the disk; %s are free, and %s must stay so",
+		return fmt.Errorf("needs %s GB of disk space; %s are free, of which %s are reserved",
 			number(bytes/1e9), number(free/1e9), number(r.spare/1e9))
 	}
 	return err
 }
 
-// filledStore says what a kept directory has.
+// filledStore describes the contents of a kept directory.
 type filledStore struct {
 	Args  []string
 	Keys  uint64
 	Value int
 }
 
-// fillStore returns a directory with the data of one member that has all keys. It is filled unless it exists.
-// Whoever uses it may write to these keys, and to no others.
+// fillStore returns the data directory of one member with all keys, filling it unless it already exists. Callers may
+// overwrite these keys, but must not add others.
 func (r *storeRun) fillStore(ctx context.Context, e engine, keys uint64, size int) (dir string, err error) {
 	dir = filepath.Join(r.filled, fmt.Sprintf("%s-%d-%d", e.name, keys, size))
 	label := filepath.Join(dir, "filled.json")
@@ -195,14 +195,14 @@ func (r *storeRun) fillStore(ctx context.Context, e engine, keys uint64, size in
 	has, err := os.ReadFile(label)
 	if err == nil && string(has) == string(want) {
 		if r.row == "fill" {
-			r.tell("%s is filled already", dir)
+			r.logf("%s is filled already", dir)
 		}
 		return dir, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	if err := os.RemoveAll(dir); err != nil { // it is of another kind, or half filled
+	if err := os.RemoveAll(dir); err != nil { // filled with other settings, or only partly
 		return "", err
 	}
 	if err := r.needSpace(float64(keys) * float64(keyBytes+size)); err != nil {

@@ -23,15 +23,15 @@ const (
 	storeConnections = 8
 	keyBytes         = 32
 	valueBytes       = 256
-	txnOps           = 128 // what a server takes by default
+	txnOps           = 128 // the server's default limit
 	txnBytesMax      = 1 << 20
 	fillClients      = 8
 )
 
-// storeClient calls the members of a cluster by turns. It makes the bytes of its requests itself and does not look
-// at most answers, because it shares the processors with the servers.
+// storeClient calls the members of a cluster round-robin. It encodes requests itself and does not decode most
+// responses, because it shares the CPUs with the servers.
 type storeClient struct {
-	conns  []*grpc.ClientConn // the first ones lead to one member each, in their order
+	conns  []*grpc.ClientConn // the first ones connect to one member each, in order
 	lean   []*leanConn        // for small requests, after connect
 	spread int                // how many of the connections carry the load
 	turn   atomic.Uint64
@@ -43,7 +43,7 @@ func (c *storeClient) next() int { return int(c.turn.Add(1) % uint64(c.spread)) 
 // kv returns a client for the next request.
 func (c *storeClient) kv() pb.KVClient { return pb.NewKVClient(c.conns[c.next()]) }
 
-// connect makes the lean connections.
+// connect opens the lean connections.
 func (c *storeClient) connect(members []*serverProcess) error {
 	for i := range storeConnections {
 		conn, err := dialLean(members[i%len(members)].address())
@@ -55,7 +55,7 @@ func (c *storeClient) connect(members []*serverProcess) error {
 	return nil
 }
 
-// dialServers connects to the members by turns. token is empty unless authentication is enabled.
+// dialServers connects to the members round-robin. token is empty unless authentication is enabled.
 func dialServers(members []*serverProcess, connections int, token bearerToken) (*storeClient, error) {
 	c := &storeClient{spread: connections}
 	for i := range max(connections, len(members)) {
@@ -95,7 +95,7 @@ func (c *storeClient) close() {
 	}
 }
 
-// ready waits until a member answers a linearizable read.
+// ready waits until a member serves a linearizable read.
 func (c *storeClient) ready(ctx context.Context, member int) error {
 	for {
 		_, err := pb.NewKVClient(c.conns[member]).Range(ctx, &pb.RangeRequest{Key: []byte("a")})
@@ -106,13 +106,13 @@ func (c *storeClient) ready(ctx context.Context, member int) error {
 	}
 }
 
-// grantLease makes the cluster one like those in the field, which have leases.
+// grantLease grants a lease, because production clusters have leases.
 func (c *storeClient) grantLease(ctx context.Context) error {
 	_, err := pb.NewLeaseClient(c.conns[0]).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 3600})
 	return err
 }
 
-// rawCodec takes requests that are bytes already, and throws answers away.
+// rawCodec sends pre-encoded requests, and discards responses.
 type rawCodec struct{}
 
 func (rawCodec) Name() string { return "proto" }
@@ -123,7 +123,7 @@ func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
 
 func (rawCodec) Unmarshal(mem.BufferSlice, any) error { return nil }
 
-// These are the methods of call.
+// The methods for call.
 const (
 	methodPut   = "/etcdserverpb.KV/Put"
 	methodRange = "/etcdserverpb.KV/Range"
@@ -139,7 +139,7 @@ func (c *storeClient) call(ctx context.Context, method string, request []byte) e
 	return c.conns[turn].Invoke(ctx, method, request, nil, grpc.ForceCodecV2(rawCodec{}))
 }
 
-// randomBytes are what values are made of. There are so many that no compression finds one twice.
+// randomBytes is the source of values. It is so large that compression finds no repeats.
 var randomBytes = sync.OnceValue(func() []byte {
 	b := make([]byte, 32<<20)
 	rand.NewChaCha8([32]byte{1}).Read(b)
@@ -161,14 +161,14 @@ func appendPut(b []byte, key uint64, size int) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, 2, protowire.BytesType), randomValue(size))
 }
 
-// putAny returns a function that puts a value of so many bytes to one of the keys.
+// putAny returns a function that puts a value of the given size to a random key.
 func (c *storeClient) putAny(keys uint64, size int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		return c.call(ctx, methodPut, appendPut(make([]byte, 0, keyBytes+size+16), rand.Uint64N(keys), size))
 	}
 }
 
-// getAny returns a function that gets one of the keys.
+// getAny returns a function that gets a random key.
 func (c *storeClient) getAny(keys uint64) func(context.Context) error {
 	return func(ctx context.Context) error {
 		b := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.BytesType), keyBytes)
@@ -191,7 +191,7 @@ func (c *storeClient) putAll(ctx context.Context, n uint64, size, ops, clients i
 				if from >= n {
 					return
 				}
-				request = make([]byte, 0, cap(request)) // gRPC may still have the last one
+				request = make([]byte, 0, cap(request)) // gRPC may still refer to the previous buffer
 				for k := from; k < min(from+each, n); k++ {
 					put = appendPut(put[:0], keyOf(k), size)
 					// TxnRequest.success, a RequestOp with request_put
@@ -207,10 +207,10 @@ func (c *storeClient) putAll(ctx context.Context, n uint64, size, ops, clients i
 	return errors.Join(errs...)
 }
 
-// inOrder are the keys of a fill.
+// inOrder is the key order of a fill.
 func inOrder(i uint64) uint64 { return i }
 
-// scattered returns all keys in an order without an order, each of them once before one comes again.
+// scattered returns a key order that looks random, and visits every key once before it repeats one.
 func scattered(keys uint64) func(uint64) uint64 {
 	step := uint64(float64(keys)*0.618) | 1
 	for gcd(step, keys) != 1 {
@@ -226,7 +226,7 @@ func gcd(a, b uint64) uint64 {
 	return a
 }
 
-// compact forgets all versions that are superseded now.
+// compact discards all superseded revisions.
 func (c *storeClient) compact(ctx context.Context) error {
 	kv := pb.NewKVClient(c.conns[0])
 	now, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("a")})
@@ -234,7 +234,7 @@ func (c *storeClient) compact(ctx context.Context) error {
 		return err
 	}
 	_, err = kv.Compact(ctx, &pb.CompactionRequest{Revision: now.Header.Revision})
-	if status.Code(err) == codes.OutOfRange { // nothing has been written since the last one
+	if status.Code(err) == codes.OutOfRange { // nothing was written since the last compaction
 		err = nil
 	}
 	return err

@@ -17,18 +17,18 @@ import (
 
 const joinClients = 64
 
-// joinLength is how long the others are measured each time: 150 s with ten million keys.
+// joinLength is the length of each measurement of the existing members: 150 s with ten million keys.
 func (s *scale) joinLength() time.Duration {
 	return max(s.window(), time.Duration(s.store.keys)*15*time.Microsecond)
 }
 
-// joinRun is a cluster that is written to while a member joins it, and leaves again.
+// joinRun is a cluster under write load while a member joins it and leaves again.
 type joinRun struct {
 	*storeRun
 	engine  engine
 	cluster *serverCluster
 	empty   *serverProcess
-	cores   []int // of the newcomer alone; nil: all share all
+	cores   []int // CPUs reserved for the new member; nil if all are shared
 }
 
 func (r *storeRun) join(ctx context.Context) error {
@@ -46,7 +46,7 @@ func (r *storeRun) join(ctx context.Context) error {
 			}
 			empty := &serverProcess{engine: e, name: "empty", dir: c.members[0].dir + "-empty",
 				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
-			defer empty.stop(syscall.SIGKILL) // the others are stopped later, and need no majority for that
+			defer empty.stop(syscall.SIGKILL) // the others are stopped later, which needs no quorum
 			j := &joinRun{storeRun: r, engine: e, cluster: c, empty: empty}
 			if err := j.timeJoin(ctx); err != nil {
 				return err
@@ -56,8 +56,8 @@ func (r *storeRun) join(ctx context.Context) error {
 	})
 }
 
-// timeJoin measures how long the newcomer takes to become a voter beside a paced load, and compares that with a plain
-// copy of the same files. Then it removes the newcomer again.
+// timeJoin measures how long the new member takes to become a voter under a fixed-rate load, and compares that with a
+// plain copy of the same files. Then it removes the member again.
 func (j *joinRun) timeJoin(ctx context.Context) error {
 	store := filepath.Join(j.cluster.members[0].dir, "store")
 	if _, err := os.Stat(store); err != nil { // the keys are in memory
@@ -69,7 +69,7 @@ func (j *joinRun) timeJoin(ctx context.Context) error {
 	}
 	paced := j.load()
 	paced.rate = pacedRate
-	values, id, err := j.whileFilled(ctx, paced)
+	values, id, err := j.whileCatchingUp(ctx, paced)
 	if err != nil {
 		return err
 	}
@@ -129,24 +129,24 @@ func sendFiles(to io.Writer, dir string) error {
 	})
 }
 
-// leave removes the newcomer.
+// leave removes the new member.
 func (j *joinRun) leave(ctx context.Context, id uint64) error {
 	err := j.cluster.client.removeMember(ctx, id)
-	_ = j.empty.stop(syscall.SIGKILL) // it may have ended by itself, because it was removed
+	_ = j.empty.stop(syscall.SIGKILL) // it may already have exited because it was removed
 	return err
 }
 
-// run keeps a third of the processors for the newcomer, from the first measurement to the last. A real one brings its
-// own machine. If it took the others' processors, the figure would mostly say how many the machine has.
+// run reserves a third of the CPUs for the new member, from the first measurement to the last. A real one has its own
+// host. If it competed with the others for CPUs, the figure would mostly reflect how many the host has.
 func (j *joinRun) run(ctx context.Context) error {
 	all := ownCores()
 	if j.store.shared || len(all) < 2 {
-		j.tell("the newcomer shares the processors with the others")
+		j.logf("the new member shares the CPUs with the others")
 		return j.compare(ctx)
 	}
 	n := max(len(all)/3, 1)
 	j.cores = all[:n]
-	j.tell("the newcomer has %d of the %d processors, the others and the clients have the rest", n, len(all))
+	j.logf("the new member has %d of the %d CPUs; the others and the clients have the rest", n, len(all))
 	defer confine(os.Getpid(), all)
 	err := confine(os.Getpid(), all[n:])
 	for _, p := range j.cluster.members {
@@ -158,10 +158,10 @@ func (j *joinRun) run(ctx context.Context) error {
 	return j.compare(ctx)
 }
 
-// compare measures the others without the newcomer twice, before it comes and after it has left. A join takes long, and
-// a machine's speed drifts.
+// compare measures the cluster without the new member twice, before it joins and after it has left, because a join
+// takes long and a host's speed drifts.
 func (j *joinRun) compare(ctx context.Context) error {
-	// A store that was just filled has nothing to delete or to merge. That work would count as the newcomer's.
+	// A freshly filled store has nothing to delete or merge yet. That work would be attributed to the new member.
 	if _, err := j.puts(ctx, "64 clients put, just after the fill", 2*j.joinLength()); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (j *joinRun) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	during, id, err := j.whileFilled(ctx, j.load())
+	during, id, err := j.whileCatchingUp(ctx, j.load())
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (j *joinRun) load() storeLoad {
 	return storeLoad{do: j.cluster.client.putAny(j.store.keys, valueBytes), clients: joinClients}
 }
 
-// puts measures the load, and returns its puts a second.
+// puts measures the load, and returns its puts per second.
 func (j *joinRun) puts(ctx context.Context, what string, length time.Duration) (float64, error) {
 	values, err := j.measureCompacting(ctx, j.cluster, j.load(), length)
 	if err != nil {
@@ -202,8 +202,8 @@ func (j *joinRun) puts(ctx context.Context, what string, length time.Duration) (
 	return values[valOps], nil
 }
 
-// whileFilled starts the newcomer, and measures the load until it votes.
-func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values figures, id uint64, err error) {
+// whileCatchingUp starts the new member, and measures the load until it is a voter.
+func (j *joinRun) whileCatchingUp(ctx context.Context, l storeLoad) (values figures, id uint64, err error) {
 	if err = j.empty.start(ctx); err == nil && j.cores != nil {
 		err = confine(j.empty.cmd.Process.Pid, j.cores)
 	}
@@ -222,7 +222,7 @@ func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values figures,
 	start := time.Now()
 	values, err = j.measureCompacting(joined, j.cluster, l, 24*time.Hour)
 	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-		err = nil // this is how it ends
+		err = nil // the expected way for the load to end
 	}
 	if err := errors.Join(err, <-failed); err != nil {
 		return nil, 0, err
@@ -232,7 +232,7 @@ func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values figures,
 	return values, id, nil
 }
 
-// awaitVoter waits until a member has caught up, and votes.
+// awaitVoter waits until a member has caught up and is a voter.
 func (c *storeClient) awaitVoter(ctx context.Context, p *serverProcess) (id uint64, err error) {
 	for {
 		list, err := pb.NewClusterClient(c.conns[0]).MemberList(ctx, &pb.MemberListRequest{})
@@ -244,7 +244,7 @@ func (c *storeClient) awaitVoter(ctx context.Context, p *serverProcess) (id uint
 			}
 		}
 		select {
-		case <-p.ended:
+		case <-p.exited:
 			return 0, p.failure()
 		case <-ctx.Done():
 			return 0, fmt.Errorf("%s has not caught up: %w", p.name, ctx.Err())
@@ -253,7 +253,7 @@ func (c *storeClient) awaitVoter(ctx context.Context, p *serverProcess) (id uint
 	}
 }
 
-// removeMember tries again for a while: a cluster refuses to lose a member that it has only just got.
+// removeMember retries for a while, because a cluster rejects the removal of a member that was only just added.
 func (c *storeClient) removeMember(ctx context.Context, id uint64) (err error) {
 	for deadline := time.Now().Add(time.Minute); ; sleep(ctx, 200*time.Millisecond) {
 		_, err = pb.NewClusterClient(c.conns[0]).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})

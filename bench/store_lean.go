@@ -19,30 +19,30 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// leanConn calls a gRPC server for less CPU than package grpc needs. It does only what a load of small requests
-// needs: a request fits one frame, an answer counts only as good or bad, and a connection that has failed stays so.
+// leanConn is a minimal gRPC client that uses less CPU than package grpc. It supports only loads of small requests: a
+// request fits into one frame, a response is only a success or a failure, and a failed connection is not redialed.
 type leanConn struct {
 	conn net.Conn
-	wake chan struct{} // tells write that there is something in out
+	wake chan struct{} // signals write that out is not empty
 
 	mu      sync.Mutex
-	room    *sync.Cond            // of mu: window has grown, or the connection has failed
-	out     []byte                // guarded by mu, as all that follows
-	block   bytes.Buffer          // the headers that were encoded last
+	canSend *sync.Cond            // on mu: window has grown, or the connection has failed
+	out     []byte                // guarded by mu, like all following fields
+	block   bytes.Buffer          // the most recently encoded headers
 	headers *hpack.Encoder        // writes to block
-	calls   map[uint32]chan error // by the stream
-	last    uint32                // stream
-	window  int64                 // how many bytes of requests the server takes
+	calls   map[uint32]chan error // by stream ID
+	last    uint32                // last stream ID
+	window  int64                 // flow control window for requests, in bytes
 	err     error
 }
 
 const (
-	frameHeadBytes  = 9
-	frameBytesMax   = 16 << 10 // what every server takes
-	messageHead     = 5        // not compressed, and the length
-	leanBytesMax    = frameBytesMax - messageHead
-	answersWindow   = 1 << 30
-	answersRenewals = answersWindow / 2
+	frameHeadBytes    = 9
+	frameBytesMax     = 16 << 10 // the size that every server accepts
+	messageHead       = 5        // compression flag and length
+	leanBytesMax      = frameBytesMax - messageHead
+	receiveWindow     = 1 << 30
+	windowUpdateBytes = receiveWindow / 2
 )
 
 func dialLean(address string) (*leanConn, error) {
@@ -51,12 +51,12 @@ func dialLean(address string) (*leanConn, error) {
 		return nil, err
 	}
 	c := &leanConn{conn: conn, wake: make(chan struct{}, 1), calls: map[uint32]chan error{}, last: 1, window: 65_535}
-	c.room = sync.NewCond(&c.mu)
+	c.canSend = sync.NewCond(&c.mu)
 	c.headers = hpack.NewEncoder(&c.block)
 	c.out = append(c.out, http2.ClientPreface...)
 	c.frame(http2.FrameSettings, 0, 0, binary.BigEndian.AppendUint32([]byte{0, byte(http2.SettingInitialWindowSize)},
-		answersWindow))
-	c.frame(http2.FrameWindowUpdate, 0, 0, binary.BigEndian.AppendUint32(nil, answersWindow))
+		receiveWindow))
+	c.frame(http2.FrameWindowUpdate, 0, 0, binary.BigEndian.AppendUint32(nil, receiveWindow))
 	c.wake <- struct{}{}
 	go c.write()
 	go func() { c.fail(c.read()) }()
@@ -65,7 +65,7 @@ func dialLean(address string) (*leanConn, error) {
 
 func (c *leanConn) close() { c.fail(net.ErrClosed) }
 
-// fail ends all calls, and those that come later.
+// fail fails all current and future calls.
 func (c *leanConn) fail(err error) {
 	c.conn.Close()
 	c.mu.Lock()
@@ -78,7 +78,7 @@ func (c *leanConn) fail(err error) {
 		done <- err
 	}
 	c.calls = nil
-	c.room.Broadcast()
+	c.canSend.Broadcast()
 	close(c.wake)
 }
 
@@ -103,12 +103,12 @@ func (c *leanConn) flush() {
 	}
 }
 
-// call sends a request of at most leanBytesMax, and waits for the answer.
+// call sends a request of at most leanBytesMax, and waits for the response.
 func (c *leanConn) call(ctx context.Context, path string, request []byte) error {
 	done := make(chan error, 1)
 	c.mu.Lock()
 	for c.window < int64(len(request)+messageHead) && c.err == nil {
-		c.room.Wait()
+		c.canSend.Wait()
 	}
 	if c.err != nil {
 		c.mu.Unlock()
@@ -124,7 +124,7 @@ func (c *leanConn) call(ctx context.Context, path string, request []byte) error 
 		{Name: ":authority", Value: "localhost"}, {Name: "content-type", Value: "application/grpc"},
 		{Name: "te", Value: "trailers"},
 	} {
-		c.headers.WriteField(f) // to memory, which does not fail
+		c.headers.WriteField(f) // writes to memory, so it cannot fail
 	}
 	c.frame(http2.FrameHeaders, http2.FlagHeadersEndHeaders, stream, c.block.Bytes())
 	c.frame(http2.FrameData, http2.FlagDataEndStream, stream,
@@ -139,7 +139,7 @@ func (c *leanConn) call(ctx context.Context, path string, request []byte) error 
 	}
 }
 
-// write sends what the callers have left in out.
+// write sends the frames that callers have appended to out.
 func (c *leanConn) write() {
 	var sending []byte
 	for range c.wake {
@@ -153,10 +153,10 @@ func (c *leanConn) write() {
 	}
 }
 
-// read takes the server's frames until the connection ends.
+// read handles the server's frames until the connection closes.
 func (c *leanConn) read() error {
 	in := bufio.NewReaderSize(c.conn, 64<<10)
-	var result error // what the headers of the current frame say
+	var result error // the status in the current frame's headers
 	var code uint64
 	headers := hpack.NewDecoder(4096, func(f hpack.HeaderField) {
 		switch f.Name {
@@ -173,7 +173,7 @@ func (c *leanConn) read() error {
 		}
 	})
 	var payload []byte
-	answers := uint32(0) // bytes since the window was renewed
+	received := uint32(0) // bytes since the last window update
 	for {
 		head, err := in.Peek(frameHeadBytes)
 		if err != nil {
@@ -183,13 +183,13 @@ func (c *leanConn) read() error {
 		kind, flags := http2.FrameType(head[3]), http2.Flags(head[4])
 		stream := binary.BigEndian.Uint32(head[5:])
 		in.Discard(frameHeadBytes)
-		if kind == http2.FrameData { // nobody looks at it
+		if kind == http2.FrameData { // the response body is ignored
 			if _, err := in.Discard(size); err != nil {
 				return err
 			}
-			if answers += uint32(size); answers > answersRenewals {
-				c.control(http2.FrameWindowUpdate, 0, binary.BigEndian.AppendUint32(nil, answers))
-				answers = 0
+			if received += uint32(size); received > windowUpdateBytes {
+				c.control(http2.FrameWindowUpdate, 0, binary.BigEndian.AppendUint32(nil, received))
+				received = 0
 			}
 			continue
 		}
@@ -203,15 +203,15 @@ func (c *leanConn) read() error {
 			if flags&^known != 0 || flags&http2.FlagHeadersEndHeaders == 0 {
 				return fmt.Errorf("headers with flags %x, which gRPC servers do not send", flags)
 			}
-			result = errors.New("the answer has no grpc-status")
+			result = errors.New("the response has no grpc-status")
 			if _, err := headers.Write(payload); err != nil {
 				return err
 			}
 			if flags&http2.FlagHeadersEndStream != 0 {
-				c.answered(stream, result)
+				c.complete(stream, result)
 			}
 		case http2.FrameRSTStream:
-			c.answered(stream, fmt.Errorf("stream reset: %v", http2.ErrCode(binary.BigEndian.Uint32(payload))))
+			c.complete(stream, fmt.Errorf("stream reset: %v", http2.ErrCode(binary.BigEndian.Uint32(payload))))
 		case http2.FrameSettings, http2.FramePing:
 			if flags&http2.FlagPingAck == 0 {
 				if kind == http2.FrameSettings {
@@ -223,16 +223,16 @@ func (c *leanConn) read() error {
 			if stream == 0 {
 				c.mu.Lock()
 				c.window += int64(binary.BigEndian.Uint32(payload))
-				c.room.Broadcast()
+				c.canSend.Broadcast()
 				c.mu.Unlock()
 			}
 		case http2.FrameGoAway:
-			return errors.New("the server ends the connection")
+			return errors.New("the server is closing the connection")
 		}
 	}
 }
 
-func (c *leanConn) answered(stream uint32, err error) {
+func (c *leanConn) complete(stream uint32, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if done := c.calls[stream]; done != nil {
@@ -241,7 +241,7 @@ func (c *leanConn) answered(stream uint32, err error) {
 	}
 }
 
-// control sends a frame that belongs to no call.
+// control sends a connection-level frame.
 func (c *leanConn) control(kind http2.FrameType, flags http2.Flags, payload []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

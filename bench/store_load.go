@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// storeLoad is calls from a number of clients. With a rate, so many begin each second, and their time counts from when
-// they were due. Without one, each client waits for its answer before it calls again.
+// storeLoad is a load from a number of clients. With a rate it is an open loop: that many calls start per second, and
+// their latency counts from when they were due. Without one it is a closed loop.
 type storeLoad struct {
 	do      func(context.Context) error
 	clients int
 	rate    float64
 }
 
-// until calls until ctx ends.
+// until runs the load until ctx ends.
 func (l storeLoad) until(ctx context.Context) Result {
 	calls, cancel := context.WithCancel(context.Background()) // the last calls may outlast ctx
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(callTimeout, cancel) })()
 	callers := make([]caller, l.clients)
-	var begun atomic.Int64
+	var started atomic.Int64
 	var all sync.WaitGroup
 	start := time.Now()
 	for i := range callers {
 		all.Go(func() {
 			for due := start; ; {
 				if l.rate > 0 {
-					due = start.Add(secondsOf(float64(begun.Add(1)) / l.rate))
+					due = start.Add(secondsOf(float64(started.Add(1)) / l.rate))
 					sleep(ctx, time.Until(due))
 				}
 				if ctx.Err() != nil {
@@ -41,7 +41,7 @@ func (l storeLoad) until(ctx context.Context) Result {
 		})
 	}
 	all.Wait()
-	return seen(callers, time.Since(start))
+	return aggregate(callers, time.Since(start))
 }
 
 func sleep(ctx context.Context, d time.Duration) {
@@ -56,7 +56,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// measure measures a load, after a warm-up, and what it costs the members.
+// measure measures a load and its cost to the members, after a warm-up.
 func (r *storeRun) measure(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
 	figures, error) {
 	warm, cancel := context.WithTimeout(ctx, r.warmUp)
@@ -79,13 +79,14 @@ func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad
 	values := result.figures()
 	values["client's CPU per operation, us"] = us(own) / float64(result.done)
 	if result.Failed > 0 {
-		r.tell("%d calls FAILED: %s", result.Failed, result.FirstError)
+		r.logf("%d calls FAILED: %s", result.Failed, result.FirstError)
 	}
 	values["failed calls"] = float64(result.Failed)
 	return values, ctx.Err()
 }
 
-// measureCompacting measures a long load, which would fill the memory or the disk with history.
+// measureCompacting is measure with periodic compaction, for a long load whose history would fill the memory or the
+// disk.
 func (r *storeRun) measureCompacting(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
 	figures, error) {
 	compacting, stop := context.WithCancel(ctx)
@@ -93,5 +94,5 @@ func (r *storeRun) measureCompacting(ctx context.Context, c *serverCluster, l st
 	go func() { compacted <- c.client.compactEvery(compacting, min(compactionPause, length/4)) }()
 	values, err := r.measureNow(ctx, c, l, length)
 	stop()
-	return values, cmp.Or(<-compacted, err) // callers take the end of ctx for no error, and would drop both
+	return values, cmp.Or(<-compacted, err) // not joined: callers ignore context errors, and would drop both
 }

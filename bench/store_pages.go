@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// pages lists keys as Kubernetes does: the first page, and the next ones at the same revision. Each answer counts all
-// keys from its beginning to the end. Before each list a key is written, so that no answer can be a remembered one.
+// pages lists keys as Kubernetes does: the first page, and the next ones at the same revision. Each response counts all
+// keys from its first one to the end. A key is written before each list, so that no response can come from a cache.
 func (r *storeRun) pages(ctx context.Context) error {
 	engines := r.engines
 	if etcdProgram != "" {
@@ -40,7 +40,7 @@ func (r *storeRun) pages(ctx context.Context) error {
 	return nil
 }
 
-// list measures first pages, and those after them.
+// list measures first pages and subsequent pages.
 func (c *storeClient) list(ctx context.Context, keys uint64, length time.Duration) (first, next Result, err error) {
 	start := time.Now()
 	callers := make([]caller, 2)
@@ -53,24 +53,24 @@ func (c *storeClient) list(ctx context.Context, keys uint64, length time.Duratio
 		}
 		from, revision := []byte("bench/"), int64(0)
 		for page := range min(nextPages+1, keys/pageKeys) {
-			var answer *pb.RangeResponse
+			var response *pb.RangeResponse
 			who := &callers[min(page, 1)]
 			who.call(ctx, func(ctx context.Context) (err error) {
-				answer, err = kv.Range(ctx, &pb.RangeRequest{Key: from, RangeEnd: end, Limit: pageKeys,
+				response, err = kv.Range(ctx, &pb.RangeRequest{Key: from, RangeEnd: end, Limit: pageKeys,
 					Revision: revision})
 				return err
 			}, time.Now())
 			if who.err != nil {
 				return first, next, who.err
 			}
-			if want := int64(keys - page*pageKeys); answer.Count != want || len(answer.Kvs) != pageKeys {
-				return first, next, fmt.Errorf("page %d has %d keys of %d, want %d", page+1, len(answer.Kvs),
-					answer.Count, want)
+			if want := int64(keys - page*pageKeys); response.Count != want || len(response.Kvs) != pageKeys {
+				return first, next, fmt.Errorf("page %d has %d keys of %d, want %d", page+1, len(response.Kvs),
+					response.Count, want)
 			}
-			from = append(answer.Kvs[pageKeys-1].Key, 0)
-			revision = answer.Header.Revision
+			from = append(response.Kvs[pageKeys-1].Key, 0)
+			revision = response.Header.Revision
 		}
 	}
 	took := time.Since(start)
-	return seen(callers[:1], took), seen(callers[1:], took), nil
+	return aggregate(callers[:1], took), aggregate(callers[1:], took), nil
 }

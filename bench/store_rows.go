@@ -14,7 +14,7 @@ const valWritten = "write amplification"
 
 const (
 	putClients = 256
-	pacedRate  = 3000 // puts a second
+	pacedRate  = 3000 // puts per second
 	joinValue  = 1024 // bytes; ten million of these are 10 GB
 	largeValue = 16 << 10
 	pageKeys   = 500
@@ -23,7 +23,7 @@ const (
 	nextPages       = 9
 )
 
-// etcdProgram is built by conformance/build.sh. The row page leaves etcd out if it is empty.
+// etcdProgram is built by conformance/build.sh. If it is empty, the "page" row omits etcd.
 var etcdProgram = "etcd-3.7"
 
 var storeRows = []storeRow{
@@ -35,20 +35,20 @@ var storeRows = []storeRow{
 	{"written", "what is written to disk while random keys are overwritten", (*storeRun).bytesWritten},
 	{"join", "an empty member joins, and gets 10 GB", (*storeRun).join},
 	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", (*storeRun).tail},
-	{"page", "pages of 500 keys of a million, beside etcd", (*storeRun).pages},
+	{"page", "pages of 500 keys of a million, compared with etcd", (*storeRun).pages},
 	{"large", "one member with 30 GB starts", (*storeRun).large},
 }
 
-// window is how long the measurements of this part are.
+// window returns the length of this part's measurements.
 func (s *scale) window() time.Duration { return 5 * s.length }
 
-// longWindow is for the slowest of paced puts. A window may or may not have a flush of the store, and this has several.
+// longWindow is for the tail latency of fixed-rate puts. A window may miss the store's flushes; this one spans several.
 func (s *scale) longWindow() time.Duration { return 6 * s.window() }
 
-// fewKeys are ten thousand if a full store has ten million.
+// fewKeys is a thousandth of a full store: ten thousand of ten million.
 func (s *scale) fewKeys() uint64 { return s.store.keys / 1000 }
 
-// largeKeys is how many keys have 30 GB if a full store has ten million.
+// largeKeys is the number of keys that take 30 GB, if a full store has ten million.
 func (s *scale) largeKeys() uint64 { return s.store.keys * 183 / 1000 }
 
 // with opens a cluster, and stops it after use.
@@ -85,7 +85,7 @@ func (r *storeRun) fillAll(ctx context.Context) error {
 
 func (r *storeRun) start(ctx context.Context) error {
 	return r.each(func(e engine) error {
-		// What a start takes with few keys has nothing to do with the store.
+		// The start time with few keys is the baseline that does not depend on the store.
 		for _, keys := range []uint64{r.fewKeys(), r.store.keys} {
 			dir, err := r.fillStore(ctx, e, keys, valueBytes)
 			if err != nil {
@@ -112,8 +112,8 @@ func (r *storeRun) large(ctx context.Context) error {
 	})
 }
 
-// starts measures how long a member takes from its start to its first answer. Before kill -9 some keys are written, so
-// that the log has what the store may not have yet. The files are still in the page cache, as after an upgrade.
+// starts measures the time from a member's start to its first response. Some keys are written before kill -9, so that
+// the log has entries that the store may not have yet. The files are still in the page cache, as after an upgrade.
 func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64, size int) error {
 	for _, last := range []struct {
 		signal syscall.Signal
@@ -199,7 +199,7 @@ func (r *storeRun) resident(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			delete(values, valCPU) // it has the gets, too
+			delete(values, valCPU) // it includes the gets
 			values[valRSS] = c.residentMiB()
 			values["peak memory, MiB"], values["gets per second"] = peakMiB(c.members[0].cmd), gets.OpsPerSec
 			values["p50 latency of gets, us"], values["p99 latency of gets, us"] = gets.P50us, gets.P99us
@@ -209,8 +209,8 @@ func (r *storeRun) resident(ctx context.Context) error {
 	})
 }
 
-// bytesWritten overwrites random keys in small transactions, with a compaction of the history for each tenth of the
-// keys. Before and after, it waits until the member writes nothing, so that no work is left to the next.
+// bytesWritten overwrites random keys in small transactions, and compacts the history after each tenth of the keys.
+// Before and after, it waits until the member stops writing, so that no background work carries over.
 func (r *storeRun) bytesWritten(ctx context.Context) error {
 	const ops, clients = 16, 64
 	return r.each(func(e engine) error {
@@ -255,7 +255,7 @@ func (r *storeRun) bytesWritten(ctx context.Context) error {
 	})
 }
 
-// settle waits until next to nothing was written to the members' disk for a second, or for two minutes.
+// settle waits until the members' disk has been nearly idle for a second, for at most two minutes.
 func (c *serverCluster) settle(ctx context.Context) error {
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline) && ctx.Err() == nil; {
 		before := c.written()

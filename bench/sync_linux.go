@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// dataSync makes what was written durable, as the systems do where they can.
+// dataSync calls fdatasync, as the measured systems do where they can.
 func dataSync(f *os.File) error { return syscall.Fdatasync(int(f.Fd())) }
 
-// diskWritten returns how many bytes were written to the disk that has dir since the system's start, by everybody. What
-// Linux counts for a process (write_bytes) is far more: it counts up to a megabyte for each write of a few bytes to a
-// page that is part of a large one. It returns 0 if the folder is on no disk, as tmpfs.
+// diskWritten returns how many bytes all processes have written to dir's disk since boot. Linux's per-process count
+// (write_bytes) is far too high: it charges up to a megabyte for a write of a few bytes to a large folio. It returns 0
+// if dir is not on a disk, as with tmpfs.
 func diskWritten(dir string) float64 {
 	var s syscall.Stat_t
 	if syscall.Stat(dir, &s) != nil {
@@ -30,7 +30,7 @@ func diskWritten(dir string) float64 {
 	return n * sectorBytes
 }
 
-// freeBytes returns how much may still be written to the disk that has dir.
+// freeBytes returns the free space on dir's disk.
 func freeBytes(dir string) (float64, error) {
 	var s syscall.Statfs_t
 	err := syscall.Statfs(dir, &s)

@@ -36,15 +36,14 @@ var systems = []system{
 		start: startDragonboat},
 }
 
-// cluster is three members that run in this process. If the system does not have an operation, the function is
-// nil.
+// cluster is three members that run in this process. The function for an unsupported operation is nil.
 type cluster struct {
-	// write returns once the command is committed, and the member that was asked has applied it. That member is
-	// the leader or, with followerWrite, a follower, which passes the command on.
+	// write returns once the command is committed, and applied on the member that received it. That member is the
+	// leader or, with followerWrite, a follower that forwards the command.
 	write, followerWrite func(ctx context.Context, command []byte) error
-	// read returns once the leader may answer a linearizable read.
+	// read returns once the leader may serve a linearizable read.
 	read func(ctx context.Context) error
-	// applied returns how many commands each member's state machine has been given.
+	// applied returns how many commands each member's state machine has applied.
 	applied func() []uint64
 	close   func() error
 }
@@ -58,7 +57,7 @@ const (
 
 var operations = []string{opWrite, opRead, opFollowerWrite}
 
-// operation returns the function that performs op, or nil if the system does not have it. newCommand makes the
+// operation returns the function that performs op, or nil if the system does not support it. newCommand generates the
 // command of a write.
 func (c *cluster) operation(op string, newCommand func() []byte) func(context.Context) error {
 	write := map[string]func(context.Context, []byte) error{opWrite: c.write, opFollowerWrite: c.followerWrite}[op]
