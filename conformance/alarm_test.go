@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// disarmAll ends all alarms.
+// disarmAll disarms all alarms.
 func (m *member) disarmAll(t testing.TB) {
 	t.Helper()
 	all, err := m.maintenance.Alarm(t.Context(), &pb.AlarmRequest{})
@@ -39,34 +39,34 @@ func sortAlarms(response proto.Message) {
 	}
 }
 
-// TestFullCluster fills a cluster of three, checks what still works, makes room as etcd's manual says, and goes
-// on. etcd and Balsa must answer the same.
+// TestFullCluster fills a cluster of three, checks what still works, frees space as etcd's manual describes, and
+// continues. etcd and Balsa must respond identically.
 func TestFullCluster(t *testing.T) {
-	t.Parallel() // its clusters are its own
+	t.Parallel() // it has its own clusters
 	const quota = "--quota-backend-bytes=4000000"
-	clusters := []*changing{
-		newChanging(t, "fulle", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=fatal", quota),
-		newChanging(t, "fullb", balsaServer(), quota),
+	clusters := []*dynamicCluster{
+		newDynamicCluster(t, "fulle", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=fatal", quota),
+		newDynamicCluster(t, "fullb", balsaServer(), quota),
 	}
-	told := make([]string, len(clusters))
+	results := make([]string, len(clusters))
 	var both sync.WaitGroup
 	for i, c := range clusters {
 		c.startThree(t)
-		both.Go(func() { told[i] = fillUp(t, c) })
+		both.Go(func() { results[i] = fillUp(t, c) })
 	}
 	both.Wait()
-	if told[0] != told[1] {
-		t.Errorf("etcd tells\n%s\nand Balsa\n%s", told[0], told[1])
+	if results[0] != results[1] {
+		t.Errorf("etcd reports\n%s\nand Balsa\n%s", results[0], results[1])
 	}
-	if !strings.Contains(told[0], "database space exceeded") {
-		t.Errorf("the clusters were not full:\n%s", told[0])
+	if !strings.Contains(results[0], "database space exceeded") {
+		t.Errorf("the clusters were not full:\n%s", results[0])
 	}
 }
 
-func fillUp(t *testing.T, c *changing) string {
-	var told strings.Builder
-	tell := func(what string, err error) { fmt.Fprintf(&told, "%s: %v\n", what, err) }
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+func fillUp(t *testing.T, c *dynamicCluster) string {
+	var results strings.Builder
+	record := func(what string, err error) { fmt.Fprintf(&results, "%s: %v\n", what, err) }
+	ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
 	defer cancel()
 	value := string(bytes.Repeat([]byte("v"), 40_000))
 	first := c.at(t, 0)
@@ -75,39 +75,39 @@ func fillUp(t *testing.T, c *changing) string {
 	for ; err == nil && puts < 1000; puts++ {
 		_, err = first.Put(ctx, "k", value)
 	}
-	tell("filled", err)
+	record("filled", err)
 	if puts < 20 || puts > 200 {
 		t.Errorf("%s: full after %d puts of 40 kB", c.name, puts)
 	}
 	for _, i := range three {
 		at := c.at(t, i)
 		_, err := at.Put(ctx, "a", "1")
-		tell("put", err)
+		record("put", err)
 		_, err = at.Txn(ctx).Then(clientv3.OpTxn(nil, nil, []clientv3.Op{clientv3.OpPut("a", "1")})).Commit()
-		tell("txn", err)
+		record("txn", err)
 		_, err = at.Grant(ctx, 60)
-		tell("grant", err)
+		record("grant", err)
 		r, err := at.Get(ctx, "k", clientv3.WithCountOnly())
-		tell("get", err)
-		fmt.Fprintln(&told, r.Count)
+		record("get", err)
+		fmt.Fprintln(&results, r.Count)
 		_, err = at.Txn(ctx).If(clientv3.Compare(clientv3.Version("k"), "=", 0)).Then(clientv3.OpDelete("z")).Commit()
-		tell("txn without puts", err)
+		record("txn without puts", err)
 		alarms, err := at.AlarmList(ctx)
-		tell("alarms", err)
-		fmt.Fprintln(&told, len(alarms.Alarms) > 0 && alarms.Alarms[0].Alarm == pb.AlarmType_NOSPACE)
+		record("alarms", err)
+		fmt.Fprintln(&results, len(alarms.Alarms) > 0 && alarms.Alarms[0].Alarm == pb.AlarmType_NOSPACE)
 	}
 	deleted, err := first.Delete(ctx, "k")
-	tell("delete", err)
+	record("delete", err)
 	_, err = first.Compact(ctx, deleted.Header.Revision)
-	tell("compact", err)
+	record("compact", err)
 	for _, i := range three {
 		_, _ = first.Defragment(ctx, c.client(i)) // only etcd needs this
 	}
 	_, err = first.AlarmDisarm(ctx, &clientv3.AlarmMember{})
-	tell("disarm", err)
+	record("disarm", err)
 	for _, i := range three {
 		_, err = c.at(t, i).Put(ctx, "a", value)
-		tell("put", err)
+		record("put", err)
 	}
-	return told.String()
+	return results.String()
 }

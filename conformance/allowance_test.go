@@ -16,8 +16,7 @@ type allowance struct {
 	allows       func(request proto.Message, etcd, balsa outcome) bool
 }
 
-// allowances are all intended differences. If the tests run to the end, and one of these was never needed, they
-// fail.
+// allowances lists all intended differences. A full test run fails if one of them was never needed.
 var allowances = []allowance{
 	{
 		name: "unknown compare",
@@ -94,10 +93,10 @@ func hasUnknownCompare(request proto.Message) bool {
 	return found
 }
 
-// used says which allowances were needed so far.
+// used records which allowances were needed so far.
 var used = map[string]bool{}
 
-// same reports whether Balsa's outcome is etcd's, or differs from it as intended.
+// same reports whether Balsa's outcome equals etcd's, or differs from it as intended.
 func same(request proto.Message, etcd, balsa outcome) bool {
 	if etcd.equal(balsa) {
 		return true

@@ -19,7 +19,7 @@ import (
 
 var updateRights = os.Getenv("UPDATE_RIGHTS") != ""
 
-// TestRights: the table of who may make which call, against which Balsa's own tests run, is the real etcd's.
+// TestRights: the permission table that Balsa's own tests use matches the real etcd.
 func TestRights(t *testing.T) {
 	c := startWithUsers(t, "rights-etcd", etcdProgram(), "--unsafe-no-fsync", "--log-level=panic")
 	got, err := rights.Try(t.Context(), c.members[0].conn)
@@ -37,7 +37,7 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// startWithUsers starts one member for a test that turns authentication on, with fast passwords.
+// startWithUsers starts one member with cheap password hashing, for a test that enables authentication.
 func startWithUsers(t *testing.T, name string, server ...string) *cluster {
 	port := freePorts(t, 1)
 	args := append(memberFlags(name, port, name+"="+loopback(port+1)), "--bcrypt-cost=4")
@@ -46,7 +46,7 @@ func startWithUsers(t *testing.T, name string, server ...string) *cluster {
 	return c
 }
 
-// TestUsersWithEtcdctl: etcdctl's commands for users and roles, and with users, write the same.
+// TestUsersWithEtcdctl: etcdctl prints the same for user and role commands, and for commands run as a user.
 func TestUsersWithEtcdctl(t *testing.T) {
 	etcd := startWithUsers(t, "users-etcd", etcdProgram(), "--unsafe-no-fsync", "--log-level=panic")
 	balsa := startWithUsers(t, "users-balsa", balsaServer()...)
@@ -62,13 +62,13 @@ func TestUsersWithEtcdctl(t *testing.T) {
 	}
 }
 
-// TestClientOfUser: etcd's client with a name and a password goes on while authentication is turned on, and while
-// rights and passwords change. Its watch has no gap, and it keeps its lease.
+// TestClientOfUser: an etcd client with a name and a password keeps working while authentication is enabled, and while
+// permissions and passwords change. Its watch has no gap, and it keeps its lease.
 func TestClientOfUser(t *testing.T) {
 	c := startWithUsers(t, "users-client", balsaServer()...)
 	open := func(user string) *clientv3.Client {
 		client, err := clientv3.New(clientv3.Config{
-			Endpoints: []string{c.members[0].endpoint}, Username: user, Password: user, DialTimeout: patience,
+			Endpoints: []string{c.members[0].endpoint}, Username: user, Password: user, DialTimeout: waitTimeout,
 			Logger: zap.NewNop(),
 		})
 		if err != nil {
@@ -77,7 +77,7 @@ func TestClientOfUser(t *testing.T) {
 		t.Cleanup(func() { client.Close() })
 		return client
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	must := func(_ any, err error) {
 		t.Helper()
@@ -85,7 +85,7 @@ func TestClientOfUser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ann := open("ann") // who does not exist yet
+	ann := open("ann") // this user does not exist yet
 	must(ann.Put(ctx, "k", "0"))
 	session, err := concurrency.NewSession(ann, concurrency.WithTTL(5))
 	if err != nil {
@@ -126,7 +126,7 @@ func TestClientOfUser(t *testing.T) {
 		}
 		for _, e := range r.Events {
 			if string(e.Kv.Value) == "0" {
-				continue // the client watches again from the revision on at which it has begun
+				continue // the client restarts the watch from its original revision
 			}
 			if seen++; string(e.Kv.Value) != strconv.Itoa(seen) {
 				t.Fatalf("event %d is of write %s", seen, e.Kv.Value)

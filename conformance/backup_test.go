@@ -19,11 +19,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// histories is how many random histories go in each direction.
+// histories is the number of random histories tested in each direction.
 const histories = 6
 
-// TestFromEtcd reads the data folder of an etcd that was killed under load. The folder must hold what that etcd
-// has when it runs again. A snapshot of it must read the same.
+// TestFromEtcd reads the data directory of an etcd that was killed under load. The result must match that etcd after a
+// restart, and so must a snapshot of it.
 func TestFromEtcd(t *testing.T) {
 	fromLog := 0
 	for seed := range uint64(histories) {
@@ -103,13 +103,13 @@ func mustRun(t *testing.T, program string, args ...string) {
 	}
 }
 
-// write sends random requests from several clients. Once so many were answered it calls during, while the clients
-// go on.
-func (m *member) write(t *testing.T, seed uint64, answers int64, during func()) {
+// write sends random requests from several clients. After the given number of responses it calls during, while the
+// clients continue.
+func (m *member) write(t *testing.T, seed uint64, responses int64, during func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
-	var answered atomic.Int64
+	var responded atomic.Int64
 	var clients sync.WaitGroup
 	enough := make(chan struct{})
 	for i := range uint64(4) {
@@ -117,14 +117,14 @@ func (m *member) write(t *testing.T, seed uint64, answers int64, during func()) 
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				request := g.request()
-				if g.one(8) {
+				if g.oneIn(8) {
 					request = pick[proto.Message](g, &pb.LeaseGrantRequest{ID: g.lease(), TTL: 600},
 						&pb.LeaseGrantRequest{ID: g.lease(), TTL: 600},
 						&pb.LeaseRevokeRequest{ID: g.lease()})
 				}
 				m.try(ctx, request)
 				g.calls++
-				if answered.Add(1) == answers {
+				if responded.Add(1) == responses {
 					close(enough)
 				}
 			}
@@ -133,7 +133,7 @@ func (m *member) write(t *testing.T, seed uint64, answers int64, during func()) 
 	select {
 	case <-enough:
 	case <-ctx.Done():
-		t.Errorf("%s has answered %d requests", m.name, answered.Load())
+		t.Errorf("%s has responded to %d requests", m.name, responded.Load())
 	}
 	during()
 	cancel()

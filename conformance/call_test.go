@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// call is one request, to etcd and to one of Balsa's members. Its positive revisions count from the revision at
-// which its sequence begins, so that it can be run again on stores that have moved on.
+// call is one request, to etcd and to one of Balsa's members. Its positive revisions are relative to the start of its
+// sequence, so that it can be replayed on stores at a later revision.
 type call struct {
 	request proto.Message
 	member  int
@@ -28,13 +28,12 @@ func (c call) String() string {
 // text returns a message on one line.
 func text(m proto.Message) string { return prototext.MarshalOptions{}.Format(m) }
 
-// outcome is how a call ended: with a response or an error.
+// outcome is the result of a call: a response or an error.
 type outcome struct {
 	response proto.Message // nil if the call has failed
 	code     codes.Code
 	message  string
-	// stream is set for a range. It is the outcome of the same request at RangeStream, with its parts put
-	// together.
+	// stream is set for a range. It is the outcome of the same request sent to RangeStream, with its parts merged.
 	stream *outcome
 }
 
@@ -60,12 +59,12 @@ func (o outcome) equal(other outcome) bool {
 	return o.code == other.code && o.message == other.message && proto.Equal(o.response, other.response)
 }
 
-// failure returns the outcome of a call that has ended with an error.
+// failure returns the outcome of a call that failed with err.
 func failure(err error) outcome {
 	return outcome{code: status.Code(err), message: status.Convert(err).Message()}
 }
 
-// verb returns the name that a kind of request has in the files of cases.
+// verb returns the name of a request's kind in the case files.
 func verb(request proto.Message) string {
 	switch request.(type) {
 	case *pb.RangeRequest:
@@ -96,7 +95,7 @@ func verb(request proto.Message) string {
 	panic(fmt.Sprintf("no verb for %T", request))
 }
 
-// newRequest returns an empty request of the kind that name says, or nil if there is no such kind.
+// newRequest returns an empty request of the named kind, or nil if there is no such kind.
 func newRequest(name string) proto.Message {
 	for _, r := range []proto.Message{
 		&pb.RangeRequest{}, &pb.PutRequest{}, &pb.DeleteRangeRequest{}, &pb.TxnRequest{}, &pb.CompactionRequest{},
@@ -111,13 +110,13 @@ func newRequest(name string) proto.Message {
 	return nil
 }
 
-// send sends a request, and returns its outcome without what differs from cluster to cluster.
+// send sends a request, and returns its outcome with cluster-specific fields masked.
 func (m *member) send(t testing.TB, request proto.Message) outcome {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if readsLocally(request) {
-		// A member's local state may be old, which is no difference from etcd. After this read it is not.
+		// A member's local state may be stale, as in etcd. This linearizable read brings it up to date.
 		if _, err := m.kv.Range(ctx, &pb.RangeRequest{Key: []byte("a")}); err != nil {
 			t.Fatalf("%s: linearizable read: %v", m.name, err)
 		}
@@ -166,7 +165,7 @@ func (m *member) send(t testing.TB, request proto.Message) outcome {
 	return outcome{response: response, stream: stream}
 }
 
-// maskHeader replaces what differs from cluster to cluster (the two IDs and the term) by whether it is there.
+// maskHeader reduces the cluster-specific fields (the two IDs and the term) to whether they are set.
 func maskHeader(response proto.Message) {
 	h := response.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader()
 	if h == nil {
@@ -177,8 +176,8 @@ func maskHeader(response proto.Message) {
 	}
 }
 
-// readsLocally reports whether the request contains a serializable read. Requests about a lease count, too: their
-// answer has the revision of the member.
+// readsLocally reports whether the request contains a serializable read. Lease requests count too, because their
+// response has the member's own revision.
 func readsLocally(request proto.Message) bool {
 	switch request.(type) {
 	case *pb.LeaseKeepAliveRequest, *pb.LeaseTimeToLiveRequest, *pb.LeaseLeasesRequest:
@@ -210,8 +209,7 @@ func visit(m protoreflect.Message, f func(protoreflect.Message)) {
 	})
 }
 
-// relativeMax is the greatest revision that counts from the beginning of a sequence. Greater ones stay as they
-// are.
+// relativeMax is the highest revision that is relative to the start of a sequence. Higher ones are absolute.
 const relativeMax = 1 << 40
 
 // rebase returns the request with its revisions counted from base.

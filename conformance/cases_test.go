@@ -12,19 +12,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// testCase is a paragraph of a file in testdata. It has a name, and one request on each line: a verb, and the
-// message as prototext. Positive revisions count from the beginning of the case, so 1 is what its first change
-// makes.
+// testCase is a paragraph of a file in testdata. It has a name, and one request on each line: a verb, and the message
+// as prototext. Positive revisions are relative to the start of the case, so its first change is revision 1.
 //
-// A line "= Code: message" says that etcd refuses the request before it in this way. It is there for the reader,
-// and checks that the case is what it is meant to be.
+// A line "= Code: message" means that etcd rejects the preceding request with that error. It documents the case, and
+// checks that the case tests what it is meant to.
 //
-// All watches are on one stream, and there is one such stream at each member. What the streams deliver is compared
-// at the end, and before requests whose answer depends on it.
+// All watches share one stream per member. The streams' output is compared at the end, and before requests whose
+// response depends on it.
 type testCase struct {
 	name     string
 	requests []proto.Message
-	refused  map[int]string // by the number of the request
+	rejected map[int]string // expected errors, by request number
 }
 
 // TestCases sends every case to etcd, and to each member of Balsa.
@@ -39,7 +38,7 @@ func TestCases(t *testing.T) {
 		for _, c := range readCases(t, file) {
 			for m := range p.balsa {
 				if m > 0 && slices.ContainsFunc(c.requests, isWatch) {
-					break // the case has streams at all members, so once is enough
+					break // the case opens streams on all members, so once is enough
 				}
 				t.Run(fmt.Sprintf("%s/%s/%s", filepath.Base(file), c.name, role(m)),
 					func(t *testing.T) { p.runCase(t, c, m) })
@@ -62,9 +61,9 @@ func (p pair) runCase(t *testing.T, c testCase, member int) {
 		if o.response == nil {
 			got = o.String()
 		}
-		if got != c.refused[i] {
-			t.Errorf("etcd itself answers other than the case says to\n\t%s\n\tetcd  %s\n\tcase  %s",
-				calls[i], o, c.refused[i])
+		if got != c.rejected[i] {
+			t.Errorf("etcd's own response differs from the case for\n\t%s\n\tetcd  %s\n\tcase  %s",
+				calls[i], o, c.rejected[i])
 		}
 		i++
 	})
@@ -87,15 +86,15 @@ func readCases(t *testing.T, file string) []testCase {
 		first, rest, _ := strings.Cut(line, " ")
 		rest = strings.TrimSpace(rest)
 		if first == "#" {
-			cases = append(cases, testCase{name: rest, refused: map[int]string{}})
+			cases = append(cases, testCase{name: rest, rejected: map[int]string{}})
 			continue
 		}
 		if len(cases) == 0 {
-			t.Fatalf("%s:%d: a case begins with a line \"# NAME\"", file, i+1)
+			t.Fatalf("%s:%d: a case must start with a line \"# NAME\"", file, i+1)
 		}
 		c := &cases[len(cases)-1]
 		if first == "=" {
-			c.refused[len(c.requests)-1] = rest
+			c.rejected[len(c.requests)-1] = rest
 			continue
 		}
 		request := newRequest(first)

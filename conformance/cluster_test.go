@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// member is one server that answers the etcd API.
+// member is one server of the etcd API.
 type member struct {
 	name, endpoint string
 	conn           *grpc.ClientConn
@@ -26,25 +26,24 @@ type member struct {
 	maintenance    pb.MaintenanceClient
 }
 
-// cluster is a cluster of etcd or of Balsa. Its first member was the leader when it started.
+// cluster is an etcd or Balsa cluster. Its first member was the leader when it started.
 type cluster struct {
 	name      string
 	members   []*member
 	processes []*process
 }
 
-// The first test that asks for one of these clusters starts it, and all others share it. Tests that run at the
-// same time have clusters of their own.
+// The first test that needs one of these clusters starts it, and all others share it. Parallel tests have their own
+// clusters.
 var (
 	etcd      = shared(startEtcd)
 	balsa     = shared(startBalsa)
 	balsaDev  = shared(startBalsaDev)
-	startTime = patience
+	startTime = waitTimeout
 )
 
-// patience is how long a test waits for something that takes milliseconds, or a second, on a machine that is not
-// busy.
-const patience = 30 * time.Second
+// waitTimeout bounds a test's wait for something that takes at most a second on an idle host.
+const waitTimeout = 30 * time.Second
 
 // shared returns a function that starts the cluster once, and checks at each call that it still runs.
 func shared(start func(testing.TB) *cluster) func(testing.TB) *cluster {
@@ -63,7 +62,7 @@ func shared(start func(testing.TB) *cluster) func(testing.TB) *cluster {
 	}
 }
 
-// startEtcd starts one member. It is the oracle for answers, not for times, so it does not wait for the disk.
+// startEtcd starts one member. It is the oracle for responses, not for timing, so it runs without fsync.
 func startEtcd(t testing.TB) *cluster {
 	port := freePorts(t, 1)
 	args := append(memberFlags("etcd", port, fmt.Sprintf("etcd=%s", loopback(port+1))), "--unsafe-no-fsync",
@@ -71,7 +70,7 @@ func startEtcd(t testing.TB) *cluster {
 	return connect(t, "etcd", []string{address(port)}, start(t, "etcd", etcdProgram(), args...))
 }
 
-// startBalsa starts three members, each in a process of its own.
+// startBalsa starts three members, each in its own process.
 func startBalsa(t testing.TB) *cluster {
 	const nodes = 3
 	port := freePorts(t, 1, 2, 3, 4, 5)
@@ -90,7 +89,7 @@ func startBalsa(t testing.TB) *cluster {
 	return connect(t, "balsa server", endpoints, all...)
 }
 
-// balsaServer returns the beginning of the command that starts a member of Balsa.
+// balsaServer returns the command prefix that starts a Balsa member.
 func balsaServer() []string {
 	if *etcdTwice {
 		return []string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"}
@@ -106,8 +105,7 @@ func startBalsaDev(t testing.TB) *cluster {
 	return connect(t, "balsa dev", []string{address(port), address(port + 100), address(port + 200)}, p)
 }
 
-// memberFlags returns the flags that etcd and Balsa share. The port for peers is the one after the port for
-// clients.
+// memberFlags returns the flags that etcd and Balsa share. The peer port is the client port plus one.
 func memberFlags(name string, port int, initialCluster string) []string {
 	return []string{
 		"--name=" + name, "--data-dir=" + filepath.Join(workDir, name+".data"),
@@ -120,7 +118,7 @@ func memberFlags(name string, port int, initialCluster string) []string {
 func address(port int) string  { return fmt.Sprintf("127.0.0.1:%d", port) }
 func loopback(port int) string { return "http://" + address(port) }
 
-// connect waits until every member answers, and puts the leader first.
+// connect waits until every member responds, and puts the leader first.
 func connect(t testing.TB, name string, endpoints []string, processes ...*process) *cluster {
 	t.Helper()
 	c := &cluster{name: name, processes: processes}
@@ -142,13 +140,13 @@ func connect(t testing.TB, name string, endpoints []string, processes ...*proces
 		}
 		c.members = append(c.members, m)
 	}
-	say("%s answers at %s", name, strings.Join(endpoints, " "))
+	say("%s is serving at %s", name, strings.Join(endpoints, " "))
 	first := c.members[leader]
 	c.members = slices.Insert(slices.Delete(c.members, leader, leader+1), 0, first)
 	return c
 }
 
-// await waits until the member answers a linearizable read, and returns its status.
+// await waits until the member serves a linearizable read, and returns its status.
 func (m *member) await(t testing.TB, c *cluster) *pb.StatusResponse {
 	t.Helper()
 	deadline := time.Now().Add(startTime)
@@ -167,13 +165,13 @@ func (m *member) await(t testing.TB, c *cluster) *pb.StatusResponse {
 			p.check(t)
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s does not answer: %v\n%s", m.name, err, c.processes[0].Log.Tail())
+			t.Fatalf("%s does not respond: %v\n%s", m.name, err, c.processes[0].Log.Tail())
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
-// role returns a name for the member at this place: leader or follower, as it was when the cluster started.
+// role returns "leader" or "follower" for the member at this index, as of the cluster's start.
 func role(member int) string {
 	if member == 0 {
 		return "leader"

@@ -11,21 +11,21 @@ import (
 	"testing"
 )
 
-// People and scripts change from etcdctl to Balsa's own program. What they type works there, and prints the same.
+// Users and scripts switch from etcdctl to the balsa binary. The same commands must work, and print the same.
 
-// ofUsers is the script that Balsa's program refuses completely: it has no commands for users, and no passwords.
-const ofUsers = "a name and a password while authentication is off"
+// usersScript names the script that the balsa binary rejects entirely: it has no user commands and no passwords.
+const usersScript = "a name and a password while authentication is off"
 
-// TestCommands runs the scripts of testdata/etcdctl.txt, with etcdctl at etcd and with Balsa's program at Balsa.
+// TestCommands runs the scripts of testdata/etcdctl.txt, with etcdctl against etcd and with balsa against Balsa.
 func TestCommands(t *testing.T) {
 	c := balsa(t)
 	p := pair{etcd: etcd(t).members[0], balsa: c.members}
 	for _, s := range readScripts(t, "testdata/etcdctl.txt") {
-		if s.name == ofUsers {
+		if s.name == usersScript {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
-			base := p.level(t)
+			base := p.reset(t)
 			for _, line := range s.commands {
 				args, stdin := append([]string(nil), line.args...), withRevisions(line.stdin, base)
 				for i := range args {
@@ -36,7 +36,7 @@ func TestCommands(t *testing.T) {
 				want.stdout = withoutOldNames(t, args, asReleased(args, want.stdout))
 				got.stdout = withoutOldNames(t, args, got.stdout)
 				want, got = want.masked(p.etcd.endpoint), got.masked(c.members[0].endpoint)
-				if want.code != 0 { // Balsa's program accepts more than etcdctl, and its errors say more
+				if want.code != 0 { // balsa accepts more than etcdctl, and its errors are more detailed
 					continue
 				}
 				if got.code != 0 || got.stdout != want.stdout {
@@ -47,8 +47,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// asReleased removes what Balsa's program has never written: an empty line in the place of each value that
-// --keys-only leaves out.
+// asReleased removes output that balsa has never printed: the empty line for each value that --keys-only omits.
 func asReleased(args []string, out string) string {
 	if slices.Contains(args, "--keys-only") && !slices.Contains(args, "-w") {
 		return strings.ReplaceAll(out, "\n\n", "\n")
@@ -56,38 +55,38 @@ func asReleased(args []string, out string) string {
 	return out
 }
 
-// withoutOldNames removes the names that Balsa 0.1 gave to the answers of a transaction in JSON. They are written
-// beside etcdctl's names.
+// withoutOldNames removes Balsa 0.1's JSON field names for a transaction's responses. They are printed in addition to
+// etcdctl's names.
 func withoutOldNames(t *testing.T, args []string, out string) string {
 	if args[0] != "txn" || !slices.Contains(args, "json") {
 		return out
 	}
-	var answer struct {
+	var response struct {
 		Header, Succeeded any
 		Responses         []struct{ Response map[string]any }
 	}
-	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+	if err := json.Unmarshal([]byte(out), &response); err != nil {
 		t.Errorf("%q prints %s: %v", args, out, err)
 	}
-	for _, r := range answer.Responses {
+	for _, r := range response.Responses {
 		for _, old := range []string{"ResponseRange", "ResponsePut", "ResponseDeleteRange"} {
 			delete(r.Response, old)
 		}
 	}
-	b, err := json.Marshal(answer)
+	b, err := json.Marshal(response)
 	if err != nil {
 		t.Error(err)
 	}
 	return string(b)
 }
 
-// hexIDs and durations match what differs from call to call.
+// hexIDs and durations match output that differs between calls.
 var hexIDs, durations = regexp.MustCompile(` *\b[0-9a-f]{12,16}\b`), regexp.MustCompile(`\b[0-9.]+(µs|ms|s)\b`)
 
-// lists matches lists in the order of the members' IDs, which are random.
+// lists matches lists that are ordered by member ID, which is random.
 var lists = regexp.MustCompile(`"[^"\n]*,[^"\n]*"`)
 
-// TestClusterCommands runs the commands about servers with etcdctl and with Balsa's program, both at Balsa.
+// TestClusterCommands runs the cluster commands with etcdctl and with balsa, both against Balsa.
 func TestClusterCommands(t *testing.T) {
 	c := balsa(t)
 	at := c.members[0].endpoint
@@ -109,7 +108,7 @@ func TestClusterCommands(t *testing.T) {
 		}
 		samePrinted(t, line, want, got)
 	}
-	// Members come and go, so that each program adds and changes the same member.
+	// Members are added and removed, so that both tools add and update the same member.
 	var written [2][]result
 	for i, run := range []func(args ...string) result{
 		func(args ...string) result { return etcdctl(t, "3.7", at, "", args...) },
@@ -130,7 +129,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 }
 
-// printed returns what a command has printed, without what differs from call to call.
+// printed returns a command's output, with the parts that differ between calls masked.
 func printed(r result) string {
 	text := durations.ReplaceAllString(hexIDs.ReplaceAllString(r.stdout, " ID"), "TIME")
 	return lists.ReplaceAllStringFunc(text, func(list string) string {
@@ -147,14 +146,14 @@ func samePrinted(t *testing.T, what string, want, got result) {
 	}
 }
 
-// balsactl runs Balsa's own program as a client.
+// balsactl runs the balsa binary as a client.
 func balsactl(t testing.TB, endpoint, stdin string, args ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, balsaProgram, append([]string{"--endpoints=" + endpoint}, args...)...)
-	cmd.Env = append(cmd.Environ(), "ETCDCTL_DIAL_TIMEOUT="+patience.String(),
-		"ETCDCTL_COMMAND_TIMEOUT="+patience.String())
+	cmd.Env = append(cmd.Environ(), "ETCDCTL_DIAL_TIMEOUT="+waitTimeout.String(),
+		"ETCDCTL_COMMAND_TIMEOUT="+waitTimeout.String())
 	cmd.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

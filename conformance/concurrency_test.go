@@ -15,12 +15,12 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// TestConcurrency runs etcd's own package for locks, elections and transactions, while members are killed and the
-// lead moves. No two clients may hold the same thing, and afterwards everything must go on.
+// TestConcurrency runs etcd's concurrency package (locks, elections and STM) while members are killed and leadership is
+// transferred. Mutual exclusion must hold, and everything must still work afterwards.
 func TestConcurrency(t *testing.T) {
-	t.Parallel() // its clusters are its own, and it mostly waits
+	t.Parallel() // it has its own clusters, and mostly waits
 	needs(t, leaseMethods...)
-	c := newChanging(t, "conc", balsaServer())
+	c := newDynamicCluster(t, "conc", balsaServer())
 	c.startThree(t)
 	client := c.at(t, three...)
 	locks := locks{sessions: newSessions(t, client, 3), holder: make(chan struct{}, 1)}
@@ -32,7 +32,7 @@ func TestConcurrency(t *testing.T) {
 		case n < 3:
 			locks.use(t, n)
 		case n < 6:
-			elections.take(t, n-3)
+			elections.participate(t, n-3)
 		default:
 			accounts.move(t)
 		}
@@ -52,7 +52,7 @@ func TestConcurrency(t *testing.T) {
 // sessionTTL, in seconds, is longer than the cluster is ever without a leader.
 const sessionTTL = 15
 
-// session is a session of etcd's package. It is made anew when it is lost.
+// session is a concurrency.Session that is recreated when it is lost.
 type session struct {
 	client *clientv3.Client
 	now    *concurrency.Session
@@ -83,7 +83,7 @@ func (s *session) open(t *testing.T) *concurrency.Session {
 			return s.now
 		}
 	}
-	// The context is that of the whole test, because the session's leases are kept alive with it.
+	// Use the whole test's context, because it keeps the session's lease alive.
 	now, err := concurrency.NewSession(s.client, concurrency.WithTTL(sessionTTL), concurrency.WithContext(t.Context()))
 	if err != nil {
 		s.now = nil
@@ -93,8 +93,8 @@ func (s *session) open(t *testing.T) *concurrency.Session {
 	return now
 }
 
-// lives reports whether the session still has its lease. A session without its lease holds nothing any more.
-func lives(s *concurrency.Session) bool {
+// isAlive reports whether the session still has its lease. Without it, the session holds no locks.
+func isAlive(s *concurrency.Session) bool {
 	select {
 	case <-s.Done():
 		return false
@@ -103,7 +103,7 @@ func lives(s *concurrency.Session) bool {
 	}
 }
 
-// locks are locks with the same name, which all clients want.
+// locks is one lock for which all clients contend.
 type locks struct {
 	sessions []*session
 	holder   chan struct{}
@@ -111,7 +111,7 @@ type locks struct {
 }
 
 func (l *locks) use(t *testing.T, n int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	s := l.sessions[n].open(t)
 	if s == nil {
@@ -128,14 +128,14 @@ func (l *locks) use(t *testing.T, n int) {
 		l.taken.Add(1)
 		<-l.holder
 	default:
-		if lives(s) {
+		if isAlive(s) {
 			t.Errorf("%s holds the lock, and another one does", m.Key())
 		}
 	}
 	l.release(t, m)
 }
 
-// release unlocks. It tries again if the cluster does not answer, because the key stays for as long as the session
+// release unlocks. It retries if the cluster does not respond, because the key remains for as long as the session
 // lives.
 func (l *locks) release(t *testing.T, m *concurrency.Mutex) {
 	for range 20 {
@@ -149,7 +149,7 @@ func (l *locks) release(t *testing.T, m *concurrency.Mutex) {
 	t.Errorf("%s is not released", m.Key())
 }
 
-// check takes the lock once more, with a session of its own.
+// check acquires the lock once more, with a new session.
 func (l *locks) check(t *testing.T) {
 	if l.taken.Load() == 0 {
 		t.Errorf("the lock was never taken")
@@ -159,7 +159,7 @@ func (l *locks) check(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	m := concurrency.NewMutex(s, "lock")
 	if err := m.Lock(ctx); err != nil {
@@ -178,15 +178,15 @@ func (l *locks) check(t *testing.T) {
 	}
 }
 
-// elections are elections with the same name. Each client campaigns, proclaims and resigns.
+// elections is one election in which each client campaigns, proclaims and resigns.
 type elections struct {
 	sessions []*session
 	won      atomic.Int64
 	leads    atomic.Int64
 }
 
-func (e *elections) take(t *testing.T, n int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func (e *elections) participate(t *testing.T, n int) {
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	s := e.sessions[n].open(t)
 	if s == nil {
@@ -198,7 +198,7 @@ func (e *elections) take(t *testing.T, n int) {
 		e.resign(t, election)
 		return
 	}
-	if e.leads.Add(1) > 1 && lives(s) {
+	if e.leads.Add(1) > 1 && isAlive(s) {
 		t.Errorf("%s leads, and another one does", value)
 	}
 	e.won.Add(1)
@@ -254,11 +254,11 @@ func (e *elections) check(t *testing.T, observed func() []string) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	election := concurrency.NewElection(s, "election")
 	if err := election.Campaign(ctx, "the last one"); err != nil {
-		t.Fatalf("nobody is elected: %v", err)
+		t.Fatalf("no candidate was elected: %v", err)
 	}
 	if r, err := election.Leader(ctx); err != nil || string(r.Kvs[0].Value) != "the last one" {
 		t.Errorf("elected is %v, %v", r, err)
@@ -279,15 +279,15 @@ type accounts struct {
 }
 
 const (
-	accountsAll   = 10
-	accountsBegin = 100
+	accountsAll    = 10
+	initialBalance = 100
 )
 
 func account(i int) string { return fmt.Sprintf("account/%d", i) }
 
 func newAccounts(t *testing.T, client *clientv3.Client) *accounts {
 	for i := range accountsAll {
-		if _, err := client.Put(t.Context(), account(i), strconv.Itoa(accountsBegin)); err != nil {
+		if _, err := client.Put(t.Context(), account(i), strconv.Itoa(initialBalance)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -328,7 +328,7 @@ func (a *accounts) check(t *testing.T) {
 		}
 		sum += n
 	}
-	if sum != accountsAll*accountsBegin || a.moved.Load() == 0 {
-		t.Errorf("after %d transfers there is %d, and there was %d", a.moved.Load(), sum, accountsAll*accountsBegin)
+	if sum != accountsAll*initialBalance || a.moved.Load() == 0 {
+		t.Errorf("after %d transfers the sum is %d, want %d", a.moved.Load(), sum, accountsAll*initialBalance)
 	}
 }

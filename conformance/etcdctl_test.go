@@ -16,7 +16,7 @@ import (
 
 var etcdctlVersions = []string{"3.7", "3.6"}
 
-// result is what a run of etcdctl has printed, and how it has ended.
+// result is the output and exit code of an etcdctl run.
 type result struct {
 	stdout, stderr string
 	code           int
@@ -29,12 +29,12 @@ func (r result) String() string {
 // etcdctl runs a command against the endpoints.
 func etcdctl(t testing.TB, version, endpoints, stdin string, args ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, etcdctlProgram(version), append([]string{"--endpoints=" + endpoints}, args...)...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_DIAL_TIMEOUT="+patience.String())
-	if !strings.Contains(strings.Join(args, " "), "--command-timeout") { // etcdctl refuses a flag that is given twice
-		cmd.Env = append(cmd.Env, "ETCDCTL_COMMAND_TIMEOUT="+patience.String())
+	cmd.Env = append(os.Environ(), "ETCDCTL_DIAL_TIMEOUT="+waitTimeout.String())
+	if !strings.Contains(strings.Join(args, " "), "--command-timeout") { // etcdctl rejects a repeated flag
+		cmd.Env = append(cmd.Env, "ETCDCTL_COMMAND_TIMEOUT="+waitTimeout.String())
 	}
 	cmd.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
@@ -57,9 +57,9 @@ type script struct {
 	commands []command
 }
 
-// TestEtcdctl runs the scripts of testdata/etcdctl.txt with both versions of etcdctl, against etcd and against
-// Balsa. At Balsa it goes through the leader, through a follower and through all members. It compares what the
-// commands print, and their exit codes.
+// TestEtcdctl runs the scripts of testdata/etcdctl.txt with both versions of etcdctl, against etcd and against Balsa.
+// For Balsa it uses the leader, a follower, and all members as endpoints. It compares the commands' output and exit
+// codes.
 func TestEtcdctl(t *testing.T) {
 	scripts := readScripts(t, "testdata/etcdctl.txt")
 	runs := 0
@@ -81,7 +81,7 @@ func TestEtcdctl(t *testing.T) {
 }
 
 func (p pair) runScript(t *testing.T, version, endpoints string, s script) {
-	base := p.level(t)
+	base := p.reset(t)
 	for _, c := range s.commands {
 		args, stdin := append([]string(nil), c.args...), withRevisions(c.stdin, base)
 		for i := range args {
@@ -102,8 +102,8 @@ func (p pair) runScript(t *testing.T, version, endpoints string, s script) {
 	}
 }
 
-// catchUp waits until every member of Balsa has applied what was acknowledged. Before that, local state may be
-// old, which is no difference from etcd.
+// catchUp waits until every Balsa member has applied all acknowledged writes. Until then, local state may be stale, as
+// in etcd.
 func (p pair) catchUp(t *testing.T) {
 	t.Helper()
 	for _, m := range p.balsa {
@@ -111,7 +111,7 @@ func (p pair) catchUp(t *testing.T) {
 	}
 }
 
-// relative matches a revision that counts from the beginning of the script: %1 is what its first change makes.
+// relative matches a revision relative to the start of the script: %1 is its first change.
 var relative = regexp.MustCompile(`%(\d+)`)
 
 func withRevisions(text string, base int64) string {
@@ -124,11 +124,11 @@ func withRevisions(text string, base int64) string {
 	})
 }
 
-// masks replace what differs from cluster to cluster, and from time to time.
+// masks replace output that differs between clusters or between runs.
 var masks = []struct{ found, by string }{
 	{`"(cluster_id|member_id|raft_term)":\d+`, `"$1":N`},
 	{`"(ClusterID|MemberID|RaftTerm)" : \d+`, `"$1" : N`},
-	{`(?m)^\{"level":.*\n`, ``}, // the log of the client
+	{`(?m)^\{"level":.*\n`, ``}, // the client's log
 }
 
 func (r result) masked(endpoints string) result {
@@ -156,7 +156,7 @@ func readScripts(t *testing.T, file string) []script {
 	for i, line := range strings.Split(string(text), "\n") {
 		mark, rest, _ := strings.Cut(line, " ")
 		if mark != "" && mark != "#" && len(scripts) == 0 {
-			t.Fatalf("%s:%d: a script begins with a line \"# NAME\"", file, i+1)
+			t.Fatalf("%s:%d: a script must start with a line \"# NAME\"", file, i+1)
 		}
 		switch mark {
 		case "":
@@ -173,7 +173,7 @@ func readScripts(t *testing.T, file string) []script {
 			s := &scripts[len(scripts)-1]
 			s.commands[len(s.commands)-1].stdin += rest + "\n"
 		default:
-			t.Fatalf("%s:%d: a line begins with #, $ or <", file, i+1)
+			t.Fatalf("%s:%d: a line must start with #, $ or <", file, i+1)
 		}
 	}
 	return scripts

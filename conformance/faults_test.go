@@ -14,19 +14,19 @@ import (
 var faultTime = flag.Duration("faults", 20*time.Second,
 	"for how long a test with faults kills members and moves the lead")
 
-// faultEvery is the time from one fault to the next. The cluster must go on within it.
+// faultEvery is the interval between faults. The cluster must recover within it.
 const faultEvery = 3 * time.Second
 
-// disturb kills members and moves the lead, one fault at a time, for as long as the flag says. At the end all
-// members answer.
-func (c *changing) disturb(t *testing.T) {
+// disturb kills members and transfers leadership, one fault at a time, for the duration of -faults. At the end all
+// members respond.
+func (c *dynamicCluster) disturb(t *testing.T) {
 	clients := map[int]*clientv3.Client{}
 	for _, i := range three {
 		clients[i] = c.at(t, i)
 	}
 	kills, moves := 0, 0
-	for began := time.Now(); time.Since(began) < *faultTime; time.Sleep(faultEvery) {
-		leader, other := c.leads(t, clients)
+	for started := time.Now(); time.Since(started) < *faultTime; time.Sleep(faultEvery) {
+		leader, other := c.leaderAndFollower(t, clients)
 		switch rand.IntN(4) {
 		case 0:
 			kills++
@@ -51,14 +51,14 @@ func (c *changing) disturb(t *testing.T) {
 }
 
 // killFor kills a member, and starts it again at once or a little later.
-func (c *changing) killFor(t *testing.T, i int) {
+func (c *dynamicCluster) killFor(t *testing.T, i int) {
 	c.kill(i)
 	time.Sleep(time.Duration(rand.IntN(1000)) * time.Millisecond)
 	c.start(t, i, "existing", three...)
 }
 
-// leads returns the member that leads, and one that does not.
-func (c *changing) leads(t *testing.T, clients map[int]*clientv3.Client) (leader, other int) {
+// leaderAndFollower returns the leader and one other member.
+func (c *dynamicCluster) leaderAndFollower(t *testing.T, clients map[int]*clientv3.Client) (leader, other int) {
 	t.Helper()
 	for deadline := time.Now().Add(startTime); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		for _, i := range three {
@@ -74,8 +74,8 @@ func (c *changing) leads(t *testing.T, clients map[int]*clientv3.Client) (leader
 	return 0, 1
 }
 
-// during runs do again and again, many times at once, while the cluster is disturbed, and then once more.
-func (c *changing) during(t *testing.T, callers int, do func(caller int)) {
+// during runs do repeatedly from several goroutines while faults are injected, and then once more.
+func (c *dynamicCluster) during(t *testing.T, callers int, do func(caller int)) {
 	t.Helper()
 	var all sync.WaitGroup
 	over := make(chan struct{})

@@ -17,30 +17,30 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// fieldCase is a problem that users of etcd have met, played with a cluster of three processes.
+// fieldCase is a problem that etcd users have hit in production, reproduced with a cluster of three processes.
 type fieldCase struct {
 	name string
-	run  func(*testing.T, *changing)
-	// etcdFails says what etcd does instead. If it is empty, etcd must pass the case, too.
+	run  func(*testing.T, *dynamicCluster)
+	// etcdFails describes what etcd does instead. If it is empty, etcd must pass the case too.
 	etcdFails string
 }
 
 var fieldCases = []fieldCase{
-	{name: "a watch gets more than a client takes at once", run: watchMuchAtOnce,
+	{name: "a watch gets more than a client takes at once", run: watchLargeBacklog,
 		etcdFails: "it puts up to 1000 revisions into a response, and the client ends the stream, each time again"},
-	{name: "a watch goes on after its revision was compacted", run: watchGoesOnCompacted},
+	{name: "a watch goes on after its revision was compacted", run: watchResumesAfterCompaction},
 	{name: "a lease is renewed at a follower at once", run: renewAtFollower},
 	{name: "a key that has another lease by now stays when the first one ends", run: secondLease},
-	{name: "a lease that is renewed lives, and ends in time when it is not", run: leaseEndsInTime},
-	{name: "a lease ends while there is no majority", run: leaseEndsWithoutMajority},
+	{name: "a lease that is renewed lives, and ends in time when it is not", run: leaseExpiresOnTime},
+	{name: "a lease ends while there is no majority", run: leaseExpiresWithoutQuorum},
 }
 
-// TestField plays the cases at etcd and at Balsa, at the same time.
+// TestField runs the cases against etcd and Balsa in parallel.
 func TestField(t *testing.T) {
-	t.Parallel() // its clusters are its own, and it mostly waits
-	clusters := []*changing{
-		newChanging(t, "fielde", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=error"),
-		newChanging(t, "fieldb", balsaServer()),
+	t.Parallel() // it has its own clusters, and mostly waits
+	clusters := []*dynamicCluster{
+		newDynamicCluster(t, "fielde", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=error"),
+		newDynamicCluster(t, "fieldb", balsaServer()),
 	}
 	var both sync.WaitGroup
 	for i, c := range clusters {
@@ -59,7 +59,7 @@ func TestField(t *testing.T) {
 // three are the members of a cluster that startThree has started.
 var three = []int{0, 1, 2}
 
-func (c *changing) startThree(t *testing.T) {
+func (c *dynamicCluster) startThree(t *testing.T) {
 	t.Helper()
 	for _, i := range three {
 		c.start(t, i, "new", three...)
@@ -70,15 +70,15 @@ func (c *changing) startThree(t *testing.T) {
 }
 
 // at returns an official client of these members.
-func (c *changing) at(t testing.TB, members ...int) *clientv3.Client {
+func (c *dynamicCluster) at(t testing.TB, members ...int) *clientv3.Client {
 	t.Helper()
 	var endpoints []string
 	for _, i := range members {
 		endpoints = append(endpoints, c.client(i))
 	}
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints, DialTimeout: patience, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(notForEver)},
+		Endpoints: endpoints, DialTimeout: waitTimeout, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(withRequestTimeout)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -87,19 +87,19 @@ func (c *changing) at(t testing.TB, members ...int) *clientv3.Client {
 	return client
 }
 
-// notForEver puts a deadline on each request, for a member that is away or never answers.
-func notForEver(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
+// withRequestTimeout puts a deadline on each request, in case a member is down or never responds.
+func withRequestTimeout(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return invoke(ctx, method, request, response, conn, options...)
 }
 
-// again tries until it succeeds: requests fail for a while if the leader of a cluster was killed.
-func again(t *testing.T, try func() error) {
+// retry calls try until it succeeds: requests fail for a while after the leader was killed.
+func retry(t *testing.T, try func() error) {
 	t.Helper()
 	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if err = try(); err == nil {
 			return
 		}
@@ -107,9 +107,9 @@ func again(t *testing.T, try func() error) {
 	t.Fatal(err)
 }
 
-// watchMuchAtOnce: a watch must deliver four transactions of 1.2 MB to a client that accepts 4 MiB at a time,
-// which is gRPC's default.
-func watchMuchAtOnce(t *testing.T, c *changing) {
+// watchLargeBacklog: a watch must deliver four transactions of 1.2 MB to a client that accepts 4 MiB per message, which
+// is gRPC's default.
+func watchLargeBacklog(t *testing.T, c *dynamicCluster) {
 	const large, transactions = 600_000, 4
 	client := c.at(t, three...)
 	var revisions []int64
@@ -128,7 +128,7 @@ func watchMuchAtOnce(t *testing.T, c *changing) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		stream, err := pb.NewWatchClient(conn).Watch(ctx)
 		if err != nil {
@@ -166,18 +166,18 @@ func watchMuchAtOnce(t *testing.T, c *changing) {
 	}
 }
 
-// watchGoesOnCompacted: the member that served the watch of a quiet key was away. When the client goes on, the
-// revision from which it does so is compacted. The client must be told.
-func watchGoesOnCompacted(t *testing.T, c *changing) {
+// watchResumesAfterCompaction: the member that served the watch of an idle key was down. When the client resumes, its
+// revision has been compacted. The client must be notified.
+func watchResumesAfterCompaction(t *testing.T, c *dynamicCluster) {
 	client, watcher := c.at(t, 0, 1), c.at(t, 2)
 	events := watcher.Watch(t.Context(), "quiet", clientv3.WithCreatedNotify())
 	if r := <-events; !r.Created {
-		t.Fatalf("the watch begins with %+v", r)
+		t.Fatalf("the watch starts with %+v", r)
 	}
 	c.kill(2)
 	var last int64
 	for range 3 {
-		again(t, func() error {
+		retry(t, func() error {
 			r, err := client.Put(t.Context(), "other", "value")
 			if err == nil {
 				last = r.Header.Revision
@@ -185,9 +185,9 @@ func watchGoesOnCompacted(t *testing.T, c *changing) {
 			return err
 		})
 	}
-	again(t, func() error {
+	retry(t, func() error {
 		_, err := client.Compact(t.Context(), last)
-		if errors.Is(err, rpctypes.ErrCompacted) { // an earlier try has done it
+		if errors.Is(err, rpctypes.ErrCompacted) { // an earlier attempt succeeded
 			return nil
 		}
 		return err
@@ -198,13 +198,13 @@ func watchGoesOnCompacted(t *testing.T, c *changing) {
 		if !r.Canceled || r.CompactRevision != last || !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 			t.Errorf("compacted up to %d, the watch gets %+v", last, r)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Errorf("the watch is silent")
 	}
 }
 
 // renewAtFollower: a client that was granted a lease at one member can renew it at another one.
-func renewAtFollower(t *testing.T, c *changing) {
+func renewAtFollower(t *testing.T, c *dynamicCluster) {
 	needs(t, leaseMethods...)
 	const ttl = 600
 	var clients []*clientv3.Client
@@ -221,7 +221,7 @@ func renewAtFollower(t *testing.T, c *changing) {
 			t.Fatalf("granted at n%d, renewed at n%d: %v, %v", n%3, (n+n/3)%3, r, err)
 		}
 		left, err := clients[(n+n/9)%3].TimeToLive(t.Context(), lease.ID)
-		if err != nil || left.GrantedTTL != ttl || left.TTL > ttl || left.TTL < ttl-int64(patience/time.Second) {
+		if err != nil || left.GrantedTTL != ttl || left.TTL > ttl || left.TTL < ttl-int64(waitTimeout/time.Second) {
 			t.Fatalf("what is left: %+v, %v", left, err)
 		}
 		if _, err := clients[n%3].Revoke(t.Context(), lease.ID); err != nil {
@@ -230,7 +230,7 @@ func renewAtFollower(t *testing.T, c *changing) {
 	}
 }
 
-// leaseTTL, in seconds, is a little more than the shortest time to live that servers grant.
+// leaseTTL, in seconds, is slightly above the minimum TTL that servers grant.
 const leaseTTL = 3
 
 func grant(t *testing.T, client *clientv3.Client, ttl int64) clientv3.LeaseID {
@@ -251,8 +251,8 @@ func put(t *testing.T, client *clientv3.Client, key string, lease clientv3.Lease
 	return r.Header.Revision
 }
 
-// deleted waits until a key is deleted that was put at a revision, and returns the time.
-func deleted(t *testing.T, client *clientv3.Client, key string, revision int64, within time.Duration) time.Time {
+// awaitDeletion waits for the deletion of a key that was put at a revision, and returns the time.
+func awaitDeletion(t *testing.T, client *clientv3.Client, key string, revision int64, within time.Duration) time.Time {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
@@ -270,14 +270,14 @@ func deleted(t *testing.T, client *clientv3.Client, key string, revision int64, 
 	return time.Time{}
 }
 
-func secondLease(t *testing.T, c *changing) {
+func secondLease(t *testing.T, c *dynamicCluster) {
 	needs(t, leaseMethods...)
 	client := c.at(t, three...)
 	first, second := grant(t, client, leaseTTL), grant(t, client, 600)
 	put(t, client, "moved", first)
 	ends := put(t, client, "ends", first)
 	put(t, client, "moved", second)
-	deleted(t, client, "ends", ends, patience)
+	awaitDeletion(t, client, "ends", ends, waitTimeout)
 	r, err := client.Get(t.Context(), "moved")
 	if err != nil || len(r.Kvs) != 1 || r.Kvs[0].Lease != int64(second) || r.Kvs[0].Version != 2 {
 		t.Errorf("the key is now %v, %v", r, err)
@@ -288,7 +288,7 @@ func secondLease(t *testing.T, c *changing) {
 	}
 }
 
-func leaseEndsInTime(t *testing.T, c *changing) {
+func leaseExpiresOnTime(t *testing.T, c *dynamicCluster) {
 	needs(t, leaseMethods...)
 	client := c.at(t, three...)
 	granted := time.Now()
@@ -306,7 +306,7 @@ func leaseEndsInTime(t *testing.T, c *changing) {
 		renewed = asked
 		time.Sleep(leaseTTL * time.Second / 6)
 	}
-	if lived := deleted(t, client, "renewed", revision, patience).Sub(renewed); lived < leaseTTL*time.Second {
+	if lived := awaitDeletion(t, client, "renewed", revision, waitTimeout).Sub(renewed); lived < leaseTTL*time.Second {
 		t.Errorf("a lease of %d s has ended %v after it was renewed", leaseTTL, lived)
 	}
 	if r, err := client.TimeToLive(t.Context(), lease); err != nil || r.TTL != -1 {
@@ -317,9 +317,9 @@ func leaseEndsInTime(t *testing.T, c *changing) {
 	}
 }
 
-// leaseEndsWithoutMajority: two members are away when a lease is due. Its key stays for as long as they are away,
-// and goes once one of them is back.
-func leaseEndsWithoutMajority(t *testing.T, c *changing) {
+// leaseExpiresWithoutQuorum: two members are down when a lease is due to expire. Its key remains while they are down,
+// and is deleted once one of them is back.
+func leaseExpiresWithoutQuorum(t *testing.T, c *dynamicCluster) {
 	needs(t, leaseMethods...)
 	client := c.at(t, 0)
 	lease := grant(t, client, leaseTTL)
@@ -335,7 +335,7 @@ func leaseEndsWithoutMajority(t *testing.T, c *changing) {
 		t.Errorf("without a majority the key is %v, %v", r, err)
 	}
 	c.start(t, 1, "existing", three...)
-	deleted(t, client, "due", revision, patience)
+	awaitDeletion(t, client, "due", revision, waitTimeout)
 	c.start(t, 2, "existing", three...)
 	for _, i := range three {
 		c.await(t, i, func(r result) bool { return r.code == 0 })

@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// TestStartedAlone: all members are killed, and one starts again. etcdctl gets no value from it that is older than
-// what it has served. It gets the reason instead. Once a second member runs, it gets the value.
+// TestStartedAlone: all members are killed, and one restarts. It must not return a value older than one that it has
+// already served, so etcdctl gets an error with the reason. Once a second member runs, it gets the value.
 func TestStartedAlone(t *testing.T) {
 	all := []int{0, 1, 2}
-	c := newChanging(t, "alone", []string{balsaProgram, "server"})
+	c := newDynamicCluster(t, "alone", []string{balsaProgram, "server"})
 	for _, i := range all {
 		c.start(t, i, "new", all...)
 	}
@@ -17,7 +17,7 @@ func TestStartedAlone(t *testing.T) {
 		t.Fatal(r)
 	}
 	for _, i := range all {
-		if r := c.ctl(t, []int{i}, "get", "foo"); r.code != 0 { // now the member has shown the value
+		if r := c.ctl(t, []int{i}, "get", "foo"); r.code != 0 { // now the member has served the value
 			t.Fatal(r)
 		}
 	}
@@ -29,7 +29,7 @@ func TestStartedAlone(t *testing.T) {
 	const why = "no leader: this member has not learned the commit index since its start"
 	for _, args := range [][]string{{"get", "foo", "--consistency=s"}, {"member", "list", "--consistency=s"}} {
 		r := c.ctl(t, []int{0}, append(args, "--command-timeout=5s")...)
-		last := r.stderr[strings.LastIndex(strings.TrimSpace(r.stderr), "\n")+1:] // without the log of the client
+		last := r.stderr[strings.LastIndex(strings.TrimSpace(r.stderr), "\n")+1:] // without the client's log
 		if r.code == 0 || r.stdout != "" || !strings.Contains(last, why) {
 			t.Errorf("etcdctl %s: %v", args, r)
 		}

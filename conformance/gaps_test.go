@@ -13,21 +13,21 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// These are the parts of etcd's API that Balsa does not have yet. If you add one, take it off its list, and
-// compare it with etcd.
+// The parts of etcd's API that Balsa does not implement yet. If you add one, remove it from its list, and compare it
+// with etcd.
 var (
 	missingMethods, missingPages []string
 )
 
-// has reports whether Balsa has a method. Tests of methods that it lacks are skipped until the method is taken off
-// the list. TestMissing demands this as soon as the method answers.
+// has reports whether Balsa implements a method. Tests of a missing method are skipped until it is removed from the
+// list, which TestMissing requires as soon as the method is implemented.
 func has(method string) bool { return *etcdTwice || !slices.Contains(missingMethods, method) }
 
-// leaseMethods are the methods of leases.
+// leaseMethods are the methods of the Lease service.
 var leaseMethods = []string{"Lease/LeaseGrant", "Lease/LeaseRevoke", "Lease/LeaseKeepAlive", "Lease/LeaseTimeToLive",
 	"Lease/LeaseLeases"}
 
-// needs skips a test if Balsa lacks one of the methods that the test is about.
+// needs skips a test if Balsa does not implement one of the methods.
 func needs(t testing.TB, methods ...string) {
 	t.Helper()
 	for _, method := range methods {
@@ -37,7 +37,7 @@ func needs(t testing.TB, methods ...string) {
 	}
 }
 
-// methods are the methods that the verbs of cases call.
+// methods maps the verbs in cases to the methods that they call.
 var methods = map[string]string{
 	"range": "KV/Range", "put": "KV/Put", "delete": "KV/DeleteRange", "txn": "KV/Txn", "compact": "KV/Compact",
 	"watch": "Watch/Watch",
@@ -59,7 +59,7 @@ var comparedMethods = []string{
 	"Cluster/MemberList", "Cluster/MemberAdd", "Cluster/MemberRemove", "Cluster/MemberUpdate", "Cluster/MemberPromote",
 }
 
-// TestMissing checks that the lists are right, and that a missing method says so at once.
+// TestMissing checks that the lists are accurate, and that a missing method fails at once.
 func TestMissing(t *testing.T) {
 	services := pb.File_rpc_proto.Services()
 	var known []string
@@ -76,7 +76,7 @@ func TestMissing(t *testing.T) {
 				t.Errorf("%s is on no list", name)
 			}
 			if code := callEmpty(t, balsa(t).members[0], method); code != codes.Unimplemented {
-				t.Errorf("%s is on the list of what is missing, and answers %v", name, code)
+				t.Errorf("%s is listed as missing, but returns %v", name, code)
 			}
 		}
 	}
@@ -90,12 +90,12 @@ func TestMissing(t *testing.T) {
 			t.Errorf("etcd's %s is %v", path, want)
 		}
 		if got := fetch(t, balsa(t).members[0].endpoint, path); got.status != 404 {
-			t.Errorf("%s is on the list of what is missing, and answers %v", path, got)
+			t.Errorf("%s is listed as missing, but returns %v", path, got)
 		}
 	}
 }
 
-// callEmpty calls a method with an empty request, and returns how that ends.
+// callEmpty calls a method with an empty request, and returns the status code.
 func callEmpty(t *testing.T, m *member, method protoreflect.MethodDescriptor) codes.Code {
 	t.Helper()
 	message := func(d protoreflect.MessageDescriptor) any {
@@ -105,7 +105,7 @@ func callEmpty(t *testing.T, m *member, method protoreflect.MethodDescriptor) co
 		}
 		return kind.New().Interface()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	path := "/" + string(method.Parent().FullName()) + "/" + string(method.Name())
 	description := &grpc.StreamDesc{ClientStreams: method.IsStreamingClient(),
@@ -114,7 +114,7 @@ func callEmpty(t *testing.T, m *member, method protoreflect.MethodDescriptor) co
 	if err != nil {
 		return status.Code(err)
 	}
-	// A stream that the server has ended takes no message. The receiver is told why it has ended.
+	// Sending fails on a stream that the server has closed. Receiving then returns the reason.
 	_ = stream.SendMsg(message(method.Input()))
 	if !description.ClientStreams {
 		_ = stream.CloseSend()

@@ -20,20 +20,20 @@ import (
 func TestWebsockets(t *testing.T) {
 	p := newPair(t)
 	transcript := func(m *member) (messages []string) {
-		conn, answer, err := (&websocket.Dialer{Subprotocols: []string{"Bearer", "some.token"}}).
+		conn, response, err := (&websocket.Dialer{Subprotocols: []string{"Bearer", "some.token"}}).
 			DialContext(t.Context(), "ws://"+m.endpoint+"/v3/watch", nil)
 		if err != nil {
 			t.Fatalf("%s: %v", m.name, err)
 		}
 		defer conn.Close()
-		conn.SetReadDeadline(time.Now().Add(patience))
+		conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		next := func() {
 			t.Helper()
 			_, message, err := conn.ReadMessage()
 			if err != nil {
 				t.Fatalf("%s: %v after %q", m.name, err, messages)
 			}
-			messages = append(messages, comparable(message, false))
+			messages = append(messages, normalize(message, false))
 		}
 		say := func(message string) {
 			t.Helper()
@@ -41,7 +41,7 @@ func TestWebsockets(t *testing.T) {
 				t.Fatalf("%s: %v", m.name, err)
 			}
 		}
-		messages = append(messages, answer.Header.Get("Sec-Websocket-Protocol"))
+		messages = append(messages, response.Header.Get("Sec-Websocket-Protocol"))
 		say(`{"create_request":{"key":"YQ=="}}`)
 		next()
 		parseHTTPCall(t, `/v3/kv/put {"key":"YQ==","value":"MQ=="}`, 0).send(t, m)
@@ -55,7 +55,7 @@ func TestWebsockets(t *testing.T) {
 		next()
 		return messages
 	}
-	p.level(t)
+	p.reset(t)
 	if want, got := transcript(p.etcd), transcript(p.balsa[1]); !slices.Equal(want, got) {
 		t.Errorf("etcd\n%.2000s\nBalsa\n%.2000s", strings.Join(want, "\n"), strings.Join(got, "\n"))
 	}
@@ -77,9 +77,9 @@ func TestCompressedCalls(t *testing.T) {
 	}
 }
 
-// TestAccess compares which requests over HTTP etcd and Balsa answer if their settings exclude some.
+// TestAccess compares which HTTP requests etcd and Balsa serve when their settings exclude some.
 func TestAccess(t *testing.T) {
-	ask := func(name string, program []string) (answers []string) {
+	ask := func(name string, program []string) (responses []string) {
 		port := freePorts(t, 1)
 		args := append(program[1:], memberFlags(name, port, name+"="+loopback(port+1))...)
 		args = append(args, "--cors=http://ui.example:8080,http://other.example:80",
@@ -101,7 +101,7 @@ func TestAccess(t *testing.T) {
 			{"", "null", "POST", "/v3/kv/range"},
 			{"evil.example", "http://ui.example:8080", "OPTIONS", "/v3/kv/range"},
 		} {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			r, err := http.NewRequestWithContext(ctx, test.method, "http://"+c.members[0].endpoint+test.path,
 				strings.NewReader(""))
 			if err != nil {
@@ -110,16 +110,16 @@ func TestAccess(t *testing.T) {
 			if r.Host = test.host; test.origin != "" {
 				r.Header.Set("Origin", test.origin)
 			}
-			answer, err := plainHTTP.Do(r)
+			response, err := plainHTTP.Do(r)
 			cancel()
 			if err != nil {
 				t.Fatalf("%s: %+v: %v", name, test, err)
 			}
-			answer.Body.Close()
-			answers = append(answers, fmt.Sprintf("%+v: %d %q %q", test, answer.StatusCode,
-				answer.Header["Access-Control-Allow-Origin"], answer.Header["Access-Control-Allow-Methods"]))
+			response.Body.Close()
+			responses = append(responses, fmt.Sprintf("%+v: %d %q %q", test, response.StatusCode,
+				response.Header["Access-Control-Allow-Origin"], response.Header["Access-Control-Allow-Methods"]))
 		}
-		return answers
+		return responses
 	}
 	want := ask("strict-etcd", []string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"})
 	got := ask("strict-balsa", balsaServer())

@@ -18,8 +18,8 @@ import (
 	"testing"
 )
 
-// httpCall is a request over HTTP in testdata/http.txt: headers, the method (POST if it is missing), the path and
-// the body. A line "# NAME" begins a case. "@3" in a body is the third revision after the beginning of the case.
+// httpCall is an HTTP request in testdata/http.txt: headers, the method (POST if omitted), the path and the body. A
+// line "# NAME" starts a case. "@3" in a body is the third revision after the start of the case.
 type httpCall struct {
 	line               string
 	method, path, body string
@@ -48,26 +48,26 @@ func parseHTTPCall(t testing.TB, line string, base int64) httpCall {
 		}
 		line = rest
 	}
-	c.body = counted.ReplaceAllStringFunc(line, func(s string) string {
+	c.body = relativeRevision.ReplaceAllStringFunc(line, func(s string) string {
 		n, _ := strconv.ParseInt(strings.Trim(s, `"@`), 10, 64)
 		return fmt.Sprintf(`"%d"`, base+n)
 	})
 	return c
 }
 
-var counted = regexp.MustCompile(`"@\d+"`)
+var relativeRevision = regexp.MustCompile(`"@\d+"`)
 
-// httpAnswer is an answer without what differs from cluster to cluster.
-type httpAnswer struct {
+// httpResponse is a response with cluster-specific fields masked.
+type httpResponse struct {
 	status int
 	header string
 	body   string
 }
 
-func (a httpAnswer) String() string { return fmt.Sprintf("%d %s %s", a.status, a.header, a.body) }
+func (a httpResponse) String() string { return fmt.Sprintf("%d %s %s", a.status, a.header, a.body) }
 
-// headersThatMatter are the headers that clients may look at.
-var headersThatMatter = []string{
+// comparedHeaders are the headers that clients may depend on.
+var comparedHeaders = []string{
 	"Content-Type", "Content-Encoding", "Allow", "Location", "Trailer", "Www-Authenticate",
 	"Grpc-Metadata-Content-Type",
 	"Access-Control-Allow-Origin", "Access-Control-Allow-Methods", "Access-Control-Allow-Headers",
@@ -75,78 +75,78 @@ var headersThatMatter = []string{
 }
 
 var plainHTTP = &http.Client{
-	Timeout:       patience,
+	Timeout:       waitTimeout,
 	Transport:     &http.Transport{DisableCompression: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-func (c httpCall) send(t testing.TB, m *member) httpAnswer {
+func (c httpCall) send(t testing.TB, m *member) httpResponse {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), c.method, "http://"+m.endpoint+c.path, strings.NewReader(c.body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Header = c.header.Clone()
-	answer, err := plainHTTP.Do(r)
+	response, err := plainHTTP.Do(r)
 	if err != nil {
 		t.Fatalf("%s: %s: %v", m.name, c.line, err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatalf("%s: %s: %v", m.name, c.line, err)
 	}
-	out := httpAnswer{status: answer.StatusCode}
-	for _, name := range headersThatMatter {
-		if values := answer.Header[name]; values != nil {
+	out := httpResponse{status: response.StatusCode}
+	for _, name := range comparedHeaders {
+		if values := response.Header[name]; values != nil {
 			out.header += fmt.Sprintf("%s=%q ", name, values)
 		}
 	}
 	for line := range bytes.Lines(body) {
-		out.body += comparable(line, strings.Contains(c.path, "/cluster/") ||
+		out.body += normalize(line, strings.Contains(c.path, "/cluster/") ||
 			strings.Contains(c.path, "/maintenance/")) + "\n"
 	}
 	return out
 }
 
-// ofCluster are the fields whose values differ from cluster to cluster.
-var ofCluster = []string{"cluster_id", "member_id", "raft_term"}
+// clusterFields are the fields whose values differ between clusters.
+var clusterFields = []string{"cluster_id", "member_id", "raft_term"}
 
-// comparable returns a line of an answer without what differs from cluster to cluster. If shape is true, only the
-// names of the fields and the kinds of their values are left.
-func comparable(line []byte, shape bool) string {
+// normalize returns a response line with cluster-specific fields masked. If shape is true, only the field names and the
+// types of their values remain.
+func normalize(line []byte, shape bool) string {
 	var v any
 	if json.Unmarshal(line, &v) != nil {
 		return string(bytes.TrimSpace(line))
 	}
-	out, err := json.Marshal(withoutOwn(v, shape))
+	out, err := json.Marshal(maskFields(v, shape))
 	if err != nil {
 		return err.Error()
 	}
 	return string(out)
 }
 
-func withoutOwn(v any, shape bool) any {
+func maskFields(v any, shape bool) any {
 	switch v := v.(type) {
 	case map[string]any:
 		_, isError := v["code"]
 		v = maps.Clone(v)
 		if left, granted := seconds(v["TTL"]), seconds(v["grantedTTL"]); granted > 0 && left <= granted &&
 			left > granted-60 {
-			v["TTL"] = "what is left" // time passes between the answers of the two servers
+			v["TTL"] = "remaining" // time passes between the two servers' responses
 		}
 		for name, field := range v {
 			// This is an ID that the server has chosen.
-			if id, _ := field.(string); slices.Contains(ofCluster, name) || name == "ID" && len(id) > 15 {
+			if id, _ := field.(string); slices.Contains(clusterFields, name) || name == "ID" && len(id) > 15 {
 				v[name] = "X"
 			} else {
-				v[name] = withoutOwn(field, shape && !isError)
+				v[name] = maskFields(field, shape && !isError)
 			}
 		}
 		return v
 	case []any:
 		for i := range v {
-			v[i] = withoutOwn(v[i], shape)
+			v[i] = maskFields(v[i], shape)
 		}
 		if shape && len(v) > 1 {
 			v = v[:1]
@@ -156,21 +156,21 @@ func withoutOwn(v any, shape bool) any {
 		if shape {
 			return "X"
 		}
-		// The errors of protobuf have one kind of space or the other, depending on the build.
+		// protobuf's errors use either of two space characters, depending on the build.
 		return strings.ReplaceAll(v, "\u00a0", " ")
 	}
 	return v
 }
 
-// seconds returns a time to live as it stands in JSON; 0 if there is none.
+// seconds parses a TTL from JSON, or returns 0 if there is none.
 func seconds(v any) int {
 	text, _ := v.(string)
 	n, _ := strconv.Atoi(text)
 	return n
 }
 
-// TestGateway sends the requests of testdata/http.txt to etcd and, in turn, to Balsa's members. It compares all
-// answers.
+// TestGateway sends the requests of testdata/http.txt to etcd and, round-robin, to Balsa's members. It compares all
+// responses.
 func TestGateway(t *testing.T) {
 	p := newPair(t)
 	text, err := os.ReadFile("testdata/http.txt")
@@ -182,7 +182,7 @@ func TestGateway(t *testing.T) {
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "#") {
-			base = p.level(t)
+			base = p.reset(t)
 		}
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
@@ -197,15 +197,15 @@ func TestGateway(t *testing.T) {
 func (p pair) compareHTTP(t *testing.T, c httpCall, turn int) {
 	t.Helper()
 	m := turn % len(p.balsa)
-	// The request before went to another member, and some answers tell this one's own revision: it must have heard of
-	// that request. A linearizable read waits until it has.
+	// The previous request went to another member, and some responses report this member's own revision, so it must
+	// have applied that request. A linearizable read waits for that.
 	parseHTTPCall(t, `/v3/kv/range {"key":"AA=="}`, 0).send(t, p.balsa[m])
 	if want, got := c.send(t, p.etcd), c.send(t, p.balsa[m]); got != want {
 		t.Errorf("%s\n\tetcd   %v\n\tBalsa  %v (%s)", c.line, want, got, role(m))
 	}
 }
 
-// wrongBodies are bodies that clients without a library may send.
+// wrongBodies are malformed bodies that clients without a library may send.
 var wrongBodies = []string{
 	``, ` `, `{`, `}`, `[]`, `null`, `true`, `1`, `"key"`, `key=YQ==`, `{"key":}`, `{"key":"YQ=="`, `{"key":"YQ=="} x`,
 	`{"key":"YQ=="}{"key":"Yg=="}`,
@@ -223,10 +223,10 @@ var wrongBodies = []string{
 	strings.Repeat(`{"a":`, 20000), `{"a":` + strings.Repeat("[", 9000) + strings.Repeat("]", 9000) + `}`,
 }
 
-// TestGatewayWrongBodies sends them to all paths where a wrong body can only be refused, or change a key.
+// TestGatewayWrongBodies sends them to every path where such a body is either rejected or only changes a key.
 func TestGatewayWrongBodies(t *testing.T) {
 	p := newPair(t)
-	base := p.level(t)
+	base := p.reset(t)
 	turn := 0
 	for _, path := range []string{
 		"/v3/kv/range", "/v3/kv/put", "/v3/kv/deleterange", "/v3/kv/txn", "/v3/kv/compaction", "/v3/lease/revoke",
@@ -242,7 +242,7 @@ func TestGatewayWrongBodies(t *testing.T) {
 	say("over HTTP: %d wrong requests to etcd and Balsa, from revision %d on", turn, base)
 }
 
-// TestGatewayShapes compares answers about the cluster itself: their fields, and the kinds of the values.
+// TestGatewayShapes compares responses about the cluster itself: their fields, and the types of the values.
 func TestGatewayShapes(t *testing.T) {
 	p := newPair(t)
 	for i, line := range []string{
@@ -252,12 +252,12 @@ func TestGatewayShapes(t *testing.T) {
 		`/v3/cluster/member/promote {"ID":"5"}`, `/v3/cluster/member/add {"peerURLs":["x"]}`,
 		`/v3/maintenance/hashkv {}`, `/v3/maintenance/alarm {}`, `/v3/maintenance/transfer-leadership {"targetID":"5"}`,
 	} {
-		// Ask the leader, because etcd's only member leads as well.
+		// Query the leader, because etcd's only member is a leader too.
 		p.compareHTTP(t, parseHTTPCall(t, line, 0), i*len(p.balsa))
 	}
 }
 
-// httpStream reads the lines of an answer that does not end.
+// httpStream reads the lines of a streaming response.
 type httpStream struct {
 	t     testing.TB
 	name  string
@@ -267,18 +267,18 @@ type httpStream struct {
 
 func (m *member) openHTTP(t testing.TB, path, body string) *httpStream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+m.endpoint+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := (&http.Client{Transport: plainHTTP.Transport}).Do(r)
+	response, err := (&http.Client{Transport: plainHTTP.Transport}).Do(r)
 	if err != nil {
 		t.Fatalf("%s: %s: %v", m.name, path, err)
 	}
-	t.Cleanup(func() { answer.Body.Close() })
-	return &httpStream{t, m.name, bufio.NewReader(answer.Body), cancel}
+	t.Cleanup(func() { response.Body.Close() })
+	return &httpStream{t, m.name, bufio.NewReader(response.Body), cancel}
 }
 
 func (s *httpStream) next() string {
@@ -287,11 +287,11 @@ func (s *httpStream) next() string {
 	if err != nil {
 		s.t.Fatalf("%s: %v after %q", s.name, err, line)
 	}
-	return comparable(line, false)
+	return normalize(line, false)
 }
 
-// TestGatewayStreams compares watches and followed elections line by line. A line that is not flushed at once
-// never comes, because the next change waits for it.
+// TestGatewayStreams compares watches and observed elections line by line. A line that is not flushed at once never
+// arrives, because the next change waits for it.
 func TestGatewayStreams(t *testing.T) {
 	p := newPair(t)
 	for _, test := range []struct{ name, path, body string }{
@@ -305,7 +305,7 @@ func TestGatewayStreams(t *testing.T) {
 			`{"create_request":{"key":"YQ=="}}{"create_request":{"key":"AA==","range_end":"AA=="}}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			base := p.level(t)
+			base := p.reset(t)
 			c := parseHTTPCall(t, test.path+" "+test.body, base)
 			transcript := func(m *member) (lines []string) {
 				s := m.openHTTP(t, c.path, c.body)
@@ -335,7 +335,7 @@ func TestGatewayStreams(t *testing.T) {
 		})
 	}
 	t.Run("an election", func(t *testing.T) {
-		p.level(t)
+		p.reset(t)
 		transcript := func(m *member) (lines []string) {
 			for _, line := range []string{`/v3/lease/grant {"TTL":"1000","ID":"77"}`,
 				`/v3/election/campaign {"name":"ZQ==","lease":"77","value":"YQ=="}`} {

@@ -14,16 +14,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestHashKVAfterKills: members are killed under load. Then an etcd is given the same changes, revision by revision.
-// Each acknowledged write is among them, and each member has etcd's hash, also after a compaction.
+// TestHashKVAfterKills: members are killed under load. Then the same changes are replayed on an etcd, revision by
+// revision. They include every acknowledged write, and each member has etcd's hash, also after a compaction.
 func TestHashKVAfterKills(t *testing.T) {
-	t.Parallel() // its clusters are its own, and it mostly waits
-	c := newChanging(t, "killed", balsaServer())
+	t.Parallel() // it has its own clusters, and mostly waits
+	c := newDynamicCluster(t, "killed", balsaServer())
 	c.startThree(t)
 	client := c.at(t, three...)
-	var acknowledged sync.Map // what was written, by its revision
+	var acknowledged sync.Map // the writes, by revision
 	c.during(t, 4, func(n int) {
-		time.Sleep(5 * time.Millisecond) // etcd takes the changes one by one
+		time.Sleep(5 * time.Millisecond) // the changes are replayed on etcd one by one
 		if n == 0 {
 			writeLarge(t, client, &acknowledged)
 		} else {
@@ -31,7 +31,7 @@ func TestHashKVAfterKills(t *testing.T) {
 		}
 	})
 
-	oracle := newChanging(t, "replayed", []string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"})
+	oracle := newDynamicCluster(t, "replayed", []string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"})
 	oracle.start(t, 0, "new", 0)
 	oracle.await(t, 0, func(r result) bool { return r.code == 0 })
 	r := replay{t: t, from: client, onto: oracle.at(t, 0), done: 1, leases: map[int64]bool{}, due: &acknowledged}
@@ -58,7 +58,7 @@ func TestHashKVAfterKills(t *testing.T) {
 	say("%s: all members have etcd's hash of %d revisions", t.Name(), r.done)
 }
 
-// writeLarge puts a large value. Without these, no store would be written to its files before its member is killed.
+// writeLarge puts a large value. Without these, no store would be flushed to disk before its member is killed.
 func writeLarge(t *testing.T, client *clientv3.Client, acknowledged *sync.Map) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
@@ -68,8 +68,8 @@ func writeLarge(t *testing.T, client *clientv3.Client, acknowledged *sync.Map) {
 	}
 }
 
-// hashAt returns a member's hash of the history up to a revision, once it has that.
-func hashAt(t *testing.T, c *changing, member int, revision int64) uint32 {
+// hashAt returns a member's hash of the history up to a revision, once it has reached that revision.
+func hashAt(t *testing.T, c *dynamicCluster, member int, revision int64) uint32 {
 	t.Helper()
 	client := c.at(t, member)
 	if _, err := client.Get(t.Context(), "a"); err != nil {
@@ -82,16 +82,16 @@ func hashAt(t *testing.T, c *changing, member int, revision int64) uint32 {
 	return r.Hash
 }
 
-// replay makes the changes of one cluster in another.
+// replay repeats the changes of one cluster in another.
 type replay struct {
 	t          *testing.T
 	from, onto *clientv3.Client
-	done       int64          // revision
-	leases     map[int64]bool // that were granted there
-	due        *sync.Map      // how a value begins that a revision has; it is removed when that is found
+	done       int64          // last replayed revision
+	leases     map[int64]bool // leases granted in the target cluster
+	due        *sync.Map      // the expected value prefix by revision; removed once it is found
 }
 
-// catchUp makes one more change, and replays all up to that.
+// catchUp makes one more change, and replays everything up to it.
 func (r *replay) catchUp() {
 	last, err := r.from.Put(r.t.Context(), "last", "")
 	if err != nil {
@@ -118,7 +118,8 @@ func (r *replay) catchUp() {
 	r.t.Fatalf("the watch has ended after revision %d of %d", r.done, last.Header.Revision)
 }
 
-// opOf returns the operation that makes an event. Its lease is granted, and never ends: the deletes are events, too.
+// opOf returns the operation that reproduces an event. Its lease is granted and never expires, because the deletes are
+// replayed as events too.
 func (r *replay) opOf(e *clientv3.Event) clientv3.Op {
 	kv := e.Kv
 	if e.Type == mvccpb.DELETE {

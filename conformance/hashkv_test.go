@@ -7,14 +7,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestHashKV compares the hash of the history after each change and after each compaction, at a put and at a
-// delete. It compares only new revisions: for a revision at which etcd has compacted, it remembers the hash from
-// before.
+// TestHashKV compares the hash of the history after each change and after each compaction, at a put and at a delete. It
+// compares only new revisions, because etcd returns the cached earlier hash for a revision at which it has compacted.
 func TestHashKV(t *testing.T) {
 	p := newPair(t)
-	// Other tests have left different things at etcd and at Balsa. A compaction at a change that both have removes
-	// the difference.
-	base := p.level(t) + 1
+	// Other tests have left different histories in etcd and Balsa. Compacting at a change that both have removes the
+	// difference.
+	base := p.reset(t) + 1
 	key := func(i int) []byte { return []byte{"abc"[i%3]} }
 	compact := func(revision int64) *pb.CompactionRequest {
 		return &pb.CompactionRequest{Revision: revision, Physical: true}

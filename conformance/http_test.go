@@ -16,7 +16,7 @@ func TestHTTP(t *testing.T) {
 			want := fetch(t, etcd(t).members[0].endpoint, path)
 			for i, m := range c.members {
 				if got := fetch(t, m.endpoint, path); got != want {
-					t.Errorf("%s %s %s: etcd answers %v, Balsa %v", c.name, role(i), path, want, got)
+					t.Errorf("%s %s %s: etcd returns %v, Balsa %v", c.name, role(i), path, want, got)
 				}
 			}
 		}
@@ -50,6 +50,6 @@ func fetch(t *testing.T, endpoint, path string) page {
 		t.Fatal(err)
 	}
 	lines := strings.SplitAfter(string(body), "\n")
-	slices.Sort(lines) // etcd writes some of them in the order of a map
+	slices.Sort(lines) // etcd writes some of them in map order
 	return page{r.StatusCode, strings.Join(lines, "")}
 }

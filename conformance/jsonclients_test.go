@@ -15,18 +15,18 @@ import (
 	"time"
 )
 
-// jsonClient makes calls in JSON, as Patroni and APISIX do. It stays at one member until that fails.
+// jsonClient makes JSON calls, as Patroni and APISIX do. It stays with one member until that fails.
 type jsonClient struct {
 	hosts []string
 	at    int
 }
 
-// object is a message.
+// object is a JSON message.
 type object map[string]any
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// post returns the answer. The caller closes its body.
+// post returns the response. The caller closes its body.
 func (c *jsonClient) post(ctx context.Context, path string, request object) (*http.Response, error) {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -38,36 +38,36 @@ func (c *jsonClient) post(ctx context.Context, path string, request object) (*ht
 		return nil, err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := (&http.Client{Transport: plainHTTP.Transport}).Do(r)
-	if err == nil && answer.StatusCode >= 400 {
-		text, _ := io.ReadAll(answer.Body)
-		answer.Body.Close()
-		err = fmt.Errorf("%s at %s: %s %s", path, host, answer.Status, text)
+	resp, err := (&http.Client{Transport: plainHTTP.Transport}).Do(r)
+	if err == nil && resp.StatusCode >= 400 {
+		text, _ := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		err = fmt.Errorf("%s at %s: %s %s", path, host, resp.Status, text)
 	}
 	if err != nil {
 		c.at++
 	}
-	return answer, err
+	return resp, err
 }
 
 func (c *jsonClient) call(ctx context.Context, path string, request object, response any) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	answer, err := c.post(ctx, path, request)
+	resp, err := c.post(ctx, path, request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	return json.NewDecoder(answer.Body).Decode(response)
+	defer resp.Body.Close()
+	return json.NewDecoder(resp.Body).Decode(response)
 }
 
-// jsonKV is a key in an answer. jsonAnswer has the fields of an answer that the players below read.
+// jsonKV is a key in a response. jsonResponse has the response fields that the clients below read.
 type jsonKV struct {
 	Key, Value  string
 	ModRevision string `json:"mod_revision"`
 }
 
-type jsonAnswer struct {
+type jsonResponse struct {
 	Header    struct{ Revision string }
 	ID        string
 	Kvs       []jsonKV
@@ -82,18 +82,18 @@ type jsonAnswer struct {
 	}
 }
 
-// TestJSONClients plays Patroni's leader and APISIX's watcher, while members are killed and the lead moves. The
-// leader keeps its lock, and counts in a key. The watcher sees each number once.
+// TestJSONClients simulates Patroni's leader and APISIX's watcher, while members are killed and leadership is
+// transferred. The leader keeps its lock, and increments a counter key. The watcher sees each number once.
 func TestJSONClients(t *testing.T) {
 	t.Parallel()
-	c := newChanging(t, "json", balsaServer())
+	c := newDynamicCluster(t, "json", balsaServer())
 	c.startThree(t)
 	hosts := []string{c.client(0), c.client(1), c.client(2)}
 	checkVersion(t, hosts[1])
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var wanted atomic.Int64 // the last number, once no more will come
+	var wanted atomic.Int64 // the final number, once it is known
 	seen := make(chan error, 1)
 	go func() { seen <- watchCounter(ctx, &jsonClient{hosts: hosts, at: 1}, &wanted) }()
 
@@ -113,7 +113,7 @@ func TestJSONClients(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Errorf("the watcher does not see %d", n)
 	}
 	say("%s: counted to %d, and each number was seen once", t.Name(), n)
@@ -142,17 +142,18 @@ type lockHolder struct {
 	lease string
 }
 
-// lead takes the lock. Then it renews the lock and counts, until over is closed. It returns the last number.
+// lead acquires the lock. Then it renews the lock and increments the counter until over is closed. It returns the last
+// number.
 func (l *lockHolder) lead(ctx context.Context, over <-chan struct{}) (n int64) {
-	var r jsonAnswer
+	var r jsonResponse
 	for l.lease == "" && ctx.Err() == nil {
 		if err := l.call(ctx, "/v3/lease/grant", object{"TTL": 30}, &r); err != nil {
 			say("Patroni's leader has no lease yet: %v", err)
 		}
 		l.lease = r.ID
 	}
-	if !l.take(ctx) {
-		l.t.Errorf("the lock of nobody was not taken")
+	if !l.acquire(ctx) {
+		l.t.Errorf("failed to acquire the free lock")
 		return 0
 	}
 	for last := false; !last && ctx.Err() == nil; {
@@ -170,14 +171,14 @@ func (l *lockHolder) lead(ctx context.Context, over <-chan struct{}) (n int64) {
 	return n
 }
 
-// take takes the lock of nobody, for which nobody else asks. A call that has failed may have taken it.
-func (l *lockHolder) take(ctx context.Context) bool {
+// acquire acquires the lock, which is free and uncontended. A failed call may still have acquired it.
+func (l *lockHolder) acquire(ctx context.Context) bool {
 	create := object{
 		"compare": []object{{"key": b64(lockKey), "target": "CREATE", "create_revision": "0"}},
 		"success": []object{{"request_put": object{"key": b64(lockKey), "value": b64("pg0"), "lease": l.lease}}},
 	}
 	for failed := false; ctx.Err() == nil; failed = true {
-		var r jsonAnswer
+		var r jsonResponse
 		err := l.call(ctx, "/v3/kv/txn", create, &r)
 		if err == nil {
 			return r.Succeeded || failed
@@ -188,7 +189,7 @@ func (l *lockHolder) take(ctx context.Context) bool {
 }
 
 func (l *lockHolder) renew(ctx context.Context) {
-	var r jsonAnswer
+	var r jsonResponse
 	if err := l.call(ctx, "/v3/lease/keepalive", object{"ID": l.lease}, &r); err == nil && r.Result.TTL == "" {
 		l.t.Errorf("the lease of a leader that renews it has ended")
 	}
@@ -196,15 +197,15 @@ func (l *lockHolder) renew(ctx context.Context) {
 		"compare": []object{{"key": b64(lockKey), "target": "VALUE", "value": b64("pg0")}},
 		"success": []object{{"request_put": object{"key": b64(lockKey), "value": b64("pg0"), "lease": l.lease}}},
 	}
-	r = jsonAnswer{}
+	r = jsonResponse{}
 	if err := l.call(ctx, "/v3/kv/txn", mine, &r); err == nil && !r.Succeeded {
 		l.t.Errorf("the lock is lost")
 	}
 }
 
-// count writes the number after n, unless it is there already: a call that has failed may still have written it.
+// count writes n+1, unless it is already there: a failed call may still have written it.
 func (l *lockHolder) count(ctx context.Context, n int64) (int64, bool) {
-	var before, r jsonAnswer
+	var before, r jsonResponse
 	if err := l.call(ctx, "/v3/kv/range", object{"key": b64(counterKey)}, &before); err != nil {
 		return 0, false
 	}
@@ -227,12 +228,12 @@ func (l *lockHolder) count(ctx context.Context, n int64) (int64, bool) {
 	return n + 1, true
 }
 
-// watchCounter follows the folder as APISIX does. It lists the folder once, and then watches from the next
-// revision on. When the watch ends, it goes on from where it was. It returns once it has seen the wanted number.
+// watchCounter follows the prefix as APISIX does. It lists the prefix once, and then watches from the next revision.
+// When the watch ends, it resumes where it stopped. It returns once it has seen the wanted number.
 func watchCounter(ctx context.Context, c *jsonClient, wanted *atomic.Int64) error {
-	folder := object{"key": b64("/service/"), "range_end": b64("/service0")}
-	var list jsonAnswer
-	for c.call(ctx, "/v3/kv/range", folder, &list) != nil {
+	prefix := object{"key": b64("/service/"), "range_end": b64("/service0")}
+	var list jsonResponse
+	for c.call(ctx, "/v3/kv/range", prefix, &list) != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -247,17 +248,17 @@ func watchCounter(ctx context.Context, c *jsonClient, wanted *atomic.Int64) erro
 	}
 	for ctx.Err() == nil {
 		err := func() error {
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // APISIX begins a new watch from time to time
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // APISIX restarts its watch periodically
 			defer cancel()
-			answer, err := c.post(ctx, "/v3/watch",
-				object{"create_request": object{"key": folder["key"], "range_end": folder["range_end"],
+			resp, err := c.post(ctx, "/v3/watch",
+				object{"create_request": object{"key": prefix["key"], "range_end": prefix["range_end"],
 					"start_revision": revision + 1}})
 			if err != nil {
 				return nil
 			}
-			defer answer.Body.Close()
-			for lines := json.NewDecoder(answer.Body); ; {
-				var r jsonAnswer
+			defer resp.Body.Close()
+			for lines := json.NewDecoder(resp.Body); ; {
+				var r jsonResponse
 				if lines.Decode(&r) != nil {
 					c.at++
 					return nil
@@ -286,4 +287,4 @@ func watchCounter(ctx context.Context, c *jsonClient, wanted *atomic.Int64) erro
 	return ctx.Err()
 }
 
-var errSeen = fmt.Errorf("all was seen")
+var errSeen = fmt.Errorf("the final number was seen")

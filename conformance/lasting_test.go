@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// leaseIDs matches the IDs of leases, which differ from lease to lease, in hexadecimal and in decimal.
+// leaseIDs matches lease IDs, in hexadecimal and in decimal.
 var leaseIDs = regexp.MustCompile(`\b[0-9a-f]{15,19}\b`)
 
-// TestLastingCommands runs the commands for watches, leases, locks and elections with etcdctl and with Balsa's
-// program, both at etcd.
+// TestLastingCommands runs the long-running commands (watches, leases, locks and elections) with etcdctl and with
+// balsa, both against etcd.
 func TestLastingCommands(t *testing.T) {
 	at := etcd(t).members[0].endpoint
 	do := func(args ...string) result {
@@ -59,12 +59,11 @@ func TestLastingCommands(t *testing.T) {
 		}
 		want, got := etcdctl(t, "3.7", at, "", args...), balsactl(t, at, "", args...)
 		for _, r := range []*result{&want, &got} {
-			r.stdout = unsteady.ReplaceAllString(leaseIDs.ReplaceAllString(r.stdout, "LEASE"), "${1}N")
+			r.stdout = varying.ReplaceAllString(leaseIDs.ReplaceAllString(r.stdout, "LEASE"), "${1}N")
 		}
 		samePrinted(t, line, want, got)
 	}
 }
 
-// unsteady matches numbers that differ from call to call: the revision of a lock, and the time that a lease has
-// left.
-var unsteady = regexp.MustCompile(`(ETCD_LOCK_REV=|"ttl":|"TTL" : )\d+`)
+// varying matches numbers that differ between calls: the revision of a lock, and a lease's remaining TTL.
+var varying = regexp.MustCompile(`(ETCD_LOCK_REV=|"ttl":|"TTL" : )\d+`)

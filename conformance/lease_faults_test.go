@@ -13,27 +13,27 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestLeasesUnderFaults: official clients renew leases, and then stop, while members are killed and the lead
-// moves. No lease ends earlier than its time to live after the last confirmed renewal, and each lease does end.
+// TestLeasesUnderFaults: official clients renew leases, and then stop, while members are killed and leadership is
+// transferred. No lease expires before its TTL has passed since the last confirmed renewal, and every lease does
+// expire.
 func TestLeasesUnderFaults(t *testing.T) {
-	t.Parallel() // its cluster is its own, and it mostly waits
+	t.Parallel() // it has its own cluster, and mostly waits
 	needs(t, leaseMethods...)
-	c := newChanging(t, "leases", balsaServer())
+	c := newDynamicCluster(t, "leases", balsaServer())
 	c.startThree(t)
 	clients := []*clientv3.Client{c.at(t, three...), c.at(t, 0), c.at(t, 1), c.at(t, 2)}
 	var h holders
 	c.during(t, 16, func(n int) { h.hold(t, clients[n%len(clients)], clients[(n+1)%len(clients)]) })
-	if h.ended.Load() == 0 || h.renewed.Load() == 0 {
-		t.Errorf("%d leases have ended, and %d renewals were confirmed", h.ended.Load(), h.renewed.Load())
+	if h.expired.Load() == 0 || h.renewed.Load() == 0 {
+		t.Errorf("%d leases have ended, and %d renewals were confirmed", h.expired.Load(), h.renewed.Load())
 	}
-	say("%s: %d leases, each ended in time; %d renewals", t.Name(), h.ended.Load(), h.renewed.Load())
+	say("%s: %d leases, each ended in time; %d renewals", t.Name(), h.expired.Load(), h.renewed.Load())
 }
 
-// holders count what the clients that hold leases have seen.
-type holders struct{ ended, renewed, keys atomic.Int64 }
+// holders counts what the lease-holding clients have observed.
+type holders struct{ expired, renewed, keys atomic.Int64 }
 
-// hold holds a lease with a key for some time, and renews it. Through another member it watches when the key is
-// deleted.
+// hold keeps a lease with a key alive for some time. It watches for the key's deletion through another member.
 func (h *holders) hold(t *testing.T, client, watcher *clientv3.Client) {
 	try := func(do func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -80,9 +80,9 @@ func (h *holders) hold(t *testing.T, client, watcher *clientv3.Client) {
 			break
 		}
 	}
-	gone := deleted(t, watcher, key, revision, 2*patience)
+	gone := awaitDeletion(t, watcher, key, revision, 2*waitTimeout)
 	if lived := gone.Sub(asked); lived < ttl {
 		t.Errorf("%s is gone %v after its lease of %v was renewed", key, lived, ttl)
 	}
-	h.ended.Add(1)
+	h.expired.Add(1)
 }

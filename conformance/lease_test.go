@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// keepAlive renews a lease on a stream of its own.
+// keepAlive renews a lease on a new stream.
 func (m *member) keepAlive(ctx context.Context, r *pb.LeaseKeepAliveRequest) (*pb.LeaseKeepAliveResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -22,12 +22,12 @@ func (m *member) keepAlive(ctx context.Context, r *pb.LeaseKeepAliveRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	// If this fails, Recv says why.
+	// If this fails, Recv returns the reason.
 	_ = stream.Send(r)
 	return stream.Recv()
 }
 
-// revokeAll ends all leases.
+// revokeAll revokes all leases.
 func (m *member) revokeAll(t testing.TB) {
 	t.Helper()
 	if !has("Lease/LeaseLeases") {
@@ -46,19 +46,19 @@ func (m *member) revokeAll(t testing.TB) {
 }
 
 const (
-	// drawnMin is less than nearly every ID that a server draws for a lease, and more than the IDs in the cases.
-	drawnMin = 1 << 40
-	// sequenceTime is how long a sequence may have taken when it asks how much time a lease has left.
-	sequenceTime = 2 * patience
+	// generatedIDMin is below nearly every server-generated lease ID, and above the IDs in the cases.
+	generatedIDMin = 1 << 40
+	// sequenceTime is the longest that a sequence may have run when it queries a lease's remaining TTL.
+	sequenceTime = 2 * waitTimeout
 )
 
-// maskLease replaces what differs from server to server and from time to time: the IDs that the server has drawn,
-// the order in which leases and their keys are listed, and the time that a lease has left, if it is plausible.
+// maskLease masks what differs between servers and between runs: server-generated IDs, the order in which leases and
+// their keys are listed, and a lease's remaining TTL, if it is plausible.
 func maskLease(request, response proto.Message) {
 	switch r := response.(type) {
 	case *pb.LeaseGrantResponse:
-		if request.(*pb.LeaseGrantRequest).ID == 0 && r.ID > drawnMin {
-			r.ID = drawnMin
+		if request.(*pb.LeaseGrantRequest).ID == 0 && r.ID > generatedIDMin {
+			r.ID = generatedIDMin
 		}
 	case *pb.LeaseTimeToLiveResponse:
 		if left := time.Duration(r.GrantedTTL-r.TTL) * time.Second; r.TTL >= 0 && left >= 0 && left < sequenceTime {
@@ -67,7 +67,7 @@ func maskLease(request, response proto.Message) {
 		slices.SortFunc(r.Keys, bytes.Compare)
 	case *pb.LeaseLeasesResponse:
 		for _, l := range r.Leases {
-			l.ID = min(l.ID, drawnMin)
+			l.ID = min(l.ID, generatedIDMin)
 		}
 		slices.SortFunc(r.Leases, func(a, b *pb.LeaseStatus) int { return cmp.Compare(a.ID, b.ID) })
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestLimits compares requests at the limits of size and number, which are too long for a file.
+// TestLimits compares requests at the size and count limits, which are too long for a case file.
 func TestLimits(t *testing.T) {
 	p := newPair(t)
 	requests := 0
@@ -18,7 +18,7 @@ func TestLimits(t *testing.T) {
 		requests += len(limit.requests) * len(p.balsa)
 		for member := range p.balsa {
 			if member > 0 && slices.ContainsFunc(limit.requests, isWatch) {
-				break // the case has streams at all members, so once is enough
+				break // the case opens streams on all members, so once is enough
 			}
 			t.Run(limit.name+"/"+role(member), func(t *testing.T) {
 				var calls []call
@@ -27,7 +27,7 @@ func TestLimits(t *testing.T) {
 					calls = append(calls, call{request: r, member: member})
 				}
 				if d := p.run(t, calls, nil); d != nil {
-					t.Errorf("request %d of %d: etcd answers %.300s\nBalsa %.300s",
+					t.Errorf("request %d of %d: etcd returns %.300s\nBalsa %.300s",
 						len(d.calls), len(calls), d.etcd, d.balsa)
 				}
 			})
@@ -47,7 +47,7 @@ func limits() []limitCase {
 	everything := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	one := func(r proto.Message) []proto.Message { return []proto.Message{r} }
 	return []limitCase{
-		// etcd also counts what it adds to a request, so its limit is some bytes lower than Balsa's.
+		// etcd also counts the header that it adds to a request, so its limit is a few bytes lower than Balsa's.
 		{"request just small enough", []proto.Message{putOf(bytesMax - 100), everything}},
 		{"request too large", []proto.Message{putOf(bytesMax), everything}},
 		{"request much too large", one(putOf(bytesMax + 400<<10))},
@@ -74,7 +74,7 @@ func limits() []limitCase {
 		{"nested 128 deep", one(nested(128))},
 		{"nested 129 deep", one(nested(129))},
 
-		{"ten megabytes in one answer", tenMegabytes()},
+		{"ten megabytes in one response", tenMegabytes()},
 		{"a thousand keys", thousandKeys()},
 		{"watches of revisions that are larger than a fragment", largeRevisions()},
 		{"a thousand keys deleted", append(thousandKeys(),
@@ -148,8 +148,7 @@ func tenMegabytes() []proto.Message {
 	return append(requests, &pb.RangeRequest{Key: []byte("0"), RangeEnd: []byte{0}}, everything)
 }
 
-// largeRevisions makes revisions that, together with the previous values, are larger than a fragment of a server's
-// answer.
+// largeRevisions creates revisions that, together with the previous values, exceed one fragment of a watch response.
 func largeRevisions() []proto.Message {
 	watch := func(r *pb.WatchCreateRequest) proto.Message {
 		r.Key, r.RangeEnd, r.PrevKv = []byte("a"), []byte("z"), true

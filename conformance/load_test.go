@@ -20,14 +20,13 @@ const (
 	loadKeys  = 10000
 )
 
-// TestLoad: official clients send requests as fast as they are answered, one at a time and many at a time. None
-// may fail.
+// TestLoad: official clients send requests in a closed loop, sequentially and concurrently. None may fail.
 func TestLoad(t *testing.T) {
 	c := balsa(t)
 	var clients []*clientv3.Client
 	for range loadConns {
 		client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(c.endpoints(), ","),
-			DialTimeout: patience})
+			DialTimeout: waitTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,17 +93,17 @@ func (c *cluster) term(t *testing.T) (term uint64) {
 	return term
 }
 
-// load sends requests, and says in one line which of them have failed, if any.
+// load sends requests, and summarizes any failures in one line.
 func load(t *testing.T, clients []*clientv3.Client, callers int,
 	do func(context.Context, *clientv3.Client) error) (said string) {
 	var done, failed atomic.Int64
 	var first atomic.Value
 	var all sync.WaitGroup
-	began := time.Now()
+	started := time.Now()
 	for i := range callers {
 		all.Go(func() {
-			for time.Since(began) < loadTime {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+			for time.Since(started) < loadTime {
+				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 				err := do(ctx, clients[i%len(clients)])
 				cancel()
 				if err != nil {
@@ -121,6 +120,6 @@ func load(t *testing.T, clients []*clientv3.Client, callers int,
 		said = fmt.Sprintf("%d requests failed, %d did not; the first failure: %v", n, done.Load(), first.Load())
 	}
 	say("load: %-14s %6.0f requests a second, %d failed", strings.TrimPrefix(t.Name(), "TestLoad/"),
-		float64(done.Load())/time.Since(began).Seconds(), failed.Load())
+		float64(done.Load())/time.Since(started).Seconds(), failed.Load())
 	return said
 }

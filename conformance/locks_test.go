@@ -18,23 +18,23 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// lockCalls makes calls to etcd's services for locks and elections, and notes how they end.
+// lockCalls calls etcd's Lock and Election services, and records the results.
 type lockCalls struct {
 	t      *testing.T
 	member *member
 	locks  lock.LockClient
 	votes  election.ElectionClient
 	leases []int64
-	before int64 // the revision at which the calls begin
+	before int64 // the revision before the first call
 	ended  []string
 }
 
-// vainly is how long a call waits that waits in vain.
-const vainly = 300 * time.Millisecond
+// blockedWait is the timeout of a call that is expected to block.
+const blockedWait = 300 * time.Millisecond
 
-// TestLockServices makes the same calls at etcd and at Balsa.
+// TestLockServices makes the same calls against etcd and Balsa.
 func TestLockServices(t *testing.T) {
-	newPair(t).level(t) // a lock without a name waits for every key that begins with a slash
+	newPair(t).reset(t) // a lock without a name waits for every key that starts with a slash
 	var ended [2][]string
 	for i, m := range []*member{etcd(t).members[0], balsa(t).members[1]} {
 		c := newLockCalls(t, m)
@@ -75,8 +75,8 @@ var (
 	lockTerms     = regexp.MustCompile(`raft_term:\d+`)
 )
 
-// steady replaces what differs from server to server: leases, terms, and the revision at which the calls begin.
-func (c *lockCalls) steady(s string) string {
+// mask replaces what differs between servers: leases, terms, and the starting revision.
+func (c *lockCalls) mask(s string) string {
 	for i, id := range c.leases {
 		name := fmt.Sprintf("LEASE%d", i)
 		s = strings.NewReplacer(fmt.Sprintf("%x", id), name, fmt.Sprint(id), name).Replace(s)
@@ -93,7 +93,7 @@ func (c *lockCalls) note(what string, response proto.Message, err error) {
 	c.noteLater(what, response, err)()
 }
 
-// noteLater returns a function that notes the answer. It is for calls that are made at the same time as others.
+// noteLater returns a function that records the response. It is for concurrent calls.
 func (c *lockCalls) noteLater(what string, response proto.Message, err error) func() {
 	how := fmt.Sprintf("%v", status.Code(err))
 	switch status.Code(err) {
@@ -101,11 +101,11 @@ func (c *lockCalls) noteLater(what string, response proto.Message, err error) fu
 		response = proto.Clone(response)
 		maskHeader(response)
 		how = text(response)
-	case codes.DeadlineExceeded, codes.Canceled: // the client's own gRPC or the server has ended the call
+	case codes.DeadlineExceeded, codes.Canceled: // from either the client's gRPC or the server
 	default:
 		how += ": " + status.Convert(err).Message()
 	}
-	return func() { c.ended = append(c.ended, what+": "+c.steady(how)) }
+	return func() { c.ended = append(c.ended, what+": "+c.mask(how)) }
 }
 
 // queue returns the keys of a queue.
@@ -117,7 +117,7 @@ func (c *lockCalls) queue(name string) (keys []string) {
 		c.t.Fatal(err)
 	}
 	for _, kv := range r.Kvs {
-		keys = append(keys, c.steady(string(kv.Key)))
+		keys = append(keys, c.mask(string(kv.Key)))
 	}
 	return keys
 }
@@ -126,7 +126,7 @@ func (c *lockCalls) queue(name string) (keys []string) {
 func (c *lockCalls) await(name string, want ...string) {
 	c.t.Helper()
 	var got []string
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		got = c.queue(name)
 		if slices.Sort(got); slices.Equal(got, want) {
 			return
@@ -144,10 +144,10 @@ func (c *lockCalls) lock(wait time.Duration, name string, lease int64) (note fun
 
 func (c *lockCalls) unlock(key string) {
 	r, err := c.locks.Unlock(c.t.Context(), &lock.UnlockRequest{Key: []byte(key)})
-	c.note("unlock "+c.steady(key), r, err)
+	c.note("unlock "+c.mask(key), r, err)
 }
 
-// later begins a call that waits, and returns a function that notes its end.
+// later starts a blocking call, and returns a function that waits for it and records its result.
 func later(call func() (note func())) (join func()) {
 	ended := make(chan func(), 1)
 	go func() { ended <- call() }()
@@ -156,28 +156,28 @@ func later(call func() (note func())) (join func()) {
 
 func (c *lockCalls) takeLocks() {
 	l := c.leases
-	c.lock(patience, "l", l[0])()
-	c.lock(patience, "l", l[0])() // which has the lock already
-	c.lock(vainly, "l", l[1])()
-	c.await("l", "l/LEASE0") // a call that has given up leaves no key
-	c.lock(patience, "", l[0])()
-	c.lock(patience, "unknown lease", 12345)()
-	c.lock(patience, "new lease", 0)()
+	c.lock(waitTimeout, "l", l[0])()
+	c.lock(waitTimeout, "l", l[0])() // this lease already holds the lock
+	c.lock(blockedWait, "l", l[1])()
+	c.await("l", "l/LEASE0") // a call that timed out leaves no key
+	c.lock(waitTimeout, "", l[0])()
+	c.lock(waitTimeout, "unknown lease", 12345)()
+	c.lock(waitTimeout, "new lease", 0)()
 	c.await("new lease", "new lease/ANOTHER")
 
-	join := later(func() func() { return c.lock(patience, "l", l[1]) })
+	join := later(func() func() { return c.lock(waitTimeout, "l", l[1]) })
 	c.await("l", "l/LEASE0", "l/LEASE1")
 	c.unlock(fmt.Sprintf("l/%x", l[0]))
 	join()
 
-	join = later(func() func() { return c.lock(patience, "l", l[2]) })
+	join = later(func() func() { return c.lock(waitTimeout, "l", l[2]) })
 	c.await("l", "l/LEASE1", "l/LEASE2")
 	if _, err := pb.NewLeaseClient(c.member.conn).LeaseRevoke(c.t.Context(),
 		&pb.LeaseRevokeRequest{ID: l[2]}); err != nil {
 		c.t.Fatal(err)
 	}
 	c.unlock(fmt.Sprintf("l/%x", l[1]))
-	join() // the lock belongs to a lease that has ended
+	join() // the lock's lease no longer exists
 
 	c.unlock("nothing")
 	c.unlock("")
@@ -215,14 +215,14 @@ func (c *lockCalls) elect() {
 		note()
 		return k
 	}
-	campaign(patience, "e", "a", l[0])
-	campaign(patience, "e", "a", l[0])
-	k := campaign(patience, "e", "b", l[0])
+	campaign(waitTimeout, "e", "a", l[0])
+	campaign(waitTimeout, "e", "a", l[0])
+	k := campaign(waitTimeout, "e", "b", l[0])
 	c.leader("e")
-	campaign(vainly, "e", "c", l[1])
+	campaign(blockedWait, "e", "c", l[1])
 	c.await("e", "e/LEASE0")
-	campaign(patience, "unknown lease", "a", 12345)
-	campaign(patience, "no lease", "a", 0)
+	campaign(waitTimeout, "unknown lease", "a", 12345)
+	campaign(waitTimeout, "no lease", "a", 0)
 
 	listening, stop := context.WithCancel(c.t.Context())
 	stream, err := c.votes.Observe(listening, &election.LeaderRequest{Name: []byte("e")})
@@ -254,7 +254,7 @@ func (c *lockCalls) elect() {
 	c.proclaim("no lease", changed(func(k *election.LeaderKey) { k.Lease = 0 }))
 	observed()
 
-	join := later(func() func() { _, note := c.campaign(patience, "e", "next", l[3]); return note })
+	join := later(func() func() { _, note := c.campaign(waitTimeout, "e", "next", l[3]); return note })
 	c.await("e", "e/LEASE0", "e/LEASE3")
 	c.resign("its key", k)
 	join()

@@ -12,11 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// These are the programs under test, which TestMain sets. programs is the folder with those of the real etcd.
+// The binaries under test, which TestMain sets. programs is the directory with the real etcd's.
 var programs, balsaProgram string
 
-// etcdTwice is for authors of tests: a test that fails with this flag demands more than etcd does.
-var etcdTwice = flag.Bool("etcd-twice", false, "run three members of etcd in the place of Balsa's")
+// etcdTwice is for test authors: a test that fails with this flag demands more than etcd does.
+var etcdTwice = flag.Bool("etcd-twice", false, "run three members of etcd in place of Balsa's")
 
 func etcdProgram() string                  { return filepath.Join(programs, "etcd-3.7") }
 func etcdctlProgram(version string) string { return filepath.Join(programs, "etcdctl-"+version) }
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(run(m))
 }
 
-// say tells the user what was done. In this folder "go test" shows it even without -v.
+// say prints progress. In this directory "go test" shows it even without -v.
 func say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 
 func run(m *testing.M) int {

@@ -17,33 +17,33 @@ import (
 	"go.uber.org/zap"
 )
 
-// changing is a cluster whose members come and go. Its members n0, n1 ... have ports from port on.
-type changing struct {
+// dynamicCluster is a cluster whose membership changes. Its members n0, n1 ... use the ports from port on.
+type dynamicCluster struct {
 	name    string
 	program []string
 	flags   []string
 	port    int
-	ids     map[string]string // IDs of members by their names, as etcdctl prints them
+	ids     map[string]string // member IDs by name, as etcdctl prints them
 	running map[string]*process
 }
 
-// changingMembers is how many members such a cluster can have over time.
-const changingMembers = 7
+// dynamicMembersMax is how many members such a cluster can have over time.
+const dynamicMembersMax = 7
 
-func newChanging(t *testing.T, name string, program []string, flags ...string) *changing {
-	offsets := make([]int, 2*changingMembers-1)
+func newDynamicCluster(t *testing.T, name string, program []string, flags ...string) *dynamicCluster {
+	offsets := make([]int, 2*dynamicMembersMax-1)
 	for i := range offsets {
 		offsets[i] = i + 1
 	}
-	return &changing{name: name, program: program, flags: flags, port: freePorts(t, offsets...),
+	return &dynamicCluster{name: name, program: program, flags: flags, port: freePorts(t, offsets...),
 		ids: map[string]string{}, running: map[string]*process{}}
 }
 
-func (c *changing) client(i int) string { return address(c.port + 2*i) }
-func (c *changing) peer(i int) string   { return loopback(c.port + 2*i + 1) }
+func (c *dynamicCluster) client(i int) string { return address(c.port + 2*i) }
+func (c *dynamicCluster) peer(i int) string   { return loopback(c.port + 2*i + 1) }
 
 // initial returns the value of --initial-cluster for these members.
-func (c *changing) initial(members []int) string {
+func (c *dynamicCluster) initial(members []int) string {
 	var all []string
 	for _, i := range members {
 		all = append(all, fmt.Sprintf("%s-n%d=%s", c.name, i, c.peer(i)))
@@ -51,8 +51,8 @@ func (c *changing) initial(members []int) string {
 	return strings.Join(all, ",")
 }
 
-// start starts a member, also one that has run before.
-func (c *changing) start(t *testing.T, i int, state string, members ...int) {
+// start starts or restarts a member.
+func (c *dynamicCluster) start(t *testing.T, i int, state string, members ...int) {
 	t.Helper()
 	name := fmt.Sprintf("%s-n%d", c.name, i)
 	args := append(slices.Clone(c.program[1:]), memberFlags(name, c.port+2*i, c.initial(members))...)
@@ -60,14 +60,14 @@ func (c *changing) start(t *testing.T, i int, state string, members ...int) {
 	c.running[name] = start(t, name, c.program[0], append(args, c.flags...)...)
 }
 
-// kill ends a member as a power cut would. Its disk loses nothing.
-func (c *changing) kill(i int) {
+// kill kills a member's process. Its disk loses nothing.
+func (c *dynamicCluster) kill(i int) {
 	c.running[fmt.Sprintf("%s-n%d", c.name, i)].kill()
 }
 
-// ctl runs etcdctl at a member. In the arguments {n1} stands for the ID of that member, and {n1.peer} and
+// ctl runs etcdctl against the given members. In the arguments, {n1} stands for that member's ID, and {n1.peer} and
 // {n1.client} for its addresses.
-func (c *changing) ctl(t *testing.T, at []int, args ...string) result {
+func (c *dynamicCluster) ctl(t *testing.T, at []int, args ...string) result {
 	t.Helper()
 	var endpoints []string
 	for _, i := range at {
@@ -75,7 +75,7 @@ func (c *changing) ctl(t *testing.T, at []int, args ...string) result {
 	}
 	filled := slices.Clone(args)
 	for k := range filled {
-		for i := range changingMembers {
+		for i := range dynamicMembersMax {
 			n := fmt.Sprintf("n%d", i)
 			for what, is := range map[string]string{n: c.ids[n], n + ".peer": c.peer(i), n + ".client": c.client(i)} {
 				filled[k] = strings.ReplaceAll(filled[k], "{"+what+"}", is)
@@ -85,20 +85,20 @@ func (c *changing) ctl(t *testing.T, at []int, args ...string) result {
 	return etcdctl(t, "3.7", strings.Join(endpoints, ","), "", filled...)
 }
 
-// settled is for how long etcd must be connected with its members before it allows a change of them.
-const settled = 6 * time.Second
+// settleTime is how long etcd must be connected to its members before it allows a membership change.
+const settleTime = 6 * time.Second
 
 var (
 	hexID = regexp.MustCompile(`\b[0-9a-f]{11,16}\b`)
-	// etcdctl prints IDs with %16x. An ID that begins with a zero has another space before it.
+	// etcdctl prints IDs with %16x, so an ID with a leading zero gets an extra space.
 	paddedID = regexp.MustCompile(`(Member|cluster) +`)
 )
 
-// learn reads the IDs from a list of the members.
-func (c *changing) learn(list string) {
+// parseIDs records the IDs in a member list.
+func (c *dynamicCluster) parseIDs(list string) {
 	for line := range strings.Lines(list) {
 		fields := strings.Split(line, ", ")
-		for i := range changingMembers {
+		for i := range dynamicMembersMax {
 			if len(fields) > 3 && fields[3] == c.peer(i) {
 				c.ids[fmt.Sprintf("n%d", i)] = fields[0]
 			}
@@ -108,12 +108,12 @@ func (c *changing) learn(list string) {
 
 // masked replaces what differs between clusters: IDs, addresses, and the order of the members, which is that of
 // their IDs.
-func (c *changing) masked(r result) result {
+func (c *dynamicCluster) masked(r result) result {
 	mask := func(s string) string {
 		for n, id := range c.ids {
 			s = strings.ReplaceAll(s, id, n+".id")
 		}
-		for i := range changingMembers {
+		for i := range dynamicMembersMax {
 			s = strings.ReplaceAll(s, c.client(i), fmt.Sprintf("n%d.client", i))
 			s = strings.ReplaceAll(s, c.peer(i), fmt.Sprintf("n%d.peer", i))
 		}
@@ -135,11 +135,11 @@ func (c *changing) masked(r result) result {
 	return result{mask(m.stdout), mask(m.stderr), m.code}
 }
 
-// TestMasked: two clusters do not differ because of their IDs, whatever the IDs begin with.
+// TestMasked: two clusters do not differ because of their IDs, whatever their leading digits.
 func TestMasked(t *testing.T) {
 	for _, ids := range [][2]string{{"8e9e05c52164694d", "cdf818194e3a8c32"}, {" e9e05c52164694d", "cdf818194e3a8c32"},
 		{"8e9e05c52164694d", "  f818194e3a8c32"}} {
-		c := &changing{ids: map[string]string{"n3": strings.TrimLeft(ids[0], " ")}}
+		c := &dynamicCluster{ids: map[string]string{"n3": strings.TrimLeft(ids[0], " ")}}
 		got := c.masked(result{stdout: "Member " + ids[0] + " added to cluster " + ids[1] + "\n"}).stdout
 		if !strings.Contains(got, "Member n3.id added to cluster ID") {
 			t.Errorf("member %q, cluster %q: %q", ids[0], ids[1], got)
@@ -147,29 +147,29 @@ func TestMasked(t *testing.T) {
 	}
 }
 
-// twins are a cluster of etcd and a cluster of Balsa that are changed in the same way.
+// twins are an etcd cluster and a Balsa cluster that get the same changes.
 type twins struct {
 	*testing.T
-	etcd, balsa *changing
+	etcd, balsa *dynamicCluster
 }
 
-func (tw twins) each(do func(*changing)) {
+func (tw twins) each(do func(*dynamicCluster)) {
 	var both sync.WaitGroup
 	both.Go(func() { do(tw.etcd) })
 	both.Go(func() { do(tw.balsa) })
 	both.Wait()
 }
 
-// expect runs a command at both, and compares what it prints. differ says why the texts may be different. Then
-// only the exit codes are compared.
+// expect runs a command against both, and compares the output. If differ is set, it explains why the texts may differ,
+// and only the exit codes are compared.
 func (tw twins) expect(at []int, differ string, args ...string) {
 	tw.Helper()
 	var want, got result
-	tw.each(func(c *changing) {
+	tw.each(func(c *dynamicCluster) {
 		r := c.ctl(tw.T, at, args...)
-		until := time.Now().Add(patience)
+		until := time.Now().Add(waitTimeout)
 		for strings.Contains(r.stderr, "etcdserver: unhealthy cluster") && time.Now().Before(until) {
-			// While the machine stands still, members do not hear each other, and no change is made.
+			// While the host is stalled, members lose contact and reject changes.
 			time.Sleep(100 * time.Millisecond)
 			r = c.ctl(tw.T, at, args...)
 		}
@@ -180,7 +180,7 @@ func (tw twins) expect(at []int, differ string, args ...string) {
 		}
 	})
 	if args[0] == "member" && args[1] == "add" {
-		tw.each(func(c *changing) { c.learn(c.ctl(tw.T, at, "member", "list").stdout) })
+		tw.each(func(c *dynamicCluster) { c.parseIDs(c.ctl(tw.T, at, "member", "list").stdout) })
 	}
 	want, got = tw.etcd.masked(want), tw.balsa.masked(got)
 	if want.code != got.code || differ == "" && want != got {
@@ -188,10 +188,10 @@ func (tw twins) expect(at []int, differ string, args ...string) {
 	}
 }
 
-// settle waits until the output of a command at a member has so many lines that contain the text.
+// settle waits until the output of a command against a member has the given number of lines that contain text.
 func (tw twins) settle(at, lines int, text string, args ...string) {
 	tw.Helper()
-	tw.each(func(c *changing) {
+	tw.each(func(c *dynamicCluster) {
 		deadline := time.Now().Add(startTime)
 		for {
 			r := c.ctl(tw.T, []int{at}, args...)
@@ -207,28 +207,28 @@ func (tw twins) settle(at, lines int, text string, args ...string) {
 	})
 }
 
-// TestMemberChanges changes the members of a cluster of etcd and a cluster of Balsa with etcdctl, from three to
-// five to three. It compares what etcdctl prints.
+// TestMemberChanges uses etcdctl to take an etcd cluster and a Balsa cluster from three members to five and back to
+// three. It compares etcdctl's output.
 func TestMemberChanges(t *testing.T) {
 	tw := twins{t,
-		newChanging(t, "etcdm", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=error"),
-		newChanging(t, "balsam", []string{balsaProgram, "server"}),
+		newDynamicCluster(t, "etcdm", []string{etcdProgram()}, "--unsafe-no-fsync", "--log-level=error"),
+		newDynamicCluster(t, "balsam", []string{balsaProgram, "server"}),
 	}
 	first := []int{0}
-	tw.each(func(c *changing) {
+	tw.each(func(c *dynamicCluster) {
 		for i := range 3 {
 			c.start(t, i, "new", 0, 1, 2)
 		}
 	})
 	tw.settle(0, 3, ", started, ", "member", "list")
-	tw.each(func(c *changing) { c.learn(c.ctl(t, first, "member", "list").stdout) })
+	tw.each(func(c *dynamicCluster) { c.parseIDs(c.ctl(t, first, "member", "list").stdout) })
 	if t.Failed() {
 		return
 	}
 	tw.expect(first, "", "member", "list")
 	tw.expect([]int{0, 1, 2}, "", "endpoint", "health", "--write-out=simple")
 
-	// These changes cannot be made.
+	// These changes are rejected.
 	tw.expect(first, "", "member", "remove", "1234567890abcdef")
 	tw.expect(first, "", "member", "promote", "1234567890abcdef")
 	tw.expect(first, "", "member", "update", "1234567890abcdef", "--peer-urls=http://127.0.0.1:1")
@@ -238,19 +238,19 @@ func TestMemberChanges(t *testing.T) {
 	tw.expect(first, "", "member", "update", "{n1}", "--peer-urls={n2.peer}")
 	tw.expect([]int{0, 1, 2}, "", "move-leader", "1234567890abcdef")
 
-	time.Sleep(settled)
+	time.Sleep(settleTime)
 	tw.expect(first, "", "member", "add", "n9", "--peer-urls={n1.peer}")
 
 	// A learner is added, started and promoted.
 	tw.expect(first, "", "member", "add", "n3", "--learner", "--peer-urls={n3.peer}")
 	tw.expect(first, "", "member", "list")
 	tw.expect(first, "", "member", "promote", "{n3}")
-	tw.each(func(c *changing) { c.start(t, 3, "existing", 0, 1, 2, 3) })
+	tw.each(func(c *dynamicCluster) { c.start(t, 3, "existing", 0, 1, 2, 3) })
 	tw.settle(0, 4, ", started, ", "member", "list")
 	tw.expect(first, "", "member", "list")
 	tw.settle(3, 1, "not supported for learner", "get", "a") // the member itself knows that it is a learner
 	tw.expect([]int{3}, "", "get", "a")
-	tw.each(func(c *changing) {
+	tw.each(func(c *dynamicCluster) {
 		for range 100 {
 			if c.ctl(t, first, "member", "promote", "{n3}").code == 0 {
 				return
@@ -263,20 +263,20 @@ func TestMemberChanges(t *testing.T) {
 	tw.expect([]int{3}, "", "put", "a", "1")
 	tw.expect(first, "", "member", "promote", "{n3}")
 
-	time.Sleep(settled)
+	time.Sleep(settleTime)
 
 	// A voter is added and started.
 	tw.expect(first, "", "member", "add", "n4", "--peer-urls={n4.peer}")
-	tw.each(func(c *changing) { c.start(t, 4, "existing", 0, 1, 2, 3, 4) })
+	tw.each(func(c *dynamicCluster) { c.start(t, 4, "existing", 0, 1, 2, 3, 4) })
 	tw.settle(0, 5, ", started, ", "member", "list")
 	tw.settle(0, 5, ", false", "member", "list")
 	tw.expect(first, "", "member", "list")
 	tw.expect([]int{4}, "", "get", "a")
 	tw.expect([]int{0, 1, 2, 3, 4}, "", "endpoint", "health", "--write-out=simple")
 
-	time.Sleep(settled)
+	time.Sleep(settleTime)
 
-	// One member moves, at least in the list, and two are removed.
+	// One member's peer URL is updated, and two members are removed.
 	tw.expect(first, "", "member", "update", "{n4}", "--peer-urls=http://127.0.0.1:1")
 	tw.expect(first, "", "member", "list")
 	tw.expect(first, "", "member", "remove", "{n4}")
@@ -284,14 +284,14 @@ func TestMemberChanges(t *testing.T) {
 	tw.expect(first, "", "member", "remove", "{n3}")
 	tw.expect(first, "", "member", "list")
 	tw.expect(first, "", "get", "a")
-	tw.each(func(c *changing) { // both have ended by themselves, or will soon
+	tw.each(func(c *dynamicCluster) { // both have exited on their own, or soon will
 		c.kill(3)
 		c.kill(4)
 	})
 
-	// Each member gets the lead in turn.
+	// Leadership is transferred to each member in turn.
 	for i := range 3 {
-		tw.each(func(c *changing) {
+		tw.each(func(c *dynamicCluster) {
 			leader := c.leader(t, 0, 1, 2)
 			if r := c.ctl(t, []int{leader}, "move-leader", fmt.Sprintf("{n%d}", i)); r.code != 0 && leader != i {
 				t.Errorf("%s: the lead is not moved from n%d to n%d: %v", c.name, leader, i, r)
@@ -303,8 +303,8 @@ func TestMemberChanges(t *testing.T) {
 	}
 }
 
-// leader returns the member that leads, according to itself.
-func (c *changing) leader(t *testing.T, members ...int) int {
+// leader returns the member that reports itself as the leader.
+func (c *dynamicCluster) leader(t *testing.T, members ...int) int {
 	t.Helper()
 	for range 200 {
 		for _, i := range members {
@@ -323,7 +323,7 @@ func (c *changing) leader(t *testing.T, members ...int) int {
 // TestMemberChangesUnderKills takes Balsa from three members to five and to three others, while official clients
 // write. At every step a member is killed, and started again. In the end every acknowledged write is there.
 func TestMemberChangesUnderKills(t *testing.T) {
-	c := newChanging(t, "balsak", []string{balsaProgram, "server"})
+	c := newDynamicCluster(t, "balsak", []string{balsaProgram, "server"})
 	members := []int{0, 1, 2}
 	states := map[int][]int{}
 	for i := range 3 {
@@ -332,7 +332,7 @@ func TestMemberChangesUnderKills(t *testing.T) {
 	}
 	c.await(t, 0, func(r result) bool { return strings.Count(r.stdout, ", started, ") == 3 })
 	w := c.write(t)
-	defer w.end()
+	defer w.stopAndWait()
 
 	crash := func() {
 		i := members[rand.IntN(len(members))]
@@ -340,12 +340,12 @@ func TestMemberChangesUnderKills(t *testing.T) {
 		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond)
 		state := "existing"
 		if len(states[i]) == 3 {
-			state = "new" // the flags of its first start: it has its data folder
+			state = "new" // the flags of its first start; it still has its data directory
 		}
 		c.start(t, i, state, states[i]...)
 	}
-	// step makes a change while a member crashes, and repeats it if necessary. At the end the list must have so
-	// many members.
+	// step makes a change while a member crashes, and retries it if necessary. At the end the member list must have the
+	// given length.
 	step := func(want int, args ...string) {
 		t.Helper()
 		var crashed sync.WaitGroup
@@ -354,7 +354,7 @@ func TestMemberChangesUnderKills(t *testing.T) {
 		for range 100 {
 			r := c.ctl(t, members, args...)
 			list := c.ctl(t, members, "member", "list").stdout
-			c.learn(list)
+			c.parseIDs(list)
 			if args[1] == "promote" && r.code == 0 || args[1] != "promote" && strings.Count(list, "\n") == want {
 				return
 			}
@@ -375,26 +375,26 @@ func TestMemberChangesUnderKills(t *testing.T) {
 		step(5, "member", "add", "n4", "--peer-urls={n4.peer}")
 		join(4)
 		c.await(t, 4, func(r result) bool { return strings.Count(r.stdout, ", started, ") == 5 })
-		if round == 0 { // in this round the new members are removed again, in the next one the old ones
+		if round == 0 { // this round removes the new members again, the next one the old ones
 			members = []int{0, 1, 2, 3}
 			step(4, "member", "remove", "{n4}")
 			members = []int{0, 1, 2}
 			step(3, "member", "remove", "{n3}")
-			c.forget(t, 3)
-			c.forget(t, 4)
+			c.wipe(t, 3)
+			c.wipe(t, 4)
 		} else {
 			members = []int{1, 2, 3, 4}
 			step(4, "member", "remove", "{n0}")
 			members = []int{2, 3, 4}
 			step(3, "member", "remove", "{n1}")
-			c.forget(t, 0)
-			c.forget(t, 1)
+			c.wipe(t, 0)
+			c.wipe(t, 1)
 		}
 		if after := w.count(); after == before {
 			t.Errorf("nothing was written during round %d", round)
 		}
 	}
-	w.end()
+	w.stopAndWait()
 	w.check(t, members)
 	for _, i := range members {
 		r := c.ctl(t, []int{i}, "endpoint", "health")
@@ -404,21 +404,21 @@ func TestMemberChangesUnderKills(t *testing.T) {
 	}
 }
 
-// await waits for what etcdctl says about the members at one of them.
-func (c *changing) await(t *testing.T, at int, enough func(result) bool) {
+// await waits until the member list that etcdctl gets from one member satisfies enough.
+func (c *dynamicCluster) await(t *testing.T, at int, enough func(result) bool) {
 	t.Helper()
 	var r result
 	for deadline := time.Now().Add(startTime); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		if r = c.ctl(t, []int{at}, "member", "list"); enough(r) {
-			c.learn(r.stdout)
+			c.parseIDs(r.stdout)
 			return
 		}
 	}
 	t.Fatalf("%s, at n%d: %v", c.name, at, r)
 }
 
-// forget ends a removed member, if it has not ended by itself, and deletes its data folder.
-func (c *changing) forget(t *testing.T, i int) {
+// wipe stops a removed member, if it has not exited on its own, and deletes its data directory.
+func (c *dynamicCluster) wipe(t *testing.T, i int) {
 	c.kill(i)
 	name := fmt.Sprintf("%s-n%d", c.name, i)
 	if err := os.RemoveAll(filepath.Join(workDir, name+".data")); err != nil {
@@ -429,21 +429,21 @@ func (c *changing) forget(t *testing.T, i int) {
 
 // writers are official clients that write one key after the other.
 type writers struct {
-	c       *changing
+	c       *dynamicCluster
 	stop    context.CancelFunc
 	all     sync.WaitGroup
 	mu      sync.Mutex
 	written map[string]string // the acknowledged writes
 }
 
-func (c *changing) write(t *testing.T) *writers {
+func (c *dynamicCluster) write(t *testing.T) *writers {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &writers{c: c, stop: cancel, written: map[string]string{}}
 	var endpoints []string
-	for i := range changingMembers {
+	for i := range dynamicMembersMax {
 		endpoints = append(endpoints, c.client(i))
 	}
-	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: patience, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: waitTimeout, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -453,7 +453,7 @@ func (c *changing) write(t *testing.T) *writers {
 			for i := 0; ctx.Err() == nil; i++ {
 				key, value := fmt.Sprintf("/%d/%d", n, i), fmt.Sprint(rand.Uint64())
 				try, done := context.WithTimeout(ctx, 2*time.Second)
-				if _, err := client.Put(try, key, value); err == nil { // otherwise it may have been written, or not
+				if _, err := client.Put(try, key, value); err == nil { // after an error the outcome is unknown
 					w.mu.Lock()
 					w.written[key] = value
 					w.mu.Unlock()
@@ -471,16 +471,16 @@ func (w *writers) count() int {
 	return len(w.written)
 }
 
-func (w *writers) end() {
+func (w *writers) stopAndWait() {
 	w.stop()
 	w.all.Wait()
 }
 
-// check compares what every member has with what was acknowledged.
+// check verifies that every member has all acknowledged writes.
 func (w *writers) check(t *testing.T, members []int) {
 	t.Helper()
 	for _, i := range members {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{w.c.client(i)}, DialTimeout: patience,
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{w.c.client(i)}, DialTimeout: waitTimeout,
 			MaxCallRecvMsgSize: 1 << 30})
 		if err != nil {
 			t.Fatal(err)

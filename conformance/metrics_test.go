@@ -68,12 +68,12 @@ func families(t *testing.T, endpoint string) map[string]*family {
 		if f == nil {
 			t.Fatalf("%s: a sample of nothing: %s", endpoint, line)
 		}
-		f.take(sample[2])
+		f.addLabels(sample[2])
 	}
 	return all
 }
 
-func (f *family) take(labels string) {
+func (f *family) addLabels(labels string) {
 	for _, l := range sampleName.FindAllStringSubmatch(labels, -1) {
 		to, what := &f.labels, l[1]
 		if l[1] == "le" {
@@ -92,8 +92,8 @@ func TestMetrics(t *testing.T) {
 	etcds := startMeasured(t, "etcd", etcdProgram(), "--unsafe-no-fsync", "--log-level=error")
 	balsas := startMeasured(t, "balsa", balsaProgram)
 	var want, got map[string]*family
-	// Round trips are measured only now and then. With etcd it takes half a minute until they show.
-	for until := time.Now().Add(3 * patience); ; time.Sleep(time.Second) {
+	// Round trips are measured only periodically. etcd takes half a minute to export them.
+	for until := time.Now().Add(3 * waitTimeout); ; time.Sleep(time.Second) {
 		want, got = families(t, etcds.members[0].endpoint), families(t, balsas.members[0].endpoint)
 		const last = "etcd_network_peer_round_trip_time_seconds"
 		if want[last] != nil && len(want[last].labels) > 0 && got[last] != nil && len(got[last].labels) > 0 {
@@ -120,22 +120,22 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(got)) {
-		if want[name] == nil && !strings.HasPrefix(name, "balsa_") && !slices.Contains(shownLater, name) {
+		if want[name] == nil && !strings.HasPrefix(name, "balsa_") && !slices.Contains(lazyMetrics, name) {
 			t.Errorf("etcd has no %s", name)
 		}
 	}
 	say("%d metrics are as etcd's, %d are left out", compared, len(metricsLeftOut))
 }
 
-// shownLater are metrics that etcd shows only once there is something to count.
-var shownLater = []string{
+// lazyMetrics are the metrics that etcd exports only once there is something to count.
+var lazyMetrics = []string{
 	"etcd_network_disconnected_peers_total", "etcd_network_peer_received_failures_total",
 	"etcd_network_peer_sent_failures_total",
 	"etcd_network_server_stream_failures_total", "etcd_network_snapshot_send_inflights_total",
 	"etcd_server_learner_promote_failures",
 }
 
-// startMeasured starts three members with all their metrics, and uses them.
+// startMeasured starts three members with all metrics enabled, and sends them requests.
 func startMeasured(t *testing.T, name, program string, args ...string) *cluster {
 	port := freePorts(t, 1, 2, 3, 4, 5)
 	var initial, endpoints []string
@@ -162,10 +162,10 @@ func startMeasured(t *testing.T, name, program string, args ...string) *cluster 
 	return c
 }
 
-// useAll makes a call of each kind that has metrics of its own.
+// useAll makes one call of each kind that has its own metrics.
 func (m *member) useAll(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	key := []byte("k")
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}

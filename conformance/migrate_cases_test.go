@@ -20,7 +20,7 @@ import (
 )
 
 // fill writes keys with 64 KiB of incompressible data each, and returns the last revision.
-func (s *swapping) fill(t testing.TB, keys int) (revision int64) {
+func (s *migration) fill(t testing.TB, keys int) (revision int64) {
 	value := make([]byte, 64<<10)
 	for i := range keys {
 		rand.Read(value)
@@ -33,8 +33,8 @@ func (s *swapping) fill(t testing.TB, keys int) (revision int64) {
 	return revision
 }
 
-// keeps checks that every member reports the same identity and history after swap as before.
-func (s *swapping) keeps(t *testing.T, revision int64, swap func()) {
+// checkPreserved checks that every member reports the same identity and history after swap as before.
+func (s *migration) checkPreserved(t *testing.T, revision int64, swap func()) {
 	var kept []string
 	for _, m := range s.members {
 		before, _ := s.identity(t, m, revision)
@@ -53,8 +53,8 @@ func TestMigrateInterrupted(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()
-			s := newSwapping(t, "3.7", size, false)
-			s.keeps(t, s.fill(t, 150), func() {
+			s := newMigration(t, "3.7", size, false)
+			s.checkPreserved(t, s.fill(t, 150), func() {
 				for _, p := range s.processes {
 					p.kill()
 				}
@@ -77,7 +77,7 @@ func TestMigrateRestored(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()
-			s := newSwapping(t, "3.7", size, false)
+			s := newMigration(t, "3.7", size, false)
 			revision := s.fill(t, 10)
 			file := filepath.Join(t.TempDir(), "etcd.db")
 			mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
@@ -111,8 +111,8 @@ func TestMigrateRestored(t *testing.T) {
 	}
 }
 
-// holds checks that a member has the keys of fill, and nothing newer than its last revision.
-func (s *swapping) holds(t *testing.T, m *member, keys int, revision int64) {
+// checkKeys checks that a member has the keys of fill, and nothing newer than its last revision.
+func (s *migration) checkKeys(t *testing.T, m *member, keys int, revision int64) {
 	t.Helper()
 	s.eventually(t, "the keys at "+m.name, func(ctx context.Context) error {
 		all := &pb.RangeRequest{Key: []byte("key"), RangeEnd: []byte("kez"), CountOnly: true, Serializable: true}
@@ -124,9 +124,9 @@ func (s *swapping) holds(t *testing.T, m *member, keys int, revision int64) {
 	})
 }
 
-// TestMigratePurged lets a member wait until the best log no longer has the entries that it lacks.
+// TestMigratePurged lets a member wait until the most up-to-date log no longer has the entries that it is missing.
 func TestMigratePurged(t *testing.T) {
-	s := newSwapping(t, "3.6", 3, false)
+	s := newMigration(t, "3.6", 3, false)
 	waiting, deciding := s.members[1], s.members[2]
 	s.restart(t, waiting, false, balsaServer()...)
 	s.awaitLog(t, waiting, "converted etcd's db")
@@ -140,13 +140,13 @@ func TestMigratePurged(t *testing.T) {
 	noError(t, os.Remove(files[0]))
 	s.restart(t, deciding, true, balsaServer()...)
 	s.awaitLog(t, waiting, "failed to catch up")
-	s.holds(t, waiting, keys, revision)
-	s.holds(t, deciding, keys, revision)
+	s.checkKeys(t, waiting, keys, revision)
+	s.checkKeys(t, deciding, keys, revision)
 }
 
 // TestMigrateMembership removes a member while it waits, and adds a learner and a voter that does not start.
 func TestMigrateMembership(t *testing.T) {
-	s := newSwapping(t, "3.7", 3, false, "--strict-reconfig-check=false")
+	s := newMigration(t, "3.7", 3, false, "--strict-reconfig-check=false")
 	leader, follower, removed := s.members[0], s.members[1], s.members[2]
 	admin := pb.NewClusterClient(leader.conn)
 	id := removed.await(t, s.cluster).Header.MemberId
@@ -203,16 +203,16 @@ func TestMigrateMembership(t *testing.T) {
 		noError(t, err)
 		defer conn.Close()
 		m.kv = pb.NewKVClient(conn)
-		s.holds(t, m, 10, revision)
+		s.checkKeys(t, m, 10, revision)
 	}
 }
 
-// TestMigrateWithUnknownMember completes the majority with a member that was added while the first one waited. If its
-// WAL is purged, that member also becomes the founder.
+// TestMigrateWithUnknownMember completes the quorum with a member that was added while the first one waited. If its WAL
+// is purged, that member is also the one that bootstraps the cluster.
 func TestMigrateWithUnknownMember(t *testing.T) {
 	for _, purged := range []bool{false, true} {
 		t.Run(fmt.Sprint("purged=", purged), func(t *testing.T) {
-			s := newSwapping(t, "3.7", 3, false, "--strict-reconfig-check=false")
+			s := newMigration(t, "3.7", 3, false, "--strict-reconfig-check=false")
 			leader, waiting, removed := s.members[0], s.members[1], s.members[2]
 			admin, port := pb.NewClusterClient(leader.conn), freePorts(t, 1)
 			id := removed.await(t, s.cluster).Header.MemberId
@@ -250,14 +250,14 @@ func TestMigrateWithUnknownMember(t *testing.T) {
 				noError(t, os.Remove(filepath.Join(wal, "0000000000000000-0000000000000000.wal")))
 			}
 			s.restart(t, added, true, balsaServer()...)
-			s.holds(t, waiting, keys, revision)
+			s.checkKeys(t, waiting, keys, revision)
 			waiting.await(t, s.cluster)
 		})
 	}
 }
 
 func TestMigrateForceNewCluster(t *testing.T) {
-	s := newSwapping(t, "3.5", 3, false)
+	s := newMigration(t, "3.5", 3, false)
 	revision, m := s.fill(t, 10), s.members[0]
 	for _, p := range s.processes {
 		p.kill()
@@ -265,7 +265,7 @@ func TestMigrateForceNewCluster(t *testing.T) {
 	s.processes = nil
 	s.restart(t, m, true, append(balsaServer(), "--force-new-cluster")...)
 	m.await(t, s.cluster)
-	s.holds(t, m, 10, revision)
+	s.checkKeys(t, m, 10, revision)
 	r, err := pb.NewClusterClient(m.conn).MemberList(t.Context(), &pb.MemberListRequest{})
 	if err != nil || len(r.Members) != 1 {
 		t.Errorf("got the members %v (%v), want one", r, err)
@@ -277,15 +277,15 @@ func TestMigrateRollback(t *testing.T) {
 	for version, walDir := range map[string]bool{"3.5": false, "3.7": true} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			s := newSwapping(t, version, 3, walDir)
+			s := newMigration(t, version, 3, walDir)
 			program, revision := etcdOf(t, version), s.fill(t, 10)
 			restartAll := func(command ...string) {
 				for _, m := range s.members {
 					s.restart(t, m, true, command...)
 				}
 			}
-			s.keeps(t, revision, func() { restartAll(balsaServer()...) })
-			s.keeps(t, revision, func() {
+			s.checkPreserved(t, revision, func() { restartAll(balsaServer()...) })
+			s.checkPreserved(t, revision, func() {
 				for _, m := range s.members {
 					flags := s.flags[m]
 					alone := "--initial-cluster=" + s.flag(m, "--name") + "=" + s.flag(m, "--listen-peer-urls")
@@ -306,7 +306,7 @@ func TestMigrateRollback(t *testing.T) {
 				}
 				restartAll(program)
 			})
-			s.keeps(t, s.fill(t, 10), func() { restartAll(balsaServer()...) })
+			s.checkPreserved(t, s.fill(t, 10), func() { restartAll(balsaServer()...) })
 		})
 	}
 }
@@ -316,7 +316,7 @@ func TestMigrateRollback(t *testing.T) {
 func BenchmarkMigratePause(b *testing.B) {
 	for _, c := range []struct{ members, megabytes int }{{1, 100}, {3, 100}, {1, 500}, {3, 500}} {
 		b.Run(fmt.Sprintf("%d-members-%d-MB", c.members, c.megabytes), func(b *testing.B) {
-			s := newSwapping(b, "3.7", c.members, false)
+			s := newMigration(b, "3.7", c.members, false)
 			for i := range c.megabytes * 10 {
 				txn := &pb.TxnRequest{}
 				for range 100 {
@@ -332,12 +332,12 @@ func BenchmarkMigratePause(b *testing.B) {
 			deciding := s.members[c.members-1]
 			if c.members > 1 {
 				s.restart(b, s.members[1], true, balsaServer()...)
-				began := time.Now()
+				started := time.Now()
 				s.awaitLog(b, s.members[1], "converted etcd's db")
-				b.ReportMetric(time.Since(began).Seconds(), "prepare-s")
+				b.ReportMetric(time.Since(started).Seconds(), "prepare-s")
 			}
 			s.running[deciding].kill()
-			began := time.Now()
+			started := time.Now()
 			s.restart(b, deciding, true, balsaServer()...)
 			s.until(b, "a write", func() bool {
 				return slices.ContainsFunc(s.members, func(m *member) bool {
@@ -348,7 +348,7 @@ func BenchmarkMigratePause(b *testing.B) {
 					return err == nil
 				})
 			})
-			b.ReportMetric(time.Since(began).Seconds(), "pause-s")
+			b.ReportMetric(time.Since(started).Seconds(), "pause-s")
 			b.ReportMetric(0, "ns/op")
 			if testing.Verbose() {
 				b.Log(s.running[deciding].Log.Tail())

@@ -13,10 +13,10 @@ import (
 // etcdVersions are the versions from which the migration is tested.
 var etcdVersions = []string{"3.5", "3.6", "3.7"}
 
-// building keeps parallel tests from building the same program at once.
+// building keeps parallel tests from building the same binary at once.
 var building sync.Mutex
 
-// etcdOf returns the server of a version, and builds it if necessary.
+// etcdOf returns the etcd binary of a version, and builds it if necessary.
 func etcdOf(t testing.TB, version string) string {
 	t.Helper()
 	building.Lock()

@@ -25,7 +25,7 @@ import (
 
 // stacked is a cluster of three etcd members that was set up as kubeadm does it.
 type stacked struct {
-	*swapping
+	*migration
 	ca, cert, key string
 	tls           *tls.Config
 	probes        []string // the address of each member's --listen-metrics-urls
@@ -33,7 +33,7 @@ type stacked struct {
 
 func newStacked(t *testing.T, version string) *stacked {
 	dir := t.TempDir()
-	s := &stacked{swapping: emptySwapping(), ca: dir + "/ca.crt", cert: dir + "/peer.crt", key: dir + "/peer.key"}
+	s := &stacked{migration: emptyMigration(), ca: dir + "/ca.crt", cert: dir + "/peer.crt", key: dir + "/peer.key"}
 	ca, err := certs.NewCA("etcd-ca", time.Hour)
 	noError(t, err)
 	pair, err := ca.Issue(certs.Request{CommonName: "node", Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
@@ -77,7 +77,8 @@ func newStacked(t *testing.T, version string) *stacked {
 }
 
 func (s *stacked) client(t *testing.T, user string, members ...*member) *clientv3.Client {
-	config := clientv3.Config{TLS: s.tls, Username: user, Password: user, DialTimeout: patience, Logger: zap.NewNop()}
+	config := clientv3.Config{TLS: s.tls, Username: user, Password: user,
+		DialTimeout: waitTimeout, Logger: zap.NewNop()}
 	for _, m := range members {
 		config.Endpoints = append(config.Endpoints, "https://"+m.endpoint)
 	}
@@ -89,7 +90,7 @@ func (s *stacked) client(t *testing.T, user string, members ...*member) *clientv
 
 func TestMigrateKubeadmWithUsers(t *testing.T) {
 	s := newStacked(t, "3.5")
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
 	defer cancel()
 	must := func(_ any, err error) { t.Helper(); noError(t, err) }
 	readWrite := clientv3.PermissionType(clientv3.PermReadWrite)
@@ -141,7 +142,7 @@ func TestMigrateKubeadmWithUsers(t *testing.T) {
 	s.restart(t, s.members[2], false, balsaServer()...)
 	s.awaitLog(t, waiting, "converted etcd's data directory")
 	if log := s.running[waiting].Log.String(); !strings.Contains(log, "starting the Balsa cluster") {
-		t.Fatalf("the member that had converted its db did not become the founder\n%s", log)
+		t.Fatalf("the member that had converted its db did not bootstrap the cluster\n%s", log)
 	}
 	s.restart(t, s.members[0], true, balsaServer()...)
 	s.eventually(t, "a read with etcd's token", func(ctx context.Context) error {
@@ -227,9 +228,9 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 	progress()
 	for i, m := range slices.Backward(s.members) {
 		s.restart(t, m, i != 1, balsaServer()...) // etcd takes seconds to stop gracefully, so only one member does
-		began := time.Now()
+		started := time.Now()
 		progress()
-		t.Logf("after the restart of %s, 30 writes took %v", m.name, time.Since(began))
+		t.Logf("after the restart of %s, 30 writes took %v", m.name, time.Since(started))
 	}
 	stop()
 

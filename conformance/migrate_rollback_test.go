@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-func (s *swapping) rollBack(t *testing.T, flags []string, members ...*member) {
+func (s *migration) rollBack(t *testing.T, flags []string, members ...*member) {
 	for _, m := range members {
 		s.running[m].stop()
 		s.exitCode(t, m)
@@ -25,7 +25,7 @@ func (s *swapping) rollBack(t *testing.T, flags []string, members ...*member) {
 	}
 }
 
-func (s *swapping) awaitKeys(t *testing.T, m *member, keys int, revisionMin int64) {
+func (s *migration) awaitKeys(t *testing.T, m *member, keys int, revisionMin int64) {
 	t.Helper()
 	s.eventually(t, fmt.Sprint(keys, " keys"), func(ctx context.Context) error {
 		r, err := m.kv.Range(ctx, &pb.RangeRequest{Key: []byte("key"), RangeEnd: []byte("kez")})
@@ -39,7 +39,7 @@ func (s *swapping) awaitKeys(t *testing.T, m *member, keys int, revisionMin int6
 // TestRollbackCommand rolls back without one member, and migrates again while that one still runs the old cluster.
 func TestRollbackCommand(t *testing.T) {
 	t.Parallel()
-	s := newSwapping(t, "3.7", 3, true)
+	s := newMigration(t, "3.7", 3, true)
 	s.fill(t, 2)
 	file := filepath.Join(t.TempDir(), "before.db")
 	mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
@@ -68,10 +68,10 @@ func TestRollbackCommand(t *testing.T) {
 	s.awaitKeys(t, absent, 2, 1000)
 }
 
-// TestMigrateAfterMissedRollback: a Balsa member that has missed a rollback by hand must not undo etcd's later writes.
+// TestMigrateAfterMissedRollback: a Balsa member that has missed a manual rollback must not undo etcd's later writes.
 func TestMigrateAfterMissedRollback(t *testing.T) {
 	t.Parallel()
-	s := newSwapping(t, "3.7", 3, false)
+	s := newMigration(t, "3.7", 3, false)
 	s.fill(t, 2)
 	etcd, stale := s.members[:2], s.members[2]
 	for _, m := range s.members[1:] {
@@ -98,21 +98,21 @@ func TestMigrateAfterMissedRollback(t *testing.T) {
 	}
 }
 
-// TestRollbackStalledMigration: the founder is lost before a second member has its state.
+// TestRollbackStalledMigration: the bootstrapping member is lost before a second member has its state.
 func TestRollbackStalledMigration(t *testing.T) {
 	t.Parallel()
-	s := newSwapping(t, "3.7", 3, false)
+	s := newMigration(t, "3.7", 3, false)
 	revision := s.fill(t, 3)
-	survivors, founder := s.members[:2], s.members[2]
-	s.restart(t, founder, false, balsaServer()...)
-	s.awaitLog(t, founder, "converted etcd's db")
+	survivors, bootstrapper := s.members[:2], s.members[2]
+	s.restart(t, bootstrapper, false, balsaServer()...)
+	s.awaitLog(t, bootstrapper, "converted etcd's db")
 	// The second member converts its directory, and then fails to start.
 	flags := s.flags[survivors[1]]
 	s.flags[survivors[1]] = append(slices.Clone(flags), "--audit-log=/dev/null/x")
 	s.restart(t, survivors[1], false, balsaServer()...)
 	s.exitCode(t, survivors[1])
-	s.running[founder].kill()
-	s.exitCode(t, founder)
+	s.running[bootstrapper].kill()
+	s.exitCode(t, bootstrapper)
 	s.flags[survivors[1]] = flags
 	s.rollBack(t, nil, survivors...)
 	s.awaitKeys(t, survivors[1], 3, revision)

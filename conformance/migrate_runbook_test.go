@@ -13,7 +13,7 @@ import (
 
 // TestMigrateRestoreRunbook restores a migrated cluster with etcdutl, and replaces only the subdirectory member.
 func TestMigrateRestoreRunbook(t *testing.T) {
-	s := newSwapping(t, "3.7", 3, false)
+	s := newMigration(t, "3.7", 3, false)
 	startAll := func() {
 		for _, m := range s.members {
 			s.restart(t, m, true, balsaServer()...)

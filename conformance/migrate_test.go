@@ -18,19 +18,19 @@ import (
 	"google.golang.org/grpc"
 )
 
-// swapping is a cluster of etcd whose members are restarted as Balsa. Its first member is etcd's leader.
-type swapping struct {
+// migration is an etcd cluster whose members are restarted as Balsa. Its first member is etcd's leader.
+type migration struct {
 	*cluster
 	flags   map[*member][]string
 	running map[*member]*process
 }
 
-func emptySwapping() *swapping {
-	return &swapping{cluster: &cluster{}, flags: map[*member][]string{}, running: map[*member]*process{}}
+func emptyMigration() *migration {
+	return &migration{cluster: &cluster{}, flags: map[*member][]string{}, running: map[*member]*process{}}
 }
 
-func newSwapping(t testing.TB, version string, size int, walDir bool, extra ...string) *swapping {
-	s := emptySwapping()
+func newMigration(t testing.TB, version string, size int, walDir bool, extra ...string) *migration {
+	s := emptyMigration()
 	var ports []int
 	var initial, endpoints []string
 	for range size {
@@ -58,7 +58,7 @@ func newSwapping(t testing.TB, version string, size int, walDir bool, extra ...s
 }
 
 // add starts a member, without a connection to it.
-func (s *swapping) add(t testing.TB, port int, flags []string, command ...string) *member {
+func (s *migration) add(t testing.TB, port int, flags []string, command ...string) *member {
 	m := &member{name: fmt.Sprint("added", port), endpoint: address(port)}
 	p := start(t, m.name, command[0], slices.Concat(command[1:], flags)...)
 	t.Cleanup(p.kill)
@@ -73,7 +73,7 @@ func joining(flags []string) []string {
 }
 
 // flag returns the value of one of a member's flags, or "".
-func (s *swapping) flag(m *member, name string) string {
+func (s *migration) flag(m *member, name string) string {
 	for _, f := range s.flags[m] {
 		if value, ok := strings.CutPrefix(f, name+"="); ok {
 			return value
@@ -90,7 +90,7 @@ func noError(t testing.TB, err error) {
 }
 
 // restart stops a member, and starts a command with the member's flags.
-func (s *swapping) restart(t testing.TB, m *member, kill bool, command ...string) {
+func (s *migration) restart(t testing.TB, m *member, kill bool, command ...string) {
 	old := s.running[m]
 	if !kill {
 		if err := old.stop(); err != nil {
@@ -104,9 +104,9 @@ func (s *swapping) restart(t testing.TB, m *member, kill bool, command ...string
 	s.processes = append(slices.DeleteFunc(s.processes, func(o *process) bool { return o == old }), p)
 }
 
-func (s *swapping) until(t testing.TB, what string, done func() bool) {
+func (s *migration) until(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * patience); !done(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * waitTimeout); !done(); time.Sleep(20 * time.Millisecond) {
 		for _, p := range s.processes {
 			p.check(t)
 		}
@@ -120,7 +120,7 @@ func (s *swapping) until(t testing.TB, what string, done func() bool) {
 }
 
 // eventually repeats a request until it succeeds.
-func (s *swapping) eventually(t testing.TB, what string, request func(context.Context) error) {
+func (s *migration) eventually(t testing.TB, what string, request func(context.Context) error) {
 	t.Helper()
 	var err error
 	defer func() {
@@ -129,22 +129,22 @@ func (s *swapping) eventually(t testing.TB, what string, request func(context.Co
 		}
 	}()
 	s.until(t, what, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), patience/3)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout/3)
 		defer cancel()
 		err = request(ctx)
 		return err == nil
 	})
 }
 
-func (s *swapping) awaitLog(t testing.TB, m *member, text string) {
+func (s *migration) awaitLog(t testing.TB, m *member, text string) {
 	t.Helper()
 	s.until(t, fmt.Sprintf("%q in the log of %s", text, s.running[m].name), func() bool {
 		return strings.Contains(s.running[m].Log.String(), text)
 	})
 }
 
-// exitCode waits for a member to exit. It is then no longer an error that it has.
-func (s *swapping) exitCode(t testing.TB, m *member) int {
+// exitCode waits for a member to exit. Its exit then no longer fails the test.
+func (s *migration) exitCode(t testing.TB, m *member) int {
 	t.Helper()
 	p := s.running[m]
 	s.processes = slices.DeleteFunc(s.processes, func(o *process) bool { return o == p })
@@ -152,7 +152,7 @@ func (s *swapping) exitCode(t testing.TB, m *member) int {
 }
 
 // identity returns what the migration must keep, as one member reports it.
-func (s *swapping) identity(t *testing.T, m *member, revision int64) (kept string, term uint64) {
+func (s *migration) identity(t *testing.T, m *member, revision int64) (kept string, term uint64) {
 	status := m.await(t, s.cluster)
 	hash, err := m.maintenance.HashKV(t.Context(), &pb.HashKVRequest{Revision: revision})
 	if err != nil {
@@ -213,7 +213,7 @@ func (h *registerHistory) call(m *member, put bool) {
 
 // check compares the history with the events that a watch delivers from a revision on.
 func (h *registerHistory) check(t *testing.T, m *member, from int64) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	last, err := m.kv.Put(ctx, &pb.PutRequest{Key: registerKey, Value: []byte("last")}, grpc.WaitForReady(true))
 	if err != nil {
@@ -244,7 +244,7 @@ func (h *registerHistory) check(t *testing.T, m *member, from int64) {
 			t.Fatalf("put %s was acknowledged at revision %d, and is stored at %d", value, revision, stored[value])
 		}
 	}
-	// Each open put doubles the search, so drop those that were never applied.
+	// Each put with an unknown outcome doubles the search, so drop those that were never applied.
 	ops := slices.DeleteFunc(h.ops, func(op porcupine.Operation) bool {
 		return op.Input != nil && stored[op.Input] == 0
 	})
@@ -254,7 +254,7 @@ func (h *registerHistory) check(t *testing.T, m *member, from int64) {
 		}
 		return out == state, state
 	}}
-	if result := porcupine.CheckOperationsTimeout(model, ops, patience); result != porcupine.Ok {
+	if result := porcupine.CheckOperationsTimeout(model, ops, waitTimeout); result != porcupine.Ok {
 		t.Fatalf("the linearizability check of %d operations returned %s", len(ops), result)
 	}
 }
@@ -274,7 +274,7 @@ func TestMigrateUnderLoad(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.version, c.order), func(t *testing.T) {
 			t.Parallel()
-			s := newSwapping(t, c.version, len(c.order), c.walDir)
+			s := newMigration(t, c.version, len(c.order), c.walDir)
 			first := s.members[0]
 			if _, err := first.lease.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: 3600}); err != nil {
 				t.Fatal(err)

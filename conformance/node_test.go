@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// TestNode runs the programs in node/program.js at etcd and at Balsa. They use the package etcd3.
+// TestNode runs the programs in node/program.js, which use the etcd3 package, against etcd and Balsa.
 func TestNode(t *testing.T) {
 	needs(t, leaseMethods...)
 	if _, err := exec.LookPath("npm"); err != nil {
@@ -23,7 +23,7 @@ func TestNode(t *testing.T) {
 	for _, c := range []*cluster{etcd(t), balsa(t)} {
 		c.members[0].mustSend(t, everything)
 		both.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*waitTimeout)
 			defer cancel()
 			program := exec.CommandContext(ctx, "node",
 				append([]string{filepath.Join("node", "program.js")}, strings.Split(c.endpoints(), ",")...)...)
@@ -39,8 +39,8 @@ func TestNode(t *testing.T) {
 	both.Wait()
 }
 
-// installNode returns the folder with the packages that the lock file names. It is beside etcd's programs.
-// Packages that are there already are not installed again.
+// installNode returns the directory with the packages in the lock file, next to etcd's binaries. An existing
+// installation is reused.
 func installNode(t *testing.T) string {
 	t.Helper()
 	lock, err := os.ReadFile("node/package-lock.json")
@@ -52,27 +52,27 @@ func installNode(t *testing.T) string {
 	if _, err := os.Stat(packages); err == nil {
 		return packages
 	}
-	folder, err := os.MkdirTemp(programs, "node-")
+	dir, err := os.MkdirTemp(programs, "node-")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer os.RemoveAll(folder)
+	defer os.RemoveAll(dir)
 	for _, name := range []string{"package.json", "package-lock.json"} {
 		text, err := os.ReadFile(filepath.Join("node", name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(folder, name), text, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	install := exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-	install.Dir = folder
+	install.Dir = dir
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
-	// Renaming happens at once, so an interrupted installation leaves no half of one behind.
-	if err := os.Rename(folder, target); err != nil {
+	// The rename is atomic, so an interrupted installation leaves no partial one behind.
+	if err := os.Rename(dir, target); err != nil {
 		t.Fatal(err)
 	}
 	return packages

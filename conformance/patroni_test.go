@@ -10,21 +10,21 @@ import (
 	"testing"
 )
 
-// TestPatroni runs patroni/program.py, which has Patroni's own client. It runs at etcd, and at Balsa while members
-// are killed and the lead moves.
+// TestPatroni runs patroni/program.py, which uses Patroni's own client. It runs against etcd, and against Balsa while
+// members are killed and leadership is transferred.
 func TestPatroni(t *testing.T) {
 	t.Parallel()
 	python := pythonWithPatroni()
 	if python == "" {
 		t.Skip("Patroni is not installed (on Debian: apt-get install patroni)")
 	}
-	playPatroni(t, python, etcd(t).endpoints(), func() {})
-	c := newChanging(t, "patroni", balsaServer())
+	runPatroni(t, python, etcd(t).endpoints(), func() {})
+	c := newDynamicCluster(t, "patroni", balsaServer())
 	c.startThree(t)
-	playPatroni(t, python, strings.Join([]string{c.client(0), c.client(1), c.client(2)}, ","), func() { c.disturb(t) })
+	runPatroni(t, python, strings.Join([]string{c.client(0), c.client(1), c.client(2)}, ","), func() { c.disturb(t) })
 }
 
-// pythonWithPatroni returns a Python that has Patroni, or nothing. Debian's packages are for Debian's own Python.
+// pythonWithPatroni returns a Python that has Patroni, or "". Debian's packages work only with Debian's own Python.
 func pythonWithPatroni() string {
 	for _, python := range []string{"python3", "/usr/bin/python3"} {
 		if exec.Command(python, "-c", "import patroni.dcs.etcd3").Run() == nil {
@@ -34,10 +34,10 @@ func pythonWithPatroni() string {
 	return ""
 }
 
-// playPatroni runs the program. Once the program leads, it also calls the function meanwhile.
-func playPatroni(t *testing.T, python, endpoints string, meanwhile func()) {
+// runPatroni runs the program, and calls meanwhile once the program is the leader.
+func runPatroni(t *testing.T, python, endpoints string, meanwhile func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), *faultTime+5*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), *faultTime+5*waitTimeout)
 	defer cancel()
 	program := exec.CommandContext(ctx, python, append([]string{"patroni/program.py"},
 		strings.Split(endpoints, ",")...)...)

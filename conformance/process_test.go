@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// workDir has the data directories until the tests end.
+// workDir holds the data directories until the tests end.
 var workDir string
 
 // processes are all processes that must still be stopped.
@@ -40,7 +40,7 @@ func start(t testing.TB, name, program string, args ...string) *process {
 	return p
 }
 
-// kill ends the process, which stopAll then leaves out.
+// kill kills the process. stopAll then skips it.
 func (p *process) kill() {
 	processesMu.Lock()
 	processes = slices.DeleteFunc(processes, func(o *process) bool { return o == p })

@@ -26,24 +26,24 @@ const sequenceCalls = 200
 // TestRandom sends random sequences of requests, with all options, to etcd and Balsa.
 func TestRandom(t *testing.T) { newPair(t).compareRandom(t, *sequences, randomCalls) }
 
-// compareRandom compares a number of sequences. make makes a sequence from a seed, for a number of members.
+// compareRandom compares a number of sequences. make generates a sequence from a seed, for a number of members.
 func (p pair) compareRandom(t *testing.T, sequences int, make func(seed uint64, members int) []call) {
-	began, answers := time.Now(), tally{}
+	started, responses := time.Now(), tally{}
 	for seed := *firstSeed; seed < *firstSeed+uint64(sequences); seed++ {
 		calls := make(seed, len(p.balsa))
-		if d := p.run(t, calls, answers.count); d != nil {
+		if d := p.run(t, calls, responses.count); d != nil {
 			t.Errorf("seed %d (to see it again: go test -run '^%s$' -seed %d -sequences 1): call %d of %d:\n%s",
-				seed, t.Name(), seed, len(d.calls), len(calls), d.lastAnswers())
+				seed, t.Name(), seed, len(d.calls), len(calls), d.lastResponses())
 			p.check(t)
 			t.Fatalf("shrunk:\n%s", p.shrink(t, d))
 		}
 	}
-	say("%s: %d sequences from seed %d on, in %v; etcd's answers, and Balsa's:\n%s", t.Name(), sequences, *firstSeed,
-		time.Since(began).Round(time.Millisecond), answers)
+	say("%s: %d sequences from seed %d on, in %v; etcd's responses, and Balsa's:\n%s", t.Name(), sequences, *firstSeed,
+		time.Since(started).Round(time.Millisecond), responses)
 }
 
-// tally counts answers by the kind of the request and how it has ended. It shows whether the random requests are
-// useful: a request that is refused does not reach the store.
+// tally counts responses by request kind and outcome. It shows whether the random requests are useful: a rejected
+// request does not reach the store.
 type tally map[string]int
 
 func (a tally) count(c call, o outcome) {
@@ -62,14 +62,14 @@ func (a tally) String() string {
 	return b.String()
 }
 
-// lastAnswers returns the difference without the calls that lead to it.
-func (d *difference) lastAnswers() string {
+// lastResponses returns the difference without the calls that lead to it.
+func (d *difference) lastResponses() string {
 	last := *d
 	last.calls = d.calls[len(d.calls)-1:]
 	return last.String()
 }
 
-// randomCalls returns a sequence, followed by reads of everything at each revision that it may have made.
+// randomCalls returns a sequence, followed by reads of all keys at each revision that it may have created.
 func randomCalls(seed uint64, members int) []call {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	var calls []call
@@ -80,24 +80,24 @@ func randomCalls(seed uint64, members int) []call {
 		add(g.request())
 		g.calls++
 	}
-	for revision := range g.calls / 3 { // about so many revisions are made
+	for revision := range g.calls / 3 { // roughly the number of revisions created
 		add(&pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: int64(revision)})
 	}
 	return calls
 }
 
-// generator makes random requests. There are few keys, so that requests meet.
+// generator generates random requests. It uses few keys, so that requests overlap.
 type generator struct {
 	*rand.Rand
-	calls  int // how many requests were made; no revision is greater
+	calls  int // requests generated so far; an upper bound on the revision
 	leases bool
 }
 
 // lease returns one of a few leases that may have been granted.
 func (g *generator) lease() int64 { return int64(1 + g.IntN(3)) }
 
-// one returns true once in n times.
-func (g *generator) one(n int) bool { return g.IntN(n) == 0 }
+// oneIn returns true with probability 1/n.
+func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
 func pick[T any](g *generator, all ...T) T { return all[g.IntN(len(all))] }
 
@@ -111,15 +111,15 @@ func (g *generator) request() proto.Message {
 		return g.deleteRange()
 	case n < 98:
 		r := g.txn(0)
-		spareEtcd(r)
+		avoidEtcdCrash(r)
 		return r
 	}
-	return &pb.CompactionRequest{Revision: g.compactRevision(), Physical: g.one(2)}
+	return &pb.CompactionRequest{Revision: g.compactRevision(), Physical: g.oneIn(2)}
 }
 
 // compactRevision returns a revision that is mostly far back, so that there is history to read.
 func (g *generator) compactRevision() int64 {
-	if g.one(4) {
+	if g.oneIn(4) {
 		return g.revision()
 	}
 	return int64(g.IntN(g.calls/5 + 1))
@@ -128,7 +128,7 @@ func (g *generator) compactRevision() int64 {
 // key returns one of a dozen keys. With so few, sorting equal values does not depend on the algorithm: etcd's sort
 // is not stable, but it sorts a dozen as if it were.
 func (g *generator) key() []byte {
-	if g.one(200) {
+	if g.oneIn(200) {
 		return nil
 	}
 	return []byte(pick(g, "a", "b", "c", "c/", "c/1", "c/2", "c0", "d", "e", "\x00", "a\x00", "\xff"))
@@ -146,16 +146,16 @@ func (g *generator) rangeEnd(key []byte) []byte {
 	return g.key()
 }
 
-// revision returns a revision that the sequence has made or will make. Seldom it returns one that makes no sense.
+// revision returns a past or future revision of the sequence, and occasionally an invalid one.
 func (g *generator) revision() int64 {
-	if g.one(20) {
+	if g.oneIn(20) {
 		return pick[int64](g, -1, -1<<63, 1<<63-1)
 	}
 	return int64(g.IntN(g.calls/3 + 2))
 }
 
 func (g *generator) maybeRevision(n int) int64 {
-	if g.one(n) {
+	if g.oneIn(n) {
 		return g.revision()
 	}
 	return 0
@@ -164,25 +164,25 @@ func (g *generator) maybeRevision(n int) int64 {
 func (g *generator) rangeRequest() *pb.RangeRequest {
 	key := g.key()
 	r := &pb.RangeRequest{
-		Key: key, RangeEnd: g.rangeEnd(key), Revision: g.maybeRevision(3), Serializable: g.one(4),
-		KeysOnly: g.one(5), CountOnly: g.one(10),
+		Key: key, RangeEnd: g.rangeEnd(key), Revision: g.maybeRevision(3), Serializable: g.oneIn(4),
+		KeysOnly: g.oneIn(5), CountOnly: g.oneIn(10),
 		MinModRevision: g.maybeRevision(10), MaxModRevision: g.maybeRevision(10),
 		MinCreateRevision: g.maybeRevision(10), MaxCreateRevision: g.maybeRevision(10),
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		r.RangeEnd = []byte{0}
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		r.Limit = pick[int64](g, 1, 1, 2, 3, 5, 100, -1)
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		r.SortOrder = pb.RangeRequest_SortOrder(g.IntN(3))
 		r.SortTarget = pb.RangeRequest_SortTarget(g.IntN(5))
 	}
-	if g.one(150) {
+	if g.oneIn(150) {
 		r.SortOrder = pick[pb.RangeRequest_SortOrder](g, 3, -1)
 	}
-	if g.one(150) {
+	if g.oneIn(150) {
 		r.SortTarget = pick[pb.RangeRequest_SortTarget](g, 5, -1)
 	}
 	return r
@@ -193,19 +193,19 @@ func (g *generator) value() []byte {
 }
 
 func (g *generator) put() *pb.PutRequest {
-	r := &pb.PutRequest{Key: g.key(), Value: g.value(), PrevKv: g.one(3)}
+	r := &pb.PutRequest{Key: g.key(), Value: g.value(), PrevKv: g.oneIn(3)}
 	switch g.IntN(20) {
 	case 0, 1:
 		r.IgnoreValue, r.Value = true, nil
 	case 2, 3:
 		r.IgnoreLease = true
 	case 4:
-		r.IgnoreValue, r.IgnoreLease = true, g.one(2)
+		r.IgnoreValue, r.IgnoreLease = true, g.oneIn(2)
 	case 5:
 		r.Lease = pick[int64](g, 7, -1)
-		r.IgnoreLease = g.one(3)
+		r.IgnoreLease = g.oneIn(3)
 	}
-	if g.leases && !r.IgnoreLease && r.Lease == 0 && g.one(3) {
+	if g.leases && !r.IgnoreLease && r.Lease == 0 && g.oneIn(3) {
 		r.Lease = g.lease()
 	}
 	return r
@@ -213,7 +213,7 @@ func (g *generator) put() *pb.PutRequest {
 
 func (g *generator) deleteRange() *pb.DeleteRangeRequest {
 	key := g.key()
-	return &pb.DeleteRangeRequest{Key: key, RangeEnd: g.rangeEnd(key), PrevKv: g.one(2)}
+	return &pb.DeleteRangeRequest{Key: key, RangeEnd: g.rangeEnd(key), PrevKv: g.oneIn(2)}
 }
 
 // txn returns a transaction. depth is 1 or more for a transaction inside another; the deeper, the fewer there are.
@@ -222,7 +222,7 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 	for range g.IntN(3) {
 		r.Compare = append(r.Compare, g.compare())
 	}
-	readOnly := depth == 0 && g.one(6)
+	readOnly := depth == 0 && g.oneIn(6)
 	for _, branch := range []*[]*pb.RequestOp{&r.Success, &r.Failure} {
 		for range g.IntN(4 - depth) {
 			*branch = append(*branch, g.op(depth, readOnly))
@@ -231,10 +231,10 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 	return r
 }
 
-// spareEtcd removes what stops etcd 3.7.3 and all its members for good. That is a transaction which deletes with
-// the range end "\x00", and then puts one of the deleted keys with ignore_value or ignore_lease. etcd's search for
-// duplicate keys overlooks it (index out of range in etcdserver/txn.put).
-func spareEtcd(r *pb.TxnRequest) {
+// avoidEtcdCrash removes a pattern that permanently crashes all members of etcd 3.7.3: a transaction that deletes with
+// the range end "\x00", and then puts one of the deleted keys with ignore_value or ignore_lease. etcd's check for
+// duplicate keys misses it (index out of range in etcdserver/txn.put).
+func avoidEtcdCrash(r *pb.TxnRequest) {
 	deletes := false
 	var puts []*pb.PutRequest
 	visit(r.ProtoReflect(), func(m protoreflect.Message) {
@@ -272,11 +272,11 @@ func (g *generator) op(depth int, readOnly bool) *pb.RequestOp {
 func (g *generator) compare() *pb.Compare {
 	key := g.key()
 	c := &pb.Compare{Key: key, Result: pb.Compare_CompareResult(g.IntN(4)), Target: pb.Compare_CompareTarget(g.IntN(5))}
-	if g.one(4) {
+	if g.oneIn(4) {
 		c.RangeEnd = g.rangeEnd(key)
 	}
 	kind := c.Target
-	if g.one(15) {
+	if g.oneIn(15) {
 		kind = pb.Compare_CompareTarget(g.IntN(6)) // an operand of another kind, or none
 	}
 	switch kind {

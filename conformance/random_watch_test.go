@@ -13,7 +13,7 @@ import (
 const watchSequenceCalls = 150
 
 // TestRandomWatches sends random sequences of writes, watches and leases to etcd and Balsa, and compares what the
-// streams at all members deliver.
+// streams of all members deliver.
 func TestRandomWatches(t *testing.T) {
 	newPair(t).compareRandom(t, (*sequences+2)/3, randomWatchCalls)
 }
@@ -40,7 +40,7 @@ func (g *generator) watchedRequest() proto.Message {
 		return g.deleteRange()
 	case n < 130:
 		r := g.txn(0)
-		spareEtcd(r)
+		avoidEtcdCrash(r)
 		return r
 	case n < 135:
 		return &pb.CompactionRequest{Revision: g.compactRevision()}
@@ -51,7 +51,7 @@ func (g *generator) watchedRequest() proto.Message {
 	case n < 151:
 		return &pb.LeaseRevokeRequest{ID: g.lease()}
 	case n < 157:
-		return &pb.LeaseTimeToLiveRequest{ID: g.lease(), Keys: g.one(2)}
+		return &pb.LeaseTimeToLiveRequest{ID: g.lease(), Keys: g.oneIn(2)}
 	case n < 159:
 		return &pb.LeaseKeepAliveRequest{ID: g.lease()}
 	case n < 160:
@@ -69,18 +69,18 @@ func (g *generator) watchID() int64 { return int64(g.IntN(12)) }
 
 func (g *generator) watch() *pb.WatchCreateRequest {
 	key := g.key()
-	r := &pb.WatchCreateRequest{Key: key, RangeEnd: g.rangeEnd(key), PrevKv: g.one(2), Fragment: g.one(4),
-		ProgressNotify: g.one(4)}
-	if g.one(2) {
+	r := &pb.WatchCreateRequest{Key: key, RangeEnd: g.rangeEnd(key), PrevKv: g.oneIn(2), Fragment: g.oneIn(4),
+		ProgressNotify: g.oneIn(4)}
+	if g.oneIn(2) {
 		r.RangeEnd = []byte{0}
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		r.StartRevision = g.revision()
 	}
-	if g.one(6) {
+	if g.oneIn(6) {
 		r.WatchId = g.watchID()
 	}
-	if g.one(5) {
+	if g.oneIn(5) {
 		r.Filters = append(r.Filters, pb.WatchCreateRequest_FilterType(g.IntN(2)))
 	}
 	return r

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// rangeStream reads a range as a stream, and puts its parts together, which gives the answer of Range. The server
-// decides how many parts there are, but not what each part may have.
+// rangeStream reads a range as a stream, and merges its parts, which must give the response of Range. The server may
+// choose the number of parts, but not which fields each part has.
 func (m *member) rangeStream(ctx context.Context, r *pb.RangeRequest) outcome {
 	stream, err := m.kv.RangeStream(ctx, r)
 	if err != nil {
@@ -44,7 +44,7 @@ func (m *member) rangeStream(ctx context.Context, r *pb.RangeRequest) outcome {
 	return outcome{response: whole}
 }
 
-// broken returns the outcome of a stream with an answer that no server may give.
+// broken returns the outcome of a stream whose response violates the protocol.
 func broken(format string, args ...any) outcome {
 	return outcome{code: codes.Internal, message: "broken: " + fmt.Sprintf(format, args...)}
 }

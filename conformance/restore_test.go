@@ -9,16 +9,16 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 )
 
-// TestRestoreEtcd kills an etcd under load, and makes three members of Balsa from its folder, with the flags with
-// which they are then started. It compares what each of them has.
+// TestRestoreEtcd kills an etcd under load, and restores three Balsa members from its data directory, using the flags
+// with which they are then started. It compares the contents of each.
 func TestRestoreEtcd(t *testing.T) {
 	port := freePorts(t, 1)
 	args := append(memberFlags("restored", port, "restored="+loopback(port+1)), "--unsafe-no-fsync",
 		"--log-level=error", "--snapshot-count=300")
 	c := connect(t, "restored", []string{address(port)}, start(t, "restored", etcdProgram(), args...))
 	c.members[0].write(t, 1, 1500, c.processes[0].kill)
-	folder := filepath.Join(workDir, "restored.data")
-	want, _, err := backup.Read(folder, backup.Options{})
+	dir := filepath.Join(workDir, "restored.data")
+	want, _, err := backup.Read(dir, backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestRestoreEtcd(t *testing.T) {
 	for i := range nodes {
 		name := fmt.Sprintf("r%d", i)
 		flags := memberFlags(name, port+2*i, strings.Join(initial, ","))
-		mustRun(t, balsaProgram, append([]string{"snapshot", "restore", folder, "--bump-revision=0"}, flags...)...)
+		mustRun(t, balsaProgram, append([]string{"snapshot", "restore", dir, "--bump-revision=0"}, flags...)...)
 		p := start(t, name, balsaProgram, append([]string{"server"}, flags...)...)
 		defer p.kill()
 		all = append(all, p)

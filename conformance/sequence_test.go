@@ -14,16 +14,16 @@ import (
 
 // pair is etcd and Balsa side by side.
 type pair struct {
-	etcd     *member
-	balsa    []*member
-	patience time.Duration // for what Balsa's streams deliver
+	etcd    *member
+	balsa   []*member
+	timeout time.Duration // for events on Balsa's streams
 }
 
 func newPair(t testing.TB) pair {
-	return pair{etcd: etcd(t).members[0], balsa: balsa(t).members, patience: patience}
+	return pair{etcd: etcd(t).members[0], balsa: balsa(t).members, timeout: waitTimeout}
 }
 
-// check fails the test if one of the two does not run any more.
+// check fails the test if either of the two has exited.
 func (p pair) check(t testing.TB) {
 	etcd(t)
 	balsa(t)
@@ -31,8 +31,8 @@ func (p pair) check(t testing.TB) {
 
 var everything = &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 
-// level empties both stores, brings them to the same revision, and returns it.
-func (p pair) level(t testing.TB) int64 {
+// reset empties both stores, brings them to the same revision, and returns it.
+func (p pair) reset(t testing.TB) int64 {
 	t.Helper()
 	members := []*member{p.etcd, p.balsa[0]}
 	for _, m := range members {
@@ -73,20 +73,20 @@ func (m *member) revision(t testing.TB) int64 {
 	return r.Header.Revision
 }
 
-// difference is the first answer of Balsa in a sequence that is not etcd's.
+// difference is the first response in a sequence in which Balsa differs from etcd.
 type difference struct {
-	calls       []call // up to the call that was answered differently
+	calls       []call // up to the call whose responses differ
 	base        int64
 	etcd, balsa fmt.Stringer
 }
 
-// String returns the difference as a case that can be put into testdata, with the two answers.
+// String formats the difference as a case for testdata, with the two responses.
 func (d *difference) String() string {
 	var b strings.Builder
 	for _, c := range d.calls {
 		fmt.Fprintf(&b, "\t%s\n", c)
 	}
-	fmt.Fprintf(&b, "the last was answered, where revisions begin after %d,\n\tby etcd   %s\n\tby Balsa  %s",
+	fmt.Fprintf(&b, "responses to the last call, with revisions relative to %d:\n\tetcd   %s\n\tBalsa  %s",
 		d.base, d.etcd, d.balsa)
 	if m := d.calls[len(d.calls)-1].member; m != 0 {
 		fmt.Fprintf(&b, "\n\t(Balsa's %s)", role(m))
@@ -98,7 +98,7 @@ func (d *difference) String() string {
 // not nil, gets etcd's outcomes.
 func (p pair) run(t testing.TB, calls []call, seen func(call, outcome)) *difference {
 	t.Helper()
-	base := p.level(t)
+	base := p.reset(t)
 	var streams *watches
 	if slices.ContainsFunc(calls, func(c call) bool { return isWatch(c.request) }) {
 		streams = p.openWatches(t)
@@ -144,16 +144,16 @@ func isWatch(request proto.Message) bool {
 }
 
 const (
-	// shrinkRunsMax bounds how often a sequence is run to make it shorter.
+	// shrinkRunsMax bounds the number of runs used to shrink a sequence.
 	shrinkRunsMax = 400
-	// shrinkPatience is short, because most of these runs wait for something that does not come.
-	shrinkPatience = 2 * time.Second
+	// shrinkTimeout is short, because most of these runs wait for an event that never arrives.
+	shrinkTimeout = 2 * time.Second
 )
 
-// shrink looks for a shorter sequence that also ends in a difference. It first leaves out calls, many at a time,
-// and then parts of requests.
+// shrink searches for a shorter sequence that also ends in a difference. It first removes calls, many at a time, and
+// then parts of requests.
 func (p pair) shrink(t testing.TB, d *difference) *difference {
-	p.patience = shrinkPatience
+	p.timeout = shrinkTimeout
 	runs := 0
 	try := func(calls []call) bool {
 		if runs++; runs > shrinkRunsMax || len(calls) == 0 {

@@ -103,8 +103,8 @@ func awaitServing(exited <-chan struct{}, limit time.Duration, ports ...int) boo
 	return false
 }
 
-// TestSettingsOfDeployments: the files in testdata/deployments, written after what these tools generate, start both
-// etcd and Balsa. A file's name has the version of etcd.
+// TestSettingsOfDeployments: the files in testdata/deployments, modeled on the output of deployment tools, start both
+// etcd and Balsa. A file's name contains the etcd version.
 func TestSettingsOfDeployments(t *testing.T) {
 	files, _ := filepath.Glob("testdata/deployments/*.txt")
 	if len(files) < 5 {
@@ -128,7 +128,7 @@ func TestSettingsOfDeployments(t *testing.T) {
 				}
 			}
 			for _, program := range []string{balsaAsEtcd(t), filepath.Join(programs, "etcd-"+name[len(name)-3:])} {
-				if ok, out := in.starts(t, program, patience); !ok {
+				if ok, out := in.starts(t, program, waitTimeout); !ok {
 					t.Errorf("%s does not start:\n%s", program, out)
 				}
 			}
@@ -136,7 +136,7 @@ func TestSettingsOfDeployments(t *testing.T) {
 	}
 }
 
-// rejections are the reasons for which Balsa may reject what etcd accepts, by a part of the error.
+// rejections lists the reasons for which Balsa may reject settings that etcd accepts, by a substring of the error.
 var rejections = []struct {
 	text, reason, example string
 	unverified            bool // etcd would contact other hosts
@@ -160,13 +160,13 @@ func TestSettingsRejections(t *testing.T) {
 			t.Parallel()
 			in := vary("name", "n1", 0)
 			in.args = append(in.args, strings.Fields(r.example)...)
-			if ok, out := in.starts(t, balsaAsEtcd(t), patience); ok || !strings.Contains(out, r.text) {
+			if ok, out := in.starts(t, balsaAsEtcd(t), waitTimeout); ok || !strings.Contains(out, r.text) {
 				t.Errorf("Balsa does not reject %s with %q:\n%s", r.example, r.text, out)
 			}
 			if r.unverified {
 				return
 			}
-			if ok, out := in.starts(t, etcdProgram(), patience); !ok {
+			if ok, out := in.starts(t, etcdProgram(), waitTimeout); !ok {
 				t.Errorf("etcd rejects %s too:\n%s", r.example, out)
 			}
 		})
@@ -193,7 +193,7 @@ func TestSettingsVariations(t *testing.T) {
 			in := vary(name, value, random.IntN(4))
 			t.Run(name+"="+value, func(t *testing.T) {
 				t.Parallel()
-				ok, out := in.starts(t, balsa, patience)
+				ok, out := in.starts(t, balsa, waitTimeout)
 				for _, r := range rejections {
 					ok = ok || strings.Contains(out, r.text)
 				}
@@ -228,8 +228,8 @@ func etcdsFlags(t *testing.T) (defaults map[string]string, versions map[string][
 	return defaults, versions
 }
 
-// vary returns the settings of a sole member with one of them changed. source selects --flag=value, -flag=value,
-// the environment or a file.
+// vary returns the settings of a single member with one of them changed. source selects --flag=value, -flag=value, the
+// environment or a file.
 func vary(name, value string, source int) (in invocation) {
 	settings := map[string]string{
 		"name": "n1", "listen-client-urls": "http://127.0.0.1:$CLIENT", "listen-peer-urls": "http://127.0.0.1:$PEER",

@@ -5,11 +5,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// simplifications returns the requests that are one step simpler. Each lacks one field, or one element of a list,
-// of the request or of a message in it.
+// simplifications returns the requests that are one step simpler. Each omits one field or list element from the request
+// or from a message in it.
 func simplifications(request proto.Message) []proto.Message {
 	var all []proto.Message
-	// Each change is made to a clone of its own. The paths lead to the place in the clone.
+	// Each change is made to a separate clone. The paths locate the nested message in the clone.
 	add := func(path path, change func(protoreflect.Message)) {
 		clone := proto.Clone(request)
 		change(path.in(clone.ProtoReflect()))
@@ -54,7 +54,7 @@ type path []step
 // step goes to a field or, if the field is a list, to one of its elements.
 type step struct {
 	field protoreflect.FieldDescriptor
-	index int // -1: the field is no list
+	index int // -1 if the field is not a list
 }
 
 func (p path) to(s step) path { return append(p[:len(p):len(p)], s) }

@@ -22,7 +22,7 @@ func eachEtcdctl(t *testing.T, f func(t *testing.T, c *cluster, version string))
 	}
 }
 
-// mustEtcdctl runs a command that must succeed, and print only its answer.
+// mustEtcdctl runs a command that must succeed and print only its response.
 func mustEtcdctl(t *testing.T, version, endpoints string, args ...string) string {
 	t.Helper()
 	r := etcdctl(t, version, endpoints, "", args...)
@@ -32,10 +32,10 @@ func mustEtcdctl(t *testing.T, version, endpoints string, args ...string) string
 	return r.stdout
 }
 
-// TestStatus compares the form of the output of "endpoint status" with etcd's, and checks what it says.
+// TestStatus compares the format of "endpoint status" with etcd's, and checks its values.
 func TestStatus(t *testing.T) {
 	eachEtcdctl(t, func(t *testing.T, c *cluster, version string) {
-		base := pair{etcd: etcd(t).members[0], balsa: c.members}.level(t)
+		base := pair{etcd: etcd(t).members[0], balsa: c.members}.reset(t)
 		for _, format := range []string{"simple", "table", "fields"} {
 			want := mustEtcdctl(t, version, etcd(t).endpoints(), "endpoint", "status", "-w", format)
 			got := mustEtcdctl(t, version, c.members[1].endpoint, "endpoint", "status", "-w", format)
@@ -55,7 +55,7 @@ func TestStatus(t *testing.T) {
 			s.check(t, want[0], base)
 			leaders[s.Status["leader"]] = true
 		}
-		for until := time.Now().Add(patience); len(leaders) != 1; { // there may be an election
+		for until := time.Now().Add(waitTimeout); len(leaders) != 1; { // there may be an election
 			if time.Now().After(until) {
 				t.Errorf("the members do not agree on the leader: %s", all)
 				break
@@ -74,7 +74,7 @@ func TestStatus(t *testing.T) {
 	})
 }
 
-// TestStatusWhenEmpty asks a member that has no data yet: etcdctl divides by their size.
+// TestStatusWhenEmpty queries a member that has no data yet: etcdctl divides by the database size.
 func TestStatusWhenEmpty(t *testing.T) {
 	port := freePorts(t, 1)
 	args := append([]string{"server"}, memberFlags("alone", port, "alone="+loopback(port+1))...)
@@ -96,7 +96,7 @@ type endpointStatus struct {
 	Status   map[string]any
 }
 
-// check compares a member of Balsa with etcd.
+// check compares a Balsa member with etcd.
 func (s endpointStatus) check(t *testing.T, etcd endpointStatus, revision int64) {
 	t.Helper()
 	want, got := slices.Sorted(maps.Keys(etcd.Status)), slices.Sorted(maps.Keys(s.Status))
@@ -120,7 +120,7 @@ func (s endpointStatus) check(t *testing.T, etcd endpointStatus, revision int64)
 	}
 	number("leader")
 	number("raftTerm")
-	// The member may not have applied the last change yet: level waits for that only on the leader.
+	// The member may not have applied the last change yet: reset waits for that only on the leader.
 	if h, ok := s.Status["header"].(map[string]any); !ok || h["revision"].(float64) > float64(revision) ||
 		h["raft_term"] != s.Status["raftTerm"] {
 		t.Errorf("%s: header %v at revision %d, term %v",
@@ -167,7 +167,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// TestMembers compares the form of the output of "member list" with etcd's, and checks what it says.
+// TestMembers compares the format of "member list" with etcd's, and checks its values.
 func TestMembers(t *testing.T) {
 	eachEtcdctl(t, func(t *testing.T, c *cluster, version string) {
 		for _, format := range []string{"simple", "table", "fields"} {
@@ -218,8 +218,7 @@ var (
 	fieldLine  = regexp.MustCompile(`^(".*") : .*$`)
 )
 
-// form returns the part of an answer that does not depend on the cluster: labels and columns, each different line
-// once.
+// form returns the cluster-independent part of the output: its labels and columns, without duplicate lines.
 func form(out string) string {
 	kept := []string{""} // the empty lines between fields
 	lines := strings.Split(out, "\n")

@@ -7,13 +7,13 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 )
 
-// fatalToEtcd is a transaction that stops etcd 3.6 and 3.7. It deletes a key, and then puts it with ignore_value.
-// Because of the range end, etcd's search for duplicate keys does not notice. Then etcd looks for a value that is
-// gone, in every member, and again after each restart. No random sequence has this transaction: see spareEtcd.
+// fatalToEtcd is a transaction that crashes etcd 3.6 and 3.7. It deletes a key, and then puts it with ignore_value.
+// Because of the range end, etcd's check for duplicate keys misses that. etcd then looks up the deleted value, on every
+// member, and again after each restart. No random sequence has this transaction: see avoidEtcdCrash.
 const fatalToEtcd = `success:{request_delete_range:{key:"a" range_end:"\x00"}} success:{request_put:{key:"a" ` +
 	`ignore_value:true}}`
 
-// TestSurvival sends Balsa what etcd does not survive. There is no value to keep, so the value becomes empty.
+// TestSurvival sends Balsa the transaction that crashes etcd. There is no value to keep, so the value becomes empty.
 func TestSurvival(t *testing.T) {
 	txn := &pb.TxnRequest{}
 	if err := prototext.Unmarshal([]byte(fatalToEtcd), txn); err != nil {

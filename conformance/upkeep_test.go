@@ -18,8 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// invoke calls a method of a service by its name. It returns how the call has ended, without what differs from
-// cluster to cluster.
+// invoke calls a service method by name. It returns the outcome with cluster-specific fields masked.
 func (m *member) invoke(t *testing.T, method string, request proto.Message) outcome {
 	t.Helper()
 	service, name, _ := strings.Cut(method, "/")
@@ -30,7 +29,7 @@ func (m *member) invoke(t *testing.T, method string, request proto.Message) outc
 		t.Fatal(err)
 	}
 	response := kind.New().Interface()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := m.conn.Invoke(ctx, "/etcdserverpb."+method, proto.Clone(request), response); err != nil {
 		return failure(err)
@@ -68,7 +67,7 @@ func startDowngradable(t *testing.T) *member {
 		return c.members[0]
 	}
 	unpublished := func(m *pb.Member) bool { return len(m.ClientURLs) == 0 }
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
 		list, err := pb.NewClusterClient(c.members[0].conn).MemberList(t.Context(), &pb.MemberListRequest{})
 		if err == nil && !slices.ContainsFunc(list.Members, unpublished) {
 			break
@@ -85,8 +84,8 @@ func startDowngradable(t *testing.T) *member {
 	return c.members[0]
 }
 
-// TestUpkeep compares what operators and clients ask of a new cluster: authentication while it is off, and
-// downgrades. Both systems have clusters of their own here, because a downgrade changes etcd.
+// TestUpkeep compares requests that operators and clients send to a new cluster: auth calls while authentication is
+// disabled, and downgrades. It uses separate clusters, because a downgrade changes etcd's state.
 func TestUpkeep(t *testing.T) {
 	const name = "etcd-upkeep"
 	port := freePorts(t, 1)
@@ -94,8 +93,8 @@ func TestUpkeep(t *testing.T) {
 	etcd := connect(t, name, []string{address(port)}, start(t, name, etcdProgram(), args...)).members[0]
 	balsa := startDowngradable(t)
 	validate := &pb.DowngradeRequest{Version: "3.6"}
-	// The real etcd finds out the version of its cluster only after it has begun to answer.
-	end := time.Now().Add(patience)
+	// The real etcd determines its cluster version only after it has started serving.
+	end := time.Now().Add(waitTimeout)
 	for etcd.invoke(t, "Maintenance/Downgrade", validate).response == nil {
 		if time.Now().After(end) {
 			t.Fatalf("etcd: %s", etcd.invoke(t, "Maintenance/Downgrade", validate))

@@ -15,12 +15,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestWatchesUnderFaults: official clients write and watch, while members are killed, the lead moves, and what all
-// watchers have seen is compacted. Afterwards each watcher has seen every event of its keys once, in order, in
-// complete revisions, with the right previous values.
+// TestWatchesUnderFaults: official clients write and watch, while members are killed, leadership is transferred, and
+// the revisions that all watchers have seen are compacted. Afterwards each watcher has seen every event of its keys
+// once, in order, in complete revisions, with the right previous values.
 func TestWatchesUnderFaults(t *testing.T) {
-	t.Parallel() // its clusters are its own, and it mostly waits
-	c := newChanging(t, "faults", balsaServer())
+	t.Parallel() // it has its own clusters, and mostly waits
+	c := newDynamicCluster(t, "faults", balsaServer())
 	c.startThree(t)
 	client := c.at(t, three...)
 	r, err := client.Get(t.Context(), "a")
@@ -58,7 +58,7 @@ func TestWatchesUnderFaults(t *testing.T) {
 			})
 	}
 
-	var acknowledged sync.Map // what was written, by its revision
+	var acknowledged sync.Map // the writes, by revision
 	writers := []*clientv3.Client{c.at(t, three...), c.at(t, 1, 2), c.at(t, 2, 0)}
 	c.during(t, 7, func(n int) {
 		if n == 6 {
@@ -72,13 +72,13 @@ func TestWatchesUnderFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		lags := func(w *watcher) bool { return w.contains("k01") && w.seenTo() < last.Header.Revision }
 		if !slices.ContainsFunc(watchers, lags) {
 			break
 		}
 	}
-	time.Sleep(100 * time.Millisecond) // time for events that come twice
+	time.Sleep(100 * time.Millisecond) // time for duplicate events to arrive
 	end()
 	watching.Wait()
 
@@ -112,7 +112,7 @@ func compactSeen(t *testing.T, client *clientv3.Client, watchers []*watcher) {
 	_, _ = client.Compact(ctx, seen)
 }
 
-// write makes one random change. If it fails, it may have been made all the same.
+// write makes one random change. After a failure, its outcome is unknown.
 func write(t *testing.T, client *clientv3.Client, acknowledged *sync.Map) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
@@ -121,7 +121,7 @@ func write(t *testing.T, client *clientv3.Client, acknowledged *sync.Map) {
 	var revision int64
 	switch rand.IntN(10) {
 	case 0:
-		_, _ = client.Delete(ctx, key()) // the watch must tell which keys there were to delete
+		_, _ = client.Delete(ctx, key()) // only the watch reveals which keys were deleted
 		return
 	case 1, 2, 3:
 		a, b := key(), key()
@@ -161,7 +161,7 @@ func write(t *testing.T, client *clientv3.Client, acknowledged *sync.Map) {
 type watcher struct {
 	name     string
 	from, to string
-	next     int64 // the revision from which it goes on
+	next     int64 // the revision from which it resumes
 
 	mu     sync.Mutex
 	events []*clientv3.Event
@@ -200,7 +200,7 @@ func (w *watcher) seenTo() int64 {
 	return w.next - 1
 }
 
-// check compares what the watcher has seen with what the watcher of all keys has seen.
+// check compares the watcher's events with those of the watcher of all keys.
 func (w *watcher) check(t *testing.T, all *watcher) {
 	t.Helper()
 	if w.broken != "" {
@@ -234,8 +234,8 @@ func textOf(kv *mvccpb.KeyValue) string {
 	return text(kv)
 }
 
-// checkHistory plays the events of all keys, and returns them by their revisions. No revision may be missing,
-// because each changes a key. Each event must follow from those before it.
+// checkHistory replays the events of all keys, and returns them by revision. No revision may be missing, because each
+// changes a key. Each event must be consistent with those before it.
 func checkHistory(t *testing.T, all *watcher, first, last int64) map[int64]string {
 	t.Helper()
 	now, revisions, expected := map[string]*mvccpb.KeyValue{}, map[int64]string{}, first-1

@@ -13,58 +13,56 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// watching is a watch stream at one member, and what it has delivered so far. Responses may be cut in different
-// ways, so it keeps a line for each event and each answer. If a server does something that no server may do, that
-// becomes a line, too.
-type watching struct {
+// watchStream is a watch stream to one member, with its output so far. Events may be split into responses in different
+// ways, so it keeps one line per event and per control response. A protocol violation by the server becomes a line too.
+type watchStream struct {
 	m      *member
 	stream pb.Watch_WatchClient
 	end    context.CancelFunc
 
-	mu      sync.Mutex
-	more    chan struct{} // closed and made anew with each response
-	watches map[int64]*watch
-	created int  // how many requests to create a watch were answered
-	pieces  bool // the latest such request allows fragments
-	ended   error
+	mu              sync.Mutex
+	more            chan struct{} // closed and replaced on each response
+	watches         map[int64]*watch
+	created         int  // number of responses to create requests
+	allowsFragments bool // the latest create request allows fragments
+	ended           error
 }
 
-// watch is one watch of a stream, by its ID. -1 has the answers that are for no watch, or for all of them.
+// watch is one watch of a stream, by its ID. The ID -1 collects the responses for no watch, or for all of them.
 type watch struct {
 	lines  []string
 	live   bool
 	pieces bool
-	// No event of this revision, or of an earlier one, may come any more: a client that connects again goes on
-	// after it.
+	// No further event may have this revision or an earlier one, because a client that reconnects resumes after it.
 	passed int64
 	last   int64 // the revision of the last event
-	// The last response was a fragment. The next one may go on with the last revision, and has the same header.
+	// The last response was a fragment. The next one may continue the last revision, and has the same header.
 	fragment bool
 }
 
-// forAll is the ID in answers that are for no watch, or for all.
+// forAll is the watch ID in responses for no watch, or for all.
 const forAll = -1
 
-func (m *member) openWatch(t testing.TB) *watching {
+func (m *member) openWatch(t testing.TB) *watchStream {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	stream, err := m.watch.Watch(ctx)
 	if err != nil {
 		t.Fatalf("%s: %v", m.name, err)
 	}
-	w := &watching{m: m, stream: stream, end: cancel, more: make(chan struct{}), watches: map[int64]*watch{}}
+	w := &watchStream{m: m, stream: stream, end: cancel, more: make(chan struct{}), watches: map[int64]*watch{}}
 	go w.receive()
 	return w
 }
 
-func (w *watching) receive() {
+func (w *watchStream) receive() {
 	for {
 		r, err := w.stream.Recv()
 		w.mu.Lock()
 		if err != nil {
 			w.ended = err
 		} else {
-			w.take(r)
+			w.handleResponse(r)
 		}
 		close(w.more)
 		w.more = make(chan struct{})
@@ -75,7 +73,7 @@ func (w *watching) receive() {
 	}
 }
 
-func (w *watching) take(r *pb.WatchResponse) {
+func (w *watchStream) handleResponse(r *pb.WatchResponse) {
 	at := w.watches[r.WatchId]
 	if at == nil {
 		at = &watch{}
@@ -98,13 +96,13 @@ func (w *watching) take(r *pb.WatchResponse) {
 		if at.live {
 			say("broken: created twice")
 		}
-		at.live, at.pieces, at.passed, at.last, at.fragment = true, w.pieces, 0, 0, false
+		at.live, at.pieces, at.passed, at.last, at.fragment = true, w.allowsFragments, 0, 0, false
 		say("created at %d", header.Revision)
 	case r.Canceled && r.CompactRevision != 0:
 		at.live = false
 		say("canceled, compacted up to %d%s", r.CompactRevision, reason)
 	case r.Canceled:
-		// If etcd has canceled a watch itself, because of a compaction, it confirms that a second time.
+		// If etcd has canceled a watch itself because of a compaction, it confirms the cancellation a second time.
 		if at.live {
 			say("canceled%s", reason)
 		}
@@ -117,11 +115,11 @@ func (w *watching) take(r *pb.WatchResponse) {
 			}
 		}
 	default:
-		w.takeEvents(at, r, say)
+		w.handleEvents(at, r, say)
 	}
 }
 
-func (w *watching) takeEvents(at *watch, r *pb.WatchResponse, say func(string, ...any)) {
+func (w *watchStream) handleEvents(at *watch, r *pb.WatchResponse, say func(string, ...any)) {
 	if !at.live {
 		say("broken: events, and the watch does not live")
 	}
@@ -149,8 +147,8 @@ func (w *watching) takeEvents(at *watch, r *pb.WatchResponse, say func(string, .
 }
 
 // await waits until the condition holds, and reports whether it does.
-func (w *watching) await(patience time.Duration, condition func() bool) bool {
-	timeout := time.After(patience)
+func (w *watchStream) await(limit time.Duration, condition func() bool) bool {
+	timeout := time.After(limit)
 	for {
 		w.mu.Lock()
 		ok, more, ended := condition(), w.more, w.ended
@@ -166,34 +164,34 @@ func (w *watching) await(patience time.Duration, condition func() bool) bool {
 	}
 }
 
-// fence is a key. A sequence with watches begins after the revision at which it is deleted.
+// fence is a key whose deletion marks the revision after which a sequence with watches starts.
 const fence = "fence"
 
 // fenceMin is the lowest ID of the watches that only serve to settle etcd's stream. They are not compared.
 const fenceMin = 1 << 60
 
-// watches are the streams of a sequence: one at etcd, and one at each member of Balsa.
+// watches are the streams of a sequence: one to etcd, and one to each Balsa member.
 type watches struct {
-	etcd     *watching
-	balsa    []*watching
-	base     int64
-	patience time.Duration // for Balsa
+	etcd    *watchStream
+	balsa   []*watchStream
+	base    int64
+	timeout time.Duration // for Balsa
 
 	// These are needed to settle etcd's stream.
-	// behind says that a watch was created which began before the revision of that moment.
+	// behind means that a watch was created with a start revision in the past.
 	behind bool
-	future int64 // the highest revision at which a watch begins
+	future int64 // the highest start revision of any watch
 	fences int64
 }
 
-// openWatches opens the streams. The sequence begins after the revision that it returns.
+// openWatches opens the streams. The sequence starts after the revision that it returns.
 func (p pair) openWatches(t testing.TB) *watches {
 	t.Helper()
 	for _, m := range []*member{p.etcd, p.balsa[0]} {
 		m.mustSend(t, &pb.PutRequest{Key: []byte(fence)})
 		m.mustSend(t, &pb.DeleteRangeRequest{Key: []byte(fence)})
 	}
-	ws := &watches{base: p.etcd.revision(t), patience: p.patience}
+	ws := &watches{base: p.etcd.revision(t), timeout: p.timeout}
 	ws.etcd = p.etcd.openWatch(t)
 	for _, m := range p.balsa {
 		ws.balsa = append(ws.balsa, m.openWatch(t))
@@ -207,20 +205,20 @@ func (ws *watches) close() {
 	}
 }
 
-// send sends a request on all streams, and waits for the answer if there must be one. The revisions of the request
-// are absolute.
+// send sends a request on all streams, and waits for the response if one is expected. The request's revisions are
+// absolute.
 func (ws *watches) send(t testing.TB, request *pb.WatchRequest) *disagreement {
 	t.Helper()
 	create := request.GetCreateRequest()
 	if create == nil {
-		// Let etcd first deliver what there is. Otherwise it would be a matter of time what comes before the
-		// answer.
+		// Let etcd deliver all pending events first. Otherwise their order relative to the response would depend on
+		// timing.
 		if d := ws.compare(t); d != nil {
 			return d
 		}
 	}
-	toldProgress := false
-	for _, w := range append([]*watching{ws.etcd}, ws.balsa...) {
+	expectProgress := false
+	for _, w := range append([]*watchStream{ws.etcd}, ws.balsa...) {
 		// The watch must be created after everything that was written before.
 		current := w.m.revision(t)
 		if create != nil && w == ws.etcd {
@@ -229,7 +227,7 @@ func (ws *watches) send(t testing.TB, request *pb.WatchRequest) *disagreement {
 		}
 		w.mu.Lock()
 		created, progress := w.created, w.progress()
-		w.pieces = create.GetFragment()
+		w.allowsFragments = create.GetFragment()
 		canceled := w.watches[request.GetCancelRequest().GetWatchId()]
 		lives := request.GetCancelRequest() != nil && canceled != nil && canceled.live
 		w.mu.Unlock()
@@ -237,34 +235,34 @@ func (ws *watches) send(t testing.TB, request *pb.WatchRequest) *disagreement {
 			t.Fatalf("%s: %v", w.m.name, err)
 		}
 		if w == ws.etcd {
-			toldProgress = request.GetProgressRequest() != nil && ws.live() && current >= ws.future
+			expectProgress = request.GetProgressRequest() != nil && ws.live() && current >= ws.future
 		}
-		answered := true
+		responded := true
 		switch {
 		case create != nil:
-			answered = w.await(ws.patience, func() bool { return w.created > created })
-		case toldProgress:
-			answered = w.await(ws.patience, func() bool { return w.progress() > progress })
+			responded = w.await(ws.timeout, func() bool { return w.created > created })
+		case expectProgress:
+			responded = w.await(ws.timeout, func() bool { return w.progress() > progress })
 		case lives:
-			answered = w.await(ws.patience, func() bool { return !canceled.live })
+			responded = w.await(ws.timeout, func() bool { return !canceled.live })
 		}
-		if !answered {
+		if !responded {
 			if w == ws.etcd {
-				t.Fatalf("etcd does not answer %s", text(request))
+				t.Fatalf("etcd does not respond to %s", text(request))
 			}
 			return ws.disagreement(w)
 		}
 	}
 	if create.GetWatchId() != 0 && ws.behind {
-		// If the revision is compacted, etcd keeps the watch's ID until it is released, and the next IDs that it
-		// gives depend on that.
+		// If the revision is compacted, etcd keeps the watch's ID until it is released, which affects the IDs that it
+		// assigns next.
 		return ws.compare(t)
 	}
 	return nil
 }
 
-// progress returns how many requests for progress were answered.
-func (w *watching) progress() int {
+// progress returns the number of responses to progress requests.
+func (w *watchStream) progress() int {
 	n := 0
 	if at := w.watches[forAll]; at != nil {
 		for _, line := range at.lines {
@@ -288,21 +286,21 @@ func (ws *watches) live() bool {
 	return false
 }
 
-// settle waits until etcd has delivered everything. etcd reports progress only if all watches of a stream have
-// begun and caught up. Otherwise settle creates watches that begin in the past. etcd serves watches that lag in
-// rounds, so the first round is over when the second such watch is served.
+// settle waits until etcd has delivered everything. etcd reports progress only if all watches of a stream have started
+// and caught up. Otherwise settle creates watches that start in the past. etcd serves lagging watches in rounds, so the
+// first round is over when the second such watch is served.
 func (ws *watches) settle(t testing.TB) {
 	t.Helper()
 	w := ws.etcd
 	if !ws.live() && !ws.behind {
 		return
 	}
-	request := func(r *pb.WatchRequest, answered func() bool) {
+	request := func(r *pb.WatchRequest, responded func() bool) {
 		if err := w.stream.Send(r); err != nil {
 			t.Fatalf("etcd: %v", err)
 		}
-		if !w.await(patience, answered) {
-			t.Fatalf("etcd does not answer %s: %v", text(r), w.ended)
+		if !w.await(waitTimeout, responded) {
+			t.Fatalf("etcd does not respond to %s: %v", text(r), w.ended)
 		}
 	}
 	if !ws.behind && w.m.revision(t) >= ws.future {
@@ -333,7 +331,7 @@ func (ws *watches) settle(t testing.TB) {
 }
 
 // cancel cancels a watch. etcd may have canceled it already.
-func (w *watching) cancel(t testing.TB, id int64) {
+func (w *watchStream) cancel(t testing.TB, id int64) {
 	t.Helper()
 	cancel := &pb.WatchCancelRequest{WatchId: id}
 	request := &pb.WatchRequest_CancelRequest{CancelRequest: cancel}
@@ -342,10 +340,10 @@ func (w *watching) cancel(t testing.TB, id int64) {
 	}
 }
 
-// disagreement is what two streams have delivered, where they differ.
+// disagreement holds the differing output of two streams.
 type disagreement struct{ etcd, balsa delivered }
 
-// delivered is what a stream has delivered, for each watch.
+// delivered is a stream's output, per watch.
 type delivered struct {
 	by    string
 	lines map[int64][]string
@@ -364,7 +362,7 @@ func (d delivered) String() string {
 	return b.String()
 }
 
-func (w *watching) delivered() delivered {
+func (w *watchStream) delivered() delivered {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	d := delivered{by: w.m.name, lines: map[int64][]string{}, ended: w.ended}
@@ -378,7 +376,7 @@ func (w *watching) delivered() delivered {
 
 // disagreement returns where the stream differs from etcd's: the watches that differ, from their first different
 // line on.
-func (ws *watches) disagreement(w *watching) *disagreement {
+func (ws *watches) disagreement(w *watchStream) *disagreement {
 	d := &disagreement{ws.etcd.delivered(), w.delivered()}
 	for id := range ws.etcd.watches {
 		if slices.Equal(d.etcd.lines[id], d.balsa.lines[id]) {
@@ -389,14 +387,14 @@ func (ws *watches) disagreement(w *watching) *disagreement {
 	return d
 }
 
-// compare waits until Balsa has delivered what etcd has delivered. It returns nil if that happens.
+// compare waits until Balsa has delivered the same as etcd. It returns nil if that happens.
 func (ws *watches) compare(t testing.TB) *disagreement {
 	t.Helper()
 	ws.settle(t)
 	want := ws.etcd.delivered().lines
 	for _, w := range ws.balsa {
 		same, differs := false, false
-		w.await(ws.patience, func() bool {
+		w.await(ws.timeout, func() bool {
 			same, differs = true, false
 			for id := range maps.Keys(w.watches) {
 				if want[id] == nil && len(w.watches[id].lines) > 0 {
@@ -426,7 +424,7 @@ func (ws *watches) compare(t testing.TB) *disagreement {
 // their IDs, and reports no progress on the stream.
 func (ws *watches) release(t testing.TB) {
 	t.Helper()
-	for _, w := range append([]*watching{ws.etcd}, ws.balsa...) {
+	for _, w := range append([]*watchStream{ws.etcd}, ws.balsa...) {
 		w.mu.Lock()
 		var gone []int64
 		for id, at := range w.watches {

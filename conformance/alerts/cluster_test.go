@@ -19,11 +19,11 @@ import (
 
 const (
 	members = 3
-	// patience is how long a test waits for something that takes a second on a machine that is not busy.
+	// patience is the timeout for something that takes a second on an idle host.
 	patience = 60 * time.Second
 )
 
-// cluster is three members, each in a process of its own. They reach each other through links.
+// cluster is three members, each in its own process. They reach each other through links.
 type cluster struct {
 	dir     string
 	program []string // with the flags that all members get
@@ -34,7 +34,7 @@ type member struct {
 	name    string
 	client  string // the address for clients
 	args    []string
-	link    *link // the way from the other members to this one
+	link    *link // the proxy through which the other members reach this one
 	calls   *clientv3.Client
 	process *proctest.Process // nil while it is stopped
 }
@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startBalsa starts a cluster of Balsa. Its members have all their metrics without further flags.
+// startBalsa starts a Balsa cluster. Its members export all their metrics without further flags.
 func startBalsa(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	return startCluster(t, append([]string{proctest.Balsa(t), "server"}, flags...)...)
@@ -53,7 +53,7 @@ func startBalsa(t *testing.T, flags ...string) *cluster {
 // backupFlag gives a cluster an archive in its own directory.
 const backupFlag = "--backup-url=file://$DIR/archive"
 
-// startComplete starts a cluster of Balsa with certificates and backups, and so with all metrics.
+// startComplete starts a Balsa cluster with certificates and backups, so that it exports all metrics.
 func startComplete(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	return startBalsa(t, append(flags, "--listen-metrics-urls=https://127.0.0.1:0", "--auto-tls", backupFlag)...)
@@ -118,7 +118,7 @@ func (c *cluster) stop(t *testing.T, m *member) {
 	m.process = nil
 }
 
-// await waits until a member answers a linearizable read.
+// await waits until a member serves a linearizable read.
 func (c *cluster) await(t *testing.T, m *member) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -134,7 +134,7 @@ func (c *cluster) await(t *testing.T, m *member) {
 	}
 }
 
-// leader returns the member that leads, and the others.
+// leader returns the leader and the other members.
 func (c *cluster) leader(t *testing.T) (leader *member, others []*member) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {

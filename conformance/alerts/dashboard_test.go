@@ -39,7 +39,7 @@ func readDashboard(t *testing.T, text []byte) dashboard {
 	return d
 }
 
-// all returns the panels that have queries, in rows or not.
+// all returns the panels that have queries, including those nested in rows.
 func (d dashboard) all() (all []panel) {
 	var add func(some []panel)
 	add = func(some []panel) {
@@ -55,7 +55,7 @@ func (d dashboard) all() (all []panel) {
 	return all
 }
 
-// variables are the variables that Grafana puts into queries, with their values for the scrapes of these tests.
+// variables substitutes Grafana's query variables with their values for these tests' scrapes.
 var variables = strings.NewReplacer("$cluster", job, "$__rate_interval", "2m", "$__range", "1h", "$instance", ".*")
 
 var (
@@ -63,7 +63,7 @@ var (
 	legendLabel = regexp.MustCompile(`{{ *(\w+) *}}`)
 )
 
-// checkPanels checks that each query of each panel has shown a number at some time in the history.
+// checkPanels checks that each query of each panel has returned a number at some time in the history.
 func checkPanels(t *testing.T, h *history, d dashboard) {
 	t.Helper()
 	panels := d.all()
@@ -83,7 +83,7 @@ func checkPanels(t *testing.T, h *history, d dashboard) {
 	}
 }
 
-// lines returns the series in the result of a query that have a number somewhere.
+// lines returns the series in a query's result that have at least one number.
 func (h *history) lines(t *testing.T, expr string) (lines []labels.Labels) {
 	t.Helper()
 	m, err := h.queryAll(t.Context(), expr)

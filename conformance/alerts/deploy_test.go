@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-var update = flag.Bool("update", false, "write deploy/prometheus/etcd.yaml anew from etcd's source")
+var update = flag.Bool("update", false, "regenerate deploy/prometheus/etcd.yaml from etcd's source")
 
 var deploy = filepath.Join("..", "..", "deploy")
 
@@ -18,7 +18,7 @@ const etcdCredit = `# etcd's own alerts, unchanged: contrib/mixin of ` + etcdMod
 # Written by: go test -run TestDeployedRules -update, in conformance/alerts.
 `
 
-// TestDeployedRules: the file in the folder deploy has the rules of etcd's source.
+// TestDeployedRules: the file in the deploy directory has the rules from etcd's source.
 func TestDeployedRules(t *testing.T) {
 	file := filepath.Join(deploy, "prometheus", "etcd.yaml")
 	want := etcdCredit + mixinRules(t)
@@ -28,7 +28,7 @@ func TestDeployedRules(t *testing.T) {
 		}
 	}
 	if got := readFile(t, file); string(got) != want {
-		t.Errorf("%s differs from etcd's source; -update writes it anew", file)
+		t.Errorf("%s differs from etcd's source; run with -update to regenerate it", file)
 	}
 }
 
@@ -48,7 +48,7 @@ func allRules(t *testing.T) []*alert {
 		readRules(t, readFile(t, filepath.Join(deploy, "prometheus", "balsa.yaml")))...)
 }
 
-// checkRules checks that all metrics in the rules exist: a rule about nothing never fires.
+// checkRules checks that all metrics in the rules exist: a rule on a missing metric never fires.
 func checkRules(t *testing.T, h *history, rules []*alert) {
 	t.Helper()
 	const alarms = "etcd_debugging_server_alarms" // it exists only while an alarm is raised

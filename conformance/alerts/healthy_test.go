@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestHealthy plays an hour of an ordinary day with each server. No alert fires, and each panel shows something.
+// TestHealthy simulates an hour of normal operation with each server. No alert fires, and each panel shows data.
 func TestHealthy(t *testing.T) {
 	etcds := []dashboard{mixinDashboard(t, "{}"), mixinDashboard(t, "{ grafana7x: true }")}
 	own := readDashboard(t, readFile(t, filepath.Join(deploy, "grafana", "balsa.json")))
@@ -15,7 +15,7 @@ func TestHealthy(t *testing.T) {
 	servers := []struct {
 		name  string
 		start func(*testing.T, ...string) *cluster
-		// lasts is how long the hour takes. etcd measures the round trip to a peer only twice a minute.
+		// lasts is the real duration of the simulated hour. etcd measures a peer's round trip only twice a minute.
 		lasts      time.Duration
 		rules      []*alert
 		dashboards []dashboard
@@ -28,7 +28,7 @@ func TestHealthy(t *testing.T) {
 			t.Parallel()
 			c := s.start(t)
 			h, watcher := day(t, c, s.lasts, s.rules)
-			for range 2 { // the machine may be short of processors for a while, so there is a second try
+			for range 2 { // a second attempt, in case the host is briefly short of CPU
 				other := slices.ContainsFunc(watcher.names(),
 					func(name string) bool { return !slices.Contains(whenBusy, name) })
 				if other || len(watcher.fired) == 0 {
@@ -51,7 +51,7 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
-// day plays an hour with an ordinary load, one compaction, and a restart of the leader that takes two minutes.
+// day simulates an hour with a normal load, one compaction, and a restart of the leader that takes two minutes.
 func day(t *testing.T, c *cluster, lasts time.Duration, rules []*alert) (*history, *watcher) {
 	t.Helper()
 	const halves = 130

@@ -23,19 +23,19 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 )
 
-// interval is the time from one scrape to the next in the history. etcd's rules are made for this interval.
+// interval is the simulated scrape interval. etcd's rules are written for this interval.
 const interval = 30 * time.Second
 
 // job is the name of the cluster. etcd's rules apply to all names that contain "etcd".
 const job = "balsa-etcd"
 
-// history has what Prometheus would have stored if it had scraped the members every half minute.
+// history holds what Prometheus would have stored if it had scraped the members every half minute.
 type history struct {
 	now     time.Time
 	began   time.Time
 	series  map[uint64]*series
 	byName  map[string][]*series
-	scraped map[string][]*series // by the instance: the series in its last scrape
+	scraped map[string][]*series // by instance: the series in its last scrape
 }
 
 type series struct {
@@ -49,8 +49,8 @@ func newHistory() *history {
 		scraped: map[string][]*series{}}
 }
 
-// scrape takes a sample of everything that the members show. A member that does not answer is down, and its
-// earlier series are marked as gone, as Prometheus does it. Then half a minute has passed.
+// scrape samples all metrics of the members. A member that does not respond is down, and its earlier series are marked
+// stale, as in Prometheus. Then the clock advances by half a minute.
 func (h *history) scrape(t *testing.T, instances []string, change func(series labels.Labels, v float64) float64) {
 	t.Helper()
 	type answer struct {
@@ -100,7 +100,7 @@ func metricsOf(instance string) ([]byte, error) {
 	return io.ReadAll(r.Body)
 }
 
-// read reads the text of one scrape.
+// read parses the text of one scrape.
 func (h *history) read(instance string, text []byte, change func(labels.Labels, float64) float64) error {
 	p, err := textparse.New(text, "text/plain", nil, textparse.ParserOptions{})
 	if err != nil {
@@ -188,7 +188,7 @@ func (h *history) query(ctx context.Context, expr string) (promql.Vector, error)
 	return r.Vector()
 }
 
-// queryAll returns the result of a query for the whole history, with one point a minute.
+// queryAll returns the result of a query for the whole history, with one point per minute.
 func (h *history) queryAll(ctx context.Context, expr string) (promql.Matrix, error) {
 	q, err := engine.NewRangeQuery(ctx, h, nil, expr, h.began, h.now.Add(-interval), time.Minute)
 	if err != nil {

@@ -15,32 +15,32 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-var faultsOfEtcd = flag.Bool("etcd", false, "play the faults with the real etcd instead of with Balsa")
+var faultsOfEtcd = flag.Bool("etcd", false, "inject the faults into the real etcd instead of Balsa")
 
 var (
 	faultParts = flag.Int("faults.parts", 1, "divide the faults of TestIll into this many parts")
 	faultPart  = flag.Int("faults.part", 0, "run this part, from 0")
 )
 
-// fault is something that an operator must hear of.
+// fault is a condition that must alert an operator.
 type fault struct {
 	name string
 	// flags are the flags of the members.
 	flags []string
-	// begin begins the fault. every happens in each half minute from then on.
+	// begin starts the fault. every runs in each half minute from then on.
 	begin func(*scene)
 	every func(*scene, int)
-	// change alters the scraped samples, for a fault that Balsa cannot be made to show.
+	// change alters the scraped samples, for a fault that cannot be injected into Balsa.
 	change func(labels.Labels, float64) float64
 	// fires lists the alerts that must fire, and may those that can fire as well. No other alert fires.
 	fires, may []string
 }
 
-// faults has the faults that each alert is for. All are played with real members. Samples are altered only where Balsa
-// cannot have the fault, such as fragmentation, or where it would take hours or root privileges.
+// faults lists a fault for each alert. All use real members. Samples are altered only where Balsa cannot have the
+// fault, such as fragmentation, or where it would take hours or root privileges.
 //
-// The disk is slow only in the measurements of a member, because its process is suspended in the middle of a sync.
-// To make the machine's own disk slow, a test would need rights that it does not have.
+// A slow disk is simulated by suspending a member's process in the middle of a sync. Slowing down the host's real disk
+// would need privileges that a test does not have.
 var faults = []fault{
 	{
 		name:  "a member is stopped",
@@ -49,15 +49,15 @@ var faults = []fault{
 		fires: []string{"etcdMembersDown warning", "BalsaMemberUnreachable warning"},
 	},
 	{
-		// etcdMembersDown also has a part for this fault. That counts only if Prometheus gives the members a label
-		// "endpoint".
+		// etcdMembersDown also has a clause for this fault, which applies only if Prometheus gives the members an
+		// "endpoint" label.
 		name: "a member cannot be reached by the others",
 		begin: func(s *scene) {
 			s.c.members[0].link.setCut(true)
 			s.puts(s.c.members[1], 1200)
 		},
 		fires: []string{"BalsaMemberUnreachable warning", "BalsaMemberLags warning"},
-		// The member hears of no leader, and ends the calls that last.
+		// The member has no leader, and ends its long-lived calls.
 		may: []string{"etcdNoLeader critical", "etcdHighNumberOfFailedGRPCRequests warning",
 			"etcdHighNumberOfFailedGRPCRequests critical"},
 	},
@@ -116,7 +116,7 @@ var faults = []fault{
 		},
 		fires: []string{"etcdHighFsyncDurations warning", "etcdHighFsyncDurations critical",
 			"etcdHighCommitDurations warning"},
-		may: []string{"etcdMemberCommunicationSlow warning"}, // a suspended member does not answer pings either
+		may: []string{"etcdMemberCommunicationSlow warning"}, // a suspended member does not respond to pings either
 	},
 	{
 		name:  "the store is nearly full",
@@ -242,10 +242,10 @@ func setTo(values map[string]float64) func(labels.Labels, float64) float64 {
 	}
 }
 
-// whenBusy are alerts that can fire at any time on a machine that is short of processors.
+// whenBusy lists the alerts that can fire at any time on a host that is short of CPU.
 var whenBusy = []string{"etcdGRPCRequestsSlow critical", "BalsaWritesWait warning"}
 
-// TestIll plays each fault until the alerts for it fire, for one hour at most.
+// TestIll injects each fault until its alerts fire, for at most one simulated hour.
 func TestIll(t *testing.T) {
 	const halvesMax = 120
 	start := startBalsa
@@ -302,7 +302,7 @@ func TestFaultsAreComplete(t *testing.T) {
 	}
 }
 
-// scene is a cluster in which a fault is played.
+// scene is a cluster into which a fault is injected.
 type scene struct {
 	t       *testing.T
 	c       *cluster
@@ -311,7 +311,7 @@ type scene struct {
 	watcher *watcher
 }
 
-// impatientPuts makes writes with a very short deadline.
+// impatientPuts issues writes with a very short deadline.
 func (s *scene) impatientPuts(m *member, n int) {
 	var all sync.WaitGroup
 	for range n {
@@ -337,7 +337,7 @@ func (s *scene) moveLead() {
 	}
 }
 
-// grants makes leases. Some of them fail because their IDs are taken.
+// grants grants leases. Some grants fail because their IDs are in use.
 func (s *scene) grants(good, bad int) {
 	m := s.c.members[0]
 	l, err := m.calls.Grant(s.t.Context(), 600)
@@ -383,7 +383,7 @@ func (s *scene) suspendInSync() {
 			return
 		}
 	}
-	s.t.Fatal("the member was never suspended in a sync: is the folder for temporary files on a disk?")
+	s.t.Fatal("the member was never suspended in a sync: is the temporary directory on a disk?")
 }
 
 // slowSyncs returns how many syncs of a member have taken longer than a second.
@@ -394,12 +394,12 @@ func slowSyncs(t *testing.T, m *member) int {
 	found, err := h.query(t.Context(), `etcd_disk_wal_fsync_duration_seconds_count - ignoring(le) `+
 		`etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"}`)
 	if err != nil || len(found) != 1 {
-		t.Fatalf("%s does not tell how long its syncs take: %v %v", m.name, found, err)
+		t.Fatalf("%s does not report its sync latency: %v %v", m.name, found, err)
 	}
 	return int(found[0].F)
 }
 
-// puts makes writes, many at the same time.
+// puts issues concurrent writes.
 func (s *scene) puts(m *member, n int) {
 	var all sync.WaitGroup
 	for range 50 {
@@ -421,14 +421,14 @@ func (s *scene) put(key string, bytes int) {
 	}
 }
 
-// fill writes until the store has used this part of its quota.
+// fill writes until the store has used this fraction of its quota.
 func (s *scene) fill(part float64) {
 	for n := range 10_000 {
 		h := newHistory()
 		h.scrape(s.t, s.c.instances()[:1], nil)
 		found, err := h.query(s.t.Context(), "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes")
 		if err != nil || len(found) != 1 {
-			s.t.Fatalf("the store does not tell how full it is: %v %v", found, err)
+			s.t.Fatalf("the store does not report its quota usage: %v %v", found, err)
 		}
 		if found[0].F > part {
 			return

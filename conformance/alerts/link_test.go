@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// link is the way from the other members to one member. It passes on what comes: at once, later, or not at all.
+// link is a TCP proxy from the other members to one member. It forwards data at once, with a delay, or not at all.
 type link struct {
-	address string // where the other members look for the member
-	member  string // where the member is
+	address string // the address that the other members dial
+	member  string // the member's real address
 	delay   atomic.Int64
 	mu      sync.Mutex
 	cut     bool
@@ -41,10 +41,10 @@ func newLink(t *testing.T, member string) *link {
 	return k
 }
 
-// setDelay sets how much later each byte arrives, in both directions.
+// setDelay sets the added latency, in both directions.
 func (k *link) setDelay(d time.Duration) { k.delay.Store(int64(d)) }
 
-// setCut ends all connections and refuses new ones, until it is called with false.
+// setCut closes all connections and rejects new ones, until it is called with false.
 func (k *link) setCut(cut bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -56,7 +56,7 @@ func (k *link) setCut(cut bool) {
 	}
 }
 
-// keep remembers a connection. It returns false if the link is cut.
+// keep registers a connection. It returns false if the link is cut.
 func (k *link) keep(c net.Conn) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -90,7 +90,7 @@ func (k *link) pass(from net.Conn) {
 	both.Wait()
 }
 
-// copy passes bytes on when their time has come. Later bytes are already on their way while earlier ones wait.
+// copy forwards bytes once their delay has passed. It keeps reading while earlier bytes wait.
 func (k *link) copy(to, from net.Conn) {
 	defer to.Close()
 	type piece struct {
@@ -115,7 +115,7 @@ func (k *link) copy(to, from net.Conn) {
 		time.Sleep(time.Until(p.due))
 		if _, err := to.Write(p.bytes); err != nil {
 			from.Close()
-			for range travelling { // so that the reader can end
+			for range travelling { // so that the reader can exit
 			}
 			return
 		}

@@ -11,10 +11,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// load is what clients do on an ordinary day. A watch and a lease at each member last all the time.
+// load is a normal client workload. A watch and a lease on each member stay open throughout.
 type load struct {
 	c      *cluster
-	halves int // half minutes that were played
+	halves int // half minutes simulated so far
 }
 
 func (c *cluster) load(t *testing.T) *load {
@@ -25,7 +25,7 @@ func (c *cluster) load(t *testing.T) *load {
 	return &load{c: c}
 }
 
-// last opens what clients keep open. Their library opens it again after a restart.
+// last opens the long-lived watch and lease. The client library reopens them after a restart.
 func (m *member) last(t *testing.T) {
 	t.Helper()
 	lease, err := m.calls.Grant(t.Context(), 600)
@@ -47,7 +47,7 @@ func (m *member) last(t *testing.T) {
 	}()
 }
 
-// halfMinute does the work of half a minute at every member that runs. All of it must succeed.
+// halfMinute runs half a minute's workload on every running member. All of it must succeed.
 func (l *load) halfMinute(t *testing.T) {
 	t.Helper()
 	l.halves++
@@ -62,7 +62,7 @@ func (l *load) halfMinute(t *testing.T) {
 	all.Wait()
 }
 
-// ordinary does what the clients of one member do in half a minute.
+// ordinary sends half a minute's requests to one member.
 func (m *member) ordinary(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -103,7 +103,7 @@ func (m *member) ordinary(ctx context.Context, n int) error {
 	return m.watchBriefly(ctx)
 }
 
-// watchBriefly waits for one change, and ends the call with its context, as most programs do.
+// watchBriefly waits for one change, and ends the call by canceling its context, as most applications do.
 func (m *member) watchBriefly(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

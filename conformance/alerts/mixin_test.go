@@ -17,9 +17,8 @@ const (
 	etcdSum    = "h1:kwQCa2WSbhLRB9aR1F/UCCGMErwaDKZFHqZzS9cfLGo="
 )
 
-// mixin evaluates etcd's folder contrib/mixin with some of its settings. It puts format around the result, and
-// returns a field of it as JSON. It only needs the module's files: the module has no package that could be
-// imported.
+// mixin evaluates etcd's contrib/mixin directory with the given config. It wraps the result in format, and returns one
+// field of it as JSON. It needs only the module's files: the module has no importable package.
 func mixin(t *testing.T, config, field, format string) []byte {
 	t.Helper()
 	out, err := exec.Command("go", "mod", "download", "-json", etcdModule).Output()
@@ -54,8 +53,8 @@ func mixinRules(t *testing.T) string {
 	return text + "\n"
 }
 
-// importer finds etcd's files where they are. For the library with which the newer dashboard is written it has a
-// stand-in, which keeps only the titles and the queries of panels.
+// importer resolves etcd's files on disk. It replaces the library that the newer dashboard uses with a stub, which
+// keeps only the titles and queries of panels.
 type importer struct{ jsonnet.FileImporter }
 
 func (i *importer) Import(from, path string) (jsonnet.Contents, string, error) {
@@ -65,7 +64,7 @@ func (i *importer) Import(from, path string) (jsonnet.Contents, string, error) {
 	return i.FileImporter.Import(from, path)
 }
 
-// mixinDashboard returns etcd's dashboard, either as Grafana 7 has it, or as later versions do.
+// mixinDashboard returns etcd's dashboard, in the format of either Grafana 7 or later versions.
 func mixinDashboard(t *testing.T, config string) dashboard {
 	t.Helper()
 	return readDashboard(t, mixin(t, config, "grafanaDashboards['etcd.json']", "%s"))

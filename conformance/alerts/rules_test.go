@@ -12,13 +12,13 @@ import (
 	"github.com/prometheus/prometheus/model/rulefmt"
 )
 
-// alert is a rule. It remembers since when the rule is true, and of which series.
+// alert is an alerting rule. It records since when its condition has held for each series.
 type alert struct {
 	rulefmt.Rule
 	since map[string]time.Time // by the labels in the result of the expression
 }
 
-// name returns a name that differs for rules with the same alert and another severity.
+// name returns a name that distinguishes rules with the same alert name but different severities.
 func (a *alert) name() string { return a.Alert + " " + a.Labels["severity"] }
 
 // readRules reads the groups in a file of rules, and checks them as Prometheus does when it starts.
@@ -42,8 +42,8 @@ func readRules(t *testing.T, text []byte) (all []*alert) {
 	return all
 }
 
-// fires returns the series for which the rule fires at the newest scrape: it has been true of them for as long as
-// the rule demands.
+// fires returns the series for which the rule fires at the newest scrape: its condition has held for the rule's "for"
+// duration.
 func (a *alert) fires(t *testing.T, h *history) (firing []string) {
 	t.Helper()
 	found, err := h.query(t.Context(), a.Expr)
@@ -69,7 +69,7 @@ func (a *alert) fires(t *testing.T, h *history) (firing []string) {
 // watcher evaluates rules after each scrape, and remembers which have fired.
 type watcher struct {
 	rules []*alert
-	fired map[string]string // by the name of the alert: for which series, and when
+	fired map[string]string // by alert name: for which series, and when
 }
 
 func watch(rules []*alert) *watcher {

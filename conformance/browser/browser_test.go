@@ -17,17 +17,17 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience is how long a test waits for what takes a second or two on a machine that is not busy.
+// patience is the timeout for something that takes a second or two on an idle host.
 const patience = 90 * time.Second
 
-// tab is a page that is open.
+// tab is an open page.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 	url string
 
 	mu     sync.Mutex
-	errors []string // that the browser has told its console
+	errors []string // logged to the browser's console
 }
 
 // open opens the playground.
@@ -36,15 +36,14 @@ func open(t *testing.T, width int64) *tab {
 	return openAt(t, width, page.Handler(), "/play")
 }
 
-// openAt starts a browser of its own, with a window of this width. The test fails if the browser has something to
-// complain about.
+// openAt starts a new browser with a window of this width. The test fails if the browser logs an error.
 func openAt(t *testing.T, width int64, pages http.Handler, path string) *tab {
 	t.Helper()
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Fatal("there is no chromium: apt-get install chromium")
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Otherwise a fast response closes the request's body under a proxy, which then breaks off the response.
+		// Otherwise a fast response closes the request's body under a proxy, which then aborts the response.
 		http.NewResponseController(w).EnableFullDuplex()
 		pages.ServeHTTP(w, r)
 	}))
@@ -84,7 +83,7 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// play opens the page with what follows # in its address, as quickly as it can play.
+// play opens the page with the given URL fragment, at the highest playback speed.
 func (b *tab) play(what string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.url+"#"+what))
@@ -123,7 +122,7 @@ func (b *tab) await(condition string) {
 	}
 }
 
-// drawn waits until the page shows what was done.
+// drawn waits until the page has rendered the last action.
 func (b *tab) drawn() {
 	b.t.Helper()
 	b.js(`window.isDrawn = false; requestAnimationFrame(() => requestAnimationFrame(() => (window.isDrawn = true)))`)
@@ -135,7 +134,7 @@ const (
 	lastRules = `document.querySelector("#rules ol").innerText`
 )
 
-// press presses the button with these words.
+// press clicks the button with this label.
 func (b *tab) press(words string) {
 	b.t.Helper()
 	button := fmt.Sprintf(
@@ -144,7 +143,7 @@ func (b *tab) press(words string) {
 	b.js(button + `.click()`)
 }
 
-// choose chooses a member in the picture.
+// choose selects a member in the diagram.
 func (b *tab) choose(name string) {
 	b.t.Helper()
 	member := fmt.Sprintf(`[...document.querySelectorAll(".member")].find((m) => m.ariaLabel.startsWith(%q))`, name+" ")
@@ -152,7 +151,7 @@ func (b *tab) choose(name string) {
 	b.await(member + `.ariaPressed === "true"`)
 }
 
-// TestStories: each story plays to its end by itself, and nothing in it breaks what must hold.
+// TestStories: each story plays to its end on its own, and violates no invariant.
 func TestStories(t *testing.T) {
 	b := open(t, 1280)
 	var stories []struct {
@@ -178,7 +177,7 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// TestButtons: every button does what it says.
+// TestButtons: every button does what its label says.
 func TestButtons(t *testing.T) {
 	b := open(t, 1280)
 	b.play("members=3&seed=2")
@@ -241,7 +240,7 @@ func TestButtons(t *testing.T) {
 	b.await(`document.querySelectorAll(".link.cut").length === 0`)
 }
 
-// TestTime: one can stop, go back and do something else there, and the address is a link to what came of it.
+// TestTime: a user can pause, rewind and take a different action, and the URL links to the resulting run.
 func TestTime(t *testing.T) {
 	b := open(t, 1280)
 	b.play("members=3&seed=2")
@@ -277,7 +276,7 @@ func TestTime(t *testing.T) {
 	b.await(`document.querySelectorAll(".member.down").length === 1`)
 }
 
-// TestKeyboard: without a mouse one can choose a story, stop it, step, choose a member and kill it.
+// TestKeyboard: without a mouse, a user can choose a story, pause it, step, select a member and kill it.
 func TestKeyboard(t *testing.T) {
 	b := open(t, 1280)
 	b.play("story=election")
@@ -309,7 +308,7 @@ func TestKeyboard(t *testing.T) {
 	b.js(`document.activeElement.blur()`)
 	b.do(chromedp.KeyEvent(" "))
 	b.await(`document.getElementById("play").textContent === "Play"`)
-	// Back first: the election may be over by now, and then there is no next step.
+	// Step back first: the election may be over by now, and then there is no next step.
 	stepTo("\u0302", "0") // to the left
 	stepTo("\u0303", "1") // to the right
 	tabTo(`document.activeElement.matches(".member")`)
@@ -321,7 +320,8 @@ func TestKeyboard(t *testing.T) {
 	b.await(`document.getElementById("told").textContent !== ""`)
 }
 
-// TestFailure: what a failing run prints plays that run, and so does its trace. The lamp of what does not hold is red.
+// TestFailure: the output of a failing run replays that run, and so does its trace. The violated invariant's indicator
+// is red.
 func TestFailure(t *testing.T) {
 	b := open(t, 1280)
 	b.play("story=election")
@@ -348,7 +348,7 @@ func TestFailure(t *testing.T) {
 	b.await(`document.querySelector("#lamps .broken").innerText === "Vote Once"`)
 }
 
-// TestSmall: on a small screen nothing is wider than it, in either mode and with less motion.
+// TestSmall: nothing overflows a small screen, in either mode and with reduced motion.
 func TestSmall(t *testing.T) {
 	b := open(t, 360)
 	for _, mode := range []string{"light", "dark"} {

@@ -1,3 +1,3 @@
-// Package browser plays the playground in a real browser, and looks at a cluster there, as people do. It is a module of
-// its own, so that nobody else downloads what drives the browser.
+// Package browser tests the playground and the cluster console in a real browser, as a user would. It is a separate
+// module, so that users of Balsa do not download the browser driver.
 package browser

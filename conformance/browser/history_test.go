@@ -9,13 +9,13 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// hasRevisions is true if the open key lists just these.
+// hasRevisions is true if the open key lists exactly these revisions.
 func hasRevisions(list string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#key [aria-pressed]")].map((b) => b.innerText).join() === %q`,
 		list)
 }
 
-// TestHistory: a key's history goes on before its deletions, and has what happens between two looks of the page.
+// TestHistory: a key's history extends past its deletions, and includes changes made between two polls of the page.
 func TestHistory(t *testing.T) {
 	c := startCluster(t)
 	var held sync.Mutex
@@ -24,7 +24,7 @@ func TestHistory(t *testing.T) {
 		defer held.Unlock()
 		return answer
 	})
-	// change puts values, and deletes the key for each "-". The page gets no answer meanwhile.
+	// change puts values, and deletes the key for each "-". The page gets no response meanwhile.
 	change := func(values string) {
 		held.Lock()
 		defer held.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestHostileKeys: whatever users store is text to those who look at it.
+// TestHostileKeys: stored keys and values are always displayed as plain text.
 func TestHostileKeys(t *testing.T) {
 	c := startCluster(t)
 	bad := []string{
@@ -40,7 +40,7 @@ func TestHostileKeys(t *testing.T) {
 	}
 }
 
-// TestManyKeys: with 100,000 keys the page has no more than a page of them.
+// TestManyKeys: with 100,000 keys, the page lists only one page of them.
 func TestManyKeys(t *testing.T) {
 	c := startCluster(t)
 	c.fill(100_000)
@@ -60,7 +60,7 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// TestEditByKeyboard: without a mouse one can open a key, change it and see its history. Nobody's change is
+// TestEditByKeyboard: without a mouse, a user can open a key, change it and see its history. A concurrent change is not
 // overwritten.
 func TestEditByKeyboard(t *testing.T) {
 	c := startCluster(t)

@@ -19,7 +19,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// cluster is three members, each in a process of its own.
+// cluster is three members, each in its own process.
 type cluster struct {
 	t         *testing.T
 	addresses []string // for clients
@@ -54,7 +54,7 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 	return c
 }
 
-// call makes a call of etcd's over HTTP, and reports whether it has succeeded. Bytes become base64.
+// call makes an etcd API call over HTTP, and reports whether it succeeded. Bytes are encoded as base64.
 func (c *cluster) call(method string, request any) bool {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -76,7 +76,7 @@ func (c *cluster) put(key, value string) {
 	}
 }
 
-// fill puts so many keys.
+// fill puts n keys.
 func (c *cluster) fill(n int) {
 	for i := 0; i < n; {
 		var puts []any
@@ -91,7 +91,7 @@ func (c *cluster) fill(n int) {
 	}
 }
 
-// open opens the page of the first member. The page gets its answers after change.
+// open opens the first member's page, through a proxy that passes each response through change.
 func (c *cluster) open(width int64, change func(path string, answer []byte) []byte) *tab {
 	c.t.Helper()
 	to, err := url.Parse("http://" + c.addresses[0])
@@ -101,17 +101,17 @@ func (c *cluster) open(width int64, change func(path string, answer []byte) []by
 	calls := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(to)
-			r.Out.Header.Del("Origin") // the member would refuse another site's page
+			r.Out.Header.Del("Origin") // the member would reject a cross-origin request
 			r.Out.Header.Del("Sec-Fetch-Site")
 			r.Out.Header.Del("Accept-Encoding")
-			// The beginning of an answer closes its request's body. If that is still being read, a watch is cut off.
+			// Starting a response closes its request's body. If that is still being read, a watch is aborted.
 			if r.Out.Body != nil {
-				body, _ := io.ReadAll(r.Out.Body) // a part of it fails at the member
+				body, _ := io.ReadAll(r.Out.Body) // a partial body fails at the member
 				r.Out.Body = io.NopCloser(bytes.NewReader(body))
 			}
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if r.Request.URL.Path == "/v3/watch" { // it has no end
+			if r.Request.URL.Path == "/v3/watch" { // a watch response never ends
 				return nil
 			}
 			answer, err := io.ReadAll(r.Body)
@@ -130,7 +130,7 @@ func (c *cluster) open(width int64, change func(path string, answer []byte) []by
 
 func asItIs(_ string, answer []byte) []byte { return answer }
 
-// says is true if an element has these words.
+// says is true if an element contains this text.
 func says(id, words string) string {
 	return fmt.Sprintf(`Boolean(document.getElementById(%q)?.innerText.includes(%q))`, id, words)
 }

@@ -82,7 +82,7 @@ func TestLetters(t *testing.T) {
 	b.await(`document.querySelector(".message.entries")?.textContent === "append A"`)
 	b.await(`document.querySelector(".member.leader").ariaLabel.endsWith("A pending")`)
 
-	// The story is left before its B and C, and their letters go to other commands.
+	// The run diverges from the story before B and C, so those letters go to other commands.
 	b.drag(2.5 / 9)
 	b.await(logs + ` === "A,A,A"`)
 	b.press("Write a command")

@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// runUntil starts the program, and returns when it has printed something that matches.
+// runUntil starts the binary, and returns once its output matches pattern.
 func runUntil(t *testing.T, pattern string, args ...string) (p *proctest.Process, match string) {
 	t.Helper()
 	p = proctest.Start(t, exec.Command(proctest.Balsa(t), args...))
@@ -27,7 +27,7 @@ func runUntil(t *testing.T, pattern string, args ...string) (p *proctest.Process
 	return p, match
 }
 
-// TestRealIncident: a leader is killed, and the playground shows how the next one saw that.
+// TestRealIncident: a leader is killed, and the playground replays the incident from the next leader's recording.
 func TestRealIncident(t *testing.T) {
 	c := startCluster(t)
 	program := proctest.Balsa(t)
@@ -41,13 +41,13 @@ func TestRealIncident(t *testing.T) {
 	whoTells := func(words string) int {
 		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 			if i := slices.IndexFunc(files, func(file string) bool {
-				told, _ := exec.Command(program, "replay", file).Output() // it has no end yet
+				told, _ := exec.Command(program, "replay", file).Output() // the recording is still incomplete
 				return bytes.Contains(told, []byte(words))
 			}); i >= 0 {
 				return i
 			}
 		}
-		t.Fatalf("no recording tells %q", words)
+		t.Fatalf("no recording contains %q", words)
 		return 0
 	}
 	c.members[whoTells("leads in term")].Kill()

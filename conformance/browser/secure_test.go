@@ -41,7 +41,7 @@ func TestSecretAndUsers(t *testing.T) {
 	time.Sleep(1500 * time.Millisecond)
 	const asked = `String(performance.getEntriesByType("resource").filter((r) => r.name.includes("/v3/")).length)`
 	if n := b.text(asked); n != "1" {
-		t.Errorf("%s calls were refused while the page waited for a user: the audit log has each", n)
+		t.Errorf("%s calls were rejected while the page waited for a sign-in; each is in the audit log", n)
 	}
 	b.js(`document.getElementById("user").value = "ann"; document.getElementById("password").value = "pw"`)
 	b.press("Sign in")
@@ -64,13 +64,13 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(signedOut + ` && !(document.body.textContent + location).includes("app/")`)
 	b.await(`document.getElementById("sign-out").hidden`)
 
-	time.Sleep(time.Second) // the console hears of the last refusal
+	time.Sleep(time.Second) // lets the last rejection reach the browser's console
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.errors = slices.DeleteFunc(b.errors, func(e string) bool { return strings.Contains(e, "status of 40") })
 }
 
-// TestKeysThatLookAlike: blanks can be seen, and a key that never was is not called deleted.
+// TestKeysThatLookAlike: whitespace is visible, and a key that never existed is not shown as deleted.
 func TestKeysThatLookAlike(t *testing.T) {
 	c := startCluster(t)
 	b := c.open(1280, asItIs)

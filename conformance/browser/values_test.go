@@ -13,7 +13,7 @@ func protoField(number byte, content ...string) string {
 	return string(binary.AppendUvarint([]byte{number<<3 | 2}, uint64(len(all)))) + all
 }
 
-// TestValueFormats: formatting changes only whitespace, and malformed or huge values fall back to less of it.
+// TestValueFormats: formatting changes only whitespace, and malformed or huge values get less formatting.
 func TestValueFormats(t *testing.T) {
 	const stored = `{"z":18446744073709551615,"z":[1.0E3,{},"\u00e9<b>` + "\u202e" + `"]}`
 	const indented = `{

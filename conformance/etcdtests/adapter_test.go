@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// TestMain is the program "etcd" for etcd's tests, if that is the name by which it was started.
+// TestMain acts as the "etcd" binary for etcd's tests, if it was started under that name.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "etcd" {
 		os.Exit(runBalsa(filepath.Dir(os.Args[0]), os.Args[1:]))
@@ -23,9 +23,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// runBalsa runs the program balsa of a folder in the place of etcd, and returns its exit code.
+// runBalsa runs the balsa binary in the given directory in place of etcd, and returns its exit code.
 func runBalsa(folder string, args []string) int {
-	runtime.LockOSThread() // Balsa ends with the thread that has started it
+	runtime.LockOSThread() // Balsa is killed when the thread that started it exits
 	balsa := exec.Command(filepath.Join(folder, "balsa"), append([]string{"server"}, withCA(args)...)...)
 	balsa.Stdout, balsa.Stderr = os.Stdout, os.Stdout
 	balsa.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -44,8 +44,8 @@ func runBalsa(folder string, args []string) int {
 	return balsa.ProcessState.ExitCode()
 }
 
-// withCA names the CA that is beside the members' certificate, unless another one is named. One test names none, and
-// Balsa does not start without: see docs/operate/tls.md.
+// withCA adds the CA next to the members' certificate, unless args name one. One test names none, and Balsa does not
+// start without it: see docs/operate/tls.md.
 func withCA(args []string) []string {
 	i := slices.Index(args, "--peer-cert-file")
 	if i < 0 || slices.Contains(args, "--peer-trusted-ca-file") {

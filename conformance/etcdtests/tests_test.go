@@ -20,9 +20,9 @@ import (
 	_ "go.etcd.io/etcd/tests/v3/e2e"
 )
 
-// chosen are the tests of each of etcd's packages, without "Test".
+// chosen lists the tests to run from each of etcd's packages, without the prefix "Test".
 var chosen = map[string]string{
-	// With users of the cluster: passwords and JWT, ranges, leases, transactions, members.
+	// Authentication: passwords and JWT, ranges, leases, transactions, members.
 	"common": `AuthEnable AuthDisable AuthGracefulDisable AuthStatus AuthRoleUpdate AuthUserDeleteDuringOps
 		AuthRoleRevokeDuringOps AuthWriteKey AuthTxn AuthPrefixPerm AuthLeaseKeepAlive AuthRevokeWithDelete
 		AuthLeaseTimeToLiveExpired AuthLeaseGrantLeases AuthMemberAdd AuthCompact AuthLeaseLeases AuthMemberList
@@ -40,11 +40,11 @@ var chosen = map[string]string{
 		ConnectionMultiplexing`,
 }
 
-// slowMax is how many tests may be skipped because the machine is too slow for them.
+// slowMax is how many tests may be skipped because the host is too slow for them.
 const slowMax = 5
 
-// TestEtcds runs the chosen tests one after the other. Some have only 15 seconds for dozens of processes. So those that
-// fail are run with the real etcd, too, and if that fails as well, they say nothing of Balsa.
+// TestEtcds runs the chosen tests sequentially. Some allow only 15 seconds for dozens of processes. So a failed test is
+// rerun with the real etcd, and if it fails there too, it does not count against Balsa.
 func TestEtcds(t *testing.T) {
 	etcd, balsa, slow := t.TempDir(), t.TempDir(), 0
 	install(t, etcd, balsa)
@@ -68,8 +68,8 @@ func TestEtcds(t *testing.T) {
 	}
 }
 
-// install puts the programs into the folders in which etcd's tests look for them. In the second one, Balsa stands in
-// the place of etcd.
+// install puts the binaries into the directories in which etcd's tests look for them. In the second one, Balsa replaces
+// etcd.
 func install(t *testing.T, etcd, balsa string) {
 	t.Helper()
 	script := exec.Command("bash", filepath.Join("..", "build.sh"), "etcd-3.7", "etcdctl-3.7", "etcdutl-3.7")
@@ -103,7 +103,7 @@ func install(t *testing.T, etcd, balsa string) {
 // pack is a package of etcd's tests.
 type pack struct {
 	program string
-	source  string // the tests look for certificates beside it
+	source  string // the tests look for certificates next to it
 }
 
 func compile(t *testing.T, name string) pack {
@@ -121,13 +121,13 @@ func compile(t *testing.T, name string) pack {
 }
 
 const (
-	// patience is how long a test may take. On a machine that is not busy it takes a few seconds.
+	// patience is the timeout of one test. On an idle host a test takes a few seconds.
 	patience = 2 * time.Minute
-	// etcd's tests have so many ports for their members, from the first one on.
+	// The port range that etcd's tests use for their members.
 	firstPort, ports = 20000, 30
 )
 
-// run returns an error unless the test passes with the programs in the folder.
+// run returns an error unless the test passes with the binaries in the directory programs.
 func (p pack) run(t *testing.T, programs, test string) (said string, err error) {
 	t.Helper()
 	awaitPorts(t)
@@ -143,8 +143,8 @@ func (p pack) run(t *testing.T, programs, test string) (said string, err error) 
 	return "", nil
 }
 
-// awaitPorts waits until the members of the last test have gone, and fails if another program is at their ports: the
-// next test would talk to that.
+// awaitPorts waits until the previous test's members have exited. It fails if another process holds their ports,
+// because the next test would connect to that process.
 func awaitPorts(t *testing.T) {
 	t.Helper()
 	for port := firstPort; port < firstPort+ports; port++ {
@@ -161,7 +161,7 @@ func awaitPorts(t *testing.T) {
 	}
 }
 
-// shorten leaves out what etcd's tests log of processes, and most of a list of goroutines.
+// shorten removes the process logs from the output of etcd's tests, and most of a goroutine dump.
 func shorten(out string) string {
 	var lines []string
 	for line := range strings.Lines(out) {

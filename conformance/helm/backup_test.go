@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// This key pair protects nothing.
+// This key pair is only for tests.
 const (
 	ageRecipient = "age102d9cxsjswg932z9h4xrc7kv2vf4jusdcy47rsh3x7hgdnuws99q4mtx5h"
 	ageIdentity  = "AGE-SECRET-KEY-12PAS6QC5AW7MCKC0A9XUCQ8UT50HQU8C70VQ8X4NTA4YFZZTSTZQYAW5GE"
 )
 
-// testBackup grows a release with an encrypted archive, and then loses all its volumes.
+// testBackup scales up a release with an encrypted archive, and then loses all its volumes.
 func testBackup(t *testing.T, k *kubelet) {
 	k.kubectl("create", "secret", "generic", "age", "--from-literal=identity="+ageIdentity)
 	k.kubectl("create", "secret", "generic", "s3", "--from-literal=AWS_ACCESS_KEY_ID=id")

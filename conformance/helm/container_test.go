@@ -68,7 +68,7 @@ func (c container) probe(p httpProbe, ip string) error {
 	return fmt.Errorf("the container has no port %q", p.HTTPGet.Port)
 }
 
-// process returns the process for a command in a container. Like the kubelet, it reads ConfigMaps and Secrets anew.
+// process returns the process for a command in a container. Like the kubelet, it rereads ConfigMaps and Secrets.
 func (k *kubelet) process(ctx context.Context, p *pod, c container, argv []string) (*exec.Cmd, error) {
 	variables, err := k.variables(p, c)
 	if err != nil {

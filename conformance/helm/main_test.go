@@ -111,7 +111,7 @@ func writeFile(t *testing.T, name, text string) string {
 	return path
 }
 
-// ports moves etcd's ports, which a real etcd on this host may have on all addresses.
+// ports remaps etcd's default ports, on which a real etcd on this host may be listening on all addresses.
 var ports = strings.NewReplacer(":2379", ":24379", ":2380", ":24380", ":2381", ":24381")
 
 // reserveSubnet returns the first three bytes of loopback addresses that no other test uses.

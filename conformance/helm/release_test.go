@@ -62,7 +62,7 @@ func (k *kubelet) exec(i int, args ...string) (string, error) {
 	return string(out), err
 }
 
-// mustExec retries, because a member may be between two leaders.
+// mustExec retries, because the cluster may briefly have no leader.
 func (k *kubelet) mustExec(i int, args ...string) (out string) {
 	k.t.Helper()
 	await(k.t, "a command", func() (err error) {
@@ -176,7 +176,7 @@ func (a *application) acknowledged() []string {
 	return slices.Clone(a.acked)
 }
 
-// verify checks that the cluster has n voters, that it takes writes, and that each member has all acknowledged ones.
+// verify checks that the cluster has n voters, that it accepts writes, and that each member has all acknowledged ones.
 func (a *application) verify(k *kubelet, n int) {
 	k.t.Helper()
 	k.wantVoters(n)

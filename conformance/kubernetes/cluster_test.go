@@ -17,7 +17,7 @@ import (
 
 const (
 	members = 3
-	// patience is how long a test waits for something that takes a second on a machine that is not busy.
+	// patience is the timeout for something that takes a second on an idle host.
 	patience = 60 * time.Second
 )
 
@@ -27,7 +27,7 @@ var endpointsFlag = flag.String("endpoints", "",
 // endpoints are the members that the tests use.
 var endpoints []string
 
-// program is the binary of Balsa. It is empty with -endpoints.
+// program is the path of the balsa binary. It is empty with -endpoints.
 var program string
 
 func TestMain(m *testing.M) {
@@ -56,7 +56,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// startBalsa starts three members, each in a process of its own. stop ends those that run.
+// startBalsa starts three members, each in its own process. stop stops those that are running.
 func startBalsa(dir string) (stop func(), err error) {
 	if program, err = proctest.Binary(); err != nil {
 		return func() {}, err
@@ -93,7 +93,7 @@ func startBalsa(dir string) (stop func(), err error) {
 	return stop, err
 }
 
-// awaitAll waits until every member answers.
+// awaitAll waits until every member responds.
 func awaitAll() error {
 	for _, endpoint := range endpoints {
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
@@ -113,7 +113,7 @@ func awaitAll() error {
 		cancel()
 		client.Close()
 		if err != nil {
-			return fmt.Errorf("%s does not answer: %w", endpoint, err)
+			return fmt.Errorf("%s does not respond: %w", endpoint, err)
 		}
 	}
 	return nil

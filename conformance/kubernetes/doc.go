@@ -1,8 +1,8 @@
 // Package kubernetes runs the storage client of Kubernetes' API server against Balsa: package storage/etcd3 of
-// k8s.io/apiserver, unchanged. It runs the tests that Kubernetes has for every storage. The package has only
-// tests, and is a module of its own because that client has many requirements.
+// k8s.io/apiserver, unchanged. It runs Kubernetes' generic storage tests. The package has only tests, and is a separate
+// module because that client has many dependencies.
 //
 // It also runs controller-runtime's envtest on Balsa, with the kube-apiserver that ../tools.sh installs.
 //
-// With -endpoints the tests run at another cluster that speaks the etcd API, whose keys they delete.
+// With -endpoints the tests run against another cluster that serves the etcd API, and delete its keys.
 package kubernetes

@@ -24,7 +24,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// valuePrefix stands before every value that the tests of Kubernetes store.
+// valuePrefix is prepended to every value that Kubernetes' tests store.
 const valuePrefix = "test!"
 
 var (
@@ -46,10 +46,10 @@ type store struct {
 	requests        *storagetesting.KVRecorder
 	lists           *storagetesting.KubernetesRecorder
 	transformer     *changeable
-	prefix          string // before all its keys
+	prefix          string // prefix of all its keys
 }
 
-// stores counts the stores. Each has a prefix of its own, because some tests watch from the first revision.
+// stores counts the stores. Each has its own prefix, because some tests watch from the first revision.
 var stores int
 
 func newStore(t *testing.T) *store {
@@ -113,7 +113,7 @@ func (c *changeable) TransformToStorage(ctx context.Context, data []byte, of val
 	return c.current().TransformToStorage(ctx, data, of)
 }
 
-// UpdatePrefixTransformer lets the tests of Kubernetes damage what is stored.
+// UpdatePrefixTransformer lets Kubernetes' tests corrupt stored values.
 func (s *store) UpdatePrefixTransformer(modify storagetesting.PrefixTransformerModifier) func() {
 	changed := *s.transformer.current().(*storagetesting.PrefixTransformer)
 	return s.transformer.set(modify(&changed))

@@ -17,8 +17,8 @@ import (
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
 )
 
-// storeTests are the tests that Kubernetes has for every storage. They have the names that they have there, and
-// are called as its store for etcd calls them.
+// storeTests are Kubernetes' generic storage tests. They keep their original names, and are called as its etcd3 store's
+// tests call them.
 var storeTests = []struct {
 	name string
 	run  func(context.Context, *testing.T, *store)
@@ -121,13 +121,12 @@ var storeTests = []struct {
 	}},
 }
 
-// plain makes a test that needs nothing but a storage.
+// plain adapts a test that needs only a storage.Interface.
 func plain(test func(context.Context, *testing.T, storage.Interface)) func(context.Context, *testing.T, *store) {
 	return func(ctx context.Context, t *testing.T, s *store) { test(ctx, t, s) }
 }
 
-// TestStore runs all these tests twice: with lists that are read in pages, and with lists that are read as a
-// stream.
+// TestStore runs all these tests twice: with paginated lists, and with streamed lists.
 func TestStore(t *testing.T) {
 	etcdfeature.DefaultFeatureSupportChecker = etcdfeature.NewDefaultFeatureSupportChecker()
 	streams := uint64(0)
@@ -148,7 +147,7 @@ func TestStore(t *testing.T) {
 	}
 }
 
-// storedWell checks what is stored for an object.
+// storedWell checks an object's stored representation.
 func (s *store) storedWell(ctx context.Context, t *testing.T, key string) {
 	t.Helper()
 	r, err := s.client.KV.Get(ctx, s.prefix+key)
@@ -164,7 +163,7 @@ func (s *store) storedWell(ctx context.Context, t *testing.T, key string) {
 	}
 }
 
-// increaseRevision writes a key that is no pod.
+// increaseRevision writes a key that is not a pod.
 func (s *store) increaseRevision(ctx context.Context, t *testing.T) int64 {
 	t.Helper()
 	r, err := s.client.KV.Put(ctx, "other", "value")
@@ -174,7 +173,7 @@ func (s *store) increaseRevision(ctx context.Context, t *testing.T) int64 {
 	return r.Header.Revision
 }
 
-// compact compacts as API servers do among each other, and waits until the store has noticed it.
+// compact compacts using the protocol of the API servers, and waits until the store has noticed it.
 func (s *store) compact(ctx context.Context, t *testing.T, resourceVersion string) {
 	t.Helper()
 	revision, err := storage.APIObjectVersioner{}.ParseResourceVersion(resourceVersion)
@@ -197,5 +196,5 @@ func (s *store) compact(ctx context.Context, t *testing.T, resourceVersion strin
 	}
 }
 
-// anyCalls does not count the requests of the store: how many it makes is its own affair.
+// anyCalls accepts any number of requests from the store, which is an implementation detail.
 func anyCalls(*testing.T, uint64, uint64) {}
