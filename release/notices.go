@@ -69,7 +69,7 @@ func listPackages(root, system, arch string) (all []linkedPackage, err error) {
 // notices returns the texts of all licenses that cover the packages. A package without one is an error. vendored
 // are the license files of the web console's JavaScript libraries.
 func notices(linked []linkedPackage, goroot string, vendored []string) ([]byte, error) {
-	paths := map[string]string{} // by heading
+	paths := map[string]string{} // keyed by heading
 	for _, file := range vendored {
 		paths[strings.TrimSuffix(filepath.Base(file), ".LICENSE")+": LICENSE"] = file
 	}

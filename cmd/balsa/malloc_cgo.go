@@ -14,7 +14,8 @@ static void limitMalloc(void) {
 */
 import "C"
 
-// In a build with cgo, Pebble's blocks come from malloc. By default glibc has an arena for each thread, and stops
-// returning blocks of a size to the system after it has freed one of that size. With large values it then keeps tens of
-// megabytes that nobody uses and no limit counts. The number of arenas is fixed early, so this cannot wait for main.
+// In a build with cgo, Pebble's blocks come from malloc. By default glibc has one arena per thread, and once it has
+// freed a block of some size, it stops returning blocks of that size to the OS. With large values it then retains tens
+// of megabytes that are unused and that no limit counts. The number of arenas is fixed early, so this cannot wait for
+// main.
 func init() { C.limitMalloc() }

@@ -20,7 +20,7 @@ var movingTime = flag.Duration("moving", 0,
 // memberAddresses are the addresses of a member, host:port.
 type memberAddresses struct{ client, peer string }
 
-// moveTo gives a process other addresses, as a container has at each start. more are its flags about the cluster.
+// moveTo gives a process new addresses, as a container gets at each start. more are its cluster flags.
 func (c *processCluster) moveTo(t *testing.T, p *process, to memberAddresses, more ...string) {
 	t.Helper()
 	p.client, p.peer = to.client, "http://"+to.peer
@@ -33,7 +33,7 @@ func (c *processCluster) moveTo(t *testing.T, p *process, to memberAddresses, mo
 	c.reconnect(t, p)
 }
 
-// awaitListed waits until every member lists all members at the addresses where they are.
+// awaitListed waits until every member lists all members at their current addresses.
 func (c *processCluster) awaitListed(t *testing.T) {
 	t.Helper()
 	last := ""
@@ -42,7 +42,7 @@ func (c *processCluster) awaitListed(t *testing.T) {
 			t.Log(last)
 		}
 	}()
-	await(t, "every member to be listed where it is", func() bool {
+	await(t, "every member to be listed at its new address", func() bool {
 		return !slices.ContainsFunc(c.processes, func(asked *process) bool {
 			last = try(t, "", "members", "-w", "simple", "--endpoints", asked.client).out
 			return slices.ContainsFunc(c.processes,
@@ -56,7 +56,7 @@ var moves = []struct {
 	told  string
 	flags func(all []*process, p *process) []string
 }{
-	{"today's members", func(all []*process, p *process) []string {
+	{"the current members", func(all []*process, p *process) []string {
 		var initial []string
 		for _, o := range all {
 			initial = append(initial, o.name+"="+o.peer)
@@ -64,7 +64,7 @@ var moves = []struct {
 		return []string{"--initial-advertise-peer-urls", p.peer, "--initial-cluster", strings.Join(initial, ","),
 			"--initial-cluster-state", "existing"}
 	}},
-	{"today's addresses, under other names and another token", func(all []*process, p *process) []string {
+	{"the current addresses, under other names and another token", func(all []*process, p *process) []string {
 		var initial []string
 		for i, o := range all {
 			initial = append(initial, fmt.Sprintf("x%d=%s/", i, o.peer))
@@ -72,7 +72,7 @@ var moves = []struct {
 		return []string{"--name", "other", "--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token",
 			"another"}
 	}},
-	{"where clients are answered", func(all []*process, p *process) []string {
+	{"the client addresses", func(all []*process, p *process) []string {
 		var clients []string
 		for _, o := range all {
 			clients = append(clients, o.client)
@@ -81,15 +81,14 @@ var moves = []struct {
 	}},
 }
 
-// moveAll kills all members and starts them elsewhere: either at new addresses, or each at the address that
-// another one had.
-func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*process, p *process) []string) {
+// moveAll kills all members and restarts them at new addresses or, with rotate, each at another member's old address.
+func (c *processCluster) moveAll(t *testing.T, rotate bool, flags func(all []*process, p *process) []string) {
 	t.Helper()
 	var to []memberAddresses
 	for _, p := range c.processes {
 		p.Signal(os.Kill)
 		to = append(to, memberAddresses{p.client, strings.TrimPrefix(p.peer, "http://")})
-		if !round {
+		if !rotate {
 			to[len(to)-1] = memberAddresses{loopback.Address(t), loopback.Address(t)}
 		}
 	}
@@ -104,8 +103,8 @@ func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*pro
 	}
 }
 
-// TestProcessesMove: three members come back at other addresses again and again, all at once or one by one, while
-// clients write. No command is needed for it, and nothing is lost.
+// TestProcessesMove: three members repeatedly restart at other addresses, all at once or one by one, while clients
+// write. No operator command is needed, and no write is lost.
 func TestProcessesMove(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -115,24 +114,24 @@ func TestProcessesMove(t *testing.T) {
 	defer l.stop()
 	settle := func(what string) {
 		t.Helper()
-		begin := time.Now()
+		start := time.Now()
 		c.awaitReady(t)
 		c.awaitListed(t)
 		l.awaitMore(t, 50)
-		t.Logf("%s: all is well after %v", what, time.Since(begin))
+		t.Logf("%s: healthy after %v", what, time.Since(start))
 	}
 	settle("at the start")
-	for begin, first := time.Now(), true; first || time.Since(begin) < *movingTime; first = false {
+	for start, first := time.Now(), true; first || time.Since(start) < *movingTime; first = false {
 		for i, how := range moves {
 			c.moveAll(t, i == 1, how.flags)
-			settle("all have moved, and were told " + how.told)
+			settle("all moved, and were given " + how.told)
 		}
 		for _, i := range rand.Perm(3) {
 			p := c.processes[i]
 			p.Kill()
 			c.moveTo(t, p, memberAddresses{loopback.Address(t), loopback.Address(t)})
 			p.start(t)
-			settle(p.name + " has moved, and was told nothing")
+			settle(p.name + " moved without new cluster flags")
 		}
 	}
 	l.stop()

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// outcome is what a command has written and how it ended.
+// outcome is a command's output and exit code.
 type outcome struct {
 	out, err string
 	code     int
@@ -54,7 +54,7 @@ type devProcess struct {
 	ended       chan int
 }
 
-// startDev starts a cluster, and waits until it is ready. change may prepare the program.
+// startDev starts a cluster, and waits until it is ready. change, if not nil, modifies the App first.
 func startDev(t *testing.T, dir string, nodes int, change func(*cli.App), args ...string) *devProcess {
 	t.Helper()
 	d := &devProcess{t: t, port: freePorts(t, nodes), nodes: nodes, out: &proctest.Buffer{}, log: &proctest.Buffer{},
@@ -72,7 +72,7 @@ func startDev(t *testing.T, dir string, nodes int, change func(*cli.App), args .
 	await(t, "the cluster to be ready", func() bool {
 		select {
 		case code := <-d.ended:
-			t.Fatalf("dev ended with %d: %s", code, d.log)
+			t.Fatalf("dev exited with %d: %s", code, d.log)
 		default:
 		}
 		return strings.Contains(d.log.String(), "cluster is ready") || strings.Contains(d.out.String(), "Ctrl-C")

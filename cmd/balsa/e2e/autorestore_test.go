@@ -199,17 +199,17 @@ func TestAutoRestoreSoleMember(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive, "--store=memory")
-	founder := n.c.processes[0]
+	first := n.c.processes[0]
 	n.stopAndWipe("flushed at the stop")
 	n.expectFailure(cli.ExitFailure, "automatic restore failed", "--backup-url", filepath.Join(archive, "missing"))
-	n.restart(founder)
+	n.restart(first)
 	n.expect("flushed at the stop")
 
-	joiner := n.make("--join", founder.client, "--backup-url", archive)
+	joiner := n.make("--join", first.client, "--backup-url", archive)
 	n.start(joiner)
 	n.awaitVoters(2)
 	n.awaitArchived()
-	n.wipe(founder)
+	n.wipe(first)
 	n.expectFailure(cli.ExitReplaced, "another member has data")
 	joiner.Kill()
 	n.expectFailure(cli.ExitFailure, "members that --initial-cluster lacks")

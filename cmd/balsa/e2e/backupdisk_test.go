@@ -43,7 +43,7 @@ func smallStore(t *testing.T) *kv.Store {
 	return s
 }
 
-// alone is the only member of a cluster.
+// alone returns the configuration of a one-member cluster.
 func alone(dir string) balsa.Config {
 	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
@@ -101,7 +101,7 @@ func TestBackupOnDisk(t *testing.T) {
 		}
 		// The store can be closed also if nothing was restored.
 		if _, err := backup.Restore(alone(third), onDisk, o); !errors.Is(err, balsa.ErrFolderInUse) {
-			t.Errorf("into a folder in use: %v", err)
+			t.Errorf("restore into a data directory in use: %v", err)
 		}
 		closeStore(onDisk)
 	}
@@ -121,7 +121,7 @@ func TestEtcdFolderOnDisk(t *testing.T) {
 		dir := released.Unpack(t, packed)
 		_, want, err := backup.Read(dir, backup.Options{})
 		if err != nil || want.Entries < 2 {
-			t.Fatalf("%s: by way of memory it has %+v, %v", version, want, err)
+			t.Fatalf("%s: the memory store has %+v, %v", version, want, err)
 		}
 		store, got, err := backup.Read(dir, backup.Options{OpenDisk: open})
 		if err != nil || got != want {
@@ -138,7 +138,7 @@ func TestEtcdFolderOnDisk(t *testing.T) {
 	}
 }
 
-// failingDisk finds no keys.
+// failingDisk fails every key lookup.
 type failingDisk struct{ kv.Disk }
 
 var errDisk = errors.New("input/output error")
@@ -154,7 +154,8 @@ func (failingReader) Find(string, int64, bool) (kv.Stored, bool, error) {
 	return kv.Stored{}, false, errDisk
 }
 
-// TestLoadOnDiskFails: an error in the middle of a large etcd's keys is returned, and the call does not hang.
+// TestLoadOnDiskFails: a disk error in the middle of loading a large etcd database is returned, and the call does not
+// hang.
 func TestLoadOnDiskFails(t *testing.T) {
 	path, dir, ended := filepath.Join(t.TempDir(), "file"), t.TempDir(), make(chan error, 1)
 	r := smallStore(t).Revisions()
@@ -175,6 +176,6 @@ func TestLoadOnDiskFails(t *testing.T) {
 			t.Errorf("the error is %v", err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("the call does not end")
+		t.Fatal("the call hangs")
 	}
 }

@@ -27,7 +27,7 @@ func TestBench(t *testing.T) {
 	env := []string{"BALSA_ENDPOINTS=" + d.endpoints()}
 	for _, test := range []struct {
 		args string
-		want map[string]int64 // requests by operation; 0: some
+		want map[string]int64 // requests by operation; 0: any positive number
 	}{
 		{"put --total 120 --clients 8 --keys 10", map[string]int64{"put": 120}},
 		{"get --total 100 --keys 50 --prefix g/", map[string]int64{"get": 100}},
@@ -71,15 +71,15 @@ func TestBench(t *testing.T) {
 		!strings.Contains(got.out, "ResourceExhausted") {
 		t.Errorf("%+v", got)
 	}
-	began := time.Now()
+	start := time.Now()
 	if got := tryWith(t, env, "", "bench", "--rate", "100", "--total", "21"); got.code != cli.ExitOK ||
-		time.Since(began) < 200*time.Millisecond {
-		t.Errorf("21 requests at 100 a second took %v: %+v", time.Since(began), got)
+		time.Since(start) < 200*time.Millisecond {
+		t.Errorf("21 requests at 100 per second took %v: %+v", time.Since(start), got)
 	}
 	testBenchInterrupted(t, env)
 }
 
-// testBenchInterrupted: Ctrl-C ends a load that would last an hour, and what was measured until then is printed.
+// testBenchInterrupted: Ctrl-C stops a one-hour benchmark, and the results so far are printed.
 func testBenchInterrupted(t *testing.T, env []string) {
 	var out proctest.Buffer
 	a := clitest.NewApp(env)
@@ -88,7 +88,7 @@ func testBenchInterrupted(t *testing.T, env []string) {
 	defer cancel()
 	go func() { // with more writes than clients, at least one has completed
 		defer cancel()
-		for end := time.Now().Add(clitest.Timeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(clitest.Timeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 			got := tryWith(t, env, "", "get", "--prefix", "i/", "--count-only")
 			if n, err := strconv.Atoi(strings.TrimSpace(got.out)); err == nil && n > 2 {
 				return
@@ -122,7 +122,7 @@ func TestBenchTrace(t *testing.T) {
 	if r.Writes == 0 || r.Traced < r.Writes/2 || r.Clients != 3 || r.CommandBytes != bench.TraceCommand ||
 		share < 0.999 ||
 		share > 1.001 {
-		t.Errorf("%+v, the shares come to %v", r, share)
+		t.Errorf("%+v, the shares add up to %v", r, share)
 	}
 	for _, format := range []string{"simple", "table"} {
 		var w bytes.Buffer

@@ -88,7 +88,7 @@ func (e *rotation) put(conn *grpc.ClientConn, member int) {
 	e.written.Store(key, true)
 }
 
-// write writes until done, on one connection and on a new one each time.
+// write writes until done, both on a long-lived connection and on a new one each time.
 func (e *rotation) write(member int, done <-chan struct{}) {
 	lasting := e.dial(member)
 	defer lasting.Close()
@@ -122,7 +122,7 @@ func (e *rotation) watch(member int) (seen *sync.Map) {
 		for {
 			r, err := stream.Recv()
 			if err != nil {
-				return // the test finds out what is missing
+				return // the test reports the missing keys
 			}
 			for _, event := range r.Events {
 				seen.Store(string(event.Kv.Key), true)
@@ -132,7 +132,7 @@ func (e *rotation) watch(member int) (seen *sync.Map) {
 	return seen
 }
 
-// awaitServed waits until a member shows a certificate of the CA to new connections.
+// awaitServed waits until a member presents a certificate from the CA to new connections.
 func (e *rotation) awaitServed(member int, ca *certs.CA) {
 	e.t.Helper()
 	only := &clitest.PKI{T: e.t, Dir: e.t.TempDir(), CA: ca}
@@ -147,8 +147,8 @@ func (e *rotation) awaitServed(member int, ca *certs.CA) {
 	})
 }
 
-// TestProcessCertificates: the certificates, keys and CA of a cluster are exchanged, member by member, while clients
-// write and watch. No connection fails, and no write is lost.
+// TestProcessCertificates: a cluster's certificates, keys and CA are rotated, member by member, while clients write and
+// watch. No connection fails, and no write is lost.
 func TestProcessCertificates(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -163,7 +163,7 @@ func TestProcessCertificates(t *testing.T) {
 
 	old, next := e.client.CA, clitest.NewPKI(t).CA
 	all := append([]*clitest.PKI{e.client}, e.pkis[:]...)
-	for _, p := range all { // from now on both count
+	for _, p := range all { // from now on both CAs are trusted
 		p.Write("ca.crt", append(append([]byte(nil), old.Cert...), next.Cert...))
 		p.CA = next
 	}
@@ -173,7 +173,7 @@ func TestProcessCertificates(t *testing.T) {
 		whole.Issue("server")
 		for _, step := range []struct {
 			file  string
-			share int // a half is written first
+			share int // 2: write only half of the file
 		}{{"server.key", 1}, {"server.crt", 2}, {"server.crt", 1}} {
 			content, err := os.ReadFile(whole.Path(step.file))
 			if err != nil {
@@ -195,7 +195,7 @@ func TestProcessCertificates(t *testing.T) {
 	}
 	e.pkis[0].Write("server.key", ended.Key)
 	e.pkis[0].Write("server.crt", ended.Cert)
-	await(t, "the log to have the certificate that has ended", func() bool {
+	await(t, "the log to report the expired certificate", func() bool {
 		return strings.Contains(e.members[0].log.String(), "the certificate expired on")
 	})
 	time.Sleep(rereadTime / 4)
@@ -204,7 +204,7 @@ func TestProcessCertificates(t *testing.T) {
 
 	e.written.Range(func(key, _ any) bool {
 		for i := range seen {
-			await(t, fmt.Sprintf("%s to tell of %s", e.members[i].name, key), func() bool {
+			await(t, fmt.Sprintf("the watch on %s to report %s", e.members[i].name, key), func() bool {
 				_, ok := seen[i].Load(key)
 				return ok
 			})
@@ -213,7 +213,7 @@ func TestProcessCertificates(t *testing.T) {
 	})
 }
 
-// rereadTime is after how long a changed file is in use, if there are new connections.
+// rereadTime is the time after which new connections use a changed file.
 const rereadTime = 1500 * time.Millisecond
 
 func handshake(address string, files *certs.Files) error {

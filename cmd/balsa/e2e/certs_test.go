@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 )
 
-// TestCertsInit: certificates come from one CA, also later, only their owner can read the keys, and what is there
-// stays.
+// TestCertsInit: all certificates come from one CA, also in later runs. Only the owner can read the keys, and existing
+// files are kept.
 func TestCertsInit(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	path := func(name string) string { return filepath.Join(dir, name) }
@@ -66,7 +66,7 @@ func TestCertsInit(t *testing.T) {
 		}
 	}
 	if again, _ := certs.Read(path("n1.crt")); again[0].Equal(first[0]) {
-		t.Error("--overwrite has replaced nothing")
+		t.Error("--overwrite replaced nothing")
 	}
 	for _, wrong := range []string{"http://x:1", "../x", "ca", "x=a:1", "x=a b", ""} {
 		run(cli.ExitInput, wrong)
@@ -106,8 +106,7 @@ func TestCerts(t *testing.T) {
 	}
 }
 
-// TestClientTLS: a command reaches a server with TLS, however that is configured, and otherwise says what is
-// missing.
+// TestClientTLS: a command connects to a TLS server with any form of the settings, or reports what is missing.
 func TestClientTLS(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")

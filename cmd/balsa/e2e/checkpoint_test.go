@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// putLarge writes so many incompressible values of 1 MiB.
+// putLarge writes the given number of incompressible 1 MiB values.
 func (n *testCluster) putLarge(keys int, lease int64) {
 	n.t.Helper()
 	value, random := make([]byte, 1<<20), rand.NewChaCha8([32]byte{})

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
-// TestTranscripts runs commands against a cluster of one member, and shows all that they write.
+// TestTranscripts runs commands against a one-member cluster, and compares their whole output.
 func TestTranscripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		t.Parallel()
@@ -99,7 +99,7 @@ func deadAddress(t *testing.T) string {
 	return fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
 }
 
-// TestSilentServer: a server that says nothing costs the timeout, and no more.
+// TestSilentServer: an unresponsive server delays a command by no more than the timeout.
 func TestSilentServer(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

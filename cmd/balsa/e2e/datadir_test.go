@@ -55,15 +55,15 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 		want[key] = value
 	}
 	hash := hashKV(t, conn, 0)
-	folder := n.dataDir(p)
+	dir := n.dataDir(p)
 	p.Kill()
 
-	// found starts a server on a data directory restored from this one.
-	found := func(store string, more ...string) {
+	// startRestored starts a server on a data directory restored from this one.
+	startRestored := func(store string, more ...string) {
 		t.Helper()
 		made := n.make("--store", store)
 		made.args = append(made.args, "--initial-advertise-peer-urls", made.peer)
-		n.restore(made, folder, more...)
+		n.restore(made, dir, more...)
 		n.start(made)
 		made.awaitReady(t)
 		conn := n.c.conns[len(n.c.conns)-1]
@@ -77,18 +77,18 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	}
 	read := func(when string) {
 		t.Helper()
-		files := readFiles(t, folder)
-		if got := try(t, "", "folder", folder); got.code != cli.ExitOK ||
-			!strings.Contains(got.out, "The keys are in "+filepath.Join(folder, "store")) {
-			t.Fatalf("%s: the folder is %+v", when, got)
+		files := readFiles(t, dir)
+		if got := try(t, "", "folder", dir); got.code != cli.ExitOK ||
+			!strings.Contains(got.out, "The keys are in "+filepath.Join(dir, "store")) {
+			t.Fatalf("%s: balsa folder returns %+v", when, got)
 		}
-		if st := statusOf(t, folder); st.HashKV != hash.Hash || st.Leases != 1 || st.TotalKey != int64(len(want)) {
-			t.Errorf("%s: the folder has %+v, and the server had %+v", when, st, hash)
+		if st := statusOf(t, dir); st.HashKV != hash.Hash || st.Leases != 1 || st.TotalKey != int64(len(want)) {
+			t.Errorf("%s: the data directory has %+v, and the server had %+v", when, st, hash)
 		}
-		found("disk", "--bump-revision", "0")
-		found("memory")
-		if !maps.Equal(readFiles(t, folder), files) {
-			t.Errorf("%s: the folder has changed", when)
+		startRestored("disk", "--bump-revision", "0")
+		startRestored("memory")
+		if !maps.Equal(readFiles(t, dir), files) {
+			t.Errorf("%s: the data directory has changed", when)
 		}
 		clitest.NoTemporaryFiles(t, temporary)
 	}
@@ -102,14 +102,14 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	noError(t, p.Stop())
 	read("stopped")
 
-	if err := os.Rename(filepath.Join(folder, "store"), filepath.Join(n.dir, "away")); err != nil {
+	if err := os.Rename(filepath.Join(dir, "store"), filepath.Join(n.dir, "away")); err != nil {
 		t.Fatal(err)
 	}
-	if got := try(t, "", "snapshot", "status", folder); got.code != cli.ExitFailure ||
+	if got := try(t, "", "snapshot", "status", dir); got.code != cli.ExitFailure ||
 		!strings.Contains(got.err, "put that directory back") {
 		t.Errorf("without the keys: %+v", got)
 	}
-	if got := try(t, "", "folder", folder); !strings.Contains(got.out, "use another survivor") {
+	if got := try(t, "", "folder", dir); !strings.Contains(got.out, "use another survivor") {
 		t.Errorf("without the keys: %+v", got)
 	}
 }

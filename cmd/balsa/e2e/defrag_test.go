@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
-// TestDefrag: scripts that defragment etcd go on working, and read what they used to read.
+// TestDefrag: scripts that defragment etcd keep working, and get the same output.
 func TestDefrag(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
@@ -27,8 +27,7 @@ func TestDefrag(t *testing.T) {
 	}
 }
 
-// TestTooLarge: whichever limit a request exceeds, the user reads the same: how large it is, and how large it may
-// be.
+// TestTooLarge: whichever limit a request exceeds, the error is the same, and has the request's size and the limit.
 func TestTooLarge(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")

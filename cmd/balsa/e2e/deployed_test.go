@@ -22,7 +22,7 @@ type hosts map[string]string
 
 var urlInFile = regexp.MustCompile(`http://([^:,/\s]+):(\d+)`)
 
-// at returns the address that stands for a port of a host.
+// at returns the local address for a host's port.
 func (h hosts) at(t *testing.T, host, port string) string {
 	if net.ParseIP(host) == nil {
 		host, _, _ = strings.Cut(host, ".") // one host has a short name and a long one
@@ -92,7 +92,7 @@ func probed(m *process, path string) (int, string) {
 
 func awaitProbe(t *testing.T, m *process, path string, code int) {
 	t.Helper()
-	await(t, m.name+" to answer "+path, func() bool {
+	await(t, m.name+" to serve "+path, func() bool {
 		got, _ := probed(m, path)
 		return got == code
 	})
@@ -115,10 +115,10 @@ func TestDeployed(t *testing.T) {
 			for life, value := range []string{"first", "second"} {
 				here := hosts{}
 				all := []*process{here.start(t, launches[0], dir)}
-				// Wait for it. Otherwise the system would kill it before the others are there.
+				// The liveness probe must pass now, or the member would be killed before the others start.
 				awaitProbe(t, all[0], alive, http.StatusOK)
 				if code, text := probed(all[0], ready); code != http.StatusServiceUnavailable {
-					t.Errorf("alone it is ready: %d %s", code, text)
+					t.Errorf("it is ready without a quorum: %d %s", code, text)
 				}
 				all = append(all, here.start(t, launches[1], dir), here.start(t, launches[2], dir))
 				for _, m := range all {

@@ -85,7 +85,7 @@ Ctrl-C stops the cluster. The data is kept for the next run.
 		t.Errorf("exit code %d: %s", code, d.log)
 	}
 	if got := d.log.String(); got != "" {
-		t.Errorf("a person was shown: %s", got)
+		t.Errorf("unexpected output on a terminal: %s", got)
 	}
 
 	again := startDev(t, dir, 3, person) // on other ports, with the size found in the directory
@@ -177,7 +177,7 @@ func TestDevWrong(t *testing.T) {
 			if strings.HasPrefix(line, "Error: ") {
 				said += line
 			} else if !strings.HasPrefix(line, "ts=") {
-				t.Errorf("%v: more than a line: %s", test.args, line)
+				t.Errorf("%v: more than one line: %s", test.args, line)
 			}
 		}
 		if got.code != test.code || !strings.Contains(said, test.want) {
@@ -185,7 +185,7 @@ func TestDevWrong(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(base + "/new"); err == nil {
-		t.Error("a start that failed has made its folder")
+		t.Error("a failed start created its data directory")
 	}
 }
 
@@ -232,7 +232,7 @@ func TestStatusWithMemberDown(t *testing.T) {
 	}
 }
 
-// TestDevRemoved: if a member is removed, the others go on, then and at the next start.
+// TestDevRemoved: if a member is removed, the others keep running, and start without it the next time.
 func TestDevRemoved(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -241,7 +241,7 @@ func TestDevRemoved(t *testing.T) {
 	if got := try(t, "", "members", "remove", "n1", "--endpoints", d.endpoints()); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
-	await(t, "the end of n1", func() bool {
+	await(t, "n1 to stop", func() bool {
 		return d.out.String() == "Member n1 was removed. The others keep running.\n"
 	})
 	_, others, _ := strings.Cut(d.endpoints(), ",")
@@ -258,7 +258,8 @@ func TestDevRemoved(t *testing.T) {
 	}
 }
 
-// TestDevInterrupted: the first start ended when only one member had its data. The next one has all members.
+// TestDevInterrupted: the first start was interrupted when only one member had its data. The next start has all
+// members.
 func TestDevInterrupted(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

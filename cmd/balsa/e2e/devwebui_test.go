@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 )
 
-// TestDevPageWithTLS: the page shows the cluster only to those who can read the client's key, and users count there.
+// TestDevPageWithTLS: only those who can read the client's key can use the web console, and it enforces authentication.
 func TestDevPageWithTLS(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -34,12 +34,12 @@ func TestDevPageWithTLS(t *testing.T) {
 		r, _ := http.NewRequest("POST", page+"live/v3/"+call, strings.NewReader("{}"))
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Balsa-Page-Secret", secret)
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		if got, _ := io.ReadAll(answer.Body); !strings.Contains(string(got), want) {
+		defer response.Body.Close()
+		if got, _ := io.ReadAll(response.Body); !strings.Contains(string(got), want) {
 			t.Errorf("%s with %q: %s, want %q", call, secret, got, want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/pages"
 )
 
-// call matches how the pages call this program.
+// call matches an invocation of this program in the documentation.
 var call = regexp.MustCompile(`^(?:go run ./cmd/balsa|balsa) `)
 
 // TestPages: the commands in the documentation exist, with their flags and their number of arguments.
@@ -38,8 +38,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// checkTyped parses what follows the name of the program, as the program does, and runs nothing. It does not know
-// quotes.
+// checkTyped parses the arguments as the program does, but runs nothing. It does not handle quotes.
 func checkTyped(line string) error {
 	line, _, _ = strings.Cut(line, " #")
 	line, _, _ = strings.Cut(line, " <") // a redirection is not an argument

@@ -127,7 +127,7 @@ func (s *stopped) expectFiles(t *testing.T, before map[string]uint64, cause any)
 	for name := range all {
 		_, was := before[name]
 		if _, is := after[name]; was != is || before[name] != after[name] {
-			t.Errorf("%s was changed by a start that says: %v", name, cause)
+			t.Errorf("%s was changed by a start that failed with: %v", name, cause)
 		}
 	}
 }
@@ -253,7 +253,8 @@ func TestStartOnCorruptFilesDensely(t *testing.T) {
 	newStopped(t, false).sweep(t, 2)
 }
 
-// TestStartWithWrongSettings: also if the store is yet to be made of a snapshot, as after an upgrade from 0.1.0.
+// TestStartWithWrongSettings also covers a store that must first be built from a snapshot, as after an upgrade from
+// 0.1.0.
 func TestStartWithWrongSettings(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")

@@ -32,8 +32,8 @@ func (f *fakeServer) Watch(stream pb.Watch_WatchServer) error {
 		return err
 	}
 	f.asked <- r.GetCreateRequest().GetStartRevision()
-	answers, err := f.answers(r.GetCreateRequest())
-	for _, a := range answers {
+	responses, err := f.answers(r.GetCreateRequest())
+	for _, a := range responses {
 		if err := stream.Send(a); err != nil {
 			return err
 		}
@@ -53,8 +53,7 @@ func (f *fakeServer) start(t *testing.T) string {
 		t.Fatal(err)
 	}
 	f.asked = make(chan int64, 100)
-	// The server allows a client to ask for signs of life as often as it likes. Otherwise it would end the
-	// connection.
+	// Allow keepalive pings at any rate. Otherwise the server would close the connection.
 	g := grpc.NewServer(grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second,
 		PermitWithoutStream: true}))
 	pb.RegisterWatchServer(g, f)
@@ -76,8 +75,7 @@ func changed(revisions ...int64) *pb.WatchResponse {
 	return r
 }
 
-// TestWatchFailsOver: the next server is asked for the changes after those that the last one has sent, and
-// the user hears nothing of it.
+// TestWatchFailsOver: the watch resumes on the next server after the last event received, and prints no error.
 func TestWatchFailsOver(t *testing.T) {
 	t.Parallel()
 	gone := status.Error(codes.Unavailable, "gone")
@@ -86,16 +84,16 @@ func TestWatchFailsOver(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		rev   string
-		sent  []*pb.WatchResponse // before the first server ends
+		sent  []*pb.WatchResponse // before the first server fails
 		asked int64               // the revision that the second server is asked for
 		out   string
 	}{
-		{"nothing but the beginning", "0", []*pb.WatchResponse{created}, 21, ""},
-		{"nothing but the beginning in the past", "3", []*pb.WatchResponse{created}, 3, ""},
+		{"only created", "0", []*pb.WatchResponse{created}, 21, ""},
+		{"only created, at a past revision", "3", []*pb.WatchResponse{created}, 3, ""},
 		{"changes", "0", []*pb.WatchResponse{created, changed(21, 22)}, 23, "PUT\nk\n21\nPUT\nk\n22\n"},
-		{"changes of the past", "3", []*pb.WatchResponse{created, changed(4), changed(7)}, 8, "PUT\nk\n4\nPUT\nk\n7\n"},
+		{"past changes", "3", []*pb.WatchResponse{created, changed(4), changed(7)}, 8, "PUT\nk\n4\nPUT\nk\n7\n"},
 		{"progress", "3", []*pb.WatchResponse{created, {Header: at(30)}}, 31, "progress notify: 30\n"},
-		{"a beginning that is yet to come", "50", []*pb.WatchResponse{created, {Header: at(30)}}, 50,
+		{"a future start revision", "50", []*pb.WatchResponse{created, {Header: at(30)}}, 50,
 			"progress notify: 30\n"},
 	} {
 		first := &fakeServer{answers: func(*pb.WatchCreateRequest) ([]*pb.WatchResponse, error) {
@@ -106,7 +104,7 @@ func TestWatchFailsOver(t *testing.T) {
 		}}
 		got := try(t, "", "watch", "k", "--rev", test.rev, "--endpoints", first.start(t)+","+second.start(t))
 		if asked := <-second.asked; asked != test.asked {
-			t.Errorf("%s: the second server was asked for revision %d, and not %d", test.name, asked, test.asked)
+			t.Errorf("%s: the second server was asked for revision %d, want %d", test.name, asked, test.asked)
 		}
 		want := "Error: the start revision has been compacted: the oldest available revision is 99\n"
 		if got.out != test.out+"PUT\nk\n60\n" || got.err != want || got.code != cli.ExitCanceled {
@@ -123,16 +121,16 @@ func TestWatchNobodyServes(t *testing.T) {
 		!strings.Contains(got.err, "cannot reach "+dead) {
 		t.Errorf("%+v", got)
 	}
-	refuses := &fakeServer{answers: func(*pb.WatchCreateRequest) ([]*pb.WatchResponse, error) {
+	rejecting := &fakeServer{answers: func(*pb.WatchCreateRequest) ([]*pb.WatchResponse, error) {
 		return nil, status.Error(codes.PermissionDenied, "etcdserver: permission denied")
 	}}
-	if got := try(t, "", "watch", "k", "--endpoints", refuses.start(t)); got.code != cli.ExitFailure ||
+	if got := try(t, "", "watch", "k", "--endpoints", rejecting.start(t)); got.code != cli.ExitFailure ||
 		got.err != "Error: etcdserver: permission denied\n" {
 		t.Errorf("%+v", got)
 	}
 }
 
-// TestKeepAliveFailsOver: a lease is not lost because one server is silent, if another one can renew it.
+// TestKeepAliveFailsOver: a lease survives an unresponsive server, if another one can renew it.
 func TestKeepAliveFailsOver(t *testing.T) {
 	t.Parallel()
 	silent := &fakeServer{renew: func(stream pb.Lease_LeaseKeepAliveServer) error {
@@ -142,7 +140,7 @@ func TestKeepAliveFailsOver(t *testing.T) {
 	renewals := make(chan int64, 3)
 	renewals <- 1
 	renewals <- 1
-	renewals <- 0 // the lease has ended
+	renewals <- 0 // the lease has expired
 	other := &fakeServer{renew: func(stream pb.Lease_LeaseKeepAliveServer) error {
 		r, err := stream.Recv()
 		if err != nil {

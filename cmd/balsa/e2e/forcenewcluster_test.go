@@ -68,12 +68,12 @@ func TestProcessForceNewCluster(t *testing.T) {
 	}
 	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitInput ||
 		!strings.Contains(got.err, "is in use: stop its server first") {
-		t.Errorf("the folder of a server that runs: %+v", got)
+		t.Errorf("the data directory of a running server: %+v", got)
 	}
 	survivor.Kill()
 	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitOK ||
 		!strings.Contains(got.out, "The other members are") {
-		t.Errorf("the survivor's folder: %+v", got)
+		t.Errorf("the survivor's data directory: %+v", got)
 	}
 	var before, after snapshot.DataDirJSON
 	read := func(to *snapshot.DataDirJSON) {
@@ -87,7 +87,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 
 	survivor.restart(t, "--force-new-cluster")
 	if got := strings.Count(survivor.at(t, "get", "key", "--prefix"), "of before"); got != 20 {
-		t.Errorf("%d of 20 keys are there", got)
+		t.Errorf("%d of 20 keys exist", got)
 	}
 	survivor.at(t, "put", "key", "of after")
 	for range 2 {
@@ -107,7 +107,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 	if got := survivor.at(t, "get", "key", "-w", "simple"); got != "key\nof after\n" {
 		t.Errorf("the new cluster has %q", got)
 	}
-	await(t, "the old member to be told", func() bool {
+	await(t, "the old member to be notified", func() bool {
 		return strings.Contains(away.log.String(), "was forced into a new cluster")
 	})
 
@@ -115,7 +115,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 	read(&after)
 	if after.Cluster == before.Cluster || len(after.FormerClusters) != 1 || after.FormerClusters[0] != before.Cluster ||
 		len(after.Members) != 3 {
-		t.Errorf("the folder was %+v and is %+v", before, after)
+		t.Errorf("the data directory was %+v and is %+v", before, after)
 	}
 	survivor.start(t)
 }

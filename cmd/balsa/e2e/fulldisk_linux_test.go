@@ -25,7 +25,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// inNamespace is the variable that tells a test that it runs in a namespace of its own.
+// inNamespace is the environment variable that is set when a test runs in its own mount namespace.
 const inNamespace = "BALSA_TEST_IN_NAMESPACE"
 
 // ownMounts reruns the test in a private mount namespace, which needs no privileges. It reports whether this is that
@@ -64,21 +64,21 @@ func ownMounts(t *testing.T) bool {
 }
 
 // smallDisk mounts an empty file system of size MiB.
-func smallDisk(t *testing.T, folder string, size int) {
+func smallDisk(t *testing.T, dir string, size int) {
 	t.Helper()
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, fmt.Sprintf("size=%dm", size)); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", size)); err != nil {
 		t.Skipf("this system mounts no file system in a namespace: %v", err)
 	}
-	t.Cleanup(func() { syscall.Unmount(folder, syscall.MNT_DETACH) })
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 }
 
 // fillDisk writes a file until the disk is full. The function that it returns removes the file.
-func fillDisk(t *testing.T, folder string) (empty func()) {
+func fillDisk(t *testing.T, dir string) (empty func()) {
 	t.Helper()
-	f, err := os.Create(filepath.Join(folder, "filler"))
+	f, err := os.Create(filepath.Join(dir, "filler"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,17 +141,17 @@ func TestFullDisk(t *testing.T) {
 	defer l.stop()
 	l.awaitMore(t, 500)
 
-	// Something else fills the disk, of the leader. The member leaves, and the others go on.
+	// Another program fills the leader's disk. The member stops, and the others continue.
 	c.say(t, cli.ExitOK, "m2", "move-leader", m.name)
 	empty := fillDisk(t, small)
-	await(t, "the member to wait for room", func() bool {
+	await(t, "the member to wait for free space", func() bool {
 		return strings.Contains(m.answer("/readyz"), "the disk is full: ")
 	})
 	l.awaitMore(t, 500)
 	c.say(t, cli.ExitFailure, "m2 is unreachable: the disk is full", "status", "-w", "text")
 	c.patient(t).first("space", "the disk is full", "m2")
 	if got := m.answer("/livez"); got != "ok\n" {
-		t.Errorf("whoever asks whether the process lives is answered %s", got)
+		t.Errorf("/livez returns %s", got)
 	}
 	empty()
 	await(t, "the member to come back", func() bool { return m.answer("/readyz") == "ok\n" })
@@ -159,7 +159,7 @@ func TestFullDisk(t *testing.T) {
 
 	// The clients themselves fill it. No member stops, and deletes and a compaction free space.
 	value := make([]byte, 1<<20)
-	rand.Read(value) // other bytes would be compressed
+	rand.Read(value) // random bytes are incompressible
 	put := func(i int) error {
 		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 		defer cancel()
@@ -192,13 +192,14 @@ func TestFullDisk(t *testing.T) {
 	c.verify(t, l.acked)
 	for _, p := range c.processes {
 		if err := p.Cmd.Process.Signal(syscall.Signal(0)); err != nil {
-			t.Errorf("%s has ended: %v", p.name, err)
+			t.Errorf("%s has exited: %v", p.name, err)
 		}
 	}
 }
 
-// TestFullLogs: all members share one disk, which something else has filled. None can leave, so deletes continue until
-// the WALs run out of space. Then the members wait, and come back with every acknowledged write.
+// TestFullLogs: all members share one disk, which another program has filled. None can stop without losing the quorum,
+// so deletes continue until the WALs run out of space. Then the members wait, and come back with every acknowledged
+// write.
 func TestFullLogs(t *testing.T) {
 	long.Test(t)
 	if !ownMounts(t) {
@@ -237,7 +238,7 @@ func TestFullLogs(t *testing.T) {
 		if err == nil && n != 1 {
 			t.Errorf("%s was acknowledged, and a delete finds %d keys", key, n)
 		}
-		// There is no such key. But its name is in the log.
+		// The key does not exist, but its name takes space in the log.
 		if _, err := remove(i, strings.Repeat("long", 1<<18)); err != nil && waiting() > 1 {
 			break
 		}

@@ -62,7 +62,7 @@ func TestLocks(t *testing.T) {
 		var waiting []*session
 		for i := range 2 {
 			waiting = append(waiting, startSession(t, d, "lock", "way"))
-			await(t, "a place in the queue", func() bool { return len(d.keys("way/")) == i+2 })
+			await(t, "a new key in the queue", func() bool { return len(d.keys("way/")) == i+2 })
 		}
 		waiting[0].interrupt()
 		if code := waiting[0].end(t); code != cli.ExitFailure || !strings.Contains(waiting[0].err.String(),
@@ -92,8 +92,8 @@ func TestLocks(t *testing.T) {
 		first.interrupt()
 		await(t, "the second leader", func() bool { return strings.HasSuffix(listens.out.String(), "\nb\n") })
 		await(t, "its word", func() bool { return second.out.String() != "" })
-		if told := first.out.String() + second.out.String(); told != listens.out.String() {
-			t.Errorf("leaders: %q, heard of: %q", told, listens.out)
+		if elected := first.out.String() + second.out.String(); elected != listens.out.String() {
+			t.Errorf("leaders: %q, observed: %q", elected, listens.out)
 		}
 		listens.interrupt()
 		if code := listens.end(t); code != cli.ExitOK || listens.err.String() != "" {
@@ -108,7 +108,7 @@ func TestLocks(t *testing.T) {
 	})
 }
 
-// TestLockLost: a command does not go on once others may have its lock.
+// TestLockLost: a command is stopped once another client may have acquired its lock.
 func TestLockLost(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -117,9 +117,9 @@ func TestLockLost(t *testing.T) {
 		"echo begun; exec sleep 60")
 	await(t, "the command to run", func() bool { return s.out.String() == "begun\n" })
 	d.stop()
-	begin := time.Now()
+	start := time.Now()
 	if code := s.end(t); code != cli.ExitFailure || !strings.Contains(s.err.String(), "the lock is lost") ||
-		time.Since(begin) > 20*time.Second {
-		t.Errorf("after %v code %d: %s", time.Since(begin), code, s.err)
+		time.Since(start) > 20*time.Second {
+		t.Errorf("after %v code %d: %s", time.Since(start), code, s.err)
 	}
 }

@@ -25,10 +25,10 @@ type resource struct {
 	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
-		// Of a Service.
+		// Service fields.
 		ClusterIP                string `yaml:"clusterIP"`
 		PublishNotReadyAddresses bool   `yaml:"publishNotReadyAddresses"`
-		// Of a StatefulSet.
+		// StatefulSet fields.
 		ServiceName string `yaml:"serviceName"`
 		Replicas    int
 		Ordinals    struct{ Start int }
@@ -153,13 +153,13 @@ func (p *pods) start(program string, i int) *proctest.Process {
 	return proctest.Start(p.t, exec.Command(program, args...))
 }
 
-// awaitReady asks as the readiness probe does.
+// awaitReady polls the readiness probe.
 func (p *pods) awaitReady(i int) {
 	p.t.Helper()
 	probe := p.set.Spec.Template.Spec.Containers[0].ReadinessProbe.HTTPGet
 	url := "http://" + p.at(p.name(i), probe.Port) + probe.Path
 	last := error(nil)
-	for began := time.Now(); time.Since(began) < 2*clitest.Timeout; time.Sleep(20 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < 2*clitest.Timeout; time.Sleep(20 * time.Millisecond) {
 		r, err := http.Get(url)
 		if last = err; err != nil {
 			continue
@@ -200,7 +200,7 @@ func TestCounterManifest(t *testing.T) {
 	late := time.AfterFunc(grace, running[0].Kill)
 	defer late.Stop()
 	if err := running[0].Stop(); err != nil {
-		t.Errorf("a pod that is told to end: %v", err)
+		t.Errorf("a pod that got SIGTERM: %v", err)
 	}
 	p.awaitReady(1)
 }

@@ -82,7 +82,7 @@ func expectWithin(t *testing.T, p *process, limit int64) {
 	t.Helper()
 	peak := statusBytes(t, p, "VmHWM:")
 	if t.Logf("%s: a peak of %d MiB", p.name, peak>>20); peak > limit {
-		t.Errorf("%s has had %d MiB of %d", p.name, peak>>20, limit>>20)
+		t.Errorf("%s peaked at %d MiB; the limit is %d", p.name, peak>>20, limit>>20)
 	}
 	await(t, p.name+" to hold nothing", func() bool {
 		return strings.Contains(scrape(t, p), "\nbalsa_memory_held_bytes 0\n")
@@ -106,7 +106,7 @@ func unexpected(err error) string {
 	return ""
 }
 
-// statusBytes returns a figure of the memory of a process.
+// statusBytes returns a memory field of /proc/PID/status, in bytes.
 func statusBytes(t *testing.T, p *process, name string) (bytes int64) {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))

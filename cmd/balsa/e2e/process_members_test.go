@@ -23,7 +23,7 @@ import (
 
 var membersSeed = flag.Uint64("members-seed", 1, "the seed of TestProcessMembers")
 
-// testCluster makes the servers of one cluster.
+// testCluster creates the servers of one cluster.
 type testCluster struct {
 	t    *testing.T
 	c    *processCluster
@@ -38,7 +38,7 @@ func newTestCluster(t *testing.T, servers int) *testCluster {
 	return n
 }
 
-// make makes a server, and does not start it.
+// make creates a server without starting it.
 func (n *testCluster) make(more ...string) *process {
 	n.t.Helper()
 	i := n.made
@@ -113,7 +113,7 @@ func (n *testCluster) awaitVoters(voters int) {
 	})
 }
 
-// drop waits until a process has ended because its member was removed, and forgets it.
+// drop waits until a process has exited because its member was removed, and forgets it.
 func (n *testCluster) drop(p *process) {
 	n.t.Helper()
 	n.c.mu.Lock()
@@ -127,11 +127,11 @@ func (n *testCluster) drop(p *process) {
 	}
 	n.c.mu.Unlock()
 	if code := p.ExitCode(); code != cli.ExitRemoved {
-		n.t.Errorf("%s was removed and ended with %d:\n%s", p.name, code, p.log)
+		n.t.Errorf("%s was removed and exited with %d:\n%s", p.name, code, p.log)
 	}
 }
 
-// end starts the process, waits for its end, and returns the exit code.
+// end starts the process, waits for it to exit, and returns the exit code.
 func (p *process) end(t *testing.T) int {
 	t.Helper()
 	p.start(t)
@@ -165,7 +165,7 @@ func TestProcessMembers(t *testing.T) {
 	killOne()
 	n.awaitVoters(2)
 
-	// This is the way that etcd's runbook describes.
+	// This follows etcd's runbook.
 	third := n.make()
 	n.do("members", "add", third.peer)
 	var initial []string
@@ -220,7 +220,7 @@ func TestProcessJoin(t *testing.T) {
 	third := n.make("--join", second.client)
 	if out := n.do("members", "add", "--learner", third.peer); !strings.Contains(out, "--join http://") ||
 		!strings.Contains(out, third.peer) {
-		t.Errorf("what it says to do next: %s", out)
+		t.Errorf("wrong next steps: %s", out)
 	}
 	n.start(third)
 	third.awaitReady(t)
@@ -248,7 +248,7 @@ func TestProcessJoin(t *testing.T) {
 	n.drop(third)
 	if code := third.end(t); code != cli.ExitRemoved ||
 		!strings.Contains(third.log.String(), "was removed from the cluster") {
-		t.Errorf("removed and started again it ended with %d: %s", code, third.log)
+		t.Errorf("after its removal, a restart exited with %d: %s", code, third.log)
 	}
 }
 
@@ -260,11 +260,11 @@ func (n *testCluster) loseDataDir(p *process) {
 		t.Fatal(err)
 	}
 	if code := p.end(t); code != cli.ExitReplaced {
-		t.Fatalf("without its folder it ended with %d: %s", code, p.log)
+		t.Fatalf("without its data directory it exited with %d: %s", code, p.log)
 	}
 	said := regexp.MustCompile(`(?m)^  balsa (members replace .*)$`).FindStringSubmatch(p.log.String())
 	if said == nil {
-		t.Fatalf("it does not say what to do: %s", p.log)
+		t.Fatalf("the error has no advice: %s", p.log)
 	}
 	if got := try(t, "", strings.Fields(said[1])...); got.code != cli.ExitOK {
 		t.Fatalf("%s: %+v", said[1], got)
@@ -286,7 +286,7 @@ func (n *testCluster) useForeignDataDir(p *process) {
 	p.args = append(args[:4:4], other.dataDir(alone))
 	p.args = append(p.args, args[5:]...)
 	if code := p.end(t); code != cli.ExitInput || !strings.Contains(p.log.String(), "belongs to cluster") {
-		t.Errorf("with a folder of another cluster it ended with %d: %s", code, p.log)
+		t.Errorf("with another cluster's data directory it exited with %d: %s", code, p.log)
 	}
 	p.args = args
 	p.start(t)
@@ -311,10 +311,10 @@ func TestProcessAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.log.String(), "members replace") {
-		t.Errorf("without its folder it ended with %d: %s", code, first.log)
+		t.Errorf("without its data directory it exited with %d: %s", code, first.log)
 	}
 	if _, err := os.Stat(n.dataDir(first)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it has made a folder: %v", err)
+		t.Errorf("it created a data directory: %v", err)
 	}
 }
 
@@ -331,23 +331,23 @@ func TestProcessLost(t *testing.T) {
 	}
 	first, last := c.processes[0], c.processes[2]
 	last.Kill()
-	folder := last.args[4]
-	if err := os.Rename(folder, folder+".away"); err != nil {
+	dir := last.args[4]
+	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
 	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.log.String(), "balsa members replace ") {
-		t.Errorf("without its folder it ended with %d: %s", code, last.log)
+		t.Errorf("without its data directory it exited with %d: %s", code, last.log)
 	}
-	if _, err := os.Stat(folder); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it has made a folder: %v", err)
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("it created a data directory: %v", err)
 	}
 	beside := *last
 	beside.args = append(append([]string{}, last.args...), "--initial-cluster-token", "another")
 	if code := beside.end(t); code != cli.ExitInput ||
 		!strings.Contains(beside.log.String(), "these settings bootstrap a different one") {
-		t.Errorf("beginning another cluster it ended with %d: %s", code, beside.log)
+		t.Errorf("bootstrapping another cluster, it exited with %d: %s", code, beside.log)
 	}
-	if err := os.Rename(folder+".away", folder); err != nil {
+	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
 	last.start(t)
@@ -361,13 +361,13 @@ func TestProcessLost(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 	}
-	// The first time the server hears of its removal, and then it finds out by itself.
+	// The first time the server is notified of its removal. The second time it finds out by itself.
 	for _, again := range []bool{false, true} {
 		if again {
 			last.start(t)
 		}
 		if code := last.ExitCode(); code != cli.ExitRemoved {
-			t.Errorf("removed, it ended with %d: %s", code, last.log)
+			t.Errorf("after its removal it exited with %d: %s", code, last.log)
 		}
 	}
 }

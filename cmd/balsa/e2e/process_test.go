@@ -81,7 +81,7 @@ func TestMain(m *testing.M) {
 		os.Exit(root.Main(cli.DevVersion))
 	}
 	debug.SetGCPercent(400)      // the live heap is small, and each command builds the whole command tree
-	os.Unsetenv("NOTIFY_SOCKET") // if a service manager has started the tests, it must hear nothing of their servers
+	os.Unsetenv("NOTIFY_SOCKET") // if systemd started the tests, their servers must not notify it
 	long.Overlap()
 	defer proctest.Cleanup()
 	m.Run()
@@ -182,7 +182,7 @@ func (c *processCluster) awaitReady(t *testing.T) {
 	}
 }
 
-// leader returns the number of the leader, once all members agree on it.
+// leader returns the leader's position in c.processes, once all members agree on it.
 func (c *processCluster) leader(t *testing.T) (leader int) {
 	t.Helper()
 	await(t, "members to agree on a leader", func() bool {
@@ -212,7 +212,7 @@ type load struct {
 
 	mu    sync.Mutex
 	acked map[string]string
-	// first is when a write was acknowledged that had started after the last mark.
+	// first is when the first write that started after mark was acknowledged.
 	mark, first time.Time
 	failed      map[string]int // by error
 }
@@ -257,7 +257,7 @@ func startLoad(c *processCluster, writers int) *load {
 // reports whether the write was acknowledged.
 func (l *load) put(member int, key string) bool {
 	value := key + strings.Repeat("-", 200)
-	begin := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	_, err := pb.NewKVClient(l.cluster.conn(member)).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
@@ -268,14 +268,14 @@ func (l *load) put(member int, key string) bool {
 		return false
 	}
 	l.acked[key] = value
-	if l.first.IsZero() && begin.After(l.mark) {
+	if l.first.IsZero() && start.After(l.mark) {
 		l.first = time.Now()
 	}
 	return true
 }
 
-// from sets a mark, and returns a function. That waits until a write is acknowledged that has started since, and
-// returns how long after the mark this was.
+// from sets the mark. The returned function waits until a write that started after the mark is acknowledged, and
+// returns the time from the mark until then.
 func (l *load) from(t *testing.T) func() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -305,7 +305,7 @@ func (l *load) awaitMore(t *testing.T, n int) {
 	await(t, "writes", func() bool { return l.count() >= target })
 }
 
-// soon tries several times. It fails the test if writes never resume within resumeMax.
+// soon repeats a failover up to resumeTries times, and fails the test if writes never resume within resumeMax.
 func (l *load) soon(t *testing.T, after string, try func() time.Duration) {
 	t.Helper()
 	for tries := 1; ; tries++ {
@@ -334,7 +334,7 @@ func TestProcesses(t *testing.T) {
 	l.soon(t, "the leader was killed", func() time.Duration {
 		victim := c.processes[c.leader(t)]
 		victim.Kill()
-		resumed := l.from(t) // only from here on: before, a write that the old leader has taken would count
+		resumed := l.from(t) // not earlier, or a write that the old leader accepted would count
 		took := resumed()
 		l.awaitMore(t, 500)
 		victim.start(t)
@@ -388,7 +388,7 @@ func (c *processCluster) verify(t *testing.T, acked map[string]string) {
 		got, ok := want[key]
 		if !ok || !strings.HasSuffix(got, " "+acked[key]) {
 			if lost++; lost <= 5 {
-				t.Errorf("acknowledged and lost: %s, there is %q", key, got)
+				t.Errorf("the acknowledged write %s is lost: got %q", key, got)
 			}
 		}
 	}
@@ -426,12 +426,12 @@ func TestProcessStops(t *testing.T) {
 			!strings.Contains(said.String(), "is in use by another process") {
 			t.Errorf("a second server: %v %s", err, &said)
 		}
-		begin := time.Now()
+		start := time.Now()
 		p.Signal(signal)
 		if err := p.Wait(); err != nil {
 			t.Errorf("%v: %v\n%s", signal, err, p.log)
 		}
-		if took := time.Since(begin); took <= 2*time.Second {
+		if took := time.Since(start); took <= 2*time.Second {
 			signals, tries = signals[1:], 0
 			// The host may have stalled, but not every time.
 		} else if t.Logf("%v: took %v", signal, took); tries == 4 {

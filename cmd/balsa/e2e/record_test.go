@@ -32,33 +32,33 @@ func TestRecordALeadersDeath(t *testing.T) {
 		a.Stdout = out
 		args := []string{"record", file(i), "--endpoints", p.client, fmt.Sprint("--no-values=", i == 0)}
 		go func() { ended <- root.Run(t.Context(), a, args) }()
-		await(t, "the recording to begin", func() bool { return strings.Contains(out.String(), "Ctrl-C") })
+		await(t, "the recording to start", func() bool { return strings.Contains(out.String(), "Ctrl-C") })
 	}
 	l := startLoad(c, 2)
 	defer l.wait.Wait()
 	defer l.stop()
-	awaitTold := func(words string, of ...int) {
+	awaitReplayed := func(words string, members ...int) {
 		await(t, words, func() bool {
-			told := ""
-			for _, i := range of {
-				told += try(t, "", "replay", file(i), "--steps").out // of a file that is being written
+			output := ""
+			for _, i := range members {
+				output += try(t, "", "replay", file(i), "--steps").out // the file is still being written
 			}
-			return strings.Contains(told, words)
+			return strings.Contains(output, words)
 		})
 	}
-	awaitTold(`put "writer/`, 1)
-	awaitTold(`put "writer/`, 2)
+	awaitReplayed(`put "writer/`, 1)
+	awaitReplayed(`put "writer/`, 2)
 	leader := c.leader(t)
 	c.processes[leader].Kill()
 	l.awaitMore(t, 20)
 	l.stop()
-	awaitTold("It has the votes of a quorum", (leader+1)%3, (leader+2)%3)
+	awaitReplayed("It has the votes of a quorum", (leader+1)%3, (leader+2)%3)
 	for _, p := range c.processes {
 		p.Kill()
 	}
 	for range c.processes {
 		if code := <-ended; code != cli.ExitOK {
-			t.Errorf("a recorder ends with %d", code)
+			t.Errorf("a recorder exited with %d", code)
 		}
 	}
 	for i := range c.processes {

@@ -54,7 +54,7 @@ func TestRecover(t *testing.T) {
 	}
 	for _, p := range old {
 		if code := p.ExitCode(); code != cli.ExitRemoved {
-			t.Fatalf("%s returned, and ended with %d:\n%s", p.name, code, p.log)
+			t.Fatalf("%s returned, and exited with %d:\n%s", p.name, code, p.log)
 		}
 	}
 	survivor.Kill()

@@ -108,7 +108,7 @@ func TestReleasedSettings(t *testing.T) {
 	}
 	t.Parallel()
 	const wrong = "ftp://nowhere"
-	dir, refused := t.TempDir(), etcdDataDir(t)
+	dir, etcdDir := t.TempDir(), etcdDataDir(t)
 	environ, file := []string{"BALSA_CONFIG_FILE=" + filepath.Join(dir, "balsa.yml")}, ""
 	key, err := age.GenerateX25519Identity()
 	noError(t, err)
@@ -121,8 +121,8 @@ func TestReleasedSettings(t *testing.T) {
 		variable := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 		isText := slices.Contains(textSettings, flag)
 		if !isText {
-			said := tryWith(t, nil, "", "server", "--data-dir", refused, "--"+flag+"="+wrong).err
-			isText = !strings.Contains(said, wrong) && !strings.Contains(said, "is not supported") // it has no meaning
+			text := tryWith(t, nil, "", "server", "--data-dir", etcdDir, "--"+flag+"="+wrong).err
+			isText = !strings.Contains(text, wrong) && !strings.Contains(text, "is not supported") // it has no meaning
 		}
 		if isText {
 			text := cmp.Or(valid[flag], "text")
@@ -142,7 +142,7 @@ func TestReleasedSettings(t *testing.T) {
 			{"ETCD_" + variable + "=" + wrong, "ETCD_" + variable},
 			{"ETCD_CONFIG_FILE=" + one, flag},
 		} {
-			got := tryWith(t, []string{test.environ}, "", "server", "--data-dir", refused)
+			got := tryWith(t, []string{test.environ}, "", "server", "--data-dir", etcdDir)
 			if got.code != cli.ExitInput || !strings.Contains(got.err, test.named) {
 				t.Errorf("%s is not read: %+v", test.environ, got)
 			}

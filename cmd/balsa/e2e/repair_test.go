@@ -149,13 +149,13 @@ func (c *repairCluster) pick(of []string) string { return of[c.r.IntN(len(of))] 
 
 func (c *repairCluster) retry(what string, call func(context.Context) error) {
 	c.t.Helper()
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second+time.Since(began))
+	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second+time.Since(start))
 		err := call(ctx)
 		if cancel(); err == nil {
 			return
 		}
-		if time.Since(began) > clitest.Timeout {
+		if time.Since(start) > clitest.Timeout {
 			c.t.Fatalf("round %d: waited %v for %s: %v", c.rounds, clitest.Timeout, what, err)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 var rollsFlag = flag.Int("rolls", 3, "how many leaders TestProcessRollingRestart restarts")
 
-// roll is a number of clients that write without a pause. If a member does not take a call, they try another one.
+// roll is a set of closed-loop writers. If a member does not accept a call, they try another one.
 type roll struct {
 	t       *testing.T
 	c       *processCluster
@@ -86,17 +86,17 @@ func TestProcessRollingRestart(t *testing.T) {
 	for range *rollsFlag {
 		time.Sleep(time.Second)
 		p := c.processes[c.leader(t)]
-		began := time.Now()
-		idle = append(idle, r.gap(began.Add(-window), began))
+		start := time.Now()
+		idle = append(idle, r.gap(start.Add(-window), start))
 		if err := p.Stop(); err != nil {
 			t.Errorf("%s: %v\n%s", p.name, err, p.log)
 		}
 		if got := p.log.String(); strings.Contains(got, "the lead was not handed over") {
 			t.Errorf("%s:\n%s", p.name, got)
 		}
-		ends = append(ends, time.Since(began))
-		time.Sleep(time.Until(began.Add(window)))
-		gaps = append(gaps, r.gap(began, began.Add(window)))
+		ends = append(ends, time.Since(start))
+		time.Sleep(time.Until(start.Add(window)))
+		gaps = append(gaps, r.gap(start, start.Add(window)))
 		p.start(t)
 		p.awaitReady(t)
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
-// TestSamples: charts, roles and installers write settings for etcd. With such settings the server either starts,
-// or says precisely why not. Beside each sample is what "balsa config check" says of it, without the defaults. The
-// flag -update writes these files.
+// TestSamples: with the etcd settings that charts, roles and installers write, the server either starts or reports
+// exactly why not. Each sample has a golden file with the output of "balsa config check", without the defaults. -update
+// rewrites these files.
 func TestSamples(t *testing.T) {
 	samples, err := filepath.Glob("testdata/settings/*.*")
 	if err != nil {
@@ -43,8 +43,7 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// checkSample returns what "balsa config check" says of a sample: a file of variables, of arguments or of
-// settings.
+// checkSample returns the output of "balsa config check" for a sample: a file of variables, arguments or settings.
 func checkSample(t *testing.T, sample string) string {
 	t.Helper()
 	text, err := os.ReadFile(sample)

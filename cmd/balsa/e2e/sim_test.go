@@ -32,9 +32,9 @@ func TestSimReplay(t *testing.T) {
 		t.Errorf("exit code %d, %.2000s, %s", first.code, first.out, first.err)
 	}
 	again := try(t, "", "sim", "replay", "7", "--duration", "3s", "--members", "3", "--story", story, "--trace", trace)
-	told, err := os.ReadFile(story)
-	if err != nil || again.code != cli.ExitOK || string(told)+again.out != first.out {
-		t.Errorf("the same seed is told in another way in a file: %v, %s", err, again.out)
+	written, err := os.ReadFile(story)
+	if err != nil || again.code != cli.ExitOK || string(written)+again.out != first.out {
+		t.Errorf("the same seed has a different story in a file: %v, %s", err, again.out)
 	}
 	b, err := os.Open(trace)
 	if err != nil {
@@ -48,11 +48,11 @@ func TestSimReplay(t *testing.T) {
 	}
 	from := try(t, "", "sim", "replay", "--from", trace)
 	if from.code != cli.ExitOK || from.out != first.out {
-		t.Errorf("from its trace the run is another one: %.2000s, %s", from.out, from.err)
+		t.Errorf("the replay from the trace differs: %.2000s, %s", from.out, from.err)
 	}
 	if got := try(t, "", "sim", "replay", "--from", trace, "--members", "1", "--story="); got.code != cli.ExitOK ||
 		got.out == again.out || !strings.Contains(got.out, "seed 7: all") {
-		t.Errorf("a flag beside a trace does not count: %s, %s", got.out, got.err)
+		t.Errorf("a flag does not override the trace: %s, %s", got.out, got.err)
 	}
 	if got := try(t, "", "sim", "replay", "7", "--duration", "3s", "--small", "--shrink",
 		"1s"); got.code != cli.ExitFailure || !strings.Contains(got.err, "does not fail") {

@@ -87,7 +87,7 @@ func TestSnapshot(t *testing.T) {
 	}
 	if h := hashKV(t, three.c.conns[2], 0); h.Header.Revision != st.Revision+backup.RaiseDefault ||
 		h.CompactRevision != h.Header.Revision {
-		t.Errorf("the cluster of three begins at %+v, and the file had revision %d", h, st.Revision)
+		t.Errorf("the cluster of three starts at %+v, and the file had revision %d", h, st.Revision)
 	}
 	got := try(t, "", "members", "--endpoints", three.endpoints(), "-w", "simple")
 	if strings.Count(got.out, ", started, ") != 3 {
@@ -195,7 +195,7 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 			t.Errorf("%s: code %d, %s; want %d and %q", test.args, got.code, got.err, test.code, test.want)
 		}
 		if _, err := os.Stat(target); err == nil {
-			t.Errorf("%s: there is a folder", test.args)
+			t.Errorf("%s: a data directory was created", test.args)
 		}
 	}
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// TestStatusOfOneAlone: a member that was started alone cannot say which others there are, but can say how it is
-// itself.
+// TestStatusOfOneAlone: a member that was started without its peers cannot list them, but reports its own status.
 func TestStatusOfOneAlone(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -22,7 +22,7 @@ func churn(ctx context.Context, c *processCluster, lease int64, written *atomic.
 		call, cancel := context.WithTimeout(ctx, time.Second)
 		client, key := pb.NewKVClient(c.conn(i)), fmt.Append(nil, "churn/", rand.IntN(100))
 		put, err := client.Put(call, &pb.PutRequest{Key: key, Value: value, Lease: lease * int64(i%2)})
-		switch { // errors are those of members that are down
+		switch { // errors come from members that are down
 		case err != nil:
 		case rand.IntN(100) == 0:
 			client.Compact(call, &pb.CompactionRequest{Revision: put.Header.Revision - rand.Int64N(50)})
@@ -39,8 +39,8 @@ func sendsSnapshot(p *process) bool {
 	return strings.Contains(p.log.String(), "sending snapshot")
 }
 
-// TestKillsWithStoresAlone: the log is cut without whole snapshots, so each store is its member's only copy. Members
-// are killed at random moments, and one stays away until it needs a snapshot. In the end all have the same history.
+// TestKillsWithStoresAlone: the log is compacted without full snapshots, so each store is its member's only copy.
+// Members are killed at random, and one stays down until it needs a snapshot. In the end all have the same history.
 func TestKillsWithStoresAlone(t *testing.T) {
 	long.Test(t)
 	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500", "--memory", "512MiB")

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// peakBytes returns the most memory that a process has had, without the pages of its program: the system takes those
-// back before it kills.
+// peakBytes returns a process's peak memory, without the pages of its binary: the kernel reclaims those before an OOM
+// kill.
 func peakBytes(t *testing.T, p *process) int64 {
 	t.Helper()
 	return statusBytes(t, p, "VmHWM:") - statusBytes(t, p, "RssFile:")
@@ -86,9 +86,9 @@ func TestProcessStaysInItsMemory(t *testing.T) {
 	check("a delete of all keys", err)
 	deletes, err := late.Recv()
 	check("its events", err)
-	ended, err := withValues.Recv()
+	last, err := withValues.Recv()
 	check("its events with the values", err)
-	if len(deletes.Events) != keys || !ended.Canceled || ended.CompactRevision != deletes.Header.Revision+1 {
-		t.Errorf("%d deletes are told, and the watcher that wants their values gets %.200v", len(deletes.Events), ended)
+	if len(deletes.Events) != keys || !last.Canceled || last.CompactRevision != deletes.Header.Revision+1 {
+		t.Errorf("got %d delete events, and the watcher with PrevKv got %.200v", len(deletes.Events), last)
 	}
 }

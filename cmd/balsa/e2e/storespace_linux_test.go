@@ -75,7 +75,7 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	again := 0
 	defer func() { t.Logf("%d values have fitted, %d were deleted, and %d put again", n, deleted, again) }()
 	for ; again < deleted*2/3; again++ {
-		await(t, "the room of what was deleted", func() bool { return f.put(fmt.Sprint("again/", again)) > 0 })
+		await(t, "space to be reclaimed", func() bool { return f.put(fmt.Sprint("again/", again)) > 0 })
 	}
 }
 
@@ -98,7 +98,7 @@ func TestSmallClusterTakesLittleDisk(t *testing.T) {
 				if revision := f.put(fmt.Sprint(i % 100)); i%500 == 499 {
 					f.compact(revision)
 					if n := bytesIn(filepath.Join(dir, "m1")); n > 48<<20 {
-						t.Fatalf("after %d puts a data folder has %d MiB", i, n>>20)
+						t.Fatalf("after %d puts a data directory has %d MiB", i, n>>20)
 					}
 				}
 			}

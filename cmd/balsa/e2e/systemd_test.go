@@ -30,8 +30,8 @@ func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ 
 	return proctest.Start(t, c)
 }
 
-// TestSystemd: a service of Type=notify reports that it is ready once it serves, then that it lives, and at the
-// end that it stops.
+// TestSystemd: a Type=notify service reports readiness once it serves, then sends watchdog pings, and finally reports
+// that it is stopping.
 func TestSystemd(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -60,15 +60,15 @@ func TestSystemdStartsAClusterOneByOne(t *testing.T) {
 		name = fmt.Sprintf("@balsa-test-%d", os.Getpid())
 	}
 	m := clitest.NewNotifyListener(t, name)
-	began := time.Now()
+	start := time.Now()
 	c := startUnder(t, m, ",b=http://"+silent(t)+",c=http://"+silent(t), "WATCHDOG_USEC=200000", "WATCHDOG_PID=1")
 	_, before := m.Await("READY=1")
-	if took := time.Since(began); took < systemd.ReadyTimeout ||
+	if took := time.Since(start); took < systemd.ReadyTimeout ||
 		!slices.Contains(before, "STATUS=waiting for a leader, which needs a quorum") {
-		t.Errorf("after %v it has said %q", took, before)
+		t.Errorf("after %v it sent %q", took, before)
 	}
 	c.Signal(syscall.SIGTERM)
 	if _, before := m.Await("STOPPING=1"); slices.Contains(before, "WATCHDOG=1") {
-		t.Errorf("it has answered for another process: %q", before)
+		t.Errorf("it fed another process's watchdog: %q", before)
 	}
 }

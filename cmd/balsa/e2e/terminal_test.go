@@ -54,7 +54,7 @@ func (s *session) end(t *testing.T) int {
 	case code := <-s.ended:
 		return code
 	case <-time.After(clitest.Timeout):
-		t.Fatalf("the command has not ended within %v: %s", clitest.Timeout, s.err)
+		t.Fatalf("the command did not exit within %v: %s", clitest.Timeout, s.err)
 		return 0
 	}
 }
@@ -104,8 +104,7 @@ func TestTxnAtTerminal(t *testing.T) {
 	}
 }
 
-// TestInterruptedWhileConnecting: a command that was stopped says nothing about the network, because it has not
-// waited for it.
+// TestInterruptedWhileConnecting: an interrupted command does not report a network error, because no timeout expired.
 func TestInterruptedWhileConnecting(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -128,8 +127,7 @@ func TestInterruptedWhileConnecting(t *testing.T) {
 	}
 }
 
-// TestTimeoutThatIsSaid: the error does not say that an endpoint was silent for longer than the command has
-// waited.
+// TestTimeoutThatIsSaid: the timeout in the error is no longer than the command actually waited.
 func TestTimeoutThatIsSaid(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 )
 
-// TestTLSNotes: settings that start, and do not do what their operator believes, are warned of.
+// TestTLSNotes: the server warns about TLS settings that are valid, but do not do what the operator expects.
 func TestTLSNotes(t *testing.T) {
 	p := clitest.NewPKI(t, "a")
 	const sent, open = "sends clients to http://localhost:1", "need no certificate at http://localhost:1"

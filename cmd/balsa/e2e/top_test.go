@@ -59,7 +59,7 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// testTopScreen looks at the screen, sorts it, and leaves.
+// testTopScreen opens the interactive view, sorts it, and quits.
 func testTopScreen(t *testing.T, d *devProcess, name string, leave func(*session)) {
 	t.Helper()
 	s := &session{keyboard: newKeyboard(), out: &proctest.Buffer{}, err: &proctest.Buffer{}, ended: make(chan int, 1)}
@@ -79,6 +79,6 @@ func testTopScreen(t *testing.T, d *devProcess, name string, leave func(*session
 	}
 	if out := s.out.String(); !strings.HasPrefix(out, cluster.EnterScreen) || !strings.HasSuffix(out,
 		cluster.LeaveScreen) {
-		t.Errorf("%s: the terminal is not as it was: %q", name, out)
+		t.Errorf("%s: the terminal was not restored: %q", name, out)
 	}
 }

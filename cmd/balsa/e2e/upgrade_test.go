@@ -76,13 +76,13 @@ func (l *load) any() (key, value string) {
 	return key, value
 }
 
-// change ends a member with a signal, and starts it again as another program with the same flags. Clients go on
-// meanwhile and afterwards.
+// change stops a member with a signal, and restarts it with another binary and the same flags. Clients keep running
+// throughout.
 func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	t := u.t
 	t.Helper()
 	u.load.awaitMore(t, 100)
-	began := time.Now()
+	start := time.Now()
 	p.Signal(signal)
 	if err := p.Wait(); err != nil && signal != syscall.SIGKILL {
 		t.Fatalf("%s: %v\n%s", p.name, err, p.log)
@@ -92,7 +92,7 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	p.start(t)
 	p.awaitReady(t)
 	u.load.awaitMore(t, 100)
-	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(began))
+	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(start))
 }
 
 // TestUpgrade: a cluster of each release, one of whose members has joined it, gets a rolling upgrade to this version
@@ -160,12 +160,12 @@ func upgradeFrom(t *testing.T, r released.Release) {
 		u.expectStatus("Not available yet: leases and alarms, users and roles. " +
 			"joined, m1, m2 are running an older version")
 		if err := u.grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
-			t.Errorf("a lease beside members that cannot read it: %v", err)
+			t.Errorf("a lease grant while some members do not support leases: %v", err)
 		}
 		u.downgrade("enable")
 	case !slices.Contains(levelOneReleases, r.Name):
 		if err := u.grant(); err != nil {
-			t.Errorf("a lease beside members that can read it: %v", err)
+			t.Errorf("a lease grant while all members support leases: %v", err)
 		}
 	}
 	u.change(b, syscall.SIGKILL, today)

@@ -15,8 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// TestPasswordsAtTerminal: a terminal is asked for passwords: twice for a new one, once to log in. Who changes their
-// mind can leave.
+// TestPasswordsAtTerminal: on a terminal, a new password is prompted for twice, and a login password once. The prompt
+// can be canceled.
 func TestPasswordsAtTerminal(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")

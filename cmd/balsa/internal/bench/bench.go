@@ -36,7 +36,7 @@ type options struct {
 	duration    time.Duration // zero: no limit
 	total       int64         // zero: no limit
 	rate        float64       // requests per second; zero: unlimited
-	reads       float64       // the share of gets in mixed
+	reads       float64       // fraction of gets in the mixed workload
 	consistency string
 	prefix      string
 	trace       bool
@@ -171,7 +171,7 @@ func runBench(ctx context.Context, a *cli.App, b *options) error {
 	if err := printReport(&client.Printer{W: a.Stdout, Format: b.client.Format}, r); err != nil {
 		return err
 	}
-	if r.done() == 0 && len(l.failures()) > 0 {
+	if r.succeeded() == 0 && len(l.failures()) > 0 {
 		return errors.New("no request succeeded")
 	}
 	return nil

@@ -22,42 +22,42 @@ const (
 	// A client pauses after an error, or it would busy-loop against a server that rejects at once.
 	benchPause = 10 * time.Millisecond
 
-	benchErrorsMax     = 20 // kinds of errors
+	benchErrorsMax     = 20 // distinct errors that are counted separately
 	benchErrorBytesMax = 200
 )
 
-// load is a load that is running. What its clients see is collected once a tick.
+// load is a running benchmark. Its workers' samples are collected once per tick.
 type load struct {
 	b       *options
-	names   []string // of operations
+	names   []string // operation names
 	clients []*worker
 	value   []byte
-	inOrder bool // each key once, instead of at random
+	inOrder bool // use each key once, instead of random keys
 
 	claimed    atomic.Int64 // requests started
 	start, end time.Time    // end is zero if there is no limit
 
 	// Owned by run.
-	operations []stats // of each name, so far
+	operations []stats // running totals, indexed like names
 	stopped    time.Time
 }
 
-// stats is what the clients have seen of one operation.
+// stats holds the latencies and errors of one operation.
 type stats struct {
 	latencies latency.Histogram
 	errors    map[string]int64 // count by kind of error
 	failed    int64
 }
 
-// worker sends one request after the other.
+// worker is a client with one request in flight at a time.
 type worker struct {
 	kv pb.KVClient
 
-	mu   sync.Mutex
-	seen []sample // guarded by mu; since the last tick
+	mu      sync.Mutex
+	samples []sample // guarded by mu; since the last tick
 }
 
-// sample is one request.
+// sample is the result of one request.
 type sample struct {
 	operation int
 	took      time.Duration
@@ -137,7 +137,7 @@ func (s *stats) add(sample sample) {
 	s.errors[kind]++
 }
 
-// errorKind returns the code and the text of an error, cut to a limited length.
+// errorKind returns an error's code and text, truncated.
 func errorKind(err error) string {
 	s := status.Convert(err)
 	kind := fmt.Sprintf("%s: %s", s.Code(), s.Message())
@@ -158,8 +158,8 @@ func (l *load) failures() (all []string) {
 func (c *worker) take() []sample {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seen := c.seen
-	c.seen = nil
+	seen := c.samples
+	c.samples = nil
 	return seen
 }
 
@@ -180,10 +180,10 @@ func (c *worker) run(ctx context.Context, l *load) {
 		cancel()
 		s.took = time.Since(due)
 		if s.err != nil && ctx.Err() != nil {
-			return // ended by Ctrl-C, not by the cluster
+			return // canceled by Ctrl-C, which is not a failure of the cluster
 		}
 		c.mu.Lock()
-		c.seen = append(c.seen, s)
+		c.samples = append(c.samples, s)
 		c.mu.Unlock()
 		if s.err != nil && !cli.Sleep(ctx, benchPause) {
 			return
@@ -191,7 +191,7 @@ func (c *worker) run(ctx context.Context, l *load) {
 	}
 }
 
-// next claims the n-th request. If there is a rate, it waits until that request is due.
+// next claims the next request. With a rate limit, it waits until that request is due.
 func (l *load) next(ctx context.Context) (n int64, due time.Time, ok bool) {
 	n = l.claimed.Add(1) - 1
 	if ctx.Err() != nil || l.b.total > 0 && n >= l.b.total {
@@ -208,7 +208,7 @@ func (l *load) next(ctx context.Context) (n int64, due time.Time, ok bool) {
 	return n, due, cli.Sleep(ctx, due.Sub(now))
 }
 
-// choose returns the number of the operation that a request performs.
+// choose returns the index of the next request's operation.
 func (l *load) choose(random *rand.Rand) int {
 	if len(l.names) == 2 && random.Float64() < l.b.reads {
 		return 1 // get
@@ -226,7 +226,7 @@ func (l *load) do(ctx context.Context, kv pb.KVClient, operation string, key []b
 		_, err = kv.Range(ctx, get)
 	case "txn":
 		_, err = kv.Txn(ctx, &pb.TxnRequest{
-			Compare: []*pb.Compare{{ // always holds, and makes the transaction compare something
+			Compare: []*pb.Compare{{ // always true; it makes the server evaluate a compare
 				Key: key, Target: pb.Compare_VERSION, Result: pb.Compare_GREATER,
 				TargetUnion: &pb.Compare_Version{Version: -1},
 			}},

@@ -15,8 +15,8 @@ import (
 // progressLogInterval is the interval between progress lines if the output is not a terminal.
 const progressLogInterval = 10 * time.Second
 
-// progress shows how a load goes: on a terminal in one line that changes, elsewhere in a new line now and
-// then.
+// progress displays a benchmark's progress. On a terminal it rewrites one line; otherwise it prints a line
+// periodically.
 type progress struct {
 	cli.ProgressLine
 	terminal bool
@@ -28,10 +28,10 @@ func newProgress(a *cli.App, prefix string) *progress {
 	return &progress{ProgressLine: cli.ProgressLine{W: a.Stderr}, terminal: a.IsTerminal(a.Stderr), prefix: prefix}
 }
 
-// tick shows what the clients have seen within the last time.
-func (p *progress) tick(elapsed, within time.Duration, recent stats) {
+// tick shows the statistics of the last interval.
+func (p *progress) tick(elapsed, interval time.Duration, recent stats) {
 	line := fmt.Sprintf("%s%s  %s ops/s  p99 %s  errors %d",
-		p.prefix, elapsed.Round(time.Second), commas(float64(recent.latencies.Count())/within.Seconds()),
+		p.prefix, elapsed.Round(time.Second), commas(float64(recent.latencies.Count())/interval.Seconds()),
 		latencyText(recent.latencies.Quantile(0.99)), recent.failed)
 	if p.terminal {
 		p.Show(line)
@@ -43,7 +43,7 @@ func (p *progress) tick(elapsed, within time.Duration, recent stats) {
 	}
 }
 
-// Report is what was measured, as it is written in JSON. Times are in microseconds.
+// Report is the result of a benchmark, in its JSON form. Times are in microseconds.
 type Report struct {
 	Workload    string            `json:"workload"`
 	Endpoints   []string          `json:"endpoints"`
@@ -51,7 +51,7 @@ type Report struct {
 	Connections int               `json:"connections"`
 	Keys        int               `json:"keys"`
 	ValueBytes  int               `json:"valueBytes"`
-	Rate        float64           `json:"rate,omitempty"` // the rate that was asked for
+	Rate        float64           `json:"rate,omitempty"` // the requested rate
 	Consistency string            `json:"consistency"`
 	Seconds     float64           `json:"seconds"`
 	Interrupted bool              `json:"interrupted"`
@@ -110,8 +110,8 @@ func (l *load) report(interrupted bool) *Report {
 	return r
 }
 
-// done returns how many requests succeeded.
-func (r *Report) done() (n int64) {
+// succeeded returns the number of successful requests.
+func (r *Report) succeeded() (n int64) {
 	for _, o := range r.Operations {
 		n += o.Requests
 	}
@@ -155,7 +155,7 @@ func printOperation(p *client.Printer, r *Report, o operationReport) {
 			name string
 			us   float64
 		}{{"mean", l.Mean}, {"p50", l.P50}, {"p90", l.P90}, {"p99", l.P99}, {"p99.9", l.P999}, {"max", l.Max}} {
-			fmt.Fprintf(p.W, "  %-6s %10s\n", line.name, latencyText(ofMicroseconds(line.us)))
+			fmt.Fprintf(p.W, "  %-6s %10s\n", line.name, latencyText(fromMicroseconds(line.us)))
 		}
 		fmt.Fprintln(p.W)
 		printHistogram(p, o)
@@ -168,14 +168,14 @@ func printOperation(p *client.Printer, r *Report, o operationReport) {
 // printHistogram draws one bar for each row.
 func printHistogram(p *client.Printer, o operationReport) {
 	const widthMax = 40
-	most := int64(1)
+	countMax := int64(1)
 	for _, bar := range o.Histogram {
-		most = max(most, bar.Count)
+		countMax = max(countMax, bar.Count)
 	}
 	for _, bar := range o.Histogram {
-		width := int((bar.Count*widthMax + most - 1) / most) // rounded up, so that even one request is visible
+		width := int((bar.Count*widthMax + countMax - 1) / countMax) // rounded up, so that even one request is visible
 		fmt.Fprintf(p.W, "  up to %-7s %5.1f%% %11s  %s\n",
-			latencyText(ofMicroseconds(bar.UpTo)), 100*float64(bar.Count)/float64(o.Requests),
+			latencyText(fromMicroseconds(bar.UpTo)), 100*float64(bar.Count)/float64(o.Requests),
 			commas(float64(bar.Count)), strings.Repeat("#", width))
 	}
 }
@@ -186,7 +186,7 @@ func printTable(p *client.Printer, r *Report) {
 		l := o.Latency
 		row := []string{o.Name, commas(float64(o.Requests)), commas(float64(o.Failed)), commas(o.PerSecond)}
 		for _, us := range []float64{l.Mean, l.P50, l.P90, l.P99, l.P999, l.Max} {
-			row = append(row, latencyText(ofMicroseconds(us)))
+			row = append(row, latencyText(fromMicroseconds(us)))
 		}
 		rows = append(rows, row)
 		for _, kind := range errorKinds(o) {
@@ -206,10 +206,10 @@ func errorKinds(o operationReport) []string {
 	return kinds
 }
 
-func microseconds(d time.Duration) float64    { return float64(d) / float64(time.Microsecond) }
-func ofMicroseconds(us float64) time.Duration { return time.Duration(us * float64(time.Microsecond)) }
+func microseconds(d time.Duration) float64      { return float64(d) / float64(time.Microsecond) }
+func fromMicroseconds(us float64) time.Duration { return time.Duration(us * float64(time.Microsecond)) }
 
-// latencyText returns a duration with three digits.
+// latencyText formats a duration with three significant digits.
 func latencyText(d time.Duration) string {
 	value, unit := float64(d)/float64(time.Microsecond), "us"
 	switch {

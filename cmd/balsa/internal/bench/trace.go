@@ -28,11 +28,11 @@ const (
 	traceCallTimeout = 10 * time.Second
 	traceLeaderWait  = 30 * time.Second
 
-	traceHopsMax  = 1 << 20 // of each member; a hop takes 56 bytes
-	traceCallsMax = 1 << 19 // of all clients
+	traceHopsMax  = 1 << 20 // per member; a hop takes 56 bytes
+	traceCallsMax = 1 << 19 // for all clients together
 )
 
-// traceDefaults sets the defaults that a trace has of its own, such as a single client.
+// traceDefaults applies the defaults that are specific to --trace, such as a single client.
 func (b *options) traceDefaults(changed func(flag string) bool) {
 	if !changed("clients") {
 		b.clients = 1
@@ -66,7 +66,7 @@ type traceCluster struct {
 	leader    *balsa.Node[[]byte, struct{}]
 }
 
-// runTrace measures where the time of one write goes, and writes a report.
+// runTrace measures the latency of each step of a write, and prints a report.
 func runTrace(ctx context.Context, a *cli.App, b *options) (err error) {
 	dir, err := os.MkdirTemp("", "balsa-trace-*")
 	if err != nil {
@@ -126,7 +126,7 @@ func (c *traceCluster) open(ctx context.Context, dir string) error {
 	return errors.Join(errors.New("the cluster has no leader"), ctx.Err())
 }
 
-// freeMembers returns members at ports that are free at this moment.
+// freeMembers returns members whose ports are currently free.
 func freeMembers(n int) (members []balsa.Member, err error) {
 	for i := range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -175,7 +175,7 @@ func (c *traceCluster) load(ctx context.Context, b *options) ([]trace.Call, erro
 	return calls, errors.Join(errs...)
 }
 
-// TraceReport is what was measured, as it is written in JSON. Times are in microseconds.
+// TraceReport is the result of a traced benchmark, in its JSON form. Times are in microseconds.
 type TraceReport struct {
 	Clients      int     `json:"clients"`
 	CommandBytes int     `json:"commandBytes"`
@@ -184,7 +184,7 @@ type TraceReport struct {
 	Traced       int     `json:"traced"` // writes of which every step is known
 	P50          float64 `json:"p50"`
 	P99          float64 `json:"p99"`
-	// DiskShare is the share of the writes that were committed by the time the leader's disk had them.
+	// DiskShare is the fraction of writes whose quorum waited for the leader's disk, not for a follower.
 	DiskShare float64     `json:"diskShare"`
 	Steps     []traceStep `json:"steps"`
 }
@@ -195,7 +195,7 @@ type traceStep struct {
 	Name  string  `json:"name"`
 	P50   float64 `json:"p50"`
 	P99   float64 `json:"p99"`
-	Share float64 `json:"share"` // share of the time for which the callers waited
+	Share float64 `json:"share"` // fraction of the callers' total latency
 }
 
 // The phases of a write. The leader's disk and the followers work concurrently.
@@ -232,7 +232,7 @@ var traceSteps = [trace.LegCount]struct{ part, name string }{
 func (c *traceCluster) report(b *options, calls []trace.Call, took time.Duration) *TraceReport {
 	var hops []trace.Hop
 	for _, r := range c.recorders {
-		kept, _ := r.Take() // nothing is known of calls whose hops are lost
+		kept, _ := r.Take() // calls whose hops were dropped are left untraced
 		hops = append(hops, kept...)
 	}
 	s := trace.Summarize(trace.Ways(c.leader.Status().ID, traceMembers, hops, calls))
@@ -260,8 +260,8 @@ func PrintTrace(p *client.Printer, r *TraceReport) error {
 		return nil
 	}
 	fmt.Fprintf(p.W, "%s writes traced, of %d bytes, %d at a time, three members in one process: p50 %s, p99 %s\n",
-		commas(float64(r.Traced)), r.CommandBytes, r.Clients, latencyText(ofMicroseconds(r.P50)),
-		latencyText(ofMicroseconds(r.P99)))
+		commas(float64(r.Traced)), r.CommandBytes, r.Clients, latencyText(fromMicroseconds(r.P50)),
+		latencyText(fromMicroseconds(r.P99)))
 	fmt.Fprintf(p.W, "The quorum waited for the leader's disk in %.0f%% of them, and for a follower in the rest.\n",
 		100*r.DiskShare)
 	const widthMax = 30

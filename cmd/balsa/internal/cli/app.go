@@ -25,7 +25,7 @@ const (
 
 	ExitCanceled = 5 // the server canceled a watch
 
-	// A server exits with one of these again after each restart, until an operator intervenes.
+	// A server that exits with one of these does so again at each restart, until an operator intervenes.
 	ExitRemoved  = 20 // it was removed from the cluster
 	ExitReplaced = 21 // its data directory was lost
 	ExitCorrupt  = 22 // its data is corrupt or has diverged, and it cannot repair that by itself
@@ -40,7 +40,7 @@ type ExitError struct {
 func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// WithExitCode gives an error the exit code of its condition, if it has one.
+// WithExitCode attaches the exit code for the error's condition, if there is one.
 func WithExitCode(err error) error {
 	if code := condition.Of(err).ExitCode(); code != ExitFailure && !errors.As(err, new(*ExitError)) {
 		return &ExitError{code, err}
@@ -48,17 +48,17 @@ func WithExitCode(err error) error {
 	return err
 }
 
-// InputError returns the error of a flag, an argument or an input that is wrong.
+// InputError returns an error for an invalid flag, argument or input.
 func InputError(format string, args ...any) error {
 	return &ExitError{ExitInput, fmt.Errorf(format, args...)}
 }
 
-// App is the program, with everything that it uses of the world outside.
+// App is the program's environment: its name, version, standard streams and variables.
 type App struct {
 	Version string
 	// Program is the program's name in command lines that are printed for the user to copy.
 	Program string
-	// AsEtcd is set if the program was called by etcd's name.
+	// AsEtcd is set if the binary was invoked as etcd.
 	AsEtcd         bool
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -77,7 +77,7 @@ func New(version string) *App {
 	}
 }
 
-// programName returns how the program was called, with its path, so that a copied line with it works.
+// programName returns the name that the program was invoked by, with its path, so that printed commands can be pasted.
 func programName(arg0 string) string {
 	switch {
 	case !strings.Contains(arg0, "/"):
@@ -88,7 +88,7 @@ func programName(arg0 string) string {
 	return Quote(arg0)
 }
 
-// Quote returns a word in the form in which a shell reads it.
+// Quote quotes a word for a shell.
 func Quote(s string) string { return shell.Quote(s) }
 
 // UnknownCommand is a cobra.PositionalArgs for commands that have only subcommands. It suggests what was meant.
@@ -112,16 +112,16 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 }
 
 // ArgCount checks the number of arguments. The error shows usage.
-func ArgCount(least, most int, usage string) cobra.PositionalArgs {
+func ArgCount(minArgs, maxArgs int, usage string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
-		if len(args) < least || len(args) > most {
+		if len(args) < minArgs || len(args) > maxArgs {
 			return InputError("usage: balsa %s", usage)
 		}
 		return nil
 	}
 }
 
-// Sleep waits, and reports whether ctx has lasted that long.
+// Sleep waits for d. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return true

@@ -28,7 +28,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%v: %s", test.err, got)
 		}
 		if test.err != syscall.ENOTDIR && strings.Contains(got, "choose") {
-			t.Errorf("%v leads to an empty folder: %s", test.err, got)
+			t.Errorf("%v suggests an empty data directory: %s", test.err, got)
 		}
 	}
 }

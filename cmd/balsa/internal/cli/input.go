@@ -27,14 +27,14 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 		err error
 	}
 	read := make(chan result, 1)
-	own := make([]byte, len(b)) // a read that was abandoned must not write into the caller's b later
+	buffer := make([]byte, len(b)) // an abandoned read must not write into the caller's b later
 	go func() {
-		n, err := in.R.Read(own)
+		n, err := in.R.Read(buffer)
 		read <- result{n, err}
 	}()
 	select {
 	case r := <-read:
-		return copy(b, own[:r.n]), r.err
+		return copy(b, buffer[:r.n]), r.err
 	case <-in.Ctx.Done():
 		return 0, ErrInterrupted
 	}
@@ -47,6 +47,6 @@ func (a *App) TextInput(ctx context.Context) io.Reader {
 
 // StdinIsTerminal reports whether standard input is interactive.
 func (a *App) StdinIsTerminal() bool {
-	terminal, ok := a.Stdin.(io.Writer) // as all files are
+	terminal, ok := a.Stdin.(io.Writer) // every *os.File is one
 	return ok && a.IsTerminal(terminal)
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // AskPassword prompts on the terminal with echo off.
-func (a *App) AskPassword(ctx context.Context, poll string) (string, error) {
-	fmt.Fprint(a.Stderr, poll)
-	defer fmt.Fprintln(a.Stderr) // the terminal has not shown the user's own
+func (a *App) AskPassword(ctx context.Context, prompt string) (string, error) {
+	fmt.Fprint(a.Stderr, prompt)
+	defer fmt.Fprintln(a.Stderr) // the user's newline was not echoed
 	var from io.Reader = a.Stdin
 	if f, ok := a.Stdin.(*os.File); ok {
 		state, err := term.GetState(int(f.Fd()))
@@ -30,7 +30,7 @@ func (a *App) AskPassword(ctx context.Context, poll string) (string, error) {
 	return readLine(&InterruptibleReader{ctx, from})
 }
 
-// noEchoReader reads one line of a terminal without showing it.
+// noEchoReader reads one line from a terminal with echo off.
 type noEchoReader struct{ terminal *os.File }
 
 func (h *noEchoReader) Read(b []byte) (int, error) {

@@ -26,8 +26,7 @@ func (e *CommandExitError) Error() string {
 	return fmt.Sprintf("the command exited with code %d", e.Code)
 }
 
-// FindCommand returns an error if the command does not exist. It is called before anything is done for the
-// command.
+// FindCommand returns an error if the command does not exist. Call it before any work is done for the command.
 func FindCommand(command []string) error {
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return InputError("cannot run %q: %w", command[0], errors.Unwrap(err))
@@ -44,27 +43,27 @@ func (a *App) RunCommand(ctx context.Context, command, environ []string) (code i
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	ended := make(chan struct{})
+	exited := make(chan struct{})
 	go func() {
 		select {
 		case <-ctx.Done():
-			stopCommand(cmd.Process, context.Cause(ctx), ended)
-		case <-ended:
+			stopCommand(cmd.Process, context.Cause(ctx), exited)
+		case <-exited:
 		}
 	}()
 	cmd.Wait() // ProcessState has the result
-	close(ended)
+	close(exited)
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return 128 + int(status.Signal()), nil
 	}
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-func stopCommand(p *os.Process, cause error, ended <-chan struct{}) {
+func stopCommand(p *os.Process, cause error, exited <-chan struct{}) {
 	var stopped StopSignal
 	if errors.As(cause, &stopped) {
-		// On Ctrl-C the terminal interrupts all processes that run in it, also the command. To many programs a
-		// second interrupt means "stop at once".
+		// Ctrl-C interrupts the terminal's whole foreground process group, including the command. Many programs treat a
+		// second interrupt as "exit immediately".
 		if stopped.Signal != os.Interrupt {
 			p.Signal(stopped.Signal)
 		}
@@ -74,6 +73,6 @@ func stopCommand(p *os.Process, cause error, ended <-chan struct{}) {
 	select {
 	case <-time.After(killDelay):
 		p.Kill()
-	case <-ended:
+	case <-exited:
 	}
 }

@@ -41,8 +41,8 @@ func FlagError(cmd *cobra.Command, err error) error {
 		cmd.CommandPath())
 }
 
-// DidYouMean returns a question with the known name that is nearest to the given one, with prefix before it. If no
-// name is near, it returns nothing.
+// DidYouMean suggests the known name that is closest to the given one, with prefix before it. It returns "" if none is
+// close.
 func DidYouMean(given string, known []string, prefix string) string {
 	best := Nearest(given, known, len(given)/3+1)
 	if best == "" {
@@ -61,8 +61,8 @@ func Nearest(given string, known []string, distanceMax int) (best string) {
 	return best
 }
 
-// editDistance returns how many letters must be inserted, deleted, replaced or swapped with the next one to turn a
-// into b.
+// editDistance returns the number of insertions, deletions, substitutions and adjacent transpositions that turn a into
+// b.
 func editDistance(a, b string) int {
 	rows := make([][]int, len(a)+1)
 	for i := range rows {

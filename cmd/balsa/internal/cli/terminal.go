@@ -6,10 +6,10 @@ import (
 	"os"
 )
 
-// TerminalColumns is how many columns every terminal has.
+// TerminalColumns is the minimum width that a terminal is assumed to have.
 const TerminalColumns = 80
 
-// ProgressLine is a line on a terminal that is overwritten again and again.
+// ProgressLine is a terminal line that each update overwrites.
 type ProgressLine struct {
 	W     io.Writer
 	width int // width of the text on the line

@@ -14,13 +14,13 @@ import (
 const TimeFormats = `"2026-01-02T15:04:05Z", "2026-01-02 15:04" (local time), Unix seconds or "10m ago"`
 
 var (
-	// At least 9 digits: a year, a date such as 20260102 or a small revision is not taken for a time in 1970.
+	// At least 9 digits, so that a year, a date such as 20260102 or a small revision is not read as a time in 1970.
 	unixTime   = regexp.MustCompile(`^@?(\d{9,10})(?:\.(\d{1,9}))?$`)
 	unixMillis = regexp.MustCompile(`^@?(\d{10})(\d{3})$`)
 	timeOfDay  = regexp.MustCompile(`^\d\d?:\d\d`)
-	// Other tools read it as months.
+	// Other tools read a capital M as months.
 	capitalM = regexp.MustCompile(`\d ?M(?:[^A-Za-z]|$)`)
-	// The name after an offset is what Go prints. Alone, a name such as CST is ambiguous.
+	// Go prints a zone name after the offset. Without an offset, a name such as CST is ambiguous.
 	dateTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? ?` +
 		`(?:(Z|UTC|GMT)|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)?$`)
 	ageTerm = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([A-Z]+) ?`)
@@ -70,8 +70,8 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, InputError("cannot parse the time %q: use %s", text, TimeFormats)
 }
 
-// inZone returns the moment at which a zone's clocks show wall, unless s has its own zone. It rejects a time that
-// daylight saving time skips or repeats.
+// inZone interprets the wall-clock time in zone, unless s has its own zone. It rejects a time that daylight saving time
+// skips or repeats.
 func inZone(wall time.Time, s string, zone *time.Location) (time.Time, error) {
 	if m := dateTime.FindStringSubmatch(s); m[4] != "" || m[5] != "" {
 		return wall, nil
@@ -94,10 +94,10 @@ func inZone(wall time.Time, s string, zone *time.Location) (time.Time, error) {
 	return found[0], nil
 }
 
-// parseDateTime takes a time without a zone for UTC.
+// parseDateTime treats a time without a zone as UTC.
 func parseDateTime(s string) (time.Time, bool) {
 	m := dateTime.FindStringSubmatch(s)
-	if m == nil || strings.HasSuffix(s, " AGO") { // it would pass for the name of a zone
+	if m == nil || strings.HasSuffix(s, " AGO") { // AGO would match as a zone name
 		return time.Time{}, false
 	}
 	layout, value := "2006-01-02T15:04:05", m[1]+"T"+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")

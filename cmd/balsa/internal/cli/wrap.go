@@ -35,7 +35,7 @@ func WrapHelp(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// rowHead is what comes before the last column of a row.
+// rowHead matches the part of a row before its last column.
 var rowHead = regexp.MustCompile(`^ +(\S.*\S  +|\S  +)?`)
 
 // wrap breaks text at spaces into lines that fit. All but the first start with indent.

@@ -1,5 +1,5 @@
-// Package client connects commands to a cluster: the client flags, TLS, login, endpoint failover, watches, lease keep-
-// alive and the output formats.
+// Package client connects commands to a cluster: the client flags, TLS, login, endpoint failover, watches, lease
+// renewal and the output formats.
 package client
 
 import (
@@ -22,10 +22,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Client is how commands reach a cluster to read and write. Its flags are etcdctl's.
+// Client holds the settings with which commands connect to a cluster. Its flags are etcdctl's.
 type Client struct {
 	Endpoints            []string // normalized: see endpoint.Normalize
-	RawEndpoints         []string // endpoints, as the user has given them
+	RawEndpoints         []string // as the user typed them
 	dialTimeout, Timeout time.Duration
 	Format               string // output format
 	hex                  bool
@@ -38,7 +38,7 @@ type Client struct {
 
 const startHint = `is it running? "balsa dev" starts a local cluster, --endpoints selects another`
 
-// AddFlags adds the flags that all commands of clients share.
+// AddFlags adds the flags that all client commands share.
 func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 	fs := cmd.Flags()
 	fs.StringSliceVar(&c.Endpoints, "endpoints", []string{"127.0.0.1:2379"},
@@ -85,7 +85,7 @@ func NewPrinter(a *cli.App, c *Client) *Printer {
 	return &Printer{W: a.Stdout, Format: c.Format, Hex: c.hex}
 }
 
-// EnvFlags are those of the shared flags that can also be set in the environment.
+// EnvFlags are the shared flags that can also be set in the environment.
 var EnvFlags = []string{
 	"endpoints", "dial-timeout", "command-timeout", "write-out", "hex", userFlag, passwordFlag, jwtFlag,
 	"cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify",
@@ -108,8 +108,8 @@ func applyEnvironment(a *cli.App, fs *pflag.FlagSet) error {
 	return nil
 }
 
-// LookupEnv looks for a variable that sets name for commands of clients, first for Balsa's and then for
-// etcdctl's. It returns the variable and its value.
+// LookupEnv returns the environment variable that sets the client flag name, and its value. BALSA_* takes precedence
+// over ETCDCTL_*.
 func LookupEnv(a *cli.App, name string) (variable, value string) {
 	suffix := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	if value := a.Getenv("BALSA_" + suffix); value != "" {
@@ -151,7 +151,7 @@ func (c *Client) check() error {
 // NormalizeEndpoint returns the canonical form of an endpoint from a member or a setting.
 func NormalizeEndpoint(e string) (string, error) { return endpoint.Normalize(e, false) }
 
-// ConnectError is an endpoint that could not be reached.
+// ConnectError reports an unreachable endpoint.
 type ConnectError = dial.Error
 
 // Dial connects to one endpoint.

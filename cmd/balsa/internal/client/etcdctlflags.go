@@ -11,7 +11,7 @@ import (
 type etcdctlFlag struct {
 	name, shorthand string
 	isBool          bool
-	rejection       string // why every value but the allowed one is rejected; empty: all are accepted
+	rejection       string // the error for any value other than allowed; empty: all values are accepted
 	allowed         string
 	given           string
 }

@@ -21,7 +21,7 @@ type Failover struct {
 	client    *Client
 	onWaiting func(error) // called once if all endpoints stay unreachable
 
-	endpoint int // the number of the endpoint that is in use, or is next
+	endpoint int // index of the current endpoint, or of the next one to try
 	conn     *grpc.ClientConn
 	// Established is set after the first success. From then on the command keeps retrying even if all endpoints fail.
 	Established bool
@@ -36,13 +36,13 @@ type Failover struct {
 // A server that loses power or its network closes no connection. So the client sends a keepalive ping after
 // pingInterval without traffic, and expects the reply within pingTimeout.
 const (
-	pingInterval = 10 * time.Second // the least that gRPC allows; servers of etcd accept 5 s
+	pingInterval = 10 * time.Second // gRPC's minimum; etcd servers accept 5 s
 	pingTimeout  = 5 * time.Second
 )
 
 var KeepAlive = grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout})
 
-// Once all endpoints have failed, the command pauses between its tries.
+// Once all endpoints have failed, the command backs off between attempts.
 const (
 	retryPauseMin = 50 * time.Millisecond
 	retryPauseMax = time.Second

@@ -31,5 +31,5 @@ func PrefixEnd(prefix []byte) []byte {
 			return end
 		}
 	}
-	return []byte{0} // only bytes of 0xff: up to the last key
+	return []byte{0} // the prefix is all 0xff: the range has no upper bound
 }

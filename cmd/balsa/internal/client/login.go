@@ -16,11 +16,11 @@ import (
 
 // Login holds the credentials of a command. Its flags are etcdctl's.
 type Login struct {
-	User, password string // flags; user may have the password after a colon, until check
+	User, password string // from the flags; until check runs, User may be NAME:PASSWORD
 	jwt            string // a token signed by a third party
 
-	// loggingIn has a *sync.Mutex for each endpoint. With one for all, a member that is cut off would hold up the
-	// requests to the others, which would then seem to be down.
+	// loggingIn has a *sync.Mutex for each endpoint. With a single mutex, a partitioned member would block the requests
+	// to the others, which would then appear to be down.
 	loggingIn sync.Map
 
 	mu    sync.Mutex
@@ -62,8 +62,8 @@ func (l *Login) check(ctx context.Context, a *cli.App) (err error) {
 	return err
 }
 
-// JoinLogin returns the user for whom a server joins a cluster where authentication is on. It comes from the
-// variables that clients have: what is in a flag or a file of settings is shown to many.
+// JoinLogin returns the credentials with which a server joins a cluster that has authentication enabled. They come from
+// the client environment variables, because flags and configuration files are widely visible.
 func JoinLogin(a *cli.App) *Login {
 	l := &Login{}
 	_, l.User = LookupEnv(a, userFlag)
@@ -88,13 +88,13 @@ func (l *Login) call(ctx context.Context, method string, request, response any, 
 	if method == pb.Auth_Authenticate_FullMethodName {
 		return invoke(ctx, method, request, response, conn, options...)
 	}
-	for repeated := false; ; repeated = true {
-		user, err := l.withToken(ctx, conn, repeated)
+	for retried := false; ; retried = true {
+		authenticated, err := l.withToken(ctx, conn, retried)
 		if err != nil {
 			return err
 		}
-		err = invoke(user, method, request, response, conn, options...)
-		if repeated || l.jwt != "" || !IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCInvalidAuthToken,
+		err = invoke(authenticated, method, request, response, conn, options...)
+		if retried || l.jwt != "" || !IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCInvalidAuthToken,
 			rpctypes.ErrGRPCAuthOldRevision, rpctypes.ErrGRPCUserEmpty) {
 			return err
 		}
@@ -103,23 +103,23 @@ func (l *Login) call(ctx context.Context, method string, request, response any, 
 
 // stream is the stream interceptor. A stream may outlive a token, so it starts with a fresh one.
 func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
-	begin grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	streamer grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	ctx, err := l.withToken(ctx, conn, true)
 	if err != nil {
 		return nil, err
 	}
-	return begin(ctx, desc, conn, method, options...)
+	return streamer(ctx, desc, conn, method, options...)
 }
 
-// withToken returns ctx with the user's token. It logs in if there is no token, or if another is requested.
-func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, another bool) (context.Context, error) {
-	turn, _ := l.loggingIn.LoadOrStore(conn.Target(), new(sync.Mutex))
-	turn.(*sync.Mutex).Lock()
-	defer turn.(*sync.Mutex).Unlock()
+// withToken returns ctx with the user's token. It logs in if there is no token, or if refresh is set.
+func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, refresh bool) (context.Context, error) {
+	lock, _ := l.loggingIn.LoadOrStore(conn.Target(), new(sync.Mutex))
+	lock.(*sync.Mutex).Lock()
+	defer lock.(*sync.Mutex).Unlock()
 	l.mu.Lock()
 	token, known := l.token, l.token != "" || l.authDisabled
 	l.mu.Unlock()
-	if l.jwt == "" && (another || !known) {
+	if l.jwt == "" && (refresh || !known) {
 		r, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.password})
 		if err != nil && !IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled) {
 			return nil, err

@@ -26,7 +26,7 @@ func fakeMember(t *testing.T, name string, serve func(context.Context) error) *g
 }
 
 func TestIsolatedMemberHoldsUpNoOtherLogin(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // only ends a failure
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // expires only if the test fails
 	defer cancel()
 	l, waiting := &Login{User: "root", password: "pw"}, make(chan struct{})
 	isolated := fakeMember(t, "isolated", func(ctx context.Context) error {

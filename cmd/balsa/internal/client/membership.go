@@ -25,9 +25,9 @@ func (e *ChangeError) GRPCStatus() *status.Status { return e.Status }
 
 // text explains the failure and gives advice.
 func (e *ChangeError) text(message string, unknown bool) string {
-	why := func(otherwise string) string {
+	reasonOr := func(fallback string) string {
 		if e.Reason == "" {
-			return otherwise
+			return fallback
 		}
 		return e.Reason
 	}
@@ -35,14 +35,14 @@ func (e *ChangeError) text(message string, unknown bool) string {
 	case unknown:
 		return message + `: the change may or may not have been applied; check "balsa members" before you retry`
 	case IsMessage(message, rpctypes.ErrGRPCUnhealthy):
-		return "membership change rejected: " + why("the reachable voters would not form a quorum") +
+		return "membership change rejected: " + reasonOr("the reachable voters would not form a quorum") +
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
 			`applies the change anyway, and writes then fail until there is a quorum`
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
-		if e.Reason == "there would be no voter" { // this is in the protocol since 0.1.0
+		if e.Reason == "there would be no voter" { // this text is part of the protocol since 0.1.0
 			return "membership change rejected: " + e.Reason
 		}
-		return "membership change rejected: " + why("too few voters would have started") +
+		return "membership change rejected: " + reasonOr("too few voters would have started") +
 			`. Start them first, or remove them with "balsa members remove"; --force applies the change ` +
 			`anyway`
 	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
@@ -63,11 +63,11 @@ func (e *ChangeError) text(message string, unknown bool) string {
 type MemberList struct {
 	*pb.MemberListResponse
 	Leader     uint64   `json:"leader,omitempty"`
-	CatchingUp []string `json:"catching_up,omitempty"` // IDs of the learners that are to become voters, in hexadecimal
+	CatchingUp []string `json:"catching_up,omitempty"` // hexadecimal IDs of the learners that will be promoted
 	Pending    string   `json:"pending,omitempty"`     // what the pending membership change waits for
 }
 
-// Role returns the part that a member has in the cluster.
+// Role returns "leader", "voter", "learner" or "catching up".
 func (l MemberList) Role(m *pb.Member) string {
 	switch {
 	case slices.Contains(l.CatchingUp, fmt.Sprintf("%x", m.ID)):
@@ -80,7 +80,7 @@ func (l MemberList) Role(m *pb.Member) string {
 	return "voter"
 }
 
-// ParsePeerURLs parses URLs of members, with commas between them.
+// ParsePeerURLs parses a comma-separated list of peer URLs.
 func ParsePeerURLs(value string) (urls []string, err error) {
 	for _, s := range strings.Split(value, ",") {
 		u, err := endpoint.PeerURL(s)

@@ -167,7 +167,7 @@ func (p *Printer) prevTable(kvs []*mvccpb.KeyValue) {
 
 func Itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// CellText returns bytes as text that fits into the cell of a table.
+// CellText formats bytes for a table cell.
 func CellText(b []byte) string {
 	s := string(b)
 	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {

@@ -51,7 +51,7 @@ func (s *tlsFlags) load() error {
 	return nil
 }
 
-// IsSecure reports whether a URL is for TLS.
+// IsSecure reports whether a URL uses TLS.
 func IsSecure(u string) bool { return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") }
 
 // RoundTrip sends one HTTP request on a connection of its own, with the client's TLS settings.

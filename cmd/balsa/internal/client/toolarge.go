@@ -21,8 +21,7 @@ import (
 // tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
 var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
 
-// grpcOverheadBytes is how much higher than the limit for a request gRPC's own limit is, on Balsa's servers and on
-// etcd's.
+// grpcOverheadBytes is the margin by which gRPC's message limit exceeds the request limit, in both Balsa and etcd.
 const grpcOverheadBytes = 512 << 10
 
 const tooLargeText = "the request is too large"
@@ -45,7 +44,7 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 		limit, _ := strconv.Atoi(found[2]) // the expression matches only digits
 		reason = fmt.Sprintf(server.TooLarge, found[1], strconv.Itoa(limit-grpcOverheadBytes))
 	} else if IsMessage(s.Message(), rpctypes.ErrGRPCRequestTooLarge) {
-		reason = strings.Join(trailer.Get(server.MetadataReason), "; ") // a server of etcd gives no reason
+		reason = strings.Join(trailer.Get(server.MetadataReason), "; ") // etcd gives no reason
 	} else {
 		return err
 	}

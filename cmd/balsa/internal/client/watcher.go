@@ -51,7 +51,7 @@ func (w *Watcher) Run(ctx context.Context, visit func(*pb.WatchResponse) error) 
 	}
 }
 
-// visitError is an error of visit, as opposed to one of the connection.
+// visitError distinguishes an error from visit from a connection error.
 type visitError struct{ err error }
 
 func (e *visitError) Error() string { return e.err.Error() }
@@ -72,10 +72,10 @@ func (w *Watcher) stream(ctx context.Context, visit func(*pb.WatchResponse) erro
 	}
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: w.Request}
 	if err := stream.Send(&pb.WatchRequest{RequestUnion: create}); err != nil {
-		_, err = stream.Recv() // Recv returns the reason why Send has failed
+		_, err = stream.Recv() // Recv returns the cause of a failed Send
 		return err
 	}
-	defer w.passProgress(ctx, stream)()
+	defer w.forwardProgress(ctx, stream)()
 	for {
 		r, err := stream.Recv()
 		if err != nil {
@@ -106,8 +106,8 @@ func (w *Watcher) advance(r *pb.WatchResponse) {
 	w.Request.StartRevision = max(w.Request.StartRevision, next)
 }
 
-// passProgress sends a progress request for each token, until stop is called.
-func (w *Watcher) passProgress(ctx context.Context, stream pb.Watch_WatchClient) (stop func()) {
+// forwardProgress sends a progress request for each token, until stop is called.
+func (w *Watcher) forwardProgress(ctx context.Context, stream pb.Watch_WatchClient) (stop func()) {
 	ask := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})

@@ -30,10 +30,10 @@ func NewApp(environ []string) *cli.App {
 	}
 }
 
-// NoTemporaryFiles checks that no command has left any.
+// NoTemporaryFiles fails the test if dir has leftover temporary files.
 func NoTemporaryFiles(t *testing.T, dir string) {
 	t.Helper()
 	if left, _ := filepath.Glob(filepath.Join(dir, "balsa-temporary-*")); len(left) > 0 {
-		t.Errorf("temporary files are left: %v", left)
+		t.Errorf("leftover temporary files: %v", left)
 	}
 }

@@ -12,16 +12,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Launch is how a file in deploy/ starts one member.
+// Launch describes how a file in deploy/ starts one member.
 type Launch struct {
-	Name string   // of the member
+	Name string   // member name
 	Host string   // the host at which the other members reach it
-	Args []string // of balsa
+	Args []string // arguments for balsa
 	Env  []string
 	File string // the text of its configuration file, if it has one
 }
 
-// Deployed returns the members that the files in deploy start, by the system that the files are for.
+// Deployed returns the members that the files in deploy/ start, keyed by deployment system.
 func Deployed(t *testing.T) map[string][]Launch {
 	return map[string][]Launch{
 		"systemd":    UnitLaunches(t),
@@ -53,12 +53,12 @@ func readDeploy(t *testing.T, name string) string {
 	return string(text)
 }
 
-// Find returns what the only group of the expression matches in a file. The test fails if there is no match.
+// Find returns the submatch of the expression's only group in a file. The test fails if there is no match.
 func Find(t *testing.T, name, expression string) string {
 	t.Helper()
 	m := regexp.MustCompile("(?m)" + expression).FindStringSubmatch(readDeploy(t, name))
 	if m == nil {
-		t.Fatalf("deploy/%s has nothing like %s", name, expression)
+		t.Fatalf("deploy/%s has no match for %s", name, expression)
 	}
 	return m[1]
 }

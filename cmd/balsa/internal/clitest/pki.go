@@ -51,7 +51,7 @@ func (p *PKI) Issue(name string) {
 	p.Write(name+".key", pair.Key)
 }
 
-// Files are those of alice.
+// Files loads c with alice's certificate and key.
 func (p *PKI) Files(c certs.Config) *certs.Files {
 	p.T.Helper()
 	c.Cert, c.Key = p.Path("alice.crt"), p.Path("alice.key")

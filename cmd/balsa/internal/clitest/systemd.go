@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// NotifyListener listens where a service manager would, on a socket of the test.
+// NotifyListener is a fake of systemd's notification socket.
 type NotifyListener struct {
 	t      *testing.T
 	Socket string
@@ -57,7 +57,7 @@ func (m *NotifyListener) Await(want string) (found string, before []string) {
 	for {
 		words := m.Next(Timeout)
 		if words == nil {
-			m.t.Fatalf("no %s has come, only %q", want, before)
+			m.t.Fatalf("did not receive %s; got %q", want, before)
 		}
 		if i := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, want) }); i >= 0 {
 			return words[i], append(before, words...)

@@ -52,16 +52,16 @@ func alarmActionCommand(a *cli.App, verb, short string, action pb.AlarmRequest_A
 
 // disarm disarms the alarms one by one, and returns them.
 func disarm(ctx context.Context, client pb.MaintenanceClient, armed *pb.AlarmResponse) (*pb.AlarmResponse, error) {
-	ended := &pb.AlarmResponse{} // without a header, as in etcdctl
+	disarmed := &pb.AlarmResponse{} // without a header, as in etcdctl
 	for _, alarm := range armed.Alarms {
 		r, err := client.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: alarm.MemberID,
 			Alarm: alarm.Alarm})
 		if err != nil {
 			return nil, err
 		}
-		ended.Alarms = append(ended.Alarms, r.Alarms...)
+		disarmed.Alarms = append(disarmed.Alarms, r.Alarms...)
 	}
-	return ended, nil
+	return disarmed, nil
 }
 
 func printAlarms(p *client.Printer, r *pb.AlarmResponse) error {

@@ -21,12 +21,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
 )
 
-// examination is everything that "balsa doctor" and "balsa status" learn of a cluster.
+// examination is what "balsa doctor" and "balsa status" collect about a cluster.
 type examination struct {
-	members []*memberStatus // as the first endpoint that has a member list knows them
-	others  []*memberStatus // the endpoints that are not in that list, or are there under another address
+	members []*memberStatus // from the first endpoint that has a member list
+	others  []*memberStatus // given endpoints that are not in that list, or are listed under another address
 	survey  diagnosis.Survey
-	// err is why no endpoint has listed the members. The survey may still explain it.
+	// err is set if no endpoint listed the members. The survey may still show the cause.
 	err error
 }
 
@@ -57,7 +57,7 @@ func examine(ctx context.Context, c *client.Client) *examination {
 	return e
 }
 
-// match replaces each member by the given endpoint with its address, and keeps the other given endpoints.
+// match merges each given endpoint with the member at its address, and adds the remaining ones to e.others.
 func (e *examination) match(given []*memberStatus) {
 	for _, g := range given {
 		i := slices.IndexFunc(e.members, func(m *memberStatus) bool { return m.Endpoint == g.Endpoint })
@@ -104,7 +104,7 @@ func callJSON(ctx context.Context, c *client.Client, method string, response any
 	return err
 }
 
-// mergeSurveys puts what each endpoint says of itself first, and then what it says of its peers.
+// mergeSurveys lists each endpoint's own report first, and then its observations of its peers.
 func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 	merged := diagnosis.Survey{Time: time.Now()}
 	var peers []diagnosis.Observation
@@ -162,8 +162,8 @@ func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
 // noLeaderText is the status error of a member without a leader.
 const noLeaderText = "etcdserver: no leader"
 
-// isBlind reports whether no member has said anything.
-func (e *examination) isBlind() bool {
+// hasNoReports reports whether no member has sent a report.
+func (e *examination) hasNoReports() bool {
 	return !slices.ContainsFunc(e.survey.Observations, func(o diagnosis.Observation) bool { return o.Report != nil })
 }
 

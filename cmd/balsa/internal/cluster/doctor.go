@@ -60,7 +60,7 @@ func (d *doctor) run(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return cli.ErrInterrupted
-	case e.isBlind() && e.err != nil && !errors.As(e.err, &unreachable) && e.wasRejected():
+	case e.hasNoReports() && e.err != nil && !errors.As(e.err, &unreachable) && e.wasRejected():
 		return e.err // such as a wrong password, which says nothing about the cluster
 	}
 	result := diagnosis.Diagnose(e.survey, d.options)
@@ -75,7 +75,7 @@ func (d *doctor) run(ctx context.Context) error {
 		}
 	}
 	switch {
-	case e.isBlind():
+	case e.hasNoReports():
 		return &cli.CommandExitError{Code: cli.ExitConnect}
 	case !result.Healthy:
 		return &cli.CommandExitError{Code: cli.ExitFailure}
@@ -146,7 +146,7 @@ func printProblems(p *client.Printer, d diagnosis.Diagnosis) {
 	}
 }
 
-// plainText keeps the names of members and users from controlling the terminal.
+// plainText keeps member and user names from injecting terminal control sequences.
 func plainText(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

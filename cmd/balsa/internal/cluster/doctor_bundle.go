@@ -22,7 +22,7 @@ import (
 
 const historyMethod = "/balsa.History/Get"
 
-// bundle is the files of a bug report, by name.
+// bundle holds the files of a bug report, by name.
 type bundle struct {
 	mu      sync.Mutex
 	files   map[string][]byte
@@ -92,7 +92,7 @@ func (b *bundle) fetch(ctx context.Context, c *client.Client, e *examination) {
 			one.Endpoints = []string{m.Endpoint}
 			var debug diagnosis.Debug
 			if b.note("log, metrics and goroutines of "+m.title(), callJSON(ctx, &one, diagnosis.MethodDebug, &debug)) {
-				dir := fmt.Sprintf("member-%d-%s/", i+1, m.id()) // a name could lead out of the directory
+				dir := fmt.Sprintf("member-%d-%s/", i+1, m.id()) // a member name could escape the directory
 				b.add(dir+"log.txt", []byte(debug.Log))
 				b.add(dir+"metrics.txt", []byte(debug.Metrics))
 				b.add(dir+"goroutines.txt", []byte(debug.Goroutines))
@@ -106,7 +106,7 @@ func (b *bundle) fetch(ctx context.Context, c *client.Client, e *examination) {
 	wait.Wait()
 }
 
-// isDistinct reports whether a given endpoint is more than another address of a member that has responded.
+// isDistinct reports whether a given endpoint is not just another address of a member that responded.
 func (e *examination) isDistinct(other *memberStatus) bool {
 	return !slices.ContainsFunc(e.members, func(m *memberStatus) bool {
 		return m.survey != nil && other.survey != nil &&

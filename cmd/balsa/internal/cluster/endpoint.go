@@ -48,9 +48,9 @@ in etcdctl's format. For a readable summary, use "balsa status".`,
 
 // target is a server that a command queries.
 type target struct {
-	name    string // as the user has given it
+	name    string // as the user typed it
 	address string // host:port
-	err     error  // why it has no address
+	err     error  // set if it has no usable address
 }
 
 func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
@@ -90,7 +90,7 @@ func (r roster) endpoints(c *client.Client) (all []target) {
 	return all
 }
 
-// errPlaintextOnly is why a member is not contacted.
+// errPlaintextOnly reports a member that is skipped to protect the password.
 var errPlaintextOnly = errors.New("it advertises no TLS URL, so the password would be sent in plaintext: to allow " +
 	"that, pass its http:// URL in --endpoints")
 

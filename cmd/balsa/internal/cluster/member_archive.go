@@ -52,7 +52,7 @@ func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir str
 	switch {
 	case ctx.Err() != nil:
 		return cli.ErrInterrupted
-	case err != nil: // a failure here would keep a cluster that was stopped as a whole from starting
+	case err != nil: // failing here would prevent a restart after a full cluster shutdown
 		fmt.Fprintf(a.Stdout, "Kept %s: failed to list the members: %v\n", dir, err)
 	case r.Cluster != cluster:
 		fmt.Fprintf(a.Stdout, "Kept %s: it belongs to cluster %x, and the endpoints to %x.\n", dir, cluster, r.Cluster)

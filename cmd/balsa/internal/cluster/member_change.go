@@ -21,11 +21,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// changeTimeout is how long a change of the members may take by default. A leader that is removed transfers leadership
+// changeTimeout is the default timeout of a membership change. It allows for a removed leader to transfer leadership
 // first.
 const changeTimeout = 15 * time.Second
 
-// memberChange is what all commands that change members have in common.
+// memberChange holds the flags that all membership commands share.
 type memberChange struct {
 	client.Client
 	force bool
@@ -47,13 +47,13 @@ func changeCommand(a *cli.App, usage, short, long string, args int,
 	return cmd
 }
 
-// do sends one membership change. more is metadata pairs, for what etcd's messages cannot express.
+// do sends one membership change. pairs is gRPC metadata, for options that etcd's messages cannot express.
 func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cluster pb.ClusterClient,
-	reason grpc.CallOption) error, more ...string) error {
+	reason grpc.CallOption) error, pairs ...string) error {
 	if c.force {
-		more = append(more, server.MetadataForce, "true")
+		pairs = append(pairs, server.MetadataForce, "true")
 	}
-	return c.Call(metadata.AppendToOutgoingContext(ctx, more...), false,
+	return c.Call(metadata.AppendToOutgoingContext(ctx, pairs...), false,
 		func(ctx context.Context, conn *grpc.ClientConn) error {
 			var trailer metadata.MD
 			err := call(ctx, pb.NewClusterClient(conn), grpc.Trailer(&trailer))
@@ -65,7 +65,7 @@ func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cl
 		})
 }
 
-// roster is the members of a cluster, with what the commands need of them.
+// roster is a cluster's member list, with lookups for the commands.
 type roster struct{ bootstrap.Roster }
 
 // fetchRoster fetches the current members.
@@ -119,7 +119,7 @@ func memberText(m *pb.Member) string {
 	return fmt.Sprintf("%s (%x)", m.Name, m.ID)
 }
 
-// peerURLsOf parses the argument PEER-URL: one URL, or several with commas between them.
+// peerURLsOf parses the argument PEER-URL, a comma-separated list.
 func peerURLsOf(arg string) ([]string, error) {
 	urls, err := client.ParsePeerURLs(arg)
 	if err != nil {
@@ -130,7 +130,7 @@ func peerURLsOf(arg string) ([]string, error) {
 
 func memberAddCommand(a *cli.App) *cobra.Command {
 	var learner bool
-	var named string
+	var peerURLsFlag string
 	cmd := changeCommand(a, "add PEER-URL", "Add a member",
 		`Add a member, and print the command that starts it. It joins as a learner and is
 promoted automatically once it has caught up. "balsa server --join" on the new
@@ -138,11 +138,11 @@ host adds and starts it in one step.
 
 As in etcdctl, "members add NAME --peer-urls=PEER-URL" prints the environment
 variables for the new member.`, 1, func(ctx context.Context, c *memberChange, args []string) error {
-			if named == "" && !strings.Contains(args[0], ":") {
+			if peerURLsFlag == "" && !strings.Contains(args[0], ":") {
 				return cli.InputError("the peer URL of %s is missing: members add %[1]s --peer-urls=http://HOST:PORT",
 					args[0])
 			}
-			urls, err := peerURLsOf(cmp.Or(named, args[0]))
+			urls, err := peerURLsOf(cmp.Or(peerURLsFlag, args[0]))
 			if err != nil {
 				return err
 			}
@@ -157,26 +157,26 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 			if c.Format == "json" {
 				return client.NewPrinter(a, &c.Client).JSON(r)
 			}
-			if named != "" {
-				printAdded(a, r, args[0], named)
+			if peerURLsFlag != "" {
+				printAdded(a, r, args[0], peerURLsFlag)
 				return nil
 			}
-			becomes := "It is promoted to a voter automatically once it has caught up."
+			promotion := "It is promoted to a voter automatically once it has caught up."
 			if learner {
-				becomes = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
+				promotion = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
 					a.Program, r.Member.ID)
 			}
-			fmt.Fprintf(a.Stdout, "Member %x added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, becomes)
+			fmt.Fprintf(a.Stdout, "Member %x added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, promotion)
 			printStart(a, urls, bootstrap.Roster{Members: r.Members}.ClientURLs(r.Member.ID))
 			return nil
 		})
-	cmd.Flags().StringVar(&named, "peer-urls", "", "peer URLs of the new member; the argument is then its name")
+	cmd.Flags().StringVar(&peerURLsFlag, "peer-urls", "", "peer URLs of the new member; the argument is then its name")
 	cmd.Flags().BoolVar(&learner, "learner", false,
 		"keep it a learner, which replicates but does not vote, until you promote it")
 	return cmd
 }
 
-// printAdded writes what etcdctl writes: variables of the environment with which the new server can be started.
+// printAdded prints what etcdctl prints: the environment variables that start the new server.
 func printAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
 	as := ""
 	if r.Member.IsLearner {
@@ -284,12 +284,12 @@ func memberPromoteCommand(a *cli.App) *cobra.Command {
 }
 
 func memberUpdateCommand(a *cli.App) *cobra.Command {
-	var named string
+	var peerURLsFlag string
 	cmd := changeCommand(a, "update ID|NAME PEER-URL", "Change a member's peer URLs",
 		`Change a member's peer URLs. Then restart it at the new address with the same
 data directory; it keeps its ID.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
-			urls, err := peerURLsOf(append(args, named)[1])
+			urls, err := peerURLsOf(append(args, peerURLsFlag)[1])
 			if err != nil {
 				return err
 			}
@@ -302,7 +302,7 @@ data directory; it keeps its ID.`,
 				return err
 			}
 			done := fmt.Sprintf("Member %s now has the peer URLs %s.", memberText(m), strings.Join(urls, ","))
-			if named != "" { // as in etcdctl
+			if peerURLsFlag != "" { // as in etcdctl
 				done = fmt.Sprintf("Member %16x updated in cluster %16x", m.ID, all.Cluster)
 			}
 			return applyChange(ctx, a, c, done,
@@ -310,10 +310,10 @@ data directory; it keeps its ID.`,
 					return cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: m.ID, PeerURLs: urls}, reason)
 				})
 		})
-	cmd.Flags().StringVar(&named, "peer-urls", "", "alternative to the argument PEER-URL")
+	cmd.Flags().StringVar(&peerURLsFlag, "peer-urls", "", "alternative to the argument PEER-URL")
 	both := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if named != "" {
+		if peerURLsFlag != "" {
 			return cli.ArgCount(1, 1, "members update ID|NAME --peer-urls=PEER-URL")(cmd, args)
 		}
 		return both(cmd, args)

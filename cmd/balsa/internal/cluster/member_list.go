@@ -50,7 +50,7 @@ func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable
 	if err != nil {
 		return err
 	}
-	if list.Pending != "" { // the leader knows better than other members
+	if list.Pending != "" { // the leader's view is more accurate
 		all := roster{bootstrap.Roster{Members: list.Members}}
 		if leader, err := clientFor(c, all, list.Leader); err == nil {
 			if at, err := fetchMemberList(ctx, leader, false); err == nil {

@@ -72,7 +72,7 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 	}
 }
 
-// fetchLeader returns the member that leads.
+// fetchLeader returns the leader's ID.
 func fetchLeader(ctx context.Context, c *client.Client) (id uint64, err error) {
 	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})

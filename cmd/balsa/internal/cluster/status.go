@@ -41,7 +41,7 @@ type memberStatus struct {
 	// change waits for. Both are this member's view.
 	CatchingUp []string `json:"CatchingUp,omitempty"`
 	Pending    string   `json:"Pending,omitempty"`
-	// Level is the highest level that this member understands, and LevelInUse the one that it must understand: see
+	// Level is the highest feature level that this member supports, and LevelInUse the one that it must support: see
 	// server.Brings.
 	Level      int `json:"Level,omitempty"`
 	LevelInUse int `json:"LevelInUse,omitempty"`
@@ -52,14 +52,14 @@ type memberStatus struct {
 	Error     string         `json:"Error,omitempty"`
 	Condition condition.Kind `json:"Condition,omitempty"` // the kind of Error, if it has one
 
-	at        target            // where it is queried
+	at        target            // the endpoint to query
 	member    *pb.Member        // its entry in the member list; nil if there is none
 	unstarted bool              // it was added, and has never connected
 	connected bool              // a connection was established
 	refused   bool              // nothing listens at its endpoint
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
-	lag       uint64            // entries that were committed some time ago, and that it has not applied yet
+	lag       uint64            // number of entries that were committed some time ago and are not applied yet
 }
 
 // StatusCommand returns "balsa status".
@@ -86,7 +86,7 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	e := examine(ctx, c)
 	d, p := diagnosis.Diagnose(e.survey, diagnosis.Options{}), client.NewPrinter(a, c)
 	switch {
-	case e.isBlind() && e.err != nil:
+	case e.hasNoReports() && e.err != nil:
 		return e.err
 	case c.Format == "text":
 		printProblems(p, d)
@@ -273,7 +273,7 @@ func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error
 		s := m.Status
 		rows = append(rows, []string{
 			m.Endpoint, m.id(), m.Name, s.Version, client.BytesText(s.DbSize),
-			fmt.Sprint(m.leads()), learner(all, m.id(), s.IsLearner), fmt.Sprint(s.RaftTerm),
+			fmt.Sprint(m.isLeader()), learner(all, m.id(), s.IsLearner), fmt.Sprint(s.RaftTerm),
 			fmt.Sprint(s.RaftIndex), fmt.Sprint(s.RaftAppliedIndex), strings.Join(s.Errors, ", "),
 		})
 	}
@@ -289,7 +289,7 @@ func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error
 }
 
 func (m *memberStatus) id() string { return fmt.Sprintf("%x", m.Status.GetHeader().GetMemberId()) }
-func (m *memberStatus) leads() bool {
+func (m *memberStatus) isLeader() bool {
 	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
 }
 
@@ -305,14 +305,14 @@ func learner(all []*memberStatus, id string, isLearner bool) string {
 // pending returns what a membership change waits for. The leader's view wins.
 func pending(all []*memberStatus) (waits string) {
 	for _, m := range all {
-		if m.Pending != "" && (waits == "" || m.leads()) {
+		if m.Pending != "" && (waits == "" || m.isLeader()) {
 			waits = m.Pending
 		}
 	}
 	return waits
 }
 
-// standbyReason returns the condition of a server that serves no gRPC because it waits, or nil for any other server.
+// standbyReason returns the condition of a server that is in standby and serves no gRPC, or nil for any other server.
 func standbyReason(ctx context.Context, c *client.Client, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -7,7 +7,7 @@ import "fmt"
 func backupText(all []*memberStatus) string {
 	age := ""
 	for _, m := range all {
-		if m.BackupAge != "" && (age == "" || m.leads()) {
+		if m.BackupAge != "" && (age == "" || m.isLeader()) {
 			age = m.BackupAge
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestBackupStatus(t *testing.T) {
-	all := []*memberStatus{answeringMember(1, 2), answeringMember(2, 2), answeringMember(3, 2)}
+	all := []*memberStatus{reachableMember(1, 2), reachableMember(2, 2), reachableMember(3, 2)}
 	all[0].BackupAge, all[0].BackupError = "9s", "list failed"
 	all[1].BackupAge, all[1].BackupError = "2s", "put failed"
 	if got := backupText(all); !strings.Contains(got, " 2s old") {

@@ -41,15 +41,15 @@ func levelText(all []*memberStatus) string {
 			old = append(old, m.title())
 		}
 	}
-	notable := featuresBetween(1, highest)
+	features := featuresBetween(1, highest)
 	downgrade := slices.ContainsFunc(all, func(m *memberStatus) bool {
 		return m.Status.GetDowngradeInfo().GetEnabled()
 	})
 	switch {
-	case downgrade && notable != "":
+	case downgrade && features != "":
 		return fmt.Sprintf(`A downgrade is enabled, which disables the features that 0.1.0 lacks: %s. "balsa `+
-			`downgrade cancel" ends it.`, notable)
-	case server.Brings(highest) == "": // that of 0.1.0, or one that this program does not know
+			`downgrade cancel" ends it.`, features)
+	case server.Brings(highest) == "": // the level of 0.1.0, or one that this binary does not know
 		return ""
 	case len(old) > 0:
 		return fmt.Sprintf("Not available yet: %s. %s running an older version.",
@@ -61,7 +61,7 @@ func levelText(all []*memberStatus) string {
 	return ""
 }
 
-// featuresBetween lists the features that level to has and level from lacks.
+// featuresBetween lists the features that were added after level from, up to level to.
 func featuresBetween(from, to int) string {
 	var all []string
 	for level := from + 1; level <= to; level++ {

@@ -69,7 +69,7 @@ func (m *memberStatus) state(all []*memberStatus) string {
 		return "catching up"
 	case m.Status.IsLearner:
 		return "learner"
-	case m.leads():
+	case m.isLeader():
 		return "leader"
 	}
 	return "follower"

@@ -13,22 +13,22 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// answeringMember returns the status of a reachable member.
-func answeringMember(id, leader uint64, errors ...string) *memberStatus {
-	m := silentMember(id, "")
+// reachableMember returns the status of a reachable member.
+func reachableMember(id, leader uint64, errors ...string) *memberStatus {
+	m := unreachableMember(id, "")
 	m.Error = ""
 	m.Status = &pb.StatusResponse{Header: &pb.ResponseHeader{MemberId: id}, Leader: leader, RaftTerm: 3, RaftIndex: 70,
 		RaftAppliedIndex: 70, DbSize: 2000, Errors: errors}
 	return m
 }
 
-func silentMember(id uint64, why string) *memberStatus {
+func unreachableMember(id uint64, cause string) *memberStatus {
 	name := fmt.Sprintf("n%d", id)
 	return &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: why,
 		member: &pb.Member{ID: id, Name: name}, refused: why == "connection refused"}
 }
 
-// atLevel sets the level that m understands, and the level that is in use.
+// atLevel sets the feature level that m supports, and the one that is in use.
 func atLevel(m *memberStatus, level, inUse int) *memberStatus {
 	m.Level, m.LevelInUse = level, inUse
 	return m
@@ -42,11 +42,11 @@ func statusText(all []*memberStatus) (out bytes.Buffer) {
 	return out
 }
 
-// TestLevelText: during an upgrade the text says what the cluster waits for. After it there is none.
+// TestLevelText: during an upgrade the text says what the cluster waits for. Afterwards it is empty.
 func TestLevelText(t *testing.T) {
 	const waits = "Not available yet: leases and alarms. The cluster enables them as soon as all members respond."
 	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
-	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(answeringMember(id, 1), level, inUse) }
+	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(reachableMember(id, 1), level, inUse) }
 	back := m(2, 2, 1)
 	back.Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true}
 	for _, test := range []struct {
@@ -61,9 +61,9 @@ func TestLevelText(t *testing.T) {
 		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
 			"Not available yet: leases and alarms. n3 is running an older version."},
 		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, waits},
-		{"one does not answer", []*memberStatus{m(1, 2, 1), silentMember(2, "connection refused")}, waits},
-		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")}, ""},
-		{"level 2 of 3", []*memberStatus{m(1, 3, 2), silentMember(2, "connection refused")},
+		{"one is unreachable", []*memberStatus{m(1, 2, 1), unreachableMember(2, "connection refused")}, waits},
+		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), unreachableMember(3, "connection refused")}, ""},
+		{"level 2 of 3", []*memberStatus{m(1, 3, 2), unreachableMember(2, "connection refused")},
 			"Not available yet: users and roles. The cluster enables them as soon as all members respond."},
 		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
 			`A downgrade is enabled, which disables the features that 0.1.0 lacks: leases and alarms. "balsa ` +
@@ -82,24 +82,24 @@ func TestLevelText(t *testing.T) {
 
 // TestStatusText: the first lines say what is wrong and why, and all lines fit on a terminal.
 func TestStatusText(t *testing.T) {
-	lagging := answeringMember(3, 1)
+	lagging := reachableMember(3, 1)
 	lagging.lag = 50
-	catchingUp := answeringMember(1, 1)
+	catchingUp := reachableMember(1, 1)
 	catchingUp.CatchingUp, catchingUp.Pending = []string{"4"}, "n4 (4) has 20 of 70 entries"
 	unstarted := &memberStatus{unstarted: true,
 		member: &pb.Member{ID: 0xabc, IsLearner: true, PeerURLs: []string{"http://10.0.0.9:2380"}}}
-	waiting := answeringMember(1, 1)
+	waiting := reachableMember(1, 1)
 	waiting.Pending = "abc is not heard"
 	unknown := &memberStatus{Endpoint: "10.0.0.1:2379",
-		Status: answeringMember(1, 0, noLeaderText, "balsa: it waits").Status}
-	long := answeringMember(2, 2)
+		Status: reachableMember(1, 0, noLeaderText, "balsa: it waits").Status}
+	long := reachableMember(2, 2)
 	long.Endpoint = "balsa-2.balsa-headless.some-namespace.svc.cluster.local:2379"
 	for _, test := range []struct {
 		name string
 		all  []*memberStatus
 		want string // a prefix of the text
 	}{
-		{"well", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), answeringMember(3, 1)}, `
+		{"healthy", []*memberStatus{reachableMember(1, 1), reachableMember(2, 1), reachableMember(3, 1)}, `
 The cluster is healthy: all 3 members respond, and n1 is the leader.
 
 NAME  STATE     APPLIED  DB SIZE  ENDPOINT
@@ -107,23 +107,23 @@ n1    leader    70       2.0 kB   10.0.0.1:2379
 n2    follower  70       2.0 kB   10.0.0.2:2379
 n3    follower  70       2.0 kB   10.0.0.3:2379
 `},
-		{"one dead", []*memberStatus{answeringMember(1, 2), answeringMember(2, 2),
-			silentMember(3, "connection refused")}, `
+		{"one dead", []*memberStatus{reachableMember(1, 2), reachableMember(2, 2),
+			unreachableMember(3, "connection refused")}, `
 The cluster is available and n2 is the leader, but it needs attention.
 - n3 is unreachable: connection refused. One more failure would lose the quorum.
 Run "balsa doctor" for the evidence, and for what to do.
 
 `},
-		{"two dead", []*memberStatus{answeringMember(1, 0, noLeaderText), silentMember(2, "connection refused"),
-			silentMember(3, "no connection within 2s")}, `
+		{"two dead", []*memberStatus{reachableMember(1, 0, noLeaderText), unreachableMember(2, "connection refused"),
+			unreachableMember(3, "no connection within 2s")}, `
 There is no leader, so writes fail.
 - There is no quorum: it needs 2 of the 3 voters, and 1 responds. One of n2 and
   n3 must return.
 Run "balsa doctor" for the evidence, and for what to do.
 
 `},
-		{"an election", []*memberStatus{answeringMember(1, 0, noLeaderText), answeringMember(2, 0, noLeaderText),
-			silentMember(3, "connection refused")}, `
+		{"an election", []*memberStatus{reachableMember(1, 0, noLeaderText), reachableMember(2, 0, noLeaderText),
+			unreachableMember(3, "connection refused")}, `
 There is no leader, so writes fail.
 - There is no leader, although a quorum of the voters is running.
 - n3 is unreachable: connection refused.`},
@@ -136,28 +136,28 @@ Run "balsa doctor" for the evidence, and for what to do.
 NAME           STATE     APPLIED  DB SIZE  ENDPOINT
 10.0.0.1:2379  follower  70       2.0 kB   10.0.0.1:2379
 `},
-		{"one cut off", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1),
-			answeringMember(3, 0, noLeaderText)}, `
+		{"one partitioned", []*memberStatus{reachableMember(1, 1), reachableMember(2, 1),
+			reachableMember(3, 0, noLeaderText)}, `
 The cluster is available and n1 is the leader, but it needs attention.
 - n3 has no contact with the leader.
 Run "balsa doctor" for the evidence, and for what to do.
 
 `},
-		{"one is full", []*memberStatus{answeringMember(1, 1, "memberID:2 alarm:NOSPACE",
-			"memberID:255  alarm:CORRUPT"), answeringMember(2, 1, "memberID:2 alarm:NOSPACE")}, `
+		{"one is full", []*memberStatus{reachableMember(1, 1, "memberID:2 alarm:NOSPACE",
+			"memberID:255  alarm:CORRUPT"), reachableMember(2, 1, "memberID:2 alarm:NOSPACE")}, `
 The cluster needs attention now.
 - ff has data that differs from the other members' (CORRUPT alarm), so the
   cluster rejects writes.
 - n2 is out of space (NOSPACE alarm), so the cluster rejects writes that add
   data.
 `},
-		{"one lags", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), lagging}, `
+		{"one lags", []*memberStatus{reachableMember(1, 1), reachableMember(2, 1), lagging}, `
 The cluster is available and n1 is the leader, but it needs attention.
 - n3 is lagging.
 Run "balsa doctor" for the evidence, and for what to do.
 
 `},
-		{"one becomes a voter", []*memberStatus{catchingUp, answeringMember(4, 1)}, `
+		{"one becomes a voter", []*memberStatus{catchingUp, reachableMember(4, 1)}, `
 The cluster is healthy: all 2 members respond, and n1 is the leader.
 - A membership change is pending: n4 (4) has 20 of 70 entries.
 Run "balsa doctor" for the evidence, and for what to do.
@@ -166,7 +166,7 @@ NAME  STATE        APPLIED  DB SIZE  ENDPOINT
 n1    leader       70       2.0 kB   10.0.0.1:2379
 n4    catching up  70       2.0 kB   10.0.0.4:2379
 `},
-		{"one was added", []*memberStatus{unstarted, answeringMember(1, 1)}, `
+		{"one was added", []*memberStatus{unstarted, reachableMember(1, 1)}, `
 The cluster is available and n1 is the leader, but it needs attention.
 - abc (http://10.0.0.9:2380) was added, and has not started yet.
 Run "balsa doctor" for the evidence, and for what to do.

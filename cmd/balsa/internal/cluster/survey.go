@@ -16,7 +16,7 @@ type Member struct {
 	Balsa          bool               // it runs Balsa, not etcd
 	Status         *pb.StatusResponse // nil if it has not responded
 	Error          string             // why it has not responded
-	Lag            uint64             // entries that were committed some time ago, and that it has not applied yet
+	Lag            uint64             // number of entries that were committed some time ago and are not applied yet
 }
 
 // Survey discovers the members through the client's endpoints, and queries each one. It needs no quorum.

@@ -25,7 +25,7 @@ type topFlags struct {
 	once    bool
 }
 
-// topSorts are the columns to sort by. The first name of each is its own, the others can be used as well.
+// topSorts are the columns to sort by. The first name of each is canonical; the others are aliases.
 var topSorts = [][]string{{"size", "bytes", "space"}, {"keys", "count"}, {"reads", "read"}, {"writes", "write"}}
 
 // TopCommand returns "balsa top".
@@ -114,7 +114,7 @@ func runTop(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) erro
 	return err
 }
 
-// topRowsOnce is how many prefixes are shown if there is no screen that limits them.
+// topRowsOnce is the number of prefixes shown when no screen limits it.
 const topRowsOnce = 40
 
 // firstOf returns the first of several joined errors. The others repeat it for the same servers.

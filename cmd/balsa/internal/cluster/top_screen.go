@@ -19,9 +19,9 @@ import (
 // topInterval is the refresh interval of the screen.
 const topInterval = 2 * time.Second
 
-// These are commands that terminals understand.
+// ANSI escape sequences.
 const (
-	EnterScreen = "\x1b[?1049h\x1b[?25l" // to another screen, without a cursor
+	EnterScreen = "\x1b[?1049h\x1b[?25l" // switch to the alternate screen, and hide the cursor
 	LeaveScreen = "\x1b[?25h\x1b[?1049l" // back to the previous screen
 	home        = "\x1b[H"
 	clearLine   = "\x1b[K"
@@ -63,12 +63,12 @@ func openScreen(a *cli.App) (restore func(), err error) {
 	}, nil
 }
 
-// screen is what "balsa top" shows on a terminal. It belongs to the goroutine of run.
+// screen is the interactive view of "balsa top". The goroutine of run owns it.
 type screen struct {
 	app   *cli.App
 	flags *topFlags
 	usage usage
-	err   error // why the last question has failed
+	err   error // the error of the last request
 }
 
 func (s *screen) run(ctx context.Context, c *client.Client) error {
@@ -94,7 +94,7 @@ func (s *screen) run(ctx context.Context, c *client.Client) error {
 		s.draw()
 		select {
 		case key := <-keys:
-			if !s.typed(key) {
+			if !s.handleKey(key) {
 				return nil
 			}
 		case <-resized:
@@ -126,8 +126,7 @@ type screenSpace struct {
 	err  error
 }
 
-// readKeys returns a channel with the keys that are typed. When the command ends, one read is left, and ends with
-// the process.
+// readKeys returns a channel of key presses. When the command returns, one read stays blocked until the process exits.
 func (s *screen) readKeys(ctx context.Context) <-chan byte {
 	keys := make(chan byte)
 	go func() {
@@ -135,7 +134,7 @@ func (s *screen) readKeys(ctx context.Context) <-chan byte {
 		for {
 			n, err := s.app.Stdin.Read(b)
 			if err != nil {
-				return // there is no keyboard, and a signal ends the command
+				return // no input: only a signal can stop the command
 			}
 			for _, key := range b[:n] {
 				select {
@@ -149,8 +148,8 @@ func (s *screen) readKeys(ctx context.Context) <-chan byte {
 	return keys
 }
 
-// typed handles a key press, and reports whether to continue.
-func (s *screen) typed(key byte) bool {
+// handleKey handles a key press, and reports whether to continue.
+func (s *screen) handleKey(key byte) bool {
 	const ctrlC, ctrlD = 3, 4
 	switch key | 0x20 {
 	case 's':
@@ -174,7 +173,7 @@ func (s *screen) draw() {
 	io.WriteString(s.app.Stdout, home+strings.Join(lines, clearLine+"\r\n")+clearLine+clearBelow)
 }
 
-// size returns the size of the terminal or, if that is not known, a size that every terminal has.
+// size returns the terminal's size, or 80x24 if it is unknown.
 func (s *screen) size() (columns, rows int) {
 	if out, ok := s.app.Stdout.(*os.File); ok {
 		if columns, rows, err := term.GetSize(int(out.Fd())); err == nil && columns > 0 && rows > 0 {

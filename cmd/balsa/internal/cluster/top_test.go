@@ -36,8 +36,7 @@ func usageOf(t *testing.T, prefix, lines string) *usage {
 			{name: "n3", err: "gone"}}}
 }
 
-// TestTopRows: the prefixes that have most are shown, each below the one that it is part of. A row that would say
-// nothing new is not there.
+// TestTopRows: the heaviest prefixes are shown, each under its parent. Redundant rows are omitted.
 func TestTopRows(t *testing.T) {
 	t.Parallel()
 	const store = `"" 1000 100000 30000 50 100

@@ -16,10 +16,10 @@ import (
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
-// topRow is a row of the table: a prefix with what its keys use.
+// topRow is a table row: a prefix and the usage of its keys.
 type topRow struct {
 	*usagepb.Prefix
-	parent   *topRow // nil in the row of all keys
+	parent   *topRow // nil for the root
 	level    int
 	children []*topRow
 }
@@ -58,38 +58,38 @@ func (u *usage) merged() map[string]*topRow {
 	return all
 }
 
-// topShareMin is the least share of the whole that makes a prefix worth a row.
+// topShareMin is the minimum share of the total for a prefix to get a row.
 const topShareMin = 0.005
 
-// topKeyMin is the least share of the row above that makes a single key worth a row.
+// topKeyMin is the minimum share of the parent row for a single key to get a row.
 const topKeyMin = 0.05
 
-// rows returns the root and the heaviest prefixes, at most most rows, in tree order. Siblings are ordered by the column
+// rows returns the root and the heaviest prefixes in tree order, up to limit rows. Siblings are ordered by the column
 // sort.
-func (u *usage) rows(sort string, most int) []*topRow {
+func (u *usage) rows(sort string, limit int) []*topRow {
 	all := u.merged()
 	root := all[string(u.request.Prefix)]
 	u.nest(all, root)
 	delete(all, string(u.request.Prefix))
-	choose(root, heaviest(all, root, sort), sort, most-1)
+	choose(root, heaviest(all, root, sort), sort, limit-1)
 	return root.inOrder(sort, 0)
 }
 
-// share returns the largest share that a row has of anything that the root has. What the rows are sorted by counts
-// twice.
-func (r *topRow) share(root *topRow, sort string) (most float64) {
+// share returns the row's largest fraction of the root's value in any column. The sort column has twice the weight of
+// the others.
+func (r *topRow) share(root *topRow, sort string) (largest float64) {
 	for _, names := range topSorts {
 		s := r.value(names[0]) / max(root.value(names[0]), 1e-9)
 		if names[0] != sort {
 			s /= 2
 		}
-		most = max(most, s)
+		largest = max(largest, s)
 	}
-	return most
+	return largest
 }
 
-// heaviest returns the prefixes by their share, the largest first. Of two with the same share the shorter one comes
-// first, so that a row is never chosen without the rows that it is below.
+// heaviest returns the prefixes in descending order of share. On a tie the shorter prefix comes first, so that a row is
+// never chosen without its ancestors.
 func heaviest(all map[string]*topRow, root *topRow, sort string) []*topRow {
 	return slices.SortedFunc(maps.Values(all), func(a, b *topRow) int {
 		return cmp.Or(
@@ -99,35 +99,35 @@ func heaviest(all map[string]*topRow, root *topRow, sort string) []*topRow {
 	})
 }
 
-// choose selects up to most of the candidates as rows, and links each to its parent row.
-func choose(root *topRow, candidates []*topRow, sort string, most int) {
+// choose selects up to limit candidates as rows, and links each to its parent row.
+func choose(root *topRow, candidates []*topRow, sort string, limit int) {
 	for _, r := range candidates {
-		if most <= 0 || r.share(root, sort) < topShareMin {
+		if limit <= 0 || r.share(root, sort) < topShareMin {
 			return
 		}
 		switch {
-		case r.Key && !r.standsOut():
-		case r.parent != root && r.parent.onlyHas(r):
-			r.takeOver(candidates)
+		case r.Key && !r.isSignificant():
+		case r.parent != root && r.parent.hasSameUsage(r):
+			r.replaceParent(candidates)
 		default:
 			r.parent.children = append(r.parent.children, r)
-			most--
+			limit--
 		}
 	}
 }
 
-// takeOver puts r into its parent's row, if r has all that the parent has. Whatever is below r is then below that
-// row.
-func (r *topRow) takeOver(all []*topRow) {
+// replaceParent collapses r into its parent's row, when r accounts for all of the parent's usage. The children of r
+// become children of that row.
+func (r *topRow) replaceParent(all []*topRow) {
 	r.parent.Prefix, r.parent.children = r.Prefix, nil
-	for _, below := range all {
-		if below.parent == r {
-			below.parent = r.parent
+	for _, row := range all {
+		if row.parent == r {
+			row.parent = r.parent
 		}
 	}
 }
 
-// inOrder returns r and all rows below it, each after the one that it is below.
+// inOrder returns r and its descendants in preorder.
 func (r *topRow) inOrder(sort string, level int) []*topRow {
 	r.level = level
 	slices.SortStableFunc(r.children, func(a, b *topRow) int {
@@ -140,18 +140,18 @@ func (r *topRow) inOrder(sort string, level int) []*topRow {
 	return rows
 }
 
-// standsOut reports whether a key has a good part of what the row above has. If many keys have the same, none of
-// them is worth a row.
-func (r *topRow) standsOut() bool {
+// isSignificant reports whether a key has a significant share of its parent row in any column. If the usage is spread
+// evenly over many keys, none of them gets a row.
+func (r *topRow) isSignificant() bool {
 	return slices.ContainsFunc(topSorts, func(names []string) bool {
 		own := r.value(names[0])
 		return own > 0 && own >= topKeyMin*r.parent.value(names[0])
 	})
 }
 
-// onlyHas reports whether all that a row has belongs to a single row below it.
-func (r *topRow) onlyHas(below *topRow) bool {
-	return r.Keys == below.Keys && r.Bytes == below.Bytes && r.Reads == below.Reads && r.Writes == below.Writes
+// hasSameUsage reports whether a single child accounts for all of r's usage.
+func (r *topRow) hasSameUsage(child *topRow) bool {
+	return r.Keys == child.Keys && r.Bytes == child.Bytes && r.Reads == child.Reads && r.Writes == child.Writes
 }
 
 // nest sets the parent of each row.
@@ -162,7 +162,7 @@ func (u *usage) nest(all map[string]*topRow, root *topRow) {
 		if r == root {
 			continue
 		}
-		for len(open) > 1 && !u.holds(open[len(open)-1], prefix) {
+		for len(open) > 1 && !u.contains(open[len(open)-1], prefix) {
 			open = open[:len(open)-1]
 		}
 		r.parent = open[len(open)-1]
@@ -170,9 +170,9 @@ func (u *usage) nest(all map[string]*topRow, root *topRow) {
 	}
 }
 
-// holds reports whether a prefix is below row r. If r is a word, only keys without a separator are below it, except
-// those that start with a longer word.
-func (u *usage) holds(r *topRow, prefix string) bool {
+// contains reports whether a prefix belongs under row r. If r does not end in the separator, it is a word: it then
+// contains only keys without a separator, except those that start with a longer word.
+func (u *usage) contains(r *topRow, prefix string) bool {
 	own := string(r.Prefix.Prefix)
 	if !strings.HasPrefix(prefix, own) || r.Key {
 		return false
@@ -186,7 +186,7 @@ func (u *usage) holds(r *topRow, prefix string) bool {
 		(!isLetter || next >= '0' && next <= '9')
 }
 
-// label returns the prefix as the table shows it: without the part that the row above has.
+// label returns the prefix as the table shows it, without the parent's prefix.
 func (r *topRow) label() string {
 	if r.parent == nil {
 		if len(r.Prefix.Prefix) == 0 {
@@ -197,7 +197,7 @@ func (r *topRow) label() string {
 	return strings.Repeat("  ", r.level) + printable(r.Prefix.Prefix[len(r.parent.Prefix.Prefix):])
 }
 
-// printable returns a key without characters that would move the cursor.
+// printable returns a key with its control characters escaped.
 func printable(key []byte) string {
 	quoted := strconv.Quote(string(key)) // servers write the keys of slow requests in the same way
 	return quoted[1 : len(quoted)-1]
@@ -207,7 +207,7 @@ func printable(key []byte) string {
 func (u *usage) lines(sort string, columns, rows int) []string {
 	lines := []string{fmt.Sprintf("%8s %8s %4s %8s %8s  %s", "KEYS", "SIZE", "OLD", "READS/S", "WRITES/S", "PREFIX")}
 	for _, r := range u.rows(sort, rows) {
-		// These stay empty if a row is there because of its requests, and takes next to no space.
+		// These stay empty for a row that is listed for its requests and uses almost no space.
 		keys, size, old := "", "", ""
 		switch {
 		case u.space == nil:
@@ -266,8 +266,8 @@ type slowRequest struct {
 	member string
 }
 
-// slowest returns the slowest requests of all members, of those with a key below the prefix in question.
-func (u *usage) slowest(most int) (all []slowRequest) {
+// slowest returns the slowest requests across all members whose key has the requested prefix.
+func (u *usage) slowest(limit int) (all []slowRequest) {
 	prefix := printable(u.request.Prefix)
 	for _, m := range u.members {
 		for _, s := range m.response.GetSlow() {
@@ -277,7 +277,7 @@ func (u *usage) slowest(most int) (all []slowRequest) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b slowRequest) int { return cmp.Compare(b.TookMs, a.TookMs) })
-	return all[:min(most, len(all))]
+	return all[:min(limit, len(all))]
 }
 
 func (s slowRequest) text() string {
@@ -299,7 +299,7 @@ func printUsage(p *client.Printer, rows []*topRow) {
 	var all [][]string
 	for _, r := range rows {
 		row := []string{printable(r.Prefix.Prefix), "", "", "", countText(r.Reads), countText(r.Writes)}
-		// Without bytes, the row is there because of its requests, and takes next to no space.
+		// A row without bytes is listed for its requests, and uses almost no space.
 		if r.Bytes > 0 {
 			row[1], row[2], row[3] = client.Itoa(r.Keys), client.BytesText(r.Bytes), client.BytesText(r.OldBytes)
 		}

@@ -25,8 +25,8 @@ import (
 
 const (
 	nodesMax = 9
-	// PortStep puts the members at the ports 2379, 2479 and 2579. They are easy to remember, and most often
-	// free if the first one is.
+	// PortStep puts the members on ports 2379, 2479 and 2579, which are easy to remember and usually free if the first
+	// one is.
 	PortStep = 100
 	// clusterToken makes the members' IDs depend only on their names, so that a cluster finds its data again on other
 	// ports.
@@ -42,7 +42,7 @@ type Cluster struct {
 	ClientPort int
 	logLevel   string
 	tls        bool
-	pageSecret string // with tls; another one at each start
+	pageSecret string // only with tls; regenerated at each start
 	found      bool   // the directory holds the cluster of an earlier run
 }
 
@@ -89,7 +89,7 @@ func (d *Cluster) scheme() string {
 	return "http"
 }
 
-// endpoints lists the client addresses of the members that run.
+// endpoints lists the client addresses of the running members.
 func (d *Cluster) endpoints() string {
 	var all []string
 	for i := range d.Nodes {
@@ -101,7 +101,7 @@ func (d *Cluster) endpoints() string {
 	return strings.Join(all, ",")
 }
 
-// Prepare checks everything that can be wrong before anything is started.
+// Prepare validates the flags, ports and directory before any member starts.
 func (d *Cluster) Prepare() error {
 	if d.Nodes < 1 || d.Nodes > nodesMax {
 		return cli.InputError("--nodes %d: choose 1 to %d; an even number tolerates no more failures than the odd "+

@@ -15,18 +15,18 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// running is the members, each under a supervisor.
+// running is the set of running members, each under a supervisor.
 type running struct {
-	cluster *Cluster
-	out     io.Writer
-	servers []atomic.Pointer[server.Server] // the latest of each member
-	ready   chan struct{}                   // closed when each member has been ready, or has ended
-	ended   chan ending
-	left    int // members whose ending has not been received
-	cancel  context.CancelFunc
+	cluster   *Cluster
+	out       io.Writer
+	servers   []atomic.Pointer[server.Server] // each member's latest server
+	ready     chan struct{}                   // closed once every member has become ready or exited
+	exits     chan memberExit
+	remaining int // members whose exit has not been received
+	cancel    context.CancelFunc
 }
 
-type ending struct {
+type memberExit struct {
 	name string
 	err  error
 }
@@ -42,13 +42,13 @@ func (m member) Wait(ctx context.Context) error {
 	}
 }
 
-// supervise takes over the servers, which were opened with configs. They run until stop is called.
+// supervise takes ownership of the servers, which were opened with configs. They run until stop is called.
 func (d *Cluster) supervise(
 	ctx context.Context, out io.Writer, configs []server.Config, open []*server.Server,
 ) *running {
 	r := &running{
 		cluster: d, out: out, servers: make([]atomic.Pointer[server.Server], len(open)), ready: make(chan struct{}),
-		ended: make(chan ending, len(open)), left: len(open),
+		exits: make(chan memberExit, len(open)), remaining: len(open),
 	}
 	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var starting sync.WaitGroup
@@ -76,28 +76,28 @@ func (d *Cluster) supervise(
 		go func() {
 			defer started()
 			s := supervisor.Supervisor{Config: config, Notifier: systemd.None(), Start: start}
-			r.ended <- ending{config.Name, s.Run(ctx)}
+			r.exits <- memberExit{config.Name, s.Run(ctx)}
 		}()
 	}
 	go func() { starting.Wait(); close(r.ready) }()
 	return r
 }
 
-// await waits until ctx ends or until is closed. It fails if a member does. If one is removed, the others keep running,
-// and it is not started again.
+// await waits until ctx is done or until is closed. It fails if a member fails. A removed member is not restarted, and
+// the others keep running.
 func (r *running) await(ctx context.Context, until <-chan struct{}) error {
 	for {
 		select {
-		case e := <-r.ended:
-			if r.left--; !errors.Is(e.err, balsa.ErrRemoved) || r.left == 0 {
-				return fmt.Errorf("member %s has stopped: %v", e.name, e.err) // without a server's exit code
+		case e := <-r.exits:
+			if r.remaining--; !errors.Is(e.err, balsa.ErrRemoved) || r.remaining == 0 {
+				return fmt.Errorf("member %s has stopped: %v", e.name, e.err) // %v drops the server's exit code
 			}
 			fmt.Fprintf(r.out, "Member %s was removed. The others keep running.\n", e.name)
 			if err := os.WriteFile(r.cluster.removedMarker(e.name), nil, 0o600); err != nil {
 				return err
 			}
 		case <-until:
-			if len(r.ended) == 0 {
+			if len(r.exits) == 0 {
 				return nil
 			}
 		case <-ctx.Done():
@@ -117,8 +117,8 @@ func (r *running) any() *server.Server {
 }
 
 func (r *running) stop() (err error) {
-	for r.cancel(); r.left > 0; r.left-- {
-		err = errors.Join(err, (<-r.ended).err)
+	for r.cancel(); r.remaining > 0; r.remaining-- {
+		err = errors.Join(err, (<-r.exits).err)
 	}
 	return err
 }

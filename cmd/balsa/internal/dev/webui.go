@@ -16,7 +16,7 @@ import (
 // URL. If it gets no port, the URL is empty and the cluster runs without it.
 //
 // That port has no TLS. With --tls the UI requires a secret, or it would bypass client certificates.
-func (d *Cluster) serveWebUI(members *running) (url string, end func()) {
+func (d *Cluster) serveWebUI(members *running) (url string, stop func()) {
 	l, err := endpoint.FreeOnClose(net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", d.ClientPort-1)))
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
@@ -42,7 +42,7 @@ func (d *Cluster) link(url string) string {
 // has more readers.
 func (d *Cluster) writeLink(url string) (file string, err error) {
 	file = filepath.Join(d.certsDir(), "page.txt")
-	os.Remove(file) // its mode would stay
+	os.Remove(file) // an existing file would keep its mode
 	return file, os.WriteFile(file, []byte(d.link(url)+"\n"), 0o600)
 }
 

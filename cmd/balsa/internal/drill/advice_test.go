@@ -19,7 +19,7 @@ type advice struct {
 	text      string
 	about     []*host
 	hasLeader bool
-	match     []string // of the remedy's phrase
+	match     []string // submatches of the remedy's phrase
 }
 
 // remedy is an instruction. do returns false if its premise is false, such as "if its volume is not mounted".
@@ -50,7 +50,7 @@ var remedies = []remedy{
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
-	{`restore that history`, (*drill).restoreIfLacking},
+	{`restore that history`, (*drill).restoreIfMissing},
 	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
 	{`name that one, or promote (\w{16})`,
 		func(d *drill, a advice) bool { return a.match[1] == d.history && d.promote(a) && d.restartExited(a) }},
@@ -90,7 +90,7 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 	return false
 }
 
-// isAbout goes by addresses, because a disk takes its member's name to another host.
+// isAbout matches by address, because a moved disk takes its member's name to another host.
 func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
 	if strings.Contains(f.Problem, "runs with another data directory") { // the cluster may not know its address
 		return slices.Contains(f.Members, h.name)
@@ -102,7 +102,7 @@ func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
 	return slices.Contains(f.Members, h.ip+":2379") || slices.ContainsFunc(found.Members, isNamedHere)
 }
 
-// remediesIn returns the instructions in the order in which a reader meets them.
+// remediesIn returns the instructions in the order in which they appear in the text.
 func remediesIn(text string) []remedy {
 	at := func(r remedy) []int { return regexp.MustCompile(r.phrase).FindStringIndex(text) }
 	found := filter(remedies, func(r remedy) bool { return at(r) != nil })
@@ -132,14 +132,14 @@ func (d *drill) startStopped() bool {
 
 // onlyOn returns the writes of production that a member has, and no other.
 func (d *drill) onlyOn(h *host) []*write {
-	only := d.owed
+	only := d.required
 	for _, other := range d.others(h) {
-		only = d.read(other, true).lacks(only)
+		only = d.read(other, true).missing(only)
 	}
 	for _, other := range d.others(h) {
 		for _, dir := range d.directories(other) {
 			if len(only) > 0 {
-				only = d.contentsOf(dir).lacks(only)
+				only = d.contentsOf(dir).missing(only)
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (d *drill) enableAutoReplace(a advice) bool {
 }
 
 func (d *drill) replace(a advice) bool {
-	// The doctor cannot know that. A server's own error says what has happened.
+	// The doctor cannot know whether the data is lost. The server's own error says so.
 	if len(a.about) != 1 || strings.Contains(a.text, "If its data is lost") || !a.hasLeader {
 		return false
 	}
@@ -188,14 +188,14 @@ func (d *drill) replace(a advice) bool {
 		state, _ := datadir.Inspect(vfs.OS(), h.data())
 		h.intact = h.intact && state.Member.Hex() != a.match[1]
 	}
-	d.regrouped = true
-	return d.ask("members", "replace", a.match[1], a.match[2]).code == 0 && d.rejoin(a)
+	d.reconfigured = true
+	return d.command("members", "replace", a.match[1], a.match[2]).code == 0 && d.rejoin(a)
 }
 
 // removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
 	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
-	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.ask("members", "remove", a.match[1]).code == 0
+	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.command("members", "remove", a.match[1]).code == 0
 }
 
 func (d *drill) rejoin(a advice) bool {
@@ -213,11 +213,11 @@ func (d *drill) rejoin(a advice) bool {
 func (d *drill) joinEmpty(hosts ...*host) {
 	d.stop(hosts...)
 	for _, h := range hosts {
-		d.say("  move the data directory of %s aside", h)
+		d.logf("  move the data directory of %s aside", h)
 		d.mount(h)
 		d.stop(h)
 		d.moveAside(h)
-		h.joins, h.emptied, d.regrouped = true, true, true
+		h.joins, h.emptied, d.reconfigured = true, true, true
 	}
 	d.start(hosts...)
 }
@@ -242,7 +242,7 @@ func (d *drill) chooseCluster(a advice) bool {
 		has[h] = d.contentsOf(h.data())
 	}
 	best := slices.MinFunc(a.about, func(x, y *host) int {
-		return cmp.Compare(len(has[x].lacks(d.owed)), len(has[y].lacks(d.owed)))
+		return cmp.Compare(len(has[x].missing(d.required)), len(has[y].missing(d.required)))
 	})
 	mark := d.write(best)
 	if mark == nil {
@@ -274,9 +274,9 @@ func (d *drill) salvageLastCopy(a advice) bool {
 	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
 }
 
-func (d *drill) restoreIfLacking(a advice) bool {
+func (d *drill) restoreIfMissing(a advice) bool {
 	has := d.read(d.members[0], false)
-	return has != nil && len(has.lacks(d.claimed)) > 0 && d.restoreArchiveTo(newest)
+	return has != nil && len(has.missing(d.claimed)) > 0 && d.restoreArchiveTo(newest)
 }
 
 func (d *drill) promote(a advice) bool {

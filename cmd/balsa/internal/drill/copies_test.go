@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// The model does not predict where writes exist. It looks, in the cheapest places first.
+// The model does not predict where writes exist. It searches for them, in the cheapest locations first.
 
 // copyOf takes an atomic snapshot of a directory.
 func (d *drill) copyOf(dir string) string {
@@ -38,7 +38,7 @@ func (d *drill) contentsOf(path string) contents {
 	return d.cache[v]
 }
 
-// version changes with any file below a path.
+// version returns a fingerprint that changes with any file below a path.
 func version(path string) string {
 	synctest.Wait()
 	text := path
@@ -100,31 +100,31 @@ func (d *drill) directories(h *host) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// homeless returns the acknowledged writes that exist nowhere.
-func (d *drill) homeless() []*write {
+// lostWrites returns the acknowledged writes of which no copy exists.
+func (d *drill) lostWrites() []*write {
 	synctest.Wait()
 	d.recordAcks()
 	missing := filter(d.writes, func(w *write) bool { return !w.lost && !w.host.isTest })
 	production := filter(d.hosts, func(h *host) bool { return !h.isTest })
 	for _, h := range production {
-		if len(missing) > 0 && h.server != h.wipedUnder { // that one has its data only until it stops
-			missing = d.read(h, true).lacks(missing)
+		if len(missing) > 0 && h.server != h.wipedUnder { // a wiped server has its data only until it stops
+			missing = d.read(h, true).missing(missing)
 		}
 	}
 	for _, h := range production {
 		for _, dir := range d.directories(h) {
 			if len(missing) > 0 {
-				missing = d.contentsOf(dir).lacks(missing)
+				missing = d.contentsOf(dir).missing(missing)
 			}
 		}
 	}
 	for _, b := range d.backups {
-		missing = b.has.lacks(missing)
+		missing = b.has.missing(missing)
 	}
 	for _, history := range d.histories() {
 		if len(missing) > 0 {
 			has, _ := d.restoreTest("--history", history)
-			missing = has.lacks(missing)
+			missing = has.missing(missing)
 		}
 	}
 	return missing
@@ -160,7 +160,7 @@ func (d *drill) restoreTest(flags ...string) (_ contents, failure string) {
 
 // checkCopies fails if an acknowledged write exists nowhere.
 func (d *drill) checkCopies() {
-	missing := d.homeless()
+	missing := d.lostWrites()
 	for _, w := range missing {
 		w.lost = d.isUnprotected(w)
 	}
@@ -182,7 +182,7 @@ func (d *drill) isUnprotected(w *write) bool {
 func (d *drill) destroy(action func()) {
 	d.checkCopies()
 	action()
-	for _, w := range d.homeless() {
+	for _, w := range d.lostWrites() {
 		w.lost = true
 	}
 }

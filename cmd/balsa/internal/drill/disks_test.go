@@ -39,7 +39,7 @@ func (d *disks) Space(dir string) (free, total int64) {
 	return diskBytes / 2, diskBytes
 }
 
-// access is what a call does to a disk.
+// access classifies a file system call.
 type access int
 
 const (
@@ -158,7 +158,7 @@ func copyTree(from, to string) error {
 	})
 }
 
-// must ends the drill if its own files fail.
+// must aborts the drill if its own file operations fail.
 func must(errs ...error) {
 	if err := errors.Join(errs...); err != nil {
 		panic(err)

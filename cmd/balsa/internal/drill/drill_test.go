@@ -17,10 +17,10 @@ import (
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// tick is how often the drill looks at its processes.
+// tick is how often the drill polls its processes.
 const tick = 100 * time.Millisecond
 
-// ticks shows the world outside the bubble that the clock advances.
+// ticks lets the watchdog outside the synctest bubble see that the clock advances.
 var ticks atomic.Int64
 
 // drill carries out one plan. One goroutine owns it.
@@ -49,8 +49,8 @@ type drill struct {
 
 	archivedRevision int64 // a restore must start above it
 	mayLowerRevision bool
-	unnoticed        time.Duration // how long the leader may take to find a fault of the archive
-	everDamaged      bool
+	detectionDelay   time.Duration // how long the leader may take to detect a fault in the archive
+	archiveCorrupted bool
 	everCorrupted    bool
 
 	paths, ips, names, lines int // counters
@@ -84,7 +84,7 @@ func newDrill(p plan, disks *disks) *drill {
 }
 
 func (d *drill) play(t *testing.T) {
-	d.say("Set up %v", d.plan)
+	d.logf("Set up %v", d.plan)
 	if d.Encrypt {
 		d.newKey(false)
 	}
@@ -96,14 +96,14 @@ func (d *drill) play(t *testing.T) {
 	d.setUp(t)
 	for i, s := range d.Steps {
 		d.random = rand.New(rand.NewPCG(s.Seed, 2))
-		d.say("Step %d: %s", i+1, s.Action)
+		d.logf("Step %d: %s", i+1, s.Action)
 		if s.Crash > 0 {
 			d.crashIn = new(atomic.Int64)
 			d.crashIn.Store(s.Crash)
 		}
 		said := d.lines
 		if d.do(s.Action, d.members[s.Member%len(d.members)]); d.lines == said {
-			d.say("  this does not apply now")
+			d.logf("  this does not apply now")
 		}
 		d.mayFork()
 		d.sleep(s.Pause)
@@ -162,13 +162,13 @@ func (d *drill) newPath(kind string) string {
 
 var processLink = regexp.MustCompile(`process\d+/`)
 
-// say adds a line to the story.
-func (d *drill) say(format string, args ...any) {
+// logf adds a line to the story, which is the drill's event log.
+func (d *drill) logf(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if d.preface != "" {
 		preface := d.preface
 		d.preface = ""
-		d.say("  %s", preface)
+		d.logf("  %s", preface)
 	}
 	text = strings.NewReplacer(d.disks.root+"/", "", "\n", "\n             ").Replace(text)
 	text = processLink.ReplaceAllString(text, hostRoot+"/")
@@ -179,8 +179,8 @@ func (d *drill) say(format string, args ...any) {
 // brokenPrefix starts the story's verdict.
 const brokenPrefix = "BROKEN: "
 
-// fail ends the process, because nothing else stops all goroutines of the servers.
+// fail exits the process, because nothing else stops all of the servers' goroutines.
 func (d *drill) fail(p promise, format string, args ...any) {
-	d.say("%s%s: %s", brokenPrefix, p, fmt.Sprintf(format, args...))
+	d.logf("%s%s: %s", brokenPrefix, p, fmt.Sprintf(format, args...))
 	os.Exit(1)
 }

@@ -12,17 +12,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// What platforms do, and operators by mistake. A fault lasts until advice ends it.
+// Platform faults and operator mistakes. A fault lasts until the operator fixes it by following advice.
 
-func (d *drill) cutOff(h *host) {
-	d.say("  cut %s off from the other members", h)
+func (d *drill) partition(h *host) {
+	d.logf("  cut %s off from the other members", h)
 	h.cut, h.disturbed = true, true
 	d.updateLinks()
 }
 
 func (d *drill) heal() (healed bool) {
 	for _, h := range filter(d.hosts, func(h *host) bool { return h.cut }) {
-		d.say("  repair the network of %s", h)
+		d.logf("  repair the network of %s", h)
 		h.cut, healed = false, true
 	}
 	d.updateLinks()
@@ -30,7 +30,7 @@ func (d *drill) heal() (healed bool) {
 }
 
 func (d *drill) fillDisk(h *host) {
-	d.say("  fill the disk of %s", h)
+	d.logf("  fill the disk of %s", h)
 	h.full.Store(true)
 	h.disturbed = true
 }
@@ -38,14 +38,14 @@ func (d *drill) fillDisk(h *host) {
 func (d *drill) freeSpace() (freed bool) {
 	for _, h := range d.hosts {
 		if h.full.Swap(false) {
-			d.say("  free space on %s", h)
+			d.logf("  free space on %s", h)
 			freed = true
 		}
 	}
 	return freed
 }
 
-// some returns one member, or now and then several or all.
+// some returns one member, or occasionally several or all.
 func (d *drill) some(h *host) []*host {
 	switch d.random.IntN(5) {
 	case 0, 1:
@@ -56,7 +56,7 @@ func (d *drill) some(h *host) []*host {
 	return []*host{h}
 }
 
-// whileDown changes the disks of hosts, and reboots them in any order.
+// whileDown stops hosts, changes their disks, and reboots them in random order.
 func (d *drill) whileDown(hosts []*host, change func(*host)) {
 	switch d.random.IntN(3) {
 	case 0:
@@ -78,7 +78,7 @@ func (d *drill) whileDown(hosts []*host, change func(*host)) {
 }
 
 func (d *drill) wipe(h *host) {
-	d.say("  wipe the disk of %s", h)
+	d.logf("  wipe the disk of %s", h)
 	d.destroy(func() { must(os.RemoveAll(d.moveAside(h))) })
 	h.emptied = true
 }
@@ -106,7 +106,7 @@ func (d *drill) unmount(h *host, mountPoint string) {
 	if len(h.unmounted) > 0 || len(filesIn(at)) == 0 {
 		return
 	}
-	d.say("  %s fails to mount %s", h, filepath.Join(dataDir, mountPoint))
+	d.logf("  %s fails to mount %s", h, filepath.Join(dataDir, mountPoint))
 	h.unmounted[mountPoint] = filepath.Join(h.dir, filepath.Base(d.newPath("volume")))
 	must(os.Rename(at, h.unmounted[mountPoint]), os.Mkdir(at, 0o700))
 	if mountPoint == dataMount {
@@ -117,7 +117,7 @@ func (d *drill) unmount(h *host, mountPoint string) {
 // mountOver mounts a host's volume. What was written to the mount point is hidden, and still exists.
 func (d *drill) mountOver(h *host) {
 	for mountPoint, volume := range h.unmounted {
-		d.say("  mount %s on %s", filepath.Join(dataDir, mountPoint), h)
+		d.logf("  mount %s on %s", filepath.Join(dataDir, mountPoint), h)
 		at := filepath.Join(h.data(), mountPoint)
 		d.reverted = d.reverted || d.hasServed(h)
 		_ = os.Rename(at, volume+".hidden") // a wipe may have removed it
@@ -176,9 +176,9 @@ func (d *drill) replaceDisk(h *host, source string) {
 func (d *drill) revert(h *host) {
 	if len(h.copies) > 0 {
 		i := max(0, len(h.copies)-1-d.random.IntN(3)/2)
-		d.say("  revert the disk of %s to snapshot %d", h, i+1)
+		d.logf("  revert the disk of %s to snapshot %d", h, i+1)
 		d.replaceDisk(h, h.copies[i].dir)
-		since := filter(d.owed, func(w *write) bool { return w.host == h && w.at.After(h.copies[i].at) })
+		since := filter(d.required, func(w *write) bool { return w.host == h && w.at.After(h.copies[i].at) })
 		if len(since) > 3 {
 			h.revertedTo = h.identity()
 		}
@@ -191,7 +191,7 @@ func (d *drill) restoreOver(h *host) {
 	if len(h.copies) == 0 || h.unmounted[walMount] != "" {
 		return
 	}
-	d.say("  extract a file backup over the data directory of %s", h)
+	d.logf("  extract a file backup over the data directory of %s", h)
 	d.destroy(func() { must(copyTree(h.copies[len(h.copies)-1].dir, h.data())) })
 	d.reverted, h.corrupted, d.everCorrupted = true, true, true
 }
@@ -201,7 +201,7 @@ func (d *drill) copyFromPeer(h *host) {
 	if others := filter(d.others(h), func(o *host) bool { return len(o.copies) > 0 }); len(others) > 0 {
 		from := pick(d, others)
 		d.whileDown([]*host{h}, func(*host) {
-			d.say("  give %s a disk snapshot of %s", h, from)
+			d.logf("  give %s a disk snapshot of %s", h, from)
 			d.replaceDisk(h, from.copies[len(from.copies)-1].dir)
 		})
 	}
@@ -211,11 +211,11 @@ func (d *drill) swapDisks(h *host) {
 	if others := d.others(h); len(others) > 0 {
 		other := pick(d, others)
 		d.stop(h, other)
-		d.say("  swap the disks of %s and %s", h, other)
+		d.logf("  swap the disks of %s and %s", h, other)
 		h.dir, other.dir = other.dir, h.dir
 		h.disk, other.disk = other.disk, h.disk
-		h.name, other.name = other.name, h.name // the settings are on the disks, but for the addresses
-		d.initialCluster, d.regrouped = initialCluster(d.members...), true
+		h.name, other.name = other.name, h.name // the settings move with the disks, except for the addresses
+		d.initialCluster, d.reconfigured = initialCluster(d.members...), true
 		d.start(h, other)
 	}
 }
@@ -232,20 +232,20 @@ func (d *drill) corrupt(h *host) {
 		name, used := strings.TrimPrefix(path, h.data()+"/"), len(trimZeros(b))
 		switch at := int(d.random.Float64() * float64(used)); d.random.IntN(5) {
 		case 4:
-			d.say("  run rm -r wal/* wal-summary on %s", h)
+			d.logf("  run rm -r wal/* wal-summary on %s", h)
 			for _, path := range files {
 				if strings.HasPrefix(path, filepath.Join(h.data(), datadir.WALDir)) {
 					must(os.Remove(path))
 				}
 			}
 		case 0:
-			d.say("  delete %s on %s", name, h)
+			d.logf("  delete %s on %s", name, h)
 			must(os.Remove(path))
 		case 1:
-			d.say("  truncate %s on %s to %d of %d bytes", name, h, at, used)
+			d.logf("  truncate %s on %s to %d of %d bytes", name, h, at, used)
 			must(os.Truncate(path, int64(at)))
 		default:
-			d.say("  flip a bit of %s on %s at byte %d of %d", name, h, at, used)
+			d.logf("  flip a bit of %s on %s at byte %d of %d", name, h, at, used)
 			b[at] ^= 4
 			must(os.WriteFile(path, b, 0o600))
 		}
@@ -259,7 +259,7 @@ func (d *drill) foreignStore(h *host) {
 	if len(from.copies) == 0 || from == h || !exists(filepath.Join(h.data(), datadir.StoreDir)) {
 		return
 	}
-	d.say("  give %s the store of a disk snapshot of %s", h, from)
+	d.logf("  give %s the store of a disk snapshot of %s", h, from)
 	store := filepath.Join(h.data(), datadir.StoreDir)
 	d.destroy(func() {
 		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0].dir, datadir.StoreDir), store))
@@ -267,7 +267,7 @@ func (d *drill) foreignStore(h *host) {
 	h.corrupted, d.everCorrupted = true, true
 }
 
-// testHost returns a host beside production, which gets production's settings.
+// testHost returns a non-production host that gets production's settings.
 func (d *drill) testHost() *host {
 	h := d.newHost(fmt.Sprint("test", len(d.hosts)))
 	h.isTest = true
@@ -285,7 +285,7 @@ func (d *drill) runTest(flags ...string) {
 	}
 	args := slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)
 	if p := d.run(h, args...); p.code != 0 {
-		if !strings.Contains(p.failure(), "starts later") && !d.everDamaged {
+		if !strings.Contains(p.failure(), "starts later") && !d.archiveCorrupted {
 			d.expectFault("backup restore", p)
 		}
 		return
@@ -304,7 +304,7 @@ func (d *drill) startTest(h *host) {
 		d.s3.with(func() { is = h.disturbed || !h.intact || d.s3.faults[h.ip] != "" })
 		return is
 	}
-	if len(d.claimed) > 0 && !d.regrouped && d.unnoticed == 0 && !slices.ContainsFunc(d.members, isTroubled) {
+	if len(d.claimed) > 0 && !d.reconfigured && d.detectionDelay == 0 && !slices.ContainsFunc(d.members, isTroubled) {
 		has, failure := d.restoreTest()
 		if has == nil {
 			d.fail(noExchange, "%s has displaced production's backup: %s", h, failure)
@@ -319,7 +319,7 @@ func (d *drill) cloneHost(h *host) {
 		return // nobody could distinguish the clone from a member that has moved
 	}
 	clone := d.testHost()
-	d.say("  clone the disk of %s to %s", h, clone)
+	d.logf("  clone the disk of %s to %s", h, clone)
 	must(copyTree(d.copyOf(h.data()), clone.data()))
 	if len(d.members) > 1 {
 		clone.flags = []string{"--join", endpoints(d.members), "--auto-replace"}
@@ -342,17 +342,17 @@ func (d *drill) breakS3(h *host) {
 		return
 	}
 	hosts, fault := d.members, pick(d, []s3Fault{slowDown, webPage, slowPuts, otherBucket})
-	if fault == otherBucket && (len(hosts) == 1 || d.unnoticed > 0) {
-		return // if all members see it, it is a new archive, and no fault
+	if fault == otherBucket && (len(hosts) == 1 || d.detectionDelay > 0) {
+		return // if all members see it, it is just a new archive, not a fault
 	} else if fault == otherBucket {
 		hosts = pick(d, [][]*host{{h}, d.others(h)})
 	} else if d.random.IntN(3) == 0 {
 		hosts = []*host{h}
 	}
 	if fault == otherBucket || fault == slowPuts {
-		d.unnoticed = max(d.unnoticed, time.Minute+reactionTime)
+		d.detectionDelay = max(d.detectionDelay, time.Minute+reactionTime)
 	}
-	d.say("  for %s, S3 %s", names(hosts), fault)
+	d.logf("  for %s, S3 %s", names(hosts), fault)
 	d.s3.with(func() {
 		for _, h := range hosts {
 			d.s3.faults[h.ip] = fault
@@ -362,7 +362,7 @@ func (d *drill) breakS3(h *host) {
 
 // throttleS3 asks a host to slow down for a moment, which a command has to wait for.
 func (d *drill) throttleS3(h *host) {
-	d.say("  for %s, S3 %s for 3 seconds", h, slowDown)
+	d.logf("  for %s, S3 %s for 3 seconds", h, slowDown)
 	ip := h.ip
 	d.s3.with(func() { d.s3.faults[ip] = slowDown })
 	time.AfterFunc(3*time.Second, func() { d.s3.with(func() { delete(d.s3.faults, ip) }) })
@@ -374,7 +374,7 @@ func (d *drill) fixS3() (fixed bool) {
 		clear(d.s3.faults)
 	})
 	if fixed {
-		d.say("  repair S3")
+		d.logf("  repair S3")
 	}
 	return fixed
 }
@@ -387,30 +387,30 @@ func (d *drill) loseObjects() {
 	if keys = filter(keys, func(key string) bool { return strings.HasPrefix(key, prefix) }); len(keys) == 0 {
 		return
 	}
-	d.damageArchive(func() {
+	d.corruptArchive(func() {
 		switch key := pick(d, keys); d.random.IntN(3) {
 		case 0:
-			d.say("  corrupt %s", key)
+			d.logf("  corrupt %s", key)
 			d.s3.objects[key] = append([]byte{0}, d.s3.objects[key]...)
 		case 1:
-			d.say("  delete %s", key)
+			d.logf("  delete %s", key)
 			delete(d.s3.objects, key)
 		default:
-			d.say("  delete all objects in %s", prefix)
+			d.logf("  delete all objects in %s", prefix)
 			maps.DeleteFunc(d.s3.objects, func(key string, _ []byte) bool { return strings.HasPrefix(key, prefix) })
 		}
 	})
 }
 
-func (d *drill) damageArchive(damage func()) {
-	d.destroy(func() { d.s3.with(damage) })
-	d.claimed, d.unnoticed, d.everDamaged, d.mayLowerRevision = nil, auditTime, true, true
+func (d *drill) corruptArchive(corrupt func()) {
+	d.destroy(func() { d.s3.with(corrupt) })
+	d.claimed, d.detectionDelay, d.archiveCorrupted, d.mayLowerRevision = nil, auditTime, true, true
 }
 
 func (d *drill) loseKey() {
 	if d.recipient != "" {
-		d.say("  lose the archive's key, and make a new one")
-		d.damageArchive(func() { d.newKey(false) })
+		d.logf("  lose the archive's key, and make a new one")
+		d.corruptArchive(func() { d.newKey(false) })
 		d.rollingRestart()
 	}
 }

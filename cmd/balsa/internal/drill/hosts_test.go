@@ -36,7 +36,7 @@ type host struct {
 	exit       string // the error with which the server has stopped by itself
 	off, cut   bool
 	full       atomic.Bool
-	disturbed  bool // in this round, it was down or cut off
+	disturbed  bool // it was down or partitioned in this round
 	client     client
 	wipedUnder *process // a server whose open files were deleted
 	disk
@@ -152,9 +152,9 @@ func (d *drill) start(hosts ...*host) {
 		flags := d.serverFlags(h)
 		if text := strings.Join(flags, " "); text != h.lastFlags {
 			h.lastFlags = text
-			d.say("  start %s: balsa server %s", h, text)
+			d.logf("  start %s: balsa server %s", h, text)
 		} else {
-			d.say("  start %s", h)
+			d.logf("  start %s", h)
 		}
 		h.off, h.exit, h.restartAt = false, "", time.Time{}
 		h.server = d.spawn(h, append([]string{"server"}, flags...)...)
@@ -166,7 +166,7 @@ func (d *drill) stop(hosts ...*host) {
 	var stopping []*process
 	for _, h := range hosts {
 		if p := d.disable(h); p != nil {
-			d.say("  stop %s", h)
+			d.logf("  stop %s", h)
 			p.stop()
 			stopping = append(stopping, p)
 		}
@@ -182,17 +182,17 @@ func (d *drill) stop(hosts ...*host) {
 func (d *drill) kill(hosts ...*host) {
 	for _, h := range hosts {
 		if p := d.disable(h); p != nil {
-			d.say("  kill -9 %s", h)
+			d.logf("  kill -9 %s", h)
 			p.kill()
 		}
 	}
 	synctest.Wait()
 }
 
-// powerOff differs from a kill in that nobody is notified, and no command can run on the host.
+// powerOff differs from a kill in that no peer is notified, and no command can run on the host.
 func (d *drill) powerOff(hosts ...*host) {
 	for _, h := range filter(hosts, isOn) {
-		d.say("  power off %s", h)
+		d.logf("  power off %s", h)
 		d.network.Host(h.ip).Crash()
 		if p := d.disable(h); p != nil {
 			p.kill()
@@ -228,7 +228,7 @@ func (d *drill) supervise(h *host) {
 	}
 	h.server, h.disturbed = nil, true
 	if p.killed.Load() {
-		d.say("  %s crashes while it changes its files; systemd restarts it", h)
+		d.logf("  %s crashes while it changes its files; systemd restarts it", h)
 		h.restartAt = time.Now().Add(restartDelay)
 		return
 	}
@@ -237,7 +237,7 @@ func (d *drill) supervise(h *host) {
 	}
 	if exit := p.failure(); exit != h.exit {
 		h.exit = exit
-		d.say("  %s exits with %d: %s", h, p.code, exit)
+		d.logf("  %s exits with %d: %s", h, p.code, exit)
 	}
 	d.checkExit(h)
 }
@@ -252,12 +252,12 @@ func (d *drill) updateLinks() {
 	}
 }
 
-// run runs a command to its end. If it crashes, it runs it again, as the manual says.
+// run runs a command to completion. If it crashes, run repeats it, as the manual says.
 func (d *drill) run(h *host, args ...string) *process {
-	d.say("  %s$ balsa %s", h, strings.Join(args, " "))
+	d.logf("  %s$ balsa %s", h, strings.Join(args, " "))
 	p := d.runSilently(h, args...)
 	if p.killed.Load() {
-		d.say("  the command crashes while it changes its files")
+		d.logf("  the command crashes while it changes its files")
 		if p = d.run(h, args...); strings.Contains(p.failure(), "move that one away") { // it had just completed
 			d.moveAside(h)
 			return d.run(h, args...)
@@ -265,7 +265,7 @@ func (d *drill) run(h *host, args ...string) *process {
 		return p
 	}
 	if p.code != 0 || *showLogs {
-		d.say("  exit code %d: %s", p.code, p)
+		d.logf("  exit code %d: %s", p.code, p)
 	}
 	return p
 }
@@ -279,8 +279,8 @@ func (d *drill) runSilently(h *host, args ...string) *process {
 	return p
 }
 
-// ask runs a command against production.
-func (d *drill) ask(args ...string) *process {
+// command runs a client command against production.
+func (d *drill) command(args ...string) *process {
 	return d.run(d.laptop, append(args, "--endpoints", endpoints(d.members))...)
 }
 

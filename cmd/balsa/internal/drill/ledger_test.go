@@ -38,15 +38,15 @@ func valueOf(id int) []byte {
 
 // write is an acknowledged write.
 type write struct {
-	id, parent int // the first write's parent is zero
-	host       *host
-	sent, at   time.Time
-	revision   int64
-	cluster    uint64
-	era        int  // of the ledger when it was sent
-	extendsTip bool // the cluster had the ledger's tip
-	lacksClaim bool // the cluster lacked the last write that the archive must have
-	lost       bool // the operator has destroyed its last copy
+	id, parent     int // the first write's parent is zero
+	host           *host
+	sent, at       time.Time
+	revision       int64
+	cluster        uint64
+	era            int  // the ledger's era when it was sent
+	extendsTip     bool // the cluster had the ledger's tip
+	missesArchived bool // the cluster was missing the last write that the archive must have
+	lost           bool // the operator has destroyed its last copy
 }
 
 // contents are the writes in a copy of the data, each with its create revision.
@@ -61,8 +61,8 @@ func (c contents) add(key, value []byte, revision int64) {
 	}
 }
 
-// lacks returns the writes that are not in c.
-func (c contents) lacks(writes []*write) []*write {
+// missing returns the writes that are not in c.
+func (c contents) missing(writes []*write) []*write {
 	return filter(writes, func(w *write) bool { return c[w.id] == 0 })
 }
 
@@ -75,14 +75,14 @@ func (c contents) among(writes []*write) []*write {
 type ledger struct {
 	last, gapsUpTo int
 	writes         []*write // all that were acknowledged
-	owed           []*write // those that production must have
+	required       []*write // those that production must have
 	tip            *write   // the last of those
 	claimed        []*write // those that the archive must have
 	// era counts the operator's choices of a history. While one is in progress, there is no tip.
 	era        int
 	isFromEtcd bool // production continues etcd's history
 	acks       chan *write
-	pace       time.Duration // of each host's client
+	pace       time.Duration // interval between the writes of each host's client
 }
 
 func describe(writes []*write) string {
@@ -171,7 +171,7 @@ func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
 		}
 		w.parent, _ = strconv.Atoi(string(r.Responses[0].GetResponsePut().GetPrevKv().GetValue())) // or none
 		w.at, w.revision, w.cluster, w.extendsTip = time.Now(), r.Header.Revision, r.Header.ClusterId, r.Succeeded
-		w.lacksClaim = len(r.Responses) > 2 && r.Responses[2].GetResponseRange().Count == 0
+		w.missesArchived = len(r.Responses) > 2 && r.Responses[2].GetResponseRange().Count == 0
 		return w
 	}
 }
@@ -181,11 +181,11 @@ func (d *drill) record(w *write) {
 	switch {
 	case w.host.isTest || w.era != d.era || d.tip == nil:
 	case w.extendsTip:
-		if d.owed = append(d.owed, w); w.revision > d.tip.revision {
+		if d.required = append(d.required, w); w.revision > d.tip.revision {
 			d.tip = w
 		}
 	case w.host.outdated:
-	case w.lacksClaim && len(d.promisedByAutoRestore()) > 0:
+	case w.missesArchived && len(d.promisedByAutoRestore()) > 0:
 		d.fail(nothingLost, "%s acknowledges %s without the writes that the archive has", w.host, keyOf(w.id))
 	case !d.mayFork():
 		d.fail(nothingLost, "%s acknowledges %s at revision %d, but lacks %s, which %s has acknowledged at revision %d",
@@ -263,12 +263,12 @@ func (d *drill) adopt(h *host, promised []*write, by string) {
 	}) {
 		d.fail(adviceWorks, "%s does not serve after %s", h, by)
 	}
-	if missing := has.lacks(promised); len(missing) > 0 {
+	if missing := has.missing(promised); len(missing) > 0 {
 		d.fail(nothingLost, "after %s, %s lacks %s", by, h, describe(missing))
 	}
-	if len(has.lacks(d.claimed)) > 0 {
+	if len(has.missing(d.claimed)) > 0 {
 		d.claimed = nil
 	}
 	d.era++
-	d.tip, d.owed = first, has.among(d.writes)
+	d.tip, d.required = first, has.among(d.writes)
 }

@@ -43,7 +43,7 @@ var (
 const (
 	plansDir     = "testdata/plans"
 	planVariable = "DRILL_PLAN"
-	// stallTimeout only ends a hang. A whole drill takes a few seconds.
+	// stallTimeout only detects a hang. A whole drill takes a few seconds.
 	stallTimeout = 30 * time.Second
 )
 
@@ -52,22 +52,22 @@ func TestDrills(t *testing.T) {
 	if text := os.Getenv(planVariable); text != "" {
 		playHere(t, parsePlan(t, text))
 	} else if *replay != "" {
-		judge(t, parsePlan(t, *replay))
+		checkPlan(t, parsePlan(t, *replay))
 		return
 	}
 	var next, done atomic.Uint64
 	var workers sync.WaitGroup
-	began := time.Now()
+	started := time.Now()
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for n := next.Add(1); *duration == 0 && n <= *seeds || time.Since(began) < *duration; n = next.Add(1) {
-				judge(t, newPlan(*first+n-1))
+			for n := next.Add(1); *duration == 0 && n <= *seeds || time.Since(started) < *duration; n = next.Add(1) {
+				checkPlan(t, newPlan(*first+n-1))
 				done.Add(1)
 			}
 		})
 	}
 	workers.Wait()
-	t.Logf("%d drills from seed %d in %v", done.Load(), *first, time.Since(began).Round(time.Second))
+	t.Logf("%d drills from seed %d in %v", done.Load(), *first, time.Since(started).Round(time.Second))
 }
 
 // TestPlans repeats the plans that have found a fault or a mutant. Unlike seeds, they outlast changes to the generator.
@@ -81,7 +81,7 @@ func TestPlans(t *testing.T) {
 		name := strings.TrimSuffix(f.Name(), ".json")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			judge(t, parsePlan(t, name))
+			checkPlan(t, parsePlan(t, name))
 		})
 	}
 }
@@ -110,7 +110,7 @@ func playHere(t *testing.T, p plan) {
 	})
 }
 
-// watchClock ends a drill whose clock stands still. It does while a goroutine spins, or waits for a mutex.
+// watchClock aborts a drill whose clock has stopped, which happens while a goroutine spins or waits for a mutex.
 func watchClock() {
 	for last := int64(-1); ticks.Load() != last; time.Sleep(stallTimeout) {
 		last = ticks.Load()
@@ -150,7 +150,7 @@ func (p plan) encode() string {
 	return strings.ReplaceAll(string(b), "'", `\u0027`) // for a shell
 }
 
-func judge(t *testing.T, p plan) {
+func checkPlan(t *testing.T, p plan) {
 	if runtime.GOOS == "windows" {
 		t.Log("skipped: the disks need symbolic links, and renames of open files")
 		return

@@ -11,11 +11,11 @@ import (
 	"filippo.io/age"
 )
 
-// The actions of an ordinary day. On a healthy cluster each must succeed, and raise no alarm.
+// Routine operations. On a healthy cluster each must succeed, and raise no alarm.
 
 // expectFault fails if a command has failed without a fault that explains it.
 func (d *drill) expectFault(what string, p *process) {
-	if !d.faulty && !d.hasCorrupted() && !d.hasCrashed() && !(d.everDamaged && strings.Contains(what, "verify")) {
+	if !d.faulty && !d.hasCorrupted() && !d.hasCrashed() && !(d.archiveCorrupted && strings.Contains(what, "verify")) {
 		d.fail(quiet, "%s fails: %s", what, p.failure())
 	}
 }
@@ -24,7 +24,7 @@ func (d *drill) hasCrashed() bool { return d.crashIn != nil && d.crashIn.Load() 
 
 // succeeds runs a command against production.
 func (d *drill) succeeds(args ...string) bool {
-	p := d.ask(args...)
+	p := d.command(args...)
 	if p.code != 0 {
 		d.expectFault(strings.Join(args, " "), p)
 	}
@@ -70,10 +70,10 @@ func (d *drill) stopAll() {
 	d.sleep(tick)
 	if d.Backup && isHealthy && !d.hasCrashed() {
 		has, failure := d.restoreTest()
-		if missing := has.lacks(d.owed); len(missing) > 0 {
+		if missing := has.missing(d.required); len(missing) > 0 {
 			d.fail(nothingLost, "after a clean stop, the archive lacks %s. %s", describe(missing), failure)
 		}
-		d.claim(d.owed)
+		d.claim(d.required)
 	}
 }
 
@@ -90,7 +90,7 @@ func (d *drill) waitAWeek() {
 	d.backUpNow()
 	d.stopTests()
 	d.stopAll()
-	d.say("  eight days pass")
+	d.logf("  eight days pass")
 	for range 8 * 24 {
 		time.Sleep(time.Hour)
 		ticks.Add(1)
@@ -113,7 +113,7 @@ func (d *drill) addMember() {
 	}
 	d.names++
 	h := d.newHost(fmt.Sprint("n", d.names))
-	h.joins, d.members, d.regrouped = true, append(d.members, h), true
+	h.joins, d.members, d.reconfigured = true, append(d.members, h), true
 	if d.AutoRestore {
 		d.initialCluster = initialCluster(d.members...)
 	}
@@ -131,7 +131,7 @@ func (d *drill) removeMember(h *host) {
 	}
 	d.fixS3()
 	before := d.members
-	d.members, d.regrouped = d.others(h), true
+	d.members, d.reconfigured = d.others(h), true
 	if !d.succeeds("members", "remove", h.name) {
 		d.members, h.intact = before, false // the outcome may be unknown
 		return
@@ -144,8 +144,8 @@ func (d *drill) removeMember(h *host) {
 // moveMember restarts a member at another address, with its disk.
 func (d *drill) moveMember(h *host) {
 	d.stop(h)
-	d.say("  give %s a new address", h)
-	h.ip, d.regrouped = d.newIP(), true
+	d.logf("  give %s a new address", h)
+	h.ip, d.reconfigured = d.newIP(), true
 	d.network.Host(h.ip)
 	d.updateLinks()
 	d.initialCluster = initialCluster(d.members...)
@@ -169,9 +169,9 @@ func (d *drill) backUpNow() {
 
 // verifyArchive is a nightly job. If that passes, the archive must have what the cluster had.
 func (d *drill) verifyArchive() {
-	if owed := d.owed; d.Backup && d.succeeds("backup", "verify", archiveURL, "--identity", d.identityFile) {
+	if owed := d.required; d.Backup && d.succeeds("backup", "verify", archiveURL, "--identity", d.identityFile) {
 		has, failure := d.restoreTest()
-		if missing := has.lacks(owed); len(missing) > 3 && !d.mayFork() { // it may have asked a follower
+		if missing := has.missing(owed); len(missing) > 3 && !d.mayFork() { // it may have asked a follower
 			d.fail(greenIsTrue, "the verification has passed, but a restore lacks %s. %s", describe(missing), failure)
 		}
 	}
@@ -198,10 +198,10 @@ func (d *drill) undoMistake() {
 	if d.Backup && d.random.IntN(2) == 0 {
 		d.succeeds("undo", "--prefix", prefix, "--yes", "--from", archiveURL, "--identity", d.identityFile,
 			"--time", before.Format(time.RFC3339Nano))
-	} else if m := suggestedUndo.FindStringSubmatch(d.ask("undo", "--prefix", prefix).String()); m != nil {
+	} else if m := suggestedUndo.FindStringSubmatch(d.command("undo", "--prefix", prefix).String()); m != nil {
 		d.run(d.laptop, append(strings.Fields(m[1]), "--yes")...)
 	}
-	if got := d.ask("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
+	if got := d.command("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
 		d.fail(adviceWorks, "undo has not restored all three keys:\n%s", got)
 	}
 }

@@ -33,7 +33,7 @@ func (d *drill) setUp(t *testing.T) {
 		d.last++
 		d.writes = append(d.writes, &write{id: d.last, parent: d.last - 1, host: d.members[0], at: start})
 	}
-	d.owed, d.tip, d.isFromEtcd = slices.Clone(d.writes), d.writes[originWrites-1], d.Origin == "etcd"
+	d.required, d.tip, d.isFromEtcd = slices.Clone(d.writes), d.writes[originWrites-1], d.Origin == "etcd"
 	if d.faulty = d.random.IntN(2) == 0; d.faulty {
 		d.crashIn = new(atomic.Int64)
 		d.crashIn.Store(1 + d.random.Int64N(200))

@@ -65,7 +65,7 @@ var faults = []action{
 	{"stop members", 3, func(d *drill, h *host) { d.stop(d.some(h)...) }},
 	{"kill a member", 2, func(d *drill, h *host) { d.kill(h) }},
 	{"power off a host", 6, func(d *drill, h *host) { d.powerOff(h) }},
-	{"cut off a member", 4, (*drill).cutOff},
+	{"cut off a member", 4, (*drill).partition},
 	{"start all members", 2, func(d *drill, _ *host) { d.start(d.members...) }},
 	{"fill a disk", 2, (*drill).fillDisk},
 	{"wipe disks", 8, whileDown((*drill).wipe)},
@@ -92,7 +92,7 @@ var faults = []action{
 	{"lose the archive's key", 1, all((*drill).loseKey)},
 }
 
-// background are the faults that often precede a round's actions. Most operations are simple until one of them does.
+// background are the faults that often precede a round's actions. Most operations are only hard under one of them.
 var background = []string{"break S3", "power off a host", "cut off a member", "break S3", "power off a host"}
 
 func newPlan(seed uint64) plan {
@@ -148,7 +148,7 @@ func (p plan) String() string {
 	return fmt.Sprintf("a cluster of %d%s", p.Members, strings.Join(with, ""))
 }
 
-// simpler returns the plans that lack one thing of p.
+// simpler returns the plans that are p with one element removed.
 func (p plan) simpler() (plans []plan) {
 	change := func(f func(*plan)) {
 		q := p

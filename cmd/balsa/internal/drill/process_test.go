@@ -85,7 +85,7 @@ func (p *process) kill() {
 	}
 }
 
-// own adds a socket or a lock that the end of the process closes.
+// own registers a socket or a lock to close when the process exits.
 func (p *process) own(c io.Closer) {
 	p.mu.Lock()
 	p.owned = append(p.owned, c)

@@ -31,10 +31,10 @@ const (
 
 // round is what has happened since production was last healthy.
 type round struct {
-	faulty    bool // an action was not an ordinary one
-	reverted  bool // a member has had an old copy of a directory, or another member's
-	regrouped bool // the membership has changed
-	forkable  bool // mayFork has been true
+	faulty       bool // an action was not an ordinary one
+	reverted     bool // a member has had an old copy of a directory, or another member's
+	reconfigured bool // the membership has changed
+	forkable     bool // mayFork has been true
 }
 
 func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
@@ -61,7 +61,7 @@ func (d *drill) mayFork() bool {
 // mayLoseQuorum reports whether the faults can call for disaster recovery.
 func (d *drill) mayLoseQuorum() bool {
 	harmed := count(d.members, func(h *host) bool { return !h.intact || h.corrupted })
-	return d.mayFork() || len(d.members)-harmed <= len(d.members)/2 || harmed > 0 && d.regrouped
+	return d.mayFork() || len(d.members)-harmed <= len(d.members)/2 || harmed > 0 && d.reconfigured
 }
 
 // checkExit is called when a server has exited by itself.
@@ -116,21 +116,21 @@ func summarize(found diagnosis.Diagnosis) (text string) {
 }
 
 const (
-	// reactionTime is how long the operator leaves Balsa alone before each look.
+	// reactionTime is how long the operator waits before each check.
 	reactionTime = 10 * time.Second
 	// auditTime is how long a leader may take to notice corruption in the archive.
 	auditTime = 2*time.Minute + reactionTime
-	// patience is how long a condition may last that no advice applies to.
-	patience    = time.Minute + auditTime
-	remediesMax = 20
+	// adviceTimeout is how long a condition may last when no advice applies to it.
+	adviceTimeout = time.Minute + auditTime
+	remediesMax   = 20
 )
 
 // check ends a round. The operator follows Balsa's advice until the doctor is green, which must then be true.
 func (d *drill) check() {
 	d.pace = 4 * time.Second
-	d.cure()
+	d.followAdvice()
 	for d.mount(d.members...) { // at the next boot
-		d.cure()
+		d.followAdvice()
 	}
 	d.crashIn = nil
 	for _, h := range d.hosts { // a crash that is still due would look like a broken promise
@@ -148,11 +148,11 @@ func (d *drill) check() {
 	if d.random.IntN(2) == 0 {
 		d.checkFaultTolerance()
 	}
-	d.say("  all promises hold")
+	d.logf("  all promises hold")
 	d.endRound()
 }
 
-func (d *drill) cure() {
+func (d *drill) followAdvice() {
 	since := time.Now()
 	for remedies := 0; ; {
 		d.sleep(reactionTime)
@@ -160,11 +160,11 @@ func (d *drill) cure() {
 			d.read(h, true) // this finds corruption
 		}
 		switch found := d.doctor(); {
-		case isGreen(found) && d.unnoticed > 0:
-			d.sleep(d.unnoticed - reactionTime)
-			d.unnoticed, since = 0, time.Now()
+		case isGreen(found) && d.detectionDelay > 0:
+			d.sleep(d.detectionDelay - reactionTime)
+			d.detectionDelay, since = 0, time.Now()
 		case isGreen(found):
-			d.say("  the doctor is green")
+			d.logf("  the doctor is green")
 			if voters := filter(found.Members, isVoter); len(voters) != len(d.members) {
 				d.fail(greenIsTrue, "%d hosts run production, which has these voters: %+v", len(d.members), voters)
 			}
@@ -175,7 +175,7 @@ func (d *drill) cure() {
 			d.fail(adviceWorks, "after %d remedies, the doctor reports:%s", remedies, summarize(found))
 		case d.follow(found):
 			remedies, since = remedies+1, time.Now()
-		case time.Since(since) > patience:
+		case time.Since(since) > adviceTimeout:
 			d.fail(adviceWorks, "no advice applies, and the doctor reports:%s", summarize(found))
 		}
 	}
@@ -197,12 +197,12 @@ func (d *drill) promisedByAutoRestore() []*write {
 
 func (d *drill) checkMembers() {
 	for _, h := range d.members {
-		owed := d.owed
+		owed := d.required
 		has := d.read(h, false)
 		if has == nil {
 			d.fail(greenIsTrue, "%s does not serve reads", h)
 		}
-		if missing := has.lacks(owed); len(missing) > 0 {
+		if missing := has.missing(owed); len(missing) > 0 {
 			d.fail(nothingLost, "%s lacks %s", h, describe(missing))
 		}
 		if d.write(h) == nil {
@@ -237,12 +237,12 @@ func (d *drill) checkArchive() {
 	}
 	old, err := time.ParseDuration(age[1])
 	must(err)
-	claimed := filter(d.owed, func(w *write) bool { return w.at.Before(asked.Add(-old - time.Second)) })
+	claimed := filter(d.required, func(w *write) bool { return w.at.Before(asked.Add(-old - time.Second)) })
 	has, failure := d.restoreTest()
 	if has == nil {
 		d.fail(greenIsTrue, "the archive cannot be restored: %s", failure)
 	}
-	if missing := has.lacks(claimed); len(missing) > 0 {
+	if missing := has.missing(claimed); len(missing) > 0 {
 		d.fail(greenIsTrue, "the backup is said to be %v old, but a restore lacks %s", old, describe(missing))
 	}
 	d.checkOneHistory("the restored archive", has, false)
@@ -266,7 +266,7 @@ func (d *drill) checkFaultTolerance() {
 		return
 	}
 	victim := d.members[d.random.IntN(len(d.members))]
-	d.say("  check that production tolerates the loss of %s", victim)
+	d.logf("  check that production tolerates the loss of %s", victim)
 	d.powerOff(victim)
 	for _, h := range d.others(victim) {
 		if !d.await(reactionTime, func() bool { return d.write(h) != nil }) {

@@ -20,13 +20,13 @@ type saved struct {
 }
 
 func (d *drill) saveSnapshot() {
-	s, owed := saved{path: d.newPath("snapshot") + ".db"}, d.owed
-	if p := d.ask("snapshot", "save", s.path); p.code != 0 {
+	s, owed := saved{path: d.newPath("snapshot") + ".db"}, d.required
+	if p := d.command("snapshot", "save", s.path); p.code != 0 {
 		d.expectFault("snapshot save", p)
 		return
 	}
 	s.has = d.contentsOf(s.path)
-	if missing := s.has.lacks(owed); len(missing) > 3 && !d.faulty { // a follower may lag a little
+	if missing := s.has.missing(owed); len(missing) > 3 && !d.faulty { // a follower may lag a little
 		d.fail(nothingLost, "the snapshot lacks %s", describe(missing))
 	}
 	d.backups = append(d.backups, s)
@@ -51,35 +51,35 @@ func (d *drill) shutDown() []*host {
 }
 
 // startNew starts the hosts that have a directory of the new cluster, and lets the other reachable ones join.
-func (d *drill) startNew(founders, reachable []*host, promised []*write, by string) {
+func (d *drill) startNew(initial, reachable []*host, promised []*write, by string) {
 	d.abandon()
-	d.round = round{faulty: true, regrouped: true}
+	d.round = round{faulty: true, reconfigured: true}
 	for _, h := range d.members {
-		h.intact, h.outdated, h.emptied = slices.Contains(founders, h), !slices.Contains(reachable, h), false
+		h.intact, h.outdated, h.emptied = slices.Contains(initial, h), !slices.Contains(reachable, h), false
 		h.corrupted = h.corrupted && !h.intact
 		h.joins = h.joins && !h.intact
 	}
-	d.start(founders...)
-	d.adopt(founders[0], promised, by)
+	d.start(initial...)
+	d.adopt(initial[0], promised, by)
 	d.joinEmpty(filter(reachable, func(h *host) bool { return !h.intact })...)
 }
 
 // restore creates the directories of a new cluster. If create fails on the first host, the old cluster starts again.
 func (d *drill) restore(by string, promised []*write, create func(h *host, cluster string) bool) bool {
 	reachable := d.shutDown()
-	founders, cluster := reachable, initialCluster(d.members...)
+	initial, cluster := reachable, initialCluster(d.members...)
 	if len(reachable) <= len(d.members)/2 || d.random.IntN(3) == 0 {
-		founders, cluster = reachable[:1], initialCluster(reachable[0])
+		initial, cluster = reachable[:1], initialCluster(reachable[0])
 	}
-	for i, h := range founders {
+	for i, h := range initial {
 		before := h.disk
-		d.say("  move the data directory of %s aside", h)
+		d.logf("  move the data directory of %s aside", h)
 		switch kept := d.moveAside(h); {
 		case create(h, cluster):
 		case i > 0:
-			d.fail(adviceWorks, "%s works on %s, but not on %s", by, founders[0], h)
+			d.fail(adviceWorks, "%s works on %s, but not on %s", by, initial[0], h)
 		default:
-			d.say("  put the data directory back")
+			d.logf("  put the data directory back")
 			must(os.RemoveAll(h.data()), os.Rename(kept, h.data()))
 			h.disk = before
 			d.start(reachable...)
@@ -87,7 +87,7 @@ func (d *drill) restore(by string, promised []*write, create func(h *host, clust
 		}
 	}
 	d.initialCluster = initialCluster(d.members...)
-	d.startNew(founders, reachable, promised, by)
+	d.startNew(initial, reachable, promised, by)
 	return true
 }
 
@@ -134,7 +134,7 @@ func (d *drill) restoreByEtcdutl() {
 		if bump {
 			args = append(args, "--bump-revision", "1000000000", "--mark-compacted")
 		}
-		d.say("  %s$ etcdutl %s", h, strings.Join(args, " "))
+		d.logf("  %s$ etcdutl %s", h, strings.Join(args, " "))
 		if out, err := exec.Command(*etcdutl, args...).CombinedOutput(); err != nil {
 			d.fail(adviceWorks, "etcdutl fails: %v\n%s", err, out)
 		}
@@ -214,7 +214,7 @@ func (d *drill) restoreAnything() bool {
 	if d.restoreArchiveTo(newest) || len(d.backups) > 0 && d.restoreFile(d.backups[len(d.backups)-1]) {
 		return true
 	}
-	d.say("  there is no backup: start again with an empty cluster")
+	d.logf("  there is no backup: start again with an empty cluster")
 	d.stop(d.members...)
 	for _, h := range d.members {
 		h.flags = nil
@@ -234,7 +234,7 @@ func (d *drill) salvageAndRestore(h *host) bool {
 		return d.restoreAnything()
 	}
 	s.has = d.contentsOf(s.path)
-	if missing := s.has.lacks(d.owed); p.code == 0 && len(missing) > 0 && !d.mayFork() {
+	if missing := s.has.missing(d.required); p.code == 0 && len(missing) > 0 && !d.mayFork() {
 		d.fail(nothingLost, "the salvage reports no loss, but lacks %s", describe(missing))
 	}
 	if p.code != 0 {
@@ -246,7 +246,7 @@ func (d *drill) salvageAndRestore(h *host) bool {
 // rollBack returns to etcd's files, and migrates them again. etcd itself cannot run on a simulated clock.
 func (d *drill) rollBack() {
 	on := filter(d.members, isOn)
-	if *etcdutl == "" || d.mayFork() || d.regrouped || len(on) <= len(d.members)/2 ||
+	if *etcdutl == "" || d.mayFork() || d.reconfigured || len(on) <= len(d.members)/2 ||
 		slices.ContainsFunc(on, func(h *host) bool { return !h.intact || h.corrupted || h.disturbed }) {
 		return
 	}
@@ -260,7 +260,7 @@ func (d *drill) rollBack() {
 		}
 	}
 	d.pace = time.Second
-	d.startNew(reachable, reachable, d.owed, "the rollback")
+	d.startNew(reachable, reachable, d.required, "the rollback")
 }
 
 // forceNewCluster uses etcd's flag on one member.
@@ -271,6 +271,6 @@ func (d *drill) forceNewCluster(h *host) {
 	reachable := d.shutDown()
 	has, flags := d.contentsOf(h.data()), h.flags
 	h.flags, d.mayLowerRevision = append(slices.Clone(flags), "--force-new-cluster"), true
-	d.startNew([]*host{h}, reachable, has.among(d.owed), "the forced start")
+	d.startNew([]*host{h}, reachable, has.among(d.required), "the forced start")
 	h.flags = flags
 }

@@ -40,7 +40,7 @@ func (d *drill) recoverCluster(chosen *host) bool {
 		return d.restoreAnything()
 	}
 	best := slices.MinFunc(survivors, func(a, b survivor) int {
-		return cmp.Compare(len(a.has.lacks(d.owed)), len(b.has.lacks(d.owed)))
+		return cmp.Compare(len(a.has.missing(d.required)), len(b.has.missing(d.required)))
 	})
 	if i := slices.IndexFunc(survivors, func(s survivor) bool { return s.host == chosen }); i >= 0 {
 		best = survivors[i]
@@ -51,16 +51,16 @@ func (d *drill) recoverCluster(chosen *host) bool {
 		flags = append(flags, "--survivor", best.report.Member.String())
 	}
 	p, survivors := d.planRecovery(flags, survivors, best)
-	if p.code != 0 && len(best.has.among(d.owed)) > 0 {
+	if p.code != 0 && len(best.has.among(d.required)) > 0 {
 		d.fail(adviceWorks, "%s has production's data, but there is no plan: %s", best, p.failure())
 	} else if p.code != 0 {
 		return d.restoreAnything()
 	}
 	id := readRecoveryFile(plan).Plan.Survivor
 	kept := survivors[slices.IndexFunc(survivors, func(s survivor) bool { return s.report.Member == id })]
-	promised := best.has.among(d.owed)
+	promised := best.has.among(d.required)
 	if strings.Contains(p.stdout.String(), "\nLost:") || d.mayFork() {
-		promised = kept.has.among(d.owed)
+		promised = kept.has.among(d.required)
 		d.allowGaps()
 	}
 	for _, s := range append(filter(survivors, func(s survivor) bool { return s.host != kept.host }), kept) {

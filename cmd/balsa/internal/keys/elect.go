@@ -13,8 +13,8 @@ import (
 
 const electUsage = "elect NAME PROPOSAL, or elect --listen NAME"
 
-// electTTL is after how many seconds without a sign of life a leader loses the election to the next candidate. It
-// is etcdctl's.
+// electTTL is the TTL of a candidate's lease in seconds, as in etcdctl. When the leader's lease expires, the next
+// candidate wins.
 const electTTL = 60
 
 // ElectCommand returns "balsa elect".

@@ -86,7 +86,7 @@ func (f *getFlags) sort(r *pb.RangeRequest) error {
 		return cli.InputError("--sort-by %q: choose key, version, create, modify or value", f.sortBy)
 	}
 	if r.SortTarget != pb.RangeRequest_KEY && r.SortOrder == pb.RangeRequest_NONE {
-		r.SortOrder = pb.RangeRequest_ASCEND // without an order the server would cut off the rest before it sorts
+		r.SortOrder = pb.RangeRequest_ASCEND // without an order, the server would apply the limit before it sorts
 	}
 	return nil
 }

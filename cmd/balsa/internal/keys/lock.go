@@ -94,27 +94,27 @@ func runLock(a *cli.App, h *client.Session, name string, command []string) error
 	return nil
 }
 
-// acquired is a key that has become the first of its queue.
+// acquired is a key that has reached the front of its queue.
 type acquired struct {
 	*pb.RangeResponse       // the response with the key
-	revision          int64 // the revision at which it was the first
+	revision          int64 // the revision at which it was at the front
 }
 
 func (t *acquired) key() []byte { return t.Kvs[0].Key }
 
-// acquire puts a key with a value into the queue of name, and returns once that key is the first there.
+// acquire adds a key with a value to the queue called name, and returns once that key is at the front.
 func acquire(a *cli.App, h *client.Session, name string, value []byte) (*acquired, error) {
 	cluster := &client.Remote{Conn: client.NewFailover(a, h.Client)}
 	defer cluster.Conn.Close()
 	cluster.Conn.Established = true
 	queue := concurrency.NewQueue(cluster, name)
-	place, err := queue.Join(h.Ctx, h.LeaseID, value)
-	if err == nil && !place.First {
-		err = queue.Wait(h.Ctx, place)
+	position, err := queue.Join(h.Ctx, h.LeaseID, value)
+	if err == nil && !position.First {
+		err = queue.Wait(h.Ctx, position)
 	}
 	var got *pb.RangeResponse
 	if err == nil {
-		got, err = cluster.Range(h.Ctx, &pb.RangeRequest{Key: place.Key})
+		got, err = cluster.Range(h.Ctx, &pb.RangeRequest{Key: position.Key})
 	}
 	switch {
 	case h.Lost() || err == nil && len(got.Kvs) == 0:
@@ -125,9 +125,9 @@ func acquire(a *cli.App, h *client.Session, name string, value []byte) (*acquire
 	if err != nil {
 		return nil, err
 	}
-	// The key was the first when it joined, at an earlier revision than the one at which it was read.
-	if place.First {
-		return &acquired{got, place.Header.GetRevision()}, nil
+	// The key was at the front as soon as it was created, which is before the revision of the read.
+	if position.First {
+		return &acquired{got, position.Header.GetRevision()}, nil
 	}
 	return &acquired{got, got.GetHeader().GetRevision()}, nil
 }

@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// txnLineBytesMax bounds one line of a transaction. No server of etcd accepts a larger request.
+// txnLineBytesMax bounds one line of a transaction. No etcd server accepts a larger request.
 const txnLineBytesMax = 64 << 20
 
 // readTxn reads a transaction in etcdctl's syntax: three sections, each ended by an empty line. Trailing empty lines
@@ -23,7 +23,7 @@ func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 	lines.scanner.Buffer(nil, txnLineBytesMax)
 	r := &pb.TxnRequest{}
 	prompt("compares:")
-	err := lines.part(func(line string) error {
+	err := lines.section(func(line string) error {
 		c, err := parseCompare(line)
 		r.Compare = append(r.Compare, c)
 		return err
@@ -36,7 +36,7 @@ func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 			return nil, err
 		}
 		prompt(branch.prompt)
-		err = lines.part(func(line string) error {
+		err = lines.section(func(line string) error {
 			op, err := parseOp(line)
 			*branch.ops = append(*branch.ops, op)
 			return err
@@ -51,14 +51,14 @@ func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 	return r, nil
 }
 
-// lineReader returns the lines of one part after the other.
+// lineReader reads a transaction's lines, one section at a time.
 type lineReader struct {
 	scanner *bufio.Scanner
 	number  int // the number of the line that was read last
 	count   int // how many lines were returned
 }
 
-func (l *lineReader) part(take func(string) error) error {
+func (l *lineReader) section(parse func(string) error) error {
 	for l.scanner.Scan() {
 		l.number++
 		line := strings.TrimSpace(l.scanner.Text())
@@ -69,7 +69,7 @@ func (l *lineReader) part(take func(string) error) error {
 			continue
 		}
 		l.count++
-		if err := take(line); err != nil {
+		if err := parse(line); err != nil {
 			return cli.InputError("line %d of the transaction, %s: %w", l.number, line, err)
 		}
 	}
@@ -143,7 +143,7 @@ func setTarget(c *pb.Compare, target, value string) error {
 	return nil
 }
 
-// quoted takes a Go string literal from the front of s.
+// quoted parses a Go string literal at the start of s.
 func quoted(s string) (value, rest string, err error) {
 	literal, err := strconv.QuotedPrefix(s)
 	if err != nil {
@@ -153,7 +153,7 @@ func quoted(s string) (value, rest string, err error) {
 	return value, s[len(literal):], err
 }
 
-// parseOp parses an operation such as put key "value". It can have the flags of the command with that name.
+// parseOp parses an operation such as put key "value". It accepts the flags of the command with the same name.
 func parseOp(line string) (*pb.RequestOp, error) {
 	words, err := splitWords(line)
 	if err != nil {

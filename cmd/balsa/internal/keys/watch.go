@@ -30,7 +30,7 @@ func (f *watchFlags) register(fs *pflag.FlagSet) {
 
 const watchUsage = "watch KEY [RANGE_END] [-- COMMAND [ARG...]]"
 
-// watchJob is what one watch does.
+// watchJob is a watch request and its optional command.
 type watchJob struct {
 	request *pb.WatchCreateRequest
 	command []string // the command to run after each change; it may be empty

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// watchJSON is a response of a watch in etcdctl's JSON.
+// watchJSON is a watch response in etcdctl's JSON.
 type watchJSON struct {
 	Header          *pb.ResponseHeader
 	Events          []*mvccpb.Event
@@ -20,8 +20,8 @@ type watchJSON struct {
 	CancelReason    string
 }
 
-// printWatch writes the changes of a response in one piece, because several watches may write at the same time. If
-// there are no changes, it reports progress.
+// printWatch prints a response's events in a single write, because several watches may print concurrently. A response
+// without events is printed as a progress notification.
 func printWatch(p *client.Printer, r *pb.WatchResponse) error {
 	var b bytes.Buffer
 	all := new(*p)

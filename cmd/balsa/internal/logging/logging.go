@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 )
 
-// Levels are the levels by etcd's names. The levels above error log errors, too.
+// Levels maps etcd's level names to log levels. Those above error also log errors.
 var Levels = map[string]slog.Level{
 	"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	"warning": slog.LevelWarn, "dpanic": slog.LevelError, "panic": slog.LevelError, "fatal": slog.LevelError,
@@ -95,7 +95,7 @@ func (all multiWriter) Write(line []byte) (_ int, err error) {
 	return len(line), err
 }
 
-// IgnoreSIGPIPE makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go ends the
+// IgnoreSIGPIPE makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go kills the
 // process with SIGPIPE, so a log collector that restarts would take the member down.
 func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 

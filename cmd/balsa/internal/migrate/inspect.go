@@ -23,7 +23,7 @@ type clusterState struct {
 	auth    bool
 	leases  int
 	v2Keys  bool
-	err     error // why auth and leases are unknown
+	err     error // set if auth and leases could not be read
 }
 
 // inspect queries the cluster. It reads no v3 keys: etcd walks its whole index for each page of a scan, which would
@@ -32,7 +32,7 @@ func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) 
 	if s.members, err = cluster.Survey(ctx, c); err != nil {
 		return s, err
 	}
-	i := slices.IndexFunc(s.members, leads)
+	i := slices.IndexFunc(s.members, isLeader)
 	if i < 0 {
 		return s, nil
 	}
@@ -50,7 +50,7 @@ func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) 
 	return s, nil
 }
 
-func leads(m cluster.Member) bool {
+func isLeader(m cluster.Member) bool {
 	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
 }
 

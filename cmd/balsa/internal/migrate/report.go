@@ -12,8 +12,8 @@ import (
 // etcd's db.
 const (
 	convertBytesPerSecond = 30 << 20
-	copyBytesPerSecond    = 100 << 20 // of the store to a second member; also what 1 Gbit/s allows
-	electionSeconds       = 1         // the members catch up with the best log, and elect a leader
+	copyBytesPerSecond    = 100 << 20 // for copying the store to a second member; also the limit of 1 Gbit/s
+	electionSeconds       = 1         // the members catch up with the most up-to-date log, and elect a leader
 	diskReserveBytes      = 256 << 20 // below this, Balsa raises NOSPACE
 	diskFactor            = 2         // the converted store, and a snapshot of it
 )
@@ -102,7 +102,7 @@ func (r *report) checkCluster(members []cluster.Member) {
 	}
 	slices.Sort(versions)
 	versions = slices.Compact(versions)
-	if len(versions) > 0 && !slices.ContainsFunc(members, leads) {
+	if len(versions) > 0 && !slices.ContainsFunc(members, isLeader) {
 		r.block("leader", "no reachable member is the leader: restore etcd's quorum first")
 	}
 	if downgrade {
@@ -143,7 +143,7 @@ func (r *report) plan(members []cluster.Member) {
 		role := "follower"
 		if m.Learner {
 			role = "learner"
-		} else if leads(m) {
+		} else if isLeader(m) {
 			role = "leader"
 		}
 		byRole[role] = append(byRole[role], step{Name: m.Name, Role: role, Version: m.Status.GetVersion()})

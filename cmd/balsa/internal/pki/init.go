@@ -18,7 +18,7 @@ import (
 
 const Day = 24 * time.Hour
 
-// Generator is what "balsa certs init" is to make.
+// Generator holds the options of "balsa certs init".
 type Generator struct {
 	Dir       string
 	clients   []string
@@ -101,7 +101,7 @@ func Exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// requests returns what the certificates are for: first the members, and then the clients.
+// requests returns the certificate requests: first for the members, and then for the clients.
 func (c *Generator) requests(members []string) (all []certs.Request, err error) {
 	valid := time.Duration(c.Days) * Day
 	if len(members) == 0 {
@@ -187,7 +187,7 @@ func (c *Generator) write(name string, pair certs.PEM) error {
 	}{{name + ".key", pair.Key, 0o600}, {name + ".crt", pair.Cert, 0o644}} {
 		path := filepath.Join(c.Dir, f.name)
 		next := path + ".new"
-		os.Remove(next) // of a run that was interrupted; its mode would stay
+		os.Remove(next) // left by an interrupted run; it would keep its mode
 		if err := os.WriteFile(next, f.content, f.mode); err != nil {
 			return err
 		}

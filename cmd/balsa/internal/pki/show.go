@@ -79,7 +79,7 @@ func showCerts(a *cli.App, paths []string) error {
 }
 
 // expiry formats a certificate's expiry.
-func expiry(cert *x509.Certificate, now time.Time) (text string, ended bool) {
+func expiry(cert *x509.Certificate, now time.Time) (text string, expired bool) {
 	left := cert.NotAfter.Sub(now)
 	date := cert.NotAfter.Format(time.DateOnly)
 	switch {

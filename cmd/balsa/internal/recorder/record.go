@@ -96,12 +96,12 @@ func record(ctx context.Context, a *cli.App, f *recordFlags, path string) error 
 	if err != nil {
 		return err
 	}
-	has := humanize.Bytes(uint64(kept.Bytes))
+	contents := humanize.Bytes(uint64(kept.Bytes))
 	if kept.Dropped {
-		has = "the last " + has
+		contents = "the last " + contents
 	}
 	fmt.Fprintf(a.Stdout, "The recording has ended: %s.\n%s holds %s: \"%s replay %[2]s\" shows what happened.\n",
-		kept.Ended, path, has, a.Program)
+		kept.Ended, path, contents, a.Program)
 	return nil
 }
 

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// incidentGap is how long nothing but the usual work happens between two incidents.
+	// incidentGap is the minimum time without a notable step that separates two incidents.
 	incidentGap = 10 * time.Second
 	// incidentLead is how long before an incident the playground starts.
 	incidentLead = time.Second
@@ -38,13 +38,13 @@ type replayer struct {
 
 	out       *bufio.Writer
 	last      recording.Step
-	taken     uint64
+	stepCount uint64
 	ticks     int // not printed yet
 	committed raft.Index
 	outages   incident.Outages
-	day       string    // of the last line
-	incident  time.Time // start of the last one
-	lastEvent time.Time // the last thing that happened in it
+	day       string    // date of the last line printed
+	incident  time.Time // start of the latest incident
+	lastEvent time.Time // time of its latest notable step
 }
 
 // ReplayCommand returns "balsa replay".
@@ -96,7 +96,7 @@ func (r *replayer) run(ctx context.Context) error {
 	} else {
 		ended = "The recording ends: " + ended
 		r.print(r.last, incident.State(r.last.Status), ended+".")
-		fmt.Fprintf(r.out, "\nReplayed all %d steps without divergence.\n", r.taken)
+		fmt.Fprintf(r.out, "\nReplayed all %d steps without divergence.\n", r.stepCount)
 	}
 	if r.last.Time.IsZero() || !r.page && r.trace == "" || ctx.Err() != nil {
 		return failure
@@ -123,7 +123,7 @@ func replayAll(ctx context.Context, f io.Reader, each func(*recording.Replay, re
 	return "", cli.ErrInterrupted
 }
 
-func (r *replayer) wants(s recording.Step) bool {
+func (r *replayer) inRange(s recording.Step) bool {
 	return s.Number >= r.from && (r.to == 0 || s.Number <= r.to)
 }
 
@@ -138,7 +138,7 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 	}
 	notable := !r.outages.Repeats(s) && incident.IsNews(s)
 	switch {
-	case !r.wants(s) || !notable && !r.steps:
+	case !r.inRange(s) || !notable && !r.steps:
 	case !notable && s.Input == recording.Tick{}:
 		r.ticks++
 	default:
@@ -154,7 +154,7 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 	if s.Input == nil {
 		return
 	}
-	if r.taken++; notable && r.wants(s) {
+	if r.stepCount++; notable && r.inRange(s) {
 		if s.Time.Sub(r.lastEvent) > incidentGap {
 			r.incident = s.Time
 		}
@@ -162,7 +162,7 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 	}
 }
 
-// print writes sentences under one another, and the step's time and number before the first.
+// print writes one sentence per line, with the step's time and number before the first.
 func (r *replayer) print(s recording.Step, sentences ...string) {
 	if strings.Join(sentences, "") == "" {
 		return
@@ -184,7 +184,7 @@ func (r *replayer) print(s recording.Step, sentences ...string) {
 	}
 }
 
-// sanitize keeps the texts of a file from commanding the terminal.
+// sanitize removes control characters, so that a recording cannot inject terminal escape sequences.
 func sanitize(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
 }
@@ -192,7 +192,7 @@ func sanitize(text string) string {
 func (r *replayer) printFailure(err error) {
 	var d *recording.DivergedError
 	if !errors.As(err, &d) {
-		if r.taken > 0 {
+		if r.stepCount > 0 {
 			fmt.Fprintf(r.out, "\nNo divergence up to step %d. The replay ends early.\n", r.last.Number)
 		}
 		return
@@ -244,7 +244,7 @@ func recordedCommand(data string) string {
 	return "an empty command"
 }
 
-// show replays once more, now that it is known where the last incident is, and makes a trace of that.
+// show replays the recording again, now that the last incident is known, and makes a trace of that incident.
 func (r *replayer) show(ctx context.Context, f io.ReadSeeker, ended string) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -258,8 +258,8 @@ func (r *replayer) show(ctx context.Context, f io.ReadSeeker, ended string) erro
 		since = r.last.Time.Add(-incidentGap)
 	}
 	var t incident.Trace
-	replayAll(ctx, f, func(p *recording.Replay, s recording.Step) { // it ends as it did before
-		if r.wants(s) && !s.Time.Before(since) {
+	replayAll(ctx, f, func(p *recording.Replay, s recording.Step) { // same result as the first replay
+		if r.inRange(s) && !s.Time.Before(since) {
 			t.Add(p, s)
 		}
 	})
@@ -282,7 +282,7 @@ func (r *replayer) show(ctx context.Context, f io.ReadSeeker, ended string) erro
 	return nil
 }
 
-// serve serves the playground and the trace, which has no keys or values, until ctx ends.
+// serve serves the playground and the trace, which has no keys or values, until ctx is done.
 func (r *replayer) serve(ctx context.Context, t *incident.Trace) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

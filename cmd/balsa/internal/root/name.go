@@ -23,8 +23,8 @@ func arguments(argv []string) []string {
 	return argv[1:]
 }
 
-// commandLine returns the arguments as cobra takes them. Flags of the server without a command mean "balsa server":
-// tools such as envtest take the path of an etcd, and pass it only flags.
+// commandLine returns the arguments for cobra. Server flags without a command mean "balsa server": tools such as
+// envtest take the path of an etcd binary, and pass it only flags.
 func commandLine(root *cobra.Command, args []string) []string {
 	server, _, _ := root.Find([]string{"server"})
 	serversOwn := func(name string) bool { return root.Flags().Lookup(name) == nil }

@@ -44,7 +44,7 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 	if errors.As(err, &ended) {
 		return ended.Code
 	}
-	if a.AsEtcd { // also an invalid setting, which comes before the server has a logger
+	if a.AsEtcd { // includes an invalid setting, which is found before the server has a logger
 		err = logging.Fatal(logging.New(a.Stderr, slog.LevelInfo, "json"), err)
 	}
 	fmt.Fprintf(a.Stderr, "Error: %v\n", cli.WithHint(err))

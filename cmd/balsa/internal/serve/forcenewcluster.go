@@ -42,8 +42,8 @@ func forceNewCluster(ctx context.Context, c *settings.Server) error {
 	return err
 }
 
-// dryRun returns the error that the start would have after forceNewCluster has changed the data directory. There is no
-// way back to the old cluster from there, so a survivor with a corrupt store must be rejected before.
+// dryRun returns the error that startup would hit after forceNewCluster has changed the data directory. That change is
+// irreversible, so a survivor with a corrupt store must be rejected first.
 func dryRun(ctx context.Context, c *settings.Server) (err error) {
 	stage := stagefs.New(cancelfs.New(ctx, vfs.OS()))
 	defer stage.Discard()
@@ -94,7 +94,7 @@ func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
 	if config.Configuration, err = h.Founders(raft.Configuration{}); err != nil {
 		return err
 	}
-	const group = 1 // the only one of balsa.Open
+	const group = 1 // the only group that balsa.Open creates
 	_, err = h.Join(group, config, machine)
 	return err
 }
@@ -111,8 +111,8 @@ func dryRunListeners(ctx context.Context, c *settings.Server) error {
 	return standby.CanListen(ctx, c.Config)
 }
 
-// nopStateMachine is the state machine of a host that is never started. It reads a snapshot only for its checksums.
-// Those of a checkpoint were verified by the host.
+// nopStateMachine is the state machine of a host that is never started. It reads a snapshot only to verify its
+// checksums. The host has already verified those of a checkpoint.
 type nopStateMachine struct{ host.Machine }
 
 func (nopStateMachine) Restore(r io.Reader) error {
@@ -123,7 +123,7 @@ func (nopStateMachine) Restore(r io.Reader) error {
 	return err
 }
 
-// nopDurableStateMachine is a nopStateMachine that has applied as much as a store on disk.
+// nopDurableStateMachine is a nopStateMachine that reports the applied index of a disk store.
 type nopDurableStateMachine struct {
 	nopStateMachine
 	disk kv.Disk

@@ -13,20 +13,22 @@ import (
 )
 
 // By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to
-// scan, and most members allocate little: they collect earlier, while that takes next to no CPU. A small heap under a
-// load of large values would be collected many times per second: it may have more garbage, up to a bound.
+// scan, and most members allocate little, so the tuner collects earlier as long as that costs almost no CPU. A small
+// heap under a load of large values would be collected many times per second, so it may hold more garbage, up to a
+// bound.
 const (
 	gcPercentMin, gcPercentDefault = 25, 100
 	gcGarbageMax                   = 64 << 20 // beyond the default
-	// How much of one core the collector may take before the percentage rises to the default, and beyond it.
+	// The fraction of one CPU that the collector may use before GOGC rises towards the default, and above it.
 	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.05
 	gcTuneEvery                     = 250 * time.Millisecond
 )
 
-// stopHeapProfile saves the megabytes that its samples take. Without the Once, two servers in a process would race.
+// stopHeapProfile disables heap profiling, whose samples take megabytes. Without the Once, two servers in a process
+// would race.
 var stopHeapProfile = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
-// gcSample is what the runtime has counted since the start, and the size of the live heap.
+// gcSample holds the runtime's cumulative GC counters, and the size of the live heap.
 type gcSample struct{ cycles, cpuSeconds, allocated, live float64 }
 
 func readGC() gcSample {
@@ -41,27 +43,27 @@ func readGC() gcSample {
 	}
 }
 
-// gcTuner chooses the percentage from the allocation rate and the cost of a collection.
+// gcTuner chooses GOGC from the allocation rate and the cost of a collection.
 type gcTuner struct {
 	// storeBytes is the most that Pebble keeps in the heap, in a build without cgo. If it counted as live, a busy
 	// member would keep that much more garbage than one built with cgo.
 	storeBytes   float64
 	last         gcSample
-	cycleSeconds float64 // of CPU, in the last collections
+	cycleSeconds float64 // CPU time per cycle, in the most recent collections
 }
 
 func (t *gcTuner) percent(now gcSample, elapsed time.Duration) int {
 	if cycles := now.cycles - t.last.cycles; cycles > 0 {
 		t.cycleSeconds = (now.cpuSeconds - t.last.cpuSeconds) / cycles
 	}
-	// With so many bytes of garbage per cycle, the collector would take one core.
+	// With this many bytes of garbage per cycle, the collector would use one full CPU.
 	perCore := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds
 	t.last = now
 	garbage := max(min(perCore/gcCoreShareLow, now.live-t.storeBytes), min(perCore/gcCoreShareHigh, gcGarbageMax))
 	return max(int(100*garbage/max(now.live, 1))/gcPercentMin, 1) * gcPercentMin
 }
 
-// tuneGC sets the collector's percentage until ctx ends, unless GOGC has set it.
+// tuneGC adjusts the GC percentage until ctx is done, unless GOGC is set.
 func tuneGC(ctx context.Context, storeBytes int64) {
 	if os.Getenv("GOGC") != "" {
 		return

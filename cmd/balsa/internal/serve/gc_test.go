@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestGCPercent: a member keeps much garbage only while collecting it earlier would take CPU.
+// TestGCPercent: a member keeps a lot of garbage only if collecting it earlier would cost too much CPU.
 func TestGCPercent(t *testing.T) {
 	const mib = 1 << 20
 	for _, test := range []struct {

@@ -22,7 +22,7 @@ import (
 type starter struct {
 	*settings.Server
 	notifier *systemd.Notifier
-	force    bool // --force-new-cluster has yet to act
+	force    bool // --force-new-cluster has not been applied yet
 	hasRun   bool
 }
 

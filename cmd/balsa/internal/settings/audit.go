@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/server/audit"
 )
 
-// auditLog has the settings of the log of who has called what.
+// auditLog has the audit log settings.
 var auditLog = group{"Audit log", []Setting{
 	textSetting("audit-log", "", "audit log destination: a file, or - for standard output (default: disabled)",
 		func(c *Server) *string { return &c.Config.AuditLog }),

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// authentication has the settings for how users prove who they are.
+// authentication has the token and password settings.
 var authentication = group{"Authentication", []Setting{
 	{"auth-token", "", "token type: simple (default), signed with a cluster key, or jwt with key files, such as " +
 		"jwt,sign-method=RS256,priv-key=FILE", kindText, nil, applyAuthToken},

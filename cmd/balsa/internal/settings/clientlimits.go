@@ -2,7 +2,7 @@ package settings
 
 import "math"
 
-// clientLimits has the settings for what one client may have of a server.
+// clientLimits has the per-client resource limits.
 var clientLimits = group{"Per-client limits", []Setting{
 	clientLimit("max-client-connections", "10000", "maximum connections per client; 0: no limit",
 		func(c *Server) *int { return &c.Config.MaxClientConnections }),

@@ -10,8 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 )
 
-// TestDeploySettings: "balsa server" knows every flag and variable in the files, and each has the effect that it
-// is there for.
+// TestDeploySettings: "balsa server" accepts every flag and variable in the files, and each has its intended effect.
 func TestDeploySettings(t *testing.T) {
 	for system, launches := range clitest.Deployed(t) {
 		if len(launches) != 3 {
@@ -34,8 +33,7 @@ func TestDeploySettings(t *testing.T) {
 	}
 }
 
-// TestDeployJoin: once the cluster runs, the files say what to write instead of its initial members. The server
-// accepts that too.
+// TestDeployJoin: the server also accepts the settings that the files recommend for joining a running cluster.
 func TestDeployJoin(t *testing.T) {
 	unit, container := clitest.UnitLaunches(t)[1], clitest.ComposeLaunches(t, clitest.ReadCompose(t))[1]
 	pod := clitest.PodLaunches(t, clitest.ReadStatefulSet(t))[1]
@@ -78,7 +76,7 @@ func TestImageSettings(t *testing.T) {
 	}
 }
 
-// TestUnitExitCodes: systemd does not restart a server that waits for a person.
+// TestUnitExitCodes: systemd does not restart a server that needs an operator.
 func TestUnitExitCodes(t *testing.T) {
 	want := fmt.Sprintf("%d %d %d", cli.ExitRemoved, cli.ExitReplaced, cli.ExitCorrupt)
 	if got := clitest.Find(t, "systemd/balsa.service", `^RestartPreventExitStatus=(.*)$`); got != want {
@@ -86,7 +84,8 @@ func TestUnitExitCodes(t *testing.T) {
 	}
 }
 
-// TestPodMemoryLimit: without a limit a member plans with all memory of its node. Above its request it may be evicted.
+// TestPodMemoryLimit: without a limit, a member budgets for all of its node's memory. Above its request it may be
+// evicted.
 func TestPodMemoryLimit(t *testing.T) {
 	r := clitest.ReadStatefulSet(t).Spec.Template.Spec.Containers[0].Resources
 	if r.Limits.Memory == "" || r.Limits != r.Requests {

@@ -15,14 +15,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
 )
 
-// etcdDirs are the directories in which the data of a member may be, other than the one that Balsa opens.
+// etcdDirs are the directories that may hold a member's data, other than the one that Balsa opens.
 type etcdDirs struct {
 	data []string
 	wal  string
 }
 
-// findEtcdDirs returns the directories that etcd would open with these settings. Beside a file it reads nothing else,
-// and it never reads BALSA_ variables.
+// findEtcdDirs returns the directories that etcd would open with these settings. With a configuration file, etcd
+// ignores flags and variables, and it never reads BALSA_ variables.
 func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) string, hasFile bool) (d etcdDirs) {
 	setting := func(name, variable string) string {
 		switch {

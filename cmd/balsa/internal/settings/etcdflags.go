@@ -16,7 +16,7 @@ const (
 	rejection
 	migrationOnly // a warning: only a migration and a rollback use it
 	silent        // nothing
-	renamedFlag   // nothing: renamed has the setting that does the same
+	renamedFlag   // no message: renamed maps it to the equivalent setting
 )
 
 // etcdFlag is a flag that Balsa lacks, from etcd 3.7 or from an older version whose files and scripts are still in use.
@@ -25,7 +25,7 @@ type etcdFlag struct {
 	reaction reaction
 	isBool   bool     // the flag needs no value
 	harmless []string // values that match what Balsa does anyway
-	why      string   // for rejection: the consequence, and what to do
+	advice   string   // for rejection: the consequence, and what to do
 }
 
 const (
@@ -74,8 +74,8 @@ var etcdFlags = func() map[string]etcdFlag {
 	add(etcdFlag{reaction: noEffect}, obsoleteFlags)
 	add(etcdFlag{reaction: noEffect, harmless: []string{"zap"}}, "logger")
 	add(etcdFlag{reaction: renamedFlag}, strings.Join(slices.Collect(maps.Keys(renamed)), " "))
-	add(etcdFlag{reaction: rejection, why: proxyRejected}, "proxy")
-	add(etcdFlag{reaction: rejection, why: discoveryRejected},
+	add(etcdFlag{reaction: rejection, advice: proxyRejected}, "proxy")
+	add(etcdFlag{reaction: rejection, advice: discoveryRejected},
 		"discovery discovery-endpoints discovery-token discovery-srv")
 	return all
 }()
@@ -106,7 +106,7 @@ func (f etcdFlag) reactionTo(value string) reaction {
 	if on, err := ParseBool(value); f.isBool && err == nil && on == "false" {
 		return silent
 	}
-	if f.reaction != rejection && (value == "0" || value == "0s") { // as a time or a limit, zero switches it off
+	if f.reaction != rejection && (value == "0" || value == "0s") { // zero disables a timeout or a limit
 		return silent
 	}
 	return f.reaction

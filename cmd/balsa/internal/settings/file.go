@@ -23,7 +23,7 @@ type configFile struct {
 	values   map[string]sourcedValue
 	keys     map[string]string // by setting: the section and key that set it
 	warnings []string
-	visits   int // of mappings
+	visits   int // number of mappings read
 }
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
@@ -45,7 +45,7 @@ func (f *configFile) warn(format string, args ...any) {
 }
 
 func (f *configFile) parse(b []byte) error {
-	if json.Valid(b) { // the YAML parser lacks JSON's escape for a slash
+	if json.Valid(b) { // the YAML parser does not support JSON's \/ escape
 		b = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(b)))
 	}
 	document, err := f.firstDocument(afterKey.ReplaceAll(b, []byte("$1 ")))
@@ -210,7 +210,7 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	return nil
 }
 
-// protective matches the settings without which a member would start empty, or admit more clients than the file says.
+// protective matches the settings without which a member would start empty, or admit more clients than intended.
 var protective = regexp.MustCompile(
 	`^(data-dir|initial-cluster|join)$|cert|key-file|ca-file|crl-file|tls|cipher|auth-token|whitelist|audit`)
 
@@ -239,7 +239,7 @@ func resolveAlias(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// fileValue returns the value of a setting as text. It is empty if the file leaves it open.
+// fileValue returns the value of a setting as text, or "" if the key has no value.
 func fileValue(node *yaml.Node) (string, error) {
 	switch {
 	case isEmpty(node):

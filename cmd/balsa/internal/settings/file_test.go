@@ -35,7 +35,7 @@ func FuzzConfigFile(f *testing.F) {
 		for _, err := range r.errs {
 			var coded *cli.ExitError
 			if !errors.As(err, &coded) || coded.Code != cli.ExitInput {
-				t.Errorf("%v is no error of the input", err)
+				t.Errorf("%v is not an input error", err)
 			}
 		}
 	})

@@ -98,8 +98,8 @@ func ParseNumber(v string) (string, error) {
 	return v, nil
 }
 
-// size matches a number with or without a unit. A number with a point and without a unit, such as 1.500, could
-// mean two things, and does not match.
+// size matches a number with or without a unit. A decimal point without a unit, such as 1.500, is ambiguous and does
+// not match.
 var size = regexp.MustCompile(`^([0-9]+|[0-9]+\.[0-9]+ ?[A-Za-z]+|[0-9]+ ?[A-Za-z]+)$`)
 
 func parseBytes(v string) (string, error) {
@@ -130,8 +130,8 @@ func parseSizeOrPercent(v string) (string, error) {
 // errNoUnit is the error for a number that is too small to be meant as nanoseconds.
 var errNoUnit = errors.New("has no unit")
 
-// parseTime parses a time. A number without a unit counts in the given unit, which is the one of etcd's files. If
-// the result is next to nothing, that is an error: it is seldom what was meant.
+// parseTime parses a duration. A bare number is in the given unit, the one that etcd's files use. A positive result
+// below a millisecond is usually a mistake, and is rejected.
 func parseTime(v string, unit time.Duration) (string, error) {
 	v, _ = ParseNumber(v)
 	n, err := strconv.ParseInt(v, 10, 64)

@@ -32,8 +32,7 @@ func (r *loadResult) fail(err error) {
 	}
 }
 
-// Load reads the configuration from flags, environment and file. If something is wrong with it, it returns
-// the first error.
+// Load reads the configuration from flags, environment and file. If it is invalid, Load returns the first error.
 func Load(a *cli.App, cmd *cobra.Command) (*Server, []string, error) {
 	r := load(a, cmd.Flags(), cmd.Flag("config-file").Value.String())
 	if len(r.errs) > 0 {
@@ -42,7 +41,7 @@ func Load(a *cli.App, cmd *cobra.Command) (*Server, []string, error) {
 	return r.settings, r.warnings, nil
 }
 
-// load reads all settings, and collects everything that is wrong with them.
+// load reads all settings, and collects all errors.
 func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 	r := &loadResult{settings: &Server{Config: server.Config{Version: a.Version}, joinUser: client.JoinLogin(a)}}
 	path = cmp.Or(path, a.Getenv("BALSA_CONFIG_FILE"), a.Getenv("ETCD_CONFIG_FILE"))
@@ -54,7 +53,7 @@ func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 	}
 	r.resolve(fs, a.Environ(), file, path != "")
 	r.settings.etcdDirs = findEtcdDirs(r.values, file, a.Getenv, path != "")
-	if path != "" && len(file) == 0 && len(r.errs) == 0 { // an export that has failed leaves such a file
+	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
 	r.fail(checkDataDirConflict(fs, a.Environ(), file))
@@ -67,7 +66,7 @@ func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 	return r
 }
 
-// apply parses each setting, and takes it over.
+// apply parses each setting, and stores it in r.settings.
 func (r *loadResult) apply() {
 	for _, s := range All {
 		g := r.values[s.Name]
@@ -101,7 +100,7 @@ func (r *loadResult) set(s Setting, g sourcedValue) error {
 	return err
 }
 
-// checkTogether checks whether the settings agree with each other.
+// checkTogether validates the settings against each other.
 func (r *loadResult) checkTogether() {
 	c := r.settings
 	if err := c.finish(r.values); err != nil {
@@ -165,7 +164,7 @@ func (c *Server) defaultDataDir() {
 	}
 }
 
-// warnings returns warnings about settings that are allowed, but seldom meant.
+// warnings returns warnings about settings that are valid, but probably unintended.
 func (c *Server) warnings() (warnings []string) {
 	if c.Config.UnsafeNoFsync {
 		warnings = append(warnings, "UNSAFE: --unsafe-no-fsync disables fsync. A power failure or a crash of the host "+

@@ -29,7 +29,7 @@ type override struct {
 	file, all map[string]sourcedValue
 }
 
-// risk is what an override can do.
+// risk classifies the effect of an override on the member's safety.
 type risk int
 
 const (
@@ -42,9 +42,9 @@ const (
 // setting is protected by default.
 var overrideRisks = func() map[string]func(override) risk {
 	all := map[string]func(override) risk{}
-	add := func(judge func(override) risk, names string) {
+	add := func(classify func(override) risk, names string) {
 		for _, name := range strings.Fields(names) {
-			all[name] = judge
+			all[name] = classify
 		}
 	}
 	// The member's own certificates are for others to verify. For data-dir see checkDataDirConflict and
@@ -89,7 +89,7 @@ var overrideRisks = func() map[string]func(override) risk {
 		return cmp.Or(value, 5*time.Minute) <= cmp.Or(base, 5*time.Minute)
 	}, "auth-token-ttl")
 	stricter(func(o override) bool {
-		cost := func(v string) int { // as applyBcryptCost has it
+		cost := func(v string) int { // same rule as applyBcryptCost
 			if n, _ := strconv.Atoi(v); n >= server.BcryptCostMin && n <= server.BcryptCostMax {
 				return n
 			}
@@ -107,7 +107,7 @@ func unless(safe bool, r risk) risk {
 	return r
 }
 
-// guardFile takes the overrides that must not count out of values, which resolve has merged from all sources.
+// guardFile removes the unsafe overrides from values, which resolve has merged from all sources.
 func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []error) {
 	base := defaults()
 	maps.Copy(base, file)
@@ -131,12 +131,12 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 		value, invalid := s.kind.parse(g.value)
 		o := override{name: s.Name, value: value, file: base, all: all}
 		o.base, _ = s.kind.parse(base[s.Name].value)
-		if invalid != nil && g.origin == fromFlag || invalid == nil && o.value == o.base { // apply reports the first
+		if invalid != nil && g.origin == fromFlag || invalid == nil && o.value == o.base { // apply reports a bad flag
 			continue
 		}
 		r := weakens
-		if judge := overrideRisks[s.Name]; judge != nil && invalid == nil {
-			r = judge(o)
+		if classify := overrideRisks[s.Name]; classify != nil && invalid == nil {
+			r = classify(o)
 		}
 		switch undone := o.undoes(s); {
 		case r == noRisk, r == redirects && g.origin == fromFlag:
@@ -156,8 +156,8 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 
 func (o override) inFile(name string) bool { return o.file[name].origin == fromFile }
 
-// undoes returns where the file sets what a weakening override undoes, or "" if it only has the default. A file that
-// repeats a default, as etcd's sample does for all of them, asks for nothing.
+// undoes returns the location of the file's setting that a weakening override undoes, or "" if the file has only the
+// default. A repeated default, as in etcd's sample file, does not count as a choice.
 func (o override) undoes(s Setting) string {
 	if o.inFile(o.name) && o.base != s.value {
 		return o.file[o.name].where
@@ -199,7 +199,7 @@ func (o override) urls(name string) (all []string) {
 	return all
 }
 
-// advertiseRisk objects to sending others to a plaintext URL of a member that the file gives only TLS.
+// advertiseRisk flags an override that advertises a plaintext URL when the file listens only with TLS.
 func (o override) advertiseRisk() risk {
 	listen := "listen-client-urls"
 	if o.name == "initial-advertise-peer-urls" {

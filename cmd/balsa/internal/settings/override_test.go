@@ -9,7 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 )
 
-// TestOverridesBesideAFile: what etcd would ignore beside a configuration file never makes the member less safe.
+// TestOverridesBesideAFile: flags and variables that etcd ignores with a configuration file never make the member less
+// safe.
 func TestOverridesBesideAFile(t *testing.T) {
 	t.Parallel()
 	const (
@@ -17,11 +18,11 @@ func TestOverridesBesideAFile(t *testing.T) {
 			"client-transport-security: {client-cert-auth: true, trusted-ca-file: ca, crl-file: crl}\n" +
 			"peer-transport-security: {allowed-cn: [a, b], trusted-ca-file: ca}\ntls-min-version: TLS1.3\n" +
 			"cors: https://a\nhost-whitelist: a\nenable-grpc-gateway: false\nbcrypt-cost: 12\n"
-		plain  = "name: n1\nenable-pprof: false\nforce-new-cluster: false\n"
-		suite  = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
-		used   = "used"     // as a variable and as a flag
-		typed  = "typed"    // the variable is ignored, the flag is used
-		denied = "rejected" // the variable is ignored, the flag is an error
+		plain    = "name: n1\nenable-pprof: false\nforce-new-cluster: false\n"
+		suite    = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+		used     = "used"      // as a variable and as a flag
+		flagOnly = "flag only" // the variable is ignored, the flag is used
+		denied   = "rejected"  // the variable is ignored, the flag is an error
 	)
 	for _, test := range []struct{ file, name, value, want string }{
 		{tls, "listen-client-urls", "http://10.0.0.1:2379", denied},
@@ -31,11 +32,11 @@ func TestOverridesBesideAFile(t *testing.T) {
 		{tls, "listen-client-urls", "unix:///tmp/s", denied},
 		{tls, "listen-client-urls", "https://127.0.0.1:1", used},
 		{tls, "listen-client-http-urls", "http://127.0.0.1:1", denied},
-		{tls, "listen-metrics-urls", "http://127.0.0.1:1", typed},
+		{tls, "listen-metrics-urls", "http://127.0.0.1:1", flagOnly},
 		{tls, "listen-peer-urls", "http://10.0.0.1:2380", denied},
-		{tls, "advertise-client-urls", "http://127.0.0.1:2379", typed},
+		{tls, "advertise-client-urls", "http://127.0.0.1:2379", flagOnly},
 		{tls, "advertise-client-urls", "https://n1:2379", used},
-		{tls, "initial-advertise-peer-urls", "http://n1:2380", typed},
+		{tls, "initial-advertise-peer-urls", "http://n1:2380", flagOnly},
 		{tls, "client-cert-auth", "false", denied},
 		{tls, "trusted-ca-file", "other", denied},
 		{tls, "client-crl-file", "other", denied},
@@ -51,24 +52,24 @@ func TestOverridesBesideAFile(t *testing.T) {
 		{tls, "bcrypt-cost", "11", denied},
 		{tls, "log-level", "debug", used},
 
-		{plain, "listen-client-urls", "http://0.0.0.0:2379", typed},
-		{plain, "listen-client-urls", "https://0.0.0.0:2379", typed},
+		{plain, "listen-client-urls", "http://0.0.0.0:2379", flagOnly},
+		{plain, "listen-client-urls", "https://0.0.0.0:2379", flagOnly},
 		{plain, "listen-client-urls", "http://127.0.0.1:1", used},
-		{plain, "listen-peer-urls", "http://0.0.0.0:2380", typed},
-		{plain, "listen-metrics-urls", "http://0.0.0.0:2381", typed},
-		{plain, "enable-pprof", "true", typed},
-		{plain, "force-new-cluster", "true", typed},
-		{plain, "auth-token", "jwt,sign-method=HS256", typed},
-		{plain, "auth-token-ttl", "1h0m0s", typed},
+		{plain, "listen-peer-urls", "http://0.0.0.0:2380", flagOnly},
+		{plain, "listen-metrics-urls", "http://0.0.0.0:2381", flagOnly},
+		{plain, "enable-pprof", "true", flagOnly},
+		{plain, "force-new-cluster", "true", flagOnly},
+		{plain, "auth-token", "jwt,sign-method=HS256", flagOnly},
+		{plain, "auth-token-ttl", "1h0m0s", flagOnly},
 		{plain, "auth-token-ttl", "1m0s", used},
-		{plain, "bcrypt-cost", "4", typed},
-		{plain, "tls-max-version", "TLS1.2", typed},
+		{plain, "bcrypt-cost", "4", flagOnly},
+		{plain, "tls-max-version", "TLS1.2", flagOnly},
 		{plain, "tls-min-version", "TLS1.3", used},
-		{plain, "cipher-suites", "TLS_RSA_WITH_RC4_128_SHA", typed},
+		{plain, "cipher-suites", "TLS_RSA_WITH_RC4_128_SHA", flagOnly},
 		{plain, "cipher-suites", suite, used},
-		{plain, "cors", "*", typed},
-		{"auto-tls: true", "auto-tls", "false", typed},
-		{plain, "page", "edit", typed},
+		{plain, "cors", "*", flagOnly},
+		{"auto-tls: true", "auto-tls", "false", flagOnly},
+		{plain, "page", "edit", flagOnly},
 		{plain, "client-cert-auth", "true", used},
 		{plain, "trusted-ca-file", "ca", used},
 		{plain, "host-whitelist", "a", used},
@@ -81,14 +82,14 @@ func TestOverridesBesideAFile(t *testing.T) {
 		{"listen-client-urls: http://0.0.0.0:1", "listen-client-urls", "http://10.0.0.1:1", used},
 		{"listen-client-urls: http://0.0.0.0:1", "listen-metrics-urls", "http://0.0.0.0:2", used},
 		{"advertise-client-urls: http://n1:2379", "listen-client-urls", "http://0.0.0.0:2379", used},
-		{"advertise-client-urls: https://n1:2379", "listen-client-urls", "http://0.0.0.0:2379", typed},
+		{"advertise-client-urls: https://n1:2379", "listen-client-urls", "http://0.0.0.0:2379", flagOnly},
 		{"initial-cluster: a=http://a:2380", "listen-peer-urls", "http://0.0.0.0:2380", used},
 		{"trusted-ca-file: ca", "listen-client-urls", "https://0.0.0.0:2379", used},
-		{"initial-cluster-state: existing", "initial-cluster-state", "new", typed},
-		{"initial-cluster-token: a", "initial-cluster-token", "b", typed},
-		{"auto-compaction-retention: 72", "auto-compaction-retention", "1", typed},
-		{"experimental-corrupt-check-time: 1h", "corrupt-check-time", "1s", typed},
-		{"audit-log: a", "audit-log", "/dev/null", typed},
+		{"initial-cluster-state: existing", "initial-cluster-state", "new", flagOnly},
+		{"initial-cluster-token: a", "initial-cluster-token", "b", flagOnly},
+		{"auto-compaction-retention: 72", "auto-compaction-retention", "1", flagOnly},
+		{"experimental-corrupt-check-time: 1h", "corrupt-check-time", "1s", flagOnly},
+		{"audit-log: a", "audit-log", "/dev/null", flagOnly},
 	} {
 		path := filepath.Join(t.TempDir(), "f.yml")
 		if err := os.WriteFile(path, []byte(test.file), 0o600); err != nil {

@@ -45,7 +45,7 @@ func (c *Server) adoptListedURLs(isAdvertised bool, lookup lookupHost) {
 	c.PeerURLs = c.Cluster[i].PeerURLs
 }
 
-// sameSchemeAndPort takes validated URLs.
+// sameSchemeAndPort requires validated URLs.
 func sameSchemeAndPort(a, b string) bool {
 	one, _ := url.Parse(a)
 	other, _ := url.Parse(b)

@@ -33,12 +33,12 @@ func TestSettingsPage(t *testing.T) {
 	}
 }
 
-// fill puts a table between its two marks on the page.
+// fill inserts a table between its two markers on the page.
 func fill(t *testing.T, page, mark, table string) string {
 	t.Helper()
 	between := regexp.MustCompile(`(?s)(<!-- ` + mark + `: [^\n]*\n).*?(<!-- end of the table -->)`)
 	if !between.MatchString(page) {
-		t.Fatalf("the page has no place for the %s", mark)
+		t.Fatalf("the page has no markers for the %s", mark)
 	}
 	return between.ReplaceAllStringFunc(page, func(s string) string {
 		marks := between.FindStringSubmatch(s)
@@ -74,7 +74,7 @@ func etcdTable() string {
 		f := etcdFlags[name]
 		text := map[reaction]string{
 			noEffect: "warning: no effect in Balsa", unsupported: "warning: not supported yet",
-			rejection:   "error: " + f.why,
+			rejection:   "error: " + f.advice,
 			renamedFlag: "alias of the setting or feature gate in etcd 3.7",
 		}[f.reaction]
 		names[text] = append(names[text], code(name))

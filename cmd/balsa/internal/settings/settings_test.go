@@ -76,7 +76,7 @@ func TestSettings(t *testing.T) {
 		{name: "two spellings", args: "--initial-advertise-peer-urls HTTP://N1:02380/ --initial-cluster " +
 			"default=http://n1:2380,b=http://[0:0::1]:1", want: "[b http://[::1]:1 default http://n1:2380]",
 			warn: "a cluster of 2"},
-		{name: "this machine's name", args: "--initial-cluster default=http://127.0.0.1:2380",
+		{name: "this host's name", args: "--initial-cluster default=http://127.0.0.1:2380",
 			want: "[default http://127.0.0.1:2380]"},
 		{name: "etcd's flags", args: "--snapshot-count=5 --pre-vote --strict-reconfig-check=false " +
 			"--feature-gates=InitialCorruptCheck=true",
@@ -87,7 +87,7 @@ func TestSettings(t *testing.T) {
 		{name: "a variable that is misspelt", env: "BALSA_NAMEE=x",
 			warn: "BALSA_NAMEE is not a known setting (did you mean BALSA_NAME?): ignored"},
 		{name: "clients' variables", env: "BALSA_ENDPOINTS=x BALSA_WRITE_OUT=json"},
-		{name: "an address that nobody reaches", args: "--listen-client-urls http://0.0.0.0:2379",
+		{name: "a wildcard address", args: "--listen-client-urls http://0.0.0.0:2379",
 			warn: "the advertised client address 0.0.0.0:2379 is a wildcard address, which clients cannot dial: set " +
 				"--advertise-client-urls"},
 		{name: "an even cluster", args: "--initial-cluster default=http://localhost:2380,b=http://b:2380",
@@ -102,7 +102,7 @@ func TestSettings(t *testing.T) {
 		{name: "other members", args: "--initial-cluster " +
 			"default=http://localhost:2380,b=http://b:2380,b=http://b:2381,c=http://c:1",
 			want: "join [] others [b:2380 b:2381 c:1]"},
-		{name: "what is refused with a value, switched off",
+		{name: "rejected flags, disabled",
 			args: "--client-cert-auth=false --auth-token simple --proxy off --auto-compaction-mode periodic " +
 				"--auto-compaction-retention 0 --host-whitelist * --peer-auto-tls=0",
 			env: "ETCD_CERT_FILE= ETCD_LOGGER=zap", want: "default"},
@@ -110,11 +110,11 @@ func TestSettings(t *testing.T) {
 			file: "client-transport-security: {cert-file: '', client-cert-auth: False, allowed-cn: }\n" +
 				"peer-transport-security:\ndiscovery-config: {token: '', client: {endpoints: []}}\n" +
 				"socket-options: {reuse-port: no}", want: "default"},
-		{name: "one data folder, twice", env: "ETCD_DATA_DIR=./x", file: "data-dir: x/", want: "default ./x",
+		{name: "one data directory, twice", env: "ETCD_DATA_DIR=./x", file: "data-dir: x/", want: "default ./x",
 			warn: "ETCD_DATA_DIR in the environment overrides"},
-		{name: "a data folder that was typed", args: "--data-dir y", env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",
+		{name: "a data directory from a flag", args: "--data-dir y", env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",
 			want: "default y", warn: "--data-dir on the command line overrides ETCD_DATA_DIR"},
-		{name: "a data folder of an image's own", env: "ETCD_DATA_DIR=/a BALSA_DATA_DIR=/b", want: "default /b"},
+		{name: "an image's data directory", env: "ETCD_DATA_DIR=/a BALSA_DATA_DIR=/b", want: "default /b"},
 		{name: "words in capitals", args: "--initial-cluster-state NEW --log-level Debug", file: "LOG_FORMAT: Console",
 			want: "default"},
 		{name: "a comma at the end, and blanks",
@@ -127,7 +127,7 @@ func TestSettings(t *testing.T) {
 			want: "n1 n1.balsa 100ms 2s"},
 		{name: "an empty file", file: "# nothing\n", want: "default", warn: "conf.yml sets nothing"},
 		{name: "the same value twice", file: "name: x\nname: x", want: "x x.balsa"},
-		{name: "what may be refused, switched off", args: "--force-new-cluster=false --discovery=", want: "default"},
+		{name: "dangerous flags, disabled", args: "--force-new-cluster=false --discovery=", want: "default"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c, warnings, err := read(t, strings.Fields(test.args), strings.Fields(test.env), test.file)
@@ -227,8 +227,7 @@ func TestAccessSettings(t *testing.T) {
 	}
 }
 
-// TestSettingsWrong: for each wrong value there is one line that says which value it is, where it was set, and
-// what would be right.
+// TestSettingsWrong: each invalid value gives a one-line error with the value, its source, and what is valid.
 func TestSettingsWrong(t *testing.T) {
 	for _, test := range []struct{ args, env, file, want string }{
 		{args: "--initial-clutser x", want: "unknown flag --initial-clutser (did you mean --initial-cluster?); see " +
@@ -353,7 +352,7 @@ func TestSettingsWrong(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s%s%s:\ngot  %v\nwant %s", test.args, test.env, test.file, err, test.want)
 		} else if strings.Contains(err.Error(), "\n") {
-			t.Errorf("more than a line: %v", err)
+			t.Errorf("more than one line: %v", err)
 		}
 	}
 }
@@ -363,12 +362,12 @@ func TestEtcdFlags(t *testing.T) {
 	flags := NewServerCommand().Flags()
 	for _, s := range All {
 		if _, ok := etcdFlags[s.Name]; ok {
-			t.Errorf("--%s is in use and etcd's alone", s.Name)
+			t.Errorf("--%s is both a setting and an ignored etcd flag", s.Name)
 		}
 	}
 	for name := range etcdFlags {
 		if f := flags.Lookup(name); f == nil || !f.Hidden {
-			t.Errorf("--%s is not taken, or shown", name)
+			t.Errorf("--%s is not accepted, or is not hidden", name)
 		}
 	}
 }

@@ -45,9 +45,8 @@ func defaults() map[string]sourcedValue {
 var unsetIfEmpty = strings.Fields(`listen-client-urls listen-peer-urls initial-advertise-peer-urls auto-compaction-mode
 	log-level log-format metrics`)
 
-// resolve finds the value of each setting: a flag wins over the environment, the environment over the file, and
-// the file over the default, as far as guardFile allows. file has its values by name. The warnings name values that
-// are not used.
+// resolve finds the value of each setting. As far as guardFile allows, the order of precedence is flag, environment,
+// file, default. file has the file's values by name. The warnings name values that are not used.
 func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[string]sourcedValue, hasFile bool) {
 	values := defaults()
 	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
@@ -86,7 +85,7 @@ func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[strin
 var foreignVariable = regexp.MustCompile(
 	`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?)$|^ETCD_(VERSION|UNSUPPORTED_ARCH)$`)
 
-// suggestVariable returns a question with the variable that may have been meant, or "".
+// suggestVariable returns a "did you mean" suggestion for an unknown variable, or "".
 func suggestVariable(variable string) string {
 	prefix, rest, _ := strings.Cut(variable, "_")
 	meant := meantSetting(strings.ToLower(strings.ReplaceAll(rest, "_", "-")))
@@ -158,11 +157,11 @@ func checkEtcdFlags(values map[string]sourcedValue, bootstrapped bool) (warnings
 		case unsupported:
 			warnings = append(warnings, fmt.Sprintf("%s is not supported yet: ignored", g.where))
 		case rejection:
-			if bootstrapped && f.why == discoveryRejected { // etcd too uses discovery only at the first start
+			if bootstrapped && f.advice == discoveryRejected { // etcd too uses discovery only at the first start
 				warnings = append(warnings, ignoredAtRestart(fmt.Errorf("%s is not supported", g.where)))
 				continue
 			}
-			rejected[f.why] = append(rejected[f.why], g.where)
+			rejected[f.advice] = append(rejected[f.advice], g.where)
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(rejected)) {

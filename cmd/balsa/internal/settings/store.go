@@ -42,9 +42,10 @@ func (c *Server) openStoreAt(dir string) (kv.Disk, error) {
 	})
 }
 
-// UseDiskStore has a server keep its keys on disk, with so much memory for a cache, and for each of a few memtables.
+// UseDiskStore configures a server for the disk store. cache and memtable are the sizes in bytes of the cache and of
+// each memtable.
 func UseDiskStore(c *server.Config, cache, memtable int64) {
-	// Whole keys are found the fastest, and blocks of the disk's files serve ranges, too.
+	// The cache is split in half: cached keys give the fastest point reads, and cached blocks also serve ranges.
 	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
 		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, datadir.EvidenceDir,
@@ -56,9 +57,9 @@ func UseDiskStore(c *server.Config, cache, memtable int64) {
 }
 
 const (
-	storeCacheMax = 256 << 20 // by default
-	memtables     = 4         // that the store can have at once
-	// Smaller memtables are written more often, and so are more bytes.
+	storeCacheMax = 256 << 20 // default limit
+	memtables     = 4         // maximum number at a time
+	// Smaller memtables are flushed more often, which increases write amplification.
 	memtableMax = 32 << 20
 	memtableMin = 1 << 20
 )
@@ -68,8 +69,8 @@ func (c *Server) ExplainStore(err error) error {
 	if c.store != "memory" {
 		return err
 	}
-	dataDir, unread := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
-	if unread != nil || !dataDir.StateElsewhere {
+	dataDir, readErr := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	if readErr != nil || !dataDir.StateElsewhere {
 		return err
 	}
 	return cli.InputError(`--store memory cannot open %s, whose keys are only in the disk store: start it with `+

@@ -26,11 +26,11 @@ type Setting struct {
 	value string // the default
 	usage string
 	kind  kind
-	words []string // the values to choose from, if they are limited
+	words []string // the allowed values, if the setting is an enumeration
 	apply func(c *Server, value string) error
 }
 
-// group is a part of the table, as help and manual show it.
+// group is a section of the table, as the help and the manual show it.
 type group struct {
 	title    string
 	settings []Setting
@@ -246,18 +246,18 @@ func applyJoin(c *Server, v string) error {
 	return nil
 }
 
-// memoryMin is less than any server can work with. Who writes 512 means MiB.
+// memoryMin is too little for any server. A smaller value, such as 512, is missing its unit.
 const memoryMin = 64 << 20
 
 // applyMemory accepts what parseSizeOrPercent returns.
 func applyMemory(c *Server, v string) error {
-	there := server.AvailableMemory()
+	available := server.AvailableMemory()
 	if share, ok := strings.CutSuffix(v, "%"); ok {
 		percent, err := strconv.ParseFloat(share, 64)
 		if err != nil || !(percent > 0 && percent <= 100) {
 			return errors.New("must be greater than 0% and at most 100%, such as 50%")
 		}
-		c.Config.MemoryBytes = int64(float64(there) * percent / 100)
+		c.Config.MemoryBytes = int64(float64(available) * percent / 100)
 		return nil
 	}
 	n, err := count(v, math.MaxInt64)
@@ -267,16 +267,16 @@ func applyMemory(c *Server, v string) error {
 	case n < memoryMin:
 		return fmt.Errorf("is below the minimum of %d MiB: use a size with a unit, such as 2GiB",
 			memoryMin>>20)
-	case int64(n) > there:
+	case int64(n) > available:
 		c.notes = append(c.notes, fmt.Sprintf("--memory %d is more than this process may use, which is %d: it may be "+
-			"OOM-killed before it rejects requests", n, there))
+			"OOM-killed before it rejects requests", n, available))
 	}
 	c.Config.MemoryBytes = int64(n)
 	return nil
 }
 
 func applyQuota(c *Server, v string) error {
-	if strings.HasPrefix(v, "-") { // to etcd a negative number means no limit
+	if strings.HasPrefix(v, "-") { // as in etcd, a negative number means no limit
 		c.Config.QuotaBackendBytes = -1
 		return nil
 	}
@@ -350,24 +350,24 @@ func items(v string) []string {
 	return strings.Split(v, ",")
 }
 
-func count(value string, most uint64) (uint64, error) {
+func count(value string, maximum uint64) (uint64, error) {
 	n, err := strconv.ParseUint(value, 10, 64)
-	if err != nil || n > most {
-		return 0, fmt.Errorf("is not a number between 0 and %d", most)
+	if err != nil || n > maximum {
+		return 0, fmt.Errorf("is not a number between 0 and %d", maximum)
 	}
 	return n, nil
 }
 
 // limit parses a limit that etcd accepts with any value.
-func limit(value string, most uint64) (uint64, error) {
+func limit(value string, maximum uint64) (uint64, error) {
 	n, err := strconv.ParseUint(value, 10, 64)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("is not a number between 1 and %d", most)
+		return 0, fmt.Errorf("is not a number between 1 and %d", maximum)
 	case n == 0:
 		return 0, &substitute{reason: "is below the minimum of 1"}
-	case n > most:
-		return 0, &substitute{"exceeds Balsa's maximum", strconv.FormatUint(most, 10)}
+	case n > maximum:
+		return 0, &substitute{"exceeds Balsa's maximum", strconv.FormatUint(maximum, 10)}
 	}
 	return n, nil
 }
@@ -384,7 +384,7 @@ func (s *substitute) Error() string { return s.reason }
 // Server is the parsed settings of "balsa server".
 type Server struct {
 	Config         server.Config
-	store          string   // where the keys are
+	store          string   // disk or memory
 	storeCache     int64    // bytes; 0: see ConfigureStore
 	listenClient   []string // URLs, as in the next fields
 	listenPeer     []string
@@ -401,9 +401,9 @@ type Server struct {
 	client, peer   tlsSettings // TLS with clients, and between members
 	tlsMin, tlsMax uint16
 	cipherSuites   []uint16
-	selfSigned     time.Duration // how long certificates of --auto-tls are good for
+	selfSigned     time.Duration // validity of the --auto-tls certificates
 	joinTLS        func(host string) *tls.Config
-	joinUser       *client.Login // who this server is for them
+	joinUser       *client.Login // credentials for the servers in join
 	ForceNew       bool          // --force-new-cluster
 	Backup         Backup
 	LogLevel       slog.Level

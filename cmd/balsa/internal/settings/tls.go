@@ -25,7 +25,7 @@ import (
 // tlsSettings is the TLS configuration of one side: clients or peers.
 type tlsSettings struct {
 	files certs.Config
-	auto  bool // make a certificate for this member, unless one is named
+	auto  bool // generate a self-signed certificate, unless one is configured
 	// optional is set for peers that have valid certificate settings, but no TLS listen URL.
 	optional bool
 }
@@ -134,12 +134,12 @@ func parseTLSVersion(v string) (string, error) {
 	return "", errors.New("must be TLS1.2 or TLS1.3")
 }
 
-// parseCipherSuites accepts the names that Go and etcd have.
+// parseCipherSuites accepts Go's and etcd's names.
 func parseCipherSuites(v string) (ids []uint16, err error) {
 	known := map[string]uint16{}
 	for _, s := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
 		known[s.Name] = s.ID
-		known[strings.TrimSuffix(s.Name, "_SHA256")] = s.ID // the old names of those with CHACHA20
+		known[strings.TrimSuffix(s.Name, "_SHA256")] = s.ID // legacy names of the CHACHA20 suites
 	}
 	for _, name := range items(v) {
 		id, ok := known[strings.ToUpper(name)]
@@ -175,9 +175,9 @@ func (c *Server) checkTLS() error {
 	return c.checkSecurity(&c.peer, "--peer-", c.listenPeer)
 }
 
-// tryOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that have one, too.
-// etcd's way to peer TLS depends on that: all members get certificates, and then one after the other changes to
-// https://. It reports false if the settings would not do for https://, which must not prevent this start.
+// tryOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that also have one.
+// etcd's migration to peer TLS depends on that: all members get certificates, and then switch to https:// one at a
+// time. It returns false if the settings are insufficient for https://, which must not prevent this start.
 func (c *Server) tryOptionalPeerTLS() bool {
 	var secure []string
 	for _, address := range uniqueAddresses(c.listenPeer) {
@@ -194,7 +194,7 @@ func (c *Server) tryOptionalPeerTLS() bool {
 	return true
 }
 
-// warnPlaintextClients warns of what is easily left behind when clients change to TLS.
+// warnPlaintextClients warns about plaintext URLs, which are easily left behind in a migration to TLS.
 func (c *Server) warnPlaintextClients() {
 	urls := slices.Concat(c.listenClient, c.clientHTTP)
 	if !slices.ContainsFunc(urls, client.IsSecure) {
@@ -241,8 +241,8 @@ func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) err
 				"can act as a member", urls[first])
 		}
 		s.files.DemandCert = true
-		// Members with a second certificate for dialling have it because the first is not good for clients. The second
-		// is then often good for nothing else.
+		// A member has a separate certificate for dialing because its main one is not valid for client authentication.
+		// The separate one is then often valid for nothing else.
 		s.files.Members = s.files.DialCert == ""
 	}
 	if s.auto {
@@ -337,7 +337,7 @@ func (c *Server) keepSelfSigned(s *tlsSettings, side string) {
 // configureJoinTLS enables TLS for the requests to --join.
 func (c *Server) configureJoinTLS() error {
 	servers := c.client
-	servers.files.CommonNames, servers.files.HostNames = nil, nil // they are demanded of clients
+	servers.files.CommonNames, servers.files.HostNames = nil, nil // these restrictions apply only to clients
 	if servers.files.CA == "" && c.peer.files.CA != "" {
 		servers.files.TrustAnybody = false
 		return c.joinWithEitherCA(servers)

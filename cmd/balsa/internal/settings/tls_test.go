@@ -42,7 +42,7 @@ func TestTLSSettings(t *testing.T) {
 				return c.client.files.DemandCert && len(c.client.files.CommonNames) == 2 &&
 					c.peer.files.HostNames[0] == "z" && c.tlsMax == 0x0304
 			}},
-		{name: "made by itself", args: "--listen-client-urls https://localhost:1,unixs://localhost:2 --auto-tls",
+		{name: "self-signed", args: "--listen-client-urls https://localhost:1,unixs://localhost:2 --auto-tls",
 			check: func(c *Server) bool { return c.Config.ClientTLS != nil && c.selfSigned == 365*24*time.Hour }},
 		{name: "named, and by itself", args: on + " --auto-tls", warn: "--auto-tls has no effect",
 			check: func(c *Server) bool { return c.client.files.SelfSigned == nil }},
@@ -63,7 +63,7 @@ func TestTLSSettings(t *testing.T) {
 		{name: "members that dial with another certificate", args: peers + " --peer-trusted-ca-file DIR/ca.crt " +
 			"--peer-client-cert-file DIR/b.crt --peer-client-key-file DIR/b.key",
 			check: func(c *Server) bool { return !c.peer.files.Members }},
-		{name: "members by themselves", args: "--listen-peer-urls https://localhost:1 --peer-auto-tls",
+		{name: "self-signed peers", args: "--listen-peer-urls https://localhost:1 --peer-auto-tls",
 			warn:  "does not authenticate peers",
 			check: func(c *Server) bool { return c.peer.files.TrustAnybody && c.Config.PeerTLS.Unverified }},
 		{name: "members by themselves, and a CA",
@@ -84,7 +84,7 @@ func TestTLSSettings(t *testing.T) {
 		{name: "one address without TLS",
 			args: peers + ",http://localhost:2 --peer-trusted-ca-file DIR/ca.crt",
 			fail: "http://localhost:1,https://localhost:1"},
-		{name: "a password for whoever answers", env: "BALSA_USER=root:x",
+		{name: "a password for an unverified server", env: "BALSA_USER=root:x",
 			args: "--listen-client-urls https://localhost:1 --auto-tls --join https://localhost:2 " +
 				"--initial-advertise-peer-urls http://localhost:3",
 			fail: "set the servers' CA with --trusted-ca-file"},
@@ -115,7 +115,7 @@ func TestTLSSettings(t *testing.T) {
 	}
 }
 
-// TestAutoTLSWithCA: a server that makes its own certificate still wants those of the CA that is named.
+// TestAutoTLSWithCA: a server with a self-signed certificate still requires client certificates from the configured CA.
 func TestAutoTLSWithCA(t *testing.T) {
 	t.Chdir(t.TempDir())
 	p := clitest.NewPKI(t, "alice")
@@ -129,18 +129,17 @@ func TestAutoTLSWithCA(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stranger := clitest.NewPKI(t, "alice")
-		for _, who := range []*clitest.PKI{p, stranger} {
+		untrusted := clitest.NewPKI(t, "alice")
+		for _, who := range []*clitest.PKI{p, untrusted} {
 			err := handshake(t, c.Config.ClientTLS, who.Files(certs.Config{TrustAnybody: true}).Dial("localhost"))
 			if (err == nil) != (who == p) {
-				t.Errorf("%s: is a stranger: %v, error: %v", args, who == stranger, err)
+				t.Errorf("%s: untrusted CA: %v, error: %v", args, who == untrusted, err)
 			}
 		}
 	}
 }
 
-// TestJoinByTLS: a server that joins finds out whether the others are of its cluster, also where clients need no
-// certificates.
+// TestJoinByTLS: a joining server verifies the other servers' certificates, even if clients need no certificates.
 func TestJoinByTLS(t *testing.T) {
 	p := clitest.NewPKI(t, "alice")
 	args := strings.Fields(strings.ReplaceAll("--listen-client-urls https://localhost:1 --cert-file DIR/alice.crt "+
@@ -155,12 +154,12 @@ func TestJoinByTLS(t *testing.T) {
 	}
 	for _, who := range []*clitest.PKI{p, clitest.NewPKI(t, "alice")} {
 		if err := handshake(t, who.Files(certs.Config{}).Accept(), c.joinTLS("localhost")); (err == nil) != (who == p) {
-			t.Errorf("is of the cluster: %v, error: %v", who == p, err)
+			t.Errorf("trusted CA: %v, error: %v", who == p, err)
 		}
 	}
 }
 
-// handshake connects the two sides, and returns why one of them does not want the other.
+// handshake runs a TLS handshake between the two sides, and returns the error of either.
 func handshake(t *testing.T, accept, dial *tls.Config) error {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

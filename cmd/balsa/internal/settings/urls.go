@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// parseURLs parses URLs with commas between them: http://host:port, https://host:port, unix://path or unixs://path.
+// parseURLs parses comma-separated URLs: http://host:port, https://host:port, unix://path or unixs://path.
 func parseURLs(value string) ([]string, error) {
 	var out []string
 	for _, s := range strings.Split(value, ",") {
@@ -25,7 +25,7 @@ func parseURLs(value string) ([]string, error) {
 	return out, nil
 }
 
-// parsePeerURLs parses this member's peer URLs, with commas between them.
+// parsePeerURLs parses this member's comma-separated peer URLs.
 func parsePeerURLs(value string) (urls []string, err error) {
 	for s := range strings.SplitSeq(value, ",") {
 		u, err := endpoint.InitialPeerURL(s)
@@ -51,7 +51,7 @@ func addresses(urls []string) []string {
 	return out
 }
 
-// uniqueAddresses returns the host:port or unix://PATH of each URL. With and without TLS it is the same.
+// uniqueAddresses returns the distinct host:port or unix://PATH of the URLs, whether or not they use TLS.
 func uniqueAddresses(urls []string) (all []string) {
 	for _, s := range urls {
 		if address := endpoint.AddressOf(s); !slices.Contains(all, address) {
@@ -61,8 +61,8 @@ func uniqueAddresses(urls []string) (all []string) {
 	return all
 }
 
-// parseCluster parses etcd's --initial-cluster: pairs of NAME=URL with commas between them. If a member has
-// several URLs, its name appears several times.
+// parseCluster parses etcd's --initial-cluster: comma-separated NAME=URL pairs. A member with several URLs appears once
+// for each.
 func parseCluster(value string) (members []server.Member, err error) {
 	if value == "" {
 		return nil, nil

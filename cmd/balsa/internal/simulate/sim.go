@@ -45,13 +45,13 @@ type simRuns struct {
 	dir      string
 
 	// run is package sim's Run, except in tests.
-	run     func(sim.Options) (*sim.Report, error)
-	shrinks func(sim.Options, time.Duration, func(sim.Size)) (*sim.Shrunk, error)
+	run       func(sim.Options) (*sim.Report, error)
+	runShrink func(sim.Options, time.Duration, func(sim.Size)) (*sim.Shrunk, error)
 }
 
 // Command returns "balsa sim".
 func Command(a *cli.App) *cobra.Command {
-	s := &simRuns{run: sim.Run, shrinks: sim.Shrink}
+	s := &simRuns{run: sim.Run, runShrink: sim.Shrink}
 	cmd := &cobra.Command{
 		Use:   "sim",
 		Short: "Simulate clusters under faults and check invariants",
@@ -145,10 +145,10 @@ func (s *simOptions) options(seed uint64) (o sim.Options, err error) {
 	return o, nil
 }
 
-// simTotal is what all runs together have seen so far.
+// simTotal accumulates the statistics of all runs.
 type simTotal struct {
 	mu        sync.Mutex
-	began     time.Time
+	start     time.Time
 	cpu       time.Duration // CPU time of the process at the start
 	next      uint64
 	runs      int
@@ -157,7 +157,7 @@ type simTotal struct {
 	steps     uint64
 	recovery  time.Duration // the slowest one
 	coverage  sim.Coverage
-	failed    *sim.Options // of the first run that has failed
+	failed    *sim.Options // options of the first failed run
 	failure   error
 }
 
@@ -174,7 +174,7 @@ func (t *simTotal) add(r *sim.Report) {
 func (t *simTotal) line() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	wall := time.Since(t.began).Seconds()
+	wall := time.Since(t.start).Seconds()
 	reached, of := t.coverage.Reached()
 	line := fmt.Sprintf("%d seeds, %.1f per second, %s simulated",
 		t.runs, float64(t.runs)/max(wall, 0.001), t.simulated.Round(time.Second))
@@ -193,7 +193,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// runSim runs seeds until one of them fails, there are no more, the time is over, or ctx ends.
+// runSim runs seeds until one fails, all have run, the time limit expires, or ctx is done.
 func runSim(ctx context.Context, a *cli.App, s *simRuns) error {
 	o, err := s.options(0)
 	switch {
@@ -209,10 +209,10 @@ func runSim(ctx context.Context, a *cli.App, s *simRuns) error {
 		ctx, stop = context.WithTimeout(ctx, time.Duration(s.minutes*float64(time.Minute)))
 		defer stop()
 	}
-	// A run allocates much memory and keeps little of it.
+	// A run allocates heavily but has a small live heap.
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(400 << 20))
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	t := &simTotal{began: time.Now(), cpu: cpuTime(), next: s.first}
+	t := &simTotal{start: time.Now(), cpu: cpuTime(), next: s.first}
 	shown := showProgress(a, t)
 	var workers sync.WaitGroup
 	for range s.parallel {
@@ -228,21 +228,19 @@ func runSim(ctx context.Context, a *cli.App, s *simRuns) error {
 	fmt.Fprintf(a.Stdout, "\nCoverage: how many times each situation occurred, and what was in progress at each "+
 		"fault:\n\n%v",
 		&t.coverage)
-	if names := t.coverage.Empty(t.runs); len(names) > 0 && s.plain() {
+	if names := t.coverage.Empty(t.runs); len(names) > 0 && s.isUnrestricted() {
 		fmt.Fprintf(a.Stdout, "\nNot reached, though expected with this many seeds: %s\n", strings.Join(names, "; "))
 	}
 	return nil
 }
 
-// plain reports whether the seeds alone decide what happens. Only then can the runs be expected to reach all
-// situations.
-func (s *simOptions) plain() bool {
+// isUnrestricted reports whether no flag constrains the runs. Only then can they be expected to reach full coverage.
+func (s *simOptions) isUnrestricted() bool {
 	return s.members == 0 && s.duration == 0 && s.faults == "" && s.workload == "" && s.without == "" && s.only == "" &&
 		s.add == ""
 }
 
-// work runs one seed after the other. Runs share nothing, so it does not change a run how many others there are at
-// the same time.
+// work runs seeds sequentially. Runs share no state, so the number of workers does not affect their results.
 func (s *simRuns) work(ctx context.Context, o sim.Options, t *simTotal) {
 	for {
 		t.mu.Lock()
@@ -269,9 +267,9 @@ func (s *simRuns) work(ctx context.Context, o sim.Options, t *simTotal) {
 	}
 }
 
-// showProgress keeps one line up to date, or prints a line periodically if the output is not a terminal, until end is
+// showProgress keeps one line up to date, or prints a line periodically if the output is not a terminal, until stop is
 // called.
-func showProgress(a *cli.App, t *simTotal) (end func()) {
+func showProgress(a *cli.App, t *simTotal) (stop func()) {
 	every, format := 30*time.Second, "%s\n"
 	if a.IsTerminal(a.Stderr) {
 		every, format = 200*time.Millisecond, "\r\x1b[K%s"
@@ -307,7 +305,7 @@ func simFailed(a *cli.App, s *simRuns, o sim.Options, failure error) error {
 		return failure
 	}
 	if s.shrink > 0 {
-		small, err := s.shrinks(o, s.shrink, showShrinking(a))
+		small, err := s.runShrink(o, s.shrink, showShrinking(a))
 		if a.IsTerminal(a.Stderr) {
 			io.WriteString(a.Stderr, "\r\x1b[K")
 		}
@@ -330,8 +328,7 @@ func simFailed(a *cli.App, s *simRuns, o sim.Options, failure error) error {
 // replayLineMax is the maximum length of arguments that are printed for the user to copy.
 const replayLineMax = 120
 
-// replayArgs returns the arguments that repeat a run: its seed and its flags. If these are many, it is the trace
-// that holds them.
+// replayArgs returns the arguments that replay a run: its seed and flags or, if those are too long, its trace file.
 func replayArgs(o sim.Options, trace string) string {
 	if flags := o.Flags("--"); len(flags) <= replayLineMax {
 		return fmt.Sprintf("%d%s", o.Seed, flags)
@@ -361,8 +358,8 @@ func showShrinking(a *cli.App) func(sim.Size) {
 	return func(size sim.Size) { fmt.Fprintf(a.Stderr, "\r\x1b[Ksmaller: %v", size) }
 }
 
-// writeStory runs a seed once more, writes its story and its trace to files, and returns how it fails. An empty name
-// means no file.
+// writeStory reruns a seed, writes its story (the event log) and its trace to files, and returns the run's failure. An
+// empty name means no file.
 func (s *simRuns) writeStory(o sim.Options, story, trace string) (failure, err error) {
 	for _, f := range []struct {
 		name string
@@ -450,7 +447,7 @@ them.
 	return cmd
 }
 
-// readFlags takes the seed and the flags from a trace. Flags that were given on the command line count instead.
+// readFlags reads the seed and the flags from a trace. Flags on the command line take precedence.
 func (s *simReplay) readFlags(given *pflag.FlagSet) (seed uint64, err error) {
 	file, err := os.Open(s.from)
 	if err != nil {

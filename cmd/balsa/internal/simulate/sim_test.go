@@ -38,7 +38,7 @@ func TestSimFails(t *testing.T) {
 			}
 			return &sim.Report{Seed: o.Seed, Time: time.Second}, nil
 		}
-		s.shrinks = func(o sim.Options, limit time.Duration, progress func(sim.Size)) (*sim.Shrunk, error) {
+		s.runShrink = func(o sim.Options, limit time.Duration, progress func(sim.Size)) (*sim.Shrunk, error) {
 			if progress != nil {
 				progress(sim.Size{Members: 2})
 			}
@@ -90,7 +90,7 @@ func many(prefix string, n int) (names []string) {
 	return names
 }
 
-// TestSimEnds: when the runs are interrupted, or the time is over, the program prints what was done.
+// TestSimEnds: after an interrupt or at the time limit, the program prints the totals so far.
 func TestSimEnds(t *testing.T) {
 	var out bytes.Buffer
 	a := clitest.NewApp(nil)

@@ -129,7 +129,7 @@ func openArchive(a *cli.App, url, identity string) (*balsa.Archive, error) {
 	return archive, nil
 }
 
-// ExplainArchive adds to an error of the library what to do on the command line.
+// ExplainArchive adds command-line advice to a library error.
 func ExplainArchive(a *cli.App, err error) error {
 	switch {
 	case errors.Is(err, balsa.ErrArchiveEncrypted):

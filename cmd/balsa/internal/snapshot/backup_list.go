@@ -56,7 +56,7 @@ type historyJSON struct {
 	ID      string      `json:"id"`
 	Cluster uint64      `json:"cluster_id"`
 	Current bool        `json:"current"`
-	Ranges  []rangeJSON `json:"ranges"` // with a gap between each two
+	Ranges  []rangeJSON `json:"ranges"` // separated by gaps
 }
 
 type rangeJSON struct {

@@ -31,7 +31,7 @@ After a permanent loss of quorum, use "balsa recover". To verify all files, use
 	return cmd
 }
 
-// DataDirJSON is a balsa.Folder in JSON. Its field names follow etcd's responses.
+// DataDirJSON describes a data directory (balsa.Folder) in JSON. Its field names follow etcd's responses.
 type DataDirJSON struct {
 	Dir            string          `json:"dir"`
 	Cluster        uint64          `json:"cluster_id"`
@@ -44,7 +44,7 @@ type DataDirJSON struct {
 	KeysInStore    bool            `json:"keys_in_store,omitempty"` // not in the snapshot: see storeNote
 	Written        string          `json:"written,omitempty"`
 	Members        []dataDirMember `json:"members"`
-	// Groups is there only for the directory of a host with many groups.
+	// Groups is set only for the directory of a multi-raft host.
 	Groups map[balsa.GroupID]DataDirJSON `json:"groups,omitzero"`
 }
 

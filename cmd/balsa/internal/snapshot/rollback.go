@@ -77,7 +77,7 @@ type rollback struct {
 	reached       int64 // the directory's revision, if it is readable
 }
 
-// etcdMember is a member as etcdutl takes it.
+// etcdMember is a member in the form that etcdutl needs.
 type etcdMember struct {
 	name string
 	urls []string
@@ -103,7 +103,7 @@ func (r *rollback) run(ctx context.Context) error {
 	return withDataDir(ctx, r.App, dir, dir, func(d *offline.Dir) error { return r.install(ctx, d, state) })
 }
 
-// install takes d, which is locked, unless the directory has no Balsa member.
+// install replaces the data directory with etcd's. d is the locked directory, or nil if it has no Balsa member.
 func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.State) error {
 	var report recovery.Report
 	var s *offline.Salvaged
@@ -115,7 +115,7 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 		}
 	}
 	var build func(dir string) (string, error)
-	// A majority that agrees on its data has every acknowledged write, but only if none of it has lost any.
+	// A quorum with identical data has every acknowledged write, but only if none of its members has lost data.
 	switch intact := err == nil && state.Kind == datadir.Usable && !state.Replacing; {
 	case r.from != "":
 		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir) }
@@ -196,7 +196,7 @@ func (r *rollback) build(
 		return "", err
 	}
 	revision, _ := store.Revision()
-	if revision <= r.reached { // clients that watch would miss writes
+	if revision <= r.reached { // watchers would miss writes
 		return "", cli.InputError("etcd would start at revision %d, but this member has reached %d: raise "+
 			"--bump-revision on all hosts", revision, r.reached)
 	}

@@ -44,9 +44,9 @@ func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string
 		progress := newByteProgress(a, "saving "+path)
 		defer progress.Clear()
 		info, err = backup.Save(ctx, conn, path, progress.update)
-		var servers interface{ GRPCStatus() *status.Status }
-		if errors.As(err, &servers) {
-			return servers.GRPCStatus().Err() // without the words around it: callers recognise it by its message
+		var serverErr interface{ GRPCStatus() *status.Status }
+		if errors.As(err, &serverErr) {
+			return serverErr.GRPCStatus().Err() // unwrapped, because callers match its message
 		}
 		return err
 	})

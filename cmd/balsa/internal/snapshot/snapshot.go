@@ -161,7 +161,7 @@ func counted(n int64, noun string) string {
 	return humanize.Comma(n) + " " + noun
 }
 
-// byteProgress shows on a terminal how many bytes are done.
+// byteProgress shows the number of bytes processed on a terminal.
 type byteProgress struct {
 	cli.ProgressLine
 	what     string

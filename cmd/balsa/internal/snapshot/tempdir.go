@@ -28,9 +28,9 @@ type tempDir struct {
 }
 
 const (
-	// memoryBytesMax is how large the keys are at most that are read into memory. There they take about twice as much.
+	// memoryBytesMax is the maximum size of a store that is read into memory, where it takes about twice as much.
 	memoryBytesMax = 256 << 20
-	// tempCacheBytes is for each disk. What is read there is read a few times only.
+	// tempCacheBytes is the cache size of each temporary store, whose data is read only a few times.
 	tempCacheBytes = 64 << 20
 )
 
@@ -130,6 +130,6 @@ func (s *tempDir) remove() (dir string, err error) {
 // closeStore closes a store that backup.Read has returned.
 func closeStore(s *kv.Store) {
 	if on, ok := s.OnDisk(); ok {
-		_ = on.Close() // what is on its disk is not needed any more
+		_ = on.Close() // its data is no longer needed
 	}
 }

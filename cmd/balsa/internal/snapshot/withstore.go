@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// WithStore calls use with the store that load returns, and then removes its temporary files. If ctx ends first, it
+// WithStore calls use with the store that load returns, and then removes its temporary files. If ctx is done first, it
 // does not wait for load.
 func WithStore(ctx context.Context, load func(backup.OpenDisk) (*kv.Store, error), use func(*kv.Store) error) error {
 	temp := &tempDir{}

@@ -1,5 +1,5 @@
-// Package supervisor runs one member for "balsa server" and "balsa dev". It starts the member again after each failure
-// that a restart cures, and serves its ports meanwhile.
+// Package supervisor runs one member for "balsa server" and "balsa dev". It restarts the member after each failure that
+// a restart can fix, and serves its ports in the meantime.
 package supervisor
 
 import (
@@ -18,25 +18,25 @@ import (
 // Member is a running member.
 type Member interface {
 	systemd.Member
-	// Wait returns nil when ctx ends, or why the member has stopped by itself.
+	// Wait returns nil when ctx is done, or the error with which the member stopped.
 	Wait(ctx context.Context) error
 	Close() error
 }
 
-// Supervisor is for one call of Run.
+// Supervisor restarts one member. Call Run only once.
 type Supervisor struct {
 	Config   server.Config // for the ports, the data directory, the logger and AutoReplace
 	Notifier *systemd.Notifier
 	Start    func(context.Context) (Member, error)
 
-	pause       time.Duration // before the last restart
+	pause       time.Duration // the last backoff delay
 	restartedAt time.Time
 }
 
-// Run runs the member until ctx ends, or until it needs an operator. The error then has the exit code.
+// Run runs the member until ctx is done, or until it needs an operator. The error then has the exit code.
 func (s *Supervisor) Run(ctx context.Context) error {
 	ctx = standby.WithObserver(ctx, func(reason error) {
-		if condition.Of(reason) != condition.Joining { // that may still fail, and "systemctl start" should say so
+		if condition.Of(reason) != condition.Joining { // a join may still fail, and "systemctl start" should say so
 			s.Notifier.Waiting(reason)
 		}
 	})
@@ -63,7 +63,7 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	}
 	s.Notifier.Follow(m)
 	err = m.Wait(ctx)
-	// A start repairs corruption, and replaces a directory. What it cannot cure, it reports.
+	// Startup repairs corruption and replaces an unusable directory, and reports what it cannot fix.
 	kind := condition.Of(err)
 	restarts = server.IsDiskFull(err) || kind == condition.Corrupt || kind == condition.Unusable ||
 		kind.Replaceable() && s.Config.AutoReplace
@@ -75,7 +75,7 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	return false, m.Close()
 }
 
-// await returns when the member can restart. Only a start can establish what is on a disk that was full.
+// await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
 func (s *Supervisor) await(ctx context.Context, cause error) error {
 	ports, log := standby.New(ctx, s.Config), s.Config.Logger
 	defer ports.Close()
@@ -93,14 +93,14 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 	return standby.Sleep(ctx, pause)
 }
 
-// backoffReset is how long a member has to run for the next pause to be the shortest again.
+// backoffReset is how long a member must run for the backoff to be reset.
 const backoffReset = 2 * time.Minute
 
-func (s *Supervisor) backoff(least, most time.Duration) time.Duration {
+func (s *Supervisor) backoff(minPause, maxPause time.Duration) time.Duration {
 	if time.Since(s.restartedAt) > backoffReset {
 		s.pause = 0
 	}
-	s.pause = min(max(2*s.pause, least), most)
+	s.pause = min(max(2*s.pause, minPause), maxPause)
 	s.restartedAt = time.Now().Add(s.pause)
 	return s.pause
 }

@@ -22,7 +22,7 @@ const (
 	ReadyTimeout = 5 * time.Second
 	// updateInterval is the minimum interval between status updates.
 	updateInterval = time.Second
-	// startExtension is the extra time that a start which makes progress requests, regardless of TimeoutStartSec. It
+	// startExtension is the extra time that a start requests while it makes progress, regardless of TimeoutStartSec. It
 	// counts from the last message.
 	startExtension = time.Minute
 )
@@ -96,14 +96,14 @@ func (s *Notifier) mayBeReady(serves bool) bool {
 	return s.ready
 }
 
-// Member is a running server, as far as systemd needs to know it.
+// Member is the part of a running server that the Notifier monitors.
 type Member interface {
 	Ready() <-chan struct{}
 	Err() error
 	Status() balsa.Status
 }
 
-// Follow keeps systemd informed of a running member, until Follow or Stopping is called.
+// Follow reports a running member's state to systemd, until Follow or Stopping is called.
 func (s *Notifier) Follow(m Member) {
 	if s.sender == nil {
 		return
@@ -181,7 +181,7 @@ func (s *Notifier) Stopping(cause error, restarts bool) {
 		return
 	}
 	text := "stopping"
-	// A start that was stopped before it was complete ends with Canceled.
+	// An interrupted start returns Canceled.
 	if cause != nil && !errors.Is(cause, context.Canceled) {
 		text = cause.Error()
 	}

@@ -36,8 +36,7 @@ func (h *hanging) Status() balsa.Status {
 	return balsa.Status{}
 }
 
-// TestWatchdogStopsWhenMemberHangs: systemd hears nothing more of a member that is dead, so it can start it
-// again.
+// TestWatchdogStopsWhenMemberHangs: a hung member sends no more pings, so systemd restarts it.
 func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
 	s, m := newNotifier(t, "20000")
 	dead := &hanging{ready: make(chan struct{})}
@@ -50,7 +49,7 @@ func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
 		m.Next(20 * time.Millisecond)
 	}
 	if words := m.Next(500 * time.Millisecond); words != nil {
-		t.Errorf("a member that hangs has said %q", words)
+		t.Errorf("a hung member sent %q", words)
 	}
 }
 

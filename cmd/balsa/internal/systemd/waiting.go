@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
-// Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A member
-// that waits reports READY=1, or a rolling restart would never get to those that it waits for.
+// Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A waiting
+// member reports READY=1, or a rolling restart would never reach the members that it waits for.
 func (s *Notifier) Waiting(reason error) {
 	s.mu.Lock()
 	known := s.waitsFor != nil
@@ -25,7 +25,7 @@ func (s *Notifier) Waiting(reason error) {
 // Reopening feeds the watchdog while a stopped member is opened again.
 func (s *Notifier) Reopening() { s.Follow(reopening{waiting{s}}) }
 
-// waiting stands in for the member.
+// waiting is a placeholder Member, used while no member runs.
 type waiting struct{ notifier *Notifier }
 
 func (waiting) Ready() <-chan struct{} { return nil }
@@ -44,7 +44,7 @@ func (w waiting) String() string {
 // reopenTimeout is how long a member may reopen without progress. It is the TimeoutStartSec of the unit.
 const reopenTimeout = 5 * time.Minute
 
-// reopening is the member as systemd sees it while it opens again. The service counts as started by then, so the
+// reopening is a placeholder Member, used while the member reopens. The service counts as started by then, so the
 // watchdog applies instead of the start timeout, and would kill a start that takes longer than WatchdogSec.
 type reopening struct{ waiting }
 

@@ -80,11 +80,11 @@ func (w *writer) split(ctx context.Context, batch []*change, err error) error {
 	switch {
 	case rejected(err, rpctypes.ErrGRPCLeaseNotFound):
 		if half == 0 {
-			return w.leave(batch[0], actionSkip, reasonExpired)
+			return w.skip(batch[0], actionSkip, reasonExpired)
 		}
 	case errors.Is(err, errTooLarge):
 		if half == 0 {
-			return w.leave(batch[0], actionTooLarge, "with its compare, it exceeds --max-request-bytes")
+			return w.skip(batch[0], actionTooLarge, "with its compare, it exceeds --max-request-bytes")
 		}
 		w.bytesMax = min(w.bytesMax, sizeOf(batch...)/2)
 	case rejected(err, rpctypes.ErrGRPCTooManyOps) && half > 0:
@@ -132,9 +132,9 @@ func (w *writer) reconcile(ctx context.Context, batch []*change) (pending []*cha
 			now != nil && c.Action != actionDelete && now.Lease == c.Lease && bytes.Equal(now.Value, c.Value):
 			w.report.Applied++
 		case now == nil:
-			err = w.leave(c, actionConflict, "deleted after the preview")
+			err = w.skip(c, actionConflict, "deleted after the preview")
 		default:
-			err = w.leave(c, actionConflict, fmt.Sprintf("written after the preview, at revision %d", now.ModRevision))
+			err = w.skip(c, actionConflict, fmt.Sprintf("written after the preview, at revision %d", now.ModRevision))
 		}
 		if err != nil {
 			return nil, err
@@ -143,8 +143,8 @@ func (w *writer) reconcile(ctx context.Context, batch []*change) (pending []*cha
 	return pending, nil
 }
 
-// leave records that a planned change is not written.
-func (w *writer) leave(c *change, as action, reason string) error {
+// skip records that a planned change is not written.
+func (w *writer) skip(c *change, as action, reason string) error {
 	c = &change{Action: as, Key: c.Key, ModRevision: c.ModRevision, Reason: reason}
 	w.report.count(c)
 	return w.unapplied.add(c)

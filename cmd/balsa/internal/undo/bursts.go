@@ -13,9 +13,10 @@ import (
 const (
 	// deletesMax is how many bursts are listed. Beyond it the oldest are dropped, except for the largest.
 	deletesMax = 20
-	// A burst ends after such a pause or, where times are unknown, after so many revisions without a delete.
+	// A burst ends after this pause or, if times are unknown, after this many revisions without a delete.
 	burstPause, burstRevisions = 10 * time.Second, 100
-	// terminatingMax bounds the objects whose deletion is known to have started. Further ones start with their delete.
+	// terminatingMax bounds the tracked terminating objects. For any others, the deletion is dated from the delete
+	// itself.
 	terminatingMax = 1 << 20
 )
 
@@ -27,13 +28,13 @@ type deletion struct {
 	Time         time.Time `json:"time,omitzero"`
 	Keys         int64     `json:"keys"`
 	FirstKey     []byte    `json:"first_key"`
-	Namespace    string    `json:"namespace,omitempty"` // if the burst is the deletion of that
+	Namespace    string    `json:"namespace,omitempty"` // set if the burst deletes a Kubernetes namespace
 
 	written int64 // the lowest revision that has all of its keys
-	began   int64 // the revision at which the last of its deletes started
+	started int64 // the revision at which the last of its deletes started
 }
 
-// deletions are what the cluster's history has of them, oldest first.
+// deletions lists the bursts in the cluster's history, oldest first.
 type deletions struct {
 	Compacted int64      `json:"compact_revision"`
 	Omitted   int64      `json:"omitted"`
@@ -41,22 +42,22 @@ type deletions struct {
 
 	kubernetes  bool
 	times       []revtime.Samples
-	pending     deletion         // of one revision
+	pending     deletion         // the deletes of the current revision
 	terminating map[string]int64 // the revision at which a key got its deletionTimestamp
-	namespaces  map[string]int64 // the same, by name
+	namespaces  map[string]int64 // the same for namespaces, by name
 }
 
-// add takes the next event. flush must follow the last.
+// add processes the next event. Call flush after the last one.
 func (d *deletions) add(e *mvccpb.Event) {
 	key, revision := e.Kv.GetKey(), e.Kv.GetModRevision()
 	if revision != d.pending.Revision {
 		d.flush()
 	}
-	namespace, itself := namespaceOf(key)
-	began, known := d.terminating[string(key)]
+	namespace, isNamespace := namespaceOf(key)
+	started, known := d.terminating[string(key)]
 	if e.Type == mvccpb.PUT {
 		if !known && len(d.terminating) < terminatingMax && isTerminating(e.Kv.Value) {
-			if d.terminating[string(key)] = revision; itself {
+			if d.terminating[string(key)] = revision; isNamespace {
 				d.namespaces[namespace] = revision
 			}
 		}
@@ -65,14 +66,14 @@ func (d *deletions) add(e *mvccpb.Event) {
 	delete(d.terminating, string(key))
 	p := &d.pending
 	if p.Keys++; p.Keys == 1 {
-		p.Revision, p.LastRevision, p.FirstKey, p.began = revision, revision, key, cmp.Or(began, revision)
+		p.Revision, p.LastRevision, p.FirstKey, p.started = revision, revision, key, cmp.Or(started, revision)
 		if since, ok := d.namespaces[namespace]; ok {
-			p.Namespace, p.began = namespace, since
+			p.Namespace, p.started = namespace, since
 		}
 	} else {
-		p.Namespace, p.began = "", revision
+		p.Namespace, p.started = "", revision
 	}
-	if itself {
+	if isNamespace {
 		delete(d.namespaces, namespace)
 	}
 	// Controllers update an object until it is deleted, and do so again after the undo.
@@ -87,12 +88,12 @@ func (d *deletions) flush() {
 	if d.pending = (deletion{}); p.Keys == 0 {
 		return
 	}
-	p.UndoRevision, p.Time = p.began-1, d.timeOf(p.Revision)
+	p.UndoRevision, p.Time = p.started-1, d.timeOf(p.Revision)
 	//mutant:false undo-suggests-one-delete
 	if i := slices.IndexFunc(d.Deletes, func(b deletion) bool { return d.fits(p, b) }); i >= 0 {
 		b := &d.Deletes[i]
 		b.Keys, b.LastRevision, b.UndoRevision = b.Keys+p.Keys, p.Revision, min(b.UndoRevision, p.UndoRevision)
-		b.written, b.began = max(b.written, p.written), max(b.began, p.began)
+		b.written, b.started = max(b.written, p.written), max(b.started, p.started)
 		return
 	}
 	if len(d.Deletes) == deletesMax {
@@ -109,7 +110,7 @@ func (d *deletions) flush() {
 	d.Deletes = append(d.Deletes, p)
 }
 
-// fits reports whether one undo restores both p and a burst, and they are close.
+// fits reports whether p is close to a burst, and one undo restores both.
 func (d *deletions) fits(p, burst deletion) bool {
 	if p.Namespace != "" || burst.Namespace != "" {
 		return p.Namespace == burst.Namespace && p.UndoRevision == burst.UndoRevision
@@ -117,14 +118,14 @@ func (d *deletions) fits(p, burst deletion) bool {
 	if max(p.written, burst.written) > min(p.UndoRevision, burst.UndoRevision) {
 		return false
 	}
-	last, next := d.timeOf(burst.began), d.timeOf(p.began)
+	last, next := d.timeOf(burst.started), d.timeOf(p.started)
 	if last.IsZero() || next.IsZero() {
-		return p.began-burst.began <= burstRevisions
+		return p.started-burst.started <= burstRevisions
 	}
 	return next.Sub(last) <= max(burstPause, time.Since(last)/50) // old samples are 1% of their age apart
 }
 
-// timeOf returns when a member has first seen a revision, or zero.
+// timeOf returns the earliest time at which a member saw a revision, or zero.
 func (d *deletions) timeOf(revision int64) (first time.Time) {
 	for _, samples := range d.times {
 		if t := samples.TimeOf(revision); !t.IsZero() && (first.IsZero() || t.Before(first)) {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// retryTimeoutsMax is for how many times --command-timeout a request is retried. Then the command fails.
+	// retryTimeoutsMax bounds the retries of a request, in multiples of --command-timeout. Then the command fails.
 	retryTimeoutsMax = 12
 	// leasesMax bounds the cache of lease states. It is cleared when it is full.
 	leasesMax = 1 << 16

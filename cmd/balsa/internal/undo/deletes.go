@@ -75,7 +75,7 @@ func (u *undo) watchDeletes(ctx context.Context, found *deletions, upTo int64) e
 	w := client.Watcher{Conn: u.cluster.Failover, Progress: progress, Request: &pb.WatchCreateRequest{
 		Key: u.keys.key, RangeEnd: u.keys.end, StartRevision: found.Compacted + 1, Fragment: true, PrevKv: true,
 	}}
-	if !found.kubernetes { // there a put starts the deletion of a pod or a namespace
+	if !found.kubernetes { // in Kubernetes, a put starts the deletion of a pod or a namespace
 		w.Request.Filters = []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}
 	}
 	return w.Run(ctx, func(r *pb.WatchResponse) error {

@@ -12,9 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// witnessesMax is how many of the cluster's keys are read, both in the range and in the whole keyspace, to check a
+// sampleKeysMax is how many of the cluster's keys are read, both in the range and in the whole keyspace, to check a
 // backup's origin. Later keys are not compared.
-const witnessesMax = 500
+const sampleKeysMax = 500
 
 // checkOrigin rejects a backup of another cluster. Snapshot files have no cluster ID, and clusters with the same flags
 // may share one, so it also compares keys.
@@ -56,7 +56,7 @@ func (u *undo) compareKeys(
 ) (matched bool, differs []byte, err error) {
 	read := 0
 	err = u.cluster.scan(ctx, keys, revision, func(k *kv.KeyValue) error {
-		if read++; read > witnessesMax {
+		if read++; read > sampleKeysMax {
 			return errStop
 		}
 		if k.ModRevision > b.revision {

@@ -44,9 +44,10 @@ func (o *options) addSelected(to *spool[kv.KeyValue]) func(*kv.KeyValue) error {
 	}
 }
 
-// namespaceOf returns the namespace that has an object, or that it is. The keys are PREFIX/[GROUP/]RESOURCE/NAME for
-// cluster-scoped objects, and have the namespace before the name otherwise. Only a group has a dot.
-func namespaceOf(key []byte) (namespace string, itself bool) {
+// namespaceOf returns an object's namespace, or its name if the object is a namespace. The keys are
+// PREFIX/[GROUP/]RESOURCE/NAME for cluster-scoped objects, and have the namespace before the name otherwise. Only a
+// group has a dot.
+func namespaceOf(key []byte) (namespace string, isNamespace bool) {
 	switch s := strings.Split(strings.TrimPrefix(string(key), "/"), "/"); {
 	case len(s) == 3 && s[1] == "namespaces":
 		return s[2], true
@@ -56,8 +57,8 @@ func namespaceOf(key []byte) (namespace string, itself bool) {
 	return "", false
 }
 
-// isTerminating reports whether an object has a deletionTimestamp. Kubernetes would delete it again after an undo. An
-// object that is encrypted at rest never seems to.
+// isTerminating reports whether an object has a deletionTimestamp. Kubernetes would delete it again after an undo. It
+// is always false for an object that is encrypted at rest.
 func isTerminating(value []byte) bool {
 	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
 		const raw, metadata, deletionTimestamp = 2, 1, 9

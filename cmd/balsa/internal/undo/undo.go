@@ -24,7 +24,7 @@ type undo struct {
 	flags   *pflag.FlagSet
 	args    []string
 
-	archivedAt time.Time // of the target in an archive; it can be long before --time
+	archivedAt time.Time // time of the target in an archive; it can be long before --time
 
 	old       spool[kv.KeyValue] // the range at the target revision, in key order
 	plan      spool[change]

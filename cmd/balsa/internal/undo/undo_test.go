@@ -167,8 +167,8 @@ func TestDeletedNamespace(t *testing.T) {
 	f.undo("--namespace shop/", "Error: --namespace")
 	list := f.undo("--prefix /registry/", "3 keys", "--revision 6 --namespace shop")
 	plan := f.undo("--namespace shop --dry-run --revision 6")
-	places := []int{0, strings.Index(plan, namespace), strings.Index(plan, owner), strings.Index(plan, pod)}
-	if !slices.IsSorted(places) {
+	offsets := []int{0, strings.Index(plan, namespace), strings.Index(plan, owner), strings.Index(plan, pod)}
+	if !slices.IsSorted(offsets) {
 		t.Errorf("an object comes before its owner:\n%s", plan)
 	}
 	f.runPrinted(list)

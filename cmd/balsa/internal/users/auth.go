@@ -47,7 +47,7 @@ func newCommand(a *cli.App, parent, use, short string,
 	return cmd
 }
 
-// authCall is a method of etcd's service for users and roles.
+// authCall is a method of etcd's Auth service.
 type authCall[Request, Response any] func(
 	pb.AuthClient, context.Context, Request, ...grpc.CallOption,
 ) (Response, error)

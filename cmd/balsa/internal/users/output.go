@@ -92,9 +92,9 @@ func printRole(p *client.Printer, name string, r *pb.AuthRoleGetResponse) error 
 	return nil
 }
 
-func printPermissions(p *client.Printer, all []*authpb.Permission, but authpb.Permission_Type) {
+func printPermissions(p *client.Printer, all []*authpb.Permission, except authpb.Permission_Type) {
 	for _, perm := range all {
-		if perm.PermType != but {
+		if perm.PermType != except {
 			fmt.Fprintf(p.W, "\t%s\n", permissionText(perm))
 		}
 	}
