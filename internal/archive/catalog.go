@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// catalog is one reading of an archive's manifests and ownership records.
+// catalog is a snapshot of an archive's manifests and ownership records.
 type catalog struct {
 	*Archive
 	all     []*history
 	records records
-	claimed []string // the histories of the claims that count; several if they were made at once
+	claimed []string // the histories of the latest valid claims; several if they were made concurrently
 	claim   header   // one of these claims; empty if it is corrupt
 }
 
-// read returns the catalog. pending is a history that counts although it has no manifest yet, or empty.
+// read returns the catalog. pending, if not empty, is a history whose claim is valid although it has no manifest yet.
 func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
 	c.Archive = a
 	// Manifests first: a history is claimed before it has one.
@@ -31,8 +31,8 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 	return c, c.readClaim(ctx, pending)
 }
 
-// readClaim skips the claim of a history that has never had a full backup. Until it has, the previous history is all
-// there is.
+// readClaim finds the latest claim. It skips the claim of a history that has never had a full backup: until then, only
+// the previous history is restorable.
 func (c *catalog) readClaim(ctx context.Context, pending string) error {
 	var last record
 	for _, r := range slices.Backward(c.records) {
@@ -76,7 +76,7 @@ func (c *catalog) isClaimed(id string) bool { return slices.Equal(c.claimed, []s
 // pick returns the history whose ID starts with id, or the current one if id is empty. It has an intact manifest.
 func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
 	if len(c.all) == 0 {
-		return nil, c.whyEmpty(ctx)
+		return nil, c.explainEmpty(ctx)
 	}
 	found := slices.DeleteFunc(slices.Clone(c.all), func(h *history) bool {
 		return !strings.HasPrefix(h.id, strings.ToLower(id))
@@ -98,8 +98,8 @@ func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
 	return found[0], nil
 }
 
-// whyEmpty returns ErrEmpty only if nothing shows that the archive has had a backup.
-func (c *catalog) whyEmpty(ctx context.Context) error {
+// explainEmpty returns ErrEmpty only if there is no evidence that the archive ever had a backup.
+func (c *catalog) explainEmpty(ctx context.Context) error {
 	for _, dir := range []string{logsDir, partsDir} {
 		if names, err := c.list(ctx, dir, ""); err != nil {
 			return err
@@ -116,13 +116,13 @@ func (c *catalog) whyEmpty(ctx context.Context) error {
 	return ErrEmpty
 }
 
-// contenders returns the current history, or all between which an operator has to choose.
+// contenders returns the current history or, if that is ambiguous, all histories that an operator must choose from.
 func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 	if len(c.claimed) == 0 {
 		return c.infer(ctx, c.all)
 	}
 	for _, h := range c.all {
-		s, listed := c.claim.standingOf(h.id)
+		s, listed := c.claim.entryFor(h.id)
 		contends := slices.Contains(c.claimed, h.id) || !listed && len(h.fulls) > 0
 		if !contends && (!listed || s.End.Index != 0) {
 			log, err := c.listSegments(ctx, h.id, s.End.Index)
@@ -145,7 +145,7 @@ func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
 			texts = append(texts, h.id+" (no intact full backup)")
 			continue
 		}
-		end, err := c.end(ctx, h)
+		end, err := c.loadHead(ctx, h)
 		if err != nil {
 			return err
 		}
@@ -162,8 +162,9 @@ func joinIDs(all []*history) string {
 	return strings.Join(ids, ", ")
 }
 
-// others returns what the claim says about every history but one, including those that it does not list.
-func (c *catalog) others(except string) (all []standing) {
+// others returns the claim's entry for every history except one. A history that the claim does not list gets an empty
+// entry.
+func (c *catalog) others(except string) (all []claimEntry) {
 	var ids []string
 	for _, h := range c.all {
 		ids = append(ids, h.id)
@@ -175,7 +176,7 @@ func (c *catalog) others(except string) (all []standing) {
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		if s, _ := c.claim.standingOf(id); id != except {
+		if s, _ := c.claim.entryFor(id); id != except {
 			all = append(all, s)
 		}
 	}
@@ -198,9 +199,9 @@ func (a *Archive) Promote(ctx context.Context, id string, now time.Time) (string
 	m := h.newest()
 	claim := header{Cluster: m.Cluster, Incarnations: m.Incarnations, Encrypted: m.Encrypted, Reason: "promotion"}
 	for _, s := range c.others(h.id) {
-		claim.Others = append(claim.Others, standing{History: s.History, Retired: true})
+		claim.Others = append(claim.Others, claimEntry{History: s.History, Retired: true})
 	}
-	// One generation is skipped, so that a claim that a leader makes from the same listing loses.
+	// Skip one generation, so that this claim wins over a leader's claim that is based on the same listing.
 	r := record{kind: kindClaim, history: h.id, number: c.records.nextGeneration() + 1, micros: now.UnixMicro()}
 	return h.id, a.putRecord(ctx, r, claim)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// Restorer is the cluster that a restore creates.
+// Restorer describes the cluster that a restore creates.
 type Restorer struct {
 	History   string   // a prefix of the ID; empty for the current one
-	Addresses []string // of its members; none for a drill
+	Addresses []string // its members' peer addresses; none for a drill
 	// Automatic means that History is a setting, which may have been left in place since an earlier restore.
 	Automatic bool
 }
@@ -22,7 +22,7 @@ type Restorer struct {
 type Choice struct {
 	History     string
 	Newest      Point
-	RevisionMax int64 // of all histories
+	RevisionMax int64 // the highest revision in any history
 }
 
 // Choose returns the history from which a cluster is restored.
@@ -35,7 +35,7 @@ func (a *Archive) Choose(ctx context.Context, r Restorer) (Choice, error) {
 	if err != nil {
 		return Choice{}, err
 	}
-	end, err := a.end(ctx, h)
+	end, err := a.loadHead(ctx, h)
 	if err != nil {
 		return Choice{}, err
 	}
@@ -67,7 +67,7 @@ func (a *Archive) RevisionMax(ctx context.Context) (int64, error) {
 
 func (c *catalog) revisionMax(ctx context.Context) (highest int64, _ error) {
 	for _, h := range c.intact() {
-		end, err := c.end(ctx, h)
+		end, err := c.loadHead(ctx, h)
 		if err != nil {
 			return 0, err
 		}
@@ -85,24 +85,24 @@ func (c *catalog) revisionMax(ctx context.Context) (highest int64, _ error) {
 	return highest, nil
 }
 
-// checkAddresses rejects the current history if another one was written at the restorer's addresses, and the current
-// one was not. A drill that starts while production is down looks just like its restore on other hosts.
+// checkAddresses rejects the current history if another one was written from the restorer's addresses, and the current
+// one was not. A drill that starts while production is down is indistinguishable from a restore on other hosts.
 func (c *catalog) checkAddresses(ctx context.Context, current *history, addresses []string) error {
 	among := []*history{current}
 	for _, h := range c.intact() {
-		if s, _ := c.claim.standingOf(h.id); !s.Retired && h.isAt(addresses) {
+		if s, _ := c.claim.entryFor(h.id); !s.Retired && h.hadAnyOf(addresses) {
 			among = append(among, h)
 		}
 	}
-	if len(among) == 1 || current.isAt(addresses) {
+	if len(among) == 1 || current.hadAnyOf(addresses) {
 		return nil
 	}
 	return fmt.Errorf("the current history %s was written at other peer addresses, and another one at these: %w",
 		current.id, c.ambiguous(ctx, among))
 }
 
-// ownSuccessor returns the named history, unless this very setting has restored the cluster from it before. Taking it
-// again would then discard all writes since.
+// ownSuccessor returns the named history or, if this same setting has already restored the cluster from it, the history
+// that replaced it. Restoring the named one again would discard all later writes.
 func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []string) (*history, error) {
 	contenders, err := c.contenders(ctx)
 	if err != nil {
@@ -113,7 +113,7 @@ func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []
 			return nil, h.corrupt // it may be that successor
 		}
 		bySetting := h.isInferred() || slices.ContainsFunc(h.fulls, func(m object) bool { return m.Named })
-		switch here := h.isAt(addresses); {
+		switch here := h.hadAnyOf(addresses); {
 		case !c.descends(h, named.id), !here && (!bySetting || h.isInferred()):
 		case here && bySetting && len(contenders) == 1:
 			return h, nil
@@ -144,7 +144,7 @@ func (c *catalog) descends(h *history, ancestor string) bool {
 
 // OriginAt returns the origin of a cluster that is restored from a point of a history.
 func OriginAt(history string, p Point) datadir.Origin {
-	id, _ := strconv.ParseUint(history, 16, 64) // it is from an object's name
+	id, _ := strconv.ParseUint(history, 16, 64) // it comes from an object's name, so it is valid
 	return datadir.Origin{
 		Kind: datadir.FromBackup, History: id,
 		Index: uint64(p.Index), Term: uint64(p.Term), Revision: uint64(p.Revision),

@@ -31,7 +31,7 @@ const dirCallsMax = 16
 // NewDir returns the Store in a directory, which the first Put creates.
 func NewDir(root string) *Dir { return &Dir{root: root, calls: make(chan struct{}, dirCallsMax)} }
 
-// interruptible abandons call when ctx ends. Otherwise an unreachable NFS server would block a shutdown.
+// interruptible abandons call when ctx is done. Otherwise an unreachable NFS server would block a shutdown.
 func interruptible[V any](ctx context.Context, d *Dir, name string, call func(path string) (V, error)) (v V, _ error) {
 	if name != "" && !filepath.IsLocal(name) {
 		return v, fmt.Errorf("invalid object name %q", name)
@@ -52,7 +52,7 @@ func interruptible[V any](ctx context.Context, d *Dir, name string, call func(pa
 		return got.value, got.err
 	case <-ctx.Done():
 	}
-	select { // a healthy disk finishes, so that no file appears after Close
+	select { // let a healthy disk finish, so that no file appears after Close
 	case got := <-result:
 		return got.value, got.err
 	case <-time.After(time.Second):
@@ -149,7 +149,7 @@ func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[strin
 	return interruptible(ctx, d, "", func(root string) (map[string]string, error) {
 		versions := make(map[string]string, len(names))
 		for _, name := range names {
-			if info, err := os.Stat(filepath.Join(root, name)); err == nil { // otherwise a Get finds out why
+			if info, err := os.Stat(filepath.Join(root, name)); err == nil { // or a later Get reports the cause
 				versions[name] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
 			}
 		}

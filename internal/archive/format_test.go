@@ -74,7 +74,7 @@ func TestTimelineIsBoundedAndNeverEarly(t *testing.T) {
 	}
 }
 
-// TestLateEntries plays what a member observes. Each step takes 100 ms, or as many as it says.
+// TestLateEntries replays what a member observes. Each step takes 100 ms, unless it has a duration.
 func TestLateEntries(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
 		"a follower":        {"hear 1, hear 2, apply 2, hear 2, hear 3, apply 3", ""},
@@ -124,7 +124,7 @@ func FuzzName(f *testing.F) {
 	})
 }
 
-// TestLateWriteIsNotRecent: after a restart, the next write's mark is no bound for when it was acknowledged.
+// TestLateWriteIsNotRecent: after a restart, the next write's mark does not bound when it was acknowledged.
 func TestLateWriteIsNotRecent(t *testing.T) {
 	for revision, wantKnown := range map[int64]bool{1: true, 2: false} {
 		now, current := time.UnixMilli(0), int64(1)

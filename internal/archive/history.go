@@ -11,13 +11,13 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// history is the backups of one unbroken Raft log. A restore, a recovery and a revert each start a new one.
+// history holds the backups of one continuous Raft log. A restore, a recovery and a disk revert each start a new one.
 type history struct {
 	id         string
 	fulls      []object      // intact manifests, by ascending index
-	lastFull   raft.Index    // of all manifests, intact or not
-	lastFullAt time.Time     // of that manifest
-	corrupt    error         // about the manifests that are not intact
+	lastFull   raft.Index    // highest index of any manifest, intact or not
+	lastFullAt time.Time     // time of that manifest
+	corrupt    error         // the error for its corrupt manifests
 	segments   []segmentName // see loadLog
 }
 
@@ -29,7 +29,7 @@ const (
 
 func hexID(n uint64) string { return fmt.Sprintf("%016x", n) }
 
-// backupID starts the names of the objects of one full backup.
+// backupID returns the name prefix of the objects of one full backup.
 func backupID(p Point) string {
 	return fmt.Sprintf("%016x-%016x", uint64(p.Index), uint64(p.Time.UnixMicro()))
 }
@@ -88,22 +88,22 @@ func (h *history) drop(s segmentName) {
 	h.segments = slices.DeleteFunc(h.segments, func(o segmentName) bool { return o == s })
 }
 
-// reach returns the header of the last object that continues a full backup without a gap.
-func (a *Archive) reach(ctx context.Context, h *history, full *object) (header, error) {
+// contiguousEnd returns the header of the last object that continues a full backup without a gap.
+func (a *Archive) contiguousEnd(ctx context.Context, h *history, full *object) (header, error) {
 	return a.lastIntact(ctx, h, full, func() []segmentName {
 		linked, _ := chain(h.segments, full.Last.Index)
 		return linked
 	})
 }
 
-// reachFrom returns the last entry that continues a position without a gap. A name is not enough: the object may be
-// corrupt, and then its entries are still needed.
-func (a *Archive) reachFrom(ctx context.Context, id string, from position) (position, error) {
+// contiguousEndFrom returns the last entry that continues a position without a gap. It reads the object, because the
+// name is not enough: if the object is corrupt, its entries are still needed.
+func (a *Archive) contiguousEndFrom(ctx context.Context, id string, from position) (position, error) {
 	all, err := a.listSegments(ctx, id, from.Index)
 	if err != nil {
 		return from, err
 	}
-	end, err := a.reach(ctx, &history{segments: all}, &object{header: header{Last: from}})
+	end, err := a.contiguousEnd(ctx, &history{segments: all}, &object{header: header{Last: from}})
 	return end.Last, err
 }
 
@@ -112,9 +112,10 @@ func (a *Archive) head(ctx context.Context, h *history) (header, error) {
 	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })
 }
 
-// lastIntact drops corrupt segments from the end: an uploader may have died before it read its last one back.
-func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, of func() []segmentName) (header, error) {
-	for all := of(); len(all) > 0; all = of() {
+// lastIntact returns the header of the last intact object. It drops corrupt segments from the end: an uploader may have
+// crashed before it verified its last upload.
+func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, list func() []segmentName) (header, error) {
+	for all := list(); len(all) > 0; all = list() {
 		last := slices.MaxFunc(all, func(a, b segmentName) int { return cmp.Compare(a.last, b.last) })
 		if last.last <= full.Last.Index {
 			break
@@ -127,8 +128,8 @@ func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, of f
 	return full.header, nil
 }
 
-// end is head for a history whose log is not loaded.
-func (a *Archive) end(ctx context.Context, h *history) (header, error) {
+// loadHead loads a history's log, and returns its head.
+func (a *Archive) loadHead(ctx context.Context, h *history) (header, error) {
 	if err := a.loadLog(ctx, h, h.newest()); err != nil {
 		return header{}, err
 	}
@@ -138,14 +139,14 @@ func (a *Archive) end(ctx context.Context, h *history) (header, error) {
 // addresses returns the peer addresses that the history's cluster had at its full backups.
 func (h *history) addresses() (all []string) {
 	for _, m := range h.fulls {
-		c, _ := raft.DecodeConfiguration(m.Configuration) // without members it is at no address
+		c, _ := raft.DecodeConfiguration(m.Configuration) // an undecodable configuration has no addresses
 		all = append(all, Addresses(c)...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// Addresses returns those of a configuration's members that have one.
+// Addresses returns the non-empty addresses of a configuration's members.
 func Addresses(c raft.Configuration) (all []string) {
 	for _, m := range c.Members {
 		if m.Address != "" {
@@ -155,8 +156,8 @@ func Addresses(c raft.Configuration) (all []string) {
 	return all
 }
 
-// hasMostOf reports whether a full backup's configuration has a majority of some addresses, or there are none.
-func (h *header) hasMostOf(addresses []string) bool {
+// hasMajorityOf reports whether a full backup's configuration has a majority of the addresses, or either side has none.
+func (h *header) hasMajorityOf(addresses []string) bool {
 	c, _ := raft.DecodeConfiguration(h.Configuration)
 	own, shared := Addresses(c), 0
 	for _, a := range addresses {
@@ -167,8 +168,9 @@ func (h *header) hasMostOf(addresses []string) bool {
 	return len(own) == 0 || len(addresses) == 0 || 2*shared > len(addresses)
 }
 
-// isAt reports whether the history's cluster had one of some addresses. On a transport without any, all clusters have.
-func (h *history) isAt(addresses []string) bool {
+// hadAnyOf reports whether the history's cluster had one of the addresses. On a transport without addresses it is
+// always true.
+func (h *history) hadAnyOf(addresses []string) bool {
 	own := h.addresses()
 	isShared := func(a string) bool { return slices.Contains(addresses, a) }
 	return len(own)+len(addresses) == 0 || slices.ContainsFunc(own, isShared)

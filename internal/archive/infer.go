@@ -9,8 +9,9 @@ import (
 
 // An archive of 0.3.0 has no claims, so its current history is inferred from times. A leader records the result.
 
-// overlapMax is how long a history can seem to continue after its successor has started, because clocks differ. Beyond
-// it both clusters ran at once, such as a test restore beside the original, and only an operator can choose.
+// overlapMax is how long a history may appear to continue after its successor has started, because of clock skew.
+// Beyond that, both clusters ran concurrently, as with a test restore next to the original, and an operator must
+// choose.
 const overlapMax = 10 * time.Second
 
 // span is a history and its last point.
@@ -20,14 +21,14 @@ type span struct {
 }
 
 // infer returns the histories that no other one has replaced.
-func (a *Archive) infer(ctx context.Context, all []*history) (left []*history, _ error) {
+func (a *Archive) infer(ctx context.Context, all []*history) (remaining []*history, _ error) {
 	if len(all) <= 1 {
 		return all, nil
 	}
 	var spans []span
 	for _, h := range all {
 		if len(h.fulls) > 0 {
-			end, err := a.end(ctx, h)
+			end, err := a.loadHead(ctx, h)
 			if err != nil {
 				return nil, err
 			}
@@ -41,17 +42,17 @@ func (a *Archive) infer(ctx context.Context, all []*history) (left []*history, _
 	}
 	for _, s := range spans {
 		if !slices.ContainsFunc(spans, s.isReplacedBy) {
-			left = append(left, s.history)
+			remaining = append(remaining, s.history)
 		}
 	}
-	if len(left) == 0 {
+	if len(remaining) == 0 {
 		return all, nil
 	}
-	return left, nil
+	return remaining, nil
 }
 
-// checkAbandoned accepts a history without an intact manifest only if its uploader stopped before it had stored one,
-// and another history has outlasted it. Otherwise it may be the newest one.
+// checkAbandoned accepts a history without an intact manifest only if its uploader stopped before it stored one, and
+// another history continued for longer. Otherwise it may be the newest one.
 func (a *Archive) checkAbandoned(ctx context.Context, h *history, intact []span) error {
 	if len(h.fulls) > 0 {
 		return nil
@@ -72,11 +73,11 @@ func (s span) isReplacedBy(o span) bool {
 	return old.isTwinOf(&next.header) && cmp.Or(cmp.Compare(s.end.Index, o.end.Index), cmp.Compare(s.id, o.id)) < 0
 }
 
-// isInferred reports whether 0.3.0 has started a history.
+// isInferred reports whether the history was started by 0.3.0, which writes no ownership records.
 func (h *history) isInferred() bool { return !h.fulls[0].Recorded }
 
-// isTwinOf reports whether two leaders of one cluster have each started a history, because the store did not list the
-// other's yet.
+// isTwinOf reports whether two leaders of one cluster each started a history, because the store's listing did not show
+// the other's yet.
 func (h *header) isTwinOf(o *header) bool {
 	return h.Cluster == o.Cluster && h.hasMemberOf(o.Incarnations) &&
 		!slices.Contains(h.Replaces, o.History) && !slices.Contains(o.Replaces, h.History)

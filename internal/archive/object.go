@@ -48,7 +48,7 @@ func (p Point) String() string {
 // position identifies an entry. Index and term are not enough: a cluster whose disks were reverted reuses them.
 type position struct {
 	Point
-	Hash string `json:"hash,omitzero"` // of the entry's data; empty if it was compacted
+	Hash string `json:"hash,omitzero"` // checksum of the entry's data; empty if it was compacted
 }
 
 func positionOf(e raft.Entry) position {
@@ -63,7 +63,7 @@ type header struct {
 	Compression string `json:"compression,omitzero"`
 	Encrypted   bool   `json:"encrypted,omitzero"`
 	Key         string `json:"key,omitzero"` // Archive.KeyID
-	Bytes       int64  `json:"bytes"`        // of the plain payload; in a manifest, of all parts
+	Bytes       int64  `json:"bytes"`        // size of the plain payload; in a manifest, of all parts
 
 	History      string       `json:"history,omitzero"`
 	Incarnations []uint64     `json:"incarnations,omitzero"` // the random IDs of the members' data directories
@@ -76,14 +76,14 @@ type header struct {
 	Member        raft.NodeID `json:"member,omitzero"`
 	Configuration []byte      `json:"configuration,omitzero"`
 	Reason        string      `json:"reason,omitzero"`
-	Started       time.Time   `json:"started,omitzero"`  // the history
+	Started       time.Time   `json:"started,omitzero"`  // when the history started
 	Replaces      []string    `json:"replaces,omitzero"` // earlier histories
 	Parts         []string    `json:"parts,omitzero"`
 	Recorded      bool        `json:"recorded,omitzero"` // its uploader records ownership and gaps, unlike 0.3.0
 	Archived      raft.Index  `json:"archived,omitzero"` // how far the log was archived when the backup was complete
 	Named         bool        `json:"named,omitzero"`    // see datadir.RestoredByName
 
-	Others []standing `json:"others,omitzero"` // only in a claim
+	Others []claimEntry `json:"others,omitzero"` // only in a claim
 }
 
 // hasMemberOf reports whether the object was written by a cluster that had one of these data directories.
@@ -126,7 +126,7 @@ func decodeObject(name string, data []byte) (object, error) {
 	return o, nil
 }
 
-// gzipWriters saves the megabyte that each writer allocates.
+// gzipWriters pools the writers, each of which allocates a megabyte.
 var gzipWriters = sync.Pool{New: func() any {
 	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed)
 	return w

@@ -44,7 +44,7 @@ func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 	return ranges, nil
 }
 
-// dropIncomplete removes the full backups that lack a part from h.
+// dropIncomplete removes from h the full backups that are missing a part.
 func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 	listed, err := a.list(ctx, dataDir(h.id), "")
 	h.fulls = slices.DeleteFunc(h.fulls, func(full object) bool {
@@ -52,7 +52,7 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 			if _, ok := slices.BinarySearch(listed, name); ok || err != nil {
 				continue
 			}
-			if _, err = a.get(ctx, name); errors.Is(err, ErrCorrupt) { // otherwise the listing is late
+			if _, err = a.get(ctx, name); errors.Is(err, ErrCorrupt) { // otherwise the listing was stale
 				h.corrupt, err = err, nil
 				return true
 			}
@@ -71,7 +71,7 @@ func (a *Archive) appendRanges(ctx context.Context, ranges []Range, h *history, 
 	}
 	for i, full := range h.fulls {
 		if i == 0 || full.Last.Index > ranges[len(ranges)-1].To.Index {
-			end, err := a.reach(ctx, h, &full)
+			end, err := a.contiguousEnd(ctx, h, &full)
 			if err != nil {
 				return nil, err
 			}

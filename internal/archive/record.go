@@ -9,27 +9,27 @@ import (
 	"time"
 )
 
-// recordDir has the ownership records, owner/KIND-HISTORY-NUMBER-WRITER-TIME-CHECKSUM. All that a leader needs is in
-// their names, so one listing shows it whether another cluster uses the archive.
+// recordDir has the ownership records, owner/KIND-HISTORY-NUMBER-WRITER-TIME-CHECKSUM. Their names have all that a
+// leader needs, so one listing shows whether another cluster uses the archive.
 const recordDir = "owner/"
 
 type recordKind string
 
 const (
-	// A claim makes a history the current one. Its number is a generation, and the highest one counts.
+	// A claim makes a history the current one. Its number is a generation, and the highest one wins.
 	kindClaim recordKind = "current"
 
-	// This one has an index up to which a history was restorable. Without it, objects that were deleted from the end
-	// would go unnoticed.
+	// This record's number is an index up to which a history was restorable. Without it, the deletion of the last
+	// objects would go unnoticed.
 	kindReached recordKind = "reached"
 
-	// The number of all other kinds is a Raft term. The last of the next three says who holds a history.
+	// The number of all other kinds is a Raft term. The latest record of the next three kinds names a history's holder.
 	kindWriting  recordKind = "writing"
-	kindRival    recordKind = "rival"    // writing, but the history is not the current one; it is renewed
-	kindReleased recordKind = "released" // at a clean stop, so nobody has to ask
+	kindRival    recordKind = "rival"    // writing, but the history is not the current one; renewed periodically
+	kindReleased recordKind = "released" // written at a clean stop, so the next leader need not ask
 
-	// A leader asks before it continues or replaces a history whose holder may still run. If it does, it objects. An
-	// objection has the term and the writer of the question.
+	// A leader writes a question before it continues or replaces a history whose holder may still be running. A running
+	// holder responds with an objection, which has the question's term and writer.
 	kindQuestion  recordKind = "asking"
 	kindObjection recordKind = "objection"
 )
@@ -83,7 +83,7 @@ func (all records) holder(history string) record {
 	return record{}
 }
 
-// reached returns the last record of that kind, or zero.
+// reached returns a history's last kindReached record, or zero.
 func (all records) reached(history string) record {
 	for _, r := range slices.Backward(all) {
 		if r.history == history && r.kind == kindReached {
@@ -110,19 +110,19 @@ func (all records) nextGeneration() uint64 {
 	return 1
 }
 
-// standing is what a claim says about another history. One that it does not list makes the archive ambiguous.
-type standing struct {
+// claimEntry is a claim's entry for another history. A history without an entry makes the archive ambiguous.
+type claimEntry struct {
 	History string `json:"history"`
-	// End is set if the history was current before. If it grows beyond that, its cluster was not lost after all.
+	// End is set if the history was current before. If it grows beyond that point, its cluster is still running.
 	End Point `json:"end,omitzero"`
 	// Retired means that an operator has chosen another history over it.
 	Retired bool `json:"retired,omitzero"`
 }
 
-func (h *header) standingOf(history string) (_ standing, listed bool) {
-	i := slices.IndexFunc(h.Others, func(s standing) bool { return s.History == history })
+func (h *header) entryFor(history string) (_ claimEntry, listed bool) {
+	i := slices.IndexFunc(h.Others, func(s claimEntry) bool { return s.History == history })
 	if i < 0 {
-		return standing{History: history}, false
+		return claimEntry{History: history}, false
 	}
 	return h.Others[i], true
 }

@@ -22,39 +22,39 @@ func New(
 
 // remote is a Store with deadlines and backoff. Without deadlines one lost response would stop the backups.
 type remote struct {
-	store     Store
-	patience  time.Duration  // for how long a failed request is retried
-	responses *atomic.Uint64 // successes, and requests to back off
+	store        Store
+	retryTimeout time.Duration  // how long a failed request is retried
+	responses    *atomic.Uint64 // counts successes and ErrBusy responses
 }
 
 const (
-	requestTimeMax = 10 * time.Second // of a Put or Delete
-	transferRate   = 128 << 10        // bytes per second that an upload is allowed on top
-	downloadMax    = 2 * time.Minute  // of a Get
+	requestTimeMax = 10 * time.Second // timeout of a Put or Delete
+	transferRate   = 128 << 10        // an upload gets one more second for every transferRate bytes
+	downloadMax    = 2 * time.Minute  // timeout of a Get
 	listTimeMax    = 5 * downloadMax  // a listing can take hundreds of requests
 
 	// The pause between two attempts doubles from pauseMin, and stays at pauseMax.
 	pauseMin, pauseMax = 100 * time.Millisecond, 5 * time.Second
 	// outageMax is how long a restore or a full backup waits for a store that has worked.
 	outageMax = 2 * time.Minute
-	// glitchMax is the patience with a store that has never responded, which is probably misconfigured, and of a caller
-	// that retries by itself.
-	glitchMax = time.Second
+	// fastRetryMax is the retry timeout for a store that has never responded, which is probably misconfigured, and for
+	// a caller that retries by itself.
+	fastRetryMax = time.Second
 )
 
 // ErrBusy is wrapped by the error of a store that asks its client to back off.
 var ErrBusy = errors.New("the store is temporarily unavailable")
 
-// impatient returns the archive for a caller that reports a failure at once, and tries again later.
-func (a *Archive) impatient() *Archive {
+// failFast returns the archive with a short retry timeout, for a caller that reports a failure and retries later.
+func (a *Archive) failFast() *Archive {
 	b := *a
 	if r, ok := a.Store.(*remote); ok {
-		b.Store = &remote{r.store, glitchMax, r.responses}
+		b.Store = &remote{r.store, fastRetryMax, r.responses}
 	}
 	return &b
 }
 
-// responses returns how often the store has responded.
+// responses returns the number of responses from the store.
 func (a *Archive) responses() uint64 {
 	if r, ok := a.Store.(*remote); ok {
 		return r.responses.Load()
@@ -78,14 +78,14 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 		if attempt == 1 {
 			failedAt = time.Now()
 		}
-		patience := r.patience
+		timeout := r.retryTimeout
 		if r.responses.Load() == 0 {
-			patience = glitchMax
+			timeout = fastRetryMax
 		}
-		// After errVanished a retry would succeed, and hide it.
+		// A retry after errVanished would succeed, and hide the error.
 		//mutant:true archive-no-backoff
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished) ||
-			attempt >= attemptsMax && time.Since(failedAt)+pause > patience {
+			attempt >= attemptsMax && time.Since(failedAt)+pause > timeout {
 			return value, err
 		}
 		select {

@@ -27,7 +27,7 @@ type Sink interface {
 type Replayed struct {
 	History       string
 	Cluster       uint64
-	Member        raft.NodeID // that took the full backup
+	Member        raft.NodeID // the member that took the full backup
 	Configuration []byte      // at the full backup
 	Full, Last    Point
 	Compared      uint64 // entries whose digests were compared with the cluster's
@@ -65,11 +65,11 @@ type replay struct {
 	*Archive
 	plan
 	sink     Sink
-	at       position // of the sink
+	at       position // the sink's position
 	compared uint64
 }
 
-// restoreBase restores the plan's full backup. If that is corrupt, an earlier one and more of the log may do.
+// restoreBase restores the plan's full backup. If that is corrupt, it falls back to an earlier one and a longer log.
 func (r *replay) restoreBase(ctx context.Context) error {
 	planned := r.fulls[r.base].Last.Index
 	for {
@@ -81,7 +81,7 @@ func (r *replay) restoreBase(ctx context.Context) error {
 		if err := r.loadLog(ctx, r.history, &r.fulls[r.base]); err != nil {
 			return err
 		}
-		end, failed := r.reach(ctx, r.history, &r.fulls[r.base])
+		end, failed := r.contiguousEnd(ctx, r.history, &r.fulls[r.base])
 		if failed != nil {
 			return failed
 		}
@@ -213,7 +213,7 @@ func diverged(after, last raft.Index) error {
 		"the version that wrote the archive, or to an earlier moment", ErrCorrupt, after+1, last)
 }
 
-// batchEnd returns up to where the next entries of a segment can be applied at once.
+// batchEnd returns the last index of the segment's next entries that can be applied as one batch.
 func (r *replay) batchEnd(s *segment) raft.Index {
 	end := min(s.Last.Index, r.last)
 	for _, bound := range []raft.Index{s.digest.after, s.digest.last} {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Runner is the goroutines of an Uploader.
+// Runner runs the goroutines of an Uploader.
 type Runner struct {
 	*Uploader
 	wake   chan struct{}
@@ -19,10 +19,10 @@ type Runner struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	interrupt context.CancelFunc // ends the current step, and all later ones
+	interrupt context.CancelFunc // cancels the current step, and all later ones
 }
 
-// Start runs an uploader until Stop, or until ctx ends. fulls is a semaphore for the full backups of all groups.
+// Start runs an uploader until Stop, or until ctx is done. fulls is a semaphore for the full backups of all groups.
 func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 	r := &Runner{
 		Uploader: u, wake: make(chan struct{}, 1), calls: make(chan func()), done: make(chan struct{}),
@@ -69,7 +69,8 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	}
 }
 
-// stepPoll keeps a long LogInterval from delaying objections, and the end of the wait for them.
+// stepPoll runs between log steps. Otherwise a long LogInterval would delay this leader's objections, and prolong its
+// wait for those of others.
 func (r *Runner) stepPoll(ctx context.Context) {
 	switch c, _ := r.snapshot(); r.observeTerm() {
 	case 0:
@@ -91,7 +92,7 @@ func (r *Runner) runFull(ctx context.Context, fulls chan struct{}) {
 	}
 }
 
-// Wake has a new leader continue the archive at once.
+// Wake makes a new leader resume archiving immediately.
 func (r *Runner) Wake() {
 	if r.source.Leads() == 0 { // a step as a follower would drop the cursor that Flush needs after a transfer
 		return
@@ -102,13 +103,14 @@ func (r *Runner) Wake() {
 	}
 }
 
-// ErrNotLeader is the error of FullNow on any other member.
+// ErrNotLeader is returned by FullNow on a member that is not the leader.
 var ErrNotLeader = errors.New("this member is not the leader, which takes the backups")
 
-// checkInterval is how often a caller checks whether the uploader has done what it waits for.
+// checkInterval is the polling interval of a caller that waits for the uploader.
 const checkInterval = 100 * time.Millisecond
 
-// FullNow takes a full backup that has all that is committed. It fails if a restore would not take it by default.
+// FullNow takes a full backup that includes all committed entries. It fails if a restore would not choose that backup
+// by default.
 func (r *Runner) FullNow(ctx context.Context) error {
 	term := r.source.Leads()
 	if term == 0 || !r.confirm(ctx, term) {
@@ -125,7 +127,7 @@ func (r *Runner) FullNow(ctx context.Context) error {
 	return cmp.Or(ctx.Err(), ErrNotLeader)
 }
 
-// outcome returns the result of a request for a full backup, which was made after so many failures.
+// outcome returns the result of a request for a full backup. failures is Status.Failures at the time of the request.
 func (u *Uploader) outcome(request, failures uint64) (done bool, _ error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -138,7 +140,7 @@ func (u *Uploader) outcome(request, failures uint64) (done bool, _ error) {
 	return true, u.fullErr
 }
 
-// How long a shutdown waits for a store that does not respond, for the leader to start, and for the last uploads.
+// The timeouts of a shutdown: for an unresponsive store, for the leader to start archiving, and for the last uploads.
 const silenceMax, settleTimeMax, flushTimeMax = 2 * time.Second, 10 * time.Second, 20 * time.Second
 
 // Settle waits while the cluster's leader starts to archive. A member calls it before it leaves the quorum.
@@ -150,9 +152,9 @@ func (r *Runner) Settle() {
 	}
 }
 
-// Flush archives what this member has applied, and ends its uploads.
+// Flush archives what this member has applied, and stops its uploads.
 func (r *Runner) Flush() {
-	r.interrupt() // a step may be waiting for a quorum that has left
+	r.interrupt() // a step may be waiting for a quorum that has already stopped
 	ctx, cancel := r.whileResponsive(silenceMax, flushTimeMax)
 	defer cancel()
 	result := make(chan error, 1)
@@ -187,7 +189,7 @@ func (r *Runner) finishWithRetries(ctx context.Context) error {
 	}
 }
 
-// pause reports whether the caller may check again.
+// pause sleeps for checkInterval. It returns false if ctx is done or the runner has stopped.
 func (r *Runner) pause(ctx context.Context) bool {
 	select {
 	case <-time.After(checkInterval):
@@ -198,7 +200,7 @@ func (r *Runner) pause(ctx context.Context) bool {
 	return false
 }
 
-// whileResponsive returns a context that ends after limit, or earlier if the store has not responded after silence.
+// whileResponsive returns a context that expires after limit, or after silence if the store has not responded by then.
 func (r *Runner) whileResponsive(silence, limit time.Duration) (context.Context, func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	responses := r.archive.responses()

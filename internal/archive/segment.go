@@ -22,13 +22,13 @@ import (
 type segmentName struct {
 	name        string
 	first, last raft.Index
-	micros      int64 // of its first mark
+	micros      int64 // time of its first mark
 }
 
 func logDir(history string) string { return logsDir + history + "/" }
 
-// parseName returns the numbers in a name that has so many of 16 hexadecimal digits after dir, and then a checksum.
-// It avoids package regexp, which would be linked into the playground.
+// parseName parses a name that consists of dir, count numbers of 16 hexadecimal digits, and a checksum. It avoids
+// package regexp, which would be linked into the playground.
 func parseName(dir, name string, count int) (numbers [4]uint64, ok bool) {
 	isHex := func(s string, digits int) bool { return len(s) == digits && strings.Trim(s, "0123456789abcdef") == "" }
 	rest, ok := strings.CutPrefix(name, dir)
@@ -74,11 +74,11 @@ func chain(all []segmentName, after raft.Index) (linked []segmentName, end raft.
 	}
 }
 
-// segment is consecutive entries, and what the uploader observed when it applied them. Its payload is:
+// segment holds consecutive entries, and what the uploader observed when it applied them. Its payload is:
 //
 //	entries (wire.AppendEntries) | mark count | marks: index, time, revision | digest: after, last, version, sum
 //
-// All numbers are uvarints. Those of a mark are differences to the previous mark, modulo 2^64.
+// All numbers are uvarints. A mark's numbers are deltas from the previous mark, modulo 2^64.
 type segment struct {
 	header
 	entries []raft.Entry

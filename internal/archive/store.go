@@ -19,8 +19,8 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
-// ListVersions is Store.List, with a text for each name that changes whenever its object does, such as an ETag. The
-// texts are empty unless the store has a method of this name.
+// ListVersions is Store.List, with a version for each name that changes whenever its object does, such as an ETag. The
+// versions are empty unless the store has a ListVersions method.
 func ListVersions(ctx context.Context, s Store, prefix, after string) (map[string]string, error) {
 	if v, ok := s.(interface {
 		ListVersions(ctx context.Context, prefix, after string) (map[string]string, error)
@@ -45,7 +45,7 @@ type Zstd interface {
 // Archive is the objects of one group in a Store.
 type Archive struct {
 	Store    Store
-	Prefix   string // of all names: empty, or ends with a slash
+	Prefix   string // prefix of all names: empty, or ends with a slash
 	Zstd     Zstd   // nil: gzip
 	Encrypt  func(io.Writer) (io.WriteCloser, error)
 	Decrypt  func(io.Reader) (io.Reader, error)
@@ -81,17 +81,18 @@ var (
 	ErrEncrypted = errors.New("the archive is encrypted")
 )
 
-func corrupt(name string, why any) error {
-	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, why)
+func corrupt(name string, cause any) error {
+	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, cause)
 }
 
-// isMissing reports a directory that does not exist. The first upload creates it.
+// isMissing reports whether err means that the directory does not exist. The first upload creates it.
 func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// attemptsMax is how often a request is made before its error is returned.
+// attemptsMax is the number of attempts before a request's error is returned.
 const attemptsMax = 3
 
-// retry reports corruption only if every attempt has. Callers give up on a corrupt object, but not after a timeout.
+// retry reports corruption only if every attempt found it. Callers give up on a corrupt object, but not after a
+// timeout.
 func (a *Archive) retry(ctx context.Context, request func() error) (err error) {
 	_, hasRetried := a.Store.(*remote)
 	for range attemptsMax {

@@ -37,10 +37,10 @@ func (t Target) isAfter(p Point) bool {
 	return t.Index > p.Index || t.Revision > p.Revision || t.Time.After(p.Time)
 }
 
-// plan is how to reach a target.
+// plan describes the full backup and the part of the log that restore a target.
 type plan struct {
 	*history
-	base     int        // in fulls
+	base     int        // position in fulls
 	last     raft.Index // the replay ends here
 	revision int64      // or at this revision, if it is not zero
 }
@@ -61,7 +61,7 @@ func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 	}
 	//mutant:false archive-lost-end-ignored
 	if t.isNewest() && uint64(p.last) < c.records.reached(p.id).number {
-		end, err := c.reach(ctx, p.history, &p.fulls[p.base])
+		end, err := c.contiguousEnd(ctx, p.history, &p.fulls[p.base])
 		return p, cmp.Or(err, p.gapAfter(end.Last.Point))
 	}
 	return p, nil
@@ -88,7 +88,7 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
 		return err
 	}
 	named := p.lastIndex()
-	end, err := a.reach(ctx, p.history, full)
+	end, err := a.contiguousEnd(ctx, p.history, full)
 	if err != nil {
 		return err
 	}
@@ -120,8 +120,8 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
 	return nil
 }
 
-// checkTimed rejects a time at which the entry after p.last may have been committed already. A restore would silently
-// lack acknowledged writes, and an undo would delete them.
+// checkTimed rejects a time at which the entry after p.last may already have been committed. A restore would silently
+// miss acknowledged writes, and an undo would delete them.
 func (a *Archive) checkTimed(ctx context.Context, p *plan, at time.Time) error {
 	linked, _ := chain(p.segments, p.fulls[p.base].Last.Index)
 	i := slices.IndexFunc(linked, func(s segmentName) bool { return s.last > p.last })
@@ -154,7 +154,7 @@ func (a *Archive) indexAt(ctx context.Context, h *history, full *object, at time
 	linked, _ := chain(h.segments, full.Last.Index)
 	earliest := full.Last.Time.Add(-overlapMax).UnixMicro()
 	for i, name := range slices.Backward(linked) {
-		if name.micros > at.UnixMicro() || i > 0 && name.micros < earliest { // the latter is a wrong clock
+		if name.micros > at.UnixMicro() || i > 0 && name.micros < earliest { // the latter: its clock was wrong
 			continue
 		}
 		s, err := a.readSegment(ctx, name)

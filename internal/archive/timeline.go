@@ -50,12 +50,12 @@ type Timeline struct {
 
 	mu       sync.Mutex
 	marks    []mark // ascending; never empty again after the first
-	coarse   uint   // there is at most one mark for each 2^coarse milliseconds
+	coarse   uint   // there is at most one mark per 2^coarse milliseconds
 	archived raft.Index
 	late     []indexRange // ascending and disjoint: see lateAfter
 
 	bounds              []bound   // ascending; the first may be at or before the last mark
-	term                raft.Term // of the last bound
+	term                raft.Term // term of the last bound
 	heardAt, staleUntil time.Time
 	led                 struct {
 		term   raft.Term
@@ -75,7 +75,7 @@ type Recorder interface {
 	Needed(extraBytes int64) (from raft.Index, ok bool)
 }
 
-// PointAt returns the state machine's present, which is after entry i. The applier calls it.
+// PointAt returns the state machine's current point, given that it has applied entry i. The applier calls it.
 func (t *Timeline) PointAt(i raft.Index, term raft.Term) Point {
 	p := Point{Index: i, Term: term, Time: t.Now().UTC().Truncate(time.Microsecond)}
 	if t.Revision != nil {
@@ -84,7 +84,8 @@ func (t *Timeline) PointAt(i raft.Index, term raft.Term) Point {
 	return p
 }
 
-// Needed is Archived for a member that keeps so much additional log. Beyond LogBytesMax nothing is needed.
+// Needed returns Archived, the index from which the member must retain its log. ok is false once the extra log,
+// extraBytes, exceeds LogBytesMax.
 func (t *Timeline) Needed(extraBytes int64) (from raft.Index, ok bool) {
 	return t.Archived(), extraBytes <= t.LogBytesMax
 }
@@ -134,18 +135,19 @@ type bound struct {
 }
 
 const (
-	// lateAfter is the precision of a restore to a time. An entry that may have been committed longer before its mark
-	// is late, whatever the cause: a restart, a partition, a paused process, a slow disk or state machine.
+	// lateAfter is the precision of a point-in-time restore. An entry is late if it may have been committed more than
+	// this long before its mark, whatever the cause: a restart, a partition, a paused process, a slow disk or state
+	// machine.
 	lateAfter = 250 * time.Millisecond
 	// lateMax bounds the ranges of late entries. Further ones extend the last.
 	lateMax = 256
-	// boundsMax bounds the bounds. Further ones are dropped, which makes entries late.
+	// boundsMax limits Timeline.bounds. Further bounds are dropped, which makes entries late.
 	boundsMax = 4096
-	// backlogMax is the longest time for which messages count as stale after a silence.
+	// backlogMax is the longest time for which messages count as stale after a gap in the leader's messages.
 	backlogMax = 2 * time.Second
 )
 
-// Leads records the commit index of the leader, before anybody else learns of it. The entries up to the first that it
+// Leads records the leader's own commit index, before any other member learns it. The entries up to the first that it
 // commits may have been committed by its predecessor.
 func (t *Timeline) Leads(term raft.Term, commit raft.Index) {
 	t.mu.Lock()
@@ -161,8 +163,8 @@ func (t *Timeline) Leads(term raft.Term, commit raft.Index) {
 	}
 }
 
-// Heard records the commit index in a message from the leader. After a silence, messages may have waited in a buffer
-// for as long, and say nothing about the present.
+// Heard records the commit index in a message from the leader. After a gap in its messages, the next ones may have been
+// buffered for as long as the gap, so their commit index may be stale.
 func (t *Timeline) Heard(term raft.Term, i raft.Index) {
 	now := t.Now()
 	t.mu.Lock()
@@ -177,7 +179,8 @@ func (t *Timeline) Heard(term raft.Term, i raft.Index) {
 	}
 }
 
-// enterTerm weakens the last bound: its leader may have been deposed for a while without knowing.
+// enterTerm moves the last bound back in time when the term changes: its leader may have been deposed for a while
+// without knowing.
 func (t *Timeline) enterTerm(term raft.Term) {
 	if n := len(t.bounds); n > 0 && term != t.term {
 		t.bounds[n-1].at = t.bounds[n-1].at.Add(-backlogMax)
@@ -230,7 +233,8 @@ func (t *Timeline) lateIn(s *segment) (late []indexRange) {
 	return late
 }
 
-// add merges marks into the later one. So a restore to a time never includes what was applied after it.
+// add appends a mark, replacing the previous one if both are in the same time slot. Keeping the later one ensures that
+// a point-in-time restore never includes entries applied after that time.
 func (t *Timeline) add(m mark) {
 	if n := len(t.marks); n > 1 && uint64(t.marks[n-1].micros/1000)>>t.coarse == uint64(m.micros/1000)>>t.coarse {
 		t.marks = t.marks[:n-1]
@@ -268,7 +272,7 @@ func (t *Timeline) setArchived(i raft.Index) {
 	}
 }
 
-// currentUntil returns until when the state at entry i was the newest one, if this member has seen that.
+// currentUntil returns the last time at which the state at entry i was the newest one, if this member knows it.
 func (t *Timeline) currentUntil(i raft.Index) (_ time.Time, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

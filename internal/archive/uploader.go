@@ -48,9 +48,9 @@ type Options struct {
 	Cluster   uint64
 	Member    raft.NodeID
 	Advertise string   // the member's own address, if it is set
-	Former    []uint64 // the cluster's IDs before a restore or a recovery
+	Former    []uint64 // previous cluster IDs, from before a restore or a recovery
 	Origin    datadir.Origin
-	// Quiet is for one of many groups. While it is idle it does not poll, and so does not object to a copy.
+	// Quiet is for one of many groups. It does not poll while it is idle, and so does not object to a clone.
 	Quiet bool
 
 	FullInterval, LogInterval, Retention time.Duration
@@ -63,22 +63,22 @@ type Options struct {
 // Uploader archives one group on one member. One goroutine calls StepLog every LogInterval, and another one StepFull,
 // so that the log is archived during a full backup.
 type Uploader struct {
-	archive  *Archive
-	patient  *Archive // for full backups, which would have to start over
-	id       uint64   // see record.writer
-	source   Source
-	timeline *Timeline
-	options  Options
+	archive   *Archive
+	longRetry *Archive // retries for longer; for full backups, which would have to start over
+	id        uint64   // see record.writer
+	source    Source
+	timeline  *Timeline
+	options   Options
 
 	// Owned by StepLog.
 	locatedAt           time.Time
 	stale               bool       // the cursor must be checked against the store
-	rounds              int        // as a follower
+	rounds              int        // steps as a follower
 	lastGap             raft.Index // the cursor's index when the last gap was reported
-	firstTerm, lastTerm raft.Term  // with a leader, as this process has seen them
-	here                []string   // the addresses, read once per locate: a move between two reads would go unnoticed
-	recordedAt          int64      // the time of its last record
-	tenure              tenure
+	firstTerm, lastTerm raft.Term  // the first and last term in which this process saw a leader
+	addresses           []string   // read once per locate: an address change between two reads would go unnoticed
+	recordedAt          int64      // the time of its last ownership record
+	ownership           ownership
 
 	auditor auditor // owned by StepFull
 
@@ -86,21 +86,21 @@ type Uploader struct {
 	cursor
 	backingUp                           bool
 	logBytes                            int64     // archived since the last full backup
-	failedAt                            time.Time // of the last full backup that failed
+	failedAt                            time.Time // when the last full backup failed
 	backoff                             time.Duration
 	status                              Status
 	conflict                            conflict
 	audited                             auditResult
-	requested, served                   uint64 // counts of full backups on request
+	requested, served                   uint64 // counts of on-demand full backups
 	logErr, fullErr, auditErr, pruneErr error
 }
 
-// cursor is where a history continues.
+// cursor is the position at which the uploader continues a history.
 type cursor struct {
-	term    raft.Term // in which this member has located it as the leader
+	term    raft.Term // the term in which this member located it as the leader
 	full    header    // the newest manifest; a template with index zero before the first
 	shipped position  // the log is archived up to here
-	key     string    // of the last object that locate has read
+	key     string    // key ID of the last object that locate read
 	gapEnd  raft.Index
 }
 
@@ -121,7 +121,7 @@ type Status struct {
 // NewUploader returns an uploader. It makes no request before its first step.
 func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
 	return &Uploader{
-		archive: a.impatient(), patient: a, id: o.Rand() | 1, source: source, timeline: t, options: o, stale: true,
+		archive: a.failFast(), longRetry: a, id: o.Rand() | 1, source: source, timeline: t, options: o, stale: true,
 		auditor: auditor{verified: map[string]string{}, decrypts: a.DecryptsOwn()},
 	}
 }
@@ -136,15 +136,16 @@ func (u *Uploader) Status() Status {
 	if until, ok := u.timeline.currentUntil(s.Index); ok && until.After(s.Newest) {
 		s.Newest = until
 	}
-	if u.audited.damage != nil {
+	if u.audited.corrupt != nil {
 		s.Index, s.Newest = 0, time.Time{}
 	}
 	s.Checking = leads != 0 && (u.term != leads || u.audited.term != leads)
-	s.Conflict = u.conflict.err != nil && u.logErr == nil // during an outage, it may be long over
+	s.Conflict = u.conflict.err != nil && u.logErr == nil // during an outage, the conflict may be out of date
 	if u.conflict.displaced || u.audited.setting != nil {
 		s.Newest = time.Time{}
 	}
-	err := errors.Join(u.conflict.err, u.audited.setting, u.audited.damage, u.logErr, u.fullErr, u.auditErr, u.pruneErr)
+	err := errors.Join(u.conflict.err, u.audited.setting, u.audited.corrupt, u.logErr, u.fullErr,
+		u.auditErr, u.pruneErr)
 	if err != nil {
 		s.Error = err.Error()
 	}
@@ -173,7 +174,7 @@ func (u *Uploader) snapshot() (c cursor, backingUp bool) {
 	return u.cursor, u.backingUp
 }
 
-// report stores the outcome of a step, and logs when failures start and end.
+// report stores the outcome of a step, and logs the first failure and the recovery.
 func (u *Uploader) report(ctx context.Context, operation string, last *error, err error) {
 	if ctx.Err() != nil {
 		return

@@ -12,10 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A leader audits its history: it plans a restore of the newest point, and reads what that would read. It downloads
-// each object when it first sees it, whenever the store lists another version, and again in turn.
+// A leader audits its history: it plans a restore of the newest point, and reads the objects that the restore would
+// read. It downloads each object when it first sees it, whenever its listed version changes, and periodically in a
+// round-robin scrub.
 
-// scrubObjectsMax bounds the objects that an audit reads in turn. It reads at most PartBytes that way.
+// scrubObjectsMax bounds the objects that one audit scrubs. It also scrubs at most PartBytes.
 const scrubObjectsMax = 256
 
 // auditAhead is how many objects an audit downloads ahead.
@@ -23,30 +24,30 @@ const auditAhead = 3
 
 // auditor is the state between audits. StepFull owns it.
 type auditor struct {
-	verified map[string]string // the version of each object
-	scrubbed string            // the last name that was read in turn
-	pruning  string            // the backupID before which a pruning has failed to delete
-	doubted  bool              // the last plan has failed
-	decrypts bool              // Decrypt is the inverse of Encrypt
+	verified   map[string]string // the version of each object
+	scrubbed   string            // the last name that was scrubbed
+	pruning    string            // the backupID before which a prune failed to delete
+	planFailed bool              // the last plan failed, perhaps because of a stale listing
+	decrypts   bool              // Decrypt is the inverse of Encrypt
 }
 
 // auditResult is guarded by Uploader.mu.
 type auditResult struct {
 	term    raft.Term
 	at      time.Time
-	retry   bool  // soon
-	damage  error // why a restore would fail
-	setting error // why the automatic restore would not take this history
-	rekey   bool  // some objects are not encrypted as new ones are
+	retry   bool  // audit again soon
+	corrupt error // the error that a restore would fail with
+	setting error // set if the automatic restore would not choose this history
+	rekey   bool  // some objects are not encrypted with the current keys
 
 	repairedAt  time.Time
 	repairPause time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
 }
 
-// errOtherKey counts as corruption: the key may be lost, which is a common reason for a change.
+// errOtherKey counts as corruption: a common reason for changing the key is that the old one was lost.
 var errOtherKey = errors.New("it was encrypted for other keys")
 
-// errYielded ends an audit in favor of a full backup. The next one continues where it has stopped.
+// errYielded interrupts an audit in favor of a full backup. The next audit resumes where it stopped.
 var errYielded = errors.New("a full backup is due")
 
 // isAuditDue reports whether StepFull would audit. The caller holds mu.
@@ -59,7 +60,8 @@ func (u *Uploader) isAuditDue(term raft.Term) bool {
 		(u.audited.term != term || u.since(u.audited.at)/rounds >= u.options.LogInterval)
 }
 
-// audit also prunes. So a new leader reports a failure of that as soon as the last one did.
+// audit verifies and prunes the archive. Pruning here lets a new leader report a prune failure as early as its
+// predecessor did.
 func (u *Uploader) audit(ctx context.Context) {
 	cursor, _ := u.snapshot()
 	c, err := u.archive.read(ctx, "")
@@ -68,7 +70,7 @@ func (u *Uploader) audit(ctx context.Context) {
 	switch {
 	case err != nil:
 	case h == nil || len(h.fulls) == 0 || h.newest().Last.Index < cursor.full.Last.Index:
-		u.auditor.doubted = true // the listing is late, or locate is about to find that the manifest is gone
+		u.auditor.planFailed = true // the listing is stale, or locate is about to find that the manifest is gone
 	default:
 		found, err = u.inspect(ctx, &c, h)
 		found.setting = u.checkSetting(ctx, &c, h)
@@ -76,31 +78,31 @@ func (u *Uploader) audit(ctx context.Context) {
 	if errors.Is(err, errYielded) {
 		return
 	}
-	if err == nil && h != nil && found.damage == nil && !u.auditor.doubted { // older backups may be all that is left
+	if err == nil && h != nil && found.corrupt == nil && !u.auditor.planFailed { // only older backups may be left
 		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
 	}
 	u.report(ctx, "audit the archive", &u.auditErr, err)
-	u.update(func() { u.endAudit(cursor.term, found, err) })
+	u.update(func() { u.finishAudit(cursor.term, found, err) })
 }
 
-// endAudit stores a result. The caller holds mu.
-func (u *Uploader) endAudit(term raft.Term, found auditResult, err error) {
+// finishAudit stores a result. The caller holds mu.
+func (u *Uploader) finishAudit(term raft.Term, found auditResult, err error) {
 	a := &u.audited
-	a.term, a.at, a.retry = term, u.timeline.Now(), err != nil || u.pruneErr != nil || u.auditor.doubted
+	a.term, a.at, a.retry = term, u.timeline.Now(), err != nil || u.pruneErr != nil || u.auditor.planFailed
 	if err != nil {
 		return
 	}
-	if found.damage != nil && a.damage == nil {
+	if found.corrupt != nil && a.corrupt == nil {
 		u.status.Failures++
-		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.damage)
+		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.corrupt)
 	}
 	a.setting = found.setting
-	if a.damage, a.rekey = found.damage, found.rekey; a.damage == nil && !a.rekey && !a.retry {
+	if a.corrupt, a.rekey = found.corrupt, found.rekey; a.corrupt == nil && !a.rekey && !a.retry {
 		a.repairPause = 0
 	}
 }
 
-// checkSetting makes the choice of an automatic restore that names a history.
+// checkSetting returns an error if an automatic restore with --backup-history would not choose this cluster's history.
 func (u *Uploader) checkSetting(ctx context.Context, c *catalog, own *history) error {
 	if u.archive.History == "" {
 		return nil
@@ -113,24 +115,24 @@ func (u *Uploader) checkSetting(ctx context.Context, c *catalog, own *history) e
 	return nil
 }
 
-// inspect returns an error only if it could not find out.
+// inspect checks that the history is restorable. It returns an error only if the check itself failed.
 func (u *Uploader) inspect(ctx context.Context, c *catalog, h *history) (found auditResult, _ error) {
 	p, err := c.plan(ctx, Target{History: h.id})
-	if errors.Is(err, ErrNotArchived) && !u.auditor.doubted { // a listing can miss a segment that is being uploaded
-		u.auditor.doubted = true
+	if errors.Is(err, ErrNotArchived) && !u.auditor.planFailed { // a listing can miss a segment that is being uploaded
+		u.auditor.planFailed = true
 		return found, nil
 	}
-	if u.auditor.doubted = errors.Is(err, ErrNotArchived); err == nil {
+	if u.auditor.planFailed = errors.Is(err, ErrNotArchived); err == nil {
 		//mutant:skip archive-audit-reads-nothing
 		found.rekey, err = u.readPlan(ctx, p)
 	}
 	if errors.Is(err, ErrNotArchived) || errors.Is(err, ErrCorrupt) || errors.Is(err, errOtherKey) {
-		found.damage, err = fmt.Errorf("a restore would fail until a new full backup is complete: %w", err), nil
+		found.corrupt, err = fmt.Errorf("a restore would fail until a new full backup is complete: %w", err), nil
 	}
 	return found, err
 }
 
-// readPlan verifies the objects of a plan. Like a replay, it does without a corrupt segment that others overlap.
+// readPlan verifies the objects of a plan. Like a replay, it skips a corrupt segment that others overlap.
 func (u *Uploader) readPlan(ctx context.Context, p plan) (rekey bool, _ error) {
 	full := &p.fulls[p.base]
 	versions, err := u.archive.versions(ctx, dataDir(p.id), backupID(full.Last.Point))
@@ -160,7 +162,7 @@ func (u *Uploader) readPlan(ctx context.Context, p plan) (rekey bool, _ error) {
 	}
 }
 
-// readObjects returns the first of some ascending names that fails.
+// readObjects verifies the objects, whose names ascend, and returns the first that fails.
 func (u *Uploader) readObjects(
 	ctx context.Context, names []string, versions map[string]string,
 ) (rekey bool, failed string, _ error) {
@@ -177,10 +179,10 @@ func (u *Uploader) readObjects(
 		}
 	}
 	if len(due) < unverified+scrubObjectsMax {
-		a.scrubbed = "" // unless the budget ends the turn early
+		a.scrubbed = "" // the scrub wraps around, unless the budget runs out first
 	}
 	for name, got := range prefetch(ctx, u.archive.Prefetch, auditAhead, due, u.archive.get) {
-		_, inTurn := a.verified[name]
+		_, isScrub := a.verified[name]
 		delete(a.verified, name)
 		o, err := got.value, got.err
 		if err == nil {
@@ -192,7 +194,7 @@ func (u *Uploader) readObjects(
 		if u.archive.Encrypt != nil && (!o.Encrypted || o.Key != u.archive.KeyID) {
 			return true, "", nil // the full backup that follows makes the rest irrelevant
 		}
-		if a.verified[name] = versions[name]; inTurn {
+		if a.verified[name] = versions[name]; isScrub {
 			if budget -= len(o.payload); budget <= 0 || len(due) == unverified+scrubObjectsMax {
 				a.scrubbed = name
 			}
@@ -219,7 +221,7 @@ func (u *Uploader) checkKey(o object) error {
 	return nil
 }
 
-// DecryptsOwn reports whether the archive has keys, and can read what it writes.
+// DecryptsOwn reports whether the archive has keys, and can decrypt what it encrypts.
 func (a *Archive) DecryptsOwn() bool {
 	if a.Encrypt == nil || a.Decrypt == nil {
 		return false

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// replayParts bounds the replay of a restore: a full backup is due after this many times PartBytes of log, or twice
-	// the size of the state if that is more.
+	// replayParts bounds the log that a restore replays: a full backup is due after replayParts*PartBytes of log, or
+	// twice the size of the state if that is more.
 	replayParts = 64
 	// backoffRoundsMax is the longest pause after a failed full backup, in LogIntervals.
 	backoffRoundsMax = 32
@@ -37,14 +37,14 @@ func (u *Uploader) StepFull(ctx context.Context) {
 	u.update(func() { previous, requested, u.backingUp = u.full, u.requested, true })
 	err := u.takeFull(ctx, previous, reason)
 	u.report(ctx, "take a full backup", &u.fullErr, err)
-	u.update(func() { u.endFull(requested, err) })
+	u.update(func() { u.finishFull(requested, err) })
 	if _, audit := u.due(); audit {
 		u.audit(ctx)
 	}
 }
 
-// endFull sets the pause before the next attempt. The caller holds mu.
-func (u *Uploader) endFull(requested uint64, err error) {
+// finishFull sets the backoff before the next attempt. The caller holds mu.
+func (u *Uploader) finishFull(requested uint64, err error) {
 	u.backingUp, u.served = false, requested
 	if err != nil {
 		u.failedAt = u.timeline.Now()
@@ -52,14 +52,14 @@ func (u *Uploader) endFull(requested uint64, err error) {
 		return
 	}
 	a := &u.audited
-	if a.damage != nil || a.rekey {
+	if a.corrupt != nil || a.rekey {
 		a.repairedAt = u.timeline.Now()
 		a.repairPause = min(max(2*a.repairPause, rivalRounds*u.options.LogInterval), u.options.FullInterval)
 	}
-	u.backoff, a.term, a.damage, a.rekey = 0, 0, nil, false
+	u.backoff, a.term, a.corrupt, a.rekey = 0, 0, nil, false
 }
 
-// due returns why a full backup is due, or nothing, and whether an audit is.
+// due returns the reason why a full backup is due, or "", and whether an audit is due.
 func (u *Uploader) due() (reason string, audit bool) {
 	term, here := u.source.Leads(), u.source.Addresses()
 	u.mu.Lock()
@@ -67,7 +67,7 @@ func (u *Uploader) due() (reason string, audit bool) {
 	return u.fullReason(term, here), u.isAuditDue(term)
 }
 
-func (u *Uploader) fullReason(term raft.Term, here []string) string {
+func (u *Uploader) fullReason(term raft.Term, addresses []string) string {
 	mayRepair := u.since(u.audited.repairedAt) >= u.audited.repairPause
 	switch {
 	case term == 0 || term != u.term || u.since(u.failedAt) < u.backoff && u.requested == u.served:
@@ -76,26 +76,27 @@ func (u *Uploader) fullReason(term raft.Term, here []string) string {
 	case !u.isRestorable():
 		return reasonGap
 	case u.logErr != nil:
-	case u.audited.damage != nil && (mayRepair || u.requested > u.served):
+	case u.audited.corrupt != nil && (mayRepair || u.requested > u.served):
 		return reasonRepair
 	case u.requested > u.served:
 		return "request"
 	case u.audited.rekey && mayRepair:
 		return "keys"
 	// Only full backups record addresses. Without any in common, a restart would take this cluster for a clone.
-	case !u.full.hasMostOf(here) && u.shipped.Index > u.full.Last.Index:
+	case !u.full.hasMajorityOf(addresses) && u.shipped.Index > u.full.Last.Index:
 		return "members"
 	case u.since(u.full.Last.Time) >= u.options.FullInterval:
 		return "schedule"
 	case u.logBytes >= max(replayParts*int64(u.options.PartBytes), 2*u.full.Bytes):
 		return "log size"
 	default:
-		u.fullErr = nil // another leader has taken the one that failed here
+		u.fullErr = nil // another leader has taken the backup that failed here
 	}
 	return ""
 }
 
-// takeFull streams the state to the store, so it needs no disk space. The manifest comes last, and makes it count.
+// takeFull streams the state to the store, so it needs no disk space. The manifest is written last, and commits the
+// backup.
 func (u *Uploader) takeFull(ctx context.Context, previous header, reason string) error {
 	if previous.History == "" { // the cursor was reset since the backup became due
 		return errors.New("leadership has changed")
@@ -124,7 +125,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	}
 	data, err := m.appendTo(nil)
 	if err == nil {
-		err = u.put(ctx, u.patient, fullDir+m.History+"-"+backupID(pinned.Point)+"-"+checksum(data), data)
+		err = u.put(ctx, u.longRetry, fullDir+m.History+"-"+backupID(pinned.Point)+"-"+checksum(data), data)
 	}
 	if err != nil {
 		return err
@@ -173,24 +174,24 @@ func (w *partWriter) flush() {
 	}
 	var data []byte
 	m := &w.manifest
-	// With the member's ID no two uploaders share a part, which the one that fails would delete.
+	// The member's ID makes each uploader's parts unique. Otherwise one that fails would delete a part that both use.
 	if data, w.err = w.uploader.archive.encode(header{Member: m.Member}, w.buffer); w.err != nil {
 		return
 	}
 	sum := checksum(data)
-	w.err = w.uploader.put(w.ctx, w.uploader.patient, m.partName(len(m.Parts), sum), data)
+	w.err = w.uploader.put(w.ctx, w.uploader.longRetry, m.partName(len(m.Parts), sum), data)
 	m.Parts, m.Bytes, w.buffer = append(m.Parts, sum), m.Bytes+int64(len(w.buffer)), w.buffer[:0]
 }
 
 // prune deletes what no restore within the retention needs. It never touches another history.
 func (u *Uploader) prune(ctx context.Context, h *history) error {
-	// The count keeps a clock that jumps ahead from deleting the whole retention window.
-	id, fulls, least := h.id, h.fulls, max(2, int64(u.options.Retention/u.options.FullInterval))
-	for int64(len(fulls)) > least && u.timeline.Now().Sub(fulls[1].Last.Time) >= u.options.Retention {
+	// Keeping a minimum number of backups stops a clock that jumps ahead from deleting the whole retention window.
+	id, fulls, keepMin := h.id, h.fulls, max(2, int64(u.options.Retention/u.options.FullInterval))
+	for int64(len(fulls)) > keepMin && u.timeline.Now().Sub(fulls[1].Last.Time) >= u.options.Retention {
 		fulls = fulls[1:]
 	}
 	oldest := fulls[0].Last.Point
-	// The listing may lack an older manifest, whose objects must stay.
+	// The listing may be missing an older manifest, whose objects must stay.
 	if len(fulls) == len(h.fulls) && u.auditor.pruning != backupID(oldest) {
 		return nil
 	}

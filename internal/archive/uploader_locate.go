@@ -10,14 +10,14 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// errNoQuorum is no failure of the archive: this member is probably no longer the leader.
+// errNoQuorum is not an archive failure: this member is probably no longer the leader.
 var errNoQuorum = errors.New("leadership is not confirmed")
 
 // candidate is a history that this cluster has written.
 type candidate struct {
 	*history
 	head       position
-	replacedBy int  // other candidates
+	replacedBy int  // number of candidates that replace it
 	passedOver bool // another candidate is the current history
 	encrypted  bool
 }
@@ -30,12 +30,13 @@ func (u *Uploader) confirm(ctx context.Context, term raft.Term) bool {
 	return u.source.Barrier(ctx) == nil && u.source.Leads() == term
 }
 
-// locate sets the cursor to where this cluster's history ends. The leader of term acquires that, or starts one.
+// locate sets the cursor to the end of this cluster's history. The leader of term acquires that history, or starts a
+// new one.
 func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	was, backingUp := u.snapshot()
 	readAt := u.timeline.Now()
-	u.here = u.source.Addresses()
-	cat, err := u.archive.read(ctx, u.tenure.holds)
+	u.addresses = u.source.Addresses()
+	cat, err := u.archive.read(ctx, u.ownership.holds)
 	if err != nil && !isMissing(err) {
 		return err
 	}
@@ -43,7 +44,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	if err != nil {
 		return err
 	}
-	// After the listing. Otherwise a deposed leader would take its successor's uploads for a revert.
+	// Confirm after the listing. Otherwise a deposed leader would mistake its successor's uploads for a revert.
 	if term != 0 && !u.confirm(ctx, term) {
 		return errNoQuorum
 	}
@@ -58,7 +59,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	if err == nil {
 		c.term = term
 	}
-	u.stale, u.locatedAt, u.tenure.seen, u.tenure.reached = false, u.timeline.Now(), cat.records, ""
+	u.stale, u.locatedAt, u.ownership.seen, u.ownership.reached = false, u.timeline.Now(), cat.records, ""
 	u.update(func() {
 		// During a full backup the store still shows the gap that it is about to close.
 		if !backingUp || c.term != was.term || c.full.History != was.full.History {
@@ -104,7 +105,7 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 
 func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 	for _, h := range c.intact() {
-		if end, err := c.end(ctx, h); err != nil || end.Encrypted {
+		if end, err := c.loadHead(ctx, h); err != nil || end.Encrypted {
 			return end.Encrypted, err
 		}
 	}
@@ -112,14 +113,15 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 }
 
 // candidates returns this cluster's histories, the most likely one first. The cluster ID does not identify them: a
-// cluster that is bootstrapped or restored again has the same one, but other data directories. A clone has those too.
+// cluster that is bootstrapped or restored again has the same ID, but other incarnations. A clone has the same
+// incarnations too.
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
-	members, here := u.source.Incarnations(), u.here
+	members, addresses := u.source.Incarnations(), u.addresses
 	for _, h := range c.intact() {
 		if h.newest().Cluster != u.options.Cluster {
 			continue
 		}
-		head, err := c.end(ctx, h)
+		head, err := c.loadHead(ctx, h)
 		if err != nil {
 			return nil, err
 		}
@@ -136,7 +138,8 @@ func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate,
 		}
 	}
 	slices.SortStableFunc(own, func(a, b candidate) int {
-		return cmp.Or(prefer(a.isAt(here), b.isAt(here)), prefer(u.hasEntry(a.head), u.hasEntry(b.head)),
+		return cmp.Or(prefer(a.hadAnyOf(addresses), b.hadAnyOf(addresses)),
+			prefer(u.hasEntry(a.head), u.hasEntry(b.head)),
 			cmp.Compare(a.replacedBy, b.replacedBy), prefer(c.isClaimed(a.id), c.isClaimed(b.id)),
 			cmp.Compare(b.head.Index, a.head.Index))
 	})
@@ -163,7 +166,7 @@ func (u *Uploader) continues(h candidate) bool {
 	if local, ok := u.localPosition(h.head.Index); ok {
 		return local.matches(h.head)
 	}
-	// A gap and a full backup keep the entries of two logs apart, but only if there is an entry to skip.
+	// A gap and a full backup separate the entries of two logs, but only if there is an entry to skip.
 	c, _ := u.snapshot()
 	return c.term != 0 && c.full.History == h.id || h.replacedBy == 0 && !h.passedOver && h.head.Index < applied.Index
 }
@@ -188,7 +191,7 @@ func (u *Uploader) hasEntry(p position) bool {
 // resume returns the cursor at the end of what is restorable in a history.
 func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (cursor, error) {
 	full := h.newest()
-	end, err := u.archive.reach(ctx, h, full)
+	end, err := u.archive.contiguousEnd(ctx, h, full)
 	if err != nil {
 		return cursor{}, err
 	}
@@ -205,7 +208,7 @@ func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (curs
 		if from.Index == next.Last.Index {
 			continue
 		}
-		last, err := u.archive.reachFrom(ctx, h.id, from)
+		last, err := u.archive.contiguousEndFrom(ctx, h.id, from)
 		if err != nil || last.Index >= next.Last.Index {
 			return c, err
 		}
@@ -222,7 +225,7 @@ func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (curs
 
 // newHistory returns the template for the manifests of a new history.
 func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
-	all, t := c.intact(), &u.tenure
+	all, t := c.intact(), &u.ownership
 	earlier := []header{t.proposed}
 	if was, _ := u.snapshot(); was.term != 0 {
 		earlier = append(earlier, was.full)
@@ -253,9 +256,9 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
-	o, former, here := u.options.Origin, u.options.Former, u.here
+	o, previousIDs, addresses := u.options.Origin, u.options.Former, u.addresses
 	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
-		former = append(slices.Clone(former), u.options.Cluster)
+		previousIDs = append(slices.Clone(previousIDs), u.options.Cluster)
 	}
 	// A snapshot file does not say which cluster it is from, so the addresses have to identify it.
 	fromFile := o.History == 0 && (o.Kind == datadir.FromBackup || o.Kind == datadir.Migrated)
@@ -263,8 +266,8 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	for n := -1; n < len(ids); {
 		n = len(ids)
 		for _, h := range all {
-			if m := h.newest(); isKnown(h.id) || h.id == hexID(o.History) || slices.Contains(former, m.Cluster) ||
-				fromFile && h.isAt(here) || slices.ContainsFunc(m.Replaces, isKnown) {
+			if m := h.newest(); isKnown(h.id) || h.id == hexID(o.History) || slices.Contains(previousIDs, m.Cluster) ||
+				fromFile && h.hadAnyOf(addresses) || slices.ContainsFunc(m.Replaces, isKnown) {
 				ids = append(append(ids, h.id), m.Replaces...)
 			}
 		}

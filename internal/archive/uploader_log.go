@@ -13,7 +13,7 @@ import (
 // followRounds is how many LogIntervals pass between two requests of a follower.
 const followRounds = 4
 
-// relocateRounds is for how many LogIntervals a member trusts its cursor, and a leader its last audit.
+// relocateRounds returns the number of LogIntervals for which a member trusts its cursor, and a leader its last audit.
 func (u *Uploader) relocateRounds() time.Duration {
 	if u.options.Quiet {
 		return 150
@@ -21,7 +21,7 @@ func (u *Uploader) relocateRounds() time.Duration {
 	return 60
 }
 
-// StepLog archives what the leader has applied. On a follower it checks how far the leader has come.
+// StepLog archives what the leader has applied. On a follower it checks the archive's progress.
 func (u *Uploader) StepLog(ctx context.Context) {
 	var err error
 	if term := u.observeTerm(); term != 0 {
@@ -44,8 +44,8 @@ func (u *Uploader) observeTerm() raft.Term {
 	leads := u.source.Leads()
 	u.lastTerm = max(u.lastTerm, leads, u.source.Term())
 	u.firstTerm = cmp.Or(u.firstTerm, u.lastTerm)
-	if leads != 0 && leads != u.tenure.term {
-		u.tenure = tenure{term: leads, asked: map[string]question{}}
+	if leads != 0 && leads != u.ownership.term {
+		u.ownership = ownership{term: leads, asked: map[string]question{}}
 	}
 	return leads
 }
@@ -58,7 +58,8 @@ func (u *Uploader) isStale() bool {
 	return u.stale || u.since(u.locatedAt)/rounds >= u.options.LogInterval
 }
 
-// lead uploads the entries that were applied before the call. A long backlog must not keep it from objecting.
+// lead uploads the entries that were applied before the call. It keeps polling during a long backlog, so that it can
+// object in time.
 func (u *Uploader) lead(ctx context.Context, term raft.Term) error {
 	for applied := (Point{}); ; {
 		if err := u.refresh(ctx, term); err != nil {
@@ -76,11 +77,11 @@ func (u *Uploader) lead(ctx context.Context, term raft.Term) error {
 			break
 		}
 	}
-	if c, _ := u.snapshot(); c.isRestorable() && u.tenure.reached != c.full.History {
-		if err := u.recordEnd(ctx, u.tenure.seen); err != nil {
+	if c, _ := u.snapshot(); c.isRestorable() && u.ownership.reached != c.full.History {
+		if err := u.recordEnd(ctx, u.ownership.seen); err != nil {
 			return err
 		}
-		u.tenure.reached = c.full.History
+		u.ownership.reached = c.full.History
 	}
 	return nil
 }
@@ -102,15 +103,15 @@ func (u *Uploader) refresh(ctx context.Context, term raft.Term) error {
 }
 
 // poll responds to questions, and reports whether another process has written a record since the last locate.
-func (u *Uploader) poll(ctx context.Context) (news bool, _ error) {
+func (u *Uploader) poll(ctx context.Context) (changed bool, _ error) {
 	all, err := u.archive.listRecords(ctx)
 	if err != nil && !isMissing(err) {
 		return false, err
 	}
 	return slices.ContainsFunc(all, func(r record) bool {
 		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached &&
-			!slices.Contains(u.tenure.seen, r)
-	}), u.object(ctx, all)
+			!slices.Contains(u.ownership.seen, r)
+	}), u.sendObjections(ctx, all)
 }
 
 // ship uploads the entries up to applied. It starts no upload after limit.
@@ -174,10 +175,10 @@ func (u *Uploader) recordGap(ctx context.Context, history string, after, last ra
 	return u.archive.put(ctx, gapName(history, after, last), []byte(objectMagic))
 }
 
-// follow advances a follower's cursor, which releases its log. It costs two requests while the leader makes progress,
-// and none while there is nothing to archive.
+// follow advances a follower's cursor, which lets it compact its log. It costs two requests while the leader makes
+// progress, and none while there is nothing to archive.
 func (u *Uploader) follow(ctx context.Context) error {
-	u.tenure = tenure{}
+	u.ownership = ownership{}
 	u.update(func() {
 		u.term, u.conflict, u.audited, u.served = 0, conflict{}, auditResult{}, u.requested
 		u.fullErr, u.auditErr, u.pruneErr = nil, nil, nil
@@ -189,7 +190,7 @@ func (u *Uploader) follow(ctx context.Context) error {
 	if c.shipped.Index >= u.timeline.Last().Index {
 		return nil
 	}
-	end, err := u.archive.reachFrom(ctx, c.full.History, c.shipped)
+	end, err := u.archive.contiguousEndFrom(ctx, c.full.History, c.shipped)
 	if err != nil {
 		return err
 	}

@@ -11,46 +11,49 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Nothing in a data directory distinguishes a copy from its original, or a drill from the restore of a lost cluster.
-// The one difference is whether the original still runs. So a leader asks, and the holder of a history objects.
+// Nothing in a data directory distinguishes a clone from its original, or a drill from the restore of a lost cluster.
+// The only difference is whether the original is still running. So a new leader writes a question record, and the
+// history's holder, if it is running, responds with an objection record.
 
 const (
 	// pollMax is the longest time between two listings of the records by a leader.
 	pollMax = 2 * time.Second
-	// rivalRounds is after how many LogIntervals a rival renews its record. It counts as running for thrice as long.
+	// rivalRounds is the number of LogIntervals within which a rival renews its record. It counts as running for three
+	// times as long.
 	rivalRounds = 15
 )
 
-// tenure is what a leader has done about ownership in one term. StepLog owns it.
-type tenure struct {
+// ownership is a leader's state in the ownership protocol, for one term. StepLog owns it.
+type ownership struct {
 	term     raft.Term
 	proposed header              // a new history, while its leader waits for an objection
 	asked    map[string]question // by history
 	holds    string              // the history for which it has written a record
-	seen     records             // at the last locate
+	seen     records             // the records at the last locate
 	reached  string              // the history whose end it has recorded since then
 }
 
 type question struct {
 	at   time.Time
-	last raft.Index // of the history
+	last raft.Index // the history's last index when it was asked
 }
 
-// conflict is why the archive is not this cluster's alone.
+// conflict describes another cluster's use of the archive.
 type conflict struct {
 	err       error
-	displaced bool // a restore does not take this cluster's history by default
+	displaced bool // a restore would not choose this cluster's history by default
 }
 
-// errWaiting is no failure: the holder of a history has time to object.
+// errWaiting is not a failure: the history's holder still has time to object.
 var errWaiting = errors.New("waiting for an objection")
 
 func (u *Uploader) pollInterval() time.Duration { return min(u.options.LogInterval, pollMax) }
 
-// grace ends just before the second poll after a question.
-func (u *Uploader) grace() time.Duration { return u.pollInterval() * 7 / 4 }
+// objectionTimeout is how long a leader waits for an objection. It expires just before the second poll after a
+// question.
+func (u *Uploader) objectionTimeout() time.Duration { return u.pollInterval() * 7 / 4 }
 
-// write stores a record of this process. Its times ascend, even if the clock does not.
+// write stores an ownership record of this process. Its timestamps increase monotonically, even if the clock does not.
 func (u *Uploader) write(ctx context.Context, r record, h header) error {
 	if r.writer == 0 {
 		r.writer = u.id
@@ -60,44 +63,44 @@ func (u *Uploader) write(ctx context.Context, r record, h header) error {
 	return u.archive.putRecord(ctx, r, h)
 }
 
-// isTaken reports whether another cluster has a history. This member's leadership was confirmed after the listing, so
-// no leader of its own cluster has written in the same or a later term.
+// isTaken reports whether another cluster holds a history. This member's leadership was confirmed after the listing, so
+// no other leader of its own cluster has written in the same or a later term.
 func (u *Uploader) isTaken(all records, history string) bool {
-	holder, term := all.holder(history), uint64(u.tenure.term)
+	holder, term := all.holder(history), uint64(u.ownership.term)
 	//mutant:false archive-clone-continues
 	return holder.number >= term && holder.writer != u.id || all.hasObjection(history, term, u.id)
 }
 
-// mayBeForeign reports whether the holder of one of this cluster's histories may be a running copy of it. It is not if
+// mayBeForeign reports whether the holder of one of this cluster's histories may be a running clone. It cannot be if
 // this process has been in the cluster since that holder's term.
 func (u *Uploader) mayBeForeign(holder record) bool {
 	return holder.kind != "" && holder.kind != kindReleased && holder.number < uint64(u.firstTerm)
 }
 
-// hasMoved reports whether this cluster has started at other addresses than a history's. It may be a clone whose
-// original is down, so it gets its own history.
+// hasMoved reports whether this cluster started at other addresses than the history's. It may be a clone whose original
+// is down, so it gets its own history.
 func (u *Uploader) hasMoved(all records, h *history) bool {
 	holder := all.holder(h.id)
-	return holder.kind != "" && holder.number < uint64(u.firstTerm) && u.tenure.holds != h.id &&
-		!h.isAt(u.here)
+	return holder.kind != "" && holder.number < uint64(u.firstTerm) && u.ownership.holds != h.id &&
+		!h.hadAnyOf(u.addresses)
 }
 
 // isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
 func (u *Uploader) isMoving(holder record) bool {
-	listed := u.here
+	listed := u.addresses
 	return holder.kind != "" && holder.number < uint64(u.firstTerm) && len(listed) == 1 &&
 		u.options.Advertise != "" && listed[0] != u.options.Advertise
 }
 
-// object responds to the questions about the history that this leader holds.
-func (u *Uploader) object(ctx context.Context, all records) error {
-	t := &u.tenure
+// sendObjections writes an objection to each question about the history that this leader holds.
+func (u *Uploader) sendObjections(ctx context.Context, all records) error {
+	t := &u.ownership
 	for _, r := range all {
 		if r.kind != kindQuestion || r.history != t.holds || r.writer == u.id || u.isTaken(all, t.holds) ||
 			all.hasObjection(r.history, r.number, r.writer) {
 			continue
 		}
-		// After the listing. Otherwise a deposed leader would object to its successor.
+		// Confirm after the listing. Otherwise a deposed leader would object to its successor.
 		if !u.confirm(ctx, t.term) {
 			return errNoQuorum
 		}
@@ -109,10 +112,11 @@ func (u *Uploader) object(ctx context.Context, all records) error {
 	return nil
 }
 
-// ask returns nil once the holders of some histories have had time to object. readAt is from before the catalog.
-func (u *Uploader) ask(ctx context.Context, readAt time.Time, about ...*history) (waiting error) {
-	t := &u.tenure
-	for _, h := range about {
+// askHolders writes a question for each history, and returns errWaiting until the holders have had time to object.
+// readAt is a time from before the catalog was read.
+func (u *Uploader) askHolders(ctx context.Context, readAt time.Time, histories ...*history) (waiting error) {
+	t := &u.ownership
+	for _, h := range histories {
 		q, asked := t.asked[h.id]
 		if !asked {
 			r := record{kind: kindQuestion, history: h.id, number: uint64(t.term)}
@@ -121,25 +125,25 @@ func (u *Uploader) ask(ctx context.Context, readAt time.Time, about ...*history)
 			}
 			t.asked[h.id] = question{u.timeline.Now(), h.lastIndex()}
 		}
-		if !asked || readAt.Sub(q.at).Abs() < u.grace() {
+		if !asked || readAt.Sub(q.at).Abs() < u.objectionTimeout() {
 			waiting = errWaiting
 		}
 	}
 	return waiting
 }
 
-// acquire records that this leader writes the history of m, and makes that the current one if it may.
+// acquire records this leader as the holder of m's history, and makes that history the current one if it may.
 func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m header) (conflict, error) {
-	id, t := m.History, &u.tenure
+	id, t := m.History, &u.ownership
 	h, holder := c.find(id), c.records.holder(id)
 	if h != nil && t.holds != id && (u.mayBeForeign(holder) || u.isMoving(holder)) {
-		if err := u.ask(ctx, readAt, h); err != nil {
+		if err := u.askHolders(ctx, readAt, h); err != nil {
 			return conflict{}, err
 		}
 	}
 	others, claims := c.others(id), false
-	if c.isClaimed(id) { // it runs, so no history that has appeared beside it can have replaced it
-		claims = slices.ContainsFunc(others, func(s standing) bool { return !slices.Contains(c.claim.Others, s) })
+	if c.isClaimed(id) { // this cluster is running, so no history that has appeared since can have replaced it
+		claims = slices.ContainsFunc(others, func(s claimEntry) bool { return !slices.Contains(c.claim.Others, s) })
 	} else {
 		var err error
 		if claims, err = u.mayTakeOver(ctx, c, readAt, m, others); err != nil {
@@ -161,9 +165,10 @@ func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m 
 	return found, u.hold(ctx, c.records, id, found.displaced)
 }
 
-// mayTakeOver reports whether the history of m replaces the current one. It then sets the end of that in others.
+// mayTakeOver reports whether m's history replaces the current one. If so, it records the end of the replaced one in
+// others.
 func (u *Uploader) mayTakeOver(
-	ctx context.Context, c *catalog, readAt time.Time, m header, others []standing,
+	ctx context.Context, c *catalog, readAt time.Time, m header, others []claimEntry,
 ) (bool, error) {
 	previous, err := u.previous(ctx, c, m.History)
 	if err != nil {
@@ -173,7 +178,7 @@ func (u *Uploader) mayTakeOver(
 	var running []*history
 	ends := map[string]Point{}
 	for _, h := range previous {
-		if c.records.hasObjection(h.id, uint64(u.tenure.term), u.id) {
+		if c.records.hasObjection(h.id, uint64(u.ownership.term), u.id) {
 			return false, nil
 		}
 		own, err := c.isOwn(ctx, h, &m)
@@ -191,18 +196,18 @@ func (u *Uploader) mayTakeOver(
 		}
 	}
 	//mutant:false archive-takeover-without-asking
-	if err := u.ask(ctx, readAt, running...); err != nil {
+	if err := u.askHolders(ctx, readAt, running...); err != nil {
 		return false, err
 	}
 	for i, s := range others {
 		if end, ok := ends[s.History]; ok {
-			others[i] = standing{History: s.History, End: end}
+			others[i] = claimEntry{History: s.History, End: end}
 		}
 	}
 	return true, nil
 }
 
-// previous returns the histories that have to give way for id to be the current one.
+// previous returns the histories that id must replace to become the current one.
 func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found []*history, err error) {
 	for _, claimed := range c.claimed {
 		found = append(found, c.find(claimed))
@@ -215,20 +220,20 @@ func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found [
 
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
 func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
-	if len(h.fulls) == 0 { // without an intact claim either, nothing is known against it
+	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
 	}
-	end, err := c.end(ctx, h) // the members may all have been replaced since the manifest
+	end, err := c.loadHead(ctx, h) // the members may all have been replaced since the manifest
 	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
-// mayReplace reports whether the new history of m may replace h, if h's holder is gone. A history
-// that has started without doing so is left to an operator: a drill must not take over when production fails.
+// mayReplace reports whether the new history of m may replace h, provided that h's holder is gone. A history that
+// started without replacing h is left to an operator: a drill must not take over when production fails.
 func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m header) (bool, error) {
-	if u.tenure.holds == m.History || m.Last.Index != 0 || len(h.fulls) == 0 || !slices.Contains(m.Replaces, h.id) {
+	if u.ownership.holds == m.History || m.Last.Index != 0 || len(h.fulls) == 0 || !slices.Contains(m.Replaces, h.id) {
 		return false, nil
 	}
-	end, err := c.end(ctx, h)
+	end, err := c.loadHead(ctx, h)
 	if err != nil {
 		return false, err
 	}
@@ -236,24 +241,24 @@ func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m hea
 	if copied && u.continues(candidate{history: h, head: end.Last}) {
 		return true, nil
 	}
-	q, asked := u.tenure.asked[h.id]
-	here, o := u.here, u.options.Origin
+	q, asked := u.ownership.asked[h.id]
+	addresses, o := u.addresses, u.options.Origin
 	switch source := c.find(hexID(o.History)); {
 	case asked && h.lastIndex() > q.last: // 0.3.0 never objects, but it may write
 		return false, nil
 	case copied:
-		return h.isAt(here), nil
-	case !lacks(o, h.id, end.Last.Point):
+		return h.hadAnyOf(addresses), nil
+	case !missesEntries(o, h.id, end.Last.Point):
 		return true, nil
-	case o.Kind == datadir.Recovered: // the operator wanted the newest data, and the archive has newer
+	case o.Kind == datadir.Recovered: // the operator wanted the newest data, but the archive has newer data
 		return false, nil
 	default: // a rollback, unless it is at other addresses
-		return h.isAt(here) || source != nil && source.isAt(here), nil
+		return h.hadAnyOf(addresses) || source != nil && source.hadAnyOf(addresses), nil
 	}
 }
 
-// lacks reports whether a cluster is known to have started without some entries of a history.
-func lacks(o datadir.Origin, history string, end Point) bool {
+// missesEntries reports whether a cluster is known to have started without some entries of a history.
+func missesEntries(o datadir.Origin, history string, end Point) bool {
 	switch {
 	case o.History != 0:
 		return hexID(o.History) != history || o.Index != 0 && o.Index < uint64(end.Index)
@@ -263,7 +268,7 @@ func lacks(o datadir.Origin, history string, end Point) bool {
 	return o.Index != 0 && o.Index < uint64(end.Index)
 }
 
-// conflictIn asks the restore's own planning whether it would take this cluster's history.
+// conflictIn returns a conflict if a restore would not choose this cluster's history, or if a rival is writing.
 func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (conflict, error) {
 	found, err := c.contenders(ctx)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -285,12 +290,12 @@ func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (confl
 	return conflict{}, nil
 }
 
-// lostIn says what a recovered cluster could get back from other histories.
+// lostIn describes the writes that a recovery lost, and that another history still has.
 func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) string {
 	for _, h := range others {
 		if o := u.options.Origin; o.Kind == datadir.Recovered && len(h.fulls) > 0 &&
 			slices.Contains(u.options.Former, h.newest().Cluster) {
-			if end, err := c.end(ctx, h); err == nil && lacks(o, h.id, end.Last.Point) {
+			if end, err := c.loadHead(ctx, h); err == nil && missesEntries(o, h.id, end.Last.Point) {
 				return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end.Last)
 			}
 		}
@@ -298,22 +303,23 @@ func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) st
 	return ""
 }
 
-// hold writes this leader's record if the archive lacks it, and deletes those that it makes obsolete.
+// hold writes this leader's ownership record if the archive does not have it, and deletes the records that it
+// supersedes.
 func (u *Uploader) hold(ctx context.Context, all records, id string, displaced bool) error {
-	r := record{kind: kindWriting, history: id, number: uint64(u.tenure.term)}
+	r := record{kind: kindWriting, history: id, number: uint64(u.ownership.term)}
 	if displaced {
 		r.kind = kindRival
 	}
 	last := all.holder(id)
 	due := displaced && u.since(last.time()) >= rivalRounds*u.options.LogInterval/2
 	if last.kind == r.kind && last.number == r.number && !due {
-		u.tenure.holds = id
+		u.ownership.holds = id
 		return nil
 	}
 	if err := u.write(ctx, r, header{}); err != nil {
 		return err
 	}
-	u.tenure.holds = id
+	u.ownership.holds = id
 	for _, old := range all {
 		obsolete := old.history == id && old.number < r.number || old.writer == u.id && old.history == id ||
 			old.writer == u.id && old.kind == kindQuestion

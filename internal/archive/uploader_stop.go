@@ -17,7 +17,7 @@ func (u *Uploader) isStarting(ctx context.Context) bool {
 	}
 	all, _ := u.archive.listRecords(ctx) // Finish reports an error
 	return u.source.Term() != 0 && slices.ContainsFunc(all, func(r record) bool {
-		return r.kind == kindQuestion && u.since(r.time()) < 2*u.grace() &&
+		return r.kind == kindQuestion && u.since(r.time()) < 2*u.objectionTimeout() &&
 			!all.hasObjection(r.history, r.number, r.writer)
 	})
 }
@@ -28,7 +28,7 @@ var (
 )
 
 // Finish archives what this member has applied, whatever its role. If all members stop at once, the last leader may
-// have no quorum to locate the history, or not be the one that has acknowledged the last write.
+// have no quorum to locate the history, or may not be the one that acknowledged the last write.
 func (u *Uploader) Finish(ctx context.Context) error {
 	u.observeTerm()
 	c, _ := u.snapshot()

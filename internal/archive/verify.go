@@ -19,7 +19,7 @@ func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objec
 		return 0, err
 	}
 	if len(c.all) == 0 {
-		return 0, c.whyEmpty(ctx)
+		return 0, c.explainEmpty(ctx)
 	}
 	count := func() {
 		if objects++; progress != nil {
@@ -40,7 +40,7 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 		return err
 	}
 	var problems []error
-	// check reports whether to continue. What the cluster has pruned since the listing is not corrupt.
+	// check reports whether to continue. An object that the cluster has pruned since the listing is not corrupt.
 	check := func(err error, full *object) bool {
 		if err != nil && !a.isPruned(ctx, full) {
 			problems = append(problems, err)
@@ -72,7 +72,7 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 // checkGap returns an error if segments between two full backups were deleted.
 func (a *Archive) checkGap(ctx context.Context, h *history, full, next *object) error {
 	_, end := chain(h.segments, full.Last.Index)
-	// Without a later segment, the log may still be on its way to the full backup.
+	// Without a later segment, the log upload may not have caught up with the full backup yet.
 	lost := next.Archived > end || slices.ContainsFunc(h.segments, func(s segmentName) bool { return s.first > end })
 	explained := !next.Recorded || next.Reason == reasonFirst || next.Reason == reasonGap || next.Reason == reasonRepair
 	if end >= next.Last.Index || explained || !lost {

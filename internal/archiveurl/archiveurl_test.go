@@ -151,7 +151,8 @@ func TestS3(t *testing.T) {
 	}
 }
 
-// TestS3Responses: only S3's own word makes an archive empty or an object missing, and only some failures are retried.
+// TestS3Responses: only a real S3 response makes an archive empty or an object missing, and only some failures are
+// retried.
 func TestS3Responses(t *testing.T) {
 	setCredentialsFile(t, credentialsFile)
 	const page = "<html><body>Back soon.</body></html>"

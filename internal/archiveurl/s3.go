@@ -110,8 +110,8 @@ func isNoSuchKey(err error) bool { return minio.ToErrorResponse(err).Code == min
 
 func (s *s3Store) url(name string) string { return "s3://" + s.bucket + "/" + s.prefix + name }
 
-// requestError has the kind of a failure, which decides whether package archive retries. It hides the cause: a missing
-// token file must not pass for a missing object.
+// requestError has the kind of a failure, which decides whether package archive retries. It hides the cause, so that a
+// missing token file is not mistaken for a missing object.
 type requestError struct {
 	text string
 	kind error
@@ -151,7 +151,7 @@ func kindOf(r minio.ErrorResponse) error {
 	case status >= 500 && status != http.StatusNotImplemented, status == http.StatusTooManyRequests,
 		status == http.StatusRequestTimeout, status == http.StatusConflict, r.Code == "RequestTimeout":
 		return archive.ErrBusy
-	case r.Code == "BadDigest", r.Code == "IncompleteBody", r.Code == "ExpiredToken": // the next attempt differs
+	case r.Code == "BadDigest", r.Code == "IncompleteBody", r.Code == "ExpiredToken": // a retry may succeed
 	case status >= 400:
 		return fs.ErrPermission
 	}
@@ -161,8 +161,8 @@ func kindOf(r minio.ErrorResponse) error {
 // listingBytesMax is well above a page of 1,000 names.
 const listingBytesMax = 16 << 20
 
-// validating rejects responses that are not S3's, such as a proxy's maintenance page. The client would decode any
-// well-formed document as an empty listing, and take any 404 for a missing object.
+// validating rejects responses that are not from S3, such as a proxy's maintenance page. The client would decode any
+// well-formed document as an empty listing, and treat any 404 as a missing object.
 type validating struct {
 	http.RoundTripper
 	bucket string

@@ -40,7 +40,7 @@ func (p *staticProvider) RetrieveWithCredContext(*credentials.CredContext) (cred
 func (p *staticProvider) Retrieve() (v credentials.Value, err error) {
 	if v = credentialsFrom(os.Getenv); v.AccessKeyID == "" && v.SecretAccessKey == "" {
 		if v, err = readSharedCredentials(); err != nil {
-			// Without %w: fs.ErrNotExist would pass for a missing object.
+			// Without %w: fs.ErrNotExist would be mistaken for a missing object.
 			return v, fmt.Errorf("found no S3 credentials (%v): %s", err, credentialsAdvice)
 		}
 	}

@@ -44,7 +44,7 @@ func (s store) ListVersions(ctx context.Context, prefix, after string) (map[stri
 	return archive.ListVersions(ctx, s.ObjectStore, prefix, after)
 }
 
-// Objects returns what package balsa does not export of an archive.
+// Objects returns the internal form of an archive, for operations that package balsa does not export.
 func Objects(a *balsa.Archive) *archive.Archive { return archive.New(a.Store, a.Encrypt, a.Decrypt) }
 
 // Open returns the archive at file:///path, a plain path, or s3://bucket/prefix?option=value. It reads keys and

@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-// TestArena: pieces of all sizes are kept apart, and are zeroed whatever was written before.
+// TestArena: allocations of all sizes do not overlap, and are zeroed whatever was written before.
 func TestArena(t *testing.T) {
 	a := &Arena{}
 	var pieces [][]byte
-	var rooms []int
+	var reservations []int
 	for i := range 3000 {
-		room := 8 + 32*(i%2)
-		b := a.Reserve(room)
-		if len(b) != room || !bytes.Equal(b, make([]byte, room)) {
-			t.Fatalf("the room of piece %d is %x", i, b)
+		reserved := 8 + 32*(i%2)
+		b := a.Reserve(reserved)
+		if len(b) != reserved || !bytes.Equal(b, make([]byte, reserved)) {
+			t.Fatalf("the reservation of piece %d is %x", i, b)
 		}
 		size := i % 300
 		switch {
@@ -26,8 +26,8 @@ func TestArena(t *testing.T) {
 		default:
 			b = append(b, bytes.Repeat([]byte{byte(i)}, size)...)
 		}
-		pieces, rooms = append(pieces, a.Commit(b)), append(rooms, room)
-		if i%100 != 0 && bytes.Count(b[room:], []byte{byte(i)}) != size {
+		pieces, reservations = append(pieces, a.Commit(b)), append(reservations, reserved)
+		if i%100 != 0 && bytes.Count(b[reserved:], []byte{byte(i)}) != size {
 			t.Fatalf("piece %d is %x", i, b)
 		}
 	}
@@ -35,9 +35,9 @@ func TestArena(t *testing.T) {
 	for i, p := range pieces {
 		was[i] = bytes.Clone(p)
 	}
-	for i, p := range pieces { // no piece reaches into another one
+	for i, p := range pieces { // no piece overlaps another
 		p = append(p, "behind it"...)
-		clear(p[rooms[i]:])
+		clear(p[reservations[i]:])
 		for k := i + 1; k < len(pieces); k++ {
 			if k > i+3 {
 				break

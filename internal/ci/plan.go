@@ -77,8 +77,8 @@ func readSuites(in io.Reader, budget cost) (suites []suite, err error) {
 func (c cost) fits(budget cost) bool { return c.warm <= budget.warm && c.cold <= budget.cold }
 
 // plan fills the budget: first with the suites that the most changed files select, and then with others. The seed
-// orders suites of the same rank. It also gives one suite the turn, or frequent changes would starve it. That suite
-// comes first with rotate, and otherwise second.
+// orders suites of the same rank. It also picks one suite to prioritize, or frequent changes would starve some. That
+// suite comes first with rotate, and otherwise second.
 func plan(suites []suite, seed uint64, budget cost, changed []string, rotate bool) (decisions []decision) {
 	files := map[string][]string{}
 	for _, s := range suites {
@@ -86,9 +86,9 @@ func plan(suites []suite, seed uint64, budget cost, changed []string, rotate boo
 	}
 	suites = slices.Clone(suites)
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(suites), func(i, j int) { suites[i], suites[j] = suites[j], suites[i] })
-	turn := suites[0].name
+	prioritized := suites[0].name
 	slices.SortStableFunc(suites, func(a, b suite) int { return cmp.Compare(len(files[b.name]), len(files[a.name])) })
-	if i := slices.IndexFunc(suites, func(s suite) bool { return s.name == turn }); i > 0 {
+	if i := slices.IndexFunc(suites, func(s suite) bool { return s.name == prioritized }); i > 0 {
 		s, to := suites[i], 1
 		if rotate {
 			to = 0

@@ -21,7 +21,7 @@ type event struct {
 	Elapsed                       float64
 }
 
-// reporter prints what go test prints without -v. It holds a test's output back until the test has failed.
+// reporter prints what go test prints without -v. It buffers a test's output, and prints it only if the test fails.
 type reporter struct {
 	out, times io.Writer
 	repeat     func(pkg, test string) string
@@ -70,15 +70,15 @@ func (r *reporter) handle(e event) {
 		output[test] = append(output[test], "") // a test that hangs may print nothing
 	case "pass", "fail", "skip":
 		if test == "" {
-			r.endPackage(e, output)
+			r.finishPackage(e, output)
 		} else if !isSubtest {
-			r.endTest(e, output[test])
+			r.finishTest(e, output[test])
 			delete(output, test)
 		}
 	}
 }
 
-func (r *reporter) endTest(e event, output []string) {
+func (r *reporter) finishTest(e event, output []string) {
 	fmt.Fprintf(r.times, "%.1f %s %s.%s\n", e.Elapsed, e.Action, strings.TrimPrefix(e.Package, module+"/"), e.Test)
 	switch e.Action {
 	case "pass":
@@ -89,8 +89,8 @@ func (r *reporter) endTest(e event, output []string) {
 	}
 }
 
-// endPackage also prints the tests that have not finished. After a timeout or a crash they have the stack traces.
-func (r *reporter) endPackage(e event, output map[string][]string) {
+// finishPackage also prints the tests that have not finished. After a timeout or a crash they have the stack traces.
+func (r *reporter) finishPackage(e event, output map[string][]string) {
 	if e.Action == "skip" {
 		return // it has no tests
 	}

@@ -53,6 +53,6 @@ func TestTrace(t *testing.T) {
 		return nil
 	})
 	if err != nil || len(h.Servers) != 3 || len(flying) > 0 || now == 0 {
-		t.Errorf("%+v until %v, with %v on their way: %v", h, now, flying, err)
+		t.Errorf("%+v until %v, with %v in flight: %v", h, now, flying, err)
 	}
 }

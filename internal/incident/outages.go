@@ -8,11 +8,11 @@ import (
 	"github.com/balsa-raft/balsa/recording"
 )
 
-// outageOver is how long after the last failed attempt an outage counts as over. Followers send each other nothing, so
-// no message may show it.
-const outageOver = 10 * time.Second
+// outageTimeout is how long after the last failed attempt an outage counts as over. Followers send each other nothing,
+// so there may be no message that shows its end.
+const outageTimeout = 10 * time.Second
 
-// Outages knows which members cannot be reached. The core is notified at each attempt, and operators only once.
+// Outages tracks which members are unreachable. The core is notified at each attempt, but operators only once.
 type Outages []outage
 
 type outage struct {
@@ -20,11 +20,11 @@ type outage struct {
 	last time.Time
 }
 
-// Repeats takes each step in, and reports whether it only says that an outage goes on.
+// Repeats must be called with each step. It reports whether the step only repeats a known outage.
 func (all *Outages) Repeats(s recording.Step) bool {
 	switch in := s.Input.(type) {
 	case recording.Tick:
-		*all = slices.DeleteFunc(*all, func(o outage) bool { return s.Time.Sub(o.last) > outageOver })
+		*all = slices.DeleteFunc(*all, func(o outage) bool { return s.Time.Sub(o.last) > outageTimeout })
 	case recording.Receive:
 		*all = slices.DeleteFunc(*all, func(o outage) bool { return o.peer == in.From })
 	case recording.Unreachable:

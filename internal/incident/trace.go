@@ -15,31 +15,31 @@ import (
 )
 
 const (
-	// linesMax keeps a trace below what the playground holds.
+	// linesMax keeps a trace within the playground's limit.
 	linesMax = 90_000
-	// flight is how long a message is shown on its way. Real ones are too quick to be seen. So the time of a trace
-	// falls behind while it waits for a response, and catches up afterwards.
-	flight = 25 * time.Millisecond
-	// routine is how often the usual work is shown: of each kind of message on each link, and of the log's growth.
-	routine = 90 * time.Millisecond
+	// flightTime is how long a message is shown in flight. Real latencies are too short to see. So trace time runs
+	// ahead of real time while it waits for a response, and real time catches up afterwards.
+	flightTime = 25 * time.Millisecond
+	// routineInterval is how often routine activity is shown: each kind of message on each link, and the log's growth.
+	routineInterval = 90 * time.Millisecond
 )
 
-// Trace makes a trace of steps, as the playground opens it. Members are numbered from 1 on, and the recorded one is the
-// first. The zero value is empty.
+// Trace builds a playground trace from steps. Members are numbered from 1, and the recorded member is the first. The
+// zero value is empty.
 type Trace struct {
-	First, Last uint64 // the steps that it has
+	First, Last uint64 // the numbers of its first and last step
 
 	ids     []raft.NodeID
 	members []raft.NodeID // at the start
 	lines   []record.TraceLine
 	outages Outages
 
-	began     time.Time
-	real, now time.Duration // since then: on the member, and in the trace
-	shown     map[topic]time.Duration
-	asked     map[topic]time.Duration       // when a request arrives whose response is not shown yet
-	told      map[raft.NodeID]time.Duration // when a member has a vote or the like: it acts after that
-	status    string                        // as it was shown last
+	start          time.Time
+	real, now      time.Duration // time since start: on the member, and in the trace
+	shown          map[topic]time.Duration
+	requestArrival map[topic]time.Duration       // arrival time of each request whose response is not shown yet
+	lastArrival    map[raft.NodeID]time.Duration // arrival of a member's last non-routine message; it acts after that
+	status         string                        // the last status shown
 
 	ticks, electionTicks int
 }
@@ -52,15 +52,15 @@ type topic struct {
 
 const self raft.NodeID = 1
 
-// Add takes in the step that p has just taken, unless the trace is full.
+// Add adds the step that p has just replayed, unless the trace is full.
 func (t *Trace) Add(p *recording.Replay, s recording.Step) {
 	if len(t.lines) >= linesMax {
 		return
 	}
 	if t.lines == nil {
-		t.begin(p, s)
+		t.initialize(p, s)
 	}
-	t.Last, t.real = s.Number, s.Time.Sub(t.began)
+	t.Last, t.real = s.Number, s.Time.Sub(t.start)
 	t.now = max(t.now, t.real)
 	down := len(t.outages)
 	news := !t.outages.Repeats(s) && IsNews(s)
@@ -97,10 +97,10 @@ func (t *Trace) Add(p *recording.Replay, s recording.Step) {
 	}
 }
 
-func (t *Trace) begin(p *recording.Replay, s recording.Step) {
-	t.First, t.began, t.electionTicks, t.ids = s.Number, s.Time, p.ElectionTicks(), []raft.NodeID{s.Status.ID}
-	t.shown, t.asked, t.members = map[topic]time.Duration{}, map[topic]time.Duration{}, []raft.NodeID{}
-	t.told = map[raft.NodeID]time.Duration{}
+func (t *Trace) initialize(p *recording.Replay, s recording.Step) {
+	t.First, t.start, t.electionTicks, t.ids = s.Number, s.Time, p.ElectionTicks(), []raft.NodeID{s.Status.ID}
+	t.shown, t.requestArrival, t.members = map[topic]time.Duration{}, map[topic]time.Duration{}, []raft.NodeID{}
+	t.lastArrival = map[raft.NodeID]time.Duration{}
 	for _, m := range s.Status.Configuration.Members {
 		t.members = append(t.members, t.number(m.ID))
 	}
@@ -130,7 +130,7 @@ func (t *Trace) Bytes() []byte {
 		Timeout  time.Duration `json:"timeout"`
 	}{
 		TraceHeader: record.TraceHeader{Format: "balsa-trace", Version: record.TraceVersion, Members: t.members},
-		Recorded:    self, Began: t.began.UTC().Format("2006-01-02 15:04:05.000 MST"),
+		Recorded:    self, Began: t.start.UTC().Format("2006-01-02 15:04:05.000 MST"),
 		Timeout: t.real / time.Duration(max(t.ticks, 1)) * time.Duration(t.electionTicks),
 	}
 	for i, id := range t.ids {
@@ -159,42 +159,42 @@ func (t *Trace) number(id raft.NodeID) raft.NodeID {
 }
 
 func (t *Trace) isDue(of topic) bool {
-	if last, ok := t.shown[of]; ok && (t.real < last+routine || t.real < t.now-routine) {
+	if last, ok := t.shown[of]; ok && (t.real < last+routineInterval || t.real < t.now-routineInterval) {
 		return false
 	}
 	t.shown[of] = t.real
 	return true
 }
 
-// message shows a message. Of the usual ones it shows a request now and then, and the next response.
+// message adds a message to the trace. Of routine messages, it shows only an occasional request and its response.
 func (t *Trace) message(from, to raft.NodeID, m raft.Message) {
 	if from == 0 || to == 0 {
 		return
 	}
 	id := uint64(len(t.lines))
 	send := record.SendLine(from, to, id, m)
-	what, isAnswer := strings.CutSuffix(strings.TrimSuffix(send.What, "Proposals"), "Reply")
+	what, isResponse := strings.CutSuffix(strings.TrimSuffix(send.What, "Proposals"), "Reply")
 	if send.At = t.now; to == self {
-		send.At = max(t.told[from], t.now-flight)
+		send.At = max(t.lastArrival[from], t.now-flightTime)
 	}
-	if isAnswer {
-		arrived, asked := t.asked[topic{what, to, from}]
-		if isRoutine(m) && !asked {
+	if isResponse {
+		arrived, requested := t.requestArrival[topic{what, to, from}]
+		if isRoutine(m) && !requested {
 			return
 		}
-		delete(t.asked, topic{what, to, from})
+		delete(t.requestArrival, topic{what, to, from})
 		send.At = max(send.At, arrived)
 	} else {
 		if isRoutine(m) && !t.isDue(topic{what, from, to}) {
 			return
 		}
-		t.asked[topic{what, from, to}] = send.At + flight
+		t.requestArrival[topic{what, from, to}] = send.At + flightTime
 	}
-	until := send.At + flight
+	until := send.At + flightTime
 	if to == self {
 		t.now = until
 	} else if !isRoutine(m) {
-		t.told[to] = until
+		t.lastArrival[to] = until
 	}
 	t.lines = append(t.lines, send,
 		record.TraceLine{At: send.At, Kind: record.TraceWay, Node: from, To: to, ID: id, Until: until},

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/recording"
 )
 
-// IsNews reports whether more has happened in a step than the usual work of writes, reads and heartbeats.
+// IsNews reports whether a step is notable: it has more than routine writes, reads and heartbeats.
 func IsNews(s recording.Step) bool {
 	switch s.Input.(type) {
 	case nil, recording.Unreachable, recording.ChangeMembers, recording.TransferLeadership, recording.Slept:
@@ -20,7 +20,7 @@ func IsNews(s recording.Step) bool {
 	return s.Panicked || s.Effects != nil && len(s.Effects.Events) > 0
 }
 
-// Given says what the member was given in a step. It is empty for the clock, and for the call that collects decisions.
+// Given describes a step's input. It is empty for a clock reading, and for the call that collects the effects.
 func Given(s recording.Step) string {
 	switch in := s.Input.(type) {
 	case nil:
@@ -84,7 +84,7 @@ func Given(s recording.Step) string {
 	return fmt.Sprintf("It receives %T.", s.Input)
 }
 
-// State says what a member is.
+// State describes a member's role, term and log.
 func State(s raft.Status) string {
 	is := "is a " + s.Role.String()
 	if s.Role == raft.Leader {
@@ -96,7 +96,7 @@ func State(s raft.Status) string {
 		s.ID, is, s.Term, s.LastIndex, s.CommitIndex)
 }
 
-// Decided says what the member has made of an input. committed is how far its log was committed before.
+// Decided describes a step's effects. committed is the commit index before the step.
 func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if o.Panicked {

@@ -1,4 +1,4 @@
-// Package latency counts how long many operations took, for "balsa bench" and for module bench.
+// Package latency is a latency histogram, for "balsa bench" and for module bench.
 package latency
 
 import (
@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// A bucket is at most 1/128 as wide as its durations are long. So millions of durations take no more memory than a
-// few, and a quantile is at most 1/128 above the exact one.
+// A bucket's width is at most 1/128 of its durations. So memory is constant, and a quantile is at most 1/128 above the
+// exact one.
 const (
 	octaveBits = 7
 	octave     = 1 << octaveBits
-	octavesMax = 44 - octaveBits // 2^44 ns are hours
+	octavesMax = 44 - octaveBits // 2^44 ns is almost five hours
 )
 
 // Histogram counts durations in buckets. The zero value is empty and ready to use. It is not safe for concurrent
@@ -23,7 +23,7 @@ type Histogram struct {
 	max     time.Duration
 }
 
-// Add counts a duration.
+// Add records a duration.
 func (h *Histogram) Add(d time.Duration) {
 	d = max(d, 0)
 	h.buckets[bucketOf(d)]++
@@ -32,7 +32,7 @@ func (h *Histogram) Add(d time.Duration) {
 	h.max = max(h.max, d)
 }
 
-// Merge adds all that o has counted.
+// Merge adds the durations that o has recorded.
 func (h *Histogram) Merge(o *Histogram) {
 	for i, n := range o.buckets {
 		h.buckets[i] += n
@@ -51,7 +51,7 @@ func (h *Histogram) Max() time.Duration { return h.max }
 // Mean returns the average duration; zero if there are none.
 func (h *Histogram) Mean() time.Duration { return h.sum / time.Duration(max(h.n, 1)) }
 
-// Quantile returns the duration that the share q of all does not exceed; zero if there are none.
+// Quantile returns the q-quantile of the durations; zero if there are none.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	left := int64(q * float64(h.n))
 	for i, n := range h.buckets {
@@ -63,8 +63,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	return h.max
 }
 
-// bucketOf returns the bucket of a duration. The first 256 ns have a bucket each. From there on, each time the
-// durations double, there are 128 buckets more.
+// bucketOf returns a duration's bucket. Each of the first 256 ns has its own bucket. After that, each power of two has
+// 128 buckets.
 func bucketOf(d time.Duration) int {
 	above := max(0, bits.Len64(uint64(d))-octaveBits-1)
 	return min(above*octave+int(d>>above), octavesMax*octave-1)
@@ -76,13 +76,13 @@ func bucketEnd(i int) time.Duration {
 	return time.Duration(i-above*octave+1)<<above - 1
 }
 
-// Row is a line of a table of durations: Count of them took at most UpTo, and longer than UpTo of the row before.
+// Row is a row of a latency table: Count durations were at most UpTo, and above the previous row's UpTo.
 type Row struct {
 	UpTo  time.Duration
 	Count int64
 }
 
-// rowEnds are the ends of the rows: 1, 2 and 5 times the powers of ten.
+// rowEnds are the upper bounds of the rows: 1, 2 and 5 times the powers of ten.
 var rowEnds = func() (ends []time.Duration) {
 	for power := 10 * time.Microsecond; power <= 10_000*time.Second; power *= 10 {
 		ends = append(ends, power, 2*power, 5*power)
@@ -90,7 +90,7 @@ var rowEnds = func() (ends []time.Duration) {
 	return ends
 }()
 
-// Rows returns the table from the first row that is not empty to the last.
+// Rows returns the rows from the first non-empty one to the last.
 func (h *Histogram) Rows() (rows []Row) {
 	bucket := 0
 	for _, end := range rowEnds {

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// Accounts that hold at most smallBytes may together overdraw the budget by a quarter, and by overdraftMin at least.
-// Otherwise a few large calls would starve all small ones, among them the deletes that free memory.
+// Accounts that hold at most smallBytes may together overdraw the budget by a quarter, or by overdraftMin if that is
+// more. Otherwise a few large calls would starve all small ones, including the deletes that free memory.
 const (
 	smallBytes   = 96 << 10
 	overdraftMin = 8 << 20
 )
 
-// ErrClosed is returned by a charge after Close. The call has ended, so nobody needs the memory.
+// ErrClosed is returned by a charge after Close. The call has finished, so the memory is not needed.
 var ErrClosed = errors.New("memory: the call has ended")
 
 // Account is the memory that one call holds. It is safe for concurrent use. A nil Account has no limit.
@@ -21,7 +21,7 @@ type Account struct {
 	budget *Budget
 
 	mu        sync.Mutex
-	taken     int64 // from the budget
+	taken     int64 // bytes taken from the budget
 	used      int64 // at most taken; the difference is reserved for later charges
 	overdraft int64 // the part of taken that counts in Budget.overdraft
 	closed    bool
@@ -30,7 +30,7 @@ type Account struct {
 // Open binds a zero account to its budget. The caller must call Close.
 func (a *Account) Open(b *Budget) { a.budget = b }
 
-// Close returns all that the account holds. It may be called again.
+// Close releases all that the account holds. It is idempotent.
 func (a *Account) Close() {
 	if a == nil {
 		return
@@ -76,17 +76,17 @@ func (a *Account) cover(bytes int64) error {
 		return nil
 	}
 	if more := need - a.taken; !a.budget.Take(more) && (need > smallBytes || !a.overdraw(more)) {
-		room := a.budget.Room()
+		capacity := a.budget.Room()
 		if need <= smallBytes {
-			room += overdraftMax(room)
+			capacity += overdraftMax(capacity)
 		}
-		return &Error{Need: need, Free: max(0, room-a.budget.Held()+a.taken), Room: room}
+		return &Error{Need: need, Free: max(0, capacity-a.budget.Held()+a.taken), Room: capacity}
 	}
 	a.taken = need
 	return nil
 }
 
-func overdraftMax(room int64) int64 { return max(room/4, overdraftMin) }
+func overdraftMax(capacity int64) int64 { return max(capacity/4, overdraftMin) }
 
 func (a *Account) overdraw(bytes int64) bool {
 	if a.budget.overdraft.Add(bytes) > overdraftMax(a.budget.Room()) {
@@ -99,8 +99,8 @@ func (a *Account) overdraw(bytes int64) bool {
 	return true
 }
 
-// Reserve makes sure that later charges of bytes in all succeed. It waits up to Wait for other calls to release
-// memory, but not for more than the budget's capacity.
+// Reserve guarantees that later charges totaling bytes succeed. It waits up to Wait for other calls to release memory,
+// but fails at once if the account would exceed the budget's capacity.
 func (a *Account) Reserve(ctx context.Context, bytes int64) error {
 	if a == nil {
 		return nil
@@ -117,7 +117,7 @@ func (a *Account) Await(ctx context.Context, bytes int64) error {
 	return Await(ctx, func() error { return a.Take(bytes) })
 }
 
-// Give returns charged bytes to the budget before the call ends.
+// Give releases charged bytes to the budget before the call finishes.
 func (a *Account) Give(bytes int64) {
 	if a == nil {
 		return
@@ -154,7 +154,7 @@ func (a *Account) Keep(bytes int64) {
 	}
 }
 
-// Used is how many bytes are charged.
+// Used returns the number of bytes charged.
 func (a *Account) Used() int64 {
 	if a == nil {
 		return 0
@@ -164,7 +164,7 @@ func (a *Account) Used() int64 {
 	return a.used
 }
 
-// Key is the key under which a context has its *Account.
+// Key is the context key of the *Account.
 type Key struct{}
 
 // With returns a context that has the account.

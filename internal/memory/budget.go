@@ -1,8 +1,8 @@
 // Package memory accounts for the memory that a server's calls hold.
 //
-// A process has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or
-// to stored data charges the call's account first, where it allocates. So no table of request types has
-// to foresee what a request costs. The owner of an account closes it, which returns everything that was charged.
+// A process has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or to
+// stored data charges the call's account first, at the allocation site. So no table has to predict the cost of each
+// request type. The owner of an account closes it, which releases everything that was charged.
 package memory
 
 import (
@@ -26,7 +26,7 @@ const (
 type Budget struct {
 	held      atomic.Int64
 	allocated atomic.Int64 // the part of held that is certain to be on the heap already
-	room      atomic.Int64
+	capacity  atomic.Int64
 	overdraft atomic.Int64 // the part of held that small accounts have taken beyond the capacity
 	shortages atomic.Int64 // charges that failed only because of what others held
 
@@ -34,23 +34,23 @@ type Budget struct {
 }
 
 // SetRoom sets the capacity in bytes. It may be less than what is held.
-func (b *Budget) SetRoom(bytes int64) { b.room.Store(bytes) }
+func (b *Budget) SetRoom(bytes int64) { b.capacity.Store(bytes) }
 
-// Room is the capacity in bytes.
-func (b *Budget) Room() int64 { return b.room.Load() }
+// Room returns the capacity in bytes.
+func (b *Budget) Room() int64 { return b.capacity.Load() }
 
-// Held is how many bytes are taken.
+// Held returns the number of bytes acquired.
 func (b *Budget) Held() int64 { return b.held.Load() }
 
-// Take takes bytes if they are free. The caller returns them with Give.
+// Take acquires bytes if they are free. The caller releases them with Give.
 func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, b.Room()) }
 
 // TakeWithin is Take with another capacity.
-func (b *Budget) TakeWithin(bytes, room int64) bool {
+func (b *Budget) TakeWithin(bytes, capacity int64) bool {
 	for {
 		held := b.held.Load()
-		if bytes > room-held {
-			if bytes <= room {
+		if bytes > capacity-held {
+			if bytes <= capacity {
 				b.shortages.Add(1)
 			}
 			return false
@@ -61,10 +61,10 @@ func (b *Budget) TakeWithin(bytes, room int64) bool {
 	}
 }
 
-// Force takes bytes even if they are not free. It is for memory that is allocated already.
+// Force acquires bytes even if they are not free. It is for memory that is already allocated.
 func (b *Budget) Force(bytes int64) { b.held.Add(bytes) }
 
-// Give returns bytes that were taken.
+// Give releases acquired bytes.
 func (b *Budget) Give(bytes int64) { b.held.Add(-bytes) }
 
 // MarkAllocated records that held bytes are on the heap, or with a negative number that they no longer are. A
@@ -74,15 +74,15 @@ func (b *Budget) MarkAllocated(bytes int64) { b.allocated.Add(bytes) }
 // Allocated is the sum of MarkAllocated.
 func (b *Budget) Allocated() int64 { return b.allocated.Load() }
 
-// Await calls charge until it succeeds or fails for good, for up to Wait. It returns the last error of charge.
+// Await calls charge until it succeeds or fails permanently, for up to Wait. It returns the last error of charge.
 func Await(ctx context.Context, charge func() error) error {
 	err := charge()
 	if !Temporary(err) {
 		return err
 	}
-	began, timer := time.Now(), time.NewTimer(Retry)
+	start, timer := time.Now(), time.NewTimer(Retry)
 	defer timer.Stop()
-	for pause := Retry; Temporary(err) && time.Since(began) < Wait; timer.Reset(pause) {
+	for pause := Retry; Temporary(err) && time.Since(start) < Wait; timer.Reset(pause) {
 		select {
 		case <-timer.C:
 			err, pause = charge(), min(2*pause, retryMax)
@@ -93,7 +93,7 @@ func Await(ctx context.Context, charge func() error) error {
 	return err
 }
 
-// Temporary reports whether err is that of a charge that can succeed once other calls have ended.
+// Temporary reports whether err is from a charge that can succeed once other calls have finished.
 func Temporary(err error) bool {
 	short, ok := err.(*Error)
 	return ok && short.Temporary()
@@ -101,12 +101,12 @@ func Temporary(err error) bool {
 
 // Error reports a charge that did not fit. All numbers are bytes.
 type Error struct {
-	Need int64 // what the call would have held in all
+	Need int64 // the total that the call would have held
 	Free int64 // what other calls left for it
 	Room int64 // the capacity of the budget
 }
 
-// Temporary reports whether the charge can succeed once other calls have ended.
+// Temporary reports whether the charge can succeed once other calls have finished.
 func (e *Error) Temporary() bool { return e.Need <= e.Room }
 
 func (e *Error) Error() string {

@@ -9,19 +9,19 @@ import (
 const (
 	// StalledBytesMin is how much a connection may hold for a client that has stalled.
 	StalledBytesMin = 64 << 10
-	// A client has to move progressBytesMin in each period, and one part in progressShare of what it holds. Otherwise
-	// it could hold megabytes for hours with a few bytes now and then.
+	// In each period, a client must transfer at least progressBytesMin, and 1/progressShare of what it holds. Otherwise
+	// it could hold megabytes for hours by trickling a few bytes.
 	progressBytesMin, progressShare = 1 << 10, 256
 )
 
-// Stalled reports whether a client that holds so many bytes has moved too few since the previous EvictIfStalled.
+// Stalled reports whether a client that holds held bytes has transferred too few since the previous EvictIfStalled.
 func Stalled(held, moved int64) bool { return moved < max(progressBytesMin, held/progressShare) }
 
 // Holder holds memory for as long as a client takes to send or to read. Without eviction, a client that stops in the
 // middle of a few large messages would keep all others from sending any.
 type Holder interface {
-	// EvictIfStalled closes the connection if memory waits for a client that has made no progress since the previous
-	// call. It returns the address of that client, or nothing.
+	// EvictIfStalled closes the connection if it holds memory for a client that has made no progress since the previous
+	// call. It returns the address of that client, or "".
 	EvictIfStalled() (address string)
 }
 
@@ -48,8 +48,8 @@ func (b *Budget) Unregister(h Holder) {
 	delete(b.holders.all, h)
 }
 
-// EvictStalled evicts the holders that have stalled, but only if a call has lacked memory since the previous
-// EvictStalled: a slow client that harms nobody stays. It returns the addresses of the evicted clients.
+// EvictStalled evicts the holders that have stalled, but only if a call has run out of memory since the previous
+// EvictStalled: a slow client that harms no other call stays. It returns the addresses of the evicted clients.
 func (b *Budget) EvictStalled() (addresses []string) {
 	b.holders.mu.Lock()
 	var all []Holder

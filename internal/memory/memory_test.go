@@ -13,8 +13,8 @@ func open(b *Budget) *Account {
 	return a
 }
 
-// TestAccounts: whatever accounts do, the budget holds the sum of what they have taken, charges never pass the capacity
-// and the overdraft, and closing the accounts returns everything.
+// TestAccounts: whatever accounts do, the budget holds the sum of what they have acquired, charges never exceed the
+// capacity plus the overdraft, and closing the accounts releases everything.
 func TestAccounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, forced := &Budget{}, false
@@ -57,7 +57,7 @@ func TestAccounts(t *testing.T) {
 	})
 }
 
-// TestOverdraft: small calls go on while large ones hold more than there is, but not any number of them.
+// TestOverdraft: a bounded number of small calls proceed while large ones hold more than the capacity.
 func TestOverdraft(t *testing.T) {
 	b := &Budget{}
 	b.SetRoom(1 << 20)
@@ -91,7 +91,7 @@ type stalled string
 
 func (s stalled) EvictIfStalled() string { return string(s) }
 
-// TestEvictsOnlyInShortage: a stalled client stays until another call has lacked memory that it might hold.
+// TestEvictsOnlyInShortage: a stalled client stays until another call fails to get memory that it might hold.
 func TestEvictsOnlyInShortage(t *testing.T) {
 	b := &Budget{}
 	b.SetRoom(100)

@@ -1,8 +1,8 @@
 // Package must holds the assertions that stay on in production.
 //
-// An assertion states what the program itself guarantees, so it fails only if Balsa has a bug. Then the process
-// must not go on: a consensus core that has lost an invariant can only make things worse. What comes from outside
-// (a peer, a file, a client) is never asserted. It is checked, and rejected with an error.
+// An assertion states what the program itself guarantees, so it fails only if Balsa has a bug. The process must then
+// stop: a consensus core with a broken invariant can only make things worse. External input (from a peer, a file or a
+// client) is never asserted. It is validated, and rejected with an error.
 package must
 
 import "fmt"

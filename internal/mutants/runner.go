@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// runTimeout ends a run that hangs. Such a run neither kills nor clears a mutant, so the speed of the machine
-	// cannot turn one verdict into the other.
+	// runTimeout stops a run that hangs. Such a run neither kills nor clears a mutant, so the host's speed cannot
+	// change the verdict.
 	runTimeout = 2 * time.Minute
 	// fallbackSeeds is how many simulator seeds a mutant faces after it has survived the tests.
 	fallbackSeeds = 200
@@ -66,7 +66,7 @@ func (r *runner) close() {
 }
 
 // kill returns the first candidate that passes without the mutant and fails with it. It must fail twice, or a flaky
-// test could pass for a killer.
+// test could be mistaken for a killer.
 func (r *runner) kill(m *mutant, candidates iter.Seq[test]) (test, error) {
 	verdict := errSurvived
 	for t := range candidates {

@@ -41,8 +41,8 @@ func (r Release) buildKey(t testing.TB, pkg string) string {
 	return fmt.Sprintf("%x", hash.Sum(nil)[:12])
 }
 
-// cached returns the path of a file in the user's cache directory. If it is missing, one of all concurrent callers, in
-// any process, creates it at the path that it passes to create.
+// cached returns the path of a file in the user's cache directory. If it is missing, exactly one of the concurrent
+// callers, across processes, calls create with a path to write it to.
 func cached(t testing.TB, key, name string, create func(path string)) string {
 	t.Helper()
 	root, err := os.UserCacheDir()
@@ -67,7 +67,7 @@ func cached(t testing.TB, key, name string, create func(path string)) string {
 		return path
 	}
 	partial := path + ".new"
-	os.Remove(partial) // go build may take the output of an interrupted build for up to date
+	os.Remove(partial) // go build may treat the output of an interrupted build as up to date
 	create(partial)
 	if err := os.Rename(partial, path); err != nil {
 		t.Fatal(err)

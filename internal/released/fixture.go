@@ -32,7 +32,7 @@ type Fixture struct {
 	Flags map[string]string `json:",omitempty"`
 	// Keys are the writes that were acknowledged.
 	Keys map[string]string `json:",omitempty"`
-	// Starts are alternatives: each begins with the files as they were recorded.
+	// Starts are alternatives: each runs on a fresh copy of the recorded files.
 	Starts []Start `json:",omitempty"`
 
 	packed string // the path in files

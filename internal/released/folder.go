@@ -18,7 +18,7 @@ import (
 // directory is the preallocated space of its WAL, which would take longer to unpack than the test takes to run.
 const sizeRecord = "BALSA.size"
 
-// Folder unpacks a folder that the release has left, and returns its path.
+// Folder unpacks a directory that was recorded from the release, and returns its path.
 func (r Release) Folder(t testing.TB, name string) string {
 	t.Helper()
 	packed, err := files.ReadFile(path.Join("testdata", r.Name, name+".tar.gz"))
@@ -28,7 +28,7 @@ func (r Release) Folder(t testing.TB, name string) string {
 	return Unpack(t, packed)
 }
 
-// Unpack unpacks a tar archive that gzip has compressed, and returns its folder.
+// Unpack unpacks a gzipped tar archive, and returns its directory.
 func Unpack(t testing.TB, packed []byte) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -47,7 +47,7 @@ func unpackInto(t testing.TB, packed []byte, dir string) {
 	}
 }
 
-// unpack writes the files and folders of a tar archive into dir.
+// unpack extracts a tar archive into dir.
 func unpack(archive io.Reader, dir string) error {
 	for files := tar.NewReader(archive); ; {
 		h, err := files.Next()
@@ -82,7 +82,7 @@ func unpackFile(r io.Reader, name string, h *tar.Header) error {
 	return errors.Join(err, f.Close())
 }
 
-// RecordFolder packs a folder that the release leaves, without its sockets.
+// RecordFolder records a directory for the release, without its sockets.
 func RecordFolder(t testing.TB, name, dir string) {
 	t.Helper()
 	var packed bytes.Buffer

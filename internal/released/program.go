@@ -35,7 +35,7 @@ func (p Program) Run(t testing.TB, args string) {
 	}
 }
 
-// AwaitReady waits until the member with that name passes /readyz, or its process has exited. It returns which.
+// AwaitReady waits until the named member passes /readyz, or its process exits. It reports whether it is ready.
 func (p Program) AwaitReady(t testing.TB, name string, c *proctest.Process) (ready bool) {
 	t.Helper()
 	proctest.Await(t, name+" to be ready or to exit", func() bool {

@@ -1,10 +1,10 @@
-// Package released gives tests what the releases of Balsa have left behind. This is their data folders, with a
-// list of what is in them; the commands, flags and routes that they had; and their source. Tests compare today's
-// code with it, so that an upgrade loses nothing.
+// Package released gives tests the recorded artifacts of Balsa's releases: their data directories, with a list of the
+// contents; their commands, flags and routes; and their source. Tests compare the current code with them, so that an
+// upgrade loses nothing.
 //
-// Each release has a folder in testdata with its name, which never changes. releases.txt lists the releases. The
-// script "add" records a new one: it runs the same tests in the source of that release, where they write what they
-// read otherwise (see Recording). It also runs package recorder, which makes the release write each Fixture.
+// Each release has a directory in testdata with its name, which never changes. releases.txt lists the releases. The
+// script "add" records a new one: it runs the same tests in that release's source, where they write the files that they
+// otherwise read (see Recording). It also runs package recorder, which makes the release write each Fixture.
 package released
 
 import (
@@ -21,10 +21,10 @@ import (
 //go:embed testdata
 var files embed.FS
 
-// Release is a version that users have.
+// Release is a published version.
 type Release struct {
 	Name   string
-	Commit string // of its source
+	Commit string // the commit of its source
 }
 
 // All returns the releases, the newest last.
@@ -37,7 +37,7 @@ func All(t testing.TB) (all []Release) {
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(line)
 		if len(fields) != 2 {
-			t.Fatalf("testdata/releases.txt: %q is no name and commit", line)
+			t.Fatalf("testdata/releases.txt: %q is not a name and a commit", line)
 		}
 		all = append(all, Release{Name: fields[0], Commit: fields[1]})
 	}
@@ -71,7 +71,7 @@ func Named(t testing.TB, name string) Release {
 	return Since(t, name)[0]
 }
 
-// Text returns the text of that name that the release has left.
+// Text returns the named text that was recorded from the release.
 func (r Release) Text(t testing.TB, name string) string {
 	t.Helper()
 	b, err := files.ReadFile(path.Join("testdata", r.Name, name))
@@ -81,11 +81,11 @@ func (r Release) Text(t testing.TB, name string) string {
 	return string(b)
 }
 
-// Recording returns the folder into which tests write what they check otherwise. It is empty unless a release is
-// being added, and this is its source.
+// Recording returns the directory into which tests write what they otherwise check. It is empty unless the tests run in
+// the source of a release that is being added.
 func Recording() string { return os.Getenv("RELEASED_RECORD") }
 
-// Record writes a text that the release leaves.
+// Record records a text for the release.
 func Record(t testing.TB, name, text string) {
 	t.Helper()
 	file := filepath.Join(Recording(), name)
@@ -94,7 +94,7 @@ func Record(t testing.TB, name, text string) {
 	}
 }
 
-// Hold checks that today still has each line that a release has left in the text name. New lines may be added.
+// Hold checks that today still has each line of the named text of every release. New lines may be added.
 func Hold(t testing.TB, name string, today []string) {
 	t.Helper()
 	if Recording() != "" {
@@ -104,7 +104,7 @@ func Hold(t testing.TB, name string, today []string) {
 	for _, r := range All(t) {
 		for line := range strings.Lines(r.Text(t, name)) {
 			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(today, line) {
-				t.Errorf("%s had, and users rely on it: %s", r.Name, line)
+				t.Errorf("release %s had this, and users rely on it: %s", r.Name, line)
 			}
 		}
 	}

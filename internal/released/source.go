@@ -13,9 +13,8 @@ import (
 	"testing"
 )
 
-// source returns a folder with the source of the release, from the history of this repository. If the history is
-// not there, as in a shallow clone, the test is skipped. With RELEASED_REQUIRED in the environment it fails
-// instead.
+// source returns a directory with the release's source, from this repository's history. If the history is missing, as
+// in a shallow clone, the test is skipped, or fails if RELEASED_REQUIRED is set.
 func (r Release) source(t testing.TB) string {
 	t.Helper()
 	archive, err := r.archive()
@@ -28,7 +27,7 @@ func (r Release) source(t testing.TB) string {
 	case os.Getenv("RELEASED_REQUIRED") != "":
 		t.Fatalf("the source of %s is needed: %v", r.Name, err)
 	default:
-		t.Skipf("the source of %s is not here (git fetch --unshallow brings it): %v", r.Name, err)
+		t.Skipf("the source of %s is missing (run git fetch --unshallow): %v", r.Name, err)
 	}
 	return dir
 }
@@ -41,23 +40,23 @@ func (r Release) archive() ([]byte, error) {
 	return git(top, "archive", "--format=tar", r.Commit)
 }
 
-// repository returns the topmost folder of today's source.
+// repository returns the root directory of the current source.
 func repository() (string, error) {
 	top, err := git("", "rev-parse", "--show-toplevel")
 	return strings.TrimSpace(string(top)), err
 }
 
 func git(dir string, args ...string) ([]byte, error) {
-	var out, said bytes.Buffer
+	var out, stderr bytes.Buffer
 	cmd := exec.Command("git", args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &said
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("git %s: %w: %s", args[0], err, bytes.TrimSpace(said.Bytes()))
+		return nil, fmt.Errorf("git %s: %w: %s", args[0], err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return out.Bytes(), nil
 }
 
-// Member is a program of today that can be built with the library of each release.
+// Member is a program in the current source that can be built with the library of each release.
 const Member = "./internal/released/member"
 
 // Build returns the path of a program of the release, or of Member. pkg is its package, as in "./cmd/balsa". The
@@ -71,8 +70,8 @@ func (r Release) Build(t testing.TB, pkg string) string {
 
 // compile builds pkg as the file program.
 //
-// Go's cache knows a package by its folder. So an overlay shows the source in the same folder each time. With
-// -trimpath the folder would not matter, but the standard library and gRPC would be compiled once more for that.
+// Go's build cache identifies a package by its directory. So an overlay maps the source to the same directory each
+// time. With -trimpath the directory would not matter, but the standard library and gRPC would be compiled again.
 func (r Release) compile(t testing.TB, pkg, program string) {
 	t.Helper()
 	source := r.source(t)
@@ -80,17 +79,17 @@ func (r Release) compile(t testing.TB, pkg, program string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := filepath.Join(top, "internal", "released", "testdata", r.Name)
+	target := filepath.Join(top, "internal", "released", "testdata", r.Name)
 	files := overlay{}
 	// cgo runs in the package's directory, so that must exist. It stays empty, and git and go:embed ignore it.
-	if err := errors.Join(os.MkdirAll(filepath.Join(shown, pkg), 0o755), files.show(source, shown),
-		files.show(filepath.Join(top, Member), filepath.Join(shown, Member))); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Join(target, pkg), 0o755), files.add(source, target),
+		files.add(filepath.Join(top, Member), filepath.Join(target, Member))); err != nil {
 		t.Fatal(err)
 	}
-	build(t, shown, pkg, program, "-overlay", files.write(t))
+	build(t, target, pkg, program, "-overlay", files.write(t))
 }
 
-// BuildToday builds a program from today's source, and returns its path.
+// BuildToday builds a program from the current source, and returns its path.
 func BuildToday(t testing.TB, pkg string) string {
 	t.Helper()
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output() // pkg is relative to it, not to the test
@@ -112,11 +111,11 @@ func build(t testing.TB, dir, pkg, program string, flags ...string) {
 	}
 }
 
-// overlay says where the files are that go build is shown in other places.
+// overlay maps the paths that go build sees to the actual files.
 type overlay map[string]string
 
-// show shows the files of the folder dir in the folder at.
-func (o overlay) show(dir, at string) error {
+// add maps the files in dir to the directory at.
+func (o overlay) add(dir, at string) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			o[filepath.Join(at, name)] = filepath.Join(dir, name)

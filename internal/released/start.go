@@ -31,14 +31,14 @@ type Outcome struct {
 	// Exit is the member's exit code. It is 0 if the member became ready, served a read and a write, and then stopped
 	// on SIGTERM.
 	Exit int
-	// Lost are the acknowledged keys that a ready member lacked, or had another value for.
+	// Lost are the acknowledged keys that a ready member was missing, or had another value for.
 	Lost []string `json:",omitempty"`
 	// Error is what a failed member printed. It is for the reader: its wording may change.
 	Error string `json:",omitempty"`
 }
 
-// corrected has the outcomes in which today's binary differs from the recorded ones on purpose, by a pattern for
-// FIXTURE/START.
+// corrected has the outcomes in which the current binary intentionally differs from the recording, keyed by a pattern
+// for FIXTURE/START.
 var corrected = map[string]Outcome{
 	// The release started without the restored data.
 	"auto-restore-[12]-*/without-flag": {Exit: 3},

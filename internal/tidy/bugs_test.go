@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// TestBugs: a list of tests of which some do not exist promises too much.
+// TestBugs: every test that the list of bugs names exists.
 func TestBugs(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/bugs.md")
 	if err != nil {
@@ -49,7 +49,7 @@ func TestBugsPlanted(t *testing.T) {
 
 var bugRow = regexp.MustCompile(`^\| ([A-Z]\d+) \|`)
 
-// checkBugs finds rows that are there twice, and tests that are named and do not exist.
+// checkBugs finds duplicate rows, and named tests that do not exist.
 func checkBugs(name string, text []byte, tests map[string]bool) (found []finding) {
 	rows := map[string]int{}
 	n := 0
@@ -85,7 +85,7 @@ func checkBugs(name string, text []byte, tests map[string]bool) (found []finding
 	return found
 }
 
-// bugTests is the transcripts of package raft by name, and all tests as package.TestName.
+// bugTests returns the transcripts of package raft by name, and all tests as package.TestName.
 func bugTests(t *testing.T, src *source) map[string]bool {
 	t.Helper()
 	tests := map[string]bool{}

@@ -92,7 +92,8 @@ func bypass(f *file, n ast.Node) string {
 				return local + "." + name
 			}
 		}
-		// Without types, only the receiver's name tells these from the methods of TLS, which dial TCP.
+		// Without type information, only the receiver's name distinguishes these from the methods of TLS, which dial
+		// TCP.
 		if (name == "FindMember" || name == "FindPlace") && receiver != "config" ||
 			name == "Ask" && !slices.Contains([]string{"transport", "t", "m"}, receiver) {
 			return name

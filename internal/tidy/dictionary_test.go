@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestDictionary: a dictionary with words that nobody speaks any more is worse than none.
+// TestDictionary: every name in the mapping from the Raft thesis to the code still exists.
 func TestDictionary(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/paper.md")
 	if err != nil {
@@ -49,7 +49,7 @@ func checkDictionary(src *source, name string, text []byte) (found []finding) {
 	return found
 }
 
-// raftWords is what package raft declares, and its own name.
+// raftWords returns the names that package raft declares, and its own name.
 func raftWords(src *source) map[string]bool {
 	words := map[string]bool{"raft": true}
 	for _, f := range filesOf(src, "raft") {

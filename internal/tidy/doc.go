@@ -1,4 +1,4 @@
 // Package tidy tests the source of this module in the ordinary test run: which package imports which, that raft and
-// host stay deterministic, that every package says what it is. Its tables are policy. A test that fails here is
-// answered by changing the code, or by changing the policy on purpose and saying why; never by an exception.
+// host stay deterministic, and that every package is documented. Its tables are policy. To fix a test that fails here,
+// change the code, or change the policy deliberately and say why; never add an exception.
 package tidy

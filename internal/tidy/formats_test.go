@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// formatKinds are the numbers that stand in files and messages: constants that begin with prefix, and how
-// docs/internals/formats.md shows each, without blanks and capitals.
+// formatKinds are the type tags in files and messages: constants that start with prefix, and how
+// docs/internals/formats.md shows each, in lower case and without spaces.
 var formatKinds = []struct{ prefix, shown string }{
 	{"kv.kind", "kind%d%s"},                 // commands
 	{"kv.block", "|%d|%s|"},                 // of a snapshot
@@ -20,10 +20,10 @@ var formatKinds = []struct{ prefix, shown string }{
 	{"wire.Record", "%[2]s=kindbyte%[1]d,"}, // of the log
 }
 
-// noKinds are constants with such names that are sizes.
-var noKinds = []string{"kv.blockHeadBytes", "kv.blockSumBytes"}
+// notKinds are constants with such a prefix that are sizes.
+var notKinds = []string{"kv.blockHeadBytes", "kv.blockSumBytes"}
 
-// TestFormats: what is on a disk or between members, and on no page, nobody else can read.
+// TestFormats: every type tag on disk or on the wire is documented.
 func TestFormats(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/formats.md")
 	if err != nil {
@@ -47,7 +47,7 @@ func checkFormats(name, text string, v values) (found []finding) {
 	for _, kind := range slices.Sorted(maps.Keys(v)) {
 		for _, f := range formatKinds {
 			short, ok := strings.CutPrefix(kind, f.prefix)
-			if !ok || v[kind].Value == nil || slices.Contains(noKinds, kind) {
+			if !ok || v[kind].Value == nil || slices.Contains(notKinds, kind) {
 				continue
 			}
 			number, _ := constant.Int64Val(v[kind].Value)

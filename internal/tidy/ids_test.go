@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestIDs: operators look for a member in logs, errors and tables by one word, its ID in hexadecimal, as etcd has it.
-// Logs have it under member-id.
+// TestIDs: operators search logs, errors and tables for a member by its ID in hexadecimal, as in etcd. Logs have it
+// under the key member-id.
 func TestIDs(t *testing.T) { expectNone(t, checkIDs(loadModule(t))) }
 
 func TestIDsPlanted(t *testing.T) {
@@ -18,25 +18,25 @@ func TestIDsPlanted(t *testing.T) {
 }
 
 var (
-	// decimalID is a format that writes the ID of a member, or the number of a cluster, in another way than %x.
+	// decimalID matches a format that prints a member ID or a cluster ID with a verb other than %x.
 	decimalID = regexp.MustCompile(
 		`\b(member|peer|leader|node|voter|learner|id|host) n?%[dv]|\bn%[dvx]|\b((of|as|to|in) cluster|Cluster|Join) %d`)
-	// otherKeys are keys under which a log could have an ID as well. A member's name can have "member".
+	// otherKeys are other log keys that could hold an ID. The key "member" may hold a member's name.
 	otherKeys = []string{"id", "node", "peer", "to", "leader", "peer-id", "node-id", "memberID", "cluster", "clusterID"}
-	// inTranscripts are the files that write the names of the simulator's and the core's transcripts, as n2, and those
-	// where a decimal number is what people have typed.
+	// inTranscripts are the files that print the names of the simulator's and the core's transcripts, such as n2, and
+	// those that echo a decimal number that a user typed.
 	inTranscripts = []string{"raft/event.go", "raft/status.go", "cmd/balsa/internal/dev/dev.go",
 		"cmd/balsa/internal/clitest/deploy.go"}
-	// ownWords are rooms that speak to developers, who run members with small numbers.
-	ownWords = []string{"sim/...", "internal/...", "balsatest", "vfs/..."}
-	logCalls = []string{"Debug", "Info", "Warn", "Error", "Log", "warn", "tell", "With"}
+	// developerTrees are the packages whose output is for developers, who run members with small IDs.
+	developerTrees = []string{"sim/...", "internal/...", "balsatest", "vfs/..."}
+	logCalls       = []string{"Debug", "Info", "Warn", "Error", "Log", "warn", "tell", "With"}
 )
 
 // checkIDs finds texts and keys that name members in another way.
 func checkIDs(src *source) (found []finding) {
 	for _, f := range src.files {
 		if f.test || slices.Contains(inTranscripts, f.path) ||
-			slices.ContainsFunc(ownWords, func(tree string) bool { return inTree(f.dir, tree) }) {
+			slices.ContainsFunc(developerTrees, func(tree string) bool { return inTree(f.dir, tree) }) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -54,7 +54,7 @@ func checkIDs(src *source) (found []finding) {
 	return found
 }
 
-// checkKeys looks at the keys of a line in a log: the strings after its text.
+// checkKeys checks the keys of a log call: the strings after its message.
 func checkKeys(src *source, call *ast.CallExpr) (found []finding) {
 	f, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || !slices.Contains(logCalls, f.Sel.Name) || len(call.Args) < 2 {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// TestLimits: where the page of limits names an option or an exported constant, it shows its value.
+// TestLimits: where the limits page names an option or an exported constant, it shows the right value.
 func TestLimits(t *testing.T) {
 	const page = "docs/reference/limits.md"
 	found, compared := checkLimits(page, pages(t)[page], loadValues(t))

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// pages returns the texts of all pages for people, by their names below the root.
+// pages returns the text of each Markdown page, by its path below the root.
 func pages(t *testing.T) map[string][]byte {
 	t.Helper()
 	texts := map[string][]byte{}
@@ -28,7 +28,7 @@ func pages(t *testing.T) map[string][]byte {
 	return texts
 }
 
-// TestLinks: a link of a page leads to a file of the repository that is there, and to a heading that it has.
+// TestLinks: each link leads to an existing file of the repository, and to an existing heading.
 func TestLinks(t *testing.T) {
 	read := func(name string) (string, error) {
 		if info, err := os.Stat("../../" + name); err != nil || info.IsDir() {
@@ -67,7 +67,7 @@ var (
 	noAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// checkLinks finds links of a page that lead nowhere. read returns the text of a file, and none of a folder.
+// checkLinks finds a page's broken links. read returns the text of a file, and "" for a directory.
 func checkLinks(name, text string, read func(name string) (string, error)) (found []finding) {
 	for _, at := range pageLink.FindAllStringSubmatchIndex(text, -1) {
 		link := text[at[2]:at[3]]

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// messageSwitches are the functions of package raft that tell all messages apart. The compiler does not miss a case:
-// the message would be dropped, or its term not be looked at.
+// messageSwitches are the functions of package raft that switch over all message types. The compiler does not report a
+// missing case: the message would be dropped, or its term ignored.
 var messageSwitches = []string{"Receive", "validate", "termOf"}
 
 // hostsOnly are the messages that hosts send each other, and that no core sees.

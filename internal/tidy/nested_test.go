@@ -21,7 +21,7 @@ var forEmbedders = map[string][]string{
 	},
 }
 
-// TestNestedModules: what embedders import is kept like the packages of this module, though it is a module of its own.
+// TestNestedModules: the nested modules that embedders import follow the same rules as this module's packages.
 func TestNestedModules(t *testing.T) {
 	for dir, thirdParty := range forEmbedders {
 		src, err := load("../../" + dir)
@@ -55,7 +55,7 @@ func TestNestedModulesPlanted(t *testing.T) {
 	}
 }
 
-// checkNestedImports finds imports that embedders would have to download, or that are none of their business.
+// checkNestedImports finds imports that embedders would have to download, or that are not public.
 func checkNestedImports(src *source, thirdParty []string) (found []finding) {
 	for _, f := range src.files {
 		for _, spec := range f.ast.Imports {
@@ -73,8 +73,8 @@ func checkNestedImports(src *source, thirdParty []string) (found []finding) {
 
 var requirement = regexp.MustCompile(`(?m)^(?:require |\t)` + regexp.QuoteMeta(modulePath) + ` (\S+)`)
 
-// checkRequirement finds a go.mod that works here alone: tests use the Balsa beside it, and embedders do not see the
-// replacement. They need a version that there is.
+// checkRequirement finds a go.mod that works only in this repository: tests use the Balsa next to it, but embedders do
+// not see the replace directive. They need a version that exists.
 func checkRequirement(name, text string) (found []finding) {
 	if m := requirement.FindStringSubmatch(text); m == nil || m[1] == "v0.0.0" {
 		found = append(found, finding{name, 1, "it requires no version of " + modulePath + " that embedders can get"})

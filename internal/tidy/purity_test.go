@@ -27,8 +27,8 @@ var pure = []string{
 	"internal/encoding/uvarint",
 }
 
-// bannedImports are trees of the standard library that a pure package may not know. raft is a function with a memory;
-// host reaches files through vfs and peers through its transport, or the simulator could not stand in for them.
+// bannedImports are trees of the standard library that a pure package may not import. raft does no I/O; host reaches
+// files through vfs and peers through its transport, or the simulator could not replace them.
 var bannedImports = map[string][]string{
 	"raft": {"context", "io", "os", "net", "log", "sync", "time"},
 	"host": {"os", "net"},
@@ -71,7 +71,7 @@ func checkPurity(t *testing.T, src *source, dir string) (found []finding) {
 	var trees []*ast.File
 	for _, f := range filesOf(src, dir) {
 		found = append(found, checkImports(src, f)...)
-		// What the build leaves out here, this check does not see either.
+		// This check skips the files that the build constraints exclude.
 		if ok, err := build.Default.MatchFile(filepath.Join(src.root, dir), path.Base(f.path)); err != nil || !ok {
 			found = append(found, src.at(f.ast.Package, "%s may not depend on the platform or a build tag", dir))
 			continue
@@ -107,7 +107,7 @@ func checkImports(src *source, f *file) (found []finding) {
 	return found
 }
 
-// purityVisitor looks at one file.
+// purityVisitor checks one file.
 type purityVisitor struct {
 	src    *source
 	info   *types.Info
@@ -134,7 +134,7 @@ func (v *purityVisitor) Visit(n ast.Node) ast.Visitor {
 	return v
 }
 
-// visitCall remembers the maps' iterators that go straight into a function that sorts them.
+// visitCall records the map iterators that are passed directly to a function that sorts them.
 func (v *purityVisitor) visitCall(n *ast.CallExpr) {
 	if pkg, fun := v.used(calledIdent(n)); !slices.Contains(sorters, pkg+"."+fun) {
 		return
@@ -176,7 +176,7 @@ func (v *purityVisitor) add(n ast.Node, format string, args ...any) {
 	v.found = append(v.found, v.src.at(n.Pos(), format, args...))
 }
 
-// used is the import path and the name of the package-level function that n uses, however its package is called here.
+// used returns the import path and the name of the package-level function that n uses, regardless of import aliases.
 // Both are empty if n is anything else.
 func (v *purityVisitor) used(n *ast.Ident) (pkg, name string) {
 	fun, ok := v.info.Uses[n].(*types.Func)
@@ -186,7 +186,7 @@ func (v *purityVisitor) used(n *ast.Ident) (pkg, name string) {
 	return fun.Pkg().Path(), fun.Name()
 }
 
-// calledIdent is the identifier of the called function, without package and type arguments; or nil.
+// calledIdent returns the identifier of the called function, without package and type arguments, or nil.
 func calledIdent(n *ast.CallExpr) *ast.Ident {
 	fun := ast.Unparen(n.Fun)
 	switch f := fun.(type) {
@@ -225,8 +225,8 @@ func rangesOverMap(t types.Type) bool {
 	return false
 }
 
-// exports is an importer that reads what the compiler has written of the packages that the pure ones, and those
-// planted, depend on. It takes a tenth of a second where checking the standard library from source takes several.
+// exports returns an importer that reads the compiler's export data for the dependencies of the pure and the planted
+// packages. It takes a tenth of a second; type-checking the standard library from source takes several.
 func exports(t *testing.T, fset *token.FileSet) types.Importer {
 	t.Helper()
 	files, err := exportFiles()

@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// routesTest holds today's server to the paths that each release has answered, of those that it lists.
+// routesTest checks that the current server serves the listed paths that each release served.
 const routesTest = "server/released_routes_test.go"
 
-// TestRoutes: a path that is not in that list can go with the next release, and nobody notices.
+// TestRoutes: a path that is not in that list could disappear unnoticed in the next release.
 func TestRoutes(t *testing.T) {
 	listed, err := os.ReadFile("../../" + routesTest)
 	if err != nil {
@@ -24,7 +24,7 @@ func TestRoutes(t *testing.T) {
 	found, n := checkRoutes(loadModule(t), string(listed))
 	expectNone(t, found)
 	if n == 0 {
-		t.Error("package server answers no paths that this test finds")
+		t.Error("found no HTTP paths in package server")
 	}
 }
 
@@ -35,7 +35,7 @@ func TestRoutesPlanted(t *testing.T) {
 	expectPlanted(t, src, found)
 }
 
-// checkRoutes finds paths that package server answers over HTTP and that are not listed, of n in all.
+// checkRoutes finds the HTTP paths that package server serves and that are not listed. n is the total number of paths.
 func checkRoutes(src *source, listed string) (found []finding, n int) {
 	for _, f := range slices.Concat(filesOf(src, "server"), filesOf(src, "server/internal/httpapi")) {
 		ast.Inspect(f.ast, func(node ast.Node) bool {
@@ -80,7 +80,8 @@ func routesOf(n ast.Node) (routes []*ast.BasicLit) {
 	return routes
 }
 
-// isListed looks for a route. Of a tree, which ends with a slash, any path will do; and a listed tree has its paths.
+// isListed reports whether a route is listed. A subtree, which ends with a slash, matches any listed path below it, and
+// a listed subtree covers its paths.
 func isListed(route, listed string) bool {
 	if strings.HasSuffix(route, "/") {
 		return strings.Contains(listed, `"`+route)

@@ -24,7 +24,7 @@ const modulePath = "github.com/balsa-raft/balsa"
 
 // source is a parsed tree of Go files.
 type source struct {
-	root  string // the folder on disk
+	root  string // the directory on disk
 	fset  *token.FileSet
 	files []*file
 }
@@ -38,7 +38,7 @@ type file struct {
 	test bool // named _test.go
 }
 
-// finding is a broken rule at a place.
+// finding is a rule violation at a source position.
 type finding struct {
 	path string
 	line int
@@ -59,7 +59,7 @@ func loadModule(t *testing.T) *source {
 	return src
 }
 
-// load parses the Go files below root. Nested modules, testdata and folders that the go command ignores are left out.
+// load parses the Go files below root. It skips nested modules, testdata and directories that the go command ignores.
 func load(root string) (*source, error) {
 	src := &source{root: root, fset: token.NewFileSet()}
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
@@ -110,13 +110,13 @@ func (s *source) parse(name string) (*file, error) {
 	return &file{path: name, dir: path.Dir(name), text: text, ast: tree, test: strings.HasSuffix(name, "_test.go")}, nil
 }
 
-// at makes a finding at a node.
+// at returns a finding at a position.
 func (s *source) at(pos token.Pos, format string, args ...any) finding {
 	p := s.fset.Position(pos)
 	return finding{p.Filename, p.Line, fmt.Sprintf(format, args...)}
 }
 
-// importPath is the path that an import names.
+// importPath returns the path that an import names.
 func importPath(spec *ast.ImportSpec) string {
 	p, _ := strconv.Unquote(spec.Path.Value) // the parser accepts nothing that is not quoted
 	return p
@@ -178,7 +178,7 @@ func loadPlanted(t *testing.T, name string) *source {
 	return src
 }
 
-// packages returns the folders that have files for which keep holds, sorted, with those files.
+// packages returns the sorted directories that have files which keep accepts, with those files.
 func (s *source) packages(keep func(*file) bool) []pkg {
 	var ps []pkg
 	for _, f := range s.files {
@@ -196,7 +196,7 @@ func (s *source) packages(keep func(*file) bool) []pkg {
 	return ps
 }
 
-// pkg is the files of one folder.
+// pkg holds the files of one directory.
 type pkg struct {
 	dir   string
 	files []*file

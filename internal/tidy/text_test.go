@@ -32,7 +32,7 @@ func checkFormat(files []*file) (found []finding) {
 	return found
 }
 
-// firstDifference is the first line, from 1, in which a and b differ.
+// firstDifference returns the first line, from 1, in which a and b differ.
 func firstDifference(a, b []byte) int {
 	i := 0
 	for i < min(len(a), len(b)) && a[i] == b[i] {

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// values is what the code says that constants and defaults of options are, by their names: host.writeBytesMax,
-// raft.Config.AppendBytesMax. What has a name and no constant value is there with a nil Value.
+// values maps the names of constants and options, such as host.writeBytesMax and raft.Config.AppendBytesMax, to their
+// values or defaults in the code. A name without a constant value has a nil Value.
 type values map[string]value
 
 type value struct {
@@ -29,14 +29,14 @@ func (v value) String() string {
 	return v.ExactString()
 }
 
-// unlimited is the packages whose values are not collected: what they hold ends with a command or a test.
+// unlimited lists the packages whose values are not collected: their state lasts only as long as a command or a test.
 var unlimited = []string{"balsatest", "cmd/...", "internal/...", "page/...", "sim/..."}
 
-// moduleValues is what loadValues returns, once it was called.
+// moduleValues caches the result of loadValues.
 var moduleValues values
 
-// loadValues type-checks the packages that a member is made of. Of what they import from outside the module it knows
-// only what the pure packages import too. No constant depends on more, and the rest would have to be built first.
+// loadValues type-checks the packages that make up a member. Of their imports from outside the module, it loads only
+// those that the pure packages import too. No constant depends on more, and the rest would have to be built first.
 func loadValues(t *testing.T) values {
 	t.Helper()
 	if moduleValues != nil {
@@ -84,7 +84,7 @@ func (v *valueLoader) load(p pkg) *types.Package {
 		Types:      map[ast.Expr]types.TypeAndValue{},
 		Selections: map[*ast.SelectorExpr]*types.Selection{},
 	}
-	config := types.Config{Importer: v, Error: func(error) {}} // each use of what cannot be imported is one
+	config := types.Config{Importer: v, Error: func(error) {}} // each use of a package that is not loaded is an error
 	checked, _ := config.Check(path.Join(modulePath, p.dir), v.src.fset, trees, info)
 	v.checked[p.dir] = checked
 	for _, name := range checked.Scope().Names() {

@@ -19,10 +19,10 @@ import (
 // widthMax is how many columns a line may have. A tab counts as four.
 const widthMax = 120
 
-// recorded names the files that a program writes: how wide they are is up to that program.
+// recorded names the generated files, whose width is up to their generator.
 var recorded = []string{"deploy/prometheus/etcd.yaml"}
 
-// TestWidth: a line that does not fit on the screen is not read.
+// TestWidth: no line exceeds widthMax.
 func TestWidth(t *testing.T) {
 	for _, f := range checkTree(t, "../..") {
 		t.Error(f)
@@ -30,7 +30,7 @@ func TestWidth(t *testing.T) {
 }
 
 func TestWidthPlanted(t *testing.T) {
-	// words makes so many columns of short words.
+	// words returns short words that fill the given number of columns.
 	words := func(columns int) string { return strings.Repeat("so far ", columns)[:columns-1] + "." }
 	for _, test := range []struct {
 		name, text string
@@ -128,7 +128,7 @@ func hasLongWord(line string) bool {
 	})
 }
 
-// rawLines marks the lines that begin inside a raw string.
+// rawLines marks the lines that start inside a raw string.
 func rawLines(text []byte) []bool {
 	inside := make([]bool, bytes.Count(text, []byte("\n"))+2)
 	fset := token.NewFileSet()
@@ -149,7 +149,7 @@ func rawLines(text []byte) []bool {
 	}
 }
 
-// inTree reports whether a row of a table names the folder, or with /... a tree that it is in.
+// inTree reports whether a table row names the directory or, with /..., a tree that contains it.
 func inTree(dir, row string) bool {
 	tree, isTree := strings.CutSuffix(row, "/...")
 	return dir == row || isTree && isOrIsBelow(dir, tree)

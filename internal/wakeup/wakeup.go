@@ -16,7 +16,7 @@ func Until(period time.Duration) time.Duration {
 	return wait
 }
 
-// Wait waits for the next multiple of period. It reports false if ctx ends first.
+// Wait waits for the next multiple of period. It returns false if ctx is done first.
 func Wait(ctx context.Context, period time.Duration) bool {
 	timer := time.NewTimer(Until(period))
 	defer timer.Stop()

@@ -107,7 +107,7 @@ type binaryCodec[C any] struct{}
 func (binaryCodec[C]) Append(b []byte, c C) ([]byte, error) { return appendBinary(b, &c) }
 
 func (binaryCodec[C]) Decode(b []byte) (c C, err error) {
-	// On a line of its own: c must be returned as it is after the call.
+	// A separate statement: in "return c, f(&c)", c could be read before the call.
 	err = any(&c).(encoding.BinaryUnmarshaler).UnmarshalBinary(b)
 	return c, err
 }

@@ -16,7 +16,7 @@ type plain struct {
 	N    int
 }
 
-// packed has a binary form of its own, of fields that JSON does not see.
+// packed has its own binary form, with fields that JSON does not see.
 type packed struct{ name string }
 
 func (p packed) AppendBinary(b []byte) ([]byte, error) { return append(b, "packed:"+p.name...), nil }
@@ -47,7 +47,7 @@ func (k kind) String() string { return string(k) }
 
 type named []byte
 
-// TestCodecs: every type of command comes out of the log as it went in, in its own form.
+// TestCodecs: every type of command round-trips through the log, in its expected encoding.
 func TestCodecs(t *testing.T) {
 	testCodec(t, []byte("abc"), "abc")
 	testCodec(t, []byte{}, "")
@@ -83,13 +83,13 @@ func testCodec[C any](t *testing.T, c C, want string) {
 // TestCodecRefuses: a command that could not be read back is rejected before it is in the log. There it would stop
 // every member at every start.
 func TestCodecRefuses(t *testing.T) {
-	refuse(t, odd{kind("a")}, "read back")
-	refuse[fmt.Stringer](t, kind("a"), "read back")
-	refuse(t, func() {}, "unsupported type")
-	refuse(t, json.RawMessage(`{`), "unexpected end")
+	reject(t, odd{kind("a")}, "read back")
+	reject[fmt.Stringer](t, kind("a"), "read back")
+	reject(t, func() {}, "unsupported type")
+	reject(t, json.RawMessage(`{`), "unexpected end")
 }
 
-func refuse[C any](t *testing.T, c C, want string) {
+func reject[C any](t *testing.T, c C, want string) {
 	t.Helper()
 	if b, err := For[C]().Append(nil, c); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%T is encoded as %q, %v; want %q", c, b, err, want)
@@ -99,12 +99,12 @@ func refuse[C any](t *testing.T, c C, want string) {
 // TestDecodeRefuses: commands that another program wrote are errors.
 func TestDecodeRefuses(t *testing.T) {
 	if _, err := For[plain]().Decode([]byte("{")); err == nil {
-		t.Error("half an object is read")
+		t.Error("a truncated object is accepted")
 	}
 	if _, err := For[packed]().Decode([]byte("x")); err == nil || errors.Unwrap(err) != nil {
-		t.Errorf("what is not packed is read: %v", err)
+		t.Errorf("data without the prefix is accepted: %v", err)
 	}
 	if _, err := For[*packed]().Decode([]byte("x")); err == nil {
-		t.Error("what is not packed is read")
+		t.Error("data without the prefix is accepted")
 	}
 }

@@ -19,8 +19,8 @@ import (
 const LossAdvice = "use exported, named fields of concrete types, or tag the field json:\"-\" if it may be lost, " +
 	"or give the type marshalers of its own, or the state machine a codec (balsa.Coded)"
 
-// TypeLoss describes what a default codec loses of every value, or returns "". If silent is set, it ignores what makes
-// encoding fail.
+// TypeLoss describes the data that a default codec loses from every value, or returns "". If silent is set, it ignores
+// anything that makes encoding fail.
 func TypeLoss[T any](codec Codec[T], silent bool) string {
 	t := reflect.TypeFor[T]()
 	switch codec.(type) {
@@ -39,14 +39,15 @@ func pointee(t reflect.Type) reflect.Type {
 	return t
 }
 
-// jsonLoss says what JSON loses of every value of type t, or returns nothing. t is not addressable where it is encoded.
+// jsonLoss describes the data that JSON loses from every value of type t, or returns "". t is not addressable where it
+// is encoded.
 func jsonLoss(t reflect.Type, silent bool) string {
 	return (&jsonWalk{seen: map[jsonSeen]bool{}, silent: silent}).lost(t, t.String(), false)
 }
 
 type jsonWalk struct {
 	seen   map[jsonSeen]bool
-	silent bool // look only for what is lost without an error
+	silent bool // report only data that is lost without an error
 }
 
 type jsonSeen struct {
@@ -208,7 +209,7 @@ func isJSONKey(t reflect.Type) bool {
 	return t.Implements(textMarshaler)
 }
 
-// lostField looks for a field that is left out, although its tag does not say so.
+// lostField looks for a field that is omitted, although its tag does not ask for that.
 func (w *jsonWalk) lostField(t reflect.Type, path string, addressable bool) string {
 	fields := jsonFields(t, nil)
 	for _, f := range fields {
@@ -216,7 +217,7 @@ func (w *jsonWalk) lostField(t reflect.Type, path string, addressable bool) stri
 		if f.hidden {
 			return fmt.Sprintf("%s is not exported", name)
 		}
-		if o := f.rival(fields); o != "" {
+		if o := f.conflict(fields); o != "" {
 			return fmt.Sprintf("%s has the same name in JSON, %q, as %s.%s", name, f.name, path, o)
 		}
 		if why := w.lost(f.Type, name, addressable || f.byPointer); why != "" && !f.omitted {
@@ -233,14 +234,14 @@ type jsonField struct {
 	name      string // in JSON
 	depth     int
 	tagged    bool
-	omitted   bool // if it is zero
+	omitted   bool // omitted if it is zero
 	byPointer bool
-	hidden    bool // JSON does not see it
+	hidden    bool // encoding/json ignores it
 }
 
-// rival returns the path of a field because of which JSON leaves out f: it has the same name at the same depth. A field
-// that is hidden by one less deep is so on purpose.
-func (f jsonField) rival(all []jsonField) (path string) {
+// conflict returns the path of a field that makes JSON omit f, because it has the same name at the same depth.
+// Shadowing by a shallower field counts as intentional.
+func (f jsonField) conflict(all []jsonField) (path string) {
 	for _, o := range all {
 		switch {
 		case o.name != f.name || o.path == f.path:
@@ -259,7 +260,7 @@ func jsonFields(t reflect.Type, within []reflect.Type) (all []jsonField) {
 		f := t.Field(i)
 		tag := f.Tag.Get("json")
 		if isIgnored(f) || f.Type.Size() == 0 {
-			continue // nobody expects anything of it
+			continue // it holds no data
 		}
 		name, options, _ := strings.Cut(tag, ",")
 		embedded := pointee(f.Type)

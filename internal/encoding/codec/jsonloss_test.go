@@ -26,7 +26,7 @@ type (
 	deep struct{ All map[string][]*unexported }
 )
 
-// TestJSONLoss: types that lose something in every value are found, and all others are left alone.
+// TestJSONLoss: types that lose data in every value are detected, and all others are accepted.
 func TestJSONLoss(t *testing.T) {
 	type sound struct {
 		inner     // its fields are seen
@@ -83,10 +83,10 @@ func TestJSONLoss(t *testing.T) {
 	}
 }
 
-// TestValuesThatJSONLoses: what only some values lose is rejected with the value.
+// TestValuesThatJSONLoses: if only some values of a type lose data, those values are rejected.
 func TestValuesThatJSONLoses(t *testing.T) {
-	refuse(t, math.NaN(), "NaN")
-	refuse(t, map[string]string{"\xff": ""}, "not UTF-8")
+	reject(t, math.NaN(), "NaN")
+	reject(t, map[string]string{"\xff": ""}, "not UTF-8")
 	testCodec(t, map[string]string{"\ufffd": `\ufffd`}, "{\"\ufffd\":\"\\\\ufffd\"}")
 	testCodec(t, json.RawMessage(`"\ufffd"`), `"\ufffd"`)
 }

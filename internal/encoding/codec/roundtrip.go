@@ -78,7 +78,7 @@ type reference struct {
 
 const (
 	diffsReported       = 4    // an error names no more fields than this
-	untrackedReferences = 1000 // a value with fewer does not pay for cycle detection
+	untrackedReferences = 1000 // a value with fewer references skips cycle detection
 )
 
 func (d *valueDiff) report(format string, args ...any) {
@@ -200,7 +200,7 @@ func (d *valueDiff) compareMaps(a, b reflect.Value) {
 		return
 	}
 	before := len(d.found)
-	var keys map[string]reflect.Value // b's, by their encoding: == tells equal times apart
+	var keys map[string]reflect.Value // b's keys, by their encoding: == can differ for equal times
 	for key, value := range a.Seq2() {
 		other := key
 		if !b.MapIndex(key).IsValid() {

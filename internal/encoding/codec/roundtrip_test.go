@@ -85,7 +85,7 @@ func (c clamped) MarshalText() ([]byte, error)  { return json.Marshal(min(int(c)
 func (c *clamped) UnmarshalText(b []byte) error { return json.Unmarshal(b, (*int)(c)) }
 func (neverSet) IsZero() bool                   { return true }
 
-// nullable is null without its embedded pointer, as that is.
+// nullable is encoded as null if its embedded pointer is nil, as that pointer is.
 type nullable struct {
 	*inner
 	Unit string
@@ -120,54 +120,54 @@ const newYearBinary = "\x01\x00\x00\x00\x0e\xb1\xe1\xbf\x80\x00\x00\x00\x05\xff\
 // TestLossIsRejected: a value that would be decoded as another one is rejected, with the field's name.
 func TestLossIsRejected(t *testing.T) {
 	lossy := stamped{newYear, "k"}
-	refuse(t, lossy, "stamped.Key would be lost")
-	refuse(t, &lossy, "stamped.Key would be lost")
-	refuse(t, (*stamped)(nil), "is nil")
-	refuse(t, struct{ stamped }{lossy}, ".stamped.Key")
-	refuse(t, boxed(map[string][]*stamped{"a": {nil, &lossy}}), `.V["a"][1].Key`)
-	refuse(t, boxed(map[stamped]int{lossy: 1}), ".Key")
-	refuse(t, stampedPrivately{newYear, "k"}, ".key")
-	refuse(t, boxed(stampedPrivately{newYear, "k"}), ".V.key")
-	refuse(t, stampedByPointer{&newYear, "k"}, ".Key")
-	refuse(t, stampedByPointer{}, "panic")
-	refuse(t, boxed(stampedByPointer{&newYear, "k"}), ".V.Key")
-	refuse(t, addressed{netip.IPv6Loopback(), []string{"a"}}, ".Tags")
-	refuse(t, &counted{*big.NewInt(5), "kg"}, ".Unit")
-	refuse(t, located{url.URL{Host: "a"}, true}, ".Seen")
+	reject(t, lossy, "stamped.Key would be lost")
+	reject(t, &lossy, "stamped.Key would be lost")
+	reject(t, (*stamped)(nil), "is nil")
+	reject(t, struct{ stamped }{lossy}, ".stamped.Key")
+	reject(t, boxed(map[string][]*stamped{"a": {nil, &lossy}}), `.V["a"][1].Key`)
+	reject(t, boxed(map[stamped]int{lossy: 1}), ".Key")
+	reject(t, stampedPrivately{newYear, "k"}, ".key")
+	reject(t, boxed(stampedPrivately{newYear, "k"}), ".V.key")
+	reject(t, stampedByPointer{&newYear, "k"}, ".Key")
+	reject(t, stampedByPointer{}, "panic")
+	reject(t, boxed(stampedByPointer{&newYear, "k"}), ".V.Key")
+	reject(t, addressed{netip.IPv6Loopback(), []string{"a"}}, ".Tags")
+	reject(t, &counted{*big.NewInt(5), "kg"}, ".Unit")
+	reject(t, located{url.URL{Host: "a"}, true}, ".Seen")
 
 	for _, v := range []any{
 		1, int64(1<<53 + 1), float32(1), []byte("a"), plain{}, (*plain)(nil), []string{}, []any(nil), lossy, newYear,
 		errors.New("a"), json.Number("1"), kind("a"), func() {}, math.Inf(1), "\xff",
 	} {
-		refuse(t, boxed(v), "].V ")
-		refuse(t, boxed[any](map[string]any{"a": []any{v}}), `.V["a"][0] `)
+		reject(t, boxed(v), "].V ")
+		reject(t, boxed[any](map[string]any{"a": []any{v}}), `.V["a"][0] `)
 	}
-	refuse(t, boxed(errors.New("a")), ".V ")
+	reject(t, boxed(errors.New("a")), ".V ")
 
-	refuse(t, boxed(writeOnly{1}), ".V.n")
-	refuse(t, boxed(intoCopy{1}), ".V.n")
-	refuse(t, intoCopy{1}, "intoCopy.n")
-	refuse(t, boxed(forgetful{1, 2}), ".V.B")
-	refuse(t, boxed(byAddress{1}), ".V.n")
-	refuse(t, boxed(clamped(2)), ".V would be decoded as a different value")
-	refuse(t, boxed(map[clamped]int{1: 1, 2: 1}), ".V")
-	refuse(t, optional[neverSet]{neverSet{1}}, ".V.N")
+	reject(t, boxed(writeOnly{1}), ".V.n")
+	reject(t, boxed(intoCopy{1}), ".V.n")
+	reject(t, intoCopy{1}, "intoCopy.n")
+	reject(t, boxed(forgetful{1, 2}), ".V.B")
+	reject(t, boxed(byAddress{1}), ".V.n")
+	reject(t, boxed(clamped(2)), ".V would be decoded as a different value")
+	reject(t, boxed(map[clamped]int{1: 1, 2: 1}), ".V")
+	reject(t, optional[neverSet]{neverSet{1}}, ".V.N")
 
 	type shadowed struct {
 		inner
 		N string
 	}
-	refuse(t, shadowed{inner{1}, "a"}, ".inner.N")
-	refuse(t, unexported{amount: 1}, ".amount")
-	refuse(t, boxed(new(*int)), ".V would be lost")
-	refuse(t, boxed(new([]int)), ".V would be lost")
-	refuse(t, boxed([]float64{0, math.NaN()}), ".V[1] cannot be encoded")
-	refuse(t, boxed(map[string]int{"\xff": 1}), `.V would lose the key "\xff"`)
-	refuse(t, boxed(newYear.AddDate(9000, 0, 0)), ".V cannot be encoded")
-	refuse(t, boxed(newYear.In(time.FixedZone("", 61))), ".V ") // JSON has no seconds in an offset
+	reject(t, shadowed{inner{1}, "a"}, ".inner.N")
+	reject(t, unexported{amount: 1}, ".amount")
+	reject(t, boxed(new(*int)), ".V would be lost")
+	reject(t, boxed(new([]int)), ".V would be lost")
+	reject(t, boxed([]float64{0, math.NaN()}), ".V[1] cannot be encoded")
+	reject(t, boxed(map[string]int{"\xff": 1}), `.V would lose the key "\xff"`)
+	reject(t, boxed(newYear.AddDate(9000, 0, 0)), ".V cannot be encoded")
+	reject(t, boxed(newYear.In(time.FixedZone("", 61))), ".V ") // JSON has no seconds in an offset
 	cycle := map[string]any{}
 	cycle["a"] = cycle
-	refuse(t, cycle, "cycle")
+	reject(t, cycle, "cycle")
 }
 
 // TestOrdinaryValuesAreAccepted: they are encoded exactly as 0.2.0 did.
@@ -245,7 +245,7 @@ func TestLosslessTypesAreNotVerified(t *testing.T) {
 	}
 }
 
-// TestRandomTypes holds the verification against reflect.DeepEqual: it accepts a value if and only if that decodes to
+// TestRandomTypes checks the verification against reflect.DeepEqual: it accepts a value if and only if that decodes to
 // itself, and so does every value of a type that is considered lossless.
 func TestRandomTypes(t *testing.T) {
 	outcomes := map[string]int{}

@@ -39,7 +39,7 @@ func AppendHeader(b []byte, field byte, n int) []byte {
 	return binary.AppendUvarint(append(b, field<<3|lengthDelimited), uint64(n))
 }
 
-// WithHeader is the length of a field that has n bytes.
+// WithHeader returns the length of a field of n bytes, including its tag and length prefix.
 func WithHeader(n int) int { return 1 + uvarintBytes(uint64(n)) + n }
 
 func size(key int, v *Version) (n int) {

@@ -3,7 +3,7 @@ package shell
 
 import "strings"
 
-// Quote returns a word in the form in which a shell reads it.
+// Quote quotes a word for a shell.
 func Quote(s string) string {
 	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||

@@ -19,14 +19,14 @@ func (d *Reader) Fail(format string, args ...any) {
 	}
 }
 
-// Number reads a varint in its shortest form that does not exceed most.
-func (d *Reader) Number(most uint64) uint64 {
+// Number reads a varint that is in its shortest form and does not exceed limit.
+func (d *Reader) Number(limit uint64) uint64 {
 	if d.Err != nil {
 		return 0
 	}
 	v, n := binary.Uvarint(d.Rest)
-	if n <= 0 || n > 1 && d.Rest[n-1] == 0 || v > most {
-		d.Fail("expected a varint of at most %d, %d bytes before the end", most, len(d.Rest))
+	if n <= 0 || n > 1 && d.Rest[n-1] == 0 || v > limit {
+		d.Fail("expected a varint of at most %d, %d bytes before the end", limit, len(d.Rest))
 		return 0
 	}
 	d.Rest = d.Rest[n:]

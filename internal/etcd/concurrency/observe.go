@@ -8,9 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Observe calls visit with the first key of the queue, with each change of its value, and, when the key has gone,
-// with the next first key, until visit returns false. If changes follow each other fast, it may leave some out,
-// but never the last.
+// Observe calls visit with the first key of the queue, with each change of its value, and with the next first key once
+// it is deleted, until visit returns false. It may skip changes in quick succession, but never the last one.
 func (q *Queue) Observe(ctx context.Context, visit func(*pb.ResponseHeader, *mvccpb.KeyValue) bool) error {
 	for {
 		r, err := q.First(ctx)
@@ -36,8 +35,8 @@ func (q *Queue) Observe(ctx context.Context, visit func(*pb.ResponseHeader, *mvc
 	}
 }
 
-// awaitPut returns the first key that is put into a queue that was empty at a revision. It returns none if the
-// queue has to be read again.
+// awaitPut returns the first key that is put into a queue that was empty at a revision. It returns no key if the queue
+// must be read again.
 func (q *Queue) awaitPut(
 	ctx context.Context, revision int64,
 ) (header *pb.ResponseHeader, leader *mvccpb.KeyValue, err error) {
@@ -62,8 +61,7 @@ func (q *Queue) awaitPut(
 	return header, leader, err
 }
 
-// follow visits the values that a key gets after a revision, until the key is deleted. more is false if visit
-// wants no more.
+// follow visits each value of a key after a revision, until the key is deleted. more is false if visit returned false.
 func (q *Queue) follow(
 	ctx context.Context, key []byte, revision int64, visit func(*pb.ResponseHeader, *mvccpb.KeyValue) bool,
 ) (more bool, err error) {

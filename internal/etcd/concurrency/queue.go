@@ -1,5 +1,5 @@
-// Package concurrency has etcd's recipe for locks and elections: a queue of keys, in which the oldest key has the
-// lock, or leads. A key is NAME/LEASE, with the lease in hexadecimal, and is deleted with its lease. Clients of
+// Package concurrency has etcd's recipe for locks and elections: a queue of keys, in which the oldest key holds the
+// lock or is the leader. A key is NAME/LEASE, with the lease in hexadecimal, and is deleted with its lease. Clients of
 // etcd and of Balsa use the same queues.
 //
 // Clients use the package over their connections, and the server over its own store.
@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Cluster is what queues need of a cluster.
+// Cluster is the part of the etcd API that queues use.
 type Cluster interface {
 	Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error)
 	Txn(context.Context, *pb.TxnRequest) (*pb.TxnResponse, error)
@@ -36,24 +36,24 @@ type Queue struct {
 	prefix  string
 }
 
-// NewQueue returns the queue of a name.
+// NewQueue returns the queue with the given name.
 func NewQueue(c Cluster, name string) *Queue { return &Queue{c, name + "/"} }
 
 // Keys returns the range that holds the keys of the queue.
 func (q *Queue) Keys() (prefix, end []byte) { return []byte(q.prefix), q.end() }
 
-// Place is a key in a queue.
+// Place is a waiter's key in a queue.
 type Place struct {
 	Key      []byte
-	Revision int64 // the one that created the key; keys with lower ones are before it in the queue
+	Revision int64 // the key's create revision; keys with lower ones are ahead of it in the queue
 	Lease    int64
-	First    bool               // no key was before it when it was put or found
-	Found    bool               // the key existed already: a lease has one key in a queue
+	First    bool               // no key was ahead of it when Join returned
+	Found    bool               // the key already existed: a lease has at most one key in a queue
 	Value    []byte             // the key's value
-	Header   *pb.ResponseHeader // of the response to Join
+	Header   *pb.ResponseHeader // header of Join's response
 }
 
-// Join puts the key of a lease at the end of the queue, or finds it there. Repeating it does no harm.
+// Join appends a lease's key to the queue, or finds it there. It is idempotent.
 func (q *Queue) Join(ctx context.Context, lease int64, value []byte) (*Place, error) {
 	p := &Place{Key: fmt.Appendf(nil, "%s%x", q.prefix, lease), Lease: lease, Value: value}
 	request := &pb.PutRequest{Key: p.Key, Value: value, Lease: lease}
@@ -61,20 +61,20 @@ func (q *Queue) Join(ctx context.Context, lease int64, value []byte) (*Place, er
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: p.Key}}}
 	first := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: q.first()}}
 	r, err := q.cluster.Txn(ctx, &pb.TxnRequest{
-		Compare: []*pb.Compare{created(p.Key, 0)},
+		Compare: []*pb.Compare{createdAt(p.Key, 0)},
 		Success: []*pb.RequestOp{put, first}, Failure: []*pb.RequestOp{get, first},
 	})
 	if err != nil {
 		return nil, err
 	}
 	if len(r.Responses) != 2 {
-		return nil, fmt.Errorf("concurrency: %d answers to two requests", len(r.Responses))
+		return nil, fmt.Errorf("concurrency: got %d responses to two requests", len(r.Responses))
 	}
 	p.Header, p.Revision = r.Header, r.GetHeader().GetRevision()
 	if !r.Succeeded {
 		found := r.Responses[0].GetResponseRange().GetKvs()
 		if len(found) != 1 {
-			return nil, fmt.Errorf("concurrency: %s is there, and cannot be read", p.Key)
+			return nil, fmt.Errorf("concurrency: %s exists, but was not returned", p.Key)
 		}
 		p.Revision, p.Found, p.Value = found[0].CreateRevision, true, found[0].Value
 	}
@@ -83,15 +83,15 @@ func (q *Queue) Join(ctx context.Context, lease int64, value []byte) (*Place, er
 	return p, nil
 }
 
-// created compares the revision that created a key. For a key that does not exist it is 0.
-func created(key []byte, revision int64) *pb.Compare {
+// createdAt returns a compare on a key's create revision, which is 0 if the key does not exist.
+func createdAt(key []byte, revision int64) *pb.Compare {
 	return &pb.Compare{
 		Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
 		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: revision},
 	}
 }
 
-// first reads the oldest key of the queue.
+// first returns a request for the oldest key of the queue.
 func (q *Queue) first() *pb.RangeRequest {
 	return &pb.RangeRequest{
 		Key: []byte(q.prefix), RangeEnd: q.end(), Limit: 1,
@@ -106,8 +106,8 @@ func (q *Queue) end() []byte {
 	return end
 }
 
-// Wait returns when no key is before p in the queue. It watches only the preceding key. If all waiters
-// watched the first key, the end of each lock would wake them all.
+// Wait returns when no key is ahead of p in the queue. It watches only the preceding key. If all waiters watched the
+// first key, each unlock would wake them all.
 func (q *Queue) Wait(ctx context.Context, p *Place) error {
 	for {
 		r, err := q.cluster.Range(ctx, &pb.RangeRequest{
@@ -141,12 +141,12 @@ func (q *Queue) awaitDelete(ctx context.Context, key []byte, revision int64) err
 	return err
 }
 
-// Replace sets the value of a waiter's key, and returns ErrNotLeader if the key has gone.
+// Replace sets the value of a waiter's key. It returns ErrNotLeader if the key was deleted.
 func (q *Queue) Replace(ctx context.Context, p *Place, value []byte) (*pb.ResponseHeader, error) {
 	request := &pb.PutRequest{Key: p.Key, Value: value, Lease: p.Lease}
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
 	r, err := q.cluster.Txn(ctx, &pb.TxnRequest{
-		Compare: []*pb.Compare{created(p.Key, p.Revision)}, Success: []*pb.RequestOp{put},
+		Compare: []*pb.Compare{createdAt(p.Key, p.Revision)}, Success: []*pb.RequestOp{put},
 	})
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (q *Queue) Leave(ctx context.Context, p *Place) (*pb.ResponseHeader, error)
 	request := &pb.DeleteRangeRequest{Key: p.Key}
 	del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: request}}
 	r, err := q.cluster.Txn(ctx, &pb.TxnRequest{
-		Compare: []*pb.Compare{created(p.Key, p.Revision)}, Success: []*pb.RequestOp{del},
+		Compare: []*pb.Compare{createdAt(p.Key, p.Revision)}, Success: []*pb.RequestOp{del},
 	})
 	return r.GetHeader(), err
 }

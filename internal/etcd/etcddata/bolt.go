@@ -41,7 +41,7 @@ var (
 type boltWriter struct {
 	out   io.Writer // receives the pages after the meta pages
 	pages uint64    // the ID of the next page
-	err   error     // the first; nothing is written after it
+	err   error     // the first error; nothing is written after it
 	page  []byte    // a buffer for encoding
 
 	buckets leaf
@@ -70,7 +70,7 @@ func (w *boltWriter) put(key, value []byte) {
 		return
 	}
 	w.lastKey = append(w.lastKey[:0], key...)
-	// A leaf with much padding overflows instead. Otherwise values of just over half a page would double the file.
+	// A mostly empty leaf overflows instead. Otherwise values of just over half a page would double the file size.
 	size := w.leaf.size()
 	if free := paddingBytes(size); pageElementBytes+len(key)+len(value) > free && free <= size/8 {
 		w.flushLeaf()
@@ -78,7 +78,7 @@ func (w *boltWriter) put(key, value []byte) {
 	w.leaf.add(key, value)
 }
 
-// endBucket names the records that were put since the last call. Names must ascend.
+// endBucket stores the records that were put since the last call as a bucket. Names must ascend.
 func (w *boltWriter) endBucket(name string) {
 	value := make([]byte, bucketHeadBytes)
 	if len(w.levels) == 0 && w.leaf.size() <= inlineBytesMax {

@@ -6,16 +6,16 @@ import (
 	"io"
 )
 
-// bbolt keeps small buckets in the page of their parent. It copies them out of the file, and believes what they
-// say about their own length. If such a bucket is corrupt, bbolt reads on in this process' memory. So the buckets
-// are checked before bbolt opens the file.
+// bbolt stores small buckets inline, in their parent's page. It copies them out of the file, and trusts their length
+// fields. If such a bucket is corrupt, bbolt reads out of bounds in this process's memory. So the buckets are checked
+// before bbolt opens the file.
 
 const (
 	pageHeadBytes = 16 // id u64, flags u16, count u16, overflow u32
 	// An element of a leaf is flags u32, position u32, key's length u32, value's length u32. One of a branch is
 	// position u32, key's length u32, page u64.
 	pageElementBytes = 16
-	bucketHeadBytes  = 16 // root page u64, 0 for one without pages; sequence u64
+	bucketHeadBytes  = 16 // root page u64, 0 for an inline bucket; sequence u64
 
 	branchPage, leafPage = 1, 2
 	bucketElement        = 1
@@ -27,7 +27,7 @@ func checkBuckets(path string, pageBytes int64, root uint64) error {
 		return err
 	}
 	defer f.Close()
-	p := bucketPages{file: f, size: size, pageBytes: pageBytes, left: size / pageBytes}
+	p := bucketPages{file: f, size: size, pageBytes: pageBytes, remaining: size / pageBytes}
 	return p.check(root)
 }
 
@@ -35,11 +35,11 @@ func checkBuckets(path string, pageBytes int64, root uint64) error {
 type bucketPages struct {
 	file            io.ReaderAt
 	size, pageBytes int64
-	left            int64 // pages that can still be there
+	remaining       int64 // pages that may still be visited, which stops cycles
 }
 
 func (p *bucketPages) check(id uint64) error {
-	if p.left--; p.left < 0 || id >= uint64(p.size/p.pageBytes) {
+	if p.remaining--; p.remaining < 0 || id >= uint64(p.size/p.pageBytes) {
 		return fmt.Errorf("page %d is missing", id)
 	}
 	head := make([]byte, pageHeadBytes)
@@ -83,7 +83,7 @@ func (p *bucketPages) checkPage(id uint64, page []byte) error {
 	return nil
 }
 
-// pageElements returns the part of a page that says where its keys are.
+// pageElements returns a page's element headers, which locate its keys.
 func pageElements(page []byte) ([]byte, error) {
 	if len(page) < pageHeadBytes {
 		return nil, io.ErrUnexpectedEOF
@@ -95,7 +95,7 @@ func pageElements(page []byte) ([]byte, error) {
 	return page[pageHeadBytes:end], nil
 }
 
-// leafValue returns the value of an element of a leaf. All elements of the leaf must be there.
+// leafValue returns the value of a leaf's element i. The caller has checked that the element headers fit in the page.
 func leafValue(page []byte, i int) (value []byte, isBucket bool, err error) {
 	at := pageHeadBytes + pageElementBytes*i
 	number := func(field int) int64 { return int64(binary.LittleEndian.Uint32(page[at+4*field:])) }
@@ -107,7 +107,7 @@ func leafValue(page []byte, i int) (value []byte, isBucket bool, err error) {
 	return page[from:to], number(0)&bucketElement != 0, nil
 }
 
-// checkBucket checks a bucket that has no pages of its own.
+// checkBucket checks an inline bucket.
 func checkBucket(b []byte) error {
 	if len(b) < bucketHeadBytes {
 		return io.ErrUnexpectedEOF

@@ -28,7 +28,7 @@ type DB struct {
 
 // Summary is equal on all members that have applied the same entries.
 type Summary struct {
-	Index                             uint64 // the last entry of the log that is in the db
+	Index                             uint64 // the last log entry that the db has applied
 	Revision, Compacted, AuthRevision int64
 }
 
@@ -109,7 +109,7 @@ func (db *DB) scan(b *bbolt.Bucket, visit func(k, v []byte) error) error {
 	})
 }
 
-// OpenSized opens a file for reading, and returns its length.
+// OpenSized opens a file for reading, and returns its size.
 func OpenSized(path string) (*os.File, int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -123,7 +123,7 @@ func OpenSized(path string) (*os.File, int64, error) {
 	return f, at.Size(), nil
 }
 
-// versionUnknown is the version of an etcd whose db does not say it.
+// versionUnknown is the version that is assumed if the db does not record one.
 const versionUnknown = "3.4"
 
 func (db *DB) readMeta(tx *bbolt.Tx) error {
@@ -135,7 +135,7 @@ func (db *DB) readMeta(tx *bbolt.Tx) error {
 	if b := meta.Get([]byte(metaIndex)); len(b) == 8 {
 		db.Index = binary.BigEndian.Uint64(b)
 	}
-	// A compaction that was scheduled is in force, whether it was finished or not.
+	// A scheduled compaction applies whether or not it finished.
 	for _, name := range []string{metaScheduled, metaFinished} {
 		if b := meta.Get([]byte(name)); b != nil {
 			revision, _, _, err := parseRevision(b)
@@ -212,10 +212,10 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 			return nil, err
 		}
 	}
-	done, told, total := int64(0), int64(0), tx.Size()
+	done, reported, total := int64(0), int64(0), tx.Size()
 	err = db.scan(tx.Bucket([]byte(bucketKey)), func(k, b []byte) error {
-		if done += int64(len(k) + len(b)); done-told >= progressBytes {
-			told = done
+		if done += int64(len(k) + len(b)); done-reported >= progressBytes {
+			reported = done
 			progress(done, total)
 			if err := ctx.Err(); err != nil {
 				return err

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// FenceName is the name of a directory that keeps etcd from starting if it is among the WAL files. etcd takes it for
-// the newest file that starts at entry 0, and cannot open it. A regular file would not do: etcd repairs it.
+// FenceName is the name of a directory that keeps etcd from starting if it is among the WAL files. etcd treats it as
+// the newest file that starts at entry 0, and cannot open it. A regular file would not work: etcd repairs it.
 const FenceName = "ffffffffffffffff-0000000000000000.wal"
 
 // SnapDir returns the directory with the db of a data directory.
@@ -40,7 +40,7 @@ func OpenDir(dataDir, walDir string) (*Dir, error) {
 	d := &Dir{snap: SnapDir(dataDir), wal: WALDir(dataDir, walDir)}
 	err := d.open("db")
 	if err == nil && d.tail.snapshot > d.Index {
-		// The leader had sent a snapshot, and etcd was killed before it made that its db.
+		// etcd received a snapshot from the leader, and was killed before it installed that as its db.
 		err = d.open(fmt.Sprintf("%016x.snap.db", d.tail.snapshot))
 	}
 	switch {
@@ -93,7 +93,7 @@ func (d *Dir) Entries(after uint64, visit func(Entry) error) error {
 	}
 	want := log.entries
 	if len(want) < len(d.tail.entries)+int(d.Index)-int(after) && after < d.Index {
-		return fmt.Errorf("%w %d", ErrPurged, after) // a snapshot from the leader stands for a part of them
+		return fmt.Errorf("%w %d", ErrPurged, after) // a snapshot from the leader has replaced some of them
 	}
 	if len(want) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// These are the buckets of etcd's file, and the keys in those buckets that have one key for each fact.
+// The buckets of etcd's db, and the fixed keys in them.
 const (
 	bucketKey     = "key"
 	bucketMeta    = "meta"
@@ -59,8 +59,7 @@ func parseRevision(b []byte) (revision int64, sub int32, tombstone bool, err err
 	return int64(main), int32(change), tombstone, nil
 }
 
-// appendLease appends the protocol buffer in which etcd keeps a lease: field 1 is its id, field 2 its time to
-// live.
+// appendLease appends etcd's protobuf encoding of a lease: field 1 is its ID, and field 2 its TTL.
 func appendLease(b []byte, l kv.Lease) []byte {
 	b = protowire.AppendVarint(protowire.AppendTag(b, 1, protowire.VarintType), uint64(l.ID))
 	return protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.VarintType), uint64(l.TTL))
@@ -116,7 +115,7 @@ func numbers(message []byte, into map[protowire.Number]*uint64) error {
 	})
 }
 
-// field returns a field of a message that holds bytes, or nil if the message has none.
+// field returns a length-delimited field of a message, or nil if the message has none.
 func field(message []byte, number protowire.Number) (found []byte, err error) {
 	err = fields(message, func(n protowire.Number, _ uint64, b []byte) {
 		if n == number {

@@ -36,9 +36,9 @@ type Log struct {
 	Members []Member
 	// Voters has the voters of each configuration, from the last one that is known to be committed to Members.
 	Voters [][]uint64
-	// V2Keys says that clients have stored keys through the v2 API.
+	// V2Keys is set if clients have stored keys through the v2 API.
 	V2Keys bool
-	// Restored says that the log is as "etcdutl snapshot restore" leaves it: a snapshot, and no election since.
+	// Restored is set if the log is as "etcdutl snapshot restore" leaves it: a snapshot, and no election since.
 	Restored bool
 }
 
@@ -58,7 +58,7 @@ func (d *Dir) Log() (Log, error) {
 	}
 	l.Cluster, l.Member, l.Term, l.V2Keys = wal.cluster, wal.member, wal.term, l.V2Keys || wal.v2Keys
 	l.Restored, l.Commit = l.LastTerm == 1 && l.Term == 1, max(wal.commit, d.Index)
-	if err := l.follow(wal.entries, d.Index, wal.commit, stored); err != nil {
+	if err := l.extend(wal.entries, d.Index, wal.commit, stored); err != nil {
 		return Log{}, err
 	}
 	for i := range l.Members {
@@ -69,8 +69,9 @@ func (d *Dir) Log() (Log, error) {
 	return l, nil
 }
 
-// follow extends the log by entries. The db has applied those up to an index, and then had the stored members.
-func (l *Log) follow(entries []Entry, applied, commit uint64, stored map[uint64]*Member) error {
+// extend appends entries to the log. The db has applied those up to applied, and stored is its membership at that
+// index.
+func (l *Log) extend(entries []Entry, applied, commit uint64, stored map[uint64]*Member) error {
 	l.Voters = [][]uint64{l.voters()}
 	for _, e := range entries {
 		l.LastTerm, l.LastIndex = e.Term, e.Index

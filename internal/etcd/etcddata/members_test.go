@@ -34,7 +34,7 @@ func TestVoters(t *testing.T) {
 		"stale db":          {[]Entry{learner, promote}, 2, 2, map[uint64]*Member{3: {IsLearner: true}}, "[[1 2 3]]"},
 	} {
 		l := Log{Members: []Member{{ID: 1, PeerURLs: []string{"a"}}, {ID: 2, PeerURLs: []string{"b"}}}}
-		if err := l.follow(c.entries, c.applied, c.commit, c.stored); err != nil || fmt.Sprint(l.Voters) != c.want {
+		if err := l.extend(c.entries, c.applied, c.commit, c.stored); err != nil || fmt.Sprint(l.Voters) != c.want {
 			t.Errorf("%s: got %v, %v, want %s", name, l.Voters, err, c.want)
 		}
 	}
@@ -58,7 +58,7 @@ func FuzzMembership(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = parseSnapshot(bytes.Clone(b))
 		var l Log
-		if _ = l.follow([]Entry{{Index: 1, Kind: 1, Data: b}}, 0, 0, nil); len(l.Members) > 1 {
+		if _ = l.extend([]Entry{{Index: 1, Kind: 1, Data: b}}, 0, 0, nil); len(l.Members) > 1 {
 			t.Errorf("one change adds %v", l.Members)
 		}
 	})

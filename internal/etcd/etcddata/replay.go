@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// leaseTTLMin is the shortest time to live, in seconds, that an etcd with default settings gives a lease.
+// leaseTTLMin is etcd's minimum lease TTL with default settings, in seconds.
 const leaseTTLMin = 2
 
 // alarm is an etcd alarm. While it is active, etcd rejects some of the requests in its log.
@@ -34,7 +34,7 @@ func (a alarms) set(r *pb.AlarmRequest) {
 	}
 }
 
-// Corrupt reports whether etcd has found that its members differ.
+// Corrupt reports whether etcd has raised the CORRUPT alarm.
 func (a alarms) Corrupt() bool {
 	for one := range a {
 		if one.kind == pb.AlarmType_CORRUPT {
@@ -56,7 +56,7 @@ func (db *DB) Replay(store *kv.Store) *Replay { return &Replay{store, maps.Clone
 // Apply applies the next entries.
 func (r *Replay) Apply(entries []Entry) error {
 	for _, e := range entries {
-		if e.Kind != 0 || len(e.Data) == 0 || isOldRequest(e.Data) {
+		if e.Kind != 0 || len(e.Data) == 0 || isV2Request(e.Data) {
 			continue
 		}
 		var request pb.InternalRaftRequest
@@ -70,30 +70,30 @@ func (r *Replay) Apply(entries []Entry) error {
 	return nil
 }
 
-// isOldRequest reports whether an entry is for the store of etcd's API v2, which has only the members' names and
-// URLs. Requests of later APIs have no field 2.
-func isOldRequest(data []byte) (old bool) {
+// isV2Request reports whether an entry is for etcd's v2 store, which has only the members' names and URLs. v3 requests
+// have no field 2.
+func isV2Request(data []byte) (old bool) {
 	err := fields(data, func(n protowire.Number, _ uint64, _ []byte) { old = old || n == 2 })
 	return old && err == nil
 }
 
 // writesV2Key reports whether an entry is a request for a client's key in the v2 store.
 func writesV2Key(data []byte) bool {
-	if !isOldRequest(data) {
+	if !isV2Request(data) {
 		return false
 	}
-	request, _ := field(data, 2) // isOldRequest has parsed it
+	request, _ := field(data, 2) // isV2Request has parsed it
 	path, _ := field(request, 3)
 	return bytes.HasPrefix(path, []byte("/1/"))
 }
 
-// request applies a request if the etcd would have applied it.
+// request applies a request if etcd would have applied it.
 func (r *Replay) request(q *pb.InternalRaftRequest) error {
 	c, ok, err := r.command(q)
 	if err != nil || !ok {
 		return err
 	}
-	if r.rejected(&c) || !r.asked(&c, q.Header) {
+	if r.rejected(&c) || !r.setCaller(&c, q.Header) {
 		return nil
 	}
 	// What the store rejects, etcd rejected too. The entry has no index: it is not in a Balsa log.
@@ -102,7 +102,7 @@ func (r *Replay) request(q *pb.InternalRaftRequest) error {
 	})
 }
 
-// command returns the request for the store, if it is one.
+// command converts a request to a store command. ok is false if the request does not affect the store.
 func (r *Replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err error) {
 	switch {
 	case q.Put != nil:
@@ -148,14 +148,14 @@ func (r *Replay) rejected(c *kv.Command) bool {
 			full = true
 		}
 	}
-	return full && (c.Put != nil || c.LeaseGrant != nil || c.Txn != nil && puts(c.Txn))
+	return full && (c.Put != nil || c.LeaseGrant != nil || c.Txn != nil && hasPut(c.Txn))
 }
 
-// puts reports whether a transaction contains a put, whichever branch would run.
-func puts(t *kv.TxnRequest) bool {
+// hasPut reports whether a transaction contains a put, whichever branch would run.
+func hasPut(t *kv.TxnRequest) bool {
 	for _, ops := range [][]kv.Op{t.Success, t.Failure} {
 		for i := range ops {
-			if ops[i].Put != nil || ops[i].Txn != nil && puts(ops[i].Txn) {
+			if ops[i].Put != nil || ops[i].Txn != nil && hasPut(ops[i].Txn) {
 				return true
 			}
 		}

@@ -76,6 +76,6 @@ func TestReplayOfOtherVersions(t *testing.T) {
 	}
 	future := protowire.AppendBytes(protowire.AppendTag(nil, 77, protowire.BytesType), nil)
 	if err := r.Apply([]Entry{{Index: 1, Data: future}}); err == nil {
-		t.Error("a request of an unknown kind is passed over")
+		t.Error("a request of an unknown kind is skipped")
 	}
 }

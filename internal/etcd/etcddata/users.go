@@ -41,7 +41,7 @@ func readUsers(tx *bbolt.Tx) (*auth.State, error) {
 		if err := proto.Unmarshal(b, &u); err != nil {
 			return fmt.Errorf("a user: %w", err)
 		}
-		// etcd does not say since when the user has this password. All tokens from before the copy are void then.
+		// etcd does not record when the password was set. So all tokens from before the copy become invalid.
 		p.Users = append(p.Users, auth.User{
 			Name: string(u.Name), Hash: u.Password, NoPassword: u.Options.GetNoPassword(), Roles: u.Roles,
 			Since: p.Revision,
@@ -54,7 +54,7 @@ func readUsers(tx *bbolt.Tx) (*auth.State, error) {
 	return auth.Restore(p)
 }
 
-// forEach calls visit with the values of a bucket, if that is there.
+// forEach calls visit with each value of a bucket, if the bucket exists.
 func forEach(tx *bbolt.Tx, bucket string, visit func([]byte) error) error {
 	b := tx.Bucket([]byte(bucket))
 	if b == nil {
@@ -63,7 +63,7 @@ func forEach(tx *bbolt.Tx, bucket string, visit func([]byte) error) error {
 	return b.ForEach(func(_, value []byte) error { return visit(value) })
 }
 
-// permissions leaves out those without keys, which early versions of etcd took, and which allow nothing.
+// permissions drops permissions without keys, which early versions of etcd accepted, and which allow nothing.
 func permissions(all []*authpb.Permission) (valid []auth.Permission) {
 	for _, p := range all {
 		if p := permission(p); p.Valid() {
@@ -109,13 +109,13 @@ func (w *encoder) putRoles() {
 		return
 	}
 	for _, r := range w.history.Auth.Roles() {
-		told := authpb.Role{Name: []byte(r.Name)}
+		role := authpb.Role{Name: []byte(r.Name)}
 		for _, p := range r.Permissions {
-			told.KeyPermission = append(told.KeyPermission, &authpb.Permission{
+			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{
 				PermType: authpb.Permission_Type(p.Access), Key: []byte(p.Key), RangeEnd: []byte(p.RangeEnd),
 			})
 		}
-		w.putMessage(r.Name, &told)
+		w.putMessage(r.Name, &role)
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *encoder) putMessage(key string, m proto.Message) {
 var errPassword = errors.New("the WAL has a password written by an etcd before 3.5: start and stop that etcd once, " +
 	"so that it applies the WAL to its db, or save a snapshot from it")
 
-// authChange returns what a request changes of users and roles, or nil if it is no such request.
+// authChange returns a request's change to users and roles, or nil if it is not an auth request.
 func authChange(q *pb.InternalRaftRequest) (*auth.Change, error) {
 	switch {
 	case q.AuthEnable != nil:
@@ -177,10 +177,9 @@ func loggedHash(password, hashed string) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(hashed)
 }
 
-// asked adds the user who has made a request. It returns false if etcd rejected the request because users or
-// roles had changed since the user had authenticated. The store ignores changes to other users, so it cannot detect
-// this.
-func (r *Replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
+// setCaller sets the user who made a request. It returns false if etcd rejected the request because users or roles had
+// changed since the user authenticated. The store ignores changes to other users, so it cannot detect this.
+func (r *Replay) setCaller(c *kv.Command, header *pb.RequestHeader) bool {
 	a := r.store.Auth()
 	if !a.Enabled() || c.Compact != nil {
 		return true
@@ -190,8 +189,8 @@ func (r *Replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
 		c.Caller = &auth.Caller{User: auth.Root, Revision: a.Revision()}
 		return true
 	}
-	c.Caller = &auth.Caller{User: by.GetUsername(), Revision: a.Revision()}
-	if by.GetAuthRevision() >= a.Revision() || c.Auth != nil {
+	c.Caller = &auth.Caller{User: header.GetUsername(), Revision: a.Revision()}
+	if header.GetAuthRevision() >= a.Revision() || c.Auth != nil {
 		return true
 	}
 	return c.LeaseRevoke != nil && a.MayAdminister(*c.Caller) == nil

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// An etcd's log is a sequence of files, and each file is a sequence of records:
+// etcd's WAL is a sequence of files, and each file is a sequence of records:
 //
 //	8 bytes: length in the lower 56 bits, and, if the highest bit is set, the bytes of padding in the 3 above
 //	record: 1 type, 2 crc32c of the data of all records up to here, 3 data
@@ -24,9 +24,9 @@ import (
 // The first record of a file has the checksum so far. A file's name has its sequence number, and the first
 // entry in it.
 //
-// The last file ends with zeros, or with a record that was being written when the etcd was killed. No client was
-// notified of that record. As etcd does, we recognise it by a sector of zeros in it, or by a length that goes beyond
-// the file.
+// The last file ends with zeros, or with a torn record that was being written when etcd was killed. No client got an
+// acknowledgement for that record. As in etcd, it is recognized by a sector of zeros, or by a length that exceeds the
+// file.
 
 // The types of records.
 const (
@@ -47,7 +47,7 @@ type Entry struct {
 	Data        []byte
 }
 
-// etcdLog is what an etcd's log has after an index.
+// etcdLog holds the contents of etcd's WAL after an index.
 type etcdLog struct {
 	after uint64
 	// headersOnly drops the data of requests, so that memory does not grow with their size.
@@ -58,7 +58,7 @@ type etcdLog struct {
 	entries         []Entry
 	member, cluster uint64
 	term, commit    uint64
-	snapshot        uint64 // the last snapshot from which the log goes on
+	snapshot        uint64 // index of the last snapshot that the log continues from
 	v2Keys          bool   // an entry writes a key of the v2 API
 }
 
@@ -93,14 +93,14 @@ func etcdLogFiles(dir string, after uint64) ([]string, error) {
 	}
 	first, last := -1, uint64(0)
 	for i, name := range names {
-		var place, index uint64
-		if _, err := fmt.Sscanf(filepath.Base(name), "%016x-%016x.wal", &place, &index); err != nil {
+		var sequence, index uint64
+		if _, err := fmt.Sscanf(filepath.Base(name), "%016x-%016x.wal", &sequence, &index); err != nil {
 			return nil, fmt.Errorf("%s is not an etcd WAL file: move it away", name)
 		}
-		if first >= 0 && place != last+1 {
+		if first >= 0 && sequence != last+1 {
 			return nil, fmt.Errorf("the file before %s is missing: use another copy", name)
 		}
-		if last = place; index <= after+1 {
+		if last = sequence; index <= after+1 {
 			first = i
 		}
 	}
@@ -120,7 +120,7 @@ func (l *etcdLog) readFile(name string, last bool) error {
 	return l.read(f, size, last)
 }
 
-// errTorn says that a record was being written when the etcd was killed.
+// errTorn reports a record that was being written when etcd was killed.
 var errTorn = errors.New("a record is partially written")
 
 // read reads a file of size bytes.
@@ -141,7 +141,7 @@ func (l *etcdLog) read(r io.Reader, size int64, last bool) error {
 	}
 }
 
-// add takes in a record.
+// add processes a record.
 func (l *etcdLog) add(kind uint64, data []byte) error {
 	switch kind {
 	case recordMetadata:
@@ -204,7 +204,7 @@ func (l *etcdLog) addEntry(data []byte) error {
 		if l.snapshot <= l.after+uint64(len(l.entries)) {
 			return fmt.Errorf("entry %d comes after entry %d", e.Index, l.after+uint64(len(l.entries)))
 		}
-		return nil // the log goes on from a snapshot, see OpenDir
+		return nil // the log continues from a snapshot: see OpenDir
 	}
 	l.entries = append(l.entries[:at], e)
 	return nil
@@ -213,7 +213,7 @@ func (l *etcdLog) addEntry(data []byte) error {
 // recordReader reads the records of a file.
 type recordReader struct {
 	r    *bufio.Reader
-	size int64 // of the file
+	size int64 // file size
 	at   int64 // the offset of the next record
 	sum  uint32
 }
@@ -282,7 +282,7 @@ func (r *recordReader) parse(b []byte) (kind uint64, data []byte, err error) {
 	return kind, data, nil
 }
 
-// torn reports whether a disk sector under the record was never written, and so has only zeros.
+// torn reports whether one of the record's disk sectors was never written, and so has only zeros.
 func (r *recordReader) torn(b []byte) bool {
 	for at := r.at + frameBytes; len(b) > 0; {
 		n := min(int64(len(b)), sectorBytes-at%sectorBytes)

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// logWriter writes a file of an etcd's log.
+// logWriter writes a file of etcd's WAL.
 type logWriter struct {
 	b   []byte
 	sum uint32
@@ -86,13 +86,13 @@ func TestEtcdLog(t *testing.T) {
 		}
 	}
 	if _, err := readLog(w.b[:last+100], 0, false); err == nil {
-		t.Error("a record in part is accepted in a file that others follow")
+		t.Error("a torn record is accepted in a file that is not the last")
 	}
-	for at := int64(0); at < int64(last); { // rot is no torn write
+	for at := int64(0); at < int64(last); { // corruption must not be mistaken for a torn write
 		length := int64(binary.LittleEndian.Uint64(whole[at:]) & 0xffff)
 		for i := range length {
 			if i == 1 {
-				continue // the type of a record has no sum in etcd's format
+				continue // etcd's checksum does not cover a record's type
 			}
 			b := bytes.Clone(whole)
 			b[at+frameBytes+i] ^= 1
@@ -154,6 +154,6 @@ func FuzzLayout(f *testing.F) {
 			t.Errorf("%q is read as %d, %d", b, revision, sub)
 		}
 		_, _ = parseLease(b)
-		isOldRequest(b)
+		isV2Request(b)
 	})
 }

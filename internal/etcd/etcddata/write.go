@@ -92,7 +92,7 @@ type encoder struct {
 	*boltWriter
 	version  string
 	history  *kv.Revisions
-	each     func(visit func(*kv.Change) error) error // of history
+	each     func(visit func(*kv.Change) error) error // iterates over history
 	versions int64                                    // encoded so far
 }
 

@@ -1,8 +1,8 @@
 // Package requests converts the requests of etcd's API to those of the store. The server needs it to serve
 // clients, and package backup to read an etcd's log.
 //
-// The byte slices are shared, not copied, and must not be changed. The result may be nonsense. Check it with kv's
-// Check before it is used.
+// The byte slices are shared, not copied, and must not be modified. The result may be invalid: validate it with kv's
+// Check before use.
 package requests
 
 import (
@@ -43,8 +43,8 @@ func Txn(r *pb.TxnRequest) *kv.TxnRequest {
 	return t
 }
 
-// compare takes the operand that belongs to the target. If the request has none, or one of another kind, it counts
-// as zero, as in etcd.
+// compare uses the operand that matches the target. A missing operand, or one of another kind, counts as zero, as in
+// etcd.
 func compare(c *pb.Compare) kv.Compare {
 	out := kv.Compare{
 		Result: kv.CompareResult(c.Result), Target: kv.CompareTarget(c.Target), Key: c.Key, RangeEnd: c.RangeEnd,

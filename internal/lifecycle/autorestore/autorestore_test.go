@@ -68,7 +68,7 @@ func TestInterruptedCommit(t *testing.T) {
 		s := staging(dir)
 		check(t, s.prepare("outdated", restoreEmpty))
 		check(t, s.prepare("plan", restoreEmpty))
-		if check(t, s.install().Finish()); !lacksIdentity(dir) || !s.has("plan") {
+		if check(t, s.install().Finish()); !hasNoIdentity(dir) || !s.has("plan") {
 			t.Fatal("a restart has not kept the prepared directory staged")
 		}
 		want := s.cluster()

@@ -23,7 +23,8 @@ type Config struct {
 	History string
 }
 
-// Open is bootstrap.Open for a directory without a member. It first restores that if the cluster has lost all of them.
+// Open is bootstrap.Open for an empty data directory. If the cluster has lost all of its data directories, it first
+// restores this one from the archive.
 func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
 	r, err := newRestorer(ctx, c)
 	if err != nil {
@@ -38,7 +39,7 @@ func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
 	return bootstrap.Open(ctx, c.Start)
 }
 
-func lacksIdentity(dir string) bool {
+func hasNoIdentity(dir string) bool {
 	_, _, err := balsa.FolderOwner(dir)
 	return errors.Is(err, fs.ErrNotExist)
 }
@@ -49,8 +50,8 @@ var errSurvivorGone = condition.Sentinel(condition.Restarting, "the surviving me
 // data, as when all pods and volumes are deleted within seconds.
 func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, error) {
 	start := r.Start
-	if lateFounder := survivor.Cluster == r.founder.Cluster() && survivor.Member == r.founder.ID &&
-		survivor.Incarnation == 0; !lateFounder {
+	if isLateInitialMember := survivor.Cluster == r.self.Cluster() && survivor.Member == r.self.ID &&
+		survivor.Incarnation == 0; !isLateInitialMember {
 		start.Existing = true // or it would bootstrap an empty cluster if the survivor stopped now
 		start.InitialCluster = append(slices.Clone(start.InitialCluster),
 			server.Member{PeerURLs: []string{transport.URLOf(survivor.address, start.Server.PeerTLS != nil)}})
@@ -59,7 +60,7 @@ func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, 
 	defer cancel(nil)
 	go func() {
 		for standby.Sleep(opening, time.Second) == nil {
-			if r.query(opening, survivor.address).state != running && lacksIdentity(start.Server.Dir) {
+			if r.query(opening, survivor.address).state != running && hasNoIdentity(start.Server.Dir) {
 				cancel(errSurvivorGone)
 			}
 		}

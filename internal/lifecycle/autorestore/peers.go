@@ -12,12 +12,13 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// restoreQuery is the address in the peer query that asks whether a member's directory is empty. Such a member responds
-// with its ID, with the cluster ID that it has prepared or 0, and with a sight. Any other responds with member 0.
+// restoreQuery is the address in the peer query that asks whether a member's directory is empty. If it is, the member
+// responds with its ID, the cluster ID that it has prepared or 0, and its archive state. Otherwise it responds with
+// member 0.
 const restoreQuery = "+restore"
 
-// A sight is what a member has found in the archive. It is zero before it has looked, and from 0.3.0.
-const seesNothing, seesBackup balsa.Index = 1, 2
+// The archive state is what a member has found in the archive. It is zero before the first check, and in 0.3.0.
+const archiveEmpty, archiveHasBackup balsa.Index = 1, 2
 
 type peerState int
 
@@ -38,9 +39,10 @@ type peer struct {
 func (p peer) mayHaveData() bool { return p.state != empty }
 func (p peer) hasLog() bool      { return p.state == running && p.Version > 0 }
 
-// mayHaveBackup reports whether a peer has yet to confirm that the archive is empty. One that runs has bootstrapped.
+// mayHaveBackup reports whether a peer has yet to confirm that the archive is empty. A running peer has already
+// bootstrapped.
 func (p peer) mayHaveBackup() bool {
-	return p.state == unreachable || p.state == empty && p.Version != seesNothing
+	return p.state == unreachable || p.state == empty && p.Version != archiveEmpty
 }
 
 func (p peer) otherArchive() string {
@@ -48,8 +50,8 @@ func (p peer) otherArchive() string {
 		"the same --backup-url and, for a directory, the same mount"
 }
 
-// obstacle says why a peer that is not empty prevents a restore.
-func (p peer) obstacle() string {
+// blocker explains why a peer that is not empty prevents a restore.
+func (p peer) blocker() string {
 	if p.state == running {
 		return p.address + " runs without a log: start it with an empty data directory and --backup-auto-restore"
 	}
@@ -59,16 +61,16 @@ func (p peer) obstacle() string {
 // serve responds to restoreQuery.
 func (r *restorer) serve(conn net.Conn) {
 	if r.standby.Greet(conn) == restoreQuery {
-		a := wire.Answer{Verdict: wire.Told, Member: r.founder.ID, ClusterID: r.prepared.Load()}
-		a.At = balsa.Index(r.sight.Load())
+		a := wire.Answer{Verdict: wire.Told, Member: r.self.ID, ClusterID: r.prepared.Load()}
+		a.At = balsa.Index(r.archiveState.Load())
 		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
 	}
 }
 
 // queryAll queries the other listed members, and those that have dialed this one.
 func (r *restorer) queryAll(ctx context.Context) []peer {
-	others := slices.DeleteFunc(slices.Clone(r.founder.Members), func(m balsa.Member) bool {
-		return m.ID == r.founder.ID
+	others := slices.DeleteFunc(slices.Clone(r.self.Members), func(m balsa.Member) bool {
+		return m.ID == r.self.ID
 	})
 	for _, caller := range r.standby.Callers() {
 		others = append(others, balsa.Member{Address: caller.Address})

@@ -19,13 +19,13 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// prepare stages the newest moment, unless it is staged already, and reports its cluster ID to the peers.
+// prepare stages the newest point, unless it is already staged, and reports its cluster ID to the peers.
 func (r *restorer) prepare(ctx context.Context) error {
 	newest, err := r.newest(ctx)
 	if err != nil {
 		return err
 	}
-	// A survivor that is not listed dials meanwhile, or advances the archive.
+	// Give an unlisted survivor time to dial this member, or to advance the archive.
 	if err := standby.Sleep(ctx, listenTime); err != nil || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
 		return err
 	}
@@ -48,31 +48,31 @@ func (r *restorer) prepare(ctx context.Context) error {
 	return nil
 }
 
-// plan identifies the inputs of a restore, so that files that were staged from others are not used.
+// plan identifies the inputs of a restore, so that files that were staged from other inputs are not used.
 func (r *restorer) plan(from archive.Choice) string {
-	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.Newest.Index, r.founder.ID, r.founder.Cluster(),
+	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.Newest.Index, r.self.ID, r.self.Cluster(),
 		r.Start.Server.OpenStore == nil, r.Start.Server.Version, restore.Bump(from.Newest.Revision, from.RevisionMax)))
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// newest returns the moment to restore.
+// newest returns the point to restore.
 func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	a := r.Start.Server.Archive
 	r.archiveReadAt = time.Now()
 	newest, err := archive.New(a.Store, nil, nil).Choose(ctx, archive.Restorer{
-		History: r.History, Addresses: restore.Addresses(r.founder), Automatic: true,
+		History: r.History, Addresses: restore.Addresses(r.self), Automatic: true,
 	})
 	switch {
 	case err == nil:
-		r.sight.Store(uint64(seesBackup))
+		r.archiveState.Store(uint64(archiveHasBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
 		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote"`, err)
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
 		err = errors.New("--backup-history is set, but the archive is empty")
-	case errors.Is(err, balsa.ErrArchiveEmpty) && r.sight.Load() == uint64(seesBackup):
+	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(archiveHasBackup):
 		err = errors.New("the archive had a backup, and is empty now: check its mount")
 	case errors.Is(err, balsa.ErrArchiveEmpty):
-		r.sight.Store(uint64(seesNothing))
+		r.archiveState.Store(uint64(archiveEmpty))
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: mount the archive's directory, or create it", err)
 	}
@@ -83,7 +83,7 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 	r.log.Warn("all members have empty data directories; restoring from the backup archive", "history", from.History,
 		"revision", from.Newest.Revision, "archived-at", from.Newest.Time)
 	r.standby.Wait(condition.Restoring, "restoring from the backup archive")
-	config, s := r.founder, r.Start.Server
+	config, s := r.self, r.Start.Server
 	config.Dir = dir
 	target := balsa.ArchiveTarget{History: from.History, Progress: s.Progress}
 	_, err := restore.FromArchive(ctx, config, s.Archive, target, restore.Options{

@@ -31,13 +31,13 @@ const (
 // restorer runs the protocol for one member.
 type restorer struct {
 	Config
-	log      *slog.Logger
-	founder  balsa.Config    // this member of the restored cluster
-	members  []server.Member // including this one
-	staging  staging
-	standby  *standby.Standby
-	prepared atomic.Uint64 // the cluster ID to report
-	sight    atomic.Uint64
+	log          *slog.Logger
+	self         balsa.Config    // this member's configuration in the restored cluster
+	members      []server.Member // including this one
+	staging      staging
+	standby      *standby.Standby
+	prepared     atomic.Uint64 // the cluster ID to report
+	archiveState atomic.Uint64
 
 	archiveReadAt time.Time
 }
@@ -45,10 +45,10 @@ type restorer struct {
 func newRestorer(ctx context.Context, c Config) (*restorer, error) {
 	fresh := c.Start
 	fresh.Join, fresh.Existing = nil, false
-	founder, err := fresh.Founder()
+	self, err := fresh.Founder()
 	members, _ := fresh.Members()
 	return &restorer{
-		Config: c, log: c.Start.Server.Logger, founder: founder, members: members, staging: staging(founder.Dir),
+		Config: c, log: c.Start.Server.Logger, self: self, members: members, staging: staging(self.Dir),
 		standby: standby.New(ctx, c.Start.Server),
 	}, err
 }
@@ -62,11 +62,11 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 	for {
 		peers := r.queryAll(ctx)
 		staged := r.staging.cluster()
-		// A volume may have been mounted. The peers must not take this member for empty any longer.
+		// A volume may have been mounted. Peers must then no longer consider this member empty.
 		if err := r.checkEmpty(); err != nil {
 			return nil, err
 		}
-		if err := restore.CheckNoManual(r.founder.Dir); err != nil {
+		if err := restore.CheckNoManual(r.self.Dir); err != nil {
 			return nil, err
 		}
 		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
@@ -98,20 +98,20 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 }
 
 func (r *restorer) checkEmpty() error {
-	if s, err := datadir.Inspect(vfs.OS(), r.founder.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
+	if s, err := datadir.Inspect(vfs.OS(), r.self.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
 		return cmp.Or(err, datadir.ErrChanged)
 	}
 	return nil
 }
 
-// isEmptyForAll reports whether no member has a backup, and otherwise what it waits for. Members whose directory is not
-// mounted see an empty archive, and a quorum of them would start an empty cluster.
+// isEmptyForAll reports whether every member sees an empty archive, and otherwise publishes what it waits for. Members
+// whose archive directory is not mounted see an empty archive, and a quorum of them would start an empty cluster.
 func (r *restorer) isEmptyForAll(peers []peer) bool {
 	i := slices.IndexFunc(peers, peer.mayHaveBackup)
 	switch {
 	case i < 0:
 		return true
-	case peers[i].state == empty && peers[i].Version == seesBackup:
+	case peers[i].state == empty && peers[i].Version == archiveHasBackup:
 		r.wait(peers[i].otherArchive(), nil)
 	default:
 		r.wait("the archive is empty, and "+peers[i].address+" has yet to confirm that: start all members, or start "+
@@ -120,7 +120,8 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 	return false
 }
 
-// mayCommit reports whether all members have prepared the staged cluster. A member that runs in it has seen that.
+// mayCommit reports whether all members have prepared the staged cluster. A member that already runs in it proves that
+// they have.
 func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
 	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
 	unprepared := func(p peer) bool { return p.state != empty || p.Cluster != staged }
@@ -139,20 +140,20 @@ func (r *restorer) commit(cluster uint64) error {
 
 // step prepares the restore if all peers are empty, and otherwise reports what it waits for.
 func (r *restorer) step(ctx context.Context, peers []peer) error {
-	prepared, sight := r.prepared.Load(), balsa.Index(r.sight.Load())
-	if sight == seesNothing && time.Since(r.archiveReadAt) < recheckInterval {
+	prepared, state := r.prepared.Load(), balsa.Index(r.archiveState.Load())
+	if state == archiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
 		return balsa.ErrArchiveEmpty
 	}
-	if sight != seesBackup { // an unusable archive must not wait for the peers
+	if state != archiveHasBackup { // report an unusable archive without waiting for the peers
 		if _, err := r.newest(ctx); err != nil {
 			return err
 		}
 	}
 	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
-		r.wait(peers[i].obstacle(), peers[i].err)
+		r.wait(peers[i].blocker(), peers[i].err)
 		return nil
 	}
-	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == seesNothing }); i >= 0 {
+	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == archiveEmpty }); i >= 0 {
 		r.wait(peers[i].otherArchive(), nil)
 		return nil
 	}

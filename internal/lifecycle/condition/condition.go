@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Condition is an error with a kind, and with the next step.
+// Condition is an error with a kind and a remedy.
 type Condition struct {
 	Kind   Kind
 	Cause  error
@@ -15,7 +15,7 @@ type Condition struct {
 	also   []error // wrapped, but not shown
 }
 
-// New returns a condition that also wraps the errors also.
+// New returns a condition. It also wraps the errors in also, without showing them.
 func New(kind Kind, cause error, remedy string, also ...error) error {
 	return &Condition{kind, cause, remedy, also}
 }
@@ -42,7 +42,7 @@ func Of(err error) Kind {
 	return ""
 }
 
-// ForServer replaces the remedy in err, which is for an application, with that for the operator of a server.
+// ForServer replaces the remedy in err, which is written for an application, with the one for a server's operator.
 func ForServer(err error, m Member) error {
 	c, ok := errors.AsType[*Condition](err)
 	if !ok || kinds[c.Kind].remedy == "" {

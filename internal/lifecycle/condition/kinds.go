@@ -8,7 +8,7 @@ import (
 // Kind is the type of a condition. Probes, metrics and reports show these strings, so they must not change.
 type Kind string
 
-// A member in one of these states continues by itself.
+// A member in one of these states resumes automatically.
 const (
 	DiskFull    Kind = "disk-full"
 	DiskStalled Kind = "disk-stalled"
@@ -33,13 +33,13 @@ const (
 	Clone             Kind = "clone"              // its directory is a copy of another member's
 	BootstrappedTwice Kind = "bootstrapped-twice" // it has started a second cluster in an empty directory
 	Corrupt           Kind = "corrupt"
-	Unusable          Kind = "unusable"      // it does not know what it promised, or its files do not belong together
+	Unusable          Kind = "unusable"      // it has lost its votes, or its files do not belong together
 	ForeignFiles      Kind = "foreign-files" // they may be the only copy of another member's data
 	Diverged          Kind = "diverged"
-	LostWrite         Kind = "lost-write" // it has committed entries that the leader lacks
+	LostWrite         Kind = "lost-write" // it has committed entries that the leader is missing
 )
 
-// These are why there is no connection to a member.
+// These explain why there is no connection to a member.
 const (
 	CertificateExpired Kind = "certificate-expired"
 	OtherDirectory     Kind = "other-directory"   // the cluster lists another data directory for it
@@ -63,7 +63,7 @@ const (
 
 var kinds = map[Kind]struct {
 	exit int
-	// replaceable means that the directory has nothing that a quorum of the other members lacks.
+	// replaceable means that a quorum of the other members has everything that the directory has.
 	replaceable bool
 	remedy      string // for a server's operator; empty if each error has its own
 }{

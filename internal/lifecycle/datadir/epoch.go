@@ -12,7 +12,7 @@ import (
 // epochFile has the epoch of the last start: u64.
 var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8, Mirror: MirrorDir}
 
-// EpochStep exceeds the number of requests that a member makes between two starts. It numbers them from its epoch on.
+// EpochStep exceeds the number of requests that a member makes between two starts. Request numbers start at the epoch.
 const EpochStep = 1 << 40
 
 // NextEpoch stores and returns an epoch above the epochs and request numbers of all earlier starts: clock, or more if

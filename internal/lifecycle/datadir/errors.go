@@ -74,12 +74,12 @@ type corruptError struct{ error }
 
 func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
 
-// AdviseOnCorrupt adds the next step to an error about a corrupt file.
+// AdviseOnCorrupt adds a remedy to an error about a corrupt file.
 func AdviseOnCorrupt(err error) error {
 	return condition.New(condition.Corrupt, err, replaceOrRestore, ErrCorrupt)
 }
 
-// PromisesLost is the error of a member that cannot know how it has voted, which is the same as a lost disk.
+// PromisesLost returns the error for a member that has lost its term and vote, which is equivalent to a lost disk.
 func PromisesLost(cause error) error {
 	cause = errorf("%w: %w; this member cannot tell what it has promised, and must not vote", ErrCorrupt, cause)
 	return condition.New(condition.Unusable, cause, replaceOrRestore, ErrReplaced)
@@ -91,7 +91,7 @@ func Mismatch(cause error) error {
 		"delete the state, or replace this member", ErrCorrupt, ErrReplaced)
 }
 
-// FencedError is the error of a member whose cluster was replaced by successor.
+// FencedError returns the error for a member whose cluster was replaced by successor.
 func FencedError(dir string, cluster, successor uint64) error {
 	return condition.New(condition.Fenced,
 		errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x`, ErrFenced, cluster,
@@ -100,7 +100,8 @@ func FencedError(dir string, cluster, successor uint64) error {
 			"have writes that the new cluster lacks, and join the new cluster with an empty directory (Config.Join)")
 }
 
-// BootstrappedTwiceError is the error of a member that has met witness, of an earlier bootstrap of its cluster.
+// BootstrappedTwiceError returns the error for a member that was contacted by witness, a member from an earlier
+// bootstrap of its cluster.
 func BootstrappedTwiceError(dir string, witness raft.NodeID) error {
 	return condition.New(condition.BootstrappedTwice, errorf("%w: this server bootstrapped a second cluster in the "+
 		"empty directory %s, but member %x has the original one: keep that member's data. The writes that were "+
@@ -150,7 +151,7 @@ func (d Divergence) Entries() string {
 	return fmt.Sprintf("entries %d to %d", d.After+1, d.Last)
 }
 
-// PublicID returns the part of a group's number that the application has chosen.
+// PublicID returns the part of a group's ID that the application chose.
 func PublicID(id raft.GroupID) uint64 { return uint64(id) & (1<<48 - 1) }
 
 // errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.

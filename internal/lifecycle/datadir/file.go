@@ -23,7 +23,7 @@ type File struct {
 	Magic     string
 	BodyBytes int
 	Varies    bool   // BodyBytes is the maximum size of the body, not the exact one
-	Mirror    string // the directory of its copy, relative to its own; none if empty
+	Mirror    string // the directory of its copy, relative to its own directory; empty: no copy
 }
 
 // Encode returns the content of the file with the given body.
@@ -78,7 +78,7 @@ func (f *File) WrapError(dir string, err error) error {
 	return errorf("balsa: %s: %w", path.Join(dir, f.Name), err)
 }
 
-// readIn reads the file in dir. Of one that is too long it reads one extra byte, so that decode rejects it.
+// readIn reads the file in dir. If the file is too long it reads one extra byte, so that decode rejects it.
 func (f *File) readIn(fsys vfs.FS, dir string) ([]byte, error) {
 	file, err := fsys.Open(path.Join(dir, f.Name))
 	if err != nil {

@@ -37,7 +37,7 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
-// TestPromiseFile: a file that cannot be read keeps the member from starting, since it could break its word.
+// TestPromiseFile: an unreadable file keeps the member from starting, because it could violate a leader's lease.
 func TestPromiseFile(t *testing.T) {
 	fs := memfs.New()
 	if err := fs.MkdirAll("data"); err != nil {
@@ -53,16 +53,16 @@ func TestPromiseFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	five := string(promiseFile.Encode(u64(5)))
-	for _, damaged := range []string{
+	for _, corrupt := range []string{
 		"", "BALSAPR1", five + "x", strings.Replace(five, "\x05", "\x06", 1), strings.Replace(five, "PR1", "PR2", 1),
 		string(promiseFile.Encode(u64(1<<64 - 1))),
 	} {
-		if err := WriteFile(fs, "data/"+promiseFile.Name, strings.NewReader(damaged)); err != nil {
+		if err := WriteFile(fs, "data/"+promiseFile.Name, strings.NewReader(corrupt)); err != nil {
 			t.Fatal(err)
 		}
 		d, err := LongestPromise(fs, "data", 5)
 		if err == nil || !strings.Contains(err.Error(), path.Join("data", promiseFile.Name)) {
-			t.Errorf("%x: %v, %v", damaged, d, err)
+			t.Errorf("%x: %v, %v", corrupt, d, err)
 		}
 	}
 }

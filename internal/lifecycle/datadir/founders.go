@@ -8,14 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has it before the first
-// leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
+// FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has that configuration until
+// the first leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
 var FoundersFile = File{
 	Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true, Mirror: MirrorDir,
 }
 
-// Founders returns given or, if that is empty, the stored configuration, which may be empty too. It stores the first
-// one that is given.
+// Founders returns the initial configuration: given or, if that is empty, the stored one, which may be empty too. It
+// stores the first one that is given.
 func Founders(fsys vfs.FS, dir string, given raft.Configuration) (raft.Configuration, error) {
 	content, err := FoundersFile.ReadContent(fsys, dir)
 	switch {
@@ -28,11 +28,11 @@ func Founders(fsys vfs.FS, dir string, given raft.Configuration) (raft.Configura
 	case len(given.Members) > 0:
 		return given, nil // its addresses are newer
 	}
-	kept, err := DecodeFounders(content)
+	stored, err := DecodeFounders(content)
 	if err != nil {
 		return given, FoundersFile.WrapError(dir, err)
 	}
-	return kept, nil
+	return stored, nil
 }
 
 // WriteFounders replaces FoundersFile in dir.

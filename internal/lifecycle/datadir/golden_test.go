@@ -36,8 +36,8 @@ func TestGoldenFiles(t *testing.T) {
 	}
 }
 
-// TestOwner: the second version of the identity file is read back, and the first one is still read. A program that
-// knows only the first rejects the second with the error that it has for that.
+// TestManifest: version 2 of the identity file round-trips, and version 1 is still readable. A binary that knows only
+// version 1 rejects version 2 as an unknown format.
 func TestManifest(t *testing.T) {
 	identity := Identity{ClusterID: 9, Member: 3, Incarnation: 5}
 	for _, m := range []Manifest{
@@ -51,15 +51,15 @@ func TestManifest(t *testing.T) {
 		}
 		_, err := decodeIdentity(b)
 		if err == nil || err.Error() != "it is not an identity file of this version, or it is corrupt" {
-			t.Errorf("a program that knows the first version says %v", err)
+			t.Errorf("a version 1 reader returns %v", err)
 		}
 		for i := range min(len(b), 60) {
 			b[i]++
 			if _, err := decodeManifest(b); err == nil {
-				t.Errorf("byte %d is damaged, and nothing is said", i)
+				t.Errorf("corruption of byte %d is not detected", i)
 			}
 			if _, err := decodeManifest(b[:i]); err == nil {
-				t.Errorf("%d bytes of it are read as all", i)
+				t.Errorf("a file truncated to %d bytes is accepted", i)
 			}
 			b[i]--
 		}
@@ -70,6 +70,6 @@ func TestManifest(t *testing.T) {
 	}
 	none := Manifest{Identity: identity} // is written in the first version
 	if _, err := decodeManifest(manifestFile.Encode(none.body())); err == nil {
-		t.Error("the second version without former clusters is taken")
+		t.Error("version 2 without previous cluster IDs is accepted")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// The files "history" and "stopped" serve to detect reverted data directories. Each starts with the identity of its
+// The files "history" and "stopped" are used to detect reverted data directories. Each starts with the identity of its
 // directory, and counts as empty under any other. So a forced new cluster or a restore clears both atomically.
 
 var (
@@ -20,7 +20,8 @@ var (
 	}
 )
 
-// History is what a member remembers beyond its WAL. Losing it weakens the detection, also of a lost WAL.
+// History is a member's state outside its WAL for revert detection. Losing it weakens the detection of a revert, and of
+// a lost WAL.
 type History struct {
 	Starts  []Start     // oldest first
 	Peers   []PeerStamp // in the order of their first stamps
@@ -46,7 +47,7 @@ type Commit struct {
 	Term, KnownIn raft.Term
 }
 
-// Stopped says why the member, or some of its groups, must not start again.
+// Stopped records why the member, or some of its groups, must not start again.
 type Stopped struct {
 	Reverts     []Revert // at most one
 	LostWrites  []LostWrite
@@ -59,21 +60,21 @@ type Divergence struct {
 	After, Last raft.Index
 }
 
-// Revert records that Peer has seen the WAL at Position, and that the data directory lacks that batch. Position
+// Revert records that Peer has seen the WAL at Position, and that the data directory is missing that batch. Position
 // zero records that Peer lists a newer directory for this member.
 type Revert struct {
 	Peer     raft.NodeID
 	Position uint64
 }
 
-// LostWrite records that Leader lacks some of the entries up to Committed.
+// LostWrite records that Leader is missing some of the entries up to Committed.
 type LostWrite struct {
 	Group     raft.GroupID
 	Leader    raft.NodeID
 	Committed raft.Index
 }
 
-// ReadHistory returns the history in dir. It is empty if there is none, and with an error.
+// ReadHistory returns the history in dir. It is empty if there is none, or on an error.
 func ReadHistory(fsys vfs.FS, dir string, id Identity) (History, error) {
 	return readLists(&historyFile, fsys, dir, id, decodeHistory)
 }
@@ -92,7 +93,7 @@ func (h History) appendTo(b []byte) []byte {
 	return appendList(appendList(b, h.Commits), h.Fingerprints)
 }
 
-// ReadStopped returns the stop marker in dir. It is empty if there is none, and with an error.
+// ReadStopped returns the stop marker in dir. It is empty if there is none, or on an error.
 func ReadStopped(fsys vfs.FS, dir string, id Identity) (Stopped, error) {
 	return readLists(&stoppedFile, fsys, dir, id, decodeStopped)
 }

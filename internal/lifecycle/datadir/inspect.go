@@ -23,10 +23,10 @@ type Kind string
 const (
 	// RollingBack is in the middle of "balsa migrate rollback", which has to be run again.
 	RollingBack Kind = "rolling back"
-	// Etcd has etcd's files, or a migration that is not complete. Mixed has Balsa's files too. Only package migration
-	// can tell them apart, so Inspect returns neither.
+	// Etcd has etcd's files, or an incomplete migration. Mixed has Balsa's files too. Only package migration can
+	// distinguish them, so Inspect returns neither.
 	Etcd, Mixed Kind = "etcd", "mixed"
-	// Forked has committed entries that the leader lacks. It may be the only copy, so nothing may replace it.
+	// Forked has committed entries that the leader is missing. It may be the only copy, so nothing may replace it.
 	Forked Kind = "lost write"
 	// Discarding is in the middle of Replace, which has to be called again.
 	Discarding Kind = "half replaced"
@@ -58,7 +58,7 @@ const (
 	NoWAL Kind = "no WAL"
 	// Usable has no marker that keeps it from starting. Its WAL, snapshots and store may still be corrupt.
 	Usable Kind = "usable"
-	// Unusable has seemed Usable, but a start has failed with condition.Unusable. Inspect does not return it.
+	// Unusable looked Usable, but a start failed with condition.Unusable. Inspect does not return it.
 	Unusable Kind = "unusable"
 )
 
@@ -68,23 +68,23 @@ type State struct {
 	Kind Kind
 	Manifest
 	Stopped
-	Err       error       // of ReadManifest, or of the start that has found it Unusable
+	Err       error       // from ReadManifest, or from the start that found it Unusable
 	Replacing bool        // see ReplacingName
 	Plan      string      // if Recovering: the path of the plan
 	Successor uint64      // if Fenced: the new cluster
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
 	LacksWAL  bool        // as in NoWAL, whatever the Kind
-	Mirrored  bool        // it has MirrorDir, unlike one of 0.1.0 or 0.2.0; a full disk may leave that empty
+	Mirrored  bool        // it has MirrorDir, which 0.1.0 and 0.2.0 do not create; a full disk may leave it empty
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
-	Origin       Origin   // of the cluster that it belongs to
+	Origin       Origin   // its cluster's origin
 	BlocksEtcd   bool     // see BlockEtcd
 	HasEtcdDir   bool     // etcd has its data in EtcdDir
 	HasEtcdFiles bool     // in EtcdFilesDir
 }
 
 // Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only for an I/O
-// error. A corrupt marker counts as absent here; its reader at the start decides what that means.
+// error. A corrupt marker counts as absent here; the code that reads it at startup decides what that means.
 func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	names, err := List(fsys, dir)
 	if err != nil {
@@ -140,15 +140,16 @@ func isAlmostRestored(fsys vfs.FS, dir string) bool {
 	return err == nil && !slices.Contains(left, IdentityName)
 }
 
-// LacksWAL reports whether a directory that had a WAL has no segments. The summary alone would not prove that: a full
-// disk removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
+// LacksWAL reports whether a directory that had a WAL has no segments. The summary alone cannot show that: a full disk
+// removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
 func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
 	if has, err := hasFile(fsys, dir, Segments+"[0-9a-f]"); has || err != nil { // not a temporary file
 		return false, err
 	}
 	names, err := List(fsys, dir)
 	has := func(name string) bool { return slices.Contains(names, name) }
-	// Releases without a history leave only the epoch. A current one may have crashed between that and its first WAL.
+	// Releases without a history leave only the epoch. A current release may have crashed between writing the epoch and
+	// creating its first WAL.
 	if err != nil || has(SummaryName) || !has(MirrorDir) && has(epochFile.Name) {
 		return err == nil, err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Layout names the entries that record how far an Install is. Each source of data has its own.
+// Layout names the entries that record an Install's progress. Each source of data has its own.
 type Layout struct {
 	// Clearing exists while the old member's files move to Old. It is empty if the source expects no old member.
 	Clearing, Old string
@@ -21,7 +21,7 @@ type Layout struct {
 	Filling string
 	// Work is deleted at the end. It is Filling, or contains it.
 	Work string
-	// Stay are old files that are copied to Old instead, because they keep a member from starting meanwhile.
+	// Stay are old files that are copied to Old instead of moved, because they keep a member from starting meanwhile.
 	Stay []string
 }
 
@@ -83,7 +83,7 @@ func (in Install) IsCommitted() (bool, error) {
 	return clearing || filling, errors.Join(err, errFilling)
 }
 
-// Commit makes the complete and durable directory built the future contents of Dir.
+// Commit makes the directory at built, which must be complete and durable, the future contents of Dir.
 func (in Install) Commit(built string) error {
 	if in.Clearing != "" {
 		return Rename(in.FS, built, in.path(in.Clearing))
@@ -109,7 +109,7 @@ func (in Install) Finish() error {
 	return RemoveAll(in.FS, in.path(in.Work))
 }
 
-// Clear moves the old member's files, and the entries also, to Old.
+// Clear moves the old member's files to Old, and also the entries that also names.
 func (in Install) Clear(also ...string) error {
 	present, err := in.FS.List(in.Dir)
 	if err == nil {
@@ -125,7 +125,7 @@ func (in Install) Clear(also ...string) error {
 			err = Copy(in.FS, from, to)
 		case name == WALDir: // it may be a mount point, or have etcd's WAL too
 			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
-		// These were created again after they had moved, and before a crash.
+		// These were moved, and then recreated before a crash.
 		case slices.Contains(moved, name) && !in.isDir(from),
 			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
 			err = RemoveAll(in.FS, from)
@@ -155,13 +155,14 @@ func (in Install) fill() error {
 
 type serverKey struct{}
 
-// ForServer tells Replace that entries which Balsa does not know are the operator's. In an application's directory they
-// are its state machine's.
+// ForServer makes Replace treat unknown entries as the operator's. In an application's directory they belong to its
+// state machine.
 func ForServer(ctx context.Context) context.Context { return context.WithValue(ctx, serverKey{}, true) }
 
 type inspectedKey struct{}
 
-// WithInspected says that the caller has decided by a state, and itself decides whether to replace the directory.
+// WithInspected records the state on which the caller based its decision. That caller also decides whether to replace
+// the directory.
 func WithInspected(ctx context.Context, s State) context.Context {
 	return context.WithValue(ctx, inspectedKey{}, s)
 }

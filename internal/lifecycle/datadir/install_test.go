@@ -21,7 +21,7 @@ func check(t *testing.T, errs ...error) {
 	}
 }
 
-// crashFS fails every change from the first beyond its budget on, as if the process had died.
+// crashFS fails every change once its budget is used up, as if the process had crashed.
 type crashFS struct {
 	vfs.FS
 	budget *int

@@ -14,8 +14,8 @@ import (
 // version 2.
 type Manifest struct {
 	Identity
-	// Former are the clusters that the directory belonged to, oldest first. Its snapshots may carry their IDs, and so
-	// may the configuration that it is opened with.
+	// Former are the directory's previous cluster IDs, oldest first. Its snapshots may carry them, and so may the
+	// configuration that it is opened with.
 	Former []uint64
 	// Unfinished: the directory was forced to be a new cluster, but its log does not have the single-member
 	// configuration yet. Every start completes that first.
@@ -80,15 +80,15 @@ func decodeManifest(content []byte) (m Manifest, err error) {
 	}
 	le := binary.LittleEndian
 	flags, count := le.Uint32(body[identityBytes:]), le.Uint32(body[identityBytes+4:])
-	former := body[manifestBytes:]
+	previous := body[manifestBytes:]
 	known := flags <= flagUnfinished|flagForced|flagRestoring
-	if !known || uint64(len(former)) != 8*uint64(count) || count == 0 || count > FormerMax {
+	if !known || uint64(len(previous)) != 8*uint64(count) || count == 0 || count > FormerMax {
 		return m, fmt.Errorf("it is not an identity file of this version: flags %x, %d former clusters", flags, count)
 	}
 	m.Identity = identityOf(body)
 	m.Unfinished, m.Forced, m.Restoring = flags&flagUnfinished != 0, flags&flagForced != 0, flags&flagRestoring != 0
-	for ; len(former) > 0; former = former[8:] {
-		m.Former = append(m.Former, le.Uint64(former))
+	for ; len(previous) > 0; previous = previous[8:] {
+		m.Former = append(m.Former, le.Uint64(previous))
 	}
 	return m, nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A File with a Mirror is kept twice. The copy is durably removed before the original changes, and written after it. So
-// a valid copy always equals the original, and can stand in for one that is corrupt or missing.
+// A File with a Mirror is stored twice. The copy is durably removed before the original changes, and written after it.
+// So a valid copy always equals the original, and can replace one that is corrupt or missing.
 
 // MirrorDir is the subdirectory of a data directory that has the copies.
 const MirrorDir = "mirror"
@@ -109,7 +109,7 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 		return failed
 	case isValid(content) && bytes.Equal(content, copied):
 	case isValid(content):
-		if errCopy == nil && !isValid(copied) { // one that is missing may just not have been written yet
+		if errCopy == nil && !isValid(copied) { // a missing copy may just not have been written yet
 			report(errorf("%s: %w", path.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
 		}
 		// A process may have been killed before the original was durable.
@@ -117,7 +117,7 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 			return err
 		}
 		err := f.writeCopy(fsys, dir, content)
-		if err != nil && !isValid(copied) { // the next call would take a copy that is not durable for healed
+		if err != nil && !isValid(copied) { // otherwise the next call would treat a non-durable copy as healed
 			f.DropCopy(fsys, dir)
 		}
 		return err

@@ -20,7 +20,7 @@ const (
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
 
-	// Of a server.
+	// Only in a server's directory.
 	StoreDir           = "store"
 	TimelineName       = "timeline"
 	DowngradeName      = "downgrade"

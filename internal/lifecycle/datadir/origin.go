@@ -15,10 +15,10 @@ import (
 // Origin is the old data from which a cluster has started. Numbers that are not known are zero.
 //
 // After a migration it is where etcd's history ends: etcd cannot have committed an entry after Index, elected a leader
-// after Term, or passed Revision. An uploader finds out from it whether the cluster lacks writes that are archived.
+// after Term, or passed Revision. An uploader uses it to determine whether the cluster is missing archived writes.
 type Origin struct {
 	Kind                  OriginKind
-	History               uint64 // of the backup archive
+	History               uint64 // the history in the backup archive
 	Index, Term, Revision uint64 // before the revision was bumped
 }
 

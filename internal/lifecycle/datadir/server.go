@@ -13,8 +13,8 @@ import (
 // ownerFile is in StoreDir, and has the identity of the directory that has created the store.
 var ownerFile = File{Name: "owner", Noun: "a store owner", Magic: "BALSAOW1", BodyBytes: identityBytes}
 
-// ClaimStore records the directory's identity in its store, if it has one without a valid record. Otherwise the store
-// of another cluster would pass for this member's whenever the log has an entry with its index and term.
+// ClaimStore records the directory's identity in its store, if it has a store without a valid record. Otherwise the
+// store of another cluster would be accepted as this member's whenever the log has an entry with its index and term.
 func ClaimStore(fsys vfs.FS, dir string) error {
 	s, err := Inspect(fsys, dir)
 	has, _ := exists(fsys, path.Join(dir, StoreDir))
@@ -43,7 +43,7 @@ func BlockEtcd(fsys vfs.FS, dir string) error {
 	} else if has {
 		return write(final)
 	}
-	// After a crash, a directory without the file would pass for one of etcd that has lost its db.
+	// After a crash, a directory without the file would look like an etcd directory that has lost its db.
 	if err := write(temp); err != nil {
 		return err
 	}

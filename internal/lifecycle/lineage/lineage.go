@@ -1,5 +1,5 @@
-// Package lineage derives the ID of a recovered cluster from the ID of the cluster that it replaces (ADR 29). So a
-// member of the old cluster can tell from any member of the new one, by its cluster ID alone, that it must stop.
+// Package lineage derives the ID of a recovered cluster from the ID of the cluster that it replaces (ADR 29). So when a
+// member of the old cluster meets any member of the new one, the cluster ID alone shows that it must stop.
 //
 // A derived ID has these fields, from the highest bit:
 //
@@ -27,7 +27,7 @@ func next(cluster uint64) uint64 {
 	return (marker<<32 | uint64(binary.LittleEndian.Uint32(sum[:]))) << generationBits
 }
 
-// Successor returns an ID for the cluster that replaces another. The nonce tells two recoveries of one cluster apart.
+// Successor returns an ID for the cluster that replaces another. The nonce distinguishes two recoveries of one cluster.
 func Successor(cluster, nonce uint64) uint64 {
 	return next(cluster)<<nonceBits | nonce&(1<<nonceBits-1)
 }
@@ -41,8 +41,8 @@ func Replaces(newer, older uint64) bool {
 // drillMarker is the upper half of the ID of a cluster that was restored for a drill.
 const drillMarker = 0xd7111d71
 
-// Drill returns the ID that a restored cluster gets for a drill. Members that join it later know from it too that they
-// must not upload.
+// Drill returns the ID of a cluster that is restored for a drill. The ID also keeps members that join later from
+// uploading.
 func Drill(cluster uint64) uint64 { return drillMarker<<32 | uint64(uint32(cluster)) }
 
 // IsDrill reports whether an ID is a result of Drill.

@@ -18,7 +18,7 @@ func (b ballot) compare(o ballot) int {
 // vote is the durable state of an acceptor. A member proposes only itself, so a ballot also names its value.
 type vote struct{ Promised, Accepted ballot }
 
-// promise returns the vote after a request to reject all ballots before b.
+// promise handles a Paxos prepare request: it returns the vote that rejects all ballots before b.
 func (v vote) promise(b ballot) vote {
 	if b.compare(v.Promised) > 0 {
 		v.Promised = b
@@ -26,7 +26,7 @@ func (v vote) promise(b ballot) vote {
 	return v
 }
 
-// accept returns the vote after a request to accept b.Member as the initial member.
+// accept handles a Paxos accept request: it returns the vote after b.Member is proposed as the initial member.
 func (v vote) accept(b ballot) vote {
 	if b.compare(v.Promised) >= 0 {
 		v.Promised, v.Accepted = b, b
@@ -41,8 +41,9 @@ func hasQuorum(voters [][]uint64, has func(id uint64) bool) bool {
 	})
 }
 
-// favorite returns the member that may have been elected, or zero if these votes have accepted none.
-func favorite(votes map[uint64]vote) uint64 {
+// lastAccepted returns the member of the highest accepted ballot, which may have been elected, or zero if there is
+// none.
+func lastAccepted(votes map[uint64]vote) uint64 {
 	var newest ballot
 	for _, v := range votes {
 		if v.Accepted.compare(newest) > 0 {
@@ -52,16 +53,16 @@ func favorite(votes map[uint64]vote) uint64 {
 	return newest.Member
 }
 
-// campaign tries to elect b.Member, and reports whether it is the initial member. ask sends a request to all members,
-// and returns the votes of those that have stored theirs.
-func campaign(b ballot, voters [][]uint64, ask func(op operation, b ballot) map[uint64]vote) bool {
-	votes := ask(opPromise, b)
+// campaign tries to elect b.Member, and reports whether it is the initial member. broadcast sends a request to all
+// members, and returns the votes of those that have stored theirs.
+func campaign(b ballot, voters [][]uint64, broadcast func(op operation, b ballot) map[uint64]vote) bool {
+	votes := broadcast(opPromise, b)
 	if !hasQuorum(voters, func(id uint64) bool { return votes[id].Promised == b }) {
 		return false
 	}
-	if f := favorite(votes); f != 0 && f != b.Member {
+	if f := lastAccepted(votes); f != 0 && f != b.Member {
 		return false // that member learns the result from a ballot of its own
 	}
-	votes = ask(opAccept, b)
+	votes = broadcast(opAccept, b)
 	return hasQuorum(voters, func(id uint64) bool { return votes[id].Accepted == b })
 }

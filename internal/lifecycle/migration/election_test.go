@@ -14,7 +14,7 @@ func TestOneFounder(t *testing.T) {
 	elected := 0
 	for seed := range uint64(5000) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		votes, founders := map[uint64]vote{}, map[uint64]bool{}
+		votes, winners := map[uint64]vote{}, map[uint64]bool{}
 		var late []func()
 		var steps []func() (struct{}, bool)
 		for id := uint64(1); id <= 4; id++ {
@@ -41,7 +41,7 @@ func TestOneFounder(t *testing.T) {
 				}
 				for round := range uint64(4) {
 					if campaign(ballot{round + 1, id}, views[random.IntN(len(views))], ask) {
-						founders[id] = true
+						winners[id] = true
 					}
 				}
 			})
@@ -53,13 +53,13 @@ func TestOneFounder(t *testing.T) {
 				late[random.IntN(len(late))]()
 			}
 		}
-		if len(founders) > 1 {
-			t.Fatalf("seed %d: founders %v", seed, founders)
+		if len(winners) > 1 {
+			t.Fatalf("seed %d: several initial members: %v", seed, winners)
 		}
-		elected += len(founders)
+		elected += len(winners)
 	}
 	if elected < 1000 {
-		t.Errorf("only %d runs elected a founder", elected)
+		t.Errorf("only %d runs elected an initial member", elected)
 	}
 }
 

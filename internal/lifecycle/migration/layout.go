@@ -28,7 +28,7 @@ func (l layout) work(name string) string { return filepath.Join(l.dir, datadir.M
 func (l layout) wal() string             { return etcddata.WALDir(l.dir, l.walDir) }
 func (l layout) keptSnap() string        { return filepath.Join(l.dir, KeptName, "snap") }
 
-// keptWAL is on the file system of the WAL, because a rename cannot leave it.
+// keptWAL is on the WAL's file system, because a rename cannot cross file systems.
 func (l layout) keptWAL() string {
 	if l.walDir != "" {
 		return filepath.Join(l.walDir, KeptName)

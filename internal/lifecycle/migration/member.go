@@ -39,9 +39,9 @@ type member struct {
 
 	peers peers
 
-	preparation *preparation
-	start       *etcddata.Log // the log that the prepared store has caught up with, or nil
-	outOfReach  uint64        // a member whose log this one cannot catch up with
+	preparation       *preparation
+	start             *etcddata.Log // the log that the prepared store has caught up with, or nil
+	cannotCatchUpWith uint64        // a member whose log this one cannot catch up with
 }
 
 // handle carries out a request, and returns the status after it. A vote is durable before anyone learns of it.
@@ -107,34 +107,34 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	}
 	best, quorum := m.bestLog(swapped)
 	m.watch(ctx, best.Log.Members)
-	f := favorite(votesOf(swapped))
-	_, answers := swapped[f]
+	f := lastAccepted(votesOf(swapped))
+	_, responds := swapped[f]
 	// The initial member does not respond while it restarts. Converting the db then would only prolong the pause.
-	if !quorum && (f == 0 || answers) {
+	if !quorum && (f == 0 || responds) {
 		m.reportMissing(best.Log, view)
 		m.startPreparing(ctx)
 		return false, m.preparationError()
 	}
-	m.peers.hurry()
+	m.peers.pollFaster()
 	isPrepared := func(s status) bool { return s.Prepared && s.Log.Member != m.log.Member }
 	switch {
 	case f != 0 && f != m.log.Member:
 		m.report("waiting for the member that starts the Balsa cluster", nameOf(best.Log, f))
-	case !m.isVoterIn(best.Log), m.outOfReach == best.Log.Member,
+	case !m.isVoterIn(best.Log), m.cannotCatchUpWith == best.Log.Member,
 		m.preparation == nil && f == 0 && slices.ContainsFunc(slices.Collect(maps.Values(swapped)), isPrepared):
 		m.setPrepared(false)
 		m.report("waiting for another member to start the Balsa cluster", "")
 	default:
 		if m.startPreparing(ctx); m.preparation.isDone() && m.preparation.err == nil {
-			return m.tryToFound(ctx)
+			return m.tryBootstrap(ctx)
 		}
 	}
 	return false, m.preparationError()
 }
 
 // isAheadOf reports whether etcd has run here after the point from which a Balsa member continues, as after a rollback
-// that this peer has missed. Joining it would discard what etcd has acknowledged since. Without a recorded origin, its
-// last configuration is the best bound.
+// that this peer has missed. Joining it would discard what etcd has acknowledged since. Without a recorded origin, the
+// peer's last configuration is the best bound.
 func (m *member) isAheadOf(p peer) bool {
 	if p.origin.Index == 0 {
 		return m.log.Commit > uint64(p.running.Version)
@@ -162,12 +162,13 @@ func (m *member) preparationError() error {
 	return nil
 }
 
-// bestLog returns the member with the most up-to-date log, and whether etcd can commit nothing without these members.
+// bestLog returns the member with the most up-to-date log, and whether these members are a quorum, so that etcd cannot
+// commit without them.
 func (m *member) bestLog(members map[uint64]status) (best status, quorum bool) {
-	if favorite(votesOf(members)) == m.log.Member {
-		// All others wait for this member, which has reached the best log of another quorum before a restart.
+	if lastAccepted(votesOf(members)) == m.log.Member {
+		// All others wait for this member, which caught up with the best log of another quorum before it restarted.
 		members = maps.Clone(members)
-		delete(members, m.outOfReach)
+		delete(members, m.cannotCatchUpWith)
 	}
 	best = members[m.log.Member]
 	for _, id := range slices.Sorted(maps.Keys(members)) {
@@ -192,13 +193,13 @@ func votesOf(members map[uint64]status) map[uint64]vote {
 	return votes
 }
 
-// tryToFound brings the prepared store up to date, and campaigns.
-func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
+// tryBootstrap brings the prepared store up to date, and campaigns.
+func (m *member) tryBootstrap(ctx context.Context) (done bool, err error) {
 	// A poll can be seconds old. If its member runs etcd again, the others must remain able to do the same.
-	if _, quorum := m.bestLog(m.askSwapped(ctx, opStatus, ballot{})); !quorum {
+	if _, quorum := m.bestLog(m.broadcast(ctx, opStatus, ballot{})); !quorum {
 		return false, nil
 	}
-	fenced := m.askSwapped(ctx, opPromise, ballot{})
+	fenced := m.broadcast(ctx, opPromise, ballot{})
 	best, quorum := m.bestLog(fenced)
 	if _, self := fenced[m.log.Member]; !self || !quorum {
 		return false, nil
@@ -212,12 +213,12 @@ func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
 	for _, s := range fenced {
 		b.Round = max(b.Round, s.Vote.Promised.Round+1)
 	}
-	ask := func(op operation, b ballot) map[uint64]vote { return votesOf(m.askSwapped(ctx, op, b)) }
-	if !campaign(b, m.start.Voters, ask) {
+	broadcast := func(op operation, b ballot) map[uint64]vote { return votesOf(m.broadcast(ctx, op, b)) }
+	if !campaign(b, m.start.Voters, broadcast) {
 		standby.Sleep(ctx, rand.N(pollFast)) // or two candidates could outbid each other forever
 		return false, nil
 	}
-	return true, m.found(*m.start)
+	return true, m.bootstrap(*m.start)
 }
 
 // build catches up with the best log of a fenced quorum, and sets m.start if that succeeds.
@@ -242,7 +243,7 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 	}
 	m.Logger.Warn("failed to catch up with the best log", "member", nameOf(start, start.Member), "cause", err.Error())
 	if errors.Is(err, errCannotCatchUp) {
-		m.outOfReach = start.Member
+		m.cannotCatchUpWith = start.Member
 	}
 	m.setPrepared(false)
 	err = m.preparation.close()
@@ -250,7 +251,7 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 	return err
 }
 
-// configuration returns etcd's members as Raft has them.
+// configuration converts etcd's members to a Raft configuration.
 func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 	byID := map[raft.NodeID]etcddata.Member{}
 	for _, o := range members {
@@ -267,8 +268,8 @@ func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 	return c
 }
 
-// found writes the data directory of the initial member.
-func (m *member) found(start etcddata.Log) error {
+// bootstrap writes the data directory of the initial member.
+func (m *member) bootstrap(start etcddata.Log) error {
 	m.Logger.Info("starting the Balsa cluster with etcd's data", "index", start.LastIndex, "term", start.Term)
 	revision, _ := m.preparation.store.Revision()
 	origin := datadir.Origin{

@@ -35,10 +35,10 @@ type peer struct {
 
 type poll struct {
 	swapped *status      // it waits as this member does
-	running *balsa.Place // it is a Balsa member already, and knows this about this member
+	running *balsa.Place // it is already a Balsa member; this is its view of this member
 	origin  datadir.Origin
-	at      string // the address at which it is either
-	err     error  // why it is neither
+	at      string // the address at which it responded
+	err     error  // set if it is neither swapped nor running
 }
 
 func (p peer) address() string { return cmp.Or(p.at, addressesOf(p.Member)[0]) }
@@ -57,7 +57,7 @@ func addressesOf(m etcddata.Member) (addresses []string) {
 	return addresses
 }
 
-// peers polls each member on its own, so that one that hangs delays no other.
+// peers polls each member separately, so that one that hangs does not delay the others.
 type peers struct {
 	changed chan struct{}
 
@@ -79,8 +79,8 @@ func (ps *peers) view() map[uint64]peer {
 	return maps.Clone(ps.all)
 }
 
-// awaitFirstPolls gives the swapped peers a moment to respond, so that this member converts nothing in vain. etcd lets
-// a poll time out.
+// awaitFirstPolls gives the swapped peers a moment to respond, so that this member does not convert its db needlessly.
+// A poll of an etcd member just times out.
 func (ps *peers) awaitFirstPolls(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 4*pollFast)
 	defer cancel()
@@ -93,8 +93,8 @@ func (ps *peers) awaitFirstPolls(ctx context.Context) {
 	}
 }
 
-// calledBy polls a member at once if it has just been swapped.
-func (m *member) calledBy(ctx context.Context, r request) {
+// onRequest polls the sender of a request immediately if it has just been swapped.
+func (m *member) onRequest(ctx context.Context, r request) {
 	view := m.peers.view()
 	switch p, known := view[r.From]; {
 	case known && p.swapped == nil:
@@ -105,7 +105,7 @@ func (m *member) calledBy(ctx context.Context, r request) {
 	}
 }
 
-func (ps *peers) hurry() {
+func (ps *peers) pollFaster() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if !ps.urgent {
@@ -134,7 +134,7 @@ func (m *member) watch(ctx context.Context, members []etcddata.Member) {
 }
 
 func (m *member) keepPolling(ctx context.Context, id uint64) {
-	var seen time.Time // as a swapped member; its port is closed for a moment when it becomes the initial member
+	var seen time.Time // when it last responded as swapped; its port closes briefly when it becomes the initial member
 	for ctx.Err() == nil {
 		result := m.poll(ctx, m.peers.view()[id])
 		if result.swapped != nil {
@@ -171,14 +171,14 @@ func (m *member) poll(ctx context.Context, p peer) (result poll) {
 func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
 	dial := balsa.Config{TLS: m.PeerTLS}
-	if place, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil &&
-		place.Cluster == m.log.Cluster {
+	if membership, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil &&
+		membership.Cluster == m.log.Cluster {
 		ask := func(q string) (wire.Answer, error) { return (*transport.TLS)(m.PeerTLS).Ask(ctx, at, q) }
 		origin, _, err := datadir.AskOrigin(ask)
 		if err != nil {
 			return poll{err: err}
 		}
-		return poll{running: &place, origin: origin, at: at}
+		return poll{running: &membership, origin: origin, at: at}
 	}
 	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {
@@ -187,9 +187,9 @@ func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	return poll{swapped: &s, at: at}
 }
 
-// askSwapped sends a request to this member and to the swapped peers, and returns the status of those that have
-// carried it out.
-func (m *member) askSwapped(ctx context.Context, op operation, b ballot) map[uint64]status {
+// broadcast sends a request to this member and to the swapped peers, and returns the status of those that have handled
+// it.
+func (m *member) broadcast(ctx context.Context, op operation, b ballot) map[uint64]status {
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	all := map[uint64]status{}

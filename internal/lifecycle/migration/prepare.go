@@ -31,10 +31,10 @@ func (m *member) prepare(ctx context.Context) *preparation {
 	go func() {
 		defer signal(m.peers.changed)
 		defer close(p.done)
-		began := time.Now()
+		start := time.Now()
 		m.Logger.Info("converting etcd's db", "bytes", m.etcd.Bytes, "revision", m.etcd.Revision)
 		if p.store, p.err = m.load(ctx); p.err == nil {
-			m.Logger.Info("converted etcd's db", "took", time.Since(began).String())
+			m.Logger.Info("converted etcd's db", "took", time.Since(start).String())
 			m.setPrepared(true)
 		}
 	}()
@@ -89,10 +89,10 @@ func (p *preparation) close() error {
 var errCorruptAlarm = fatal("etcd has raised the alarm CORRUPT, so its members may have different data: " +
 	"restore a snapshot of a good member with \"balsa snapshot restore\", or resolve the alarm under etcd")
 
-// catchUp applies the entries of the best log that a prepared store lacks. After an error the store is of no use.
+// catchUp applies the entries of the best log that a prepared store is missing. After an error the store is unusable.
 func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) error {
 	replay, applied := m.etcd.Replay(store), m.etcd.Index
-	// The entries are applied with Balsa's semantics, so the result is compared with what etcd has made of them.
+	// The entries are applied with Balsa's semantics, so the result is compared with etcd's.
 	verify := func() error {
 		got := etcddata.Summary{Index: applied, AuthRevision: max(int64(store.Auth().Revision()), 1)}
 		want := best.DB

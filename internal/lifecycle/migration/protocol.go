@@ -39,8 +39,8 @@ type request struct {
 	Op                operation
 	Cluster, From, To uint64
 	Ballot            ballot
-	After             uint64 // of opEntries
-	PeerURL           string // of From, for a member whose log ends before From was added
+	After             uint64 // for opEntries
+	PeerURL           string // From's URL, for a member whose log ends before From was added
 }
 
 // status is what a swapped member reports. Log and DB do not change while it runs.
@@ -61,13 +61,13 @@ type batch struct {
 // errCannotCatchUp is wrapped by the error of a member that cannot reach the best log from its own db.
 var errCannotCatchUp = errors.New("cannot catch up")
 
-// answer serves another swapped member. It closes any other connection, such as etcd's.
-func (m *member) answer(ctx context.Context, conn net.Conn) error {
+// serve serves another swapped member. It closes any other connection, such as etcd's.
+func (m *member) serve(ctx context.Context, conn net.Conn) error {
 	r, err := readRequest(conn)
 	if err != nil || r.Cluster != m.log.Cluster || r.To != m.log.Member {
 		return err
 	}
-	m.calledBy(ctx, r)
+	m.onRequest(ctx, r)
 	s, err := m.handle(r)
 	if err != nil {
 		return err

@@ -83,19 +83,19 @@ func (l layout) checkRollback(builds bool) error {
 	return nil
 }
 
-// finishRollback can be repeated. Until it lifts the fence, etcd does not start on a part of its files.
+// finishRollback is idempotent. The fence keeps etcd from starting on an incomplete set of files until it is lifted.
 func (l layout) finishRollback(in datadir.Install, old string) error {
 	fsys, ready := vfs.OS(), filepath.Join(l.dir, in.Clearing)
 	built, cleared := filepath.Join(ready, datadir.EtcdDir), filepath.Join(ready, "cleared")
 	snap, aside := etcddata.SnapDir(l.dir), filepath.Join(l.dir, in.Old)
-	// ifExists moves a directory in one step, and replaces what is in its way.
+	// ifExists moves a directory in one step, and replaces the destination.
 	ifExists := func(from, to string) error {
 		if !exists(from) {
 			return nil
 		}
 		return errors.Join(fsys.MkdirAll(filepath.Dir(to)), os.RemoveAll(to), datadir.Rename(fsys, from, to))
 	}
-	// setAside keeps what is there already: an etcd that failed to start after a crash has created an empty db since.
+	// setAside keeps an existing destination: after a crash, an etcd that failed to start may have created an empty db.
 	setAside := func(from, to string) error {
 		if exists(to) {
 			return os.RemoveAll(from)

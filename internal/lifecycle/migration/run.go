@@ -33,7 +33,7 @@ func fatal(format string, args ...any) error {
 	return condition.New(condition.Invalid, fmt.Errorf(format, args...), "")
 }
 
-// report publishes for whom this member waits.
+// report publishes which members this member waits for.
 func (m *member) report(message, members string) {
 	text, attributes := message, []any(nil)
 	if members != "" {
@@ -44,8 +44,8 @@ func (m *member) report(message, members string) {
 	}
 }
 
-// Inspect is datadir.Inspect, but also knows the kinds Etcd and Mixed. Beside Balsa's data only a restore counts as
-// etcd's: an etcd that was started there by mistake must not replace that.
+// Inspect is datadir.Inspect, but also detects the kinds Etcd and Mixed. Next to Balsa's data, only a restore counts as
+// etcd's: an etcd that was started there by mistake must not replace Balsa's data.
 func Inspect(dir, walDir string) (datadir.State, error) {
 	s, err := datadir.Inspect(vfs.OS(), dir)
 	switch l := (layout{dir, walDir}); {
@@ -98,8 +98,8 @@ func convert(ctx context.Context, c Config, files layout) (err error) {
 	defer func() { m.fail(nil); m.standby.Close(); m.tasks.Wait() }()
 	m.standby.Wait(condition.Migrating, "converting etcd's data directory")
 	if !c.Alone {
-		// A caller reports an error, and tries again.
-		if err := m.standby.ServePeers(func(conn net.Conn) { _ = m.answer(ctx, conn) }); err != nil {
+		// The caller reports an error, and retries.
+		if err := m.standby.ServePeers(func(conn net.Conn) { _ = m.serve(ctx, conn) }); err != nil {
 			return err
 		}
 	}

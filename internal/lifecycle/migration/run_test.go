@@ -138,7 +138,7 @@ func TestStalePollDoesNotFence(t *testing.T) {
 		log:   etcddata.Log{Member: 1, Voters: [][]uint64{{1, 2, 3}}},
 		peers: peers{all: map[uint64]peer{2: {Member: gone, poll: poll{swapped: &status{}}}}},
 	}
-	if done, err := m.tryToFound(t.Context()); done || err != nil || m.files.isFenced() {
+	if done, err := m.tryBootstrap(t.Context()); done || err != nil || m.files.isFenced() {
 		t.Errorf("done: %v, error: %v, fenced: %v", done, err, m.files.isFenced())
 	}
 }
@@ -176,7 +176,7 @@ func TestUnknownCallersArePolled(t *testing.T) {
 	m := &member{peers: peers{all: map[uint64]peer{}}}
 	defer m.tasks.Wait()
 	for id := range uint64(2 * peersMax) {
-		m.calledBy(ctx, request{From: id + 1, PeerURL: "http://localhost:0"})
+		m.onRequest(ctx, request{From: id + 1, PeerURL: "http://localhost:0"})
 	}
 	if got := len(m.peers.view()); got != peersMax {
 		t.Errorf("%d members are polled, want %d", got, peersMax)

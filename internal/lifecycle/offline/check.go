@@ -38,7 +38,7 @@ type checker struct {
 	*Dir
 	Checked
 	total int64
-	fatal error // says nothing about the data
+	fatal error // a failure of the check itself, not of the data
 }
 
 // Check verifies all files that the member uses, that they belong together, and that the member has not stopped
@@ -172,7 +172,7 @@ func (c *checker) snapshotFiles() {
 	}
 }
 
-// snapshotNames returns what the names of the snapshots say, ascending. It includes those with a corrupt header.
+// snapshotNames returns the metadata in the snapshots' file names, ascending. It includes those with a corrupt header.
 func (d *Dir) snapshotNames() (all []snapshot.Meta) {
 	for _, path := range d.glob(d.snapshotDir() + "/snap-*") {
 		var m snapshot.Meta

@@ -34,7 +34,7 @@ const (
 
 // Dir is a locked data directory.
 type Dir struct {
-	// Progress is called with the current step, and how far it is.
+	// Progress is called with the current step and its progress.
 	Progress func(step string, done, total int64)
 
 	path, temp string
@@ -134,13 +134,13 @@ func (d *Dir) incarnation() (best uint64) {
 // snapshots opens the snapshots. Without an identity, it accepts those of any cluster.
 func (d *Dir) snapshots() (*snapshot.Store, error) {
 	id, err := host.ReadIdentity(readOnly, d.path)
-	former, _ := host.ReadFormer(readOnly, d.path)
+	previous, _ := host.ReadFormer(readOnly, d.path)
 	if err != nil {
 		for _, name := range d.glob(d.snapshotDir() + "/snap-*") {
-			former = append(former, headerID(name))
+			previous = append(previous, headerID(name))
 		}
 	}
-	return snapshot.Look(readOnly, d.join(d.snapshotDir()), snapshot.Options{ClusterID: id.ClusterID, Former: former})
+	return snapshot.Look(readOnly, d.join(d.snapshotDir()), snapshot.Options{ClusterID: id.ClusterID, Former: previous})
 }
 
 func (d *Dir) snapshotDir() string {

@@ -18,8 +18,8 @@ import (
 // serverLog is what is readable of a server's log.
 type serverLog struct {
 	wals       []walReader // the current one, and during a repair the previous ones, newest first
-	last       raft.Index  // as far as the member had entries, readable or not
-	openEnd    bool        // it may have had more
+	last       raft.Index  // the member's last index, whether or not that entry is readable
+	openEnd    bool        // it may have had more entries
 	summarized bool
 	members    raft.Configuration
 	close      func() error
@@ -56,7 +56,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 	summaries := d.glob(datadir.EvidenceDir+"/wal-*/summary*", asideDir+"/summary")
 	for _, summary := range slices.Backward(summaries) {
 		dirs := []string{filepath.Dir(summary)}
-		// The segments of a disk that was mounted late are where a later summary is.
+		// If the WAL's disk was mounted late, the segments are next to a later summary.
 		if names, _ := os.ReadDir(dirs[0]); len(names) == 1 {
 			dirs = append(d.glob(datadir.EvidenceDir+"/wal-*"), d.join(datadir.WALDir))
 		}
@@ -66,7 +66,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 			if err != nil {
 				return nil, errors.Join(err, l.close())
 			}
-			// A WAL that the current one has outgrown may have entries that were superseded since.
+			// A WAL that ends before the current one may have entries that have since been overwritten.
 			g := old.Group(serverGroup)
 			if endOf(g).Compare(endOf(newest)) > 0 || strings.HasSuffix(summary, ".moving") {
 				l.add(walReader{g, old.Entries})

@@ -54,7 +54,7 @@ func fixture(t *testing.T, onDisk bool) (string, map[string]kv.KeyValue) {
 	members := raft.Configuration{Members: []raft.Member{
 		{ID: 1, Suffrage: raft.Voter, Target: raft.Voter}, {ID: 2, Suffrage: raft.Voter, Target: raft.Voter},
 	}}
-	begin := host.Beginning{Group: serverGroup, ID: 1, ClusterID: 7, Members: members, Index: synced, Rand: r}
+	initial := host.Beginning{Group: serverGroup, ID: 1, ClusterID: 7, Members: members, Index: synced, Rand: r}
 	model, storeDir := replayer{Salvaged: &Salvaged{Store: kv.New()}}, filepath.Join(t.TempDir(), "store")
 	store := must(storeOn(disk.Open(disk.Options{Dir: storeDir, Deterministic: true, UnsafeNoFsync: true})))
 	for i := raft.Index(1); i <= synced; i++ {
@@ -70,11 +70,11 @@ func fixture(t *testing.T, onDisk bool) (string, map[string]kv.KeyValue) {
 		}
 	}
 	if check(store.Close()); onDisk {
-		check(errors.Join(host.Adopt(fsys, dir, begin), os.Rename(storeDir, filepath.Join(dir, "store"))))
+		check(errors.Join(host.Adopt(fsys, dir, initial), os.Rename(storeDir, filepath.Join(dir, "store"))))
 		check(errors.Join(os.RemoveAll(filepath.Join(dir, "wal")), os.RemoveAll(filepath.Join(dir, "wal-summary"))))
 	} else {
-		begin.State = must(model.Store.Snapshot())
-		must(host.Begin(fsys, dir, begin))
+		initial.State = must(model.Store.Snapshot())
+		must(host.Begin(fsys, dir, initial))
 	}
 	o := (&Dir{path: dir}).walOptions()
 	o.SegmentBytes = 160 << 10
@@ -317,7 +317,7 @@ func TestApplyToHost(t *testing.T) {
 
 var errCrash = errors.New("crash")
 
-// crashingFS fails from the first rename beyond its budget on. Those of temporary files do not count.
+// crashingFS fails every rename once its budget is used up. Renames of temporary files do not count.
 type crashingFS struct {
 	vfs.FS
 	budget *int
@@ -390,7 +390,7 @@ func TestSalvageAfterAStart(t *testing.T) {
 	}
 }
 
-// TestSalvageIsTheUnion: each source lacks a value that the other has.
+// TestSalvageIsTheUnion: each source is missing a value that the other has.
 func TestSalvageIsTheUnion(t *testing.T) {
 	source := func(l Losses, pairs ...string) *Salvaged {
 		r := replayer{Salvaged: &Salvaged{Store: kv.New(), Losses: l}}
@@ -401,7 +401,7 @@ func TestSalvageIsTheUnion(t *testing.T) {
 	}
 	files := source(Losses{Keys: []string{"b", "c"}, Uncertain: []string{"e"}}, "a", "e-outdated")
 	log := source(Losses{Entries: [][2]raft.Index{{1, 9}}, Revision: 2}, "c-before-the-gap", "b", "d-deleted", "e")
-	check(files.complete(log))
+	check(files.merge(log))
 	var got []string
 	for _, key := range slices.Sorted(maps.Keys(keysOf(files.Store))) {
 		got = append(got, string(keysOf(files.Store)[key].Value))

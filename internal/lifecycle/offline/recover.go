@@ -133,7 +133,7 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	if err := d.build(p, s); err != nil {
 		return member, errors.Join(err, os.RemoveAll(d.join(buildName)))
 	}
-	return member, swap.begin()
+	return member, swap.start()
 }
 
 // build creates the new cluster's directory inside the old one, as a restore does.

@@ -49,7 +49,7 @@ func (l Losses) Summary() (lines []string) {
 type replayer struct {
 	*Salvaged
 	lost, uncertain map[string]bool
-	inexact         bool // any condition may have another outcome than on the member
+	inexact         bool // any compare may have a different outcome than on the member
 }
 
 func setOf(keys []string) map[string]bool {
@@ -111,21 +111,21 @@ func (r *replayer) apply(c kv.Command) (response kv.Response, err error) {
 
 func (r *replayer) command(c kv.Command) error {
 	op := kv.Op{Put: c.Put, DeleteRange: c.DeleteRange, Txn: c.Txn}
-	doubtful := r.isDoubtful(op)
+	uncertain := r.isUncertain(op)
 	response, err := r.apply(c)
 	// A salvaged store has no history, so it rejects a transaction that reads an old revision.
-	lacksHistory := r.corrupt && c.Txn != nil && errors.Is(response.Err, kv.ErrCompacted)
+	needsHistory := r.corrupt && c.Txn != nil && errors.Is(response.Err, kv.ErrCompacted)
 	if response.Err == nil {
 		r.overwritten(op, response.Txn)
 	}
-	if doubtful || lacksHistory || r.inexact && response.Err != nil {
-		r.doubt(op)
+	if uncertain || needsHistory || r.inexact && response.Err != nil {
+		r.markUncertain(op)
 	}
 	return err
 }
 
-// isDoubtful reports whether the effect of an operation depends on something that may be wrong.
-func (r *replayer) isDoubtful(op kv.Op) bool {
+// isUncertain reports whether the effect of an operation depends on state that may be wrong.
+func (r *replayer) isUncertain(op kv.Op) bool {
 	if op.Txn == nil {
 		return op.Put != nil && r.inexact && (op.Put.IgnoreValue || op.Put.IgnoreLease)
 	}
@@ -135,11 +135,11 @@ func (r *replayer) isDoubtful(op kv.Op) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(op.Txn.Success, r.isDoubtful) || slices.ContainsFunc(op.Txn.Failure, r.isDoubtful)
+	return slices.ContainsFunc(op.Txn.Success, r.isUncertain) || slices.ContainsFunc(op.Txn.Failure, r.isUncertain)
 }
 
-// doubt lists all keys that an operation can write.
-func (r *replayer) doubt(op kv.Op) {
+// markUncertain marks all keys that an operation can write as uncertain.
+func (r *replayer) markUncertain(op kv.Op) {
 	r.inexact = true
 	switch del := op.DeleteRange; {
 	case op.Put != nil:
@@ -152,12 +152,12 @@ func (r *replayer) doubt(op kv.Op) {
 		r.Losses.Ranges = append(r.Losses.Ranges, [2]string{string(del.Key), string(del.RangeEnd)})
 	case op.Txn != nil:
 		for _, op := range slices.Concat(op.Txn.Success, op.Txn.Failure) {
-			r.doubt(op)
+			r.markUncertain(op)
 		}
 	}
 }
 
-// overwritten takes the keys off the lists that an operation has given a new value.
+// overwritten removes the keys that an operation has overwritten from the lost and uncertain sets.
 func (r *replayer) overwritten(op kv.Op, txn *kv.TxnResponse) {
 	if op.Put != nil && !op.Put.IgnoreValue {
 		delete(r.lost, string(op.Put.Key))

@@ -24,7 +24,7 @@ import (
 // Salvaged is a server's state, as far as it is readable.
 type Salvaged struct {
 	Store  *kv.Store
-	Source string // what the log was replayed onto
+	Source string // describes the state that the log was replayed onto
 	Losses Losses
 
 	base      raft.Index // the entry after which the replay started
@@ -104,7 +104,7 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 	}
 	for _, other := range all {
 		if other != best {
-			if err := best.complete(other); err != nil {
+			if err := best.merge(other); err != nil {
 				return nil, err
 			}
 		}
@@ -121,23 +121,25 @@ func (s *Salvaged) isBetter(o *Salvaged) bool {
 		for _, r := range l.Entries {
 			lost += int64(r[1]-r[0]) + 1
 		}
-		if s.lacksStart() != o.lacksStart() { // the other has the users and revisions, and can get the keys
+		if s.missesStart() != o.missesStart() { // the other has the users and revisions, and can get the keys
 			return []int64{-min(int64(of.base), 1), -keys, -int64(of.base)}
 		}
 		return []int64{lost, -keys, int64(len(l.Ranges)), int64(len(l.Uncertain)), int64(len(l.Summary()))}
 	}
-	if s.Losses.OpenEnd && s.last.Index != o.last.Index { // the log does not say what the earlier one lacks
+	if s.Losses.OpenEnd && s.last.Index != o.last.Index { // the log does not show what the earlier one is missing
 		return s.last.Index > o.last.Index
 	}
 	return len(s.Losses.Summary()) == 0 || slices.Compare(cost(s), cost(o)) < 0
 }
 
-func (s *Salvaged) lacksStart() bool { return len(s.Losses.Entries) > 0 && s.Losses.Entries[0][0] == 1 }
+func (s *Salvaged) missesStart() bool {
+	return len(s.Losses.Entries) > 0 && s.Losses.Entries[0][0] == 1
+}
 
 // errUnusable marks the error of a source that is too corrupt to start from.
 var errUnusable = errors.New("unusable")
 
-// unusable takes an error for corruption, unless the temporary directory is full.
+// unusable classifies an error as corruption, unless the temporary directory is full.
 func unusable(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return err

@@ -24,7 +24,7 @@ func (s swap) install() datadir.Install {
 	return datadir.Install{FS: writable, Dir: s.path, Layout: datadir.Recovery(s.plan.NewCluster)}
 }
 
-func (s swap) begin() error {
+func (s swap) start() error {
 	if err := datadir.HealIdentity(writable, s.path); err != nil { // its mirror is about to move
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// complete adds the keys that another source has, and that s may have lost. They get new revisions.
-func (s *Salvaged) complete(other *Salvaged) error {
+// merge adds the keys that another source has, and that s may have lost. They get new revisions.
+func (s *Salvaged) merge(other *Salvaged) error {
 	const pageKeys = 1000
 	var taken, doubtful []string
 	for from, more := []byte{0}, true; more; {
@@ -19,12 +19,12 @@ func (s *Salvaged) complete(other *Salvaged) error {
 		}
 		for _, theirs := range page.KVs {
 			from = append(bytes.Clone(theirs.Key), 0)
-			if took, err := s.take(other, theirs); err != nil {
+			if took, err := s.mergeKey(other, theirs); err != nil {
 				return err
 			} else if !took {
 				continue
 			}
-			if taken = append(taken, string(theirs.Key)); other.doubts(theirs.Key, theirs.ModRevision) {
+			if taken = append(taken, string(theirs.Key)); other.isUncertain(theirs.Key, theirs.ModRevision) {
 				doubtful = append(doubtful, string(theirs.Key))
 			}
 		}
@@ -40,17 +40,18 @@ func (s *Salvaged) complete(other *Salvaged) error {
 	return nil
 }
 
-// take puts a key of another source into s, if that is the better version.
-func (s *Salvaged) take(other *Salvaged, theirs kv.KeyValue) (bool, error) {
+// mergeKey puts a key from another source into s, if that is the better version.
+func (s *Salvaged) mergeKey(other *Salvaged, theirs kv.KeyValue) (bool, error) {
 	ours, err := s.Store.Range(kv.RangeRequest{Key: theirs.Key})
-	switch exact := !other.doubts(theirs.Key, theirs.ModRevision); {
+	switch exact := !other.isUncertain(theirs.Key, theirs.ModRevision); {
 	case err != nil:
 		return false, err
 	case len(ours.KVs) > 0:
-		if !exact || !s.doubts(theirs.Key, ours.KVs[0].ModRevision) || bytes.Equal(ours.KVs[0].Value, theirs.Value) {
+		if !exact || !s.isUncertain(theirs.Key, ours.KVs[0].ModRevision) ||
+			bytes.Equal(ours.KVs[0].Value, theirs.Value) {
 			return false, nil
 		}
-	case !contains(s.Losses.Keys, string(theirs.Key)) && !s.doubts(theirs.Key, 0): // it was deleted
+	case !contains(s.Losses.Keys, string(theirs.Key)) && !s.isUncertain(theirs.Key, 0): // it was deleted
 		return false, nil
 	case !exact && other.base <= s.base && len(s.found.Ranges) == 0 && !contains(s.Losses.Keys, string(theirs.Key)):
 		return false, nil // s has all that an older source has, unless it was deleted since
@@ -64,8 +65,8 @@ func (s *Salvaged) take(other *Salvaged, theirs kv.KeyValue) (bool, error) {
 	return true, errors.Join(err, response.Err)
 }
 
-// doubts reports whether a key may be wrong, which was last written at a revision, or is missing if that is zero.
-func (s *Salvaged) doubts(key []byte, revision int64) bool {
+// isUncertain reports whether a key may be wrong, given its mod revision, or zero if the key is missing.
+func (s *Salvaged) isUncertain(key []byte, revision int64) bool {
 	l, k := s.Losses, string(key)
 	inRange := func(r [2]string) bool { return r[0] <= k && (r[1] == "" || k <= r[1]) }
 	return l.OpenEnd || len(l.Entries) > 0 && revision <= l.Revision || contains(l.Uncertain, k) ||

@@ -40,7 +40,7 @@ func (p *Plan) Describe() string {
 	return b.String()
 }
 
-// prefix names a host's group at the start of a line. The low 48 bits of its number are the application's ID.
+// prefix names a multi-raft group at the start of a line. The low 48 bits of its ID are the application's.
 func (g Group) prefix() string {
 	switch {
 	case g.ID == ^ID(0):

@@ -23,7 +23,7 @@ type Options struct {
 type Plan struct {
 	NewCluster ID       `json:"new_cluster"`
 	Survivor   ID       `json:"survivor"`
-	Revision   int64    `json:"revision,omitempty"` // at which a server's new cluster starts
+	Revision   int64    `json:"revision,omitempty"` // the revision at which a server's new cluster starts
 	Reports    []Report `json:"reports"`
 	Dead       []ID     `json:"dead,omitempty"`
 	// Foreign are the survivors whose directory is not from the history of the chosen one.
@@ -190,8 +190,8 @@ func (p *Plan) choose(wanted string) error {
 	return nil
 }
 
-// rank orders survivors: by the number of groups with state, by those in which nobody is ahead, then by what is
-// readable. Voters win a tie.
+// rank orders survivors: by the number of groups with state, then by the number in which no other survivor is ahead,
+// then by what is readable. Voters win a tie.
 func rank(r Report, all []Report) []int {
 	var groups, newest, voter int
 	for _, g := range r.Groups {
@@ -208,12 +208,12 @@ func rank(r Report, all []Report) []int {
 	return []int{groups, newest, -len(r.unreadable()), voter}
 }
 
-func (p *Plan) undecided(why string) error {
+func (p *Plan) undecided(cause string) error {
 	var list strings.Builder
 	for _, r := range p.Reports {
 		fmt.Fprintf(&list, "\n  %s: %v", p.label(r.Member), r)
 	}
-	return fmt.Errorf("%s. Choose the one with your data by --survivor:%s", why, &list)
+	return fmt.Errorf("%s. Choose the one with your data by --survivor:%s", cause, &list)
 }
 
 // declareDead checks that each member is either reported or dead. A forgotten one may have the newest log.

@@ -112,9 +112,9 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 	for _, d := range f.Groups {
 		g := Group{ID: ID(d.ID), Last: Position{d.LastTerm(), d.Log.Last}, Committed: d.Snapshot.Index}
 		g.Configure(d.Configuration.Configuration)
-		if former := d.Log.Former; !d.Log.IsOutgrown() {
-			g.Promised, r.Corrupt = Position{former.LastTerm, former.LastIndex}, true
-			g.Configure(former.Members)
+		if lost := d.Log.Former; !d.Log.IsOutgrown() {
+			g.Promised, r.Corrupt = Position{lost.LastTerm, lost.LastIndex}, true
+			g.Configure(lost.Members)
 		}
 		r.Groups = append(r.Groups, g)
 	}

@@ -25,7 +25,7 @@ func FromArchive(
 	return result, err
 }
 
-// Addresses returns those of the members of a new cluster, for archive.Restorer.
+// Addresses returns the peer addresses of a new cluster's members, for archive.Restorer.
 func Addresses(config balsa.Config) (all []string) {
 	for _, m := range config.Members {
 		all = append(all, m.Address)

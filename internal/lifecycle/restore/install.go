@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// manualDir exists from the start of a restore by a command until its end.
+// manualDir returns the directory that exists while a command restores into dir.
 func manualDir(dir string) string { return filepath.Join(dir, datadir.Restore.Work, "manual") }
 
 // CheckNoManual returns an error if a command is restoring into a data directory, or was interrupted.
@@ -44,7 +44,7 @@ func run(ctx context.Context, config balsa.Config, o Options, load source) (Resu
 	}
 	defer lock.Close()
 	config.Dir = filepath.Join(manualDir(in.Dir), "new")
-	if err := begin(in, config.Dir); err != nil {
+	if err := markStarted(in, config.Dir); err != nil {
 		return Result{}, err
 	}
 	result, err := build(ctx, config, o, load)
@@ -61,8 +61,8 @@ func run(ctx context.Context, config balsa.Config, o Options, load source) (Resu
 	return result, in.Finish()
 }
 
-// begin marks the directory, and removes what an earlier attempt has left.
-func begin(in datadir.Install, built string) error {
+// markStarted marks the directory as being restored, and removes what an earlier attempt has left.
+func markStarted(in datadir.Install, built string) error {
 	if err := in.Finish(); err != nil { // the earlier attempt was complete
 		return err
 	}
@@ -78,7 +78,7 @@ func begin(in datadir.Install, built string) error {
 	return in.Clear(scratchDir)
 }
 
-// hasPartial reports whether 0.3.0 was interrupted. It restores in place.
+// hasPartial reports whether a restore by 0.3.0, which restores in place, was interrupted.
 func hasPartial(in datadir.Install) bool {
 	m, err := datadir.ReadManifest(in.FS, in.Dir)
 	return errors.Is(err, datadir.ErrPartialRestore) || m.Member == 0 && !isMissing(filepath.Join(in.Dir, in.Old))

@@ -57,7 +57,7 @@ type Options struct {
 type Result struct {
 	Cluster uint64
 	detach.Content
-	Raised int64          // by how much
+	Raised int64          // the amount that was added to the revision
 	From   balsa.Replayed // set by FromArchive
 }
 
@@ -98,22 +98,22 @@ func build(ctx context.Context, config balsa.Config, o Options, load source) (Re
 	return j.result, j.identify()
 }
 
-// identify records what the new cluster is, and where it is from.
+// identify records the new cluster's ID and origin.
 func (j *job) identify() (err error) {
 	r := &j.result
 	if r.Cluster, _, err = balsa.FolderOwner(j.dir); err != nil {
 		return err
 	}
 	if j.Drill {
-		j.former, j.cluster = []uint64{r.Cluster}, lineage.Drill(r.Cluster)
+		j.previousIDs, j.cluster = []uint64{r.Cluster}, lineage.Drill(r.Cluster)
 	}
 	if j.cluster != 0 {
-		r.Cluster, err = j.cluster, host.Succeed(vfs.OS(), j.dir, j.former, j.cluster)
+		r.Cluster, err = j.cluster, host.Succeed(vfs.OS(), j.dir, j.previousIDs, j.cluster)
 	}
 	if j.Named {
 		j.origin.Kind = datadir.RestoredByName
 	}
-	if j.origin.Kind != datadir.Recovered { // a survivor keeps what it has
+	if j.origin.Kind != datadir.Recovered { // a survivor keeps its existing origin
 		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), j.dir))
 	}
 	return errors.Join(err, j.origin.Write(vfs.OS(), j.dir, r.Cluster))
@@ -165,7 +165,7 @@ func (j *job) readBack(w io.Writer) error {
 	}
 	synced := make(chan error, 1)
 	if j.soleCopy {
-		go func() { synced <- j.syncStore() }() // meanwhile, so that little is left to wait for
+		go func() { synced <- j.syncStore() }() // concurrently, to shorten the final sync
 	} else {
 		close(synced)
 	}

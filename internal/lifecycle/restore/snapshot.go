@@ -62,13 +62,13 @@ func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 type Survivor struct {
 	Store   *kv.Store
 	Cluster uint64   // the new one
-	Former  []uint64 // the clusters that it replaces
+	Former  []uint64 // the IDs of the clusters that it replaces
 }
 
 // FromSurvivor creates the data directory of a recovered cluster in config.Dir, which the caller installs.
 func FromSurvivor(ctx context.Context, config balsa.Config, s Survivor, o Options) (Result, error) {
 	return build(ctx, config, o, func(w *workspace) (kv.DurableStore, error) {
-		w.origin.Kind, w.cluster, w.former = datadir.Recovered, s.Cluster, s.Former
+		w.origin.Kind, w.cluster, w.previousIDs = datadir.Recovered, s.Cluster, s.Former
 		return w.copy(s.Store, o.Verifying)
 	})
 }

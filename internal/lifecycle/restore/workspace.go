@@ -33,9 +33,9 @@ type workspace struct {
 	inPlace bool // dir is a member's, and its store the only copy
 
 	// What the source knows about the new cluster.
-	origin  datadir.Origin
-	cluster uint64 // if its ID is not derived from the state
-	former  []uint64
+	origin      datadir.Origin
+	cluster     uint64 // if its ID is not derived from the state
+	previousIDs []uint64
 }
 
 func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }

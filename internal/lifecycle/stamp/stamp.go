@@ -29,16 +29,16 @@ type Tracker interface {
 	Record(peer raft.NodeID, incarnation uint64, s Stamp)
 	// Recorded returns the highest stamp that a peer has sent.
 	Recorded(peer raft.NodeID, incarnation uint64) Stamp
-	// Verify checks what a peer has recorded of this member. If the data directory lacks that batch, it stops the host
-	// and returns an error. No packet may pass a connection before both ends have called it.
+	// Verify checks the stamp that a peer has recorded for this member. If the data directory is missing that batch, it
+	// stops the host and returns an error. No packet may pass a connection before both ends have called it.
 	Verify(peer raft.NodeID, s Stamp) error
-	// Fingerprints returns those of this member.
+	// Fingerprints returns this member's fingerprints.
 	Fingerprints() []Fingerprint
 	// Compare is called with a peer's fingerprints in each handshake.
 	Compare(peer raft.NodeID, theirs []Fingerprint)
 }
 
-// Directories is what a host knows and records of data directories that are unusable. Its Tracker implements it.
+// Directories is a host's record of unusable data directories. Its Tracker implements it.
 type Directories interface {
 	// Supersede stops the host, now and at all later starts, because peer lists a newer directory for this member.
 	Supersede(peer raft.NodeID)

@@ -1,5 +1,5 @@
-// Package standby serves the ports of a member that is not running, in every state in which it waits. Its probes say
-// that it is live, and why it is not ready. Its peer port says the same to the members that dial it.
+// Package standby serves the ports of a member that is waiting instead of running. Its probes report that it is live,
+// and why it is not ready. Its peer port reports the same to the members that dial it.
 package standby
 
 import (
@@ -25,8 +25,8 @@ const (
 	handshakeTimeout = 2 * time.Second
 	acceptPause      = 50 * time.Millisecond
 	callerTTL        = time.Minute
-	// reminder is how often a wait that has not changed is logged again.
-	reminder = 30 * time.Second
+	// reminderInterval is how often an unchanged wait is logged again.
+	reminderInterval = 30 * time.Second
 )
 
 // Standby is safe for concurrent use, except for the methods that open and close ports.
@@ -57,13 +57,13 @@ func WithObserver(ctx context.Context, observe func(reason error)) context.Conte
 }
 
 // Wait publishes why the member is not running, and opens the probes. It reports whether that is worth logging.
-func (s *Standby) Wait(kind condition.Kind, text string) (news bool) {
+func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopProbes == nil && kind != condition.DiskFull { // server.AwaitRoom has probes with the free space
-		s.stopProbes = server.Standby(s.ctx, s.config, s.why)
+		s.stopProbes = server.Standby(s.ctx, s.config, s.currentReason)
 	}
-	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminder {
+	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminderInterval {
 		return false
 	}
 	s.reason, s.loggedAt = condition.Sentinel(kind, text), time.Now()
@@ -73,7 +73,7 @@ func (s *Standby) Wait(kind condition.Kind, text string) (news bool) {
 	return true
 }
 
-func (s *Standby) why() error {
+func (s *Standby) currentReason() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reason
@@ -126,11 +126,11 @@ func (s *Standby) serve(conn net.Conn, serve func(net.Conn)) {
 	}
 }
 
-// Reject serves a connection of the peer protocol. It records a member that has dialed, and rejects it with the reason.
-// A query gets no response, because its sender would take that for a cluster's.
+// Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. A query gets no
+// response, because its sender would mistake that for a running cluster's.
 func (s *Standby) Reject(conn net.Conn) { s.Greet(conn) }
 
-// Greet is Reject, but returns the address in a query, to which the caller may respond.
+// Greet handles a peer handshake as Reject does, but returns the address in a query, to which the caller may respond.
 func (s *Standby) Greet(conn net.Conn) (query string) {
 	h, err := wire.ReadHello(conn)
 	if err != nil || h.From == 0 {
@@ -180,7 +180,7 @@ func (s *Standby) Close() {
 	}
 }
 
-// Sleep waits for d, and fails if ctx ends first.
+// Sleep waits for d, and fails if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -1,5 +1,5 @@
-// Package startup decides what a server does at a start. It does no I/O. The table in docs/operate/startup.md says the
-// same as Decide, and is its test.
+// Package startup decides what a server does when it starts. It does no I/O. The table in docs/operate/startup.md
+// specifies Decide, and is its test.
 //
 // A start inspects the data directory, decides, and carries out the action. After each action that does not end the
 // start, it does all that again. Package serve carries out Migrate, Force and Restore, and package bootstrap the rest.
@@ -17,7 +17,7 @@ import (
 type Settings struct {
 	Mode                            Mode
 	Force, AutoRestore, AutoReplace bool
-	// WasMember means that this process has run the member, or has heard that its cluster exists.
+	// WasMember means that this process has run the member, or has learned that its cluster exists.
 	WasMember bool
 }
 
@@ -45,7 +45,7 @@ const (
 	ModeJoin     Mode = "join"     // --join
 )
 
-// Peers is what the other members say about this server. If they disagree, the newest configuration counts.
+// Peers is what the other members report about this server. If they disagree, the newest configuration wins.
 type Peers string
 
 // The responses.
@@ -66,18 +66,18 @@ type Action string
 
 // The actions.
 const (
-	Ask       Action = "ask"       // the peers, and decide again
-	Wait      Action = "wait"      // a moment, and start over
-	Migrate   Action = "migrate"   // etcd's files
-	Force     Action = "force"     // a new cluster
-	Restore   Action = "restore"   // the backup archive, unless a peer has data
-	Install   Action = "install"   // the files that a restore has committed
-	Add       Action = "add"       // this server to the cluster, and decide again
-	Replace   Action = "replace"   // the directory, once a quorum has committed that, and join
-	Fence     Action = "fence"     // the directory
-	Bootstrap Action = "bootstrap" // a new cluster
-	Join      Action = "join"      // the cluster, as the member that it lists
-	Run       Action = "run"       // the member of the directory, which repairs corrupt files
+	Ask       Action = "ask"       // query the peers, and decide again
+	Wait      Action = "wait"      // wait a moment, and start over
+	Migrate   Action = "migrate"   // convert etcd's files
+	Force     Action = "force"     // force a new cluster
+	Restore   Action = "restore"   // restore the backup archive, unless a peer has data
+	Install   Action = "install"   // install the files that a restore has committed
+	Add       Action = "add"       // add this server to the cluster, and decide again
+	Replace   Action = "replace"   // replace the directory, once a quorum has committed that, and join
+	Fence     Action = "fence"     // fence the directory
+	Bootstrap Action = "bootstrap" // bootstrap a new cluster
+	Join      Action = "join"      // join the cluster, as the member that it lists
+	Run       Action = "run"       // run the directory's member, which repairs corrupt files
 	Exit      Action = "exit"
 )
 
@@ -85,7 +85,7 @@ const (
 type Decision struct {
 	Action    Action
 	Condition condition.Kind // with Exit and Wait
-	Limit     time.Duration  // after which a Wait becomes an Exit; zero for none
+	Limit     time.Duration  // the time after which a Wait becomes an Exit; zero: no limit
 }
 
 const (
@@ -97,7 +97,7 @@ const (
 	dialLimit = 5 * time.Second
 )
 
-// stops are the directories on which no member runs.
+// stops maps the states in which no member may run to their conditions.
 var stops = map[datadir.Kind]condition.Kind{
 	datadir.Forked: condition.LostWrite, datadir.Diverged: condition.Diverged,
 	datadir.Fenced: condition.Fenced, datadir.BootstrappedTwice: condition.BootstrappedTwice,
@@ -130,9 +130,9 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	case peers == Unasked:
 		return Decision{Action: Ask}
 	case stopped:
-		return toReplace(stop, peers)
+		return decideReplace(stop, peers)
 	case dir == datadir.Empty:
-		return toEnter(s, peers)
+		return decideEmpty(s, peers)
 	case peers == Successor:
 		return Decision{Action: Fence}
 	//mutant:false missing-wal-taken-for-lost
@@ -146,8 +146,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	return Decision{Action: Run}
 }
 
-// toReplace decides on a directory that is of no use, with AutoReplace.
-func toReplace(why condition.Kind, peers Peers) Decision {
+// decideReplace decides what to do with an unusable directory, given AutoReplace.
+func decideReplace(cause condition.Kind, peers Peers) Decision {
 	switch peers {
 	case Known, Expected:
 		return Decision{Action: Replace}
@@ -156,13 +156,13 @@ func toReplace(why condition.Kind, peers Peers) Decision {
 	case Successor:
 		return Decision{Action: Fence}
 	case None:
-		return Decision{Wait, why, dialLimit}
+		return Decision{Wait, cause, dialLimit}
 	}
 	return Decision{Wait, condition.Replacing, 0}
 }
 
-// toEnter decides on an empty directory.
-func toEnter(s Settings, peers Peers) Decision {
+// decideEmpty decides what to do with an empty directory.
+func decideEmpty(s Settings, peers Peers) Decision {
 	switch {
 	case peers == Known && s.AutoReplace:
 		return Decision{Action: Replace}

@@ -1,4 +1,4 @@
-// Package dial connects to servers that speak gRPC, with and without TLS. If it cannot, it says why in few words.
+// Package dial connects to gRPC servers, with and without TLS. Its errors state the cause concisely.
 package dial
 
 import (
@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Error is an endpoint that could not be reached.
+// Error reports an unreachable endpoint.
 type Error struct {
 	Endpoint string
 	Err      error
@@ -30,7 +30,7 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("%s: %v", e.Endpoint, e.Err) }
 func (e *Error) Unwrap() error { return e.Err }
 
-// ErrNoGRPC is the cause of an Error if something listens there that does not speak gRPC.
+// ErrNoGRPC is the cause of an Error if the endpoint accepts connections, but does not speak gRPC.
 var ErrNoGRPC = errors.New("the server does not speak gRPC")
 
 // TLSError is the cause of an Error if client and server do not agree on TLS.
@@ -43,8 +43,8 @@ func (e *TLSError) Unwrap() error { return e.Err }
 type Dialer struct {
 	// Timeout bounds one attempt.
 	Timeout time.Duration
-	// TLS returns the configuration with which to speak TLS to a host. By default the server needs a certificate that
-	// the operating system trusts.
+	// TLS returns the TLS configuration for a host. By default the server needs a certificate that the operating system
+	// trusts.
 	TLS func(host string) *tls.Config
 }
 
@@ -52,8 +52,8 @@ type Dialer struct {
 // server may have received the call. The error is an *Error.
 func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	timeout := d.Timeout
-	if end, ok := ctx.Deadline(); ok { // so that the error names the time that was really waited
-		timeout = min(timeout, time.Until(end).Round(time.Millisecond))
+	if deadline, ok := ctx.Deadline(); ok { // so that the error has the actual wait time
+		timeout = min(timeout, time.Until(deadline).Round(time.Millisecond))
 	}
 	caller := ctx
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -69,7 +69,7 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 				failure.Store(&err)
 				return nil, err
 			}
-			return &listened{Conn: c, secure: at.Secure, failure: &failure}, nil
+			return &diagnosingConn{Conn: c, secure: at.Secure, failure: &failure}, nil
 		}),
 	}, options...)...)
 	if err != nil {
@@ -79,7 +79,7 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
 		if state == connectivity.TransientFailure {
 			conn.Close()
-			return nil, &Error{target, short(failure.Load())}
+			return nil, &Error{target, withoutAddress(failure.Load())}
 		}
 		if !conn.WaitForStateChange(ctx, state) {
 			conn.Close()
@@ -92,14 +92,14 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 	return conn, nil
 }
 
-// handshakeDone is the credentials for a connection that has finished its TLS handshake, or uses no TLS. gRPC would not
-// say why a server rejects a certificate.
+// handshakeDone is the credentials for a connection that has finished its TLS handshake, or uses no TLS. With its own
+// handshake, gRPC would not report why a server rejects a certificate.
 type handshakeDone struct {
 	credentials.TransportCredentials
 	secure bool
 }
 
-// Info lets gRPC write https into the headers of calls over TLS. Some servers look there for whether there are
+// Info makes gRPC send the scheme https in calls over TLS. Some servers use that to decide whether to look for
 // certificates.
 func (c handshakeDone) Info() credentials.ProtocolInfo {
 	info := c.TransportCredentials.Info()
@@ -112,7 +112,7 @@ func (c handshakeDone) Info() credentials.ProtocolInfo {
 // Clone implements credentials.TransportCredentials.
 func (c handshakeDone) Clone() credentials.TransportCredentials { return c }
 
-// connect connects to an endpoint, and makes the handshake of TLS if it is spoken there.
+// connect connects to an endpoint, and performs the TLS handshake if the endpoint uses TLS.
 func (d Dialer) connect(ctx context.Context, dial endpoint.DialFunc, at endpoint.Endpoint) (net.Conn, error) {
 	c, err := dial(ctx, at.Network, at.Address)
 	if err != nil || !at.Secure {
@@ -131,7 +131,7 @@ func (d Dialer) connect(ctx context.Context, dial endpoint.DialFunc, at endpoint
 	return secure, nil
 }
 
-// explain says what an error of a handshake means where its text does not.
+// explain rewrites a handshake error whose text is unclear.
 func explain(err error) error {
 	if r := (tls.RecordHeaderError{}); errors.As(err, &r) {
 		return errors.New("the server does not use TLS: use http://")
@@ -146,17 +146,17 @@ func explain(err error) error {
 	return err
 }
 
-// listened is a connection that remembers what the server said instead of speaking gRPC.
-type listened struct {
+// diagnosingConn is a connection that records why the server's first response was not gRPC.
+type diagnosingConn struct {
 	net.Conn
-	secure  bool
-	heard   atomic.Bool
-	failure *atomic.Pointer[error]
+	secure   bool
+	received atomic.Bool
+	failure  *atomic.Pointer[error]
 }
 
-func (c *listened) Read(b []byte) (int, error) {
+func (c *diagnosingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.heard.Swap(true) {
+	if c.received.Swap(true) {
 		return n, err
 	}
 	var cause error
@@ -175,17 +175,18 @@ func (c *listened) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write hides that a server has hung up before it was heard. gRPC would give up, and not read why.
-func (c *listened) Write(b []byte) (int, error) {
+// Write ignores errors until the first read. Otherwise gRPC would give up without reading why the server closed the
+// connection.
+func (c *diagnosingConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
-	if err != nil && !c.heard.Load() {
+	if err != nil && !c.received.Load() {
 		return len(b), nil
 	}
 	return n, err
 }
 
-// short removes the address from the error, because Error has it already.
-func short(err *error) error {
+// withoutAddress removes the address from the error, because Error already has it.
+func withoutAddress(err *error) error {
 	if err == nil {
 		return ErrNoGRPC
 	}

@@ -39,7 +39,7 @@ func TestScheme(t *testing.T) {
 			return
 		}
 		defer c.Close()
-		c.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0}) // settings, of which there are none
+		c.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0}) // an empty SETTINGS frame
 		var all []byte
 		for b := make([]byte, 1024); err == nil && !bytes.Contains(all, post); {
 			var n int
@@ -50,14 +50,14 @@ func TestScheme(t *testing.T) {
 	}()
 	call(t, "https://"+l.Addr().String())
 	if got := <-heard; !bytes.Contains(got, append(post, 0x87)) { // 0x86 is http
-		t.Errorf("the call begins with %q", got)
+		t.Errorf("the call starts with %q", got)
 	}
 }
 
 // post is the method of a call in HPACK. The scheme follows.
 var post = []byte{0x83}
 
-// call makes a call that fails: nobody there speaks gRPC.
+// call makes a call that fails, because the server does not speak gRPC.
 func call(t *testing.T, endpoint string) {
 	t.Helper()
 	anybody := func(string) *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
@@ -68,6 +68,6 @@ func call(t *testing.T, endpoint string) {
 	}
 	defer conn.Close()
 	if conn.Invoke(t.Context(), "/a.b/C", nil, nil) == nil {
-		t.Error("the call was answered")
+		t.Error("the call succeeded")
 	}
 }

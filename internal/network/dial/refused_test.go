@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestRefusedCertificate: a client hears after its handshake that it needs a certificate, also if the server has hung
-// up before the client's next write.
+// TestRefusedCertificate: a client learns after its handshake that it needs a certificate, even if the server closes
+// the connection before the client's next write.
 func TestRefusedCertificate(t *testing.T) {
 	s := httptest.NewTLSServer(nil) // which has a certificate
 	defer s.Close()

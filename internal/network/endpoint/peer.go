@@ -35,12 +35,12 @@ const Undialable = "which is a wildcard address or has port 0, so peers cannot d
 // IsDialable reports whether a URL is a socket, or names a host and a port.
 func IsDialable(peerURL string) bool {
 	address := AddressOf(peerURL)
-	return dialed(address) == address
+	return toDialable(address) == address
 }
 
-// dialed replaces a wildcard address with the loopback address, as the kernel does, and port 0 with the default port.
-// Raft rejects a member with either.
-func dialed(address string) string {
+// toDialable replaces a wildcard address with the loopback address, as the kernel does, and port 0 with the default
+// port. Raft rejects a member with either.
+func toDialable(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || IsSocket(address) {
 		return address
@@ -115,7 +115,7 @@ func PeerAddress(peerURL string) string {
 	if _, _, err := net.SplitHostPort(address); err != nil && !IsSocket(address) {
 		return ""
 	}
-	return dialed(address)
+	return toDialable(address)
 }
 
 // SamePeer reports whether two peer URLs have the same address, regardless of spelling and TLS.

@@ -10,13 +10,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 )
 
-// Class says what pays for the fixed cost of a call: its goroutines and what grpc-go keeps of a stream.
+// Class selects the budget for a call's fixed cost: its goroutines, and grpc-go's state for the stream.
 type Class uint8
 
 const (
-	// Short calls end within the request timeout. They are paid from Meter.Budget.
+	// Short calls finish within the request timeout. They are charged to Meter.Budget.
 	Short Class = iota
-	// Long calls are paid from three quarters of Meter.Streams.
+	// Long calls are charged to Meter.Streams, and may use three quarters of it.
 	Long
 	// Vital calls may use all of Meter.Streams, so that a flood of other calls expires no lease and fails no probe.
 	Vital
@@ -29,11 +29,12 @@ const (
 	allowanceBytes = 6 << 10
 	// headerFieldBytes is what a header takes in grpc-go's metadata besides its text.
 	headerFieldBytes = 64
-	// quotedCopies is what a byte can take in an error, after quoting and percent-encoding, with its original.
+	// quotedCopies is the size that one byte can reach in an error after quoting and percent-encoding, including the
+	// original.
 	quotedCopies = 8
 )
 
-// Call is the memory of one call, and its context.
+// Call is one call's memory account and context.
 type Call struct {
 	context.Context
 	conn  *Conn
@@ -43,11 +44,11 @@ type Call struct {
 	account    memory.Account
 
 	// Guarded by conn.mu.
-	total   int64 // of headers, requests and responses
+	total   int64 // bytes of headers, requests and responses
 	open    bool  // the stream has not ended on the wire
 	serving bool  // the handler runs
-	waited  bool  // the call has been waiting for its client since before the last waiting
-	moved   int   // bytes of messages in both directions since the last waiting
+	waited  bool  // it has been waiting for its client since before the last checkWaiting
+	moved   int   // message bytes in both directions since the last checkWaiting
 	inbox
 	outbox
 }
@@ -59,7 +60,7 @@ type callKey struct{}
 func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class) (*Call, error) {
 	call := &Call{Context: ctx, conn: c, class: class, open: true}
 	call.requests, call.responses = call.firstRequest[:0], call.firstResponse[:0]
-	call.ended = c.opening.flags&flagEndStream != 0
+	call.halfClosed = c.opening.flags&flagEndStream != 0
 	call.single = !c.meter.ClientStreams[info.FullMethodName]
 	call.account.Open(c.meter.Budget)
 	if err := call.takeFixed(); err != nil {
@@ -81,9 +82,9 @@ func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class) (*Call, e
 	return call, nil
 }
 
-// headerBytes counts each text twice: handlers copy metadata, and errors quote the method.
+// headerBytes counts each string twice: handlers copy metadata, and errors quote the method.
 //
-// The rest of the header block is reserved headers, which info lacks. grpc-go's errors quote them too.
+// The rest of the header block is reserved headers, which info omits. grpc-go's errors quote them too.
 func headerBytes(info *tap.Info, block int) int64 {
 	n, rest := 2*len(info.FullMethodName), block
 	for name, values := range info.Header {
@@ -102,7 +103,7 @@ func (c *Call) takeFixed() error {
 	return c.conn.meter.TakeStream(c.class, longCallBytes)
 }
 
-// Of returns the call of a context that derives from it.
+// Of returns the Call that a context derives from.
 func Of(ctx context.Context) *Call {
 	c, _ := ctx.Value(callKey{}).(*Call)
 	return c
@@ -145,8 +146,8 @@ func (c *Call) Leave() {
 	c.account.Keep(kept)
 }
 
-// CountUnsent has the call keep the bytes of its large responses in counter until they are written. It is called
-// before the first response.
+// CountUnsent makes the call count the bytes of its large responses in counter until they are written. Call it before
+// the first response.
 func (c *Call) CountUnsent(counter *atomic.Int64) {
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
@@ -195,10 +196,10 @@ func (c *Call) close() {
 	}
 }
 
-// waiting returns what the call holds and how many bytes it has moved, if it has waited for its client since the
-// previous waiting.
-func (c *Call) waiting() (held, moved int64) {
-	waits := c.receiving || len(c.responses) > 0 || c.class == Short && !c.ended
+// checkWaiting returns the bytes that the call holds and has transferred, if it has waited for its client since the
+// previous check.
+func (c *Call) checkWaiting() (held, moved int64) {
+	waits := c.receiving || len(c.responses) > 0 || c.class == Short && !c.halfClosed
 	if waits && c.waited {
 		held, moved = c.account.Used(), int64(c.moved)
 	}

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// codec takes only what Receive and Send give to grpc-go. So no message can pass a stream without its charge.
+// codec accepts only what Receive and Send pass to grpc-go. So no message can cross a stream without being charged.
 type codec struct{}
 
 func (codec) Name() string { return "proto" }

@@ -21,18 +21,18 @@ type Conn struct {
 
 	// Owned by the goroutine that reads.
 	in        *bufio.Reader
-	left      int            // bytes of the current frame that grpc-go has not read
+	remaining int            // bytes of the current frame that grpc-go has not read
 	opening   frame          // the last HEADERS; its length includes the CONTINUATION frames
-	headers   memory.Account // pays for a header block of several frames
-	continued bool           // it does so now
-	fed       *Call          // has got the current frame
+	headers   memory.Account // charged for a header block of several frames
+	continued bool           // such a block is being read
+	receiver  *Call          // the call that received the current frame
 
 	writing atomic.Bool    // a write to the socket is in progress
-	control memory.Account // pays for the control frames that arrive meanwhile
+	control memory.Account // charged for the control frames that arrive meanwhile
 
 	// Owned by the goroutine that writes.
 	outHeader [frameHeaderBytes]byte
-	outHave   int   // bytes of outHeader
+	outHave   int   // bytes in outHeader
 	outFrame  frame // the frame being written; its length is what is left of the payload
 
 	mu     sync.Mutex       // also guards the calls
@@ -43,7 +43,7 @@ type Conn struct {
 	continuing bool
 }
 
-// localAddr leads from the context of a call to its connection.
+// localAddr lets ConnOf find the connection from a call's context.
 type localAddr struct {
 	net.Addr
 	conn *Conn
@@ -60,13 +60,13 @@ func ConnOf(ctx context.Context) *Conn {
 
 // Read never returns bytes of two frames, so each frame is charged after grpc-go has handled the one before it.
 func (c *Conn) Read(b []byte) (int, error) {
-	if c.left == 0 {
+	if c.remaining == 0 {
 		if err := c.nextFrame(); err != nil {
 			return 0, err
 		}
 	}
-	n, err := c.in.Read(b[:min(len(b), c.left)])
-	c.left -= n
+	n, err := c.in.Read(b[:min(len(b), c.remaining)])
+	c.remaining -= n
 	return n, err
 }
 
@@ -74,10 +74,10 @@ func (c *Conn) Read(b []byte) (int, error) {
 const headerBlockBytes = 4 * HeaderBytesMax
 
 func (c *Conn) nextFrame() error {
-	if c.fed != nil { // only now has grpc-go the frame: a handler that was woken earlier would block a second time
+	if c.receiver != nil { // grpc-go has the frame only now: waking the handler earlier would make it block again
 		c.mu.Lock()
-		c.fed.signal()
-		c.fed = nil
+		c.receiver.signal()
+		c.receiver = nil
 		c.mu.Unlock()
 	}
 	header, err := c.in.Peek(frameHeaderBytes)
@@ -102,7 +102,7 @@ func (c *Conn) nextFrame() error {
 		if err != nil {
 			return err
 		}
-		if !c.arrived(f, f.unpadded(whole[frameHeaderBytes:])) {
+		if !c.onData(f, f.unpadded(whole[frameHeaderBytes:])) {
 			discard(whole)
 		}
 	case f.kind == frameHeaders:
@@ -129,7 +129,7 @@ func (c *Conn) nextFrame() error {
 		c.endStream(f.stream)
 		c.mu.Unlock()
 	}
-	c.left = frameHeaderBytes + f.length
+	c.remaining = frameHeaderBytes + f.length
 	return nil
 }
 
@@ -137,15 +137,15 @@ func (c *Conn) nextFrame() error {
 const controlFrameBytes = 128
 
 // chargeControl charges the control frames of a client that does not read. grpc-go queues ten thousand of them, which
-// is megabytes on each connection. To stop reading instead would deadlock with net/http's client, which stops reading
-// while its write blocks.
+// is megabytes per connection. Pausing reads instead would deadlock with net/http's client, which stops reading while
+// its write blocks.
 func (c *Conn) chargeControl(f frame) error {
 	if !c.writing.Load() {
 		return nil
 	}
 	bytes := int64(controlFrameBytes + 2*f.length)
 	if c.control.Used() < allowanceBytes {
-		c.control.Force(bytes) // an ordinary connection must not end for a window update
+		c.control.Force(bytes) // a window update must not close an ordinary connection
 	} else if err := c.control.Take(bytes); err != nil {
 		return err
 	}
@@ -160,15 +160,15 @@ func (c *Conn) releaseHeaders() {
 	c.continued = false
 }
 
-// arrived charges a DATA frame, and reports whether grpc-go may keep it.
-func (c *Conn) arrived(f frame, data []byte) bool {
+// onData charges a DATA frame, and reports whether grpc-go may keep it.
+func (c *Conn) onData(f frame, data []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	call := c.calls[f.stream]
-	return call == nil || call.arrived(f, data) // without a call grpc-go drops it by itself
+	return call == nil || call.onData(f, data) // grpc-go drops a frame that has no call
 }
 
-// Write releases what the frames in b held. grpc-go has copied them into its write buffer.
+// Write releases the memory that the frames in b held. grpc-go has copied them into its write buffer.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	for rest := b; len(rest) > 0; {
@@ -182,7 +182,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// written consumes b up to the end of a frame. grpc-go cuts its writes anywhere, and never pads.
+// written consumes b up to the end of a frame. grpc-go may split its writes at any byte, and never pads.
 func (c *Conn) written(b []byte) []byte {
 	f := &c.outFrame
 	if c.outHave < frameHeaderBytes {
@@ -211,7 +211,7 @@ func (c *Conn) written(b []byte) []byte {
 	return b[n:]
 }
 
-// endStream notes that grpc-go holds nothing for a stream any more. The caller holds the mutex.
+// endStream records that grpc-go no longer holds anything for a stream. The caller holds the mutex.
 func (c *Conn) endStream(id uint32) {
 	if call := c.calls[id]; call != nil {
 		delete(c.calls, id)
@@ -219,8 +219,8 @@ func (c *Conn) endStream(id uint32) {
 	}
 }
 
-// register makes the connection subject to eviction. That is not done in Wrap: if the handshake of HTTP/2 fails,
-// grpc-go closes only the connection below. The caller holds the mutex.
+// register makes the connection subject to eviction. Wrap cannot do that: if the HTTP/2 handshake fails, grpc-go closes
+// only the underlying connection. The caller holds the mutex.
 func (c *Conn) register() {
 	if c.calls == nil && !c.closed {
 		c.calls = map[uint32]*Call{}
@@ -248,9 +248,9 @@ func (c *Conn) Close() error {
 // EvictIfStalled implements memory.Holder.
 func (c *Conn) EvictIfStalled() string {
 	c.mu.Lock()
-	var held, moved int64 // of all calls together: on a slow link they take turns
+	var held, moved int64 // totals over all calls, which take turns on a slow link
 	for _, call := range c.calls {
-		h, m := call.waiting()
+		h, m := call.checkWaiting()
 		held, moved = held+h, moved+m
 	}
 	if c.continuing {

@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 )
 
-// wire is a client's side of a connection, and what grpc-go does with the other.
+// wire fakes both the client's side of a connection and grpc-go's use of the server's side.
 type wire struct {
 	net.Conn
 	bytes.Buffer
@@ -31,10 +31,10 @@ func (w *wire) Close() error                { return nil }
 func (w *wire) RemoteAddr() net.Addr        { return &net.TCPAddr{Port: 1} }
 func (w *wire) SetDeadline(time.Time) error { w.evicted = true; return nil }
 
-func newWire(room int64) *wire {
+func newWire(capacity int64) *wire {
 	w := &wire{meter: &Meter{Budget: &memory.Budget{}, MessageBytesMax: 2 << 20}}
-	w.meter.Budget.SetRoom(room)
-	w.meter.Streams.SetRoom(room)
+	w.meter.Budget.SetRoom(capacity)
+	w.meter.Streams.SetRoom(capacity)
 	w.conn = w.meter.Wrap(w).(*Conn)
 	w.Buffer.Write(make([]byte, prefaceBytes))
 	io.ReadFull(w.conn, make([]byte, prefaceBytes))
@@ -115,13 +115,13 @@ func TestEveryEndReleases(t *testing.T) {
 
 // TestWaitingRequestsAreBounded: frames of requests that wait take half of the budget, and further ones are dropped.
 func TestWaitingRequestsAreBounded(t *testing.T) {
-	const room, calls = 1 << 20, 100
-	w, kept := newWire(room), 0
+	const capacity, calls = 1 << 20, 100
+	w, kept := newWire(capacity), 0
 	for i := range uint32(calls) {
 		w.deliver(frameOf(frameHeaders, flagEndHeaders, 6*i+1, nil))
 		kept += w.deliver(frameOf(frameData, 0, 6*i+1, append(prefixOf(100_000), make([]byte, 16000)...)))
 	}
-	if kept == 0 || kept*16000 > room/2 {
+	if kept == 0 || kept*16000 > capacity/2 {
 		t.Errorf("%d frames of %d are kept", kept, calls)
 	}
 	if err := w.calls[calls-1].admit(); !memory.Temporary(err) {
@@ -151,14 +151,14 @@ func TestStalledConnection(t *testing.T) {
 	w.conn.EvictIfStalled()
 	send(1)
 	if w.conn.EvictIfStalled(); !w.evicted {
-		t.Error("a client stays that would take minutes for its request")
+		t.Error("a client that would take minutes for its request is not evicted")
 	}
 }
 
 // TestControlFramesAreCharged: those that arrive while a write blocks hold memory until it has ended.
 func TestControlFramesAreCharged(t *testing.T) {
-	const room, settings = 1 << 20, 4
-	w, frames := newWire(room), bytes.Repeat(frameOf(settings, 0, 0, nil), 1000)
+	const capacity, settings = 1 << 20, 4
+	w, frames := newWire(capacity), bytes.Repeat(frameOf(settings, 0, 0, nil), 1000)
 	if w.deliver(frames); w.held() != 0 {
 		t.Errorf("%d bytes are held for a client that reads", w.held())
 	}
@@ -171,7 +171,7 @@ func TestControlFramesAreCharged(t *testing.T) {
 	}
 	w.conn.writing.Store(true)
 	w.Buffer.Write(bytes.Repeat(frames, 10))
-	if _, err := io.Copy(io.Discard, struct{ io.Reader }{w.conn}); err == nil || w.held() > room {
+	if _, err := io.Copy(io.Discard, struct{ io.Reader }{w.conn}); err == nil || w.held() > capacity {
 		t.Errorf("a flood: %d bytes are held, %v", w.held(), err)
 	}
 }
@@ -189,10 +189,10 @@ func FuzzFrames(f *testing.F) {
 		f.Add(append(open[:len(open):len(open)], then...), frameOf(frameData, 0, 1, prefixOf(0)))
 	}
 	f.Fuzz(func(t *testing.T, in, out []byte) {
-		const room = 64 << 20
-		w := newWire(room)
+		const capacity = 64 << 20
+		w := newWire(capacity)
 		w.deliver(in)
-		if held := w.meter.Budget.Held(); held > room+room/4 {
+		if held := w.meter.Budget.Held(); held > capacity+capacity/4 {
 			t.Errorf("%d bytes are held", held)
 		}
 		w.conn.Write(out)
@@ -217,20 +217,20 @@ func TestRejectedCallsDoNotQueue(t *testing.T) {
 			time.Sleep(time.Second)
 			w.conn.Write(frameOf(frameHeaders, flagEndStream|flagEndHeaders, 1, nil))
 		}()
-		began := time.Now()
-		if err := read(3); err != nil || time.Since(began) != time.Second {
-			t.Errorf("the next call began after %v: %v", time.Since(began), err)
+		start := time.Now()
+		if err := read(3); err != nil || time.Since(start) != time.Second {
+			t.Errorf("the next call started after %v: %v", time.Since(start), err)
 		}
 		if time.Sleep(time.Second); read(5) == nil || w.evicted {
-			t.Error("a client that reads no rejection stays")
+			t.Error("a client that reads no rejection is not disconnected")
 		}
 		if w.conn.Write(frameOf(frameHeaders, flagEndStream, 3, nil)); !w.evicted {
-			t.Error("a connection stays with the buffer of a large rejection")
+			t.Error("a connection with the buffer of a large rejection is not closed")
 		}
 	})
 }
 
-// TestNoWaitAfterGoAway: a server that drains ignores new calls, and must go on reading for the others.
+// TestNoWaitAfterGoAway: a draining server ignores new calls, and must keep reading for the others.
 func TestNoWaitAfterGoAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWire(64 << 20)

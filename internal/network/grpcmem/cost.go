@@ -9,24 +9,24 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Two bytes on the wire can become a struct of a hundred, and another level of recursion. So the length of a message
-// does not bound what it takes to decode it. Its shape does.
+// Two bytes on the wire can decode to a 100-byte struct, and add a level of recursion. So a message's length does not
+// bound its decoding cost, but its shape does.
 
 const (
-	// StructCopies counts each decoded struct with what is made of it: the store's form of a request, once before the
-	// log and once after it, or the names of a response's fields in JSON.
+	// StructCopies counts each decoded struct together with its derived copies: the store's form of a request, once
+	// before the log and once after it, or a response's field names in JSON.
 	StructCopies = 3
 	// elementBytes is what an element takes in a slice that grows by doubling, or in the wrapper of a oneof.
 	elementBytes = 48
 	// LevelBytes is the stack that one more level of nesting takes in a decoder, and in the code that walks the result.
 	LevelBytes = 2 << 10
-	// Up to depthFree levels fit into the stack that every call has.
+	// The first depthFree levels fit into the stack that every call has.
 	depthFree = 4
-	// Beyond depthMax levels nothing is looked at, or this walk would take the stack that it is meant to bound.
+	// Levels beyond depthMax are not examined, or this walk would use the stack that it is meant to bound.
 	depthMax = 300
 )
 
-// shape is what decoding a message type allocates.
+// shape describes the allocations of decoding a message type.
 type shape struct {
 	bytes  int64
 	fields map[protowire.Number]field // those that allocate more than their own bytes
@@ -39,8 +39,8 @@ type field struct {
 
 var shapes sync.Map // reflect.Type → *shape
 
-// DecodedBytes returns an upper bound of the memory that the decoded form of b takes, as a message of the type of m,
-// besides its strings and bytes.
+// DecodedBytes returns an upper bound on the memory of b when it is decoded as m's type, excluding its strings and
+// bytes.
 func DecodedBytes(m proto.Message, b []byte) int64 {
 	s, ok := shapes.Load(reflect.TypeOf(m))
 	if !ok {
@@ -60,7 +60,7 @@ func shapeOf(m protoreflect.Message, seen map[protoreflect.FullName]*shape) *sha
 	for all, i := m.Descriptor().Fields(), 0; i < all.Len(); i++ {
 		switch f := all.Get(i); {
 		case f.IsMap():
-			s.fields[f.Number()] = field{packed: true} // no message here has one; by the byte is a safe bound
+			s.fields[f.Number()] = field{packed: true} // no message here has a map; charging per byte is a safe bound
 		case f.Message() != nil && f.IsList():
 			s.fields[f.Number()] = field{message: shapeOf(m.NewField(f).List().NewElement().Message(), seen)}
 		case f.Message() != nil:
@@ -73,7 +73,7 @@ func shapeOf(m protoreflect.Message, seen map[protoreflect.FullName]*shape) *sha
 	return s
 }
 
-// measure returns the bytes of a message and how deep it nests. It stops where b is malformed, as the decoder does.
+// measure returns a message's decoded size and nesting depth. It stops where b is malformed, as the decoder does.
 func (s *shape) measure(b []byte, depth int) (bytes int64, deepest int) {
 	bytes, deepest = s.bytes, depth
 	for len(b) > 0 {

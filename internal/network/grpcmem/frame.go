@@ -2,7 +2,7 @@ package grpcmem
 
 import "encoding/binary"
 
-// What is needed of RFC 9113.
+// Constants from RFC 9113.
 const (
 	prefaceBytes     = 24
 	frameHeaderBytes = 9
@@ -44,18 +44,18 @@ func (f frame) unpadded(payload []byte) []byte {
 	return payload[1 : len(payload)-int(payload[0])]
 }
 
-// discard makes grpc-go drop a DATA frame, by addressing it to a stream that no client can open. If the frame were left
-// out, the client would never get its connection window back.
+// discard makes grpc-go drop a DATA frame, by addressing it to a stream that no client can open. If the frame were
+// omitted, the client would never get its connection window back.
 func discard(header []byte) { binary.BigEndian.PutUint32(header[5:], 2) }
 
-// invalidFormat is a first byte of a message with which grpc-go fails the call instead of decoding the message.
+// invalidFormat is a compression flag that makes grpc-go fail the call instead of decoding the message.
 const invalidFormat = 0xff
 
 // splitter finds the gRPC messages in the data of a stream. Each has a prefix of a flag and a length.
 type splitter struct {
-	prefix [5]byte
-	have   uint8  // bytes of the prefix
-	left   uint32 // bytes of the message, once the prefix is whole
+	prefix    [5]byte
+	have      uint8  // prefix bytes received
+	remaining uint32 // message bytes remaining, once the prefix is complete
 }
 
 // next consumes data up to the end of a prefix or of a message. It reports which of them it has reached.
@@ -65,15 +65,15 @@ func (s *splitter) next(data []byte) (rest []byte, prefix, end bool) {
 		if s.have, data = s.have+uint8(n), data[n:]; int(s.have) < len(s.prefix) {
 			return data, false, false
 		}
-		s.left, prefix = s.length(), true
+		s.remaining, prefix = s.length(), true
 	} else {
-		n := min(s.left, uint32(len(data)))
-		s.left, data = s.left-n, data[n:]
+		n := min(s.remaining, uint32(len(data)))
+		s.remaining, data = s.remaining-n, data[n:]
 	}
-	if s.left == 0 {
+	if s.remaining == 0 {
 		s.have = 0
 	}
-	return data, prefix, s.left == 0
+	return data, prefix, s.remaining == 0
 }
 
 // length and compressed describe the message whose prefix was read last.

@@ -21,10 +21,11 @@ const (
 	readBufferBytes = 32 << 10
 )
 
-// Meter is what the connections of a server share. Its fields are set before the first connection.
+// Meter holds the state that a server's connections share. Set its fields before the first connection.
 type Meter struct {
 	Budget *memory.Budget
-	// Streams pays for the fixed cost of calls that may last for hours. In Budget they would keep other calls out.
+	// Streams is the budget for the fixed cost of calls that may last for hours. In Budget they would starve other
+	// calls.
 	Streams memory.Budget
 	// MessageBytesMax is the largest request.
 	MessageBytesMax int
@@ -33,8 +34,8 @@ type Meter struct {
 	// Received and Sent are called with the size of each message.
 	Received, Sent func(bytes int)
 
-	// queued is the frames of large requests that are not admitted yet. They may take half of the budget: with all of
-	// it, none of them could ever be admitted.
+	// queued is the budget for the frames of large requests that are not admitted yet. They may take half of Budget:
+	// with all of it, none of them could ever be admitted.
 	queued memory.Budget
 }
 
@@ -45,27 +46,27 @@ func (m *Meter) Options() []grpc.ServerOption {
 		grpc.ForceServerCodecV2(codec{}),
 		// Conn has the buffer. If grpc-go read ahead, Begin would not know which stream it is called for.
 		grpc.ReadBufferSize(0),
-		// Without fixed windows, gRPC measures the bandwidth of each connection and widens them. Where few requests are
-		// in flight, that is also a ping after each of them.
+		// Without fixed windows, gRPC estimates each connection's bandwidth and widens them. With few requests in
+		// flight, that also adds a ping after each one.
 		grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes),
 	}
 }
 
 // TakeStream takes bytes from Streams for a call of the class, or fails with a *memory.Error.
 func (m *Meter) TakeStream(class Class, bytes int64) error {
-	room := m.Streams.Room()
+	capacity := m.Streams.Room()
 	if class != Vital {
-		room -= room / 4
+		capacity -= capacity / 4
 	}
-	if !m.Streams.TakeWithin(bytes, room) {
-		return &memory.Error{Need: bytes, Free: max(0, room-m.Streams.Held()), Room: room}
+	if !m.Streams.TakeWithin(bytes, capacity) {
+		return &memory.Error{Need: bytes, Free: max(0, capacity-m.Streams.Held()), Room: capacity}
 	}
 	return nil
 }
 
-// Wrap returns the connection for grpc-go. Its first bytes are the preface of HTTP/2.
+// Wrap returns the connection for grpc-go. Its first bytes are the HTTP/2 preface.
 func (m *Meter) Wrap(conn net.Conn) net.Conn {
-	c := &Conn{Conn: conn, meter: m, in: bufio.NewReaderSize(conn, readBufferBytes), left: prefaceBytes}
+	c := &Conn{Conn: conn, meter: m, in: bufio.NewReaderSize(conn, readBufferBytes), remaining: prefaceBytes}
 	c.headers.Open(m.Budget)
 	c.control.Open(m.Budget)
 	return c

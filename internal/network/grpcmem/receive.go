@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	// RequestCopies is how much memory a write takes for each of its bytes: as frames, as a request, as a command, in
-	// the WAL's buffer, on its way to the other members, and in the store's batch.
+	// RequestCopies is the number of copies that a write has in memory: as frames, as a request, as a command, in the
+	// WAL's buffer, in flight to the other members, and in the store's batch.
 	RequestCopies = 8
-	// queuedFrom is from which size on a request counts in Meter.queued.
+	// queuedFrom is the minimum size of a request that counts in Meter.queued.
 	queuedFrom = 4 << 10
-	// frameOverheadBytes and requestOverheadBytes are what queues take for each element.
+	// frameOverheadBytes and requestOverheadBytes are the queue overhead per element.
 	frameOverheadBytes, requestOverheadBytes = 96, 64
 	// DEFLATE expands by a factor of inflation at most, and its reader takes inflaterBytes.
 	inflation, inflaterBytes = 1032, 96 << 10
 )
 
-// inbox is the requests of a call. It is guarded by conn.mu.
+// inbox holds a call's requests. It is guarded by conn.mu.
 type inbox struct {
 	in           splitter
-	requests     []request // whose prefix has arrived, and that Receive has not returned; the oldest first
+	requests     []request // those whose prefix has arrived and that Receive has not returned, oldest first
 	firstRequest [1]request
-	current      int64         // what the request holds that Receive has returned last
-	kept         int64         // the part of current that stays when the handler asks for the next request
+	current      int64         // bytes held by the request that Receive returned last
+	kept         int64         // the part of current that stays charged when the handler asks for the next request
 	single       bool          // the method takes one request
-	begun        bool          // a request has started
-	ended        bool          // the client has sent everything
-	receiving    bool          // grpc-go reads the oldest request
+	started      bool          // a request has started
+	halfClosed   bool          // the client has sent everything
+	receiving    bool          // grpc-go is reading the oldest request
 	rejected     error         // a frame was discarded, so no later request can be read
 	wake         chan struct{} // Receive waits here
 
@@ -42,8 +42,8 @@ type inbox struct {
 
 // request is a message that is charged with the larger of frames and claim.
 type request struct {
-	frames     int64 // what grpc-go holds of it
-	claim      int64 // what Receive has reserved for it; zero until it is admitted
+	frames     int64 // bytes that grpc-go holds for it
+	claim      int64 // bytes that Receive has reserved for it; zero until it is admitted
 	queued     int64 // its part of Meter.queued
 	length     uint32
 	compressed bool
@@ -51,14 +51,14 @@ type request struct {
 
 func (r *request) held() int64 { return max(r.frames, r.claim) }
 
-// arrived charges a DATA frame to the last request in it, which is the last to need its buffer. It reports whether the
+// onData charges a DATA frame to the last request in it, which is the last to need its buffer. It reports whether the
 // frame fits. The caller holds conn.mu.
-func (c *Call) arrived(f frame, data []byte) bool {
+func (c *Call) onData(f frame, data []byte) bool {
 	if c.rejected != nil {
 		return false
 	}
-	c.conn.fed = c
-	c.ended = c.ended || f.flags&flagEndStream != 0
+	c.conn.receiver = c
+	c.halfClosed = c.halfClosed || f.flags&flagEndStream != 0
 	if len(data) == 0 {
 		return true
 	}
@@ -66,10 +66,10 @@ func (c *Call) arrived(f frame, data []byte) bool {
 	bytes := bufferBytes(f.length) + frameOverheadBytes
 	for prefix := false; len(data) > 0; {
 		if c.in.have == 0 {
-			if c.single && c.begun {
+			if c.single && c.started {
 				data[0] = invalidFormat // or RecvMsg, which looks for the end of the stream, would inflate it uncharged
 			}
-			c.begun = true
+			c.started = true
 		}
 		if data, prefix, _ = c.in.next(data); prefix {
 			c.requests = append(c.requests, request{length: c.in.length(), compressed: c.in.compressed()})
@@ -77,7 +77,7 @@ func (c *Call) arrived(f frame, data []byte) bool {
 		}
 	}
 	if c.rejected = c.buffer(bytes); c.rejected != nil {
-		c.ended = false
+		c.halfClosed = false
 		return c.receiving // the frame may have the end of a request that was admitted, and RecvMsg waits for that
 	}
 	return true
@@ -89,9 +89,9 @@ func (c *Call) buffer(bytes int64) error {
 	}
 	r, meter := &c.requests[len(c.requests)-1], c.conn.meter
 	if r.claim == 0 && r.length >= queuedFrom {
-		room := max(meter.Budget.Room()/2, 4*StreamWindowBytes)
-		if !meter.queued.TakeWithin(bytes, room) {
-			return &memory.Error{Need: r.frames + bytes, Free: max(0, room-meter.queued.Held()), Room: room}
+		capacity := max(meter.Budget.Room()/2, 4*StreamWindowBytes)
+		if !meter.queued.TakeWithin(bytes, capacity) {
+			return &memory.Error{Need: r.frames + bytes, Free: max(0, capacity-meter.queued.Held()), Room: capacity}
 		}
 		r.queued += bytes
 	}
@@ -102,7 +102,7 @@ func (c *Call) buffer(bytes int64) error {
 	return nil
 }
 
-// bufferBytes is the capacity of the buffer that grpc-go's pool has for so many bytes.
+// bufferBytes returns the capacity of the buffer that grpc-go's pool uses for n bytes.
 func bufferBytes(n int) int64 {
 	switch {
 	case n <= 1<<10 || n > pooledBytesMax:
@@ -115,7 +115,7 @@ func bufferBytes(n int) int64 {
 	return pooledBytesMax
 }
 
-// pooledBytesMax is the largest request that gets a buffer of grpc-go's pool. The next size there is 1 MiB.
+// pooledBytesMax is the largest request that gets a buffer from grpc-go's pool. The pool's next size is 1 MiB.
 const pooledBytesMax = 32 << 10
 
 func (c *Call) signal() {
@@ -171,7 +171,7 @@ func (c *Call) admit() error {
 		c.charge(c.kept - c.current)
 		c.current = c.kept
 	}
-	for len(c.requests) == 0 && !c.ended && c.rejected == nil {
+	for len(c.requests) == 0 && !c.halfClosed && c.rejected == nil {
 		if c.wake == nil {
 			c.wake = make(chan struct{}, 1)
 		}
@@ -192,7 +192,7 @@ func (c *Call) admit() error {
 	return c.await(c.claimOldest)
 }
 
-// await repeats a charge that needs conn.mu.
+// await retries a charge that needs conn.mu.
 func (c *Call) await(charge func() error) error {
 	return memory.Await(c, func() error {
 		c.conn.mu.Lock()
@@ -201,8 +201,8 @@ func (c *Call) await(charge func() error) error {
 	})
 }
 
-// claimOldest reserves all copies of a request at once. If calls took them one by one, each could wait for memory
-// that the others hold while they wait.
+// claimOldest reserves all copies of a request at once. If calls reserved them one by one, they could deadlock, each
+// waiting for memory that the others hold.
 func (c *Call) claimOldest() error {
 	if c.rejected != nil || len(c.requests) == 0 {
 		return c.rejected
@@ -232,7 +232,8 @@ func (c *Call) claim(bytes int64) error {
 	return nil
 }
 
-// decode is the codec's part of Receive. A request that does not fit is no error here: grpc-go would send its own.
+// decode is the codec's part of Receive. It returns no error for a request that does not fit: grpc-go would send its
+// own status.
 func (c *Call) decode(data mem.BufferSlice) error {
 	size := data.Len()
 	c.conn.meter.Received(size)

@@ -6,8 +6,8 @@ import (
 )
 
 // A call that is rejected by its headers has no account. grpc-go queues up to 10,000 such rejections for a client that
-// does not read, and those of malformed calls quote a header. So a connection has one at a time: its next call is read
-// when the rejection has been written.
+// does not read, and those of malformed calls quote a header. So a connection has only one rejection in flight: its
+// next call is read once the rejection has been written.
 
 // rejectionWait is how long the next call waits for that. Then the connection is closed.
 const rejectionWait = 10 * time.Second
@@ -49,7 +49,7 @@ func (c *Conn) awaitDecision(stream uint32) error {
 	return nil
 }
 
-// endWritten notes that the last frame of a stream is being written. The caller holds the mutex.
+// endWritten records that the last frame of a stream is being written. The caller holds the mutex.
 func (c *Conn) endWritten(f frame) {
 	if f.stream != c.last.stream {
 		return

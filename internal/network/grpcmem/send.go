@@ -13,13 +13,13 @@ import (
 const (
 	// responseOverheadBytes is what grpc-go queues with each response.
 	responseOverheadBytes = 256
-	// deflaterBytes is what it takes to compress a response.
+	// deflaterBytes is the memory needed to compress a response.
 	deflaterBytes = 1 << 20
-	// countedFrom is from which size on a response counts as allocated, and in the counter of CountUnsent.
+	// countedFrom is the minimum size of a response that counts as allocated, and in the counter of CountUnsent.
 	countedFrom = 4 << 10
 )
 
-// outbox is the responses of a call that are not written yet. It is guarded by conn.mu.
+// outbox holds a call's unwritten responses. It is guarded by conn.mu.
 type outbox struct {
 	out           splitter
 	responses     []response // the oldest first
@@ -46,7 +46,7 @@ func (e *Encoded) Len() int {
 	return e.data.Len()
 }
 
-// Fields are more fields of a response, which its handler encodes itself.
+// Fields are additional fields of a response, which its handler encodes itself.
 type Fields interface {
 	Size() int
 	Append(b []byte) []byte
@@ -126,7 +126,7 @@ func (c *Call) queue(bytes int64) error {
 	}
 	bytes += responseOverheadBytes
 	if bytes <= allowanceBytes && len(c.responses) == 0 {
-		c.force(bytes) // or a large write could succeed and then lack the memory to say so
+		c.force(bytes) // or a large write could succeed and then have no memory for its response
 	} else if err := c.charge(bytes); err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (c *Call) count(r *response, bytes int64) {
 	}
 }
 
-// written releases each response when its last byte is written: until then its buffer stays whole.
+// written releases each response when its last byte is written: its whole buffer is held until then.
 func (c *Call) written(data []byte) {
 	c.moved += len(data)
 	for end := false; len(data) > 0; {

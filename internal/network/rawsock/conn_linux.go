@@ -35,7 +35,7 @@ type conn struct {
 	read, write call
 }
 
-// call is the arguments and results of a Read, or of a Write.
+// call holds the arguments and results of a Read or a Write.
 type call struct {
 	mu    sync.Mutex
 	try   func(fd uintptr) (done bool) // held here so that a call allocates nothing
@@ -44,15 +44,15 @@ type call struct {
 	errno syscall.Errno
 }
 
-// syscall reads or writes the rest of b once, and returns how many bytes that were.
+// syscall makes one read or write of the rest of b, and returns the number of bytes transferred.
 func (c *call) syscall(trap, fd uintptr) int {
 	n, errno := transfer(trap, fd, c.b[c.n:])
 	c.errno = errno
 	return n
 }
 
-// Write writes the start of b, which is not empty, to a non-blocking socket. It returns how many bytes that were: none
-// after an error.
+// Write writes the start of b, which is not empty, to a non-blocking socket. It returns the number of bytes written, or
+// zero on an error.
 func Write(fd uintptr, b []byte) int {
 	n, _ := transfer(syscall.SYS_WRITE, fd, b)
 	return n

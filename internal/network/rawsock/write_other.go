@@ -4,7 +4,7 @@ package rawsock
 
 import "syscall"
 
-// Write writes the start of b to a non-blocking socket. It returns how many bytes that were: none after an error.
+// Write writes the start of b to a non-blocking socket. It returns the number of bytes written, or zero on an error.
 func Write(fd uintptr, b []byte) int {
 	n, _ := syscall.Write(int(fd), b)
 	return max(n, 0)

@@ -1,14 +1,14 @@
-// Command member is one member of a cluster of three, in an embedder's program. The test that upgrades such a
-// program builds it with each version of Balsa, because two versions of a library do not fit into one process.
+// Command member is one member of a cluster of three, in an application that embeds Balsa. The upgrade test builds it
+// with each version of Balsa, because one process cannot link two versions of a library.
 //
-//	member ID FOLDER ADDRESS ADDRESS ADDRESS
+//	member ID DIR ADDRESS ADDRESS ADDRESS
 //
-// It answers each line that it reads with one line. When there are no more lines, it closes its node.
+// It responds to each input line with one line. At the end of the input, it closes its node.
 //
-//	add N              adds N to the sum, and answers with the new sum
-//	open N             adds N in a new session, and answers with the sum and what it takes to ask again
-//	again N ID SERIAL  asks again for that answer
-//	read               answers with the sum, once it is as new as any, and the first and the last index of the log
+//	add N              adds N to the sum, and prints the new sum
+//	open N             adds N in a new session, and prints the sum, the session ID and the serial number
+//	again N ID SERIAL  retries that command
+//	read               prints the sum after a linearizable read, and the log's first and last index
 package main
 
 import (
@@ -60,10 +60,10 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// Snapshots are small and come often, so that a member that was away is sent one.
+	// Snapshots are small and frequent, so that a member that was down receives one.
 	config := balsa.Config{Dir: os.Args[2], ID: balsa.NodeID(id), SnapshotLogBytes: 4 << 10, LogTailBytes: 1,
 		ClockDrift: 0.05}
-	// By name, because this program is also built with releases that lack the field.
+	// Set by reflection, because this program is also built with releases that do not have the field.
 	if compress := reflect.ValueOf(&config).Elem().FieldByName("CompressSnapshots"); compress.IsValid() {
 		compress.SetBool(os.Getenv("MEMBER_COMPRESS") != "")
 	}
@@ -75,11 +75,11 @@ func main() {
 		log.Fatal(err)
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		answer, err := m.do(lines.Text())
+		response, err := m.do(lines.Text())
 		if err != nil {
-			answer = "error: " + err.Error()
+			response = "error: " + err.Error()
 		}
-		fmt.Println(answer)
+		fmt.Println(response)
 	}
 	if err := m.node.Close(); err != nil {
 		log.Fatal(err)

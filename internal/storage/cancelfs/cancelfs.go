@@ -1,5 +1,5 @@
-// Package cancelfs is a file system whose reads fail once a context has ended. It interrupts work that takes no
-// context and spends its time reading, such as the recovery of the WAL.
+// Package cancelfs is a file system whose reads fail once a context is done. It interrupts work that takes no context
+// and spends its time reading, such as WAL recovery.
 package cancelfs
 
 import (
@@ -16,7 +16,7 @@ type FS struct {
 	detached atomic.Bool
 }
 
-// New returns a file system that reads from base until ctx ends.
+// New returns a file system that reads from base until ctx is done.
 func New(ctx context.Context, base vfs.FS) *FS { return &FS{FS: base, ctx: ctx} }
 
 // Detach makes all further reads ignore the context. It returns the context's error: if that is nil, no read was

@@ -31,13 +31,13 @@ const (
 //
 // The state machine must restore a checkpoint if its RestoreAt is given a *Received.
 type Store interface {
-	// CheckpointFormat is not zero. Two stores with the same format can use each other's files.
+	// CheckpointFormat returns a non-zero format ID. Two stores with the same format can use each other's files.
 	CheckpointFormat() uint64
 	// Checkpoint pins files that hold all that was applied. It is called between two batches.
 	Checkpoint() (Checkpoint, error)
 	// VerifyFile checks the name and all checksums of a file from a peer. It runs concurrently with Apply.
 	VerifyFile(f File, content io.ReaderAt) error
-	// CheckSpace returns an error if the disk has too little free space for so many bytes of files.
+	// CheckSpace returns an error if the disk has too little free space for files of that total size.
 	CheckSpace(bytes int64) error
 }
 
@@ -49,7 +49,7 @@ type Checkpoint interface {
 	Open(f File) (Content, error)
 	// Verify checks the checksums of a file. The store treats a mismatch as it does when it reads the file itself.
 	Verify(f File) error
-	// Err returns why the checkpoint must be closed now, or nil.
+	// Err returns an error if the checkpoint must be closed now.
 	Err() error
 	// Close unpins the files.
 	Close()

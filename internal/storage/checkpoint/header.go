@@ -125,13 +125,13 @@ func decodeHeader(b []byte) (*Header, error) {
 	return h, nil
 }
 
-// isName reports whether a name stays inside the directory that it is joined with.
+// isName reports whether a name cannot escape the directory that it is joined with.
 func isName(name []byte) bool {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 	return len(name) > 0 && len(name) <= nameBytesMax && name[0] != '.' && strings.Trim(string(name), allowed) == ""
 }
 
-// decoder takes fields off rest. After the end of rest they are zero.
+// decoder consumes fields from rest. Past the end, they are zero.
 type decoder struct {
 	rest  []byte
 	short bool

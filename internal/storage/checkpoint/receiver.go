@@ -71,10 +71,10 @@ func (r *Receiver) resume() error {
 	return r.advance()
 }
 
-// Key returns what is being received.
+// Key returns the key of the checkpoint that is being received.
 func (r *Receiver) Key() Key { return r.key }
 
-// Offset is how much of the stream has arrived.
+// Offset returns the number of stream bytes received.
 func (r *Receiver) Offset() int64 { return r.offset }
 
 // Complete returns the header once all files are verified and durable, and nil before that.
@@ -85,8 +85,8 @@ func (r *Receiver) Complete() *Header {
 	return r.header
 }
 
-// Write adds the part of data that starts at Offset, and ignores data that has none. After an error the Receiver is
-// closed.
+// Write adds the part of data that starts at Offset, and ignores data that does not include Offset. After an error the
+// Receiver is closed.
 func (r *Receiver) Write(offset int64, data []byte) error {
 	if offset < 0 || offset > r.offset || r.offset-offset >= int64(len(data)) {
 		return nil
@@ -108,7 +108,7 @@ func (r *Receiver) Write(offset int64, data []byte) error {
 	return nil
 }
 
-// writeHeader takes bytes of the header. Memory grows only with those that have arrived.
+// writeHeader buffers header bytes. Memory grows only with the bytes that have arrived.
 func (r *Receiver) writeHeader(data []byte) (n int, err error) {
 	length := prefixBytes
 	if len(r.buf) >= prefixBytes {
@@ -211,7 +211,7 @@ func (r *Receiver) createPart() (err error) {
 	return err
 }
 
-// publish makes the content of the part durable, verifies it as it was written, and then gives it its final name.
+// publish fsyncs the .part file, verifies its content, and then renames it to its final name.
 func (r *Receiver) publish(suffix string, verify func() error) error {
 	//mutant:skip checkpoint-file-not-synced
 	if err := r.part.Sync(); err != nil {
@@ -227,7 +227,7 @@ func (r *Receiver) publish(suffix string, verify func() error) error {
 	return r.dir.FS.Rename(r.dir.path(r.key, partSuffix), r.dir.path(r.key, suffix))
 }
 
-// Close ends the Receiver. The complete files stay for the next one.
+// Close closes the Receiver. The complete files stay for the next one.
 func (r *Receiver) Close() {
 	if r.part != nil {
 		r.part.Close()

@@ -1,8 +1,8 @@
 // Package dirpin keeps a process from using a directory other than the one that it has locked.
 //
-// Files are opened by path, and a path leads elsewhere once a volume is mounted over the directory, or the directory is
-// renamed. A member that went on would overwrite the volume's files with its own, which have the same names. So the
-// operating system's vfs.FS pins the directory of each lock file, and checks the pins before each operation.
+// Files are opened by path, and a path resolves elsewhere once a volume is mounted over the directory, or the directory
+// is renamed. A member that kept running would overwrite the volume's files with its own, which have the same names. So
+// the operating system's vfs.FS pins the directory of each lock file, and checks the pins before each operation.
 package dirpin
 
 import (

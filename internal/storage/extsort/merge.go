@@ -69,7 +69,7 @@ func (s *Sorter) openRuns() (cursors cursorHeap, err error) {
 	return cursors, nil
 }
 
-// cursor reads a run. It stands between a key and its value.
+// cursor reads a run. It is positioned between a key and its value.
 type cursor struct {
 	run        // bytes counts down
 	offset     int64

@@ -2,9 +2,9 @@
 // Pebble, bbolt and the commands need the operating system's paths, links and directories.
 package simdisk
 
-// Disks also implements vfs.FS. It tells the disks apart by path.
+// Disks also implements vfs.FS. It identifies a disk by path.
 type Disks interface {
-	// Space returns the bytes of the disk that has dir.
+	// Space returns the free and total bytes of the disk that has dir.
 	Space(dir string) (free, total int64)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// inode is the staged content of a file: that of a file of the base, or none, and then the edits.
+// inode is a file's staged content: a file of the base, or nothing, followed by the edits.
 type inode struct {
 	origin string // the name in the base; empty: it is created by Commit
 	edits  []edit
@@ -35,7 +35,7 @@ type file struct {
 	released  bool     // base is closed
 }
 
-// usable returns why the file cannot be used, or nil.
+// usable returns an error if the file cannot be used.
 func (f *file) usable() error {
 	if f.closed {
 		return &fs.PathError{Op: "use", Path: f.name, Err: fs.ErrClosed}

@@ -29,8 +29,8 @@ type FS struct {
 	committed atomic.Bool
 
 	mu      sync.Mutex
-	err     error               // why the staging has ended without a commit
-	journal []func() error      // what Commit does
+	err     error               // set if staging ended without a commit
+	journal []func() error      // the operations that Commit runs
 	nodes   map[string]*inode   // by name, of the files that were opened or changed; nil: removed
 	dirs    map[string]bool     // made by MkdirAll
 	lists   map[string][]string // directories of the base; without them removing n files would list n times
@@ -44,8 +44,8 @@ func New(base vfs.FS) *FS {
 	return &FS{base: base, nodes: map[string]*inode{}, dirs: map[string]bool{}, lists: map[string][]string{}}
 }
 
-// Commit applies the staged changes. Later calls return the result of the first. After an error a part of the changes
-// may be applied, as after a crash, and all calls fail but Close.
+// Commit applies the staged changes. Later calls return the result of the first. After an error some of the changes may
+// be applied, as after a crash, and all calls except Close fail.
 func (s *FS) Commit() error {
 	if s.committed.Load() {
 		return nil
@@ -94,7 +94,7 @@ func (s *FS) Changed() bool {
 	return len(s.journal) > 0
 }
 
-// lock takes the mutex and reports true, unless the changes are committed.
+// lock acquires the mutex and returns true, unless the changes are committed.
 func (s *FS) lock() bool {
 	if s.committed.Load() {
 		return false

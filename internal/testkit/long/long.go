@@ -1,5 +1,5 @@
-// Package long keeps the longest tests out of "go test ./...", which must end within four minutes on two CPUs. They run
-// with LONG_TESTS=1 in the environment.
+// Package long keeps the longest tests out of "go test ./...", which must finish within four minutes on two CPUs. They
+// run with LONG_TESTS=1 in the environment.
 package long
 
 import (

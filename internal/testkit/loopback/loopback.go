@@ -76,8 +76,8 @@ func lockAll(base int, offsets []int) (release func(), err error) {
 	return release, nil
 }
 
-// lock binds the UDP port of the same number. That excludes other tests, leaves the TCP port free, and ends with the
-// process.
+// lock binds the UDP port of the same number. That excludes other tests, leaves the TCP port free, and is released when
+// the process exits.
 func lock(port int) (io.Closer, error) {
 	if port >= firstPort+ports {
 		return nil, errors.New("the port is in the ephemeral range")

@@ -5,15 +5,14 @@ import (
 	"testing"
 )
 
-// TestAddress: no address is given out twice, whether or not a server listens there yet, and no address that is
-// taken.
+// TestAddress: no address is returned twice, whether or not a server listens there yet, and none that is in use.
 func TestAddress(t *testing.T) {
 	const n = 300
 	seen := map[string]bool{}
 	for range n {
 		a := Address(t)
 		if seen[a] {
-			t.Fatalf("%s was given out before", a)
+			t.Fatalf("%s was returned twice", a)
 		}
 		seen[a] = true
 		l, err := net.Listen("tcp", a)
@@ -38,7 +37,7 @@ func TestPortIsReserved(t *testing.T) {
 	for _, offset := range []int{0, 1, 100} {
 		tried.Store(int64(port + offset - firstPort - 1))
 		if got := Port(t); got == port+offset {
-			t.Errorf("port %d was given out twice", got)
+			t.Errorf("port %d was returned twice", got)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type Block struct {
 	Text     string
 }
 
-// At returns where people find the block.
+// At returns the block's position, as PAGE:LINE.
 func (b Block) At() string { return fmt.Sprintf("%s:%d", b.Page, b.Line) }
 
 // Read returns the blocks of README.md and of all pages in docs, in their order. root is the module's directory.

@@ -25,8 +25,8 @@ import (
 
 const root = "../../.."
 
-// patience is how long a program may take. On a machine that is not busy it takes a few seconds.
-const patience = 4 * time.Minute
+// runTimeout is how long a program may take. On an idle host it takes a few seconds.
+const runTimeout = 4 * time.Minute
 
 // tutorial is the page whose state machine the other pages use. They say so by linking to it.
 const tutorial = "docs/start/library.md"
@@ -114,7 +114,7 @@ func TestPrograms(t *testing.T) {
 			if _, err := run(root, "go", append(build, files...)...); err != nil {
 				t.Fatalf("%s: %v", p.file.At(), err)
 			}
-			for i, want := range promised(t, p.file) {
+			for i, want := range expectedOutput(t, p.file) {
 				got, err := run(dir, binary)
 				if err != nil || got != want {
 					t.Fatalf("%s: start %d has printed %q, and its comments say %q: %v",
@@ -131,9 +131,9 @@ var (
 	loopbackHost  = regexp.MustCompile(`^"127\.0\.0\.1:`)
 )
 
-// promised returns what a program prints at its first start, at its second, and so on. Its comments say it, as in
-// "prints 1", or "prints 1, the next time 2".
-func promised(t *testing.T, b Block) (starts []string) {
+// expectedOutput returns what a program prints at its first start, at its second, and so on. Its comments specify that,
+// as in "prints 1", or "prints 1, the next time 2".
+func expectedOutput(t *testing.T, b Block) (starts []string) {
 	t.Helper()
 	comments := printsComment.FindAllStringSubmatch(b.Text, -1)
 	if len(comments) == 0 {
@@ -152,8 +152,7 @@ func promised(t *testing.T, b Block) (starts []string) {
 	return starts
 }
 
-// onLoopback returns the program with addresses on which nothing listens. Since the program is run, it may name
-// only addresses of this machine.
+// onLoopback returns the program with free addresses. Because the program is run, it may name only local addresses.
 func onLoopback(t *testing.T, b Block) string {
 	t.Helper()
 	return anyAddress.ReplaceAllStringFunc(b.Text, func(address string) string {
@@ -175,7 +174,7 @@ func write(t *testing.T, dir, name, text string) string {
 
 // run runs a program in dir, and returns what it has written to its standard output. The error has the rest.
 func run(dir, name string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, name, args...)
 	c.Dir = dir

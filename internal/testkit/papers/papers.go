@@ -1,4 +1,4 @@
-// Package papers gives tests the certificates that members show each other, in files.
+// Package papers creates TLS certificate files for tests of peer TLS.
 package papers
 
 import (
@@ -14,7 +14,7 @@ import (
 // Name is in all certificates.
 const Name = "members.example"
 
-// NewCA makes a CA.
+// NewCA creates a CA.
 func NewCA(t testing.TB) *certs.CA {
 	t.Helper()
 	ca, err := certs.NewCA("a cluster", time.Hour)
@@ -24,14 +24,14 @@ func NewCA(t testing.TB) *certs.CA {
 	return ca
 }
 
-// Papers are the files of one member: its certificate, and the CAs that it trusts.
+// Papers are one member's test certificates: its own, and those of the CAs that it trusts.
 type Papers struct {
 	*certs.Files
 	t   testing.TB
 	dir string
 }
 
-// New makes papers of ca, with a certificate that has further names or addresses.
+// New creates test certificates from ca. names are additional host names or addresses.
 func New(t testing.TB, ca *certs.CA, names ...string) Papers {
 	t.Helper()
 	p := Papers{t: t, dir: t.TempDir()}
@@ -45,7 +45,7 @@ func New(t testing.TB, ca *certs.CA, names ...string) Papers {
 	return p
 }
 
-// Issue makes another certificate.
+// Issue replaces the member's certificate with a new one from ca.
 func (p Papers) Issue(ca *certs.CA, names ...string) {
 	p.t.Helper()
 	pair, err := ca.Issue(certs.Request{Hosts: append(names, Name), Valid: time.Hour})
@@ -56,7 +56,7 @@ func (p Papers) Issue(ca *certs.CA, names ...string) {
 	p.write("member.crt", pair.Cert)
 }
 
-// Trust changes the CAs that are trusted.
+// Trust replaces the trusted CAs.
 func (p Papers) Trust(cas ...*certs.CA) {
 	p.t.Helper()
 	var all []byte

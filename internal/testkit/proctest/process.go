@@ -120,9 +120,9 @@ func (p *Process) Wait() error {
 	return nil
 }
 
-// ExitCode waits like Wait, and returns the exit code. It is -1 for a process that a signal has ended.
+// ExitCode waits like Wait, and returns the exit code. It is -1 for a process that a signal has killed.
 func (p *Process) ExitCode() int {
-	_ = p.Wait() // the code says the same
+	_ = p.Wait() // the exit code has the same information
 	return p.Cmd.ProcessState.ExitCode()
 }
 

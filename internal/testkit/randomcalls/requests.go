@@ -22,15 +22,15 @@ type Client struct {
 // Keys is how many keys the requests use, from k/00 on.
 const Keys = 96
 
-// size is evenly distributed over the orders of magnitude up to most.
-func (r *Client) size(most int) int { return int(math.Pow(float64(most), r.Float64())) }
+// size returns a log-uniform size up to limit.
+func (r *Client) size(limit int) int { return int(math.Pow(float64(limit), r.Float64())) }
 
 func (r *Client) oneIn(n int) bool { return r.IntN(n) == 0 }
 
-func (r *Client) bytes(most int) []byte {
-	n := r.size(most)
+func (r *Client) bytes(limit int) []byte {
+	n := r.size(limit)
 	if r.oneIn(4) {
-		n = most
+		n = limit
 	}
 	return r.Noise[r.IntN(len(r.Noise)-n):][:n]
 }
@@ -61,10 +61,10 @@ func (r *Client) get() *pb.RangeRequest {
 	return get
 }
 
-func (r *Client) put(key []byte, most int) *pb.PutRequest {
+func (r *Client) put(key []byte, limit int) *pb.PutRequest {
 	put := &pb.PutRequest{Key: key, PrevKv: r.oneIn(2), IgnoreValue: r.oneIn(6)}
 	if !put.IgnoreValue {
-		put.Value = r.bytes(most)
+		put.Value = r.bytes(limit)
 	}
 	return put
 }
@@ -138,7 +138,7 @@ func (r *Client) next() call {
 			t.Success = append(t.Success, putOp(r.put(r.key(), 100)))
 		}
 		return txn(t)
-	case 6: // few bytes that rewrite or return many
+	case 6: // small requests that rewrite or return a lot of data
 		t := &pb.TxnRequest{}
 		for _, i := range r.Perm(Keys)[:r.size(Keys)] {
 			put := &pb.PutRequest{Key: fmt.Appendf(nil, "k/%02d", i), IgnoreValue: true, PrevKv: r.oneIn(2)}

@@ -99,7 +99,7 @@ func (r *Client) abandon(ctx context.Context, conn *grpc.ClientConn, c call, opt
 	<-ctx.Done()
 }
 
-// watch has many watchers on one stream for a moment, and reads their events or not.
+// watch briefly opens many watchers on one stream, and may or may not read their events.
 func (r *Client) watch(ctx context.Context, conn *grpc.ClientConn, options []grpc.CallOption) []error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -146,7 +146,7 @@ func overHTTP(ctx context.Context, address string, c call) error {
 	return status.Error(codes.ResourceExhausted, string(text))
 }
 
-// overWebsocket sends a request whose last field goes on in more and more messages.
+// overWebsocket sends a request whose last field continues over many messages.
 func (r *Client) overWebsocket(ctx context.Context, address string, c call) {
 	conn, _, err := websocket.DefaultDialer.DialContext(ctx, "ws://"+address+"/v3/"+c.path, nil)
 	if err != nil {

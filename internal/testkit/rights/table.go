@@ -13,7 +13,7 @@ type User struct {
 	Permissions []string // as AuthRoleGrantPermissionRequest.perm in the text form
 }
 
-// Users are the columns. Nobody does not say who it is. Root comes last, because its calls may end what others need.
+// Users are the columns. "nobody" is anonymous. Root comes last, because its calls may delete what the others need.
 var Users = []User{
 	{Name: "nobody"},
 	{Name: "none"},
@@ -25,7 +25,7 @@ var Users = []User{
 	{Name: "root"},
 }
 
-// Row is a call, and what comes of it for each user.
+// Row is a call, and its result for each user.
 type Row struct {
 	Call string
 	Want []string
@@ -69,7 +69,7 @@ func Write(rows []Row) string {
 	return strings.ReplaceAll(b.String(), " \n", "\n")
 }
 
-// Differences returns the rows in which a server does otherwise than the table says.
+// Differences returns the rows in which a server's results differ from the table.
 func Differences(got []Row) (all []string) {
 	for i, want := range Table() {
 		if !slices.Equal(got[i].Want, want.Want) {

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// Try makes all calls of the table with each user, and returns what has come of them. The cluster is a new one. At the
-// end its authentication is off.
+// Try makes each call of the table as each user, and returns the results. It needs a new cluster, and leaves its
+// authentication disabled.
 func Try(ctx context.Context, conn *grpc.ClientConn) ([]Row, error) {
 	t := &trial{conn: conn, tokens: map[string]string{}}
 	if err := t.prepare(ctx); err != nil {
@@ -49,13 +49,13 @@ type trial struct {
 	tokens map[string]string
 }
 
-// These are the first ids of the leases that OWN and FOREIGN stand for.
+// The first IDs of the leases that OWN and FOREIGN stand for.
 const (
 	ownLeases     = 100
 	foreignLeases = 200
 )
 
-// prepare makes keys, leases, users and roles, turns authentication on, and has all users log in.
+// prepare creates keys, leases, users and roles, enables authentication, and logs in all users.
 func (t *trial) prepare(ctx context.Context) (err error) {
 	do := func(method, request string) {
 		if err == nil {
@@ -121,17 +121,17 @@ func (t *trial) call(ctx context.Context, call string, number int, user string) 
 	if err != nil {
 		return "", err
 	}
-	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) { // of which RecvMsg has the reason
+	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) { // after EOF, RecvMsg returns the cause
 		return "", err
 	}
 	if path.Base(full) != "Watch" {
 		stream.CloseSend()
 	}
-	watched, answer := &pb.WatchResponse{}, proto.Message(&emptypb.Empty{})
+	watched, response := &pb.WatchResponse{}, proto.Message(&emptypb.Empty{})
 	if path.Base(full) == "Watch" {
-		answer = watched
+		response = watched
 	}
-	err = stream.RecvMsg(answer)
+	err = stream.RecvMsg(response)
 	if watched.Canceled {
 		_, reason, _ := strings.Cut(watched.CancelReason, "desc = ")
 		err = status.Error(codes.PermissionDenied, reason)

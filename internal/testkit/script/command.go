@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Command is one input line. Its methods that read an argument end the test if the argument is missing or
-// malformed, and name the file and the line. A key that no method has asked for ends the test, too: a misspelt key
-// must not silently do nothing.
+// Command is one input line. Its methods that read an argument fail the test, with the file and the line, if the
+// argument is missing or malformed. A key that no method reads also fails the test: a misspelled key must not be
+// silently ignored.
 type Command struct {
 	Name string
 	Args []string // the positional arguments, unquoted
 	File string
-	Line int // of the command in File, from 1
+	Line int // line number in File, from 1
 
 	pairs []pair
 	used  map[string]bool // shared by copies of the Command
@@ -27,7 +27,7 @@ type pair struct{ key, value string }
 // Pos is the command's position, "file:line".
 func (c Command) Pos() string { return fmt.Sprintf("%s:%d", c.File, c.Line) }
 
-// Fatalf ends the test with a message that starts with the command's position.
+// Fatalf fails the test with a message that starts with the command's position.
 func (c Command) Fatalf(format string, args ...any) {
 	c.t.Helper()
 	c.t.Fatalf("%s: %s: %s", c.Pos(), c.Name, fmt.Sprintf(format, args...))
@@ -39,7 +39,7 @@ func (c Command) Has(key string) bool {
 	return ok
 }
 
-// Get returns the value of key, which must be there.
+// Get returns the value of key, which is required.
 func (c Command) Get(key string) string {
 	c.t.Helper()
 	v, ok := c.lookup(key)
@@ -49,30 +49,30 @@ func (c Command) Get(key string) string {
 	return v
 }
 
-// Text returns the value of key, or otherwise if there is none.
-func (c Command) Text(key, otherwise string) string {
+// Text returns the value of key, or fallback if there is none.
+func (c Command) Text(key, fallback string) string {
 	if v, ok := c.lookup(key); ok {
 		return v
 	}
-	return otherwise
+	return fallback
 }
 
-// Uint returns the value of key as a number, or otherwise if there is none.
-func (c Command) Uint(key string, otherwise uint64) uint64 {
+// Uint returns the value of key as a number, or fallback if there is none.
+func (c Command) Uint(key string, fallback uint64) uint64 {
 	c.t.Helper()
 	v, ok := c.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	return c.parseUint(key, v)
 }
 
-// Int returns the value of key as a number, or otherwise if there is none.
-func (c Command) Int(key string, otherwise int) int {
+// Int returns the value of key as a number, or fallback if there is none.
+func (c Command) Int(key string, fallback int) int {
 	c.t.Helper()
 	v, ok := c.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil {
@@ -81,12 +81,12 @@ func (c Command) Int(key string, otherwise int) int {
 	return n
 }
 
-// Bool returns the value of key, "true" or "false", or otherwise if there is none.
-func (c Command) Bool(key string, otherwise bool) bool {
+// Bool returns the value of key, "true" or "false", or fallback if there is none.
+func (c Command) Bool(key string, fallback bool) bool {
 	c.t.Helper()
 	v, ok := c.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	if v != "true" && v != "false" {
 		c.Fatalf("%s=%q is neither true nor false", key, v)
@@ -94,12 +94,12 @@ func (c Command) Bool(key string, otherwise bool) bool {
 	return v == "true"
 }
 
-// Duration returns the value of key, written as 150ms or 2s, or otherwise if there is none.
-func (c Command) Duration(key string, otherwise time.Duration) time.Duration {
+// Duration returns the value of key, written as 150ms or 2s, or fallback if there is none.
+func (c Command) Duration(key string, fallback time.Duration) time.Duration {
 	c.t.Helper()
 	v, ok := c.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil {
@@ -108,7 +108,7 @@ func (c Command) Duration(key string, otherwise time.Duration) time.Duration {
 	return d
 }
 
-// List returns the parts of key's value between its commas, none if there is no key or its value is empty.
+// List splits key's value at commas. It returns nothing if the key is missing or its value is empty.
 func (c Command) List(key string) []string {
 	v, _ := c.lookup(key)
 	if v == "" {
@@ -117,7 +117,7 @@ func (c Command) List(key string) []string {
 	return strings.Split(v, ",")
 }
 
-// Arg returns the positional argument i, from 0, which must be there.
+// Arg returns the positional argument i, from 0, which is required.
 func (c Command) Arg(i int) string {
 	c.t.Helper()
 	if i >= len(c.Args) {
@@ -132,7 +132,7 @@ func (c Command) ArgUint(i int) uint64 {
 	return c.parseUint(fmt.Sprintf("argument %d ", i), c.Arg(i))
 }
 
-// ArgsMax ends the test if the command has more than n positional arguments.
+// ArgsMax fails the test if the command has more than n positional arguments.
 func (c Command) ArgsMax(n int) {
 	c.t.Helper()
 	if len(c.Args) > n {
@@ -158,7 +158,7 @@ func (c Command) lookup(key string) (string, bool) {
 	return c.pairs[i].value, true
 }
 
-// checkUsed ends the test if the command carries a key that its interpreter never asked for.
+// checkUsed fails the test if the command has a key that its interpreter never read.
 func (c Command) checkUsed() {
 	c.t.Helper()
 	for _, p := range c.pairs {
@@ -198,7 +198,7 @@ func parseCommand(line string) (Command, error) {
 	return c, nil
 }
 
-// cutKey takes an identifier and an equals sign off s, if s starts with them.
+// cutKey removes a leading identifier and equals sign from s, if it has them.
 func cutKey(s string) (key, rest string, ok bool) {
 	for i, r := range s {
 		switch {
@@ -212,7 +212,7 @@ func cutKey(s string) (key, rest string, ok bool) {
 	return "", "", false
 }
 
-// cutValue takes a quoted or bare word off s. What follows a closing quote must be a space.
+// cutValue removes a leading quoted or bare word from s. A closing quote must be followed by a space.
 func cutValue(s string) (value, rest string, err error) {
 	if s == "" || s[0] != '"' && s[0] != '`' {
 		if i := strings.IndexAny(s, " \t"); i >= 0 {

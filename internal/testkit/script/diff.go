@@ -24,8 +24,8 @@ func diff(want, got string) string {
 	return s.String()
 }
 
-// commonLines computes for each i and j how many lines a[i:] and b[j:] have in common, in order. Outputs are short: the
-// table costs the product of their lengths.
+// commonLines computes the length of the longest common subsequence of a[i:] and b[j:], for each i and j. The table is
+// quadratic, but outputs are short.
 func commonLines(a, b []string) [][]int {
 	n := make([][]int, len(a)+1)
 	for i := range n {

@@ -22,6 +22,6 @@
 //	----
 //	----
 //
-// With the flag -update (go test ./raft -update) the outputs in the files are replaced by what the commands gave:
-// read the difference before you commit it.
+// With the flag -update (go test ./raft -update), the outputs in the files are replaced by the actual ones: review the
+// diff before you commit it.
 package script

@@ -13,9 +13,9 @@ var update = flag.Bool("update", false, "replace the expected outputs of transcr
 // Updating reports whether the flag -update was given, for other tests with expected files.
 func Updating() bool { return *update }
 
-// Run runs every transcript that matches glob as a subtest of its own, named after the file. newRun makes a fresh
-// interpreter for a file; the interpreter executes one command and returns its output, which gets a newline if it
-// lacks one. The first block whose output differs ends its file's subtest.
+// Run runs each transcript that matches glob as a subtest named after the file. newRun creates a fresh interpreter for
+// a file; the interpreter executes one command and returns its output, to which a missing final newline is added. The
+// first block whose output differs fails its file's subtest.
 func Run(t *testing.T, glob string, newRun func(t *testing.T) func(cmd Command) string) {
 	t.Helper()
 	files, err := filepath.Glob(glob)
@@ -68,7 +68,7 @@ func runFile(t tester, file string, update bool, run func(Command) string) {
 	}
 }
 
-// runBlock executes the block's commands in order and returns their outputs, one after the other.
+// runBlock executes the block's commands in order, and returns their concatenated outputs.
 func runBlock(t tester, b *block, run func(Command) string) string {
 	t.Helper()
 	var out strings.Builder
@@ -87,12 +87,12 @@ func runCommand(t tester, c Command, run func(Command) string) string {
 	c.t = t
 	returned := false
 	defer func() {
-		// A panic, or a t.Fatal inside the interpreter, does not know of the transcript.
+		// A panic, or a t.Fatal inside the interpreter, does not report the position in the transcript.
 		if !returned {
 			t.Logf("%s: while running %s", c.Pos(), c.Name)
 		}
 	}()
-	out := ended(run(c))
+	out := withNewline(run(c))
 	c.checkUsed()
 	returned = true
 	return out

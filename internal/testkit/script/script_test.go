@@ -34,22 +34,22 @@ func interpret(c Command) string {
 	return ""
 }
 
-// recorder is a tester that keeps its messages. Fatalf ends it with a panic of a type of its own.
-type recorder struct{ said []string }
+// recorder is a tester that records its messages. Fatalf panics with the type fatal.
+type recorder struct{ messages []string }
 
 type fatal struct{}
 
 func (r *recorder) Helper() {}
 func (r *recorder) Logf(format string, args ...any) {
-	r.said = append(r.said, fmt.Sprintf(format, args...))
+	r.messages = append(r.messages, fmt.Sprintf(format, args...))
 }
 func (r *recorder) Fatalf(format string, args ...any) {
-	r.said = append(r.said, fmt.Sprintf(format, args...))
+	r.messages = append(r.messages, fmt.Sprintf(format, args...))
 	panic(fatal{})
 }
 
 // runText runs a transcript with the given text. It returns the messages, and the text of the file afterwards.
-func runText(t *testing.T, text string, update bool, run func(Command) string) (said, after string) {
+func runText(t *testing.T, text string, update bool, run func(Command) string) (messages, after string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("f.txt", []byte(text), 0o644); err != nil {
@@ -60,7 +60,7 @@ func runText(t *testing.T, text string, update bool, run func(Command) string) (
 		defer func() {
 			if v := recover(); v != nil {
 				if _, ok := v.(fatal); !ok {
-					r.said = append(r.said, fmt.Sprintf("panic: %v", v))
+					r.messages = append(r.messages, fmt.Sprintf("panic: %v", v))
 				}
 			}
 		}()
@@ -70,7 +70,7 @@ func runText(t *testing.T, text string, update bool, run func(Command) string) (
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.Join(r.said, "\n"), string(b)
+	return strings.Join(r.messages, "\n"), string(b)
 }
 
 func TestMismatch(t *testing.T) {
@@ -186,7 +186,7 @@ func TestCommand(t *testing.T) {
 			defer func() { _ = recover() }()
 			call()
 		}()
-		if said := strings.Join(r.said, "\n"); !strings.HasPrefix(said, ":0: go: "+what) {
+		if said := strings.Join(r.messages, "\n"); !strings.HasPrefix(said, ":0: go: "+what) {
 			t.Errorf("said %q, want %q", said, what)
 		}
 	}

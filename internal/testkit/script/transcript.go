@@ -8,7 +8,7 @@ import (
 
 const rule = "----"
 
-// transcript is the text of a file, cut into pieces so that its outputs can be replaced and everything else stays.
+// transcript is a parsed file. Its outputs can be replaced, and everything else is preserved.
 type transcript struct {
 	blocks []block
 	tail   string // what follows the last block: comments and blank lines
@@ -16,13 +16,13 @@ type transcript struct {
 
 // block is some commands with their output.
 type block struct {
-	head     string // the text up to and with the first rule: comments, blank lines and commands
+	head     string // the text up to and including the first rule: comments, blank lines and commands
 	commands []Command
 	want     string
 	wantLine int // the line of the first rule, from 1
 }
 
-// parse cuts the text of a file into blocks.
+// parse splits the text of a file into blocks.
 func parse(file, text string) (transcript, error) {
 	p := parser{file: file, lines: slices.Collect(strings.Lines(text))}
 	var tr transcript
@@ -39,7 +39,7 @@ func parse(file, text string) (transcript, error) {
 	}
 }
 
-// String is the file's text with the present outputs.
+// String returns the file's text with the current outputs.
 func (tr transcript) String() string {
 	var s strings.Builder
 	for _, b := range tr.blocks {
@@ -50,7 +50,7 @@ func (tr transcript) String() string {
 	return s.String()
 }
 
-// frame returns an output as it stands below the first rule of a block: between doubled rules, if it needs them.
+// frame formats an output for the position below a block's first rule: between doubled rules, if it needs them.
 func frame(output string) string {
 	for line := range strings.Lines(output) {
 		if isBlank(line) || strings.HasPrefix(line, rule) {
@@ -110,7 +110,7 @@ func (p *parser) block() (b block, ok bool, err error) {
 	return block{head: head.String()}, false, nil
 }
 
-// output reads what stands below a rule. The blank line that ends a plain output is left for the next block's head.
+// output reads the text below a rule. The blank line that ends a plain output is left for the next block's head.
 func (p *parser) output() (string, error) {
 	var out strings.Builder
 	if p.next < len(p.lines) && isRule(p.lines[p.next]) {
@@ -125,12 +125,12 @@ func (p *parser) output() (string, error) {
 				}
 				return out.String(), nil
 			}
-			out.WriteString(ended(line))
+			out.WriteString(withNewline(line))
 		}
 		return "", p.errorf(first, "no doubled %s at the end of the output", rule)
 	}
 	for p.next < len(p.lines) && !isBlank(p.lines[p.next]) {
-		out.WriteString(ended(p.take()))
+		out.WriteString(withNewline(p.take()))
 	}
 	return out.String(), nil
 }
@@ -147,8 +147,8 @@ func (p *parser) errorf(line int, format string, args ...any) error {
 func isRule(line string) bool  { return strings.TrimRight(line, " \t\r\n") == rule }
 func isBlank(line string) bool { return strings.TrimSpace(line) == "" }
 
-// ended is s with a newline at its end, or nothing if s is empty.
-func ended(s string) string {
+// withNewline returns s with a final newline, or "" if s is empty.
+func withNewline(s string) string {
 	if s == "" || strings.HasSuffix(s, "\n") {
 		return s
 	}

@@ -1,5 +1,6 @@
-// Package detach turns the state of an old cluster into that of a new one, and verifies what was written of it. Every
-// restore and recovery does so. It is apart from package restore because package backup must not link the disk store.
+// Package detach turns the state of an old cluster into that of a new one, and verifies the written result. Every
+// restore and recovery does so. It is separate from package restore because package backup must not link the disk
+// store.
 package detach
 
 import (
