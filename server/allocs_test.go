@@ -20,8 +20,8 @@ func (emptyKV) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, erro
 	return &pb.RangeResponse{}, nil
 }
 
-// TestAllocations holds what a member allocates for a request, beyond a call that does nothing. That subtracts the
-// share of the client and of grpc-go, which changes with its releases.
+// TestAllocations bounds a member's allocations per request, relative to a no-op call. That subtracts the share of the
+// client and of grpc-go, which changes with its releases.
 func TestAllocations(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -40,17 +40,17 @@ func TestAllocations(t *testing.T) {
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}},
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: get}}},
 	}
-	// The least of several runs is without timers, and without what earlier tests have left running.
+	// The minimum of several runs excludes timers, and goroutines left by earlier tests.
 	allocations := func(enough float64, call func() (any, error)) float64 {
-		least := math.Inf(1)
-		for i := 0; i < 30 && least > enough; i++ {
-			least = min(least, testing.AllocsPerRun(10, func() {
+		fewest := math.Inf(1)
+		for i := 0; i < 30 && fewest > enough; i++ {
+			fewest = min(fewest, testing.AllocsPerRun(10, func() {
 				if _, err := call(); err != nil {
 					t.Fatal(err)
 				}
 			}))
 		}
-		return least
+		return fewest
 	}
 	floorClient := pb.NewKVClient(dial(t, l.Addr().String()))
 	floor := allocations(0, func() (any, error) { return floorClient.Range(ctx, get) })

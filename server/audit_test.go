@@ -14,8 +14,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// startAudited starts a member that logs calls of these kinds. The function closes it, and returns the log without what
-// differs from run to run.
+// startAudited starts a member that logs calls of these kinds. close stops it, and returns the log without the fields
+// that vary between runs.
 func startAudited(t *testing.T, kinds ...string) (s *testServer, close func() string) {
 	var read func() string
 	s = start(t, func(c *Config) { read = auditTo(t, c, kinds...) })
@@ -46,10 +46,10 @@ func auditTo(t *testing.T, c *Config, kinds ...string) (read func() string) {
 	}
 }
 
-// varying matches what differs from run to run, and what is the same in all lines.
+// varying matches the fields that vary between runs, and those that are the same in all lines.
 var varying = regexp.MustCompile(`"time":"[0-9TZ:.-]{27}","member":"8e9e05c52164694d",|,"ms":[0-9.]+|("127.0.0.1):\d+`)
 
-// TestAuditLog: the log says who has called what, and never has a value, a password or a lease.
+// TestAuditLog: the log records who called what, and never contains a value, a password or a lease ID.
 func TestAuditLog(t *testing.T) { simulate(t, testAuditLog) }
 
 func testAuditLog(t *testing.T) {
@@ -79,7 +79,7 @@ func testAuditLog(t *testing.T) {
 	}
 	for _, name := range []string{"X-Forwarded-For", "Grpc-Metadata-" + rpcinfo.MetadataAddress, "Authorization",
 		"Grpc-Metadata-" + rpcinfo.MetadataCertificate} {
-		r.Header.Set(name, "c2VjcmV0") // "secret": the client may say so, and is not believed
+		r.Header.Set(name, "c2VjcmV0") // "secret": the server must not trust this header
 	}
 	if resp, err := httpClient(t).Do(r); err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func testAuditLog(t *testing.T) {
 		}
 		want += "\n"
 	}
-	// What becomes of calls for users depends on whether there are some.
+	// The outcome of user management calls depends on whether any users exist.
 	ofUsers := regexp.MustCompile(`("about":"ann"|"WRITE"),"outcome":.*`)
 	if text := ofUsers.ReplaceAllString(got, `$1,"outcome":`); text != want {
 		t.Errorf("got\n%swant\n%s", text, want)
@@ -127,7 +127,7 @@ func testAuditLog(t *testing.T) {
 	}
 }
 
-// TestAuditedWatches: the log records from when until when a client watched which keys.
+// TestAuditedWatches: the log records the keys, the start and the end of each watch.
 func TestAuditedWatches(t *testing.T) { simulate(t, testAuditedWatches) }
 
 func testAuditedWatches(t *testing.T) {
@@ -139,7 +139,7 @@ func testAuditedWatches(t *testing.T) {
 	w.next()
 	w.create(&pb.WatchCreateRequest{Key: []byte("d")})
 	w.next()
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
 		CancelRequest: &pb.WatchCancelRequest{WatchId: 0}}})
 	w.next()
 	got := end()
@@ -155,7 +155,7 @@ func testAuditedWatches(t *testing.T) {
 	}
 }
 
-// TestAuditCalls: each kind has its calls, and no others.
+// TestAuditCalls: each kind selects exactly its own calls.
 func TestAuditCalls(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

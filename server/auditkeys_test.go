@@ -51,7 +51,7 @@ func testAuditNamesTheWrittenKey(t *testing.T) {
 		}
 	}
 	if got := lines[len(calls)]; !strings.Contains(got, `"method":"/no.Service/Put"`) {
-		t.Errorf("an unknown method passes for a known one: %s", got)
+		t.Errorf("an unknown method is logged as a known one: %s", got)
 	}
 }
 
@@ -63,7 +63,7 @@ func testAuditOfPaddedTxn(t *testing.T) {
 	padding := strings.Repeat(fmt.Sprintf("compare:{key:%q} ", strings.Repeat("p", 1000)), 100)
 	caller{t, s.conn}.mustCall("Txn", padding+`success:{request_txn:{success:{request_put:{key:"/app/mode"}}}}`)
 	if !strings.Contains(end(), `{"operation":"put","key":"/app/mode"}`) {
-		t.Error("the log lacks the put")
+		t.Error("the put is missing from the log")
 	}
 }
 
@@ -76,19 +76,19 @@ func TestAuditedUserAtAMemberThatLags(t *testing.T) {
 func testAuditedUserAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
 	read := auditTo(t, &config, AuditWrites)
-	rights := &lateRights{}
+	store := &staleAuthStore{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
-		rights.Store = st
-		return rights
+		store.Store = st
+		return store
 	})
 	<-s.Ready()
 	c, root, _ := s.withUsers(t)
 	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
-		defer rights.late.Store(c.Put == nil && rights.late.Load())
+		defer store.late.Store(c.Put == nil && store.late.Load())
 		return s.node.Node.Propose(ctx, c)
 	}
 	s.node.propose.Store(&propose)
-	rights.late.Store(true)
+	store.late.Store(true)
 	c.mustCall("Put", `key:"a"`, "token", root)
 	s.Close()
 	if got := read(); !strings.Contains(got, `"user":"root","method":"Put"`) {

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// showing returns the certificate that ca gives somebody with a name.
-func showing(t *testing.T, ca *certs.CA, name string) tls.Certificate {
+// clientCert returns a certificate that ca issues for a common name.
+func clientCert(t *testing.T, ca *certs.CA, name string) tls.Certificate {
 	t.Helper()
 	pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
 	if err != nil {
@@ -31,17 +31,17 @@ func showing(t *testing.T, ca *certs.CA, name string) tls.Certificate {
 	return cert
 }
 
-// TestCertificates: the name in a client's certificate says who it is, if the configuration says so, and if the client
-// does not say something else.
+// TestCertificates: with ClientCertAuth, the common name in a client's certificate is its user, unless it sends a
+// token.
 func TestCertificates(t *testing.T) { simulate(t, testCertificates) }
 
 func testCertificates(t *testing.T) {
 	ca, pool := papers.NewCA(t), x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca.Cert)
-	own := showing(t, ca, "server")
-	for _, counts := range []bool{true, false} {
+	own := clientCert(t, ca, "server")
+	for _, certAuth := range []bool{true, false} {
 		s := start(t, func(c *Config) {
-			c.ClientCertAuth = counts
+			c.ClientCertAuth = certAuth
 		})
 		l, err := s.config.env.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -53,20 +53,20 @@ func testCertificates(t *testing.T) {
 		}})
 		_, root, _ := s.withUsers(t)
 		as := func(name string) caller {
-			cert := showing(t, ca, name)
+			cert := clientCert(t, ca, name)
 			return caller{t, dial(t, l.Addr().String(), grpc.WithTransportCredentials(
 				credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})))}
 		}
 		for name, want := range map[string]string{"ann": "header", "somebody": denied, "": unknown} {
-			if !counts {
+			if !certAuth {
 				want = unknown
 			}
 			if got := as(name).call("Range", `key:"a"`); got[:min(6, len(got))] != want[:6] {
-				t.Errorf("certificates count: %v, %q: %s, want %s", counts, name, got, want)
+				t.Errorf("ClientCertAuth: %v, %q: %s, want %s", certAuth, name, got, want)
 			}
 		}
 		as("ann").mustCall("Put", `key:"a"`, "token", root)
-		if counts { // a certificate's user goes on while others come and go
+		if certAuth { // a certificate's user keeps working while other users are added and deleted
 			var others sync.WaitGroup
 			admin := as("root")
 			others.Go(func() {
@@ -80,7 +80,7 @@ func testCertificates(t *testing.T) {
 			}
 			others.Wait()
 		}
-		cert := showing(t, ca, "ann")
+		cert := clientCert(t, ca, "ann")
 		overHTTP := httpsClient(t, &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})
 		resp, err := overHTTP.Post("https://"+l.Addr().String()+"/v3/kv/range", "",
 			strings.NewReader(`{"key":"YQ=="}`))
@@ -89,13 +89,13 @@ func testCertificates(t *testing.T) {
 		}
 		resp.Body.Close()
 		if resp.StatusCode != http.StatusBadRequest {
-			t.Errorf("a certificate counts for a call over HTTP: %s", resp.Status)
+			t.Errorf("a certificate authenticated a call over HTTP: %s", resp.Status)
 		}
 	}
 }
 
-// TestLoginWithAnOldToken: clients log in again when their token has ended, and still send it then. No other member is
-// asked about it: that can take a second.
+// TestLoginWithAnOldToken: clients log in again when their token has expired, and still send it with the login. It is
+// not looked up at other members, which can take a second.
 func TestLoginWithAnOldToken(t *testing.T) { simulate(t, testLoginWithAnOldToken) }
 
 func testLoginWithAnOldToken(t *testing.T) {
@@ -112,7 +112,7 @@ func testLoginWithAnOldToken(t *testing.T) {
 	if asked > 0 {
 		t.Errorf("the other members were asked %d times", asked)
 	}
-	s.Tokens.Cache[ann].Expiry.Store(1) // the login has made the same token, if it was in the same second
+	s.Tokens.Cache[ann].Expiry.Store(1) // within the same second, the login issued the same token
 	if got := c.call("Range", `key:"a"`, "token", ann); got != old || asked == 0 {
 		t.Errorf("%s; they were asked %d times", got, asked)
 	}

@@ -24,7 +24,7 @@ const (
 	old     = "Unauthenticated: etcdserver: invalid auth token"
 )
 
-// mustCall makes a call that has to succeed.
+// mustCall makes a call that must succeed.
 func (c caller) mustCall(method, request string, md ...string) string {
 	c.t.Helper()
 	got := c.call(method, request, md...)
@@ -34,7 +34,7 @@ func (c caller) mustCall(method, request string, md ...string) string {
 	return got
 }
 
-// withUsers turns authentication on. There are root, and ann, who may read [a, m).
+// withUsers enables authentication, with the users root and ann, who may read [a, m).
 func (s *testServer) withUsers(t *testing.T) (c caller, root, ann string) {
 	t.Helper()
 	c = caller{t, s.conn}
@@ -59,8 +59,8 @@ func (c caller) login(user, password string) (token string) {
 	return r.Token
 }
 
-// TestUsersAtEveryMember: a token is good at every member, and a right counts there from the moment that it was given
-// or taken away.
+// TestUsersAtEveryMember: a token is valid at every member, and granting or revoking a permission takes effect there
+// immediately.
 func TestUsersAtEveryMember(t *testing.T) { simulate(t, testUsersAtEveryMember) }
 
 func testUsersAtEveryMember(t *testing.T) {
@@ -71,7 +71,7 @@ func testUsersAtEveryMember(t *testing.T) {
 	for i := range 60 {
 		at(i).mustCall("RoleRevokePermission", `role:"reader" key:"a" range_end:"m"`, "token", root)
 		if got := at(i+1).call("Range", `key:"a"`, "token", ann); got != denied {
-			t.Fatalf("a right that was taken away: %s", got)
+			t.Fatalf("a revoked permission: %s", got)
 		}
 		at(i).mustCall("RoleGrantPermission", `name:"reader" perm:{key:"a" range_end:"m"}`, "token", root)
 		at(i+2).mustCall("Range", `key:"a"`, "token", ann)
@@ -83,7 +83,7 @@ func testUsersAtEveryMember(t *testing.T) {
 	}
 }
 
-// TestUsersAfterRestart: users read what they may at once, and their tokens are good.
+// TestUsersAfterRestart: right after a restart, permissions and tokens are still valid.
 func TestUsersAfterRestart(t *testing.T) { simulate(t, testUsersAfterRestart) }
 
 func testUsersAfterRestart(t *testing.T) {
@@ -113,7 +113,7 @@ func testUsersAfterRestart(t *testing.T) {
 	}
 }
 
-// TestUsersOverHTTP: a token comes in the header "Authorization", with the word Bearer or without.
+// TestUsersOverHTTP: a token is accepted in the Authorization header, with or without "Bearer".
 func TestUsersOverHTTP(t *testing.T) { simulate(t, testUsersOverHTTP) }
 
 func testUsersOverHTTP(t *testing.T) {
@@ -173,8 +173,8 @@ func (c caller) create(stream pb.Watch_WatchClient, key string) *pb.WatchRespons
 	return got
 }
 
-// TestWatchLosesItsRight: a watcher ends before it shows anything that was written after its user lost the right. The
-// others of the stream go on.
+// TestWatchLosesItsRight: a watcher is canceled before it delivers anything that was written after its user lost the
+// permission. The stream's other watchers continue.
 func TestWatchLosesItsRight(t *testing.T) { simulate(t, testWatchLosesItsRight) }
 
 func testWatchLosesItsRight(t *testing.T) {
@@ -210,8 +210,8 @@ func testWatchLosesItsRight(t *testing.T) {
 	}
 }
 
-// TestWatchFromBeforeUsers: a watch that started while authentication was off ends with a code upon which clients start
-// it again, and say then who they are.
+// TestWatchFromBeforeUsers: a watch that started while authentication was off ends with a code that makes clients
+// resume it, this time with credentials.
 func TestWatchFromBeforeUsers(t *testing.T) { simulate(t, testWatchFromBeforeUsers) }
 
 func testWatchFromBeforeUsers(t *testing.T) {
@@ -224,14 +224,14 @@ func testWatchFromBeforeUsers(t *testing.T) {
 	}
 }
 
-// delayPuts has puts wait on their way to the log.
+// delayPuts blocks puts before they are proposed.
 func (s *testServer) delayPuts(
-	arrived, goOn chan struct{},
+	arrived, resume chan struct{},
 ) func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
 	return func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		if c.Put != nil {
 			close(arrived)
-			<-goOn
+			<-resume
 		}
 		return s.node.Node.Propose(ctx, c)
 	}
@@ -245,14 +245,14 @@ func testWriteOfLostRight(t *testing.T) {
 	c, root, _ := s.withUsers(t)
 	c.mustCall("RoleGrantPermission", `name:"reader" perm:{key:"k" permType:WRITE}`, "token", root)
 	ann := c.login("ann", "a")
-	arrived, goOn := make(chan struct{}), make(chan struct{})
-	f := s.delayPuts(arrived, goOn)
+	arrived, resume := make(chan struct{}), make(chan struct{})
+	f := s.delayPuts(arrived, resume)
 	s.node.propose.Store(&f)
 	resp := make(chan string, 1)
 	go func() { resp <- c.call("Put", `key:"k"`, "token", ann) }()
 	<-arrived
 	c.mustCall("RoleRevokePermission", `role:"reader" key:"k"`, "token", root)
-	close(goOn)
+	close(resume)
 	if got := <-resp; got != denied {
 		t.Errorf("%s", got)
 	}
@@ -261,7 +261,7 @@ func testWriteOfLostRight(t *testing.T) {
 	}
 }
 
-// TestSlowPasswords: while as many passwords as may be are being checked, reads and writes go on.
+// TestSlowPasswords: reads and writes continue while the maximum number of passwords is being checked.
 func TestSlowPasswords(t *testing.T) { simulate(t, testSlowPasswords) }
 
 func testSlowPasswords(t *testing.T) {
@@ -274,7 +274,7 @@ func testSlowPasswords(t *testing.T) {
 	go func() { resp <- c.call("Authenticate", `name:"ann" password:"wrong"`) }()
 	eventually(t, "a login that waits", func() bool { return len(s.Passwords.Waiting) == 1 })
 	c.mustCall("Put", `key:"k"`, "token", root)
-	c.login("ann", "a") // it was right a moment ago
+	c.login("ann", "a") // the password is cached
 	select {
 	case got := <-resp:
 		t.Errorf("%s", got)

@@ -64,7 +64,7 @@ func testJWTTimes(t *testing.T) {
 	}
 }
 
-// expire moves the end of a cached token into the past.
+// expire moves the expiry of a cached token into the past.
 func (s *testServer) expire(t *testing.T, token string) {
 	t.Helper()
 	cached, err := s.Tokens.Check(t.Context(), s.Store.Auth(), token)
@@ -82,7 +82,7 @@ func testExpiredTokenOnOpenStream(t *testing.T) {
 	for kind, s := range map[string]*testServer{"jwt": signed, "simple": start(t, nil)} {
 		c, root, ann := s.withUsers(t)
 		c.mustCall("LeaseGrant", `ID:7 TTL:600`, "token", root)
-		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "token", ann), patience)
+		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "token", ann), testTimeout)
 		defer cancel()
 		renewals, err := pb.NewLeaseClient(s.conn).LeaseKeepAlive(ctx)
 		if err != nil {
@@ -102,7 +102,7 @@ func testExpiredTokenOnOpenStream(t *testing.T) {
 		if err := renew(); fmt.Sprint(err) != rpctypes.ErrGRPCInvalidAuthToken.Error() {
 			t.Errorf("%s: keepalive: %v", kind, err)
 		}
-		// The existing watcher goes on, and a progress request does not revive the token.
+		// The existing watcher continues, and a progress request does not revive the token.
 		watches.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{
 			ProgressRequest: &pb.WatchProgressRequest{}}})
 		if _, err := watches.Recv(); err != nil {

@@ -33,8 +33,8 @@ func (s *testServer) rejectsUnauthenticated(t *testing.T, calls ...string) {
 	}
 }
 
-// TestStrangersAfterAStart: a member that has just started has not read in its log yet that authentication is on.
-// Nobody may use that, and users do not notice it.
+// TestStrangersAfterAStart: a member that has just started has not yet applied the entry that enables authentication.
+// Anonymous clients cannot exploit that, and users do not notice it.
 func TestStrangersAfterAStart(t *testing.T) { simulate(t, testStrangersAfterAStart) }
 
 func testStrangersAfterAStart(t *testing.T) {
@@ -54,7 +54,7 @@ func testStrangersAfterAStart(t *testing.T) {
 	}
 	s := open(t, configs[0])
 	if s.Store.Auth().Enabled() {
-		t.Fatal("it knows at once that authentication is on, so this shows nothing")
+		t.Fatal("the member already knows that authentication is on, so the test proves nothing")
 	}
 	var all sync.WaitGroup
 	for _, method := range []string{"Snapshot", "MemberRemove", "Compact", "LeaseGrant", "Put"} {
@@ -71,13 +71,13 @@ func testStrangersAfterAStart(t *testing.T) {
 	all.Wait()
 }
 
-// lateRights is the store of a member that lags, and has not heard that authentication is on.
-type lateRights struct {
+// staleAuthStore is the store of a lagging member that does not know yet that authentication is on.
+type staleAuthStore struct {
 	raftnode.Store
 	late atomic.Bool
 }
 
-func (l *lateRights) Auth() *auth.State {
+func (l *staleAuthStore) Auth() *auth.State {
 	if l.late.Load() {
 		return auth.New()
 	}
@@ -89,20 +89,20 @@ func TestStrangersAtAMemberThatLags(t *testing.T) { simulate(t, testStrangersAtA
 
 func testStrangersAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
-	rights := &lateRights{}
+	store := &staleAuthStore{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
-		rights.Store = st
-		return rights
+		store.Store = st
+		return store
 	})
 	<-s.Ready()
 	c, root, _ := s.withUsers(t)
-	// It hears of it with whatever it waits for.
+	// Any read or proposal makes the member catch up.
 	read := func(context.Context) error {
-		rights.late.Store(false)
+		store.late.Store(false)
 		return nil
 	}
 	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
-		defer rights.late.Store(false)
+		defer store.late.Store(false)
 		return s.node.Node.Propose(ctx, c)
 	}
 	s.node.read.Store(&read)
@@ -112,36 +112,36 @@ func testStrangersAtAMemberThatLags(t *testing.T) {
 		"Compact", "UserAdd", "AuthDisable", "Range", "RangeStream", "Put", "DeleteRange", "Txn", "LeaseRevoke",
 		"LeaseKeepAlive",
 	} {
-		rights.late.Store(true)
+		store.late.Store(true)
 		s.rejectsUnauthenticated(t, method)
 	}
 	for _, call := range [][2]string{
 		{"Put", `key:"a"`}, {"Txn", `success:{request_put:{key:"a"}}`}, {"DeleteRange", `key:"a"`},
 		{"Range", `key:"a"`}, {"Compact", `revision:2`}, {"Lock", `name:"l"`},
 	} {
-		rights.late.Store(true)
+		store.late.Store(true)
 		c.mustCall(call[0], call[1], "token", root)
 	}
 }
 
-// lateKeys is the store of a member that knows a lease's keys only from the second look on.
-type lateKeys struct {
+// staleLeaseStore is the store of a member that knows a lease's keys only from the second query on.
+type staleLeaseStore struct {
 	raftnode.Store
 	looked atomic.Bool
 }
 
-func (l *lateKeys) VisitLeaseKeys(id int64, visit func(string) bool) {
+func (l *staleLeaseStore) VisitLeaseKeys(id int64, visit func(string) bool) {
 	if l.looked.Swap(true) {
 		l.Store.VisitLeaseKeys(id, visit)
 	}
 }
 
-// TestLeaseKeysAreForReaders: the keys in the response count, and not those that this member knew before it.
+// TestLeaseKeysAreForReaders: the keys in the response are authorized, not those that this member knew earlier.
 func TestLeaseKeysAreForReaders(t *testing.T) { simulate(t, testLeaseKeysAreForReaders) }
 
 func testLeaseKeysAreForReaders(t *testing.T) {
 	config := testConfig(t)
-	keys := &lateKeys{}
+	keys := &staleLeaseStore{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
 		keys.Store = st
 		return keys
@@ -161,34 +161,34 @@ func testLeaseKeysAreForReaders(t *testing.T) {
 	}
 }
 
-// TestRenewalsThroughAMemberThatLags: it passes on what a client without a user wants, and hears that authentication is
-// on after the member that keeps the leases.
+// TestRenewalsThroughAMemberThatLags: the member forwards an anonymous client's renewal, and learns that authentication
+// is on later than the active lessor.
 func TestRenewalsThroughAMemberThatLags(t *testing.T) {
 	simulate(t, testRenewalsThroughAMemberThatLags)
 }
 
 func testRenewalsThroughAMemberThatLags(t *testing.T) {
 	var all [2]*testServer
-	var rights [2]*lateRights
+	var stores [2]*staleAuthStore
 	for i, config := range pairOf(t) {
-		rights[i] = &lateRights{}
+		stores[i] = &staleAuthStore{}
 		all[i] = openOver(t, config, func(st raftnode.Store) raftnode.Store {
-			rights[i].Store = st
-			return rights[i]
+			stores[i].Store = st
+			return stores[i]
 		})
 	}
 	<-all[0].Ready()
 	<-all[1].Ready()
-	follows := 0
-	if all[0].leads() {
-		follows = 1
+	follower := 0
+	if all[0].isLeading() {
+		follower = 1
 	}
-	id := newHolder(t, all[follows]).grant(60)
-	_, root, _ := all[1-follows].withUsers(t)
-	rights[follows].late.Store(true)
+	id := newHolder(t, all[follower]).grant(60)
+	_, root, _ := all[1-follower].withUsers(t)
+	stores[follower].late.Store(true)
 	anonymous := make(chan error, 1)
 	go func() {
-		stream, err := pb.NewLeaseClient(all[follows].conn).LeaseKeepAlive(t.Context())
+		stream, err := pb.NewLeaseClient(all[follower].conn).LeaseKeepAlive(t.Context())
 		if err == nil {
 			err = stream.Send(&pb.LeaseKeepAliveRequest{ID: id})
 		}
@@ -199,13 +199,13 @@ func testRenewalsThroughAMemberThatLags(t *testing.T) {
 	}()
 	select {
 	case err := <-anonymous:
-		t.Fatalf("it is answered by a member that does not know better: %v", err)
+		t.Fatalf("the lagging member responded before it caught up: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
-	rights[follows].late.Store(false)
+	stores[follower].late.Store(false)
 	if err := <-anonymous; status.Convert(err).Message() != "etcdserver: user name is empty" {
-		t.Errorf("a lease is renewed without a user: %v", err)
+		t.Errorf("an anonymous client renewed a lease: %v", err)
 	}
-	c := caller{t, all[follows].conn}
+	c := caller{t, all[follower].conn}
 	c.mustCall("LeaseKeepAlive", fmt.Sprintf("ID:%d", id), "token", root)
 }

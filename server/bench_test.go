@@ -12,8 +12,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// These benchmarks measure this package alone: the node responds at once. Handler is without gRPC, and call is with
-// it.
+// These benchmarks measure only this package: the node responds immediately. The Handler benchmarks bypass gRPC, and
+// the Call benchmarks include it.
 
 func benchServer(b *testing.B) *testServer {
 	s := start(b, nil)
@@ -70,7 +70,7 @@ func BenchmarkRangeCall(b *testing.B) {
 	})
 }
 
-// BenchmarkEnded is what it costs to count and log a call that has ended.
+// BenchmarkEnded measures the cost of counting and logging a completed call.
 func BenchmarkEnded(b *testing.B) {
 	s := benchServer(b)
 	request, response := benchPut(), &pb.PutResponse{}

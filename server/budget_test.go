@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestSheddingOverGRPC: the rejection arrives as it was meant, before the request was read.
+// TestSheddingOverGRPC: the client gets the intended error, although its request was never read.
 func TestSheddingOverGRPC(t *testing.T) { simulate(t, testSheddingOverGRPC) }
 
 func testSheddingOverGRPC(t *testing.T) {
@@ -24,7 +24,7 @@ func testSheddingOverGRPC(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := client.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("a")}); err != nil {
-		t.Errorf("a delete, which makes room: %v", err)
+		t.Errorf("a delete, which frees memory: %v", err)
 	}
 	if _, err := pb.NewMaintenanceClient(s.conn).Status(t.Context(), &pb.StatusRequest{}); err != nil {
 		t.Error(err)

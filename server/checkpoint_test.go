@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// bulkFiles is a disk with checkpoints that takes commands in bulk, as kv/disk does. It keeps only their index.
+// bulkFiles is a disk with checkpoints that batches commands, as kv/disk does. It keeps only their index.
 type bulkFiles struct {
 	kv.Disk
 	checkpoint.Store

@@ -28,22 +28,22 @@ func dialFrom(t *testing.T, s *testServer, host string) *grpc.ClientConn {
 	return dial(t, s.address(), withDialer(simulationOf(t).network.Host(host).DialContext))
 }
 
-// dialLazy connects as a client that takes in little of what its program does not read. Others take more and more.
+// dialLazy connects with small fixed flow control windows. By default they grow, and buffer unread responses.
 func dialLazy(t *testing.T, s *testServer) *grpc.ClientConn {
 	t.Helper()
 	return dial(t, s.address(), grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
 }
 
 // expectRejected checks that a client was rejected with an error that names the setting.
-func expectRejected(t *testing.T, s *testServer, of clientlimit.Resource, err error) {
+func expectRejected(t *testing.T, s *testServer, resource clientlimit.Resource, err error) {
 	t.Helper()
-	text, setting := fmt.Sprint(err), "--"+clientlimit.ResourceInfo[of].Setting
+	text, setting := fmt.Sprint(err), "--"+clientlimit.ResourceInfo[resource].Setting
 	if !strings.Contains(text, "etcdserver: too many requests: this client, 127.0.0.1, ") ||
 		!strings.HasSuffix(text, setting) {
 		t.Errorf("want etcd's error and %s, got %v", setting, err)
 	}
-	if s.Clients.Rejected[of].Load() == 0 {
-		t.Errorf("no refusal is counted for %s", setting)
+	if s.Clients.Rejected[resource].Load() == 0 {
+		t.Errorf("no rejection is counted for %s", setting)
 	}
 }
 
@@ -82,14 +82,14 @@ func testClientConnections(t *testing.T) {
 		t.Errorf("another client: %v", err)
 	}
 	open[0].Close()
-	eventually(t, "in the place of one that has gone", func() bool {
+	eventually(t, "a slot to be freed by the closed connection", func() bool {
 		_, err := pb.NewKVClient(s.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
 		return err == nil
 	})
 }
 
-// TestClientConnectionsWithTLS: a client that speaks TLS gets the reason, too. The log and a metric have it, whatever
-// else was rejected just before.
+// TestClientConnectionsWithTLS: a TLS client gets the reason too. It is also logged and counted, regardless of other
+// recent rejections.
 func TestClientConnectionsWithTLS(t *testing.T) { simulate(t, testClientConnectionsWithTLS) }
 
 func testClientConnectionsWithTLS(t *testing.T) {
@@ -156,7 +156,7 @@ func testClientStreams(t *testing.T) {
 	eventually(t, "after the others have ended", func() bool { return put(s.conn) == nil })
 }
 
-// TestClientWatches: if a client has too many watches, its next one is rejected. The others go on.
+// TestClientWatches: if a client has too many watches, its next one is rejected. The others continue.
 func TestClientWatches(t *testing.T) { simulate(t, testClientWatches) }
 
 func testClientWatches(t *testing.T) {
@@ -183,7 +183,7 @@ func testClientWatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	if create(t, other, "a").Canceled {
-		t.Error("another client has no watch")
+		t.Error("another client's watch was rejected")
 	}
 	if err := second.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
 		CancelRequest: &pb.WatchCancelRequest{}}}); err != nil {
@@ -193,12 +193,12 @@ func testClientWatches(t *testing.T) {
 		t.Fatal(r, err)
 	}
 	if create(t, second, "a").Canceled {
-		t.Error("no watch in the place of one that was canceled")
+		t.Error("a canceled watch did not free its slot")
 	}
 	leave()
-	eventually(t, "in the place of those whose call has ended", func() bool { return !create(t, second, "a").Canceled })
+	eventually(t, "the ended call's slots to be freed", func() bool { return !create(t, second, "a").Canceled })
 	if create(t, second, "a").Canceled || !create(t, second, "a").Canceled {
-		t.Error("a call that has ended leaves other than its two places")
+		t.Error("the ended call did not free exactly its two slots")
 	}
 }
 
@@ -217,7 +217,7 @@ func create(t *testing.T, w pb.Watch_WatchClient, key string) *pb.WatchResponse 
 	return r
 }
 
-// TestClientRequestRate: a client may make the calls of a second at once, and then so many a second.
+// TestClientRequestRate: a client may burst one second's requests, and is then held to the rate.
 func TestClientRequestRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -280,13 +280,13 @@ func testClientAnswers(t *testing.T) {
 		return err
 	}
 	if err := get(s.conn); err != nil {
-		t.Errorf("an answer that is larger than the bound, and the only one: %v", err)
+		t.Errorf("a single response that is larger than the limit: %v", err)
 	}
 	s.expectNothingHeld(t)
 	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
-	eventually(t, "nothing is left of it", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+	eventually(t, "the response to be released", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
 
-	// The windows of an ordinary connection grow until it takes in whole ranges that nobody reads.
+	// The windows of an ordinary connection grow until it buffers whole ranges that nobody reads.
 	narrow := pb.NewKVClient(dialLazy(t, s))
 	slow, cancel := context.WithCancel(t.Context())
 	for range 4 * size / rpc.StreamBytes {
@@ -294,14 +294,14 @@ func testClientAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "ranges in parts wait", func() bool { return me.Held[clientlimit.ResponseBytes].Load() >= 4*size })
+	eventually(t, "queued parts", func() bool { return me.Held[clientlimit.ResponseBytes].Load() >= 4*size })
 	parts, err := kv.RangeStream(t.Context(), everything)
 	if err == nil {
 		_, err = parts.Recv()
 	}
 	expectRejected(t, s, clientlimit.ResponseBytes, err)
 	cancel()
-	eventually(t, "nothing is left of them", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+	eventually(t, "the streams to be released", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
 
 	lazy := dialLazy(t, s)
 	for range 6 {
@@ -314,7 +314,7 @@ func testClientAnswers(t *testing.T) {
 		}
 		stream.CloseSend() // and nobody reads
 	}
-	eventually(t, "the answers wait", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
+	eventually(t, "queued responses", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
 	expectRejected(t, s, clientlimit.ResponseBytes, get(s.conn))
 	if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
 		t.Errorf("a write: %v", err)
@@ -323,13 +323,13 @@ func testClientAnswers(t *testing.T) {
 		t.Errorf("another client: %v", err)
 	}
 	lazy.Close()
-	eventually(t, "the connection has gone", func() bool {
+	eventually(t, "the connection to be closed", func() bool {
 		return get(s.conn) == nil
 	})
 }
 
-// TestSmallReadsBesideALargeAnswer: a response may be larger than the bound if it is the only one. Its client reads
-// single keys and counts meanwhile, but not without an end.
+// TestSmallReadsBesideALargeAnswer: a response may exceed the limit if it is the only one. Meanwhile its client can
+// still read single keys and counts, up to a bound.
 func TestSmallReadsBesideALargeAnswer(t *testing.T) {
 	simulate(t, testSmallReadsBesideALargeAnswer)
 }
@@ -355,7 +355,7 @@ func testSmallReadsBesideALargeAnswer(t *testing.T) {
 	}
 	large.CloseSend() // and nobody reads
 	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
-	eventually(t, "the answer waits", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
+	eventually(t, "a queued response", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
 
 	one := &pb.RangeRequest{Key: []byte("0")}
 	count := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true}
@@ -367,7 +367,7 @@ func testSmallReadsBesideALargeAnswer(t *testing.T) {
 	_, err = kv.Range(t.Context(), everything)
 	expectRejected(t, s, clientlimit.ResponseBytes, err)
 
-	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any response can be: these are many
+	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any single response, so this stands for many
 	_, err = kv.Range(t.Context(), one)
 	expectRejected(t, s, clientlimit.ResponseBytes, err)
 	if _, err := kv.Range(t.Context(), count); err != nil {

@@ -22,7 +22,7 @@ type load struct {
 	calls   atomic.Int64
 }
 
-// repeat has n clients make a call again and again.
+// repeat makes n clients repeat a call.
 func (l *load) repeat(n int, what string, do func(ctx context.Context) error) {
 	for range n {
 		l.callers.Go(func() {
@@ -36,7 +36,8 @@ func (l *load) repeat(n int, what string, do func(ctx context.Context) error) {
 				case codes.Unavailable, codes.Canceled: // closed: clients try another member
 					time.Sleep(time.Millisecond)
 				case codes.FailedPrecondition, codes.NotFound, codes.Aborted:
-					// Leadership was not transferred: this member does not lead, is alone, or another took over.
+					// Leadership was not transferred: this member is not the leader, is alone, or another one took
+					// over.
 					time.Sleep(time.Millisecond)
 				default:
 					l.t.Errorf("%s: %v", what, err)
@@ -47,8 +48,8 @@ func (l *load) repeat(n int, what string, do func(ctx context.Context) error) {
 	}
 }
 
-// on starts calls of many kinds to server i. Leadership is to move to the member next.
-func (l *load) on(s *testServer, i int, next uint64) {
+// startCalls starts calls of many kinds to server i, including leadership transfers to the member next.
+func (l *load) startCalls(s *testServer, i int, next uint64) {
 	kv, cluster := pb.NewKVClient(s.conn), pb.NewClusterClient(s.conn)
 	maintenance := pb.NewMaintenanceClient(s.conn)
 	key := []byte(fmt.Sprint(i))
@@ -84,8 +85,8 @@ func (l *load) on(s *testServer, i int, next uint64) {
 	})
 }
 
-// TestCloseUnderLoad: when a member closes, all its calls end, with an outcome or with an error that clients take
-// for a broken connection. No goroutine is left. It tries a member alone, and three members.
+// TestCloseUnderLoad: when a member closes, all its calls end, with an outcome or with an error that clients treat as a
+// broken connection. No goroutine leaks. It covers clusters of one and of three members.
 func TestCloseUnderLoad(t *testing.T) { simulate(t, testCloseUnderLoad) }
 
 func testCloseUnderLoad(t *testing.T) {
@@ -101,7 +102,7 @@ func testCloseUnderLoad(t *testing.T) {
 		}
 		l := &load{t: t}
 		for i, s := range servers {
-			l.on(s, i, servers[(i+1)%members].config.ID)
+			l.startCalls(s, i, servers[(i+1)%members].config.ID)
 		}
 		eventually(t, "load", func() bool { return l.calls.Load() > int64(200*members) })
 

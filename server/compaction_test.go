@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestMemberCompacts: a member that is configured to keep a moment of history compacts by itself. It is no failure
-// if clients compact as well.
+// TestMemberCompacts: a member with a short retention compacts automatically. A compaction by a client does not make
+// that fail.
 func TestMemberCompacts(t *testing.T) { simulate(t, testMemberCompacts) }
 
 func testMemberCompacts(t *testing.T) {
@@ -29,10 +29,10 @@ func testMemberCompacts(t *testing.T) {
 		return compacted == last
 	})
 	if !s.Compact(t.Context(), 2) {
-		t.Error("what a client has compacted counts as a failure")
+		t.Error("a revision that a client has compacted is reported as a failure")
 	}
 	if s.Compact(t.Context(), last+1) {
-		t.Error("a revision that there is not counts as compacted")
+		t.Error("a future revision is reported as compacted")
 	}
 	if r, err := client.Range(t.Context(), &pb.RangeRequest{Key: []byte("a")}); err != nil || len(r.Kvs) != 1 {
 		t.Errorf("the key is gone: %v, %v", r, err)

@@ -41,8 +41,8 @@ const (
 	slowRequestDefault     = 300 * time.Millisecond
 )
 
-// MaxRequestBytesLimit is the highest value of Config.MaxRequestBytes. Messages between members are bounded, and a
-// request may take up to twice its bytes there.
+// MaxRequestBytesLimit is the highest value of Config.MaxRequestBytes. Peer messages have a size limit, and a request
+// may take up to twice its size in one.
 const MaxRequestBytesLimit = 24 << 20
 
 // These are the minimum and the maximum of Config.BcryptCost.
@@ -333,7 +333,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// checkPeerTLS returns an error if a URL promises TLS where all would be sent in the clear.
+// checkPeerTLS rejects a TLS peer URL without PeerTLS: the traffic would be plaintext.
 func (c Config) checkPeerTLS() error {
 	urls := slices.Clone(c.PeerURLs)
 	for _, m := range c.Members {
@@ -394,7 +394,7 @@ func (c Config) Founder() balsa.Config {
 	return balsa.Config{Dir: c.Dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID, Members: c.peers()}
 }
 
-// peers returns Members as package balsa wants them.
+// peers converts Members to balsa.Member values.
 func (c Config) peers() []balsa.Member {
 	var ms []balsa.Member
 	for _, m := range c.Members {
@@ -404,7 +404,7 @@ func (c Config) peers() []balsa.Member {
 }
 
 // addressOf returns the address of an initial member. Without Config.PeerURLs, port 0 selects a free port, as in
-// balsa.Config.Members: as port 2380, two such servers could not run on one host.
+// balsa.Config.Members. If it meant port 2380, two such servers could not run on one host.
 func (c Config) addressOf(m Member) string {
 	if len(c.PeerURLs) == 0 {
 		return endpoint.AddressOf(m.PeerURLs[0])
@@ -503,8 +503,8 @@ func (c Config) progress(p balsa.Progress) {
 	}
 }
 
-// seek returns further addresses at which the other members may be: all of their peer URLs, of which Raft knows
-// one, and what config.Seek finds.
+// seek returns the peer discovery callback. It yields all peer URLs of the other members (Raft knows only one each),
+// and the results of Config.Seek.
 func (c Config) seek(env serverenv.Env, st raftnode.Store) func(context.Context) []string {
 	return func(ctx context.Context) (addresses []string) {
 		for _, m := range st.Members() {

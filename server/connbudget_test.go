@@ -19,8 +19,8 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
-// TestAllListenersShareTheBudget: whichever listener a client floods, and with whatever, the number of connections
-// stays bounded, a watch goes on, and probes and new clients from the same address are served.
+// TestAllListenersShareTheBudget: whichever listener a client floods, and with any protocol, the number of connections
+// stays bounded, a watch continues, and probes and new clients from the same address are served.
 func TestAllListenersShareTheBudget(t *testing.T) {
 	t.Parallel()
 	const countMax = 20
@@ -101,7 +101,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	}
 }
 
-// TestUnfinishedHeadersAreCharged: many short lines take twenty times their length before any handler runs.
+// TestUnfinishedHeadersAreCharged: many short header lines use twenty times their length before any handler runs.
 func TestUnfinishedHeadersAreCharged(t *testing.T) { simulate(t, testUnfinishedHeadersAreCharged) }
 
 func testUnfinishedHeadersAreCharged(t *testing.T) {
@@ -114,7 +114,7 @@ func testUnfinishedHeadersAreCharged(t *testing.T) {
 		if charged >= lines*listener.HeaderLineBytes {
 			break
 		}
-		if time.Since(started) > patience {
+		if time.Since(started) > testTimeout {
 			t.Fatalf("%d bytes are charged for %d lines", charged, lines)
 		}
 	}

@@ -28,10 +28,10 @@ func startThree(t *testing.T, change func(*Config)) []*testServer {
 	}
 	all[0].put(t)
 	slices.SortStableFunc(all, func(a, b *testServer) int {
-		if a.leads() == b.leads() {
+		if a.isLeading() == b.isLeading() {
 			return 0
 		}
-		if a.leads() {
+		if a.isLeading() {
 			return -1
 		}
 		return 1
@@ -77,8 +77,8 @@ func (s *testServer) corruptAlarms() []uint64 {
 	return ids
 }
 
-// TestCorruptMemberIsFound: the leader finds the member whose data have changed, and all members have the alarm
-// that names it.
+// TestCorruptMemberIsFound: the leader detects the member with corrupt data, and all members get the alarm that names
+// it.
 func TestCorruptMemberIsFound(t *testing.T) { simulate(t, testCorruptMemberIsFound) }
 
 func testCorruptMemberIsFound(t *testing.T) {
@@ -97,18 +97,18 @@ func testCorruptMemberIsFound(t *testing.T) {
 	}
 }
 
-// TestUnknownIsNotTheSame: a member that cannot be compared counts neither as the same nor as corrupt. When it can
-// be compared, it is found.
+// TestUnknownIsNotTheSame: a member that cannot be compared counts neither as equal nor as corrupt. Its corruption is
+// detected once it can be compared.
 func TestUnknownIsNotTheSame(t *testing.T) { simulate(t, testUnknownIsNotTheSame) }
 
 func testUnknownIsNotTheSame(t *testing.T) {
 	all := startCorruptible(t, nil)
 	leader := all[0]
-	if err := leader.grant(t, 1); err != nil { // alarms are possible from now on, whoever is down
+	if err := leader.grant(t, 1); err != nil { // from now on alarms can be raised even with a member down
 		t.Fatal(err)
 	}
 	if !leader.CheckMembers(t.Context(), 0) {
-		t.Error("not all members are compared, though all answer")
+		t.Error("not all members were compared, although all respond")
 	}
 	if err := all[1].Server.Close(); err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func testUnknownIsNotTheSame(t *testing.T) {
 	leader.put(t)
 	leader.CheckMembers(t.Context(), 0)
 	if got := leader.corruptAlarms(); !slices.Equal(got, []uint64{0}) {
-		t.Errorf("two members differ and the third is down: alarms for %x, want one for nobody", got)
+		t.Errorf("two members differ and the third is down: alarms for %x, want one for member 0", got)
 	}
 }
 
@@ -140,8 +140,8 @@ func testComparedAtCompactions(t *testing.T) {
 	eventually(t, "the alarm", func() bool { return slices.Equal(all[0].corruptAlarms(), []uint64{all[1].config.ID}) })
 }
 
-// TestComparedAtStart: a member that starts with other data than the others does not serve them. If it can ask no
-// other member, it serves.
+// TestComparedAtStart: a member that starts with data that differs from the others' does not serve it. If no other
+// member is reachable, it serves.
 func TestComparedAtStart(t *testing.T) { simulate(t, testComparedAtStart) }
 
 func testComparedAtStart(t *testing.T) {
@@ -165,7 +165,7 @@ func testComparedAtStart(t *testing.T) {
 	other, err := restart(&testServer{Server: same})
 	if err == nil {
 		other.Close()
-		t.Fatal("a member serves other data than the others")
+		t.Fatal("a member serves data that differs from the others'")
 	}
 	if !errors.Is(err, member.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
 		!strings.Contains(err.Error(), all[1].config.Name) {
@@ -182,14 +182,14 @@ func testComparedAtStart(t *testing.T) {
 		t.Fatalf("alone: %v", err)
 	}
 	if took := time.Since(started); took != 0 {
-		t.Errorf("it waited %v for members that do not run", took)
+		t.Errorf("it waited %v for members that are down", took)
 	}
 	if err := alone.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestSlowHashesAreCompared: the others have as long for their hashes as this member's own shows to be needed.
+// TestSlowHashesAreCompared: the timeout for the other members' hashes scales with this member's own hashing time.
 func TestSlowHashesAreCompared(t *testing.T) { simulate(t, testSlowHashesAreCompared) }
 
 func testSlowHashesAreCompared(t *testing.T) {

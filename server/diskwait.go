@@ -59,15 +59,15 @@ func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Dur
 // diskWaiter waits for disk space.
 type diskWaiter struct {
 	disk *resources.Disk
-	next int64 // what the member needs beside the reserve
+	next int64 // bytes that the member needs in addition to the reserve
 	log  *slog.Logger
 }
 
 func newDiskWaiter(c Config, cause error) *diskWaiter {
 	w := &diskWaiter{disk: c.newDisk(), log: c.Logger}
-	var left *resources.DiskFullError
-	if errors.As(cause, &left) {
-		r := left.Status
+	var full *resources.DiskFullError
+	if errors.As(cause, &full) {
+		r := full.Status
 		w.next = r.Needs - r.Reserve() + r.Reserve()/4
 	}
 	return w

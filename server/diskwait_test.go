@@ -28,7 +28,8 @@ func diskWaiterOf(t *testing.T, f *fakeDisk) *diskWaiter {
 	return &diskWaiter{disk: &resources.Disk{Dir: t.TempDir(), Measure: f.measure}, log: slog.New(slog.DiscardHandler)}
 }
 
-// TestAwaitRoom: the wait ends once the reserve is free, or with the context, and lasts as long as requested.
+// TestAwaitRoom: the wait ends once the reserve is free or the context is done, and lasts at least as long as
+// requested.
 func TestAwaitRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeDisk{}
@@ -41,31 +42,31 @@ func TestAwaitRoom(t *testing.T) {
 		}
 		started = time.Now()
 		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(started) != time.Minute {
-			t.Errorf("with room, after %v: %v", time.Since(started), err)
+			t.Errorf("with free space, after %v: %v", time.Since(started), err)
 		}
 		w.next = 1 << 20
 		if r := w.disk.Tightest(w.next); r.Surplus() >= 0 {
-			t.Errorf("a member that has left is back too early: %+v", r)
+			t.Errorf("a member that stopped voluntarily restarts too early: %+v", r)
 		}
 		f.free.Store(0)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := w.wait(ctx, 0); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("without room: %v", err)
+			t.Errorf("without free space: %v", err)
 		}
 	})
 }
 
-// TestRoomToComeBack: a member that has left waits until its disk is clearly no reason for an alarm any more. Any other
-// member waits for the reserve.
+// TestRoomToComeBack: a member that stopped voluntarily waits until its disk is well clear of the alarm threshold. Any
+// other member waits only for the reserve.
 func TestRoomToComeBack(t *testing.T) {
 	r := resources.DiskStatus{DiskSpace: resources.DiskSpace{Total: 512 << 20}, Needs: fakeReserve + 1000}
 	left := fmt.Errorf("this member has stopped: %w", &resources.DiskFullError{Status: r})
 	if w := newDiskWaiter(Config{}, left); w.next != 1000+fakeReserve/4 {
-		t.Errorf("beside the reserve it waits for %d bytes", w.next)
+		t.Errorf("it waits for %d bytes beyond the reserve", w.next)
 	}
 	if w := newDiskWaiter(Config{}, syscall.ENOSPC); w.next != 0 {
-		t.Errorf("after a failed write, beside the reserve it waits for %d bytes", w.next)
+		t.Errorf("after a failed write, it waits for %d bytes beyond the reserve", w.next)
 	}
 }
 
@@ -112,20 +113,20 @@ func testWaitingRoomAddresses(t *testing.T) {
 		text, _ := io.ReadAll(r.Body)
 		r.Body.Close()
 		if string(text) != "ok\n" {
-			t.Errorf("%s answers %s", address, text)
+			t.Errorf("%s responded with %s", address, text)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err := pb.NewKVClient(dial(t, config.ListenClients[0])).Range(ctx, &pb.RangeRequest{Key: []byte("a")})
 	if status.Code(err) != codes.Unavailable {
-		t.Errorf("a call is answered with %v", err)
+		t.Errorf("a gRPC call returned %v", err)
 	}
 	w.close()
 	open(t, config)
 }
 
-// TestWaitingRoomWithTLS: probes with TLS report that the member is alive, also where it serves those without.
+// TestWaitingRoomWithTLS: TLS probes report that the member is alive, even on an address that also serves plaintext.
 func TestWaitingRoomWithTLS(t *testing.T) { simulate(t, testWaitingRoomWithTLS) }
 
 func testWaitingRoomWithTLS(t *testing.T) {
@@ -162,7 +163,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	}
 	f.free.Store(16 << 20)
 	if err := c.checkDisk(); err != nil {
-		t.Errorf("with a little room: %v", err)
+		t.Errorf("with little free space: %v", err)
 	}
 	failed := fmt.Errorf("%w: %w", balsa.ErrFailed, &fs.PathError{Err: syscall.ENOSPC})
 	if !IsDiskFull(failed) || IsDiskFull(balsa.ErrClosed) || IsDiskFull(nil) {

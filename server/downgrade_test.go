@@ -23,24 +23,24 @@ func (s *testServer) downgrade(t *testing.T, action pb.DowngradeRequest_Downgrad
 	return err
 }
 
-// mustKeepWayBack checks that a downgrade keeps clients from what 0.1.0 cannot read.
-func (s *testServer) mustKeepWayBack(t *testing.T) {
+// mustAllowRollback checks that a downgrade rejects the commands that 0.1.0 cannot read.
+func (s *testServer) mustAllowRollback(t *testing.T) {
 	t.Helper()
 	if err := s.grant(t, 1); status.Code(err) != codes.FailedPrecondition || s.Store.Level() != 1 {
-		t.Fatalf("%s: while a downgrade is enabled a lease ends with %v, and the store has level %d",
+		t.Fatalf("%s: with a downgrade enabled, a lease grant returned %v, and the store has level %d",
 			s.config.Name, err, s.Store.Level())
 	}
 }
 
-// TestDowngradeToOldRelease: while a downgrade is enabled, the members are replaced by 0.1.0, one
-// after another. No client can close the way back at any of them, whichever member has been restarted meanwhile.
+// TestDowngradeToOldRelease: while a downgrade is enabled, the members are rolled back to 0.1.0 one by one. No client
+// can prevent the rollback through any member, whichever was restarted meanwhile.
 func TestDowngradeToOldRelease(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	all := startThree(t, atLevel1(t))
 	for _, s := range all {
-		s.mustKeepWayBack(t)
+		s.mustAllowRollback(t)
 		r, err := pb.NewMaintenanceClient(s.conn).Status(t.Context(), &pb.StatusRequest{})
 		if err != nil || !r.DowngradeInfo.Enabled {
 			t.Errorf("%s: status %v, %v", s.config.Name, r, err)
@@ -53,7 +53,7 @@ func TestDowngradeToOldRelease(t *testing.T) {
 		}
 		last = startReleased(t, old, s.config).awaitReady()
 		for _, left := range all[i+1:] {
-			left.mustKeepWayBack(t)
+			left.mustAllowRollback(t)
 		}
 	}
 	if strings.Contains(last.Log.String(), "cannot read") {
@@ -114,7 +114,7 @@ func testDowngradeOutlivesRestarts(t *testing.T) {
 	}
 	all = openReady(t, all[0].config, all[1].config, all[2].config)
 	for _, s := range all {
-		s.mustKeepWayBack(t)
+		s.mustAllowRollback(t)
 	}
 	if err := all[1].downgrade(t, pb.DowngradeRequest_CANCEL); err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func testDowngradeOutlivesRestarts(t *testing.T) {
 	}
 }
 
-// TestCancelIsNotUndone: a member that has heard of a cancel does not adopt the downgrade from one that has not yet.
+// TestCancelIsNotUndone: a member that has seen a cancel does not adopt the downgrade from one that has not yet.
 func TestCancelIsNotUndone(t *testing.T) { simulate(t, testCancelIsNotUndone) }
 
 func testCancelIsNotUndone(t *testing.T) {
@@ -132,7 +132,7 @@ func testCancelIsNotUndone(t *testing.T) {
 	if err := all[0].SetDowngrade(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	all[0].mustKeepWayBack(t)
+	all[0].mustAllowRollback(t)
 	if all[0].DowngradeEnabled() {
 		t.Error("the member has enabled the downgrade again")
 	}

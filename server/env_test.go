@@ -54,7 +54,8 @@ func simulationOf(t testing.TB) *simulation {
 	return sim
 }
 
-// useRealFiles gives the members of a simulated test real data directories. The clock stands still during their I/O.
+// useRealFiles gives the members of a simulated test real data directories. The clock does not advance during their
+// I/O.
 func useRealFiles(t *testing.T) { simulationOf(t).realFiles = true }
 
 // newEnv returns the environment and the empty data directory of a new member.
@@ -139,7 +140,7 @@ func httpTransport(t testing.TB, secure *tls.Config) *http.Transport {
 func httpClient(t testing.TB) *http.Client { return httpsClient(t, nil) }
 
 func httpsClient(t testing.TB, secure *tls.Config) *http.Client {
-	return &http.Client{Timeout: patience, Transport: httpTransport(t, secure)}
+	return &http.Client{Timeout: testTimeout, Transport: httpTransport(t, secure)}
 }
 
 func websocketDialer(t testing.TB) *websocket.Dialer {

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestProposeErrors: clients retry a write after some of these errors, and not after others. So each must be true.
+// TestProposeErrors: clients retry a write after some of these errors and not after others, so each must be accurate.
 func TestProposeErrors(t *testing.T) { simulate(t, testProposeErrors) }
 
 func testProposeErrors(t *testing.T) {
@@ -125,8 +125,8 @@ func testRequireLeader(t *testing.T) {
 	}
 }
 
-// TestTimeouts: the server gives up after its own timeout, whatever the client's is. If the client itself has
-// ended the call, it gets another error.
+// TestTimeouts: the server gives up after its own timeout, whatever the client's is. If the client itself canceled the
+// call, it gets another error.
 func TestTimeouts(t *testing.T) { simulate(t, testTimeouts) }
 
 func testTimeouts(t *testing.T) {
@@ -160,7 +160,7 @@ func testTimeouts(t *testing.T) {
 	defer cancel()
 	_, err := pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: []byte("a")})
 	if status.Code(err) != codes.DeadlineExceeded {
-		t.Errorf("the client's own end: %v", err)
+		t.Errorf("canceled by the client: %v", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func testLimits(t *testing.T) {
 	}
 	get := `success:{request_range:{key:"a"}} `
 	if got := c.call("Txn", get+get); !strings.HasPrefix(got, "header:") {
-		t.Errorf("as many operations as may be: %s", got)
+		t.Errorf("the maximum number of operations: %s", got)
 	}
 	got, want = c.call("Txn", get+get+get), "InvalidArgument: etcdserver: too many operations in txn request"
 	if got != want {

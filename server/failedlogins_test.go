@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestFailedLoginsInTheLog: it has wrong passwords alone, and no long names.
+// TestFailedLoginsInTheLog: only wrong passwords are logged, and long names are truncated.
 func TestFailedLoginsInTheLog(t *testing.T) { simulate(t, testFailedLoginsInTheLog) }
 
 func testFailedLoginsInTheLog(t *testing.T) {
@@ -19,13 +19,13 @@ func testFailedLoginsInTheLog(t *testing.T) {
 		s.Passwords.Waiting <- struct{}{}
 	}
 	if got := c.call("Authenticate", `name:"bob" password:"x"`); !strings.Contains(got, "too many requests") {
-		t.Errorf("a login beyond those that may wait: %s", got)
+		t.Errorf("a login beyond the queue limit: %s", got)
 	}
 	for range cap(s.Passwords.Waiting) {
 		<-s.Passwords.Waiting
 	}
 	if got := log.String()[before:]; strings.Contains(got, "login") {
-		t.Errorf("a login that nobody has looked at is in the log: %s", got)
+		t.Errorf("a login whose password was never checked is in the log: %s", got)
 	}
 	c.call("Authenticate", fmt.Sprintf(`name:%q password:"x"`, "eve"+strings.Repeat("é", 1<<19)))
 	got := log.String()[before:]

@@ -30,13 +30,13 @@ import (
 // grant proposes a lease, which is of level 2.
 func (s *testServer) grant(t *testing.T, id int64) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err := pb.NewLeaseClient(s.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 60})
 	return err
 }
 
-// mustReject checks that no lease is granted, and that the error says why. An earlier rejection may still count for
+// mustReject checks that no lease is granted, and that the error says why. An earlier rejection may still be cached for
 // a moment.
 func (s *testServer) mustReject(t *testing.T, want string) {
 	t.Helper()
@@ -49,13 +49,13 @@ func (s *testServer) mustReject(t *testing.T, want string) {
 	eventually(t, want, func() bool {
 		err = s.grant(t, 1)
 		if err == nil || s.Store.Level() != 1 {
-			t.Fatalf("a lease is granted, or %v; the store has level %d", err, s.Store.Level())
+			t.Fatalf("a lease grant returned %v at level %d; want a rejection at level 1", err, s.Store.Level())
 		}
 		return status.Code(err) == codes.FailedPrecondition && strings.Contains(status.Convert(err).Message(), want)
 	})
 }
 
-// atLevel1 has a new member start with a downgrade enabled, so that its cluster is like one of 0.1.0.
+// atLevel1 starts a new member with a downgrade enabled, so that its cluster is like one of 0.1.0.
 func atLevel1(t testing.TB) func(*Config) {
 	return func(c *Config) {
 		f, err := c.env.Files().Create(filepath.Join(c.Dir, member.DowngradeFile))
@@ -81,14 +81,14 @@ func openReady(t *testing.T, configs ...Config) (all []*testServer) {
 	for _, s := range all {
 		select {
 		case <-s.Ready():
-		case <-time.After(patience):
-			t.Fatalf("%s is not ready after %v", s.config.Name, patience)
+		case <-time.After(testTimeout):
+			t.Fatalf("%s is not ready after %v", s.config.Name, testTimeout)
 		}
 	}
 	return all
 }
 
-// mustHaveAllFeatures checks that a member that is ready has the highest level, and takes commands of each.
+// mustHaveAllFeatures checks that a ready member has the highest level, and accepts commands of each level.
 func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 	t.Helper()
 	if got := s.Store.Level(); got != kv.LevelMax {
@@ -122,7 +122,7 @@ func crashBeforePublish(t *testing.T, configs []Config) []Config {
 		defer n.Close()
 		nodes = append(nodes, n)
 	}
-	eventually(t, "all founders to be known", func() bool {
+	eventually(t, "initial members to be known", func() bool {
 		return !slices.ContainsFunc(nodes, func(n raftnode.Node) bool {
 			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
 		})
@@ -163,8 +163,8 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 	}
 }
 
-// TestUpgradedClusterWaitsForAllMembers: a cluster that has run at level 1 stays there while a member that has data is
-// down, also a learner, and also if an empty member joins. Then it raises the level by itself, and needs only a quorum.
+// TestUpgradedClusterWaitsForAllMembers: a cluster that has run at level 1 stays there while any member with data is
+// down, even a learner, and even if an empty member joins. Then it raises the level by itself, and needs only a quorum.
 func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	simulate(t, testUpgradedClusterWaitsForAllMembers)
 }
@@ -185,7 +185,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	unstarted := one.add(t, true) // which does not count
 	_, err = pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
 	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
-		t.Errorf("revoked a lease that there is not: %v", err)
+		t.Errorf("revoking a nonexistent lease: %v", err)
 	}
 	one.mustReject(t, fmt.Sprintf("start %s (%x), which does not respond (", down.config.Name, down.config.ID))
 	down = openReady(t, down.config)[0]
@@ -193,7 +193,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	down.shutDown(t)
 	one.mustHaveAllFeatures(t)
 	if m := one.Roster().Find(unstarted.ID); m == nil {
-		t.Error("the member that has not started is none, and nothing was tried")
+		t.Error("the unstarted member is not in the roster, so the test proves nothing")
 	}
 }
 
@@ -226,21 +226,21 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 	}
 }
 
-// releasedServer is a member that runs the program of 0.1.0, in a process of its own.
+// releasedServer is a member that runs the 0.1.0 binary in its own process.
 type releasedServer struct {
 	t *testing.T
 	*proctest.Process
 }
 
 // startReleased starts the member of a configuration of initialMembersOf from another binary.
-func startReleased(t *testing.T, program string, c Config) *releasedServer {
+func startReleased(t *testing.T, binary string, c Config) *releasedServer {
 	t.Helper()
 	var initial []string
 	for _, m := range c.Members {
 		initial = append(initial, m.Name+"="+m.PeerURLs[0])
 	}
 	self, _ := c.member(c.ID)
-	cmd := exec.Command(program, "server", "--name", c.Name, "--data-dir", c.Dir,
+	cmd := exec.Command(binary, "server", "--name", c.Name, "--data-dir", c.Dir,
 		"--listen-client-urls", "http://"+loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
 		"--initial-advertise-peer-urls", self.PeerURLs[0],
 		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", initialClusterToken)
@@ -253,7 +253,7 @@ func (r *releasedServer) awaitReady() *releasedServer {
 	return r
 }
 
-// stop ends the process as systemctl does.
+// stop stops the process as systemctl does.
 func (r *releasedServer) stop() {
 	r.t.Helper()
 	if err := r.Stop(); err != nil {
@@ -261,16 +261,16 @@ func (r *releasedServer) stop() {
 	}
 }
 
-// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, also an initial member of a new cluster, the cluster
-// takes no command that 0.1.0 cannot read, and each member can go back. When all members are upgraded, it raises its
-// level. After that 0.1.0 exits with an error, and the data directory is intact.
+// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, even an initial member of a new cluster, the cluster
+// accepts no command that 0.1.0 cannot read, and each member can be rolled back. When all members are upgraded, it
+// raises its level. After that 0.1.0 exits with an error, and the data directory is intact.
 func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	configs := initialMembersOf(t, 3)
 	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
-	// A new cluster would not wait for an initial member that starts late. So the one of 0.1.0 is part of the first
+	// A new cluster would not wait for an initial member that starts late, so the 0.1.0 member is part of the first
 	// quorum.
 	three := startReleased(t, old, configs[2])
 	one := openReady(t, configs[0])[0]
@@ -305,11 +305,11 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	err := late.Wait()
 	if err == nil || !strings.Contains(late.Log.String(),
 		"is not a command that this program can read") { // docs/operate/upgrade.md quotes it
-		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.Log)
+		t.Errorf("on a directory that it cannot read, the released binary exited with %v\n%s", err, late.Log)
 	}
 	again := open(t, configs[1])
 	<-again.Ready()
-	eventually(t, "the lease to be there", func() bool {
+	eventually(t, "the lease to exist", func() bool {
 		_, there := again.Store.(*kv.Store).Lease(7)
 		return there
 	})

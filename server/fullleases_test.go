@@ -14,7 +14,7 @@ import (
 func TestFullLeaseIsRefused(t *testing.T) { simulate(t, testFullLeaseIsRefused) }
 
 func testFullLeaseIsRefused(t *testing.T) {
-	s := start(t, keysInMemory) // a store on disk ends a lease with any number of keys
+	s := start(t, keysInMemory) // an on-disk store can expire a lease with any number of keys
 	if err := s.grant(t, 7); err != nil {
 		t.Fatal(err)
 	}

@@ -33,10 +33,10 @@ func post(t *testing.T, address, path, body string) (code int, resp string) {
 	return r.StatusCode, string(b)
 }
 
-// follow opens a watch over HTTP, and returns when it is established.
-func follow(t *testing.T, s *testServer) (lines *bufio.Reader, goAway func()) {
+// watchOverHTTP opens a watch over HTTP, and returns when it is established.
+func watchOverHTTP(t *testing.T, s *testServer) (lines *bufio.Reader, disconnect func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.address()+"/v3/watch",
 		strings.NewReader(`{"create_request":{"key":"YQ=="}}`))
 	if err != nil {
@@ -54,15 +54,15 @@ func follow(t *testing.T, s *testServer) (lines *bufio.Reader, goAway func()) {
 	return lines, cancel
 }
 
-// followOnWebsocket does the same over a websocket.
-func followOnWebsocket(t *testing.T, s *testServer) *websocket.Conn {
+// openWebsocketWatch does the same over a websocket.
+func openWebsocketWatch(t *testing.T, s *testServer) *websocket.Conn {
 	t.Helper()
 	conn, _, err := websocketDialer(t).DialContext(t.Context(), "ws://"+s.address()+"/v3/watch", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetReadDeadline(time.Now().Add(patience))
+	conn.SetReadDeadline(time.Now().Add(testTimeout))
 	if err := conn.WriteMessage(websocket.TextMessage, []byte(`{"create_request":{"key":"YQ=="}}`)); err != nil {
 		t.Fatal(err)
 	}
@@ -72,25 +72,25 @@ func followOnWebsocket(t *testing.T, s *testServer) *websocket.Conn {
 	return conn
 }
 
-// awaitStreams waits until so many streams are open.
+// awaitStreams waits until want streams are open.
 func awaitStreams(t *testing.T, s *testServer, want int) {
 	t.Helper()
 	got := -1
-	for end := time.Now().Add(patience); got != want && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); got != want && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		got = s.Streams.Len()
 	}
 	if got != want {
-		t.Fatalf("%d streams are open, and not %d", got, want)
+		t.Fatalf("%d streams are open, want %d", got, want)
 	}
 }
 
-// TestGatewayClientsThatLeave: a stream ends with its client, which goes without a word.
+// TestGatewayClientsThatLeave: a stream ends when its client disconnects abruptly.
 func TestGatewayClientsThatLeave(t *testing.T) { simulate(t, testGatewayClientsThatLeave) }
 
 func testGatewayClientsThatLeave(t *testing.T) {
 	s := start(t, nil)
-	_, goAway := follow(t, s)
-	conn := followOnWebsocket(t, s)
+	_, goAway := watchOverHTTP(t, s)
+	conn := openWebsocketWatch(t, s)
 	awaitStreams(t, s, 2)
 	goAway()
 	awaitStreams(t, s, 1)
@@ -98,13 +98,13 @@ func testGatewayClientsThatLeave(t *testing.T) {
 	awaitStreams(t, s, 0)
 }
 
-// TestGatewayStops: clients that watch over HTTP are notified when the member stops, and do not hold it up.
+// TestGatewayStops: clients that watch over HTTP are notified when the member stops, and do not delay it.
 func TestGatewayStops(t *testing.T) { simulate(t, testGatewayStops) }
 
 func testGatewayStops(t *testing.T) {
 	s := start(t, nil)
-	lines, _ := follow(t, s)
-	conn := followOnWebsocket(t, s)
+	lines, _ := watchOverHTTP(t, s)
+	conn := openWebsocketWatch(t, s)
 	started := time.Now()
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -129,7 +129,7 @@ func TestGatewayLimits(t *testing.T) { simulate(t, testGatewayLimits) }
 
 func testGatewayLimits(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxRequestBytes = 1 << 10 })
-	most := 2 * (1<<10 + etcdapi.GRPCOverheadBytes)
+	limit := 2 * (1<<10 + etcdapi.GRPCOverheadBytes)
 	value := func(n int) string { return `{"key":"YQ==","value":"` + strings.Repeat("YWFh", n/4) + `"}` }
 	for _, test := range []struct {
 		size int
@@ -138,7 +138,7 @@ func testGatewayLimits(t *testing.T) {
 	}{
 		{1 << 10, 200, `"header"`},
 		{4 << 10, 400, "etcdserver: request is too large"},
-		{most, 400, "etcdserver: request is too large"},
+		{limit, 400, "etcdserver: request is too large"},
 		{64 << 20, 400, "etcdserver: request is too large"},
 	} {
 		code, resp := post(t, s.address(), "/v3/kv/put", value(test.size))
@@ -146,10 +146,10 @@ func testGatewayLimits(t *testing.T) {
 			t.Errorf("%d bytes: %d %s", test.size, code, resp)
 		}
 	}
-	conn := followOnWebsocket(t, s)
-	conn.WriteMessage(websocket.TextMessage, make([]byte, most+1)) // it may not get rid of all
+	conn := openWebsocketWatch(t, s)
+	conn.WriteMessage(websocket.TextMessage, make([]byte, limit+1)) // the write may fail partway
 	if _, _, err := conn.ReadMessage(); err == nil {
-		t.Error("a message that is too large is answered")
+		t.Error("an oversized message got a response")
 	}
 	awaitStreams(t, s, 0)
 }

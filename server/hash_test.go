@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestHashesWait: a call that wants a hash waits for the hash that is being made, and gives up with its client.
+// TestHashesWait: a hash call waits for the hash in progress, and gives up when its client cancels.
 func TestHashesWait(t *testing.T) { simulate(t, testHashesWait) }
 
 func testHashesWait(t *testing.T) {
@@ -55,6 +55,6 @@ func testHashOutlastsCompaction(t *testing.T) {
 	}
 	c.call("Compact", "revision: 6")
 	if got := hash(6); got == latest {
-		t.Error("the hash of the latest revision is remembered, which other members may never have been asked for")
+		t.Error("the hash of the latest revision was cached, although other members may not have it")
 	}
 }

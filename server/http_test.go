@@ -86,7 +86,7 @@ func testHTTP(t *testing.T) {
 	}
 }
 
-// TestHeaderBytes: a client cannot have the server keep a header of any length.
+// TestHeaderBytes: a client cannot make the server buffer a header of unbounded length.
 func TestHeaderBytes(t *testing.T) { simulate(t, testHeaderBytes) }
 
 func testHeaderBytes(t *testing.T) {
@@ -207,7 +207,7 @@ func testMetrics(t *testing.T) {
 	if t.Failed() {
 		t.Log(body)
 	}
-	// Every line is one of the text format's.
+	// Every line is valid in the Prometheus text format.
 	for line := range strings.Lines(body) {
 		if !strings.HasPrefix(line, "# HELP ") && !strings.HasPrefix(line, "# TYPE ") &&
 			len(strings.Fields(line)) != 2 {
@@ -225,7 +225,7 @@ func testPprof(t *testing.T) {
 	}
 }
 
-// handled is how /metrics names the calls of a method of KV that ended with a code.
+// handled returns the name in /metrics of the counter for a KV method and a status code.
 func handled(code, method string) string {
 	return fmt.Sprintf("grpc_server_handled_total{grpc_code=%q,grpc_method=%q,"+
 		`grpc_service="etcdserverpb.KV",grpc_type="unary"}`, code, method)
@@ -247,7 +247,7 @@ func testHalfClosedHealthCheck(t *testing.T) {
 	s.node.read.Store(&slow)
 	for _, path := range []string{"/health", "/readyz"} {
 		conn := dialTCP(t, s.address())
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(testTimeout))
 		fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", path)
 		conn.(interface{ CloseWrite() error }).CloseWrite()
 		if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.0 200 ") {
@@ -256,7 +256,7 @@ func testHalfClosedHealthCheck(t *testing.T) {
 	}
 }
 
-// TestPeerPortHTTP: the peer port serves what scripts read at etcd's.
+// TestPeerPortHTTP: the peer port serves the paths that scripts read on etcd's.
 func TestPeerPortHTTP(t *testing.T) { simulate(t, testPeerPortHTTP) }
 
 func testPeerPortHTTP(t *testing.T) {

@@ -32,7 +32,7 @@ func watchOverWebsocket(t *testing.T, s *testServer) (expectAlive func()) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	expect := func(want string) {
-		conn.SetReadDeadline(time.Now().Add(patience))
+		conn.SetReadDeadline(time.Now().Add(testTimeout))
 		if _, text, err := conn.ReadMessage(); !strings.Contains(string(text), want) {
 			t.Fatalf("the watch of another client: %s %v", text, err)
 		}
@@ -114,7 +114,8 @@ func testLargeHTTPHeaderFailsAlone(t *testing.T) {
 	expectAlive()
 }
 
-// TestSecondRequestIsNotDecoded: grpc-go looks for a second request where a method has only one, without Receive.
+// TestSecondRequestIsNotDecoded: for a method with a single request, grpc-go checks for a second one, bypassing
+// Receive.
 func TestSecondRequestIsNotDecoded(t *testing.T) { simulate(t, testSecondRequestIsNotDecoded) }
 
 func testSecondRequestIsNotDecoded(t *testing.T) {
@@ -144,7 +145,7 @@ func testGrowingConnectionEvictsItself(t *testing.T) {
 	s.Conns.SetBytesMax(listener.ConnBytesMin)
 	expectAlive := watchOverWebsocket(t, s)
 	conn := dialTCP(t, s.address())
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(testTimeout))
 	for range 10 {
 		fmt.Fprintf(conn, "OPTIONS * HTTP/1.1\r\nHost: a\r\n%s\r\n", strings.Repeat("a:\r\n", 5000))
 		conn.Read(make([]byte, 1000))

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// TestNotServingBeforeTheHandOver: before leadership is transferred, the health service says that clients should go
-// elsewhere, because from then on they would wait here.
+// TestNotServingBeforeTheHandOver: the health service reports NOT_SERVING before leadership is transferred, because
+// from then on clients would wait here.
 func TestNotServingBeforeTheHandOver(t *testing.T) { simulate(t, testNotServingBeforeTheHandOver) }
 
 func testNotServingBeforeTheHandOver(t *testing.T) {
@@ -31,9 +31,9 @@ func testNotServingBeforeTheHandOver(t *testing.T) {
 	select {
 	case status := <-during:
 		if status != grpc_health_v1.HealthCheckResponse_NOT_SERVING {
-			t.Errorf("while it hands over it says %v", status)
+			t.Errorf("during the leadership transfer the health status is %v", status)
 		}
-	case <-time.After(patience):
-		t.Error("the lead was not handed over")
+	case <-time.After(testTimeout):
+		t.Error("leadership was not transferred")
 	}
 }

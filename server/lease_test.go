@@ -31,7 +31,7 @@ func (h *holder) grant(ttl int64) int64 {
 	return r.ID
 }
 
-// renew renews leases on one stream, and returns their times to live.
+// renew renews leases on one stream, and returns their TTLs.
 func (h *holder) renew(ids ...int64) (ttls []int64) {
 	h.t.Helper()
 	if h.stream == nil {
@@ -56,7 +56,7 @@ func (h *holder) renew(ids ...int64) (ttls []int64) {
 			h.t.Fatalf("after %d of %d renewals: %v", len(ttls), len(ids), err)
 		}
 		if r.ID != id {
-			h.t.Fatalf("lease %d is answered in the place of %d", r.ID, id)
+			h.t.Fatalf("got a response for lease %d, want %d", r.ID, id)
 		}
 		ttls = append(ttls, r.TTL)
 	}
@@ -66,7 +66,7 @@ func (h *holder) renew(ids ...int64) (ttls []int64) {
 	return ttls
 }
 
-// cluster starts three members; the first one leads.
+// cluster starts three members; the first one is the leader.
 func cluster(t *testing.T) []*testServer {
 	first := startInitialMember(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
@@ -74,7 +74,7 @@ func cluster(t *testing.T) []*testServer {
 	return servers
 }
 
-// TestLeasesAtEveryMember: a client can renew its lease at every member, from the moment that it has it.
+// TestLeasesAtEveryMember: a client can renew its lease at every member as soon as it is granted.
 func TestLeasesAtEveryMember(t *testing.T) { simulate(t, testLeasesAtEveryMember) }
 
 func testLeasesAtEveryMember(t *testing.T) {
@@ -82,7 +82,7 @@ func testLeasesAtEveryMember(t *testing.T) {
 		h := newHolder(t, s)
 		id := h.grant(60)
 		if got := h.renew(id, id+1, id); !slices.Equal(got, []int64{60, 0, 60}) {
-			t.Errorf("a lease of 60 s and one that there is not are renewed to %v", got)
+			t.Errorf("renewing a 60 s lease and a nonexistent one returned TTLs %v", got)
 		}
 		if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Lease: id}); err != nil {
 			t.Fatal(err)
@@ -90,17 +90,17 @@ func testLeasesAtEveryMember(t *testing.T) {
 		r, err := h.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
 		if err != nil || r.TTL < 59 || r.TTL > 60 || r.GrantedTTL != 60 || len(r.Keys) != 1 ||
 			r.Header.MemberId != s.View.SelfID {
-			t.Errorf("its time to live is %v, %v", r, err)
+			t.Errorf("the TTL is %v, %v", r, err)
 		}
 		r, err = h.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id + 1, Keys: true})
 		if err != nil || r.TTL != -1 {
-			t.Errorf("that of a lease that there is not is %v, %v", r, err)
+			t.Errorf("the TTL of a nonexistent lease is %v, %v", r, err)
 		}
 	}
 }
 
-// TestLeaseOutlivesItsKeeper: a lease that is renewed lasts across leader changes, and any other lease
-// ends. Its keys go with it, in one revision.
+// TestLeaseOutlivesItsKeeper: a lease that is renewed survives leader changes, and any other lease expires. Its keys
+// are deleted in one revision.
 func TestLeaseOutlivesItsKeeper(t *testing.T) { simulate(t, testLeaseOutlivesItsKeeper) }
 
 func testLeaseOutlivesItsKeeper(t *testing.T) {
@@ -124,15 +124,15 @@ func testLeaseOutlivesItsKeeper(t *testing.T) {
 		return len(r.Leases)
 	}
 	for n := 0; n < 3 || left() == 2; n++ {
-		leader := slices.IndexFunc(servers, (*testServer).leads)
+		leader := slices.IndexFunc(servers, (*testServer).isLeading)
 		if n < 3 && leader >= 0 {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			servers[leader].node.Transfer(ctx, servers[(leader+1)%3].node.Status().ID)
 			cancel()
 		}
 		for range 5 {
 			if got := h.renew(held); got[0] != 2 {
-				t.Fatalf("the lease that is renewed has %d s to live", got[0])
+				t.Fatalf("the renewed lease has a TTL of %d s", got[0])
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -142,10 +142,10 @@ func testLeaseOutlivesItsKeeper(t *testing.T) {
 		t.Errorf("%d keys are left at revision %d, after %d: %v",
 			r.GetCount(), r.GetHeader().GetRevision(), before, err)
 	}
-	eventually(t, "the other lease's end", func() bool { return left() == 0 })
+	eventually(t, "the other lease to expire", func() bool { return left() == 0 })
 }
 
-// TestStreamOfRenewals: one client renews many leases on one stream, also where they have to be forwarded.
+// TestStreamOfRenewals: one client renews many leases on one stream, even if they must be forwarded.
 func TestStreamOfRenewals(t *testing.T) { simulate(t, testStreamOfRenewals) }
 
 func testStreamOfRenewals(t *testing.T) {
@@ -171,19 +171,19 @@ func testStreamOfRenewals(t *testing.T) {
 	}
 }
 
-// TestRenewalsEndWithTheMember: a stream that waits for its client must not hold up a stop.
+// TestRenewalsEndWithTheMember: a stream that waits for its client must not delay a shutdown.
 func TestRenewalsEndWithTheMember(t *testing.T) { simulate(t, testRenewalsEndWithTheMember) }
 
 func testRenewalsEndWithTheMember(t *testing.T) {
 	s := start(t, nil)
 	h := newHolder(t, s)
 	h.renew(h.grant(60))
-	begin := time.Now()
+	started := time.Now()
 	s.Close()
 	if _, err := h.stream.Recv(); err == nil {
 		t.Error("the stream has not ended")
 	}
-	if took := time.Since(begin); took != 0 {
+	if took := time.Since(started); took != 0 {
 		t.Errorf("Close took %v", took)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// testCerts returns files of a server and of a client with certificates of one CA.
+// testCerts returns server and client certificates from one CA.
 func testCerts(t *testing.T) (server, client *certs.Files) {
 	t.Helper()
 	ca, err := certs.NewCA("test", time.Hour)
@@ -47,17 +47,17 @@ func testCerts(t *testing.T) (server, client *certs.Files) {
 	return load("server"), load("client")
 }
 
-// startTLS starts a member that wants certificates of its clients.
+// startTLS starts a member that requires client certificates.
 func startTLS(t *testing.T) (s *testServer, client *certs.Files) {
 	t.Helper()
 	files, client := testCerts(t)
 	return start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
-		c.HostWhitelist = []string{"elsewhere"} // which counts only without TLS, as in etcd
+		c.HostWhitelist = []string{"elsewhere"} // applies only without TLS, as in etcd
 	}), client
 }
 
-// TestTLS: gRPC and HTTP share a port with TLS, too, also for clients of HTTP that could speak HTTP/2.
+// TestTLS: gRPC and HTTP share a port with TLS too, even for HTTP clients that support HTTP/2.
 func TestTLS(t *testing.T) { simulate(t, testTLS) }
 
 func testTLS(t *testing.T) {

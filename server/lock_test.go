@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// locker is a client of the services for locks and elections, with a lease of its own.
+// locker is a client of the Lock and Election services, with its own lease.
 type locker struct {
 	t     *testing.T
 	conn  *grpc.ClientConn
@@ -40,11 +40,11 @@ func (l *locker) campaign(ctx context.Context, name string) (*concurrencypb.Lead
 	return r.Leader, err
 }
 
-// awaitQueue waits until a queue has so many keys.
+// awaitQueue waits until a queue has want keys.
 func awaitQueue(t *testing.T, conn *grpc.ClientConn, name string, want int64) {
 	t.Helper()
 	var got int64
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		r, err := pb.NewKVClient(conn).Range(t.Context(),
 			&pb.RangeRequest{Key: []byte(name + "/"), RangeEnd: []byte(name + "0"), CountOnly: true})
 		if err != nil {
@@ -54,10 +54,10 @@ func awaitQueue(t *testing.T, conn *grpc.ClientConn, name string, want int64) {
 			return
 		}
 	}
-	t.Fatalf("the queue %s has %d keys, and not %d", name, got, want)
+	t.Fatalf("the queue %s has %d keys, want %d", name, got, want)
 }
 
-// TestWaitersThatGoLeaveNoKey: the key of a client that has gone would hold up all that come after it.
+// TestWaitersThatGoLeaveNoKey: the key of a client that has disconnected would block all waiters behind it.
 func TestWaitersThatGoLeaveNoKey(t *testing.T) { simulate(t, testWaitersThatGoLeaveNoKey) }
 
 func testWaitersThatGoLeaveNoKey(t *testing.T) {
@@ -78,7 +78,7 @@ func testWaitersThatGoLeaveNoKey(t *testing.T) {
 		awaitQueue(t, s.conn, name, 3)
 		giveUp()
 		if err := <-ended; status.Code(err) != codes.Canceled {
-			t.Errorf("%s: who has given up is answered %v", name, err)
+			t.Errorf("%s: the canceled waiter got %v", name, err)
 		}
 		awaitQueue(t, s.conn, name, 2)
 		if _, err := pb.NewKVClient(s.conn).DeleteRange(t.Context(),
@@ -86,13 +86,12 @@ func testWaitersThatGoLeaveNoKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-ended; err != nil {
-			t.Errorf("%s: the next one is answered %v", name, err)
+			t.Errorf("%s: the next waiter got %v", name, err)
 		}
 	}
 }
 
-// TestLockOfALeaseThatHasEnded: a client whose lease ends while it waits does not get the lock when its turn would
-// come.
+// TestLockOfALeaseThatHasEnded: a client whose lease expires while it waits does not get the lock.
 func TestLockOfALeaseThatHasEnded(t *testing.T) { simulate(t, testLockOfALeaseThatHasEnded) }
 
 func testLockOfALeaseThatHasEnded(t *testing.T) {
@@ -113,11 +112,11 @@ func testLockOfALeaseThatHasEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-ended; status.Convert(err).Message() != rpc.ErrLockExpired.Error() {
-		t.Errorf("answered %v", err)
+		t.Errorf("got %v", err)
 	}
 }
 
-// TestLocksAreHeldByOne: of many clients that want a lock, one has it at a time, and each gets it in the end.
+// TestLocksAreHeldByOne: among many contending clients, one holds the lock at a time, and each gets it eventually.
 func TestLocksAreHeldByOne(t *testing.T) { simulate(t, testLocksAreHeldByOne) }
 
 func testLocksAreHeldByOne(t *testing.T) {
@@ -134,7 +133,7 @@ func testLocksAreHeldByOne(t *testing.T) {
 					return
 				}
 				if !held.TryLock() {
-					t.Error("two have the lock")
+					t.Error("two clients hold the lock")
 					return
 				}
 				if _, err := pb.NewKVClient(l.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("work")}); err != nil {
@@ -170,6 +169,6 @@ func testWaitersAreToldThatTheServerStops(t *testing.T) {
 	awaitQueue(t, s.conn, "l", 2)
 	s.Close()
 	if err := <-ended; status.Code(err) != codes.Unavailable {
-		t.Errorf("answered %v", err)
+		t.Errorf("got %v", err)
 	}
 }

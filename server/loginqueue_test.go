@@ -18,7 +18,7 @@ func callFrom(ctx context.Context, ip string) context.Context {
 	return peer.NewContext(ctx, &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip), Port: 1}})
 }
 
-// TestOneClientKeepsNobodyOut: a client tries to log in without a pause. Another one has its turn soon.
+// TestOneClientKeepsNobodyOut: a client that retries logins in a tight loop does not starve another one.
 func TestOneClientKeepsNobodyOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := authn.NewPasswords(BcryptCostMin)
@@ -27,7 +27,7 @@ func TestOneClientKeepsNobodyOut(t *testing.T) {
 		}
 		var mu sync.Mutex
 		var served []string
-		refused := 0
+		rejected := 0
 		login := func(ip string) {
 			err := p.Work(callFrom(t.Context(), ip), func() {
 				mu.Lock()
@@ -37,7 +37,7 @@ func TestOneClientKeepsNobodyOut(t *testing.T) {
 			if err == rpctypes.ErrGRPCRequestTooManyRequests {
 				mu.Lock()
 				defer mu.Unlock()
-				refused++
+				rejected++
 			} else if err != nil {
 				t.Error(err)
 			}
@@ -52,11 +52,11 @@ func TestOneClientKeepsNobodyOut(t *testing.T) {
 			<-p.Working
 		}
 		synctest.Wait()
-		if most := authn.LoginsWaitingMax / 4; len(served) != most+1 || refused != 2*authn.LoginsWaitingMax-most {
-			t.Errorf("%d were served, and %d refused", len(served), refused)
+		if limit := authn.LoginsWaitingMax / 4; len(served) != limit+1 || rejected != 2*authn.LoginsWaitingMax-limit {
+			t.Errorf("%d were served, and %d rejected", len(served), rejected)
 		}
 		if before := slices.Index(served, "10.0.0.2"); before < 0 || before > 2*cap(p.Working) {
-			t.Errorf("%d had their turn before the other client", before)
+			t.Errorf("%d logins were served before the other client's", before)
 		}
 	})
 }

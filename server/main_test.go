@@ -40,5 +40,5 @@ func diskStore(c *Config) {
 	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
 }
 
-// keysInMemory makes a member keep its keys in memory, whatever -store says.
+// keysInMemory makes a member keep its keys in memory, regardless of -store.
 func keysInMemory(c *Config) { c.OpenStore = nil }

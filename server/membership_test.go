@@ -17,8 +17,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// joinedElectionTimeout is the election timeout of members that need each other. It is long, so that those on
-// the real clock do not lose their leader because the host is busy.
+// joinedElectionTimeout is the election timeout in clusters of several members. It is long, so that those on the real
+// clock do not lose their leader because the host is busy.
 const joinedElectionTimeout = 500 * time.Millisecond
 
 // startInitialMember starts a member that others can join.
@@ -59,12 +59,12 @@ func (s *testServer) join(t *testing.T, learner bool) *testServer {
 	return joined
 }
 
-// eventually waits for something that happens by itself.
+// eventually polls until done returns true.
 func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !done(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !done(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited %v for %s", patience, what)
+			t.Fatalf("waited %v for %s", testTimeout, what)
 		}
 	}
 }
@@ -79,13 +79,12 @@ func (s *testServer) voters() (n int) {
 	return n
 }
 
-func (s *testServer) leads() bool {
+func (s *testServer) isLeading() bool {
 	st := s.node.Status()
 	return st.Leader == st.ID
 }
 
-// TestMembersComeAndGo: a cluster grows from one member to three and shrinks again. Each call is made at a member
-// that does not lead.
+// TestMembersComeAndGo: a cluster grows from one member to three and shrinks again. Each call is made at a follower.
 func TestMembersComeAndGo(t *testing.T) { simulate(t, testMembersComeAndGo) }
 
 func testMembersComeAndGo(t *testing.T) {
@@ -117,7 +116,7 @@ func testMembersComeAndGo(t *testing.T) {
 	servers := []*testServer{one, two, three}
 	leader := -1
 	eventually(t, "a leader", func() bool {
-		leader = slices.IndexFunc(servers, (*testServer).leads)
+		leader = slices.IndexFunc(servers, (*testServer).isLeading)
 		return leader >= 0
 	})
 	gone := servers[leader]
@@ -127,15 +126,15 @@ func testMembersComeAndGo(t *testing.T) {
 		t.Errorf("the leader is removed: %s", got)
 	}
 	if known := rest[0].Store.Members(); len(known) != 2 {
-		t.Errorf("what the removed member has published is still there: %v", known)
+		t.Errorf("the removed member's attributes were not deleted: %v", known)
 	}
 	select {
 	case <-gone.Done():
 		if err := gone.Err(); !errors.Is(err, balsa.ErrRemoved) {
 			t.Errorf("the removed member stopped: %v", err)
 		}
-	case <-time.After(patience):
-		t.Error("the removed member goes on")
+	case <-time.After(testTimeout):
+		t.Error("the removed member is still running")
 	}
 
 	// A member can remove itself. The last member stays.
@@ -162,7 +161,7 @@ func testLearner(t *testing.T) {
 	learner := one.join(t, true)
 	time.Sleep(2 * member.ViewAgeMax)
 	c := caller{t, learner.conn}
-	const refused = "FailedPrecondition: etcdserver: rpc not supported for learner"
+	const rejected = "FailedPrecondition: etcdserver: rpc not supported for learner"
 	for _, call := range []struct{ method, request string }{
 		{"Range", `key: "a"`}, {"Range", ``}, {"Put", `key: "a"`}, {"Put", ``}, {"DeleteRange",
 			`key: "a"`}, {"Txn", ``}, {"Compact", `revision: 1`},
@@ -170,7 +169,7 @@ func testLearner(t *testing.T) {
 		{"MemberList", ``}, {"MemberAdd", ``}, {"MemberRemove", ``}, {"MemberUpdate", ``}, {"MemberPromote",
 			``}, {"MoveLeader", ``}, {"Alarm", ``},
 	} {
-		if got := c.call(call.method, call.request); got != refused {
+		if got := c.call(call.method, call.request); got != rejected {
 			t.Errorf("%s %s: %s", call.method, call.request, got)
 		}
 	}
@@ -192,7 +191,7 @@ func testLearner(t *testing.T) {
 	}
 }
 
-// TestConcurrentAdds: of calls at the same time, the slower ones decide again, and none undoes another's change.
+// TestConcurrentAdds: concurrent changes that lose the race are recomputed, and none undoes another.
 func TestConcurrentAdds(t *testing.T) { simulate(t, testConcurrentAdds) }
 
 func testConcurrentAdds(t *testing.T) {
@@ -226,17 +225,17 @@ func TestChangeErrors(t *testing.T) { simulate(t, testChangeErrors) }
 func testChangeErrors(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	refused := func(reason balsa.ChangeReason) error { return &balsa.ChangeError{Reason: reason, Detail: "so it is"} }
+	rejected := func(reason balsa.ChangeReason) error { return &balsa.ChangeError{Reason: reason, Detail: "so it is"} }
 	for i, test := range []struct {
 		errs []error
 		want string
 	}{
-		{[]error{refused(balsa.ChangeStale), refused(balsa.ChangeStale)}, "header"},
+		{[]error{rejected(balsa.ChangeStale), rejected(balsa.ChangeStale)}, "header"},
 		{[]error{balsa.ErrSuperseded}, "header"},
-		{[]error{refused(balsa.ChangeUnreachable)}, "Unavailable: etcdserver: unhealthy cluster"},
-		{[]error{refused(balsa.ChangeNotReady)},
+		{[]error{rejected(balsa.ChangeUnreachable)}, "Unavailable: etcdserver: unhealthy cluster"},
+		{[]error{rejected(balsa.ChangeNotReady)},
 			"FailedPrecondition: etcdserver: can only promote a learner member which is in sync with leader"},
-		{[]error{refused(balsa.ChangeInvalid)}, "FailedPrecondition: balsa: so it is"},
+		{[]error{rejected(balsa.ChangeInvalid)}, "FailedPrecondition: balsa: so it is"},
 		{[]error{fmt.Errorf("%w: who knows", balsa.ErrUnknownOutcome)}, "Unavailable: etcdserver: request timed out"},
 		{[]error{fmt.Errorf("it waits: %w", context.DeadlineExceeded)}, "Unavailable: etcdserver: request timed out"},
 		{[]error{balsa.ErrOverloaded}, "ResourceExhausted: etcdserver: too many requests"},
@@ -350,9 +349,9 @@ func testMoveLeader(t *testing.T) {
 	}
 	one.node.lead.Store(nil)
 	if got := c.call("MoveLeader", fmt.Sprintf("targetID: %d", two.config.ID)); got != "" {
-		t.Errorf("the lead is moved: %s", got)
+		t.Errorf("MoveLeader: %s", got)
 	}
-	eventually(t, "the second to lead", two.leads)
+	eventually(t, "the second to be the leader", two.isLeading)
 }
 
 // TestPeerURLsOfFirstMembers: a member that joins knows all URLs of the cluster's first members.
@@ -374,11 +373,11 @@ func testPeerURLsOfFirstMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := one.Member.Roster().Find(one.config.ID); !slices.Equal(m.PeerURLs, []string{"http://moved:1"}) {
-		t.Errorf("moved, it is known at %v", m.PeerURLs)
+		t.Errorf("after the move, the member's peer URLs are %v", m.PeerURLs)
 	}
 }
 
-// TestDeleteRemoved: what a removed member has published is deleted at the latest when another member starts.
+// TestDeleteRemoved: a removed member's attributes are deleted at the latest when another member starts.
 func TestDeleteRemoved(t *testing.T) { simulate(t, testDeleteRemoved) }
 
 func testDeleteRemoved(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 // memory, or math.MaxInt64 if neither is known.
 func AvailableMemory() int64 { return resources.MemoryBytes() }
 
-// memory is MemoryBytes, or its default.
+// memory returns MemoryBytes, or its default.
 func (c Config) memory() int64 {
 	if c.MemoryBytes == 0 {
 		return resources.MemoryBytes()
@@ -17,13 +17,13 @@ func (c Config) memory() int64 {
 	return c.MemoryBytes
 }
 
-// goMemory is the memory limit without OutsideBytes, but at least a quarter of it if the store's cache is too large.
+// goMemory returns the memory limit minus OutsideBytes, but at least a quarter of it, in case the cache is too large.
 func (c Config) goMemory() int64 {
 	all := c.memory()
 	return max(all-max(c.OutsideBytes, 0), all/4)
 }
 
-// pendingBytes bounds the proposals that wait for a quorum. They stay when their callers leave, so no account has them.
+// pendingBytes bounds uncommitted proposals. They outlive canceled calls, so no call's memory account covers them.
 func (c Config) pendingBytes() int {
 	return int(min(max(resources.GoLimit(c.goMemory())/8, 16<<20), 64<<20))
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestLimitMemory: the garbage collector gets what the memory has beside the system's part and the store's cache.
+// TestLimitMemory: the Go runtime's limit is the memory limit minus the non-Go share and the store's cache.
 func TestLimitMemory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	os.Unsetenv("GOMEMLIMIT")

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// with returns a context of a call with that metadata.
-func with(t *testing.T, pairs ...string) context.Context {
+// withMD returns the context of a call with the given metadata.
+func withMD(t *testing.T, pairs ...string) context.Context {
 	return metadata.AppendToOutgoingContext(t.Context(), pairs...)
 }
 
@@ -40,7 +40,7 @@ func testForce(t *testing.T) {
 			"too few of the voters would have started; not started yet: ") {
 		t.Errorf("%v, because %v", err, trailer)
 	}
-	if _, err := cluster.MemberAdd(with(t, MetadataForce, "true"), add); err != nil || len(seen) != 1 || !seen[0] {
+	if _, err := cluster.MemberAdd(withMD(t, MetadataForce, "true"), add); err != nil || len(seen) != 1 || !seen[0] {
 		t.Errorf("%v; forced: %v", err, seen)
 	}
 }
@@ -80,11 +80,11 @@ func testReplace(t *testing.T) {
 	cluster := pb.NewClusterClient(two.conn)
 	request := &pb.MemberAddRequest{PeerURLs: []string{url}}
 	for _, wrong := range []string{"7", "x", ""} {
-		if _, err := cluster.MemberAdd(with(t, MetadataReplaces, wrong), request); err == nil {
+		if _, err := cluster.MemberAdd(withMD(t, MetadataReplaces, wrong), request); err == nil {
 			t.Errorf("%q is replaced", wrong)
 		}
 	}
-	r, err := cluster.MemberAdd(with(t, MetadataReplaces, etcdapi.HexID(three.config.ID)), request)
+	r, err := cluster.MemberAdd(withMD(t, MetadataReplaces, etcdapi.HexID(three.config.ID)), request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func testReplace(t *testing.T) {
 	c.Name, c.ID, c.Members, c.ClusterID, c.Join = "new", r.Member.ID, nil, 0, r.Header.ClusterId
 	c.ElectionTimeout, c.HeartbeatInterval = one.config.ElectionTimeout, one.config.HeartbeatInterval
 	<-open(t, c).Ready()
-	eventually(t, "three voters again, and nobody who is catching up, says the follower", func() bool {
+	eventually(t, "the follower to report three voters, and none catching up", func() bool {
 		header = nil
 		if _, err := pb.NewMaintenanceClient(two.conn).Status(t.Context(), &pb.StatusRequest{},
 			grpc.Header(&header)); err != nil {

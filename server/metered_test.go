@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// setCapacity gives the budget a capacity that does not move with the heap of the test process.
+// setCapacity gives the budget a fixed capacity, independent of the test process's heap.
 func (s *testServer) setCapacity(bytes int64) {
 	s.Budget.CapacityMax.Store(bytes)
 	for s.Budget.Room() != bytes { // a measurement may be in progress
@@ -30,11 +30,11 @@ func (s *testServer) setCapacity(bytes int64) {
 	}
 }
 
-func (s *testServer) awaitHeld(t *testing.T, least int64) {
+func (s *testServer) awaitHeld(t *testing.T, want int64) {
 	t.Helper()
-	for started := time.Now(); s.Budget.Held() < least; time.Sleep(time.Millisecond) {
-		if time.Since(started) > patience {
-			t.Fatalf("%d bytes are held, and not %d", s.Budget.Held(), least)
+	for started := time.Now(); s.Budget.Held() < want; time.Sleep(time.Millisecond) {
+		if time.Since(started) > testTimeout {
+			t.Fatalf("%d bytes are held, want at least %d", s.Budget.Held(), want)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func testRequestsAreChargedByShape(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestLargeHeaders: headers are charged, have a bound, and do not become labels of metrics.
+// TestLargeHeaders: headers are charged and bounded, and do not become metric labels.
 func TestLargeHeaders(t *testing.T) { simulate(t, testLargeHeaders) }
 
 func testLargeHeaders(t *testing.T) {
@@ -125,8 +125,8 @@ func testLargeHeaders(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestWebsocketRequestIsBounded: one request has a bound also if it comes in many messages, and a stream may carry more
-// than that in many requests.
+// TestWebsocketRequestIsBounded: the size limit applies to a request that spans many messages, but not to a stream of
+// many requests.
 func TestWebsocketRequestIsBounded(t *testing.T) { simulate(t, testWebsocketRequestIsBounded) }
 
 func testWebsocketRequestIsBounded(t *testing.T) {
@@ -137,7 +137,7 @@ func testWebsocketRequestIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		conn.SetReadDeadline(time.Now().Add(patience))
+		conn.SetReadDeadline(time.Now().Add(testTimeout))
 		return conn
 	}
 	part := bytes.Repeat([]byte("1234567,"), s.gateway.BodyBytesMax/8/4)
@@ -203,7 +203,7 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 					if err == nil {
 						break
 					}
-					if expectMemoryLimit(t, "a put", err); time.Since(started) > patience {
+					if expectMemoryLimit(t, "a put", err); time.Since(started) > testTimeout {
 						t.Fatalf("%d bytes stay held", s.Budget.Held())
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -267,7 +267,7 @@ func testDroppedResponseOverHTTP(t *testing.T) {
 	}
 	want := map[int64]int{1: http.StatusTooManyRequests, 2: http.StatusServiceUnavailable}[got.Kvs[0].Version]
 	if code != want || !strings.Contains(text, "--memory") {
-		t.Errorf("the key has version %d, and the client was told: %d %.200s", got.Kvs[0].Version, code, text)
+		t.Errorf("the key has version %d, and the client got: %d %.200s", got.Kvs[0].Version, code, text)
 	}
 	s.expectNothingHeld(t)
 }

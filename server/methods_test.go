@@ -45,15 +45,15 @@ var validRequests = map[string]proto.Message{
 	"Resign":    &concurrencypb.ResignRequest{Leader: &concurrencypb.LeaderKey{Key: []byte("a"), Lease: 1}},
 }
 
-// cutOff leaves the server without a leader and a majority.
-func (s *testServer) cutOff() {
+// partition leaves the server without a leader and a quorum.
+func (s *testServer) partition() {
 	s.Timeout = 100 * time.Millisecond
 	s.node.loseLeader()
 	s.node.failRead(balsa.ErrNoLeader)
 	s.node.failPropose(fmt.Errorf("%w: %w", balsa.ErrNotCommitted, balsa.ErrNoLeader))
 }
 
-// TestMethods: in each state a member rejects the calls that the table says, and no others.
+// TestMethods: in each state a member rejects exactly the calls that rpcinfo.Methods specifies.
 func TestMethods(t *testing.T) {
 	t.Parallel()
 	raise := func(alarm string) func(*testServer) {
@@ -64,7 +64,7 @@ func TestMethods(t *testing.T) {
 			}
 		}
 	}
-	// Space and Snapshot are needsByRequest, and need no more than what the member has itself.
+	// Space and Snapshot are needsByRequest, and need only local state.
 	isLocal := func(m *rpcinfo.Method) bool {
 		return m == rpcinfo.Methods["/balsa.usage.Usage/Space"] ||
 			m == rpcinfo.Methods[pb.Maintenance_Snapshot_FullMethodName]
@@ -72,8 +72,8 @@ func TestMethods(t *testing.T) {
 	for state, test := range map[string]struct {
 		enter       func(*testServer)
 		wantsLeader bool
-		refusal     string
-		refused     func(*rpcinfo.Method) bool
+		rejection   string
+		rejects     func(*rpcinfo.Method) bool
 	}{
 		"a learner": {
 			enter: func(s *testServer) {
@@ -83,34 +83,34 @@ func TestMethods(t *testing.T) {
 				}
 				s.node.status.Store(&f)
 			},
-			refusal: "rpc not supported for learner",
-			refused: func(m *rpcinfo.Method) bool { return m.ServedBy != rpcinfo.AnyMember },
+			rejection: "rpc not supported for learner",
+			rejects:   func(m *rpcinfo.Method) bool { return m.ServedBy != rpcinfo.AnyMember },
 		},
 		"without the leader that the client wants": {
 			enter: func(s *testServer) { s.node.loseLeader() }, wantsLeader: true,
-			refusal: "no leader",
-			refused: func(m *rpcinfo.Method) bool { return m.Needs != rpcinfo.NeedsNothing },
+			rejection: "no leader",
+			rejects:   func(m *rpcinfo.Method) bool { return m.Needs != rpcinfo.NeedsNothing },
 		},
 		"cut off": {
-			enter: (*testServer).cutOff, refusal: "(no|not) leader",
-			refused: func(m *rpcinfo.Method) bool { return m.Needs >= rpcinfo.NeedsQuorum && !isLocal(m) },
+			enter: (*testServer).partition, rejection: "(no|not) leader",
+			rejects: func(m *rpcinfo.Method) bool { return m.Needs >= rpcinfo.NeedsQuorum && !isLocal(m) },
 		},
 		"just started, and cut off": {
 			enter: func(s *testServer) {
 				why := errors.New("just started")
 				s.node.behind.Store(&why)
-				s.cutOff()
+				s.partition()
 			},
-			refusal: "(no|not) leader",
-			refused: func(m *rpcinfo.Method) bool { return m.Needs >= rpcinfo.NeedsCatchUp || m.Label == "watch" },
+			rejection: "(no|not) leader",
+			rejects:   func(m *rpcinfo.Method) bool { return m.Needs >= rpcinfo.NeedsCatchUp || m.Label == "watch" },
 		},
 		"NOSPACE": {
-			enter: raise("NOSPACE"), refusal: "database space exceeded",
-			refused: func(m *rpcinfo.Method) bool { return m.Effect == rpcinfo.Grows },
+			enter: raise("NOSPACE"), rejection: "database space exceeded",
+			rejects: func(m *rpcinfo.Method) bool { return m.Effect == rpcinfo.Grows },
 		},
 		"CORRUPT": {
-			enter: raise("CORRUPT"), refusal: "corrupt cluster",
-			refused: func(m *rpcinfo.Method) bool { return m.Effect == rpcinfo.Grows || m.Effect == rpcinfo.Frees },
+			enter: raise("CORRUPT"), rejection: "corrupt cluster",
+			rejects: func(m *rpcinfo.Method) bool { return m.Effect == rpcinfo.Grows || m.Effect == rpcinfo.Frees },
 		},
 	} {
 		t.Run(state, func(t *testing.T) {
@@ -118,11 +118,11 @@ func TestMethods(t *testing.T) {
 				s := start(t, nil)
 				test.enter(s)
 				time.Sleep(2 * member.ViewAgeMax)
-				refusal := regexp.MustCompile(test.refusal)
+				rejection := regexp.MustCompile(test.rejection)
 				for name, m := range rpcinfo.Methods {
-					want := test.refused(m)
-					if got := s.firstError(t, name, test.wantsLeader, want); refusal.MatchString(got) != want {
-						t.Errorf("%s: refused %v, want %v: %q", name, !want, want, got)
+					want := test.rejects(m)
+					if got := s.firstError(t, name, test.wantsLeader, want); rejection.MatchString(got) != want {
+						t.Errorf("%s: rejected %v, want %v: %q", name, !want, want, got)
 					}
 				}
 			})
@@ -130,11 +130,11 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// firstError calls a method and returns the error that comes instead of its first response, if one does.
+// firstError calls a method, and returns the error that it gets instead of a first response, if any.
 func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isRejected bool) string {
-	wait := patience
+	wait := testTimeout
 	if last := path.Base(name); !isRejected && (last == "Watch" || last == "Observe") {
-		wait = 100 * time.Millisecond // they may have nothing to say
+		wait = 100 * time.Millisecond // the stream may send nothing
 	}
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "hasleader", fmt.Sprint(wantsLeader))
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -147,14 +147,14 @@ func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isReject
 	if request == nil {
 		request = &emptypb.Empty{}
 	}
-	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) { // of which RecvMsg has the reason
+	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) { // on EOF, RecvMsg returns the status
 		t.Fatal(err)
 	}
 	stream.CloseSend()
 	return status.Convert(stream.RecvMsg(&emptypb.Empty{})).Message()
 }
 
-// TestMethodsAreThere: a server has each method in the table. The other way round, no server would start.
+// TestMethodsAreThere: the server implements every method in the table. The converse is checked at startup.
 func TestMethodsAreThere(t *testing.T) { simulate(t, testMethodsAreThere) }
 
 func testMethodsAreThere(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// values are what /metrics says, by name and labels.
+// values are the samples of /metrics, by name and labels.
 type values map[string]float64
 
 func (s *testServer) values(t *testing.T) values {
@@ -41,12 +41,12 @@ func (s *testServer) values(t *testing.T) values {
 	return all
 }
 
-// checkRises compares how much the metrics have risen with how much they should have.
-func checkRises(t *testing.T, before, after, want map[string]float64) {
+// checkIncreases compares the increase of each metric with want.
+func checkIncreases(t *testing.T, before, after, want map[string]float64) {
 	t.Helper()
 	for name, want := range want {
 		if got := after[name] - before[name]; got != want {
-			t.Errorf("%s has risen by %v, not by %v", name, got, want)
+			t.Errorf("%s increased by %v, want %v", name, got, want)
 		}
 	}
 }
@@ -54,12 +54,12 @@ func checkRises(t *testing.T, before, after, want map[string]float64) {
 // putsCounted is how many keys TestMetricsAreTrue puts.
 const putsCounted = 20
 
-// TestMetricsAreTrue makes a known number of calls, and looks for each of them.
+// TestMetricsAreTrue makes a known number of calls, and checks that each is counted.
 func TestMetricsAreTrue(t *testing.T) { simulate(t, testMetricsAreTrue) }
 
 func testMetricsAreTrue(t *testing.T) {
 	s := start(t, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	watching, err := pb.NewWatchClient(s.conn).Watch(ctx)
 	if err == nil {
@@ -96,7 +96,7 @@ func testMetricsAreTrue(t *testing.T) {
 	}
 }
 
-// valuesOnceApplied waits until the node has heard that all is applied. A caller gets its response before that.
+// valuesOnceApplied waits until the node's status shows everything as applied. A caller gets its response before that.
 func (s *testServer) valuesOnceApplied(t *testing.T) (now values) {
 	t.Helper()
 	eventually(t, "all to be applied", func() bool {
@@ -106,7 +106,7 @@ func (s *testServer) valuesOnceApplied(t *testing.T) (now values) {
 	return now
 }
 
-// countPuts puts keys, and looks for everything that counts them.
+// countPuts puts keys, and checks every metric that counts them.
 func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 	const puts = putsCounted
 	kv := pb.NewKVClient(s.conn)
@@ -122,7 +122,7 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 	}
 	after := s.valuesOnceApplied(t)
 	const put = `{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}`
-	checkRises(t, before, after, map[string]float64{
+	checkIncreases(t, before, after, map[string]float64{
 		"etcd_mvcc_put_total":                             puts,
 		"etcd_debugging_mvcc_total_put_size_in_bytes":     puts * 103,
 		"etcd_debugging_mvcc_keys_total":                  puts,
@@ -149,16 +149,16 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 		"etcd_disk_wal_write_bytes_total":                 4096 * puts,
 	} {
 		if got := after[name] - before[name]; got < least || got > least*1.2 {
-			t.Errorf("%s has risen by %v, not by %v", name, got, least)
+			t.Errorf("%s increased by %v, want %v", name, got, least)
 		}
 	}
 	const sentBytes = "etcd_network_client_grpc_sent_bytes_total"
 	if got := after[sentBytes] - before[sentBytes]; got < float64(sent) {
-		t.Errorf("%v bytes sent, and the answers had %d", got, sent)
+		t.Errorf("%v bytes sent, but the responses had %d", got, sent)
 	}
 }
 
-// countOthers makes a call of each of some other kinds, and looks for them.
+// countOthers makes one call of each of several other kinds, and checks their metrics.
 func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 	kv, leases := pb.NewKVClient(s.conn), pb.NewLeaseClient(s.conn)
 	before := s.values(t)
@@ -180,9 +180,9 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 		t.Fatal(err)
 	}
 	if _, err = kv.Put(ctx, &pb.PutRequest{Key: []byte("x"), Lease: 12345}); err == nil {
-		t.Fatal("put under a lease that there is none of")
+		t.Fatal("a put with a nonexistent lease succeeded")
 	}
-	checkRises(t, before, s.values(t), map[string]float64{
+	checkIncreases(t, before, s.values(t), map[string]float64{
 		"etcd_mvcc_delete_total": 2, "etcd_mvcc_range_total": 2, "etcd_mvcc_txn_total": 1,
 		"etcd_debugging_mvcc_keys_total":     -1,
 		"etcd_debugging_lease_granted_total": 1, "etcd_debugging_lease_revoked_total": 1,
@@ -192,14 +192,14 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 	})
 }
 
-// TestClientVersionsAreBounded: the versions that clients claim to have do not fill the memory.
+// TestClientVersionsAreBounded: the versions that clients report cannot exhaust the memory.
 func TestClientVersionsAreBounded(t *testing.T) { simulate(t, testClientVersionsAreBounded) }
 
 func testClientVersionsAreBounded(t *testing.T) {
 	s := start(t, nil)
 	for i := range 2 * metrics.ClientVersionsMax {
 		ctx, cancel := context.WithTimeout(
-			metadata.AppendToOutgoingContext(t.Context(), "client-api-version", fmt.Sprint(i)), patience)
+			metadata.AppendToOutgoingContext(t.Context(), "client-api-version", fmt.Sprint(i)), testTimeout)
 		if _, err := pb.NewMaintenanceClient(s.conn).Status(ctx, &pb.StatusRequest{}); err != nil {
 			t.Fatal(err)
 		}
@@ -212,12 +212,12 @@ func testClientVersionsAreBounded(t *testing.T) {
 		}
 	}
 	if versions != metrics.ClientVersionsMax+1 || calls != 2*metrics.ClientVersionsMax {
-		t.Errorf("%v calls of %d versions, not %d of %d", calls, versions, 2*metrics.ClientVersionsMax,
+		t.Errorf("%v calls of %d versions, want %d of %d", calls, versions, 2*metrics.ClientVersionsMax,
 			metrics.ClientVersionsMax+1)
 	}
 }
 
-// BenchmarkCounted is what a call costs to count.
+// BenchmarkCounted measures the cost of counting a call.
 func BenchmarkCounted(b *testing.B) {
 	s := start(b, nil)
 	ctx := context.Background()

@@ -38,12 +38,12 @@ func testHostileConnections(t *testing.T) {
 	if code, _ := httpGet(t, s, "/health"); code != 200 {
 		t.Errorf("HTTP: %d", code)
 	}
-	// A stop waits for silent clients only as long as for calls in flight.
-	begin := time.Now()
+	// A shutdown waits for silent clients only as long as for calls in flight.
+	started := time.Now()
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begin); took != closeGrace {
+	if took := time.Since(started); took != closeGrace {
 		t.Errorf("Close took %v", took)
 	}
 	for _, c := range held {
@@ -89,7 +89,7 @@ func testHealthService(t *testing.T) {
 	}
 	check(grpc_health_v1.HealthCheckResponse_SERVING)
 	s.node.Close()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		r, err := client.Check(context.Background(), &grpc_health_v1.HealthCheckRequest{})
 		if err == nil && r.Status == grpc_health_v1.HealthCheckResponse_NOT_SERVING {
 			break
@@ -98,7 +98,7 @@ func testHealthService(t *testing.T) {
 	check(grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 }
 
-// TestConnectionsLeaveNothing: a closed connection takes nothing of the budget.
+// TestConnectionsLeaveNothing: a closed connection releases its whole share of the budget.
 func TestConnectionsLeaveNothing(t *testing.T) { simulate(t, testConnectionsLeaveNothing) }
 
 func testConnectionsLeaveNothing(t *testing.T) {
@@ -111,15 +111,15 @@ func testConnectionsLeaveNothing(t *testing.T) {
 		}
 		c.Close()
 	}
-	eventually(t, "the connections to be forgotten", func() bool {
+	eventually(t, "the connections to be released", func() bool {
 		open, _ := s.Conns.Stats()
 		bytes, _, addresses := s.Conns.Usage()
 		return open == 0 && bytes == 0 && addresses == 0
 	})
 }
 
-// TestRefusedWithUnreadBytes: a client that is rejected while it still sends reads the whole response, and its end. If
-// the member closed the connection at once, TCP would reset it.
+// TestRefusedWithUnreadBytes: a client that is rejected while it is still sending reads the whole response, and then
+// EOF. If the member closed the connection at once, TCP would reset it.
 func TestRefusedWithUnreadBytes(t *testing.T) {
 	t.Parallel()
 	files, _ := testCerts(t)
@@ -141,9 +141,9 @@ func TestRefusedWithUnreadBytes(t *testing.T) {
 		const body = 1 << 20
 		fmt.Fprintf(c, "POST /version HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", body)
 		c.Write(make([]byte, body/2))
-		answer, err := io.ReadAll(c)
-		if err != nil || !strings.Contains(string(answer), test.want) {
-			t.Errorf("%s: %q %v", test.what, answer, err)
+		response, err := io.ReadAll(c)
+		if err != nil || !strings.Contains(string(response), test.want) {
+			t.Errorf("%s: %q %v", test.what, response, err)
 		}
 	}
 }

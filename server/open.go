@@ -23,7 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// openAudit opens the audit log, if there is to be one.
+// openAudit opens the audit log, if one is configured.
 func (c *Config) openAudit() error {
 	if c.AuditLog == "" {
 		return nil
@@ -70,7 +70,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		config.repair.disk, _ = d.disk.(repairableDisk)
 	}
 	st.Observe(config.metrics.ObserveApply)
-	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(sm) }
+	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshotBytes(sm) }
 	if config.OpenStore != nil {
 		config.disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		config.disk.FullSnapshotBytes = st.Size
@@ -89,8 +89,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
 		Network: config.env.Network, TLS: config.PeerTLS,
 		HeartbeatInterval: config.HeartbeatInterval, ElectionTimeout: config.ElectionTimeout,
-		// An encoded command is shorter than the request it was made from, except for a few bytes for each
-		// operation.
+		// An encoded command is shorter than its request, except for a few bytes per operation.
 		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
 		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
@@ -122,7 +121,7 @@ func (c Config) newDisk() *resources.Disk {
 	return resources.NewDisk(c.Dir)
 }
 
-// openStore returns the store, and as what the node is to have it.
+// openStore returns the store, and the state machine that wraps it for the node.
 func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	if config.OpenStore == nil {
 		st := kv.New()
@@ -148,7 +147,7 @@ type memoryStore struct {
 	raftnode.LevelReporter
 }
 
-// diagnosedStore is a store that can name the file that has left it behind the log.
+// diagnosedStore is an on-disk store that can report which file caused it to fall behind the log.
 type diagnosedStore struct {
 	kv.DurableStore
 	raftnode.LevelReporter
@@ -172,23 +171,23 @@ func (s diagnosedStore) Checkpoints() checkpoint.Store {
 	return nil
 }
 
-// storeFiles is the files of a store.
+// storeFiles is the checkpoint.Store of an on-disk store.
 type storeFiles struct {
 	checkpoint.Store
-	of kv.DurableStore
+	durable kv.DurableStore
 }
 
 // Checkpoint implements checkpoint.Store. Without Applied, the files would lack the commands that the store has not
 // passed to its disk yet. A Sync would do that too, but its flush is throttled, and Apply waits meanwhile.
 func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
-	if _, _, err := f.of.Applied(); err != nil {
+	if _, _, err := f.durable.Applied(); err != nil {
 		return nil, err
 	}
 	return f.Store.Checkpoint()
 }
 
-// nextSnapshot is about how many bytes the next snapshot takes.
-func nextSnapshot(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
+// nextSnapshotBytes estimates the size of the next snapshot.
+func nextSnapshotBytes(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
 	if m, ok := sm.(balsa.SoleKeeper); ok {
 		if _, alone := m.KeepsAlone(); alone {
 			return 0
@@ -197,7 +196,7 @@ func nextSnapshot(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
 	return sm.(interface{ Size() int64 }).Size()
 }
 
-// storedNode is a node that closes its store after itself.
+// storedNode is a node whose Close also closes its store.
 type storedNode struct {
 	*balsa.Node[kv.Command, kv.Response]
 	sm     balsa.StateMachine[kv.Command, kv.Response]
@@ -213,7 +212,7 @@ func closeStore(sm balsa.StateMachine[kv.Command, kv.Response]) error {
 	return nil
 }
 
-// closedOnce is a node that a member can close when it leaves, and the server again.
+// closedOnce is a node with an idempotent Close. A member that stops itself closes it, and so does the server.
 type closedOnce struct {
 	raftnode.Node
 	close func() error
@@ -221,8 +220,8 @@ type closedOnce struct {
 
 func (n closedOnce) Close() error { return n.close() }
 
-// once is sync.OnceValue, except that later callers wait on a channel. In a testing/synctest bubble the clock stands
-// still while a goroutine waits for a mutex, so f would never end if it waits for a timer.
+// once is sync.OnceValue, except that later callers wait on a channel. In a testing/synctest bubble the clock does not
+// advance while a goroutine waits for a mutex, so f would never return if it waits for a timer.
 func once(f func() error) func() error {
 	var started atomic.Bool
 	var err error

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// TestLoginsAreBounded: of many logins at once, some wait, and one more is rejected early.
+// TestLoginsAreBounded: concurrent logins are queued up to a limit, and the next one is rejected early.
 func TestLoginsAreBounded(t *testing.T) { simulate(t, testLoginsAreBounded) }
 
 func testLoginsAreBounded(t *testing.T) {
@@ -47,7 +47,7 @@ func testLoginsAreBounded(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.Check(canceled, "ann", hash, "right"); err != nil {
-		t.Errorf("a password that was right a moment ago is checked again: %v", err)
+		t.Errorf("a cached password was checked again: %v", err)
 	}
 	for _, other := range []struct {
 		user, password string

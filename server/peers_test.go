@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// TestServersCallEachOther: the members' servers call each other over a connection that all callers share. It
-// finds a member again that was restarted.
+// TestServersCallEachOther: members call each other over a connection that all callers share. It reconnects to a member
+// that was restarted.
 func TestServersCallEachOther(t *testing.T) { simulate(t, testServersCallEachOther) }
 
 func testServersCallEachOther(t *testing.T) {
@@ -25,7 +25,7 @@ func testServersCallEachOther(t *testing.T) {
 	to := balsa.NodeID(two.config.ID)
 	call := func(options ...grpc.CallOption) error {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		c, err := one.Peers.Conn(to)
 		if err != nil {
@@ -52,7 +52,7 @@ func testServersCallEachOther(t *testing.T) {
 	eventually(t, "the cause of a failure", func() bool {
 		err := call()
 		if err == nil {
-			t.Fatal("a server that is closed answers")
+			t.Fatal("a closed server responded")
 		}
 		return strings.Contains(err.Error(), "connection refused") && !strings.Contains(err.Error(), "rpc error")
 	})

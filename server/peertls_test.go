@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestServersSpeakTLS: a server joins by TLS, and the servers call each other. While they may also speak without TLS,
-// clients that ask for the status see it.
+// TestServersSpeakTLS: a server joins over TLS, and the servers call each other. While they also accept plaintext,
+// Status reports that.
 func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
 
 func testServersSpeakTLS(t *testing.T) {
@@ -22,7 +22,7 @@ func testServersSpeakTLS(t *testing.T) {
 		joining.PeerTLS = secure
 		two := open(t, joining)
 		<-two.Ready()
-		eventually(t, "both to know what all understand", func() bool {
+		eventually(t, "two connected voters", func() bool {
 			_, err := one.Peers.Conn(balsa.NodeID(two.config.ID))
 			return err == nil && one.voters() == 2
 		})
@@ -41,11 +41,11 @@ func testServersSpeakTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		if unsafe := strings.Contains(strings.Join(status.Errors, "\n"), "unsafe"); unsafe != orClear {
-			t.Errorf("or clear: %v, errors in the status: %q", orClear, status.Errors)
+			t.Errorf("OrClear: %v, errors in the status: %q", orClear, status.Errors)
 		}
 		plain := balsa.Config{Network: one.config.env.Network}
 		if _, err := plain.FindPlace(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
-			t.Errorf("or clear: %v, a question without TLS: %v", orClear, err)
+			t.Errorf("OrClear: %v, a plaintext lookup: %v", orClear, err)
 		}
 		if !orClear {
 			eventually(t, "it to be counted", func() bool { return one.node.Status().Refused == 1 })

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// checkAuditLog fails if the audit log cannot be written, and leaves it as it is. Opening it would truncate its last
-// line and delete old files, even if the start then fails, or another process is still writing it.
+// checkAuditLog fails if the audit log is not writable, without modifying it. Opening it would truncate its last line
+// and delete old files, even if startup then fails, or another process is still writing it.
 func (c Config) checkAuditLog() error {
 	if c.AuditLog == "" || c.AuditLog == "-" {
 		return nil
@@ -21,12 +21,12 @@ func (c Config) checkAuditLog() error {
 	return nil
 }
 
-// checkWritable fails if a file can be neither opened for writing nor created, with the directories above it.
+// checkWritable fails if a file can be neither opened for writing nor created, along with its parent directories.
 func checkWritable(name string) error {
 	info, err := os.Stat(name)
 	if err == nil {
 		if !info.Mode().IsRegular() && !info.IsDir() {
-			return nil // the reader of a pipe would see its end
+			return nil // opening and closing a pipe would send EOF to its reader
 		}
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
 		if err != nil {

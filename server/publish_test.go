@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestFollowerRemovesItself: a follower that removes itself responds as soon as it is removed. It does not wait for
-// what it can no longer do. The leader deletes what it has published.
+// TestFollowerRemovesItself: a follower that removes itself responds as soon as it is removed. It does not try to
+// delete its attributes, which it no longer can. The leader deletes them.
 func TestFollowerRemovesItself(t *testing.T) { simulate(t, testFollowerRemovesItself) }
 
 func testFollowerRemovesItself(t *testing.T) {
@@ -23,7 +23,7 @@ func testFollowerRemovesItself(t *testing.T) {
 	var follower, leader *testServer
 	eventually(t, "a leader", func() bool {
 		for _, s := range servers {
-			if s.leads() {
+			if s.isLeading() {
 				leader = s
 			} else {
 				follower = s
@@ -45,5 +45,5 @@ func testFollowerRemovesItself(t *testing.T) {
 	if len(proposed) > 0 {
 		t.Errorf("the removed member proposes %+v", <-proposed)
 	}
-	eventually(t, "the leader to forget what it has published", func() bool { return len(leader.Store.Members()) == 2 })
+	eventually(t, "the leader to delete its attributes", func() bool { return len(leader.Store.Members()) == 2 })
 }

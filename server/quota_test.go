@@ -12,9 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// TestFullCluster: the members have different quotas. The cluster fills up, also through the member with the
-// larger quota. Reads and deletes go on, and a restart changes nothing. After a compaction, the space and the
-// writes come back by themselves.
+// TestFullCluster: the members have different quotas. The cluster fills up, even through the member with the larger
+// quota. Reads and deletes continue, and a restart changes nothing. After a compaction, the space is freed and writes
+// resume automatically.
 func TestFullCluster(t *testing.T) { simulate(t, testFullCluster) }
 
 func testFullCluster(t *testing.T) {
@@ -29,7 +29,7 @@ func testFullCluster(t *testing.T) {
 		<-s.Ready()
 	}
 	put := func(s *testServer, key string) error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		_, err := pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: make([]byte, 50_000)})
 		return err
@@ -61,7 +61,7 @@ func testFullCluster(t *testing.T) {
 	all[1] = open(t, configs[1])
 	<-all[1].Ready()
 	if !full(all[1]) {
-		t.Error("after a restart the member takes a write")
+		t.Error("after a restart the member accepts a write")
 	}
 	c := caller{t, all[1].conn}
 	if got := c.call("Range", `key:"k" keys_only:true`); !strings.Contains(got, "count:1") {
@@ -75,7 +75,7 @@ func testFullCluster(t *testing.T) {
 	for i, s := range all { // nobody writes
 		eventually(t, fmt.Sprintf("the space of member %d", i), func() bool { return s.Store.Size() < 10_000 })
 	}
-	eventually(t, "a write to be taken", func() bool { return put(all[0], "new") == nil })
+	eventually(t, "a write to be accepted", func() bool { return put(all[0], "new") == nil })
 	if alarms := all[0].Store.Alarms(); len(alarms) > 0 {
 		t.Errorf("there are still alarms: %v", alarms)
 	}

@@ -26,7 +26,7 @@ func fill(t testing.TB, s *testServer, n, valueBytes int) {
 	}
 }
 
-// BenchmarkLargeRange is what a response with 100,000 keys costs until gRPC has it: time, and heap for each byte.
+// BenchmarkLargeRange measures the time, and the heap per byte, to pass a response with 100,000 keys to gRPC.
 func BenchmarkLargeRange(b *testing.B) {
 	for _, valueBytes := range []int{16, 256} {
 		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {
@@ -36,7 +36,7 @@ func BenchmarkLargeRange(b *testing.B) {
 			request := &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0"), Serializable: true}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			answered, calls := 0, 0
+			responseBytes, calls := 0, 0
 			for b.Loop() {
 				c := &member.CallContext{Context: b.Context()}
 				if _, err := service.Range(c, request); err != nil {
@@ -46,13 +46,13 @@ func BenchmarkLargeRange(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				answered += encoded.Len()
+				responseBytes += encoded.Len()
 				calls++
 				encoded.Free()
 			}
 			runtime.ReadMemStats(&after)
-			b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/float64(answered), "heap-B/B")
-			b.ReportMetric(float64(answered)/float64(calls), "B/answer")
+			b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/float64(responseBytes), "heap-B/B")
+			b.ReportMetric(float64(responseBytes)/float64(calls), "B/answer")
 		})
 	}
 }

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// everything is a request for everything that the server has.
+// everything returns a request for all keys.
 func everything() *pb.RangeRequest {
 	return &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: true}
 }
@@ -101,13 +101,13 @@ func compareLargeRanges(t *testing.T, requests int) {
 		}
 	}
 	if large < requests*2/15 {
-		t.Errorf("only %d answers had several parts", large)
+		t.Errorf("only %d responses had several parts", large)
 	}
 	s.expectNothingHeld(t)
 }
 
-// TestAnswersAreRefusedEarly: without memory for a large response, each way to ask for it is rejected, and small
-// requests go on.
+// TestAnswersAreRefusedEarly: without memory for a large response, every API that requests it is rejected, and small
+// requests continue.
 func TestAnswersAreRefusedEarly(t *testing.T) { simulate(t, testAnswersAreRefusedEarly) }
 
 func testAnswersAreRefusedEarly(t *testing.T) {
@@ -185,14 +185,14 @@ func testAnswersAreRefusedEarly(t *testing.T) {
 	s.Budget.Give(taken)
 	for name, call := range large {
 		if err := call(); err != nil {
-			t.Errorf("%s, with room: %v", name, err)
+			t.Errorf("%s, with enough memory: %v", name, err)
 		}
 	}
 	s.expectNothingHeld(t)
 }
 
 // TestManyDeletesAreRefusedEarly: a command that deletes more keys than there is memory for never gets into the log,
-// where it would end every member.
+// where it would crash every member.
 func TestManyDeletesAreRefusedEarly(t *testing.T) { simulate(t, testManyDeletesAreRefusedEarly) }
 
 func testManyDeletesAreRefusedEarly(t *testing.T) {
@@ -216,13 +216,13 @@ func testManyDeletesAreRefusedEarly(t *testing.T) {
 	s.Budget.Give(1 << 50)
 	if got, err := client.Txn(ctx, inTxn); err != nil ||
 		got.Responses[0].GetResponseDeleteRange().Deleted != member.ManyKeys+1 {
-		t.Errorf("with room: %v, %v", got, err)
+		t.Errorf("with enough memory: %v, %v", got, err)
 	}
 	s.expectNothingHeld(t)
 }
 
-// TestLargeRequests: what a large request takes is given back when its call has ended, also on a stream, and when it
-// cannot be decoded.
+// TestLargeRequests: a large request's memory is released when its call ends, even on a stream, or if it cannot be
+// decoded.
 func TestLargeRequests(t *testing.T) { simulate(t, testLargeRequests) }
 
 func testLargeRequests(t *testing.T) {
@@ -254,12 +254,12 @@ func testLargeRequests(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// expectNothingHeld waits until gRPC has given back what it has sent.
+// expectNothingHeld waits until gRPC has released the responses that it has sent.
 func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
 	for started := time.Now(); s.Budget.Held()|s.Budget.Allocated()|s.Budget.Meter.Streams.Held() != 0; {
 		time.Sleep(time.Millisecond)
-		if time.Since(started) > patience {
+		if time.Since(started) > testTimeout {
 			t.Fatalf("%d bytes are held", s.Budget.Held())
 		}
 	}
@@ -284,21 +284,21 @@ func testAnswersThatNobodyTakes(t *testing.T) {
 	}
 	stream.CloseSend()
 	for started := time.Now(); s.Budget.Held() < 2<<20; time.Sleep(time.Millisecond) {
-		if time.Since(started) > patience {
-			t.Fatalf("%d bytes are held for an answer of 3 MB", s.Budget.Held())
+		if time.Since(started) > testTimeout {
+			t.Fatalf("%d bytes are held for a response of 3 MB", s.Budget.Held())
 		}
 	}
 	conn.Close()
 	s.expectNothingHeld(t)
 }
 
-// overtaken is a store in which the revision that is read is compacted after the first page.
-type overtaken struct {
+// compactingStore is a store in which the revision that is read is compacted after the first page.
+type compactingStore struct {
 	raftnode.Store
 	pages, compactions int
 }
 
-func (c *overtaken) Scan(r kv.RangeRequest, visit func([]byte, *kv.Version) bool) (int64, error) {
+func (c *compactingStore) Scan(r kv.RangeRequest, visit func([]byte, *kv.Version) bool) (int64, error) {
 	if c.pages++; c.pages == 2 {
 		c.compactions++
 		return 0, kv.ErrCompacted
@@ -312,7 +312,7 @@ func TestListScansOncePerPart(t *testing.T) { simulate(t, testListScansOncePerPa
 func testListScansOncePerPart(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 500, 6000)
-	m, st := *s.Member, &overtaken{Store: s.Store, pages: 2} // so it is never overtaken
+	m, st := *s.Member, &compactingStore{Store: s.Store, pages: 2} // so it never compacts
 	m.Store = st
 	c := &member.CallContext{Context: t.Context()}
 	if _, err := (&rpc.KVService{Member: &m}).Range(c, everything()); err != nil {
@@ -324,7 +324,7 @@ func testListScansOncePerPart(t *testing.T) {
 	}
 }
 
-// TestCompactionDuringAnswer: a client that asks for the newest revision never hears that it is compacted.
+// TestCompactionDuringAnswer: a read of the latest revision never fails as compacted.
 func TestCompactionDuringAnswer(t *testing.T) { simulate(t, testCompactionDuringAnswer) }
 
 func testCompactionDuringAnswer(t *testing.T) {
@@ -332,7 +332,7 @@ func testCompactionDuringAnswer(t *testing.T) {
 	fill(t, s, 3000, 100)
 	for _, revision := range []int64{0, 3} {
 		m := *s.Member
-		st := &overtaken{Store: s.Store}
+		st := &compactingStore{Store: s.Store}
 		m.Store = st
 		c := &member.CallContext{Context: t.Context()}
 		r := everything()
@@ -355,8 +355,7 @@ func testCompactionDuringAnswer(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestExpectedBytes: the first keys of a range do not say how large the others are, and the response is still measured
-// right.
+// TestExpectedBytes: the size of a response is estimated correctly even if its first keys are not representative.
 func TestExpectedBytes(t *testing.T) { simulate(t, testExpectedBytes) }
 
 func testExpectedBytes(t *testing.T) {

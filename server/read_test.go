@@ -60,8 +60,8 @@ func localReads(s *testServer) map[string]func(context.Context) error {
 	}
 }
 
-// TestNothingOlderAfterAStart: the state on a member's disk is older than what the member has served. When it
-// starts alone, it serves nothing from that state, and says why. When the other member has started, it serves
+// TestNothingOlderAfterAStart: the state on a member's disk is older than what the member has served. When it starts
+// alone, it serves nothing from that state, and reports the reason. Once the other member has started, it serves
 // everything.
 func TestNothingOlderAfterAStart(t *testing.T) { simulate(t, testNothingOlderAfterAStart) }
 
@@ -99,8 +99,8 @@ func testNothingOlderAfterAStart(t *testing.T) {
 			time time.Duration
 			want codes.Code
 		}{
-			{member.LastWait - time.Millisecond, codes.FailedPrecondition}, // upon which clients show the error
-			{member.LastWait * 3 / 2, codes.Unavailable},                   // upon which they ask another member
+			{member.LastWait - time.Millisecond, codes.FailedPrecondition}, // makes clients report the error
+			{member.LastWait * 3 / 2, codes.Unavailable},                   // makes them try another member
 		} {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), test.time)
@@ -124,14 +124,14 @@ func testNothingOlderAfterAStart(t *testing.T) {
 
 	for name, read := range reads {
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			err := read(ctx)
 			for status.Code(err) == codes.Unavailable {
 				err = read(ctx)
 			}
 			if err != nil {
-				t.Errorf("%s, that waited until the other member was there: %v", name, err)
+				t.Errorf("%s, which waited for the other member to start: %v", name, err)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func testNothingOlderAfterAStart(t *testing.T) {
 	}
 }
 
-// TestNothingOldFromANewMember: when a new member serves its first read, it has what was there before it joined.
+// TestNothingOldFromANewMember: a new member's first read includes everything written before it joined.
 func TestNothingOldFromANewMember(t *testing.T) { simulate(t, testNothingOldFromANewMember) }
 
 func testNothingOldFromANewMember(t *testing.T) {
@@ -157,6 +157,6 @@ func testNothingOldFromANewMember(t *testing.T) {
 	joined := caller{t, open(t, one.add(t, true)).conn}
 	got := joined.call("Range", `key: "a" serializable: true`)
 	if !strings.Contains(got, `value:"99"`) {
-		t.Errorf("the first answer: %s", got)
+		t.Errorf("the first response: %s", got)
 	}
 }

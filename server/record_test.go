@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// recordAs starts a recording. rest returns all of it, when the member has ended it.
+// recordAs starts a recording. rest returns all of it, once the member has finished it.
 func (s *testServer) recordAs(t *testing.T, token string, noValues bool) (rest func() ([]byte, error), err error) {
 	ctx := t.Context()
 	if token != "" {
@@ -24,42 +24,42 @@ func (s *testServer) recordAs(t *testing.T, token string, noValues bool) (rest f
 		t.Fatal(err)
 	}
 	stream.SendMsg(&usagepb.RecordQuestion{NoValues: noValues})
-	var answer usagepb.RecordAnswer
+	var resp usagepb.RecordAnswer
 	return func() (all []byte, err error) {
-		for ; err == nil; err = stream.RecvMsg(&answer) {
-			all = append(all, answer.Data...)
+		for ; err == nil; err = stream.RecvMsg(&resp) {
+			all = append(all, resp.Data...)
 		}
 		return all, err
-	}, stream.RecvMsg(&answer)
+	}, stream.RecvMsg(&resp)
 }
 
 func TestRecordIsForRoot(t *testing.T) { simulate(t, testRecordIsForRoot) }
 
 func testRecordIsForRoot(t *testing.T) {
 	s := start(t, nil)
-	begin := func(token string, noValues bool) func() ([]byte, error) {
+	record := func(token string, noValues bool) func() ([]byte, error) {
 		rest, err := s.recordAs(t, token, noValues)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return rest
 	}
-	early := begin("", false)
+	early := record("", false)
 	c, root, ann := s.withUsers(t)
 	if _, err := s.recordAs(t, "", true); status.Code(err) != codes.InvalidArgument {
-		t.Fatalf("nobody: %v", err)
+		t.Fatalf("anonymous: %v", err)
 	}
 	if _, err := s.recordAs(t, ann, true); status.Code(err) != codes.PermissionDenied {
 		t.Fatalf("ann: %v", err)
 	}
-	with, without := begin(root, false), begin(root, true)
+	with, without := record(root, false), record(root, true)
 	c.mustCall("UserAdd", `name:"the-user" password:"p"`, "token", root)
 	c.mustCall("Put", `key:"the-key" value:"the-value"`, "token", root)
 	s.Close()
 	for name, rest := range map[string]func() ([]byte, error){"early": early, "with": with, "without": without} {
 		b, err := rest()
 		if err == io.EOF {
-			t.Errorf("%s: no reason for its end", name)
+			t.Errorf("%s: the recording has no end reason", name)
 		}
 		for _, secret := range []string{"the-key", "the-value", "the-user", "$2a$"} {
 			sawHashes := name == "early" && secret == "$2a$" // before authentication was on

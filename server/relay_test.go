@@ -25,7 +25,7 @@ func offeringBoth(c *tls.Config) *tls.Config {
 	return c
 }
 
-// TestGRPCOfferingBothProtocols: calls, errors and streams pass the relay, and the server knows whose they are.
+// TestGRPCOfferingBothProtocols: calls, errors and streams pass through the relay, and keep the client's identity.
 func TestGRPCOfferingBothProtocols(t *testing.T) { simulate(t, testGRPCOfferingBothProtocols) }
 
 func testGRPCOfferingBothProtocols(t *testing.T) {
@@ -77,8 +77,8 @@ func testGRPCOfferingBothProtocols(t *testing.T) {
 	})
 }
 
-// TestHTTPAndGRPCOnOneConnection: a proxy sends both on one connection. A browser's page cannot make a gRPC call, and
-// has its websockets.
+// TestHTTPAndGRPCOnOneConnection: a proxy sends both on one connection. A browser cannot make a gRPC call, but can open
+// websockets.
 func TestHTTPAndGRPCOnOneConnection(t *testing.T) { simulate(t, testHTTPAndGRPCOnOneConnection) }
 
 func testHTTPAndGRPCOnOneConnection(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// recordDataDirs has this release store what TestReleasedFolders reads: something of everything that servers write,
-// in a snapshot and in the log after it.
+// recordDataDirs records this release's data directories for TestReleasedFolders: every kind of data that servers
+// write, in a snapshot and in the log after it.
 func recordDataDirs(t *testing.T) {
 	c := newStored(t, t.TempDir())
 	c.open()
@@ -26,11 +26,11 @@ func recordDataDirs(t *testing.T) {
 	joined := c.grow()
 	c.write("second")
 	call(c, cluster().MemberRemove, &pb.MemberRemoveRequest{ID: joined})
-	for i, m := range c.members { // the addresses in their settings are used whatever the cluster says
-		call(c, cluster().MemberUpdate, &pb.MemberUpdateRequest{ID: m.ID, PeerURLs: []string{nowhere(i)}})
+	for i, m := range c.members { // the addresses in their settings override those that the cluster has recorded
+		call(c, cluster().MemberUpdate, &pb.MemberUpdateRequest{ID: m.ID, PeerURLs: []string{invalidURL(i)}})
 	}
 	learner := call(c, cluster().MemberAdd,
-		&pb.MemberAddRequest{PeerURLs: []string{nowhere(20), nowhere(21)}, IsLearner: true})
+		&pb.MemberAddRequest{PeerURLs: []string{invalidURL(20), invalidURL(21)}, IsLearner: true})
 	revision := call(c, pb.NewKVClient(c.conns[0]).Range, &pb.RangeRequest{Key: []byte("k")}).Header.Revision
 	call(c, pb.NewKVClient(c.conns[0]).Compact, &pb.CompactionRequest{Revision: revision - 20})
 	c.close()
@@ -38,7 +38,8 @@ func recordDataDirs(t *testing.T) {
 
 	c.open()
 	call(c, cluster().MemberRemove, &pb.MemberRemoveRequest{ID: learner.Member.ID})
-	call(c, cluster().MemberAdd, &pb.MemberAddRequest{PeerURLs: []string{nowhere(30), nowhere(31)}, IsLearner: true})
+	call(c, cluster().MemberAdd,
+		&pb.MemberAddRequest{PeerURLs: []string{invalidURL(30), invalidURL(31)}, IsLearner: true})
 	c.write("third")
 	call(c, pb.NewKVClient(c.conns[0]).Compact, &pb.CompactionRequest{Revision: revision - 10})
 	want := c.content(0)
@@ -84,11 +85,11 @@ func (c *stored) grow() uint64 {
 	config.ListenPeer = loopback.Address(c.t)
 	cluster := pb.NewClusterClient(c.conns[0])
 	added := call(c, cluster.MemberAdd,
-		&pb.MemberAddRequest{PeerURLs: []string{"http://" + config.ListenPeer, nowhere(13)}, IsLearner: true})
+		&pb.MemberAddRequest{PeerURLs: []string{"http://" + config.ListenPeer, invalidURL(13)}, IsLearner: true})
 	config.ID, config.Join = added.Member.ID, added.Header.ClusterId
 	c.start(config)
 	c.awaitReady()
-	for end := time.Now().Add(storedPatience); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(storedTimeout); ; time.Sleep(10 * time.Millisecond) {
 		_, err := cluster.MemberPromote(c.t.Context(), &pb.MemberPromoteRequest{ID: config.ID})
 		if err == nil {
 			return config.ID
@@ -99,7 +100,7 @@ func (c *stored) grow() uint64 {
 	}
 }
 
-// snapshot has the members take a snapshot of little data. Normally they do that after 64 MiB.
+// snapshot makes the members take a snapshot early. Normally they do that after 64 MiB.
 func (c *stored) snapshot() {
 	c.t.Helper()
 	var members []balsa.Member
@@ -122,7 +123,7 @@ func (c *stored) snapshot() {
 		defer node.Close()
 		nodes = append(nodes, node)
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), storedPatience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), storedTimeout)
 	defer cancel()
 	for i, node := range nodes {
 		for n := 0; node.Status().FirstIndex == 1; n++ {

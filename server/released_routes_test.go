@@ -36,7 +36,7 @@ var paths = []string{
 	"/v3/kv/range", "/v3/kv/put", "/v3/maintenance/status",
 }
 
-// TestReleasedRoutes: clients can call everything that they could call in each release.
+// TestReleasedRoutes: every route of every release is still served.
 func TestReleasedRoutes(t *testing.T) {
 	t.Parallel()
 	c := newStored(t, t.TempDir())
@@ -71,31 +71,31 @@ func TestReleasedRoutes(t *testing.T) {
 	released.Hold(t, "routes.txt", lines)
 }
 
-// waiting are the methods that respond only to requests on a stream.
-var waiting = map[string]bool{
+// requestDriven are the streaming methods that respond only to requests.
+var requestDriven = map[string]bool{
 	pb.Watch_Watch_FullMethodName: true, pb.Lease_LeaseKeepAlive_FullMethodName: true,
 }
 
 // isImplemented reports whether a method is implemented. It calls the method with an empty request.
 func isImplemented(t *testing.T, conn *grpc.ClientConn, method string) bool {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), storedPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), storedTimeout)
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := stream.SendMsg(&emptypb.Empty{}); err != nil &&
-		!errors.Is(err, io.EOF) { // of which RecvMsg has the reason
+		!errors.Is(err, io.EOF) { // on EOF, RecvMsg returns the status
 		t.Fatal(err)
 	}
 	stream.CloseSend()
-	if waiting[method] { // it has nothing to say to an empty request
+	if requestDriven[method] { // it does not respond to an empty request
 		time.AfterFunc(time.Second, cancel)
 	}
 	err = stream.RecvMsg(&emptypb.Empty{})
-	if ctx.Err() != nil && !waiting[method] {
-		t.Fatalf("%s: no answer within %v", method, storedPatience)
+	if ctx.Err() != nil && !requestDriven[method] {
+		t.Fatalf("%s: no response within %v", method, storedTimeout)
 	}
 	return status.Code(err) != codes.Unimplemented
 }

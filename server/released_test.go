@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// stored is a cluster of three whose data directories a release has written. Each member's directory has its name.
+// stored is a cluster of three whose data directories a release has written. Each directory is named after its member.
 type stored struct {
 	t       *testing.T
 	dir     string
@@ -37,20 +37,19 @@ func newStored(t *testing.T, dir string) *stored {
 		urls := []string{"http://" + loopback.Address(t)}
 		c.members = append(c.members, server.Member{ID: uint64(0xa1 + i), Name: name, PeerURLs: urls})
 	}
-	c.members[1].PeerURLs = append(c.members[1].PeerURLs, nowhere(12))
+	c.members[1].PeerURLs = append(c.members[1].PeerURLs, invalidURL(12))
 	t.Cleanup(c.close)
 	return c
 }
 
-// nowhere is a URL at which no server can be, because no port has that number. What is stored must lead to no
-// server on this host.
-func nowhere(n int) string { return fmt.Sprintf("http://127.0.0.1:%d", 70_000+n) }
+// invalidURL returns a URL with an invalid port. The stored addresses must not lead to any server on this host.
+func invalidURL(n int) string { return fmt.Sprintf("http://127.0.0.1:%d", 70_000+n) }
 
 // config returns the settings of the member with this name, without its id and its cluster.
 func (c *stored) config(name string) server.Config {
 	return server.Config{
 		Name: name, Dir: filepath.Join(c.dir, name), Logger: slog.New(slog.DiscardHandler),
-		ListenClients: []string{"127.0.0.1:0"}, AdvertiseClientURLs: []string{nowhere(int(name[0]))},
+		ListenClients: []string{"127.0.0.1:0"}, AdvertiseClientURLs: []string{invalidURL(int(name[0]))},
 		HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: time.Second,
 		Pprof: c.pprof,
 	}
@@ -99,13 +98,13 @@ func (c *stored) awaitReady() {
 		case <-s.Ready():
 		case <-s.Done():
 			c.t.Fatalf("member %d has stopped: %v", i, s.Err())
-		case <-time.After(storedPatience):
+		case <-time.After(storedTimeout):
 			c.t.Fatalf("member %d is not ready: %+v", i, s.Status())
 		}
 	}
 }
 
-const storedPatience = 30 * time.Second
+const storedTimeout = 30 * time.Second
 
 func (c *stored) close() {
 	var all sync.WaitGroup
@@ -124,13 +123,13 @@ func (c *stored) close() {
 // call makes a call at a member, which must succeed.
 func call[Q, A any](c *stored, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) A {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), storedPatience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), storedTimeout)
 	defer cancel()
-	answer, err := method(ctx, request)
+	resp, err := method(ctx, request)
 	if err != nil {
 		c.t.Fatalf("%T %v: %v", request, request, err)
 	}
-	return answer
+	return resp
 }
 
 // content returns everything that clients can read at a member: the members, and all keys at each revision since
@@ -186,8 +185,8 @@ func (c *stored) expect(want string) {
 	}
 }
 
-// TestReleasedFolders: the members read everything that members of each release have stored, in a snapshot and in
-// the log after it. They go on with new writes, and have them after a restart.
+// TestReleasedFolders: the members read everything that members of each release have stored, in a snapshot and in the
+// log after it. They accept new writes, and keep them across a restart.
 func TestReleasedFolders(t *testing.T) {
 	if released.Recording() != "" {
 		recordDataDirs(t)

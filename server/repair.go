@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
-// repairableDisk is what the disk of package kv/disk provides to find and repair corruption (ADR 27).
+// repairableDisk has the methods of kv/disk that detect and repair corruption (ADR 27).
 type repairableDisk interface {
 	Corruption() (count uint64, err error)
 	CorruptionFound() <-chan struct{}
@@ -88,8 +88,8 @@ func (s *Server) startRepair(ctx context.Context) {
 	})
 }
 
-// stopWhenCorrupt stops the member, so that the next Open replaces the store. With the only copy of the keys that Open
-// would fail, so the member keeps running for as long as it can.
+// stopWhenCorrupt stops the member, so that the next Open replaces the store. If this is the only copy of the keys,
+// that Open would fail, so the member keeps running for as long as it can.
 func (s *Server) stopWhenCorrupt(ctx context.Context, disk repairableDisk) {
 	select {
 	case <-disk.CorruptionFound():
@@ -110,7 +110,7 @@ func (s *Server) stopWhenCorrupt(ctx context.Context, disk repairableDisk) {
 	s.stopForRepair(cause)
 }
 
-// hasOnlyCopy reports whether neither another member, nor a snapshot, nor the log has what the store has.
+// hasOnlyCopy reports whether the store cannot be recovered from another member, a snapshot or the log.
 func (s *Server) hasOnlyCopy() bool {
 	st := s.Status()
 	return len(st.Members) == 1 && st.FirstIndex > 1 && s.member.Store.Level() > 1

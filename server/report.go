@@ -60,7 +60,7 @@ func isExposed(address string) bool {
 
 func (c Config) requiresClientCert() bool {
 	config := c.ClientTLS
-	if get := config.GetConfigForClient; get != nil && c.Certificates["client"] != nil { // it is of package certs
+	if get := config.GetConfigForClient; get != nil && c.Certificates["client"] != nil { // built by package certs
 		if current, err := get(&tls.ClientHelloInfo{}); err == nil && current != nil {
 			config = current
 		}

@@ -42,7 +42,8 @@ func (s *testServer) withCapacity(t *testing.T, capacity int64) (*rpc.KVService,
 	return &rpc.KVService{Member: &m}, memory.With(t.Context(), account)
 }
 
-// TestLargeResponseOfASmallWrite: it is rejected before it has any effect, whether the value is there or comes with it.
+// TestLargeResponseOfASmallWrite: it is rejected before it has any effect, whether the value is stored or in the
+// request.
 func TestLargeResponseOfASmallWrite(t *testing.T) { simulate(t, testLargeResponseOfASmallWrite) }
 
 func testLargeResponseOfASmallWrite(t *testing.T) {
@@ -71,7 +72,7 @@ type unmeasured struct{ raftnode.Store }
 
 func (unmeasured) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
 
-// TestDroppedResponse: a write whose response outgrows the memory has its whole effect, and an error that admits that.
+// TestDroppedResponse: a write whose response outgrows the memory is fully applied, and its error allows for that.
 func TestDroppedResponse(t *testing.T) { simulate(t, testDroppedResponse) }
 
 func testDroppedResponse(t *testing.T) {

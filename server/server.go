@@ -105,7 +105,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	return s.serve(ds), nil
 }
 
-// newServer starts the services for other members, over a node that runs. It owns the node from here on.
+// newServer starts the peer services for a running node. It takes ownership of the node.
 func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(config.env.Files(), config.Dir); err != nil {
 		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
@@ -179,7 +179,7 @@ func (s *Server) serveHTTP(h *http.Server, d listener.Listener) {
 		"tls", d.TLS != nil)
 }
 
-// start runs f for the server; Close waits for it.
+// start runs f in a goroutine that Close waits for.
 func (s *Server) start(f func()) {
 	s.wait.Add(1)
 	go func() {

@@ -35,8 +35,8 @@ func testUnimplemented(t *testing.T) {
 	}
 }
 
-// patience is how long a test waits for something that takes milliseconds.
-const patience = 30 * time.Second
+// testTimeout is how long a test waits for something that takes milliseconds.
+const testTimeout = 30 * time.Second
 
 // testConfig is a cluster of one on free ports.
 func testConfig(t testing.TB) Config {
@@ -129,7 +129,7 @@ func (n *faultyNode) Status() balsa.Status {
 	return s
 }
 
-// failPropose makes every proposal end with err.
+// failPropose makes every proposal fail with err.
 func (n *faultyNode) failPropose(err error) {
 	f := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
 		return balsa.Result[kv.Response]{}, err
@@ -137,7 +137,7 @@ func (n *faultyNode) failPropose(err error) {
 	n.propose.Store(&f)
 }
 
-// failRead makes every linearizable read end with err.
+// failRead makes every linearizable read fail with err.
 func (n *faultyNode) failRead(err error) {
 	f := func(context.Context) error { return err }
 	n.read.Store(&f)
@@ -175,8 +175,8 @@ func start(t testing.TB, change func(*Config)) *testServer {
 	s := open(t, config)
 	select {
 	case <-s.Ready():
-	case <-time.After(patience):
-		t.Fatalf("the member is not ready after %v", patience)
+	case <-time.After(testTimeout):
+		t.Fatalf("the member is not ready after %v", testTimeout)
 	}
 	return s
 }
@@ -187,7 +187,7 @@ func open(t testing.TB, config Config) *testServer {
 	return openOver(t, config, func(st raftnode.Store) raftnode.Store { return st })
 }
 
-// openOver is open with another store between the member and its own.
+// openOver is open with the member's store wrapped by over.
 func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
 	t.Helper()
 	config, err := config.withDefaults()
@@ -250,7 +250,7 @@ func TestListenTaken(t *testing.T) {
 	config := testConfig(t)
 	config.ListenClients = []string{"127.0.0.1:0", l.Addr().String()}
 	if _, err := Open(context.Background(), config); err == nil {
-		t.Fatal("opened on an address that is taken")
+		t.Fatal("Open succeeded on an address that is in use")
 	}
 }
 
@@ -265,7 +265,7 @@ func TestOpenThatFailsLeavesThePort(t *testing.T) {
 	}
 	if s, err := Open(t.Context(), config); err == nil {
 		s.Close()
-		t.Fatal("a file is a data folder")
+		t.Fatal("a file was accepted as the data directory")
 	}
 	l, err := net.Listen("tcp", config.ListenClients[0])
 	if err != nil {
@@ -274,7 +274,7 @@ func TestOpenThatFailsLeavesThePort(t *testing.T) {
 	l.Close()
 }
 
-// TestCloseWhileWaiting: a call that waits for a cluster without a majority must not hold up a stop.
+// TestCloseWhileWaiting: a call that waits for a cluster without a quorum must not delay a shutdown.
 func TestCloseWhileWaiting(t *testing.T) { simulate(t, testCloseWhileWaiting) }
 
 func testCloseWhileWaiting(t *testing.T) {
@@ -292,12 +292,12 @@ func testCloseWhileWaiting(t *testing.T) {
 	ended := make(chan string, 1)
 	go func() { ended <- caller{t, s.conn}.call("Put", `key: "a"`) }()
 	<-waiting
-	begin := time.Now()
+	started := time.Now()
 	go s.Close() // a second caller waits for the first
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begin); took != closeGrace {
+	if took := time.Since(started); took != closeGrace {
 		t.Errorf("Close took %v, want %v", took, closeGrace)
 	}
 	<-ended

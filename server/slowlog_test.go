@@ -53,8 +53,7 @@ func warnings(b *lockedBuffer) *slog.Logger {
 		}}))
 }
 
-// TestSlowRequests: the log of a slow call has what is needed to find its client, and no values that the client
-// has written.
+// TestSlowRequests: the log of a slow call identifies its client, and contains no values.
 func TestSlowRequests(t *testing.T) { simulate(t, testSlowRequests) }
 
 func testSlowRequests(t *testing.T) {
@@ -95,7 +94,7 @@ func testSlowRequests(t *testing.T) {
 	}
 }
 
-// TestWhatIsSlow: calls that last are not slow for that reason. Of the others, the log says what they waited for.
+// TestWhatIsSlow: calls that block by design are not slow. For the others, the log says what they waited for.
 func TestWhatIsSlow(t *testing.T) { simulate(t, testWhatIsSlow) }
 
 func testWhatIsSlow(t *testing.T) {
@@ -145,8 +144,8 @@ func testWhatIsSlow(t *testing.T) {
 	}
 }
 
-// TestSlowRequestOverHTTP: the log names the client that has made the call, and not this member, or whatever the
-// client says in a header.
+// TestSlowRequestOverHTTP: the log names the real client, not this member or an address that the client claims in a
+// header.
 func TestSlowRequestOverHTTP(t *testing.T) { simulate(t, testSlowRequestOverHTTP) }
 
 func testSlowRequestOverHTTP(t *testing.T) {
@@ -169,7 +168,7 @@ func testSlowRequestOverHTTP(t *testing.T) {
 	}
 }
 
-// TestSlowRequestFromSocket: a client at a Unix socket has no address, and what it says in a header does not count.
+// TestSlowRequestFromSocket: a client on a Unix socket has no address, and one that it claims in a header is ignored.
 func TestSlowRequestFromSocket(t *testing.T) {
 	t.Parallel()
 	log, socket := &lockedBuffer{}, "unix://"+filepath.Join(t.TempDir(), "s")

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestSnapshot: the saved file has what the member has.
+// TestSnapshot: the saved file matches the member's data.
 func TestSnapshot(t *testing.T) { simulate(t, testSnapshot) }
 
 func testSnapshot(t *testing.T) {
@@ -63,7 +63,7 @@ func (s snapshots) Send(r *pb.SnapshotResponse) error {
 	return nil
 }
 
-// TestSnapshotsWait: snapshots are sent one at a time. A call that waits for its turn gives up with its client.
+// TestSnapshotsWait: snapshots are sent one at a time. A queued call gives up when its client cancels.
 func TestSnapshotsWait(t *testing.T) { simulate(t, testSnapshotsWait) }
 
 func testSnapshotsWait(t *testing.T) {
@@ -128,7 +128,7 @@ func testSnapshotEndsAtClose(t *testing.T) {
 	s := start(t, nil)
 	stream := snapshots{ctx: t.Context(), receive: func([]byte) { s.Node.Close(); <-t.Context().Done() }}
 	if err := rpc.NewSnapshotter(s.Member, s.start).Send(stream); status.Code(err) != codes.Unavailable {
-		t.Errorf("got %v, want that the server has stopped", err)
+		t.Errorf("got %v, want the error of a stopped server", err)
 	}
 }
 
@@ -149,6 +149,6 @@ func testSnapshotAfterACrash(t *testing.T) {
 	}
 	open(t, config)
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it is still there: %v", err)
+		t.Errorf("the temporary file still exists: %v", err)
 	}
 }

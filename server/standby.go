@@ -34,7 +34,7 @@ type probes struct {
 	stops   []func() error
 }
 
-// open serves on all client addresses that are free.
+// open serves the probes on all client addresses that are not in use.
 func (p *probes) open(c Config) {
 	rejections, conns := listener.NewRejections(c.Logger), listener.NewConnBudget(c.memory(), c.Logger)
 	h := listener.NewHTTP(c.access().Guard(p.handler()), rejections)
@@ -52,8 +52,8 @@ func (p *probes) open(c Config) {
 	}
 }
 
-// listen listens on all addresses. If that fails it tries each address separately, and then one that is given both with
-// and without TLS gets only the first of the two.
+// listen listens on all addresses. If that fails, it tries each one separately. An address that is configured both with
+// and without TLS then gets only the first of the two.
 func (p *probes) listen(c Config, addresses []string) (all []listener.Listener) {
 	if all, err := listener.Listen(c.env, addresses, c.ClientTLS); err == nil {
 		return all

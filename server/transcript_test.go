@@ -119,7 +119,7 @@ func (c caller) call(method, request string, md ...string) string {
 	return b.String()
 }
 
-// writeMessage writes a message's fields in the order of their numbers. What differs from run to run is left out.
+// writeMessage writes a message's fields in field number order. It omits those that vary between runs.
 func writeMessage(b *strings.Builder, m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	first := true

@@ -15,15 +15,15 @@ import (
 
 func askMembers(t *testing.T, s *testServer) *usagepb.MembersAnswer {
 	t.Helper()
-	answer := &usagepb.MembersAnswer{}
-	err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Members", &usagepb.MembersQuestion{}, answer)
+	resp := &usagepb.MembersAnswer{}
+	err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Members", &usagepb.MembersQuestion{}, resp)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer
+	return resp
 }
 
-// TestStates: any member says how all of them are, and goes on when one has died.
+// TestStates: any member reports the state of all members, even after one has died.
 func TestStates(t *testing.T) { simulate(t, testStates) }
 
 func testStates(t *testing.T) {
@@ -44,7 +44,7 @@ func testStates(t *testing.T) {
 	}
 	for _, step := range []string{"gather", "disk", "majority", "apply", "sync", "acknowledge"} {
 		if !steps[step] {
-			t.Errorf("nobody says how long this takes: %s", step)
+			t.Errorf("no latency is reported for step %s", step)
 		}
 	}
 	if err := all[2].Close(); err != nil {
@@ -69,7 +69,7 @@ func TestLocalStepsAreTimed(t *testing.T) {
 	}
 }
 
-// awaitStates waits until something holds of what the server says of each member.
+// awaitStates waits until holds returns true for the reported state of each member.
 func (s *testServer) awaitStates(t *testing.T, what string, holds func(*usagepb.MemberState) bool) {
 	t.Helper()
 	eventually(t, what, func() bool {
@@ -83,8 +83,8 @@ func (s *testServer) awaitStates(t *testing.T, what string, holds func(*usagepb.
 	})
 }
 
-// TestPage: a page is served where nothing else is. It gets the calls, also if other clients over HTTP do not, and
-// pages of other sites can make none.
+// TestPage: the web UI serves all paths that nothing else does. It can call the API even with NoGateway, and pages of
+// other origins cannot.
 func TestPage(t *testing.T) { simulate(t, testPage) }
 
 func testPage(t *testing.T) {
@@ -114,18 +114,18 @@ func testPage(t *testing.T) {
 		if test.site != "" {
 			r.Header.Set("Origin", test.site)
 		}
-		answer, err := httpClient(t).Do(r)
+		resp, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got struct{ Members []struct{ ID, Name string } }
-		err = json.NewDecoder(answer.Body).Decode(&got)
-		answer.Body.Close()
-		if answer.StatusCode != test.code || (test.code == 200) != (err == nil && len(got.Members) == 1) {
-			t.Errorf("a page of %q: %s, %v, %v", test.site, answer.Status, got, err)
+		err = json.NewDecoder(resp.Body).Decode(&got)
+		resp.Body.Close()
+		if resp.StatusCode != test.code || (test.code == 200) != (err == nil && len(got.Members) == 1) {
+			t.Errorf("a page of %q: %s, %v, %v", test.site, resp.Status, got, err)
 		}
-		if allowed := answer.Header.Get("Access-Control-Allow-Origin"); allowed != "" {
-			t.Errorf("a page of %q may read the answers for %s", test.site, allowed)
+		if allowed := resp.Header.Get("Access-Control-Allow-Origin"); allowed != "" {
+			t.Errorf("a page of %q may read the responses for %s", test.site, allowed)
 		}
 	}
 }

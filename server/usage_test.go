@@ -18,11 +18,11 @@ import (
 // askSpace calls Space as a client does.
 func askSpace(t *testing.T, s *testServer, q *usagepb.Question) *usagepb.SpaceAnswer {
 	t.Helper()
-	answer := &usagepb.SpaceAnswer{}
-	if err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Space", q, answer); err != nil {
+	resp := &usagepb.SpaceAnswer{}
+	if err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Space", q, resp); err != nil {
 		t.Fatal(err)
 	}
-	return answer
+	return resp
 }
 
 // TestUsage: clients' keys and requests are reported by prefix.
@@ -31,7 +31,7 @@ func TestUsage(t *testing.T) { simulate(t, testUsage) }
 func testUsage(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	const keys = 3*member.ScanStep/2 + 7 // the scan has to rest
+	const keys = 3*member.ScanStep/2 + 7 // enough that the scan sleeps
 	for i := 0; i < keys; {
 		var ops strings.Builder
 		for range 128 {
@@ -47,13 +47,13 @@ func testUsage(t *testing.T) {
 	c.call("Put", `key: "other/1" value: "1"`)
 	c.call("Put", `key: "other/1" value: "2"`)
 	c.call("DeleteRange", `key: "other/1"`)
-	answer := askSpace(t, s, &usagepb.Question{})
+	resp := askSpace(t, s, &usagepb.Question{})
 	got := map[string]*usagepb.Prefix{}
-	for _, p := range answer.Prefixes {
+	for _, p := range resp.Prefixes {
 		got[string(p.Prefix)] = p
 	}
-	if all := answer.Prefixes[0]; len(all.Prefix) != 0 || all.Keys != keys || all.Bytes != s.Store.Size() {
-		t.Errorf("all is %v, want %d keys of %d bytes", all, keys, s.Store.Size())
+	if all := resp.Prefixes[0]; len(all.Prefix) != 0 || all.Keys != keys || all.Bytes != s.Store.Size() {
+		t.Errorf("the total is %v, want %d keys of %d bytes", all, keys, s.Store.Size())
 	}
 	if a, b := got["/app/0/"], got["/app/1/"]; a.GetKeys() != (keys+1)/2 || b.GetKeys() != keys/2 || a.OldBytes != 0 {
 		t.Errorf("/app/0/: %v; /app/1/: %v", a, b)
@@ -66,7 +66,7 @@ func testUsage(t *testing.T) {
 		t.Errorf("below /app/1/ there is %v", below[0])
 	}
 	if err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Space", &usagepb.Question{Depth: -1},
-		answer); status.Code(err) != codes.InvalidArgument {
+		resp); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a negative depth: %v", err)
 	}
 }
@@ -85,23 +85,23 @@ func testRequestsOfClients(t *testing.T) {
 	for err == nil {
 		_, err = stream.Recv()
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		answer := &usagepb.RequestsAnswer{}
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
+		resp := &usagepb.RequestsAnswer{}
 		if err := s.conn.Invoke(context.Background(), "/balsa.usage.Usage/Requests",
-			&usagepb.Question{Prefix: []byte("other/")}, answer); err != nil {
+			&usagepb.Question{Prefix: []byte("other/")}, resp); err != nil {
 			t.Fatal(err)
 		}
-		all, seconds := answer.Prefixes[0], float64(answer.WindowMs)/1000
-		if all.Writes*seconds == 2 && all.Reads*seconds == 2 && answer.MemberId == s.config.ID {
+		all, seconds := resp.Prefixes[0], float64(resp.WindowMs)/1000
+		if all.Writes*seconds == 2 && all.Reads*seconds == 2 && resp.MemberId == s.config.ID {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("the requests are not counted: %v", answer)
+			t.Fatalf("the requests are not counted: %v", resp)
 		}
 	}
 }
 
-// TestSpaceIsRemembered: a client that asks again soon gets the same response, and only a few responses are kept.
+// TestSpaceIsRemembered: a repeated query gets the cached response, and the cache is bounded.
 func TestSpaceIsRemembered(t *testing.T) { simulate(t, testSpaceIsRemembered) }
 
 func testSpaceIsRemembered(t *testing.T) {
@@ -109,11 +109,11 @@ func testSpaceIsRemembered(t *testing.T) {
 	u := rpc.NewUsage(s.Member)
 	ask := func(prefix string) int64 {
 		t.Helper()
-		answer, err := u.Space(context.Background(), &usagepb.Question{Prefix: []byte(prefix)})
+		resp, err := u.Space(context.Background(), &usagepb.Question{Prefix: []byte(prefix)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return answer.Prefixes[0].Keys
+		return resp.Prefixes[0].Keys
 	}
 	ask("")
 	u.Spaces[0].Until = time.Now().Add(time.Hour)
@@ -123,19 +123,19 @@ func testSpaceIsRemembered(t *testing.T) {
 	}
 	u.Spaces[0].Until = time.Now().Add(-1)
 	if n := ask(""); n != 1 || len(u.Spaces) != 1 {
-		t.Errorf("%d keys, and %d answers are kept", n, len(u.Spaces))
+		t.Errorf("%d keys, and %d results are cached", n, len(u.Spaces))
 	}
 	for i := range 20 {
 		ask(fmt.Sprint("p", i))
 	}
 	if len(u.Spaces) != rpc.SpacesMax {
-		t.Errorf("%d answers are kept", len(u.Spaces))
+		t.Errorf("%d results are cached", len(u.Spaces))
 	}
 	// Other calls wait while a response is computed, and can give up.
 	u.Turn <- struct{}{}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := u.Space(ctx, &usagepb.Question{}); status.Code(err) != codes.Canceled {
-		t.Errorf("who waits for a scan gets %v", err)
+		t.Errorf("a call that waits for a scan got %v", err)
 	}
 }

@@ -23,7 +23,7 @@ type watcher struct {
 
 func newWatcher(t *testing.T, client pb.WatchClient, pairs ...string) watcher {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	stream, err := client.Watch(metadata.AppendToOutgoingContext(ctx, pairs...))
 	if err != nil {
@@ -32,7 +32,7 @@ func newWatcher(t *testing.T, client pb.WatchClient, pairs ...string) watcher {
 	return watcher{t, stream}
 }
 
-func (w watcher) ask(r *pb.WatchRequest) {
+func (w watcher) send(r *pb.WatchRequest) {
 	w.Helper()
 	if err := w.Send(r); err != nil {
 		w.Fatal(err)
@@ -41,10 +41,10 @@ func (w watcher) ask(r *pb.WatchRequest) {
 
 func (w watcher) create(r *pb.WatchCreateRequest) {
 	w.Helper()
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}})
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}})
 }
 
-// next returns the next response in a few words.
+// next returns a short description of the next response.
 func (w watcher) next() string {
 	w.Helper()
 	r, err := w.Recv()
@@ -110,11 +110,12 @@ func testWatchService(t *testing.T) {
 	w.create(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")})
 	w.expect("-1 @4 created canceled: mvcc: watcher range is empty")
 	cancel := &pb.WatchCancelRequest{WatchId: 7}
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}})
-	w.ask(&pb.WatchRequest{})
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}})
+	w.send(&pb.WatchRequest{})
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{
+		ProgressRequest: &pb.WatchProgressRequest{}}})
 	w.expect("-1 @4")
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
 	w.expect("0 @4 canceled")
 
 	if _, err := store.Compact(ctx, &pb.CompactionRequest{Revision: 4}); err != nil {
@@ -125,7 +126,7 @@ func testWatchService(t *testing.T) {
 	w.create(&pb.WatchCreateRequest{Key: []byte("quiet"), ProgressNotify: true, WatchId: 6})
 	w.expect("6 @4 created", "6 @4", "6 @4")
 
-	// The watchers stay when the client will send no more requests.
+	// The watchers keep running after the client half-closes the stream.
 	if err := w.CloseSend(); err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +149,7 @@ func testWatchService(t *testing.T) {
 	}
 }
 
-// TestStreamsWantALeader: a stream whose client wants a leader ends at a member that knows of none.
+// TestStreamsWantALeader: a stream that requires a leader is canceled at a member that has none.
 func TestStreamsWantALeader(t *testing.T) { simulate(t, testStreamsWantALeader) }
 
 func testStreamsWantALeader(t *testing.T) {

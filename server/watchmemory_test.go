@@ -38,7 +38,7 @@ func testWatchWaitsForMemory(t *testing.T) {
 	s.WatchMemory.Events.Add(-1 << 50)
 	w.expect("1 @2 PUT large=" + large)
 
-	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
+	w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
 	w.expect("0 @3 canceled")
 	w.create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 1})
 	w.expect("-1 @3 created canceled: mvcc: duplicate watch ID provided on the WatchStream")

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Entry is a call, or the start or the end of a long-running call. Fields that are empty are not in the log.
+// Entry records a call, or the start or end of a long-running call. Empty fields are omitted from the log.
 type Entry struct {
 	Time time.Time
 	// Event is "begin" or "end" for a long-running call, and for a watch. Stream distinguishes such calls, and
@@ -19,7 +19,7 @@ type Entry struct {
 	Watch  *int64
 
 	From        string // the client's address
-	User        string // the user as whom the client has authenticated itself
+	User        string // the authenticated user
 	Certificate string // the common name in the client's certificate
 
 	Method string
@@ -27,48 +27,49 @@ type Entry struct {
 	Operations []Operation // of a transaction, or the deletes of a lease revocation
 
 	About      string // the user or member that is changed
-	Role       string // the role that is changed or given
-	Permission string // what a role may do with the keys from now on
+	Role       string // the role that is changed or granted
+	Permission string // the permission that the role is granted on the keys
 
 	Outcome Outcome
-	Code    string // gRPC's code, if the call had no good outcome
+	Code    string // the gRPC status code, unless the call succeeded
 	Error   string
-	Took    time.Duration // 0 if the call goes on
+	Took    time.Duration // 0 while the call is in flight
 }
 
-// Range is a key, or with End the keys from Key up to End, without End itself.
+// Range is a single key or, if End is set, the range [Key, End).
 type Range struct{ Key, End []byte }
 
-// Operation is a part of a transaction.
+// Operation is one operation of a transaction.
 type Operation struct {
 	Name string
 	Range
 }
 
-// Outcome is what became of a call.
+// Outcome is the result of a call.
 type Outcome string
 
 const (
-	// OK: the call did what it was to do.
+	// OK means that the call succeeded.
 	OK Outcome = "ok"
-	// Refused: the server rejected the call, and gave a reason.
+	// Refused means that the server rejected the call with a reason.
 	Refused Outcome = "refused"
-	// Failed: the call ran out of time, or its client left, or the server failed. A write may have had its effect.
+	// Failed means that the call timed out, the client canceled it, or the server failed. A write may have been
+	// applied.
 	Failed Outcome = "failed"
 )
 
 const (
-	// textBytesMax is how many bytes of a key, a name or an error are in a line.
+	// textBytesMax is the length at which a key, a name or an error is truncated.
 	textBytesMax = 1 << 10
-	// lineBytesMax is how long a line gets before further operations go to the next one.
+	// lineBytesMax is the line length at which further operations go to a continuation line.
 	lineBytesMax = 32 << 10
-	// entryBytesMax is how long the lines of one entry get before further operations are only counted. A transaction
-	// of the default maximum size fits.
+	// entryBytesMax bounds the total size of one entry's lines; further operations are only counted. A transaction of
+	// the default maximum size fits.
 	entryBytesMax = 16 << 20
 )
 
-// appendLine appends a line of an entry with as many of the operations as fit, and returns the others. part is 0 for
-// the first line.
+// appendLine appends one line of an entry with as many operations as fit, and returns the rest. part is 0 for the first
+// line.
 func (e *Entry) appendLine(b []byte, member string, part int64, operations []Operation) ([]byte, []Operation) {
 	first := len(b)
 	b = appendTime(b, e.Time, member)
@@ -97,7 +98,7 @@ func (e *Entry) appendLine(b []byte, member string, part int64, operations []Ope
 	return append(b, "}\n"...), operations
 }
 
-// appendMissing appends the line that says how many are missing.
+// appendMissing appends the line that reports the number of dropped lines.
 func appendMissing(b []byte, now time.Time, member string, lines int64) []byte {
 	b = appendTime(b, now, member)
 	return append(appendNumber(b, "missing", lines), "}\n"...)
@@ -123,9 +124,9 @@ func appendDigest(b []byte, name string, key []byte) []byte {
 	return appendField(b, name, hex.EncodeToString(sum[:]))
 }
 
-func appendOperations(b []byte, all []Operation, most int) (_ []byte, rest []Operation) {
+func appendOperations(b []byte, all []Operation, limit int) (_ []byte, rest []Operation) {
 	for i, o := range all {
-		if i > 0 && len(b) >= most {
+		if i > 0 && len(b) >= limit {
 			return appendNumber(append(b, ']'), "more_operations", int64(len(all)-i)), all[i:]
 		}
 		if i == 0 {
@@ -159,7 +160,7 @@ func appendField[T string | []byte](b []byte, name string, text T) []byte {
 	return append(appendText(append(b, `":"`...), text), '"')
 }
 
-// appendText appends the text of a string, as it stands in JSON. After a text that is too long comes its length.
+// appendText appends text, escaped for a JSON string. Truncated text is followed by its length.
 func appendText[T string | []byte](b []byte, text T) []byte {
 	all := len(text)
 	text = text[:min(all, textBytesMax)]

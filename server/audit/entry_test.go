@@ -66,15 +66,15 @@ func TestLinesAreBounded(t *testing.T) {
 	}
 	line := e.firstLine("")
 	if len(line) > 2*lineBytesMax {
-		t.Errorf("a line of %d bytes: wholeLines looks for its beginning in the last %d", len(line), 2*lineBytesMax)
+		t.Errorf("a line of %d bytes: truncateTornLine searches only the last %d", len(line), 2*lineBytesMax)
 	}
 	text = string(line)
 	if !strings.Contains(text, `],"more_operations":99`) || !strings.Contains(text, "... (10240 bytes)") {
-		t.Errorf("the line does not say what it leaves out: %s", line[len(line)-100:])
+		t.Errorf("the line does not report the omitted operations: %s", line[len(line)-100:])
 	}
 }
 
-// FuzzText: whatever a client calls its keys, the line is one line of JSON, and two keys never look the same.
+// FuzzText: for any key, the entry is one line of JSON, and two keys never look the same.
 func FuzzText(f *testing.F) {
 	for _, key := range []string{
 		"", "/a", "a\nb", `"`, `\x00`, "\x00", "\xff\xfe", "é世\u202e\u2028", "{}\",\"user\":\"root",
@@ -99,7 +99,7 @@ func FuzzText(f *testing.F) {
 	})
 }
 
-// fromText returns the bytes that a text in the log stands for.
+// fromText unescapes a text of the log.
 func fromText(text string) string {
 	var out []byte
 	for text != "" {

@@ -11,17 +11,17 @@ import (
 	"strconv"
 )
 
-// BytesMin is the least that a log can be bounded to.
+// BytesMin is the minimum of Config.Bytes.
 const BytesMin = 1 << 20
 
-// filesMax is how many files a log has: the one that is written, and older ones.
+// filesMax is the number of log files: the current one and the rotated ones.
 const filesMax = 8
 
-// files are the files of a log. They have whole lines only.
+// files is a rotated set of log files. They contain only complete lines.
 type files struct {
-	path       string // empty for the standard output, and for pipes and devices
-	eachMax    int64  // bytes of a file
-	checkSpace func(bytes int64) error
+	path         string // empty for the standard output, and for pipes and devices
+	fileBytesMax int64  // size limit of each file
+	checkSpace   func(bytes int64) error
 
 	file *os.File // nil after a failure
 	size int64
@@ -37,7 +37,7 @@ func openFiles(path string, bytes int64, checkSpace func(int64) error) (*files, 
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
-	f := &files{path: path, eachMax: bytes / filesMax, checkSpace: checkSpace}
+	f := &files{path: path, fileBytesMax: bytes / filesMax, checkSpace: checkSpace}
 	if err := f.open(); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
@@ -45,7 +45,7 @@ func openFiles(path string, bytes int64, checkSpace func(int64) error) (*files, 
 	return f, nil
 }
 
-// open opens the file that is written, and cuts off a line whose end a crash has kept from the disk.
+// open opens the current file, and truncates a last line that was torn by a crash.
 func (f *files) open() error {
 	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {
@@ -57,7 +57,7 @@ func (f *files) open() error {
 	case !at.Mode().IsRegular():
 		f.path = "" // a pipe or a device cannot be rotated
 	default:
-		f.size, err = wholeLines(file, at.Size())
+		f.size, err = truncateTornLine(file, at.Size())
 	}
 	if err != nil {
 		file.Close()
@@ -67,21 +67,20 @@ func (f *files) open() error {
 	return nil
 }
 
-// wholeLines cuts the file after its last whole line, and returns its size.
-func wholeLines(file *os.File, size int64) (int64, error) {
-	end := make([]byte, min(size, 2*lineBytesMax)) // no line is longer
-	if _, err := file.ReadAt(end, size-int64(len(end))); err != nil && !errors.Is(err, io.EOF) {
+// truncateTornLine truncates the file after its last complete line, and returns the new size.
+func truncateTornLine(file *os.File, size int64) (int64, error) {
+	tail := make([]byte, min(size, 2*lineBytesMax)) // no line is longer
+	if _, err := file.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	}
-	rest := len(end) - bytes.LastIndexByte(end, '\n') - 1
+	rest := len(tail) - bytes.LastIndexByte(tail, '\n') - 1
 	if rest == 0 {
 		return size, nil
 	}
 	return size - int64(rest), file.Truncate(size - int64(rest))
 }
 
-// write writes as many of the lines as fit in the current file. It returns how many bytes of whole lines are
-// there.
+// write writes as many lines as fit in the current file. It returns the bytes written, counting only complete lines.
 func (f *files) write(lines []byte) (int, error) {
 	if f.path == "" {
 		return f.file.Write(lines)
@@ -94,7 +93,7 @@ func (f *files) write(lines []byte) (int, error) {
 	if err := f.reopen(); err != nil {
 		return 0, err
 	}
-	if left := f.eachMax - f.size; int64(len(lines)) > left {
+	if left := f.fileBytesMax - f.size; int64(len(lines)) > left {
 		lines = lines[:bytes.LastIndexByte(lines[:max(left, 0)], '\n')+1]
 		if len(lines) == 0 {
 			return 0, f.rotate()
@@ -104,14 +103,14 @@ func (f *files) write(lines []byte) (int, error) {
 	if err != nil {
 		n = bytes.LastIndexByte(lines[:n], '\n') + 1
 		if f.file.Truncate(f.size+int64(n)) != nil {
-			f.close() // open cuts the file
+			f.close() // open truncates the partial line
 		}
 	}
 	f.size += int64(n)
 	return n, err
 }
 
-// reopen opens the file if it is not open, and a new one if somebody has moved or removed it.
+// reopen opens the file if it is closed, or creates a new one if it was moved or removed.
 func (f *files) reopen() error {
 	if f.file != nil {
 		there, err := os.Stat(f.path)
@@ -124,7 +123,7 @@ func (f *files) reopen() error {
 	return f.open()
 }
 
-// rotate gives each file the next number, and starts a new one.
+// rotate increments each file's number, and starts a new file.
 func (f *files) rotate() error {
 	f.close()
 	for n := filesMax - 2; n >= 0; n-- {
@@ -136,7 +135,7 @@ func (f *files) rotate() error {
 	return f.open()
 }
 
-// numbered returns the name of a file. The one that is written has no number.
+// numbered returns the name of the nth file. The current file has no number.
 func (f *files) numbered(n int) string {
 	if n == 0 {
 		return f.path
@@ -144,7 +143,7 @@ func (f *files) numbered(n int) string {
 	return f.path + "." + strconv.Itoa(n)
 }
 
-// prune removes the oldest files of a log that was allowed to be larger before.
+// prune removes the oldest files if the size limit has been lowered.
 func (f *files) prune() {
 	var all int64
 	for n := 1; n < filesMax; n++ {
@@ -152,7 +151,7 @@ func (f *files) prune() {
 		if err != nil {
 			continue
 		}
-		if all += at.Size(); all > (filesMax-1)*f.eachMax {
+		if all += at.Size(); all > (filesMax-1)*f.fileBytesMax {
 			os.Remove(f.numbered(n))
 		}
 	}

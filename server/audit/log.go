@@ -9,29 +9,29 @@ import (
 	"time"
 )
 
-// Config says where the log is, and how large it gets.
+// Config sets the location and the size limit of the log.
 type Config struct {
-	// File is where the log is written: a file, or - for the standard output. Older files have a number after their
-	// name, as in audit.log.1; the highest is the oldest.
+	// File is the log's path, or - for standard output. Rotated files have a numeric suffix, as in audit.log.1; the
+	// highest is the oldest.
 	File string
-	// Bytes is what all the files may take together; at least BytesMin.
+	// Bytes limits the total size of the files; at least BytesMin.
 	Bytes int64
-	// Member is the server's id. It is in every line.
+	// Member is the member ID, which is in every line.
 	Member string
-	// Room is the free space check. It returns why that many bytes must not be written now, or nil. It may be nil.
+	// Room is the optional free space check. It returns an error if that many bytes must not be written now.
 	Room func(bytes int64) error
-	// Logger receives the failures to write the log.
+	// Logger logs failed writes.
 	Logger *slog.Logger
 }
 
 const (
-	// queueBytesMax is how much waits to be written. Later lines are counted.
+	// queueBytesMax bounds the buffered lines. Further lines are dropped and counted.
 	queueBytesMax = 4 << 20
-	// writeEvery is how long lines are gathered. A write for each of them would cost as much as a call does.
-	writeEvery = 100 * time.Millisecond
-	// againAfter is the pause after a failed write.
-	againAfter = time.Second
-	// closeTimeout is how long Close waits for the last lines, as a pipe that nobody reads would hold it up for ever.
+	// flushInterval is how long lines are batched. One write per line would cost as much as the call itself.
+	flushInterval = 100 * time.Millisecond
+	// retryInterval is the delay after a failed write.
+	retryInterval = time.Second
+	// closeTimeout bounds how long Close waits for the last lines. A pipe that nobody reads would block it forever.
 	closeTimeout = time.Second
 )
 
@@ -39,22 +39,22 @@ const (
 type Log struct {
 	config Config
 	files  *files // owned by run
-	// dropped counts the lines that a closed pipe did not take, until a line reports them. It is owned by run.
+	// dropped counts the lines lost to a closed pipe that no line has reported yet. It is owned by run.
 	dropped int64
 
-	wake    chan struct{} // gets a token with the first line in an empty queue
-	half    chan struct{} // gets a token when the queue is half full
-	closing chan struct{}
-	ended   chan struct{}
-	once    sync.Once
+	wake     chan struct{} // signaled by the first line in an empty queue
+	halfFull chan struct{} // signaled when the queue is half full
+	closing  chan struct{}
+	done     chan struct{}
+	once     sync.Once
 
-	written, missing atomic.Int64 // lines, since the start
+	written, missing atomic.Int64 // lines since Open
 
-	mu    sync.Mutex
-	queue []byte // whole lines
-	lines int64  // how many are in it
-	lost  int64  // how many came after them, and did not fit
-	over  bool   // run takes no more
+	mu     sync.Mutex
+	queue  []byte // complete lines
+	lines  int64  // number of lines in queue
+	lost   int64  // number of later lines that did not fit
+	closed bool   // run accepts no more lines
 }
 
 // Open opens the log. An error says why it cannot be written.
@@ -64,22 +64,22 @@ func Open(config Config) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{
-		config: config, files: f, wake: make(chan struct{}, 1), half: make(chan struct{}, 1),
-		closing: make(chan struct{}), ended: make(chan struct{}),
+		config: config, files: f, wake: make(chan struct{}, 1), halfFull: make(chan struct{}, 1),
+		closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	go l.run()
 	return l, nil
 }
 
-// Add logs an entry. It waits for nothing.
+// Add logs an entry. It does not block.
 func (l *Log) Add(e *Entry) {
 	var space [512]byte
 	line, rest := e.appendLine(space[:0], l.config.Member, 0, e.Operations)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := len(l.queue)
-	if l.over || l.lost > 0 || before+len(line) > queueBytesMax {
-		l.lost++ // also if this line would fit: the missing ones are counted in one place
+	if l.closed || l.lost > 0 || before+len(line) > queueBytesMax {
+		l.lost++ // even if this line would fit, so that the dropped lines form a single gap
 		l.missing.Add(1)
 		return
 	}
@@ -95,7 +95,7 @@ func (l *Log) Add(e *Entry) {
 		notify(l.wake)
 	}
 	if before < queueBytesMax/2 && len(l.queue) >= queueBytesMax/2 {
-		notify(l.half)
+		notify(l.halfFull)
 	}
 }
 
@@ -106,52 +106,52 @@ func notify(c chan struct{}) {
 	}
 }
 
-// Lines returns how many lines were written since the start, and how many are missing.
+// Lines returns the number of lines written and dropped since Open.
 func (l *Log) Lines() (written, missing int64) { return l.written.Load(), l.missing.Load() }
 
-// Close writes what is left, and ends the log. Entries that come later are missing.
+// Close flushes and closes the log. Later entries are dropped.
 func (l *Log) Close() {
 	l.once.Do(func() { close(l.closing) })
 	select {
-	case <-l.ended:
+	case <-l.done:
 	case <-time.After(closeTimeout):
 		l.config.Logger.Warn("the last lines of the audit log are not written yet", "file", l.config.File)
 	}
 }
 
-// run writes the queue until Close.
+// run flushes the queue until Close.
 func (l *Log) run() {
-	defer close(l.ended)
+	defer close(l.done)
 	defer l.files.close()
 	var batch []byte
 	for open := true; open; {
 		select {
 		case <-l.wake:
-			open = l.wait(writeEvery)
+			open = l.wait(flushInterval)
 		case <-l.closing:
 			open = false
 		}
 		var lines int64
 		batch, lines = l.take(batch[:0], !open)
 		l.write(batch, lines)
-		if cap(batch) > 2*queueBytesMax { // one large entry must not keep its memory for ever
+		if cap(batch) > 2*queueBytesMax { // do not retain the memory of one large entry forever
 			batch = nil
 		}
 	}
 }
 
-// wait returns after the time, or earlier if the queue is half full. It returns false after Close.
+// wait returns after d, or earlier if the queue is half full. It returns false after Close.
 func (l *Log) wait(d time.Duration) bool {
 	select {
 	case <-time.After(d):
-	case <-l.half:
+	case <-l.halfFull:
 	case <-l.closing:
 		return false
 	}
 	return true
 }
 
-// take returns what is in the queue, and reuses the memory of the batch as the new queue.
+// take returns the queued lines, and reuses empty as the new queue.
 func (l *Log) take(empty []byte, last bool) (batch []byte, lines int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,11 +159,11 @@ func (l *Log) take(empty []byte, last bool) (batch []byte, lines int64) {
 	if l.lost > 0 {
 		batch = appendMissing(batch, time.Now(), l.config.Member, l.lost)
 	}
-	l.queue, l.lines, l.lost, l.over = empty, 0, 0, last
+	l.queue, l.lines, l.lost, l.closed = empty, 0, 0, last
 	return batch, lines
 }
 
-// write writes whole lines. While the disk is full it tries again, and the queue fills.
+// write writes complete lines. While the disk is full it retries, and the queue fills up.
 func (l *Log) write(batch []byte, lines int64) {
 	if l.dropped > 0 && len(batch) > 0 {
 		batch = append(appendMissing(nil, time.Now(), l.config.Member, l.dropped), batch...)
@@ -177,7 +177,7 @@ func (l *Log) write(batch []byte, lines int64) {
 				l.config.Logger.Info("audit log writes resumed", "file", l.config.File)
 			}
 			continue
-		case errors.Is(err, syscall.EPIPE): // its reader may never return, so the lines do not wait
+		case errors.Is(err, syscall.EPIPE): // the reader may never return, so do not retry
 			if l.dropped == 0 {
 				l.config.Logger.Warn("failed to write the audit log; its lines are dropped until the pipe has a reader",
 					"file", l.config.File, "error", err)
@@ -190,7 +190,7 @@ func (l *Log) write(batch []byte, lines int64) {
 				"once the buffer is full", "file", l.config.File, "error", err)
 		}
 		select {
-		case <-time.After(againAfter):
+		case <-time.After(retryInterval):
 		case <-l.closing:
 			l.config.Logger.Error("failed to flush the audit log", "file", l.config.File,
 				"missing", l.giveUp(batch, lines), "error", err)
@@ -201,9 +201,9 @@ func (l *Log) write(batch []byte, lines int64) {
 	l.written.Add(lines)
 }
 
-// giveUp counts the unwritten rest of a batch of lines as missing, and returns how many that are.
+// giveUp counts the unwritten lines of a batch as missing, and returns their number.
 func (l *Log) giveUp(rest []byte, lines int64) int64 {
-	left := min(countLines(rest), lines) // a line that reports missing ones is not among lines
+	left := min(countLines(rest), lines) // lines does not count the line that reports dropped ones
 	l.missing.Add(left)
 	l.written.Add(lines - left)
 	return left

@@ -18,10 +18,10 @@ import (
 // testLog is a log in a directory of its own.
 type testLog struct {
 	*Log
-	t    *testing.T
-	path string
-	says bytes.Buffer          // what the server's own log has; read after synctest.Wait
-	full atomic.Pointer[error] // the disk is full, and returns this error
+	t         *testing.T
+	path      string
+	serverLog bytes.Buffer          // read it after synctest.Wait
+	full      atomic.Pointer[error] // if set, the disk is full and returns this error
 }
 
 func open(t *testing.T, change func(*Config)) *testLog {
@@ -33,7 +33,7 @@ func open(t *testing.T, change func(*Config)) *testLog {
 		return nil
 	}
 	c := Config{File: l.path, Bytes: BytesMin, Member: "m", Room: checkSpace,
-		Logger: slog.New(slog.NewTextHandler(&l.says, nil))}
+		Logger: slog.New(slog.NewTextHandler(&l.serverLog, nil))}
 	if change != nil {
 		change(&c)
 	}
@@ -51,7 +51,7 @@ func (l *testLog) add(first, last int) {
 	}
 }
 
-// keys returns the keys in the log, the oldest first, and -N for a line that says that N are missing.
+// keys returns the keys in the log, oldest first, and -N for a line that reports N missing lines.
 func (l *testLog) keys() (all []int) {
 	for n := filesMax; n >= 0; n-- {
 		b, err := os.ReadFile((&files{path: l.path}).numbered(n))
@@ -67,7 +67,7 @@ func (l *testLog) keys() (all []int) {
 				key = -key
 			}
 			if key == 0 || !strings.HasSuffix(line, "}\n") {
-				l.t.Fatalf("%q is no line of this log", line)
+				l.t.Fatalf("%q is not a line of this log", line)
 			}
 			all = append(all, key)
 		}
@@ -75,7 +75,7 @@ func (l *testLog) keys() (all []int) {
 	return all
 }
 
-// expect checks that the log has the keys from first to last, and then says that so many are missing.
+// expect checks that the log has the keys from first to last, followed by a report of the missing lines.
 func (l *testLog) expect(first, last, missing int) {
 	l.t.Helper()
 	all := l.keys()
@@ -100,13 +100,13 @@ func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, nil)
 		l.add(1, 10)
-		time.Sleep(writeEvery)
+		time.Sleep(flushInterval)
 		synctest.Wait()
 		l.expect(1, 10, 0)
 		l.add(11, 12)
 		l.Close()
 		l.Close()
-		l.expect(1, 12, 0) // what came last is there
+		l.expect(1, 12, 0) // Close flushed the last lines
 		l.add(13, 13)
 		if written, missing := l.Lines(); written != 12 || missing != 1 {
 			t.Errorf("%d lines written, %d missing", written, missing)
@@ -114,7 +114,7 @@ func TestLog(t *testing.T) {
 	})
 }
 
-// TestRotation: the files never take more than they may, and the newest lines stay.
+// TestRotation: the files never exceed their size limit, and the newest lines are kept.
 func TestRotation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestRotation(t *testing.T) {
 		const all = 30000 // 90 bytes each
 		for n := 0; n < all; n += 3000 {
 			l.add(n+1, n+3000)
-			time.Sleep(2 * writeEvery)
+			time.Sleep(2 * flushInterval)
 		}
 		l.Close()
 		keys := l.keys()
@@ -142,7 +142,7 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// TestSmallerLog: a log that may be smaller from now on frees the excess space at the next start.
+// TestSmallerLog: after the size limit is lowered, the next start frees the excess space.
 func TestSmallerLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -169,10 +169,10 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, func(c *Config) { c.Bytes = 64 << 20 })
-		why := errors.New("no room")
-		l.full.Store(&why)
-		l.add(1, 10) // these are tried again and again
-		time.Sleep(2 * writeEvery)
+		errFull := errors.New("no space")
+		l.full.Store(&errFull)
+		l.add(1, 10) // these are retried
+		time.Sleep(2 * flushInterval)
 		l.add(11, 100000)
 		if len(l.queue) > queueBytesMax {
 			t.Errorf("%d bytes wait", len(l.queue))
@@ -183,11 +183,11 @@ func TestFullDisk(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		l.full.Store(nil)
-		time.Sleep(againAfter + 2*writeEvery)
+		time.Sleep(retryInterval + 2*flushInterval)
 		synctest.Wait()
 		l.expect(1, 100000-int(missing), int(missing))
-		if says := l.says.String(); strings.Count(says, "\n") != 2 || !strings.Contains(says, `error="no room"`) {
-			t.Errorf("the server's own log has\n%s", says)
+		if out := l.serverLog.String(); strings.Count(out, "\n") != 2 || !strings.Contains(out, `error="no space"`) {
+			t.Errorf("the server's own log has\n%s", out)
 		}
 		l.Close()
 	})
@@ -198,8 +198,8 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, nil)
-		why := errors.New("no room")
-		l.full.Store(&why)
+		errFull := errors.New("no space")
+		l.full.Store(&errFull)
 		l.add(1, 10)
 		started := time.Now()
 		l.Close()
@@ -207,9 +207,9 @@ func TestCloseOnAFullDisk(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 		synctest.Wait()
-		says := l.says.String()
-		if written, missing := l.Lines(); written != 0 || missing != 10 || !strings.Contains(says, "missing=10") {
-			t.Errorf("%d written, %d missing:\n%s", written, missing, says)
+		logged := l.serverLog.String()
+		if written, missing := l.Lines(); written != 0 || missing != 10 || !strings.Contains(logged, "missing=10") {
+			t.Errorf("%d written, %d missing:\n%s", written, missing, logged)
 		}
 	})
 }
@@ -238,13 +238,13 @@ func TestTornLine(t *testing.T) {
 	})
 }
 
-// TestMovedLog: people's own tools move logs away, and expect a new file at the same path.
+// TestMovedLog: external tools such as logrotate move logs away, and expect a new file at the same path.
 func TestMovedLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, nil)
 		l.add(1, 3)
-		time.Sleep(2 * writeEvery)
+		time.Sleep(2 * flushInterval)
 		if err := os.Rename(l.path, l.path+"-of-yesterday"); err != nil {
 			t.Fatal(err)
 		}
@@ -280,10 +280,10 @@ func TestLargeEntries(t *testing.T) {
 	t.Parallel()
 	o := Operation{"put", Range{Key: make([]byte, textBytesMax)}} // 5 KiB in the log
 	for _, test := range []struct {
-		outcome     Outcome
-		operations  int
-		least, most int // bytes
-		whole       bool
+		outcome            Outcome
+		operations         int
+		bytesMin, bytesMax int
+		whole              bool
 	}{
 		{OK, 1000, queueBytesMax, entryBytesMax, true},
 		{Failed, 4000, entryBytesMax, entryBytesMax + 2*lineBytesMax, false},
@@ -292,7 +292,7 @@ func TestLargeEntries(t *testing.T) {
 		l := &Log{}
 		l.Add(&Entry{Outcome: test.outcome, Operations: slices.Repeat([]Operation{o}, test.operations)})
 		n := bytes.Count(l.queue, []byte(`"operation":`))
-		if size := len(l.queue); size < test.least || size > test.most || (n == test.operations) != test.whole ||
+		if size := len(l.queue); size < test.bytesMin || size > test.bytesMax || (n == test.operations) != test.whole ||
 			countLines(l.queue) != l.lines {
 			t.Errorf("%s: %d of %d operations in %d bytes", test.outcome, n, test.operations, size)
 		}
@@ -310,7 +310,7 @@ func TestClosedPipe(t *testing.T) {
 	r.Close()
 	l := &Log{config: Config{Logger: slog.New(slog.DiscardHandler)}, files: &files{file: w}}
 	l.closing = make(chan struct{})
-	close(l.closing) // a write that waits for the pipe ends
+	close(l.closing) // interrupts a write that waits for the pipe
 	l.write([]byte("1\n2\n"), 2)
 	l.write([]byte("3\n"), 1)
 	path := filepath.Join(t.TempDir(), "reader")

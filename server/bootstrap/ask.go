@@ -22,16 +22,16 @@ import (
 )
 
 const (
-	// askTimeout bounds a query whose response a server does not need for its start, and joinTimeout one that it does.
+	// askTimeout bounds a query that is optional for startup, and joinTimeout a required one.
 	askTimeout  = time.Second
 	joinTimeout = 5 * time.Second
 )
 
-// response is what the other members say about this server.
+// response is what the other members report about this server.
 type response struct {
 	peers           startup.Peers
-	cluster, member uint64   // member is zero unless this server is to be that member
-	cause           error    // for a wait or an exit
+	cluster, member uint64   // member is zero unless this server should start as that member
+	cause           error    // the reason to wait or exit
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
 }
@@ -65,7 +65,7 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
 			"its peers: set Config.PeerURLs", s.Server.Dir)
 	case !s.checked:
-		if err := s.lookFirst(ctx); err != nil {
+		if err := s.preflight(ctx); err != nil {
 			return response{}, err
 		}
 		s.checked = true
@@ -79,8 +79,8 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 	if err := s.Check(); err != nil {
 		return response{}, invalid("the initial cluster %v", err)
 	}
-	if s.found(); len(s.others()) == 0 {
-		return s.overhear(ctx), nil
+	if s.configureInitial(); len(s.others()) == 0 {
+		return s.listenForPeers(ctx), nil
 	}
 	return s.askInitialMembers(ctx), nil
 }
@@ -123,7 +123,7 @@ func (s *starter) isOwnCluster(id uint64) bool {
 	return id == s.Server.Cluster() || id == s.Server.ClusterID
 }
 
-// askExisting finds this server among the members that the others of InitialCluster know.
+// askExisting looks up this server in the membership that the other members of InitialCluster report.
 func (s *starter) askExisting(ctx context.Context) response {
 	if len(s.others()) == 0 {
 		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
@@ -154,11 +154,11 @@ func (s *starter) askExisting(ctx context.Context) response {
 	return r
 }
 
-// askByClient finds this server among the members of the cluster to join. So a start that was interrupted after the
-// member was added resumes with that member.
+// askByClient looks up this server in the cluster to join, through its client API. A startup that was interrupted after
+// the member was added thus resumes as that member.
 func (s *starter) askByClient(ctx context.Context) (response, error) {
 	all, err := s.toJoin(joinTimeout).members(ctx)
-	switch m := all.at(s.PeerURLs); {
+	switch m := all.memberAt(s.PeerURLs); {
 	case err != nil:
 		return s.failedCall(err)
 	case !all.IsBalsa: // to etcd this server would be a voter that is down
@@ -183,13 +183,13 @@ func (s *starter) add(ctx context.Context) (response, error) {
 	return s.listed(added.Header.ClusterId, added.Member.ID, false), nil
 }
 
-// failedCall returns an error only if its reason will not go away.
+// failedCall converts the error of a call to a response. It also returns an error if the failure is permanent.
 func (s *starter) failedCall(err error) (response, error) {
-	if errors.As(err, new(*unreachable)) {
+	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
 	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.Join, ","), err)
-	if passes(err) {
+	if isTransient(err) {
 		return r, nil
 	}
 	return r, r.cause
@@ -270,8 +270,8 @@ func (s *starter) readSummary() (addresses []string, complete bool) {
 	return addresses, log.Complete
 }
 
-// askForReplacement finds out whether this server is the member whose directory it has. If the directory has lost its
-// identity, the server is the member at its URL.
+// askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost
+// its identity, the server is the member with its peer URL.
 func (s *starter) askForReplacement(ctx context.Context) response {
 	own, peers := s.state.Identity, slices.Concat(s.seek(ctx), s.callers())
 	if len(s.PeerURLs) == 0 && own.Member != 0 {

@@ -27,7 +27,7 @@ type cluster struct {
 	options   []grpc.DialOption
 }
 
-// toJoin is the cluster that this server joins.
+// toJoin returns the cluster that this server joins.
 func (s *starter) toJoin(timeout time.Duration) cluster {
 	return cluster{s.Join, timeout, s.JoinTLS, s.JoinOptions}
 }
@@ -42,17 +42,17 @@ const dialTimeout = 2 * time.Second
 type Roster struct {
 	Cluster uint64
 	Members []*pb.Member
-	IsBalsa bool // and not etcd
+	IsBalsa bool // false for etcd
 }
 
-// AskRoster asks the server at the other end of conn for the members.
+// AskRoster fetches the member list over conn.
 func AskRoster(ctx context.Context, conn *grpc.ClientConn) (Roster, error) {
 	var header metadata.MD
 	r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true}, grpc.Header(&header))
 	return Roster{r.GetHeader().GetClusterId(), r.GetMembers(), len(header.Get(server.MetadataVersion)) > 0}, err
 }
 
-// members asks for the members that there are.
+// members fetches the member list.
 func (c cluster) members(ctx context.Context) (r Roster, err error) {
 	err = c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		r, err = AskRoster(ctx, conn)
@@ -77,8 +77,7 @@ func (c cluster) add(ctx context.Context, peerURLs []string) (added *pb.MemberAd
 	return added, err
 }
 
-// peerAddresses returns the addresses at which the servers say that peers reach them. It asks all of the servers,
-// and needs no leader.
+// peerAddresses returns the peer addresses that the servers advertise. It queries all of them, and needs no leader.
 func (c cluster) peerAddresses(ctx context.Context) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -100,15 +99,15 @@ func (c cluster) peerAddresses(ctx context.Context) (all []string) {
 	return all
 }
 
-// unreachable is the error if none of the servers could be reached.
-type unreachable struct{ failures []string }
+// unreachableError is the error if none of the servers could be reached.
+type unreachableError struct{ failures []string }
 
-func (e *unreachable) Error() string {
+func (e *unreachableError) Error() string {
 	return fmt.Sprintf("cannot reach %s (--join needs the client URLs of running members)",
 		strings.Join(e.failures, "; "))
 }
 
-// call makes a call to the first endpoint that takes it.
+// call tries the endpoints in turn until one serves the call.
 func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -122,7 +121,7 @@ func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *gr
 		}
 		err = do(ctx, conn)
 		conn.Close()
-		// A learner, or a server without a leader, has done nothing. Another server may serve the request.
+		// A learner, or a server without a leader, rejects the call with no effect, so another server may be tried.
 		if !isOneOf(err, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader) {
 			return err
 		}
@@ -131,10 +130,10 @@ func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *gr
 	if last != nil {
 		return last
 	}
-	return &unreachable{failures}
+	return &unreachableError{failures}
 }
 
-// isOneOf reports whether err came from a server and has the text of one of these errors of etcd.
+// isOneOf reports whether err came from a server and has the text of one of these etcd errors.
 func isOneOf(err error, of ...error) bool {
 	if err == nil {
 		return false
@@ -143,9 +142,9 @@ func isOneOf(err error, of ...error) bool {
 	return slices.ContainsFunc(of, func(e error) bool { return strings.HasPrefix(message, rpctypes.ErrorDesc(e)) })
 }
 
-// passes reports whether the reason for a call's error may soon be gone, or the call may have done its work.
-func passes(err error) bool {
-	var none *unreachable
+// isTransient reports whether a call's error is temporary, or the call may have succeeded.
+func isTransient(err error) bool {
+	var none *unreachableError
 	if errors.As(err, &none) {
 		return true
 	}
@@ -154,8 +153,8 @@ func passes(err error) bool {
 		isOneOf(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCUnhealthy, rpctypes.ErrGRPCPeerURLExist)
 }
 
-// at returns the member that is reached at one of the URLs, or nil.
-func (r Roster) at(urls []string) *pb.Member {
+// memberAt returns the member that has one of the peer URLs, or nil.
+func (r Roster) memberAt(urls []string) *pb.Member {
 	for _, m := range r.Members {
 		if slices.ContainsFunc(m.PeerURLs, func(u string) bool {
 			one, err := server.PeerURL(u)
@@ -171,10 +170,10 @@ func (r Roster) has(id uint64) bool {
 	return slices.ContainsFunc(r.Members, func(m *pb.Member) bool { return m.ID == id })
 }
 
-// ClientURLs returns a client URL of each member except one.
-func (r Roster) ClientURLs(but uint64) (urls []string) {
+// ClientURLs returns one client URL for each member other than except.
+func (r Roster) ClientURLs(except uint64) (urls []string) {
 	for _, m := range r.Members {
-		if m.ID != but && len(m.ClientURLs) > 0 {
+		if m.ID != except && len(m.ClientURLs) > 0 {
 			urls = append(urls, m.ClientURLs[0])
 		}
 	}

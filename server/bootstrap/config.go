@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc"
 )
 
-// DefaultToken is the Token of clusters whose members are given none. It is etcd's default.
+// DefaultToken is the default of Config.Token, as in etcd.
 const DefaultToken = "etcd-cluster"
 
-// Config says how a server starts.
+// Config configures the startup of a server.
 type Config struct {
 	// Server is the configuration with which the server runs. Open sets ID, Members, ClusterID, Join, PeerURLs,
 	// AdvertisePeer and Seek.
@@ -24,25 +24,25 @@ type Config struct {
 	// PeerURLs are where the other members reach this server. They try the first one first. A server with a data
 	// directory needs none.
 	PeerURLs []string
-	// InitialCluster are the members of a new cluster as it first starts or, with Existing, the current members.
-	// Only Name and PeerURLs of each count. By default it is this server alone.
+	// InitialCluster is the initial membership of a new cluster or, with Existing, the current membership. Only Name
+	// and PeerURLs are used. By default it is this server alone.
 	InitialCluster []server.Member
 	// Token distinguishes clusters whose members have the same addresses; DefaultToken by default.
 	Token string
-	// Existing: this server was added to a cluster that exists, and InitialCluster names members of it.
+	// Existing means that this server was added to an existing cluster, whose members InitialCluster lists.
 	Existing bool
 	// Join names servers of an existing cluster by their client addresses: host:port, or with TLS
 	// https://host:port. This server is added to that cluster, unless it is a member already.
 	Join []string
-	// JoinTLS returns the configuration with which to speak TLS to such a server. By default it needs a certificate
-	// that the operating system trusts.
+	// JoinTLS returns the TLS configuration for dialing such a server. By default the server's certificate is verified
+	// against the system's trust store.
 	JoinTLS func(host string) *tls.Config
-	// JoinOptions are for the connections to those servers. They say which user this server is, if users are on there.
+	// JoinOptions are dial options for those servers, such as credentials if authentication is enabled.
 	JoinOptions []grpc.DialOption
 }
 
-// normal returns the configuration with every URL in its one spelling.
-func (c Config) normal() (Config, error) {
+// normalize returns the configuration with every URL in canonical form.
+func (c Config) normalize() (Config, error) {
 	if c.Token == "" {
 		c.Token = DefaultToken
 	}
@@ -93,10 +93,10 @@ func peerURLs(in []string) (out []string, err error) {
 	return out, nil
 }
 
-// Check returns an error that says what is wrong with InitialCluster. Its text is the end of a sentence that
-// starts with the setting's name. Only a first start needs InitialCluster: see the package's rules.
+// Check validates InitialCluster. The text of its error completes a sentence that starts with the setting's name. Only
+// the first start needs InitialCluster: see the package comment.
 func (c Config) Check() error {
-	c, err := c.normal()
+	c, err := c.normalize()
 	if u := c.undialable(); err != nil && u != "" {
 		return fmt.Errorf("needs a URL for each member, but one has %q, %s", u, endpoint.Undialable)
 	}
@@ -146,10 +146,10 @@ func sameHost(peerURL string) string {
 	return strings.Replace(peerURL, "//localhost:", "//127.0.0.1:", 1)
 }
 
-// Members returns the first members of a new cluster with their ids, and this server's id. All members compute the
-// same ids from the same settings.
+// Members returns the initial members of a new cluster with their IDs, and this server's ID. All members derive the
+// same IDs from the same settings.
 func (c Config) Members() (members []server.Member, self uint64) {
-	c, _ = c.normal() // what is wrong is said by Check
+	c, _ = c.normalize() // Check reports the error
 	for _, m := range c.InitialCluster {
 		m.ID = server.MemberID(m.PeerURLs, c.Token)
 		if m.Name == c.Server.Name {
@@ -161,8 +161,8 @@ func (c Config) Members() (members []server.Member, self uint64) {
 	return members, self
 }
 
-// Founder returns this server's configuration as an initial member of a new cluster, for backup.Restore. The data
-// directory that Restore makes is then opened with the same Config.
+// Founder returns this server's configuration as an initial member of a new cluster, for backup.Restore. Open the
+// restored data directory with the same Config.
 func (c Config) Founder() (balsa.Config, error) {
 	if len(c.Join) > 0 || c.Existing {
 		return balsa.Config{}, invalid("a joining server gets its data from the cluster, so it cannot also restore " +

@@ -9,27 +9,27 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
-// Reason says what kind of an Error it is.
+// Reason classifies an Error.
 type Reason int
 
 const (
 	// Invalid: a setting is wrong, or contradicts the cluster or the data directory.
 	Invalid Reason = iota + 1
-	// Unreachable: no server has responded that could say which member this is.
+	// Unreachable: no server that could identify this member has responded.
 	Unreachable
-	// Removed: the cluster has no such member any more. The next start ends in the same way.
+	// Removed: this member was removed from the cluster. The next start fails in the same way.
 	Removed
 	// FolderLost: the data directory was lost; the cluster knows this member with another one. The next start fails in
 	// the same way.
 	FolderLost
-	// Diverged: this member's state differs from the majority's. The next start ends in the same way.
+	// Diverged: this member's state differs from the majority's. The next start fails in the same way.
 	Diverged
 )
 
-// reasons are by exit code. Fenced has 20 too, but is reported by balsa.ErrFenced.
+// reasons maps exit codes to Reasons. A fenced member also exits with 20, but is reported by balsa.ErrFenced.
 var reasons = map[int]Reason{3: Invalid, 2: Unreachable, 20: Removed, 21: FolderLost}
 
-// Error says why a server did not start, or has stopped, and what people can do about it.
+// Error says why a server did not start, or has stopped, and what an operator can do about it.
 type Error struct {
 	Reason Reason
 	cause  error

@@ -56,7 +56,7 @@ func TestJoinEtcd(t *testing.T) {
 	expectError(t, c, Invalid, "is an etcd cluster")
 }
 
-// TestJoinInVain: when it has waited long enough, the server returns the reason itself. Meanwhile it serves its ports.
+// TestJoinInVain: after the timeout, Open returns the reason itself. Meanwhile the server serves its ports.
 func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
 
 func testJoinInVain(t *testing.T) {

@@ -18,9 +18,9 @@ type Member struct {
 	*server.Server
 	start *starter
 
-	stop    context.CancelFunc // ends watch
+	stop    context.CancelFunc // cancels awaitRemoval
 	watched sync.WaitGroup
-	removed chan struct{} // closed when the others say that this server is no member
+	removed chan struct{} // closed when the other members report that this one was removed
 }
 
 func newMember(s *starter, running *server.Server) *Member {
@@ -34,8 +34,8 @@ func newMember(s *starter, running *server.Server) *Member {
 	return m
 }
 
-// Wait waits until ctx ends, and then returns nil, or until the member stops by itself. Then an *Error says what
-// people can do. In both cases the member still has to be closed.
+// Wait blocks until ctx is done, and then returns nil, or until the member stops by itself. In that case an *Error says
+// what an operator can do. In both cases the member must still be closed.
 func (m *Member) Wait(ctx context.Context) error {
 	select {
 	case <-m.removed:
@@ -57,15 +57,14 @@ func (m *Member) Close() error {
 	return m.Server.Close()
 }
 
-// removalInterval is how often a server asks the others whether it is a member. It asks only if it hears no leader
-// and is not among the members that it knows.
+// removalInterval is how often a server asks the others whether it was removed. It asks only if it has no leader and is
+// not in its own copy of the membership.
 const removalInterval = time.Second
 
-// awaitRemoval returns true when this server finds that it is no longer a member, and false when ctx ends.
+// awaitRemoval returns true when this server finds that it was removed, and false when ctx is done.
 //
-// A running member that hears of its removal stops by itself. But if it was stopped before that and is started
-// again, it hears nothing more: no member speaks to it, and it does not know whether the last configuration in its
-// log was committed. So it has to ask.
+// A running member that learns of its removal stops by itself. But if it was stopped before that and is restarted, no
+// member contacts it, and it does not know whether the last configuration in its log was committed. So it has to ask.
 func (m *Member) awaitRemoval(ctx context.Context) bool {
 	for silent := 0; ; {
 		if !wakeup.Wait(ctx, removalInterval) {
@@ -76,14 +75,14 @@ func (m *Member) awaitRemoval(ctx context.Context) bool {
 		if silent++; st.Leader != 0 || slices.ContainsFunc(st.Members, isSelf) {
 			silent = 0
 		}
-		if silent > 1 && m.mostSayRemoved(ctx, st) {
+		if silent > 1 && m.majoritySaysRemoved(ctx, st) {
 			return true
 		}
 	}
 }
 
-// mostSayRemoved reports whether most of the members that this server knows say that it is no member.
-func (m *Member) mostSayRemoved(ctx context.Context, st balsa.Status) bool {
+// majoritySaysRemoved reports whether a majority of the known members report that this server is not a member.
+func (m *Member) majoritySaysRemoved(ctx context.Context, st balsa.Status) bool {
 	peers := m.start.others()
 	if len(st.Members) > 0 {
 		peers = nil
@@ -91,11 +90,11 @@ func (m *Member) mostSayRemoved(ctx context.Context, st balsa.Status) bool {
 			peers = append(peers, o.Address)
 		}
 	}
-	no := 0
+	removed := 0
 	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
 		if a.err == nil && a.lookup.Cluster == st.Cluster && a.lookup.Version > 0 && a.lookup.Member != st.ID {
-			no++
+			removed++
 		}
 	}
-	return no > len(peers)/2
+	return removed > len(peers)/2
 }

@@ -40,16 +40,16 @@ type starter struct {
 	state     datadir.State // inspected, or Unusable
 	wasMember bool
 	recheck   bool  // time has passed since unusable was set
-	unusable  error // why the member has failed to open, if a replacement would cure that
-	checked   bool  // lookFirst has passed
+	unusable  error // why the member failed to open, if replacing the directory would fix that
+	checked   bool  // preflight has succeeded
 }
 
-// Open starts the server as the member that it is. It returns as soon as the member runs, which may be before
-// there is a leader: see server.Server.Ready. If people can do something about an error, it is an *Error.
+// Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before
+// there is a leader: see server.Server.Ready. An error that an operator can act on is an *Error.
 //
 // While it waits for the other members, it serves the probes: see server.Standby.
 func Open(ctx context.Context, c Config) (*Member, error) {
-	c, err := c.normal()
+	c, err := c.normalize()
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	}
 }
 
-// settings returns those that package startup decides by.
+// settings returns the input for the decisions of package startup.
 func (s *starter) settings() startup.Settings {
 	flags := startup.Settings{Mode: startup.ModeNew, AutoReplace: s.Server.AutoReplace, WasMember: s.wasMember}
 	if len(s.Join) > 0 {
@@ -94,7 +94,7 @@ func (s *starter) step(ctx context.Context) (_ *server.Server, err error) {
 		s.state.Kind, s.state.Err = datadir.Unusable, s.unusable
 	}
 	if s.state.Member != 0 {
-		s.belongTo(s.state.ClusterID, uint64(s.state.Member))
+		s.configureExisting(s.state.ClusterID, uint64(s.state.Member))
 	}
 	for r := (response{}); err == nil; {
 		switch d := startup.Decide(s.state.Kind, s.settings(), r.peers); d.Action {
@@ -112,7 +112,7 @@ func (s *starter) step(ctx context.Context) (_ *server.Server, err error) {
 
 func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*server.Server, error) {
 	if r.member != 0 {
-		s.belongTo(r.cluster, r.member)
+		s.configureExisting(r.cluster, r.member)
 	}
 	s.wasMember = s.wasMember || r.peers == startup.Known
 	switch d.Action {
@@ -128,12 +128,12 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 		}
 		return s.replace(ctx, r)
 	case startup.Bootstrap:
-		s.found()
+		s.configureInitial()
 		return s.open(ctx)
 	case startup.Join:
 		s.log.Info("this server is a member; starting it for the first time", "member-id", hex(r.member),
 			"cluster-id", hex(r.cluster))
-		return s.enter(ctx, r)
+		return s.join(ctx, r)
 	case startup.Run:
 		return s.run(ctx)
 	}
@@ -166,7 +166,7 @@ func (s *starter) wait(ctx context.Context, kind condition.Kind, cause error) er
 	return cmp.Or(s.standby.ServePeers(s.standby.Reject), standby.Sleep(ctx, waitPause))
 }
 
-// open starts the member. If that finds its directory unusable, the next step decides on that.
+// open starts the member. If its directory turns out to be unusable, the next step handles that.
 func (s *starter) open(ctx context.Context) (*server.Server, error) {
 	s.standby.Close()
 	running, err := server.Open(datadir.WithInspected(ctx, s.inspected), s.Server)
@@ -177,11 +177,11 @@ func (s *starter) open(ctx context.Context) (*server.Server, error) {
 	return running, err
 }
 
-// run starts the member of the data directory.
+// run starts the member that owns the data directory.
 func (s *starter) run(ctx context.Context) (*server.Server, error) {
 	// If the cluster has not bootstrapped yet, only the settings say who the members are.
-	if s.found(); s.Server.ID != uint64(s.state.Member) || s.Server.Cluster() != s.state.ClusterID {
-		s.belongTo(s.state.ClusterID, uint64(s.state.Member))
+	if s.configureInitial(); s.Server.ID != uint64(s.state.Member) || s.Server.Cluster() != s.state.ClusterID {
+		s.configureExisting(s.state.ClusterID, uint64(s.state.Member))
 		s.log.Info("the data directory determines this member's identity; the cluster flags are used only to find "+
 			"its peers", "member-id", hex(s.Server.ID), "cluster-id", hex(s.state.ClusterID))
 	}
@@ -205,14 +205,14 @@ func (s *starter) run(ctx context.Context) (*server.Server, error) {
 	return running, nil
 }
 
-// enter starts a member of an existing cluster in a new directory.
-func (s *starter) enter(ctx context.Context, r response) (*server.Server, error) {
+// join starts a member of an existing cluster in a new directory.
+func (s *starter) join(ctx context.Context, r response) (*server.Server, error) {
 	s.inheritOrigin(ctx, r)
 	return s.open(ctx)
 }
 
-// inheritOrigin gives a new directory the same protections as those of a migrated cluster. It comes before the start,
-// or a crash in between would leave the directory without them permanently.
+// inheritOrigin gives a new directory the same protections as the other directories of a migrated cluster. It must run
+// before the member starts, or a crash in between would leave the directory unprotected permanently.
 func (s *starter) inheritOrigin(ctx context.Context, r response) {
 	origin, migrated := s.askOrigin(ctx, r)
 	//mutant:true replacement-lets-etcd-start
@@ -263,7 +263,7 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 	switch err := balsa.Replace(attempt, config); {
 	case err == nil:
 		s.unusable = errors.New("replaced") // a second failure ends the start
-		return s.enter(ctx, r)
+		return s.join(ctx, r)
 	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
 		return nil, cmp.Or(s.state.Condition(), r.cause, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, datadir.ErrChanged):
@@ -274,8 +274,8 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 	}
 }
 
-// lookFirst finds what would keep the server from starting, before the cluster learns about it.
-func (s *starter) lookFirst(ctx context.Context) error {
+// preflight checks the ports and the data directory before the membership is changed.
+func (s *starter) preflight(ctx context.Context) error {
 	s.standby.Close()
 	if err := standby.CanListen(ctx, s.Server); err != nil {
 		return err
@@ -283,7 +283,7 @@ func (s *starter) lookFirst(ctx context.Context) error {
 	return probeDir(s.Server.Dir)
 }
 
-// probeDir fails if no data can be written to the directory. It leaves the directory as it was, present or not.
+// probeDir fails if the directory is not writable. It leaves the directory as it was, present or not.
 func probeDir(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		defer os.Remove(dir)
@@ -298,14 +298,14 @@ func probeDir(dir string) error {
 	return os.Remove(probe)
 }
 
-// belongTo makes the configuration that of a member of an existing cluster.
-func (s *starter) belongTo(cluster, id uint64) {
+// configureExisting configures the server as a member of an existing cluster.
+func (s *starter) configureExisting(cluster, id uint64) {
 	s.Server.Members, s.Server.ClusterID = nil, 0
 	s.Server.Join, s.Server.ID = cluster, id
 }
 
-// found makes the configuration that of an initial member of the cluster in the settings.
-func (s *starter) found() {
+// configureInitial configures the server as an initial member of the cluster in the settings.
+func (s *starter) configureInitial() {
 	members, self := s.Members()
 	s.Server.Members, s.Server.ClusterID = members, server.ClusterID(idsOf(members))
 	s.Server.Join, s.Server.ID = 0, self

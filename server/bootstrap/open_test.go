@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // initialMembers returns the configurations of a new cluster's initial members. Each has its own copy of the list of
 // members.
@@ -51,19 +51,18 @@ func awaitReady(t *testing.T, all ...*Member) {
 	for _, m := range all {
 		select {
 		case <-m.Ready():
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("not ready: %+v", m.Status())
 		}
 	}
 }
 
-// call makes a call that changes members, and repeats it until it succeeds: the leader may not have heard from all
-// members yet.
+// call makes a membership change, and retries until it succeeds: the leader may not have heard from all members yet.
 func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	conn, err := dial.Dialer{Timeout: patience}.Endpoint(ctx, c.Server.ListenClients[0])
+	conn, err := dial.Dialer{Timeout: testTimeout}.Endpoint(ctx, c.Server.ListenClients[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +72,7 @@ func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) err
 		if err == nil {
 			return
 		}
-		if !passes(err) || ctx.Err() != nil {
+		if !isTransient(err) || ctx.Err() != nil {
 			t.Fatal(err)
 		}
 	}
@@ -116,7 +115,7 @@ func TestReplacedServerIsRefused(t *testing.T) {
 		}
 		added := replace(t, cs[0], c.start.Server.ID, peerURL)
 		if err := c.Wait(t.Context()); err == nil || err.(*Error).Reason != Removed {
-			t.Errorf("the old one ends with %v", err)
+			t.Errorf("the old member stopped with %v", err)
 		}
 		c.Close()
 		if err := os.RemoveAll(cs[2].Server.Dir); err != nil {
@@ -151,15 +150,15 @@ func TestNothingChangesBeforeItCanStart(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for name, spoil := range map[string]func(*Config){
+	for name, misconfigure := range map[string]func(*Config){
 		"the clients' port is taken": func(c *Config) { c.Server.ListenClients = []string{taken} },
 		"the peers' port is taken":   func(c *Config) { c.Server.ListenPeer = taken },
 		"the probes' port is taken":  func(c *Config) { c.Server.ListenHTTP = []string{taken} },
-		"the folder is a file":       func(c *Config) { c.Server.Dir = file },
+		"data-dir is a file":         func(c *Config) { c.Server.Dir = file },
 	} {
 		c := testConfig(t, "b")
 		c.Join = []string{taken}
-		spoil(&c)
+		misconfigure(&c)
 		if m, err := Open(t.Context(), c); err == nil {
 			m.Close()
 			t.Errorf("%s, and it starts", name)
@@ -198,7 +197,7 @@ func TestFolderDecides(t *testing.T) {
 	forget := func(c *Config) {
 		c.Server.Name, c.Token, c.PeerURLs, c.InitialCluster = "renamed", "another", nil, nil
 	}
-	start(t, cs[0]).Close() // one of three elects nobody
+	start(t, cs[0]).Close() // one of three cannot elect a leader
 	forget(&cs[0])
 	a, b := start(t, cs[0]), start(t, cs[1])
 	awaitReady(t, a, b)
@@ -219,7 +218,7 @@ func TestAnyPeerURLLeadsToAMember(t *testing.T) {
 	}
 	a, b, c := start(t, cs[0]), start(t, cs[1]), start(t, cs[2])
 	awaitReady(t, a, b, c)
-	b.Close() // without c nothing can be written any more
+	b.Close() // without c there is no quorum
 	cs[0].Server.Name = "renamed"
 	a.Close()
 	awaitReady(t, start(t, cs[0]))

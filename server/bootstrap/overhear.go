@@ -18,18 +18,18 @@ import (
 // member has. But its previous peers keep dialing it. So before it bootstraps, it listens for them (ADR 32).
 
 const (
-	// overhearTime is longer than the peers' backoff between two dials, also after a host has been down.
-	overhearTime = 2200 * time.Millisecond
-	// overhearTimeLocal covers two dials of a peer on the same host: see redialInterval in package transport.
-	overhearTimeLocal = 100 * time.Millisecond
-	// overhearStep is the unit in which the wait is counted. A stall of the host or the cgroup counts as one step:
+	// peerWait is longer than the peers' backoff between two dials, also after a host has been down.
+	peerWait = 2200 * time.Millisecond
+	// peerWaitLocal covers two dials of a peer on the same host: see redialInterval in package transport.
+	peerWaitLocal = 100 * time.Millisecond
+	// peerWaitStep is the unit in which the wait is counted. A stall of the host or the cgroup counts as one step:
 	// otherwise it could use up the wait while no peer runs either.
-	overhearStep = 10 * time.Millisecond
+	peerWaitStep = 10 * time.Millisecond
 )
 
-// overhearWait returns how long this server listens for previous peers. It depends on the peer URLs, because those are
-// what peers dial: a server that listens on 0.0.0.0 or behind a proxy may be reached from anywhere.
-func (c Config) overhearWait() (wait time.Duration) {
+// previousPeerWait returns how long this server listens for previous peers. It depends on the peer URLs, because those
+// are what peers dial: a server that listens on 0.0.0.0 or behind a proxy may be reached from anywhere.
+func (c Config) previousPeerWait() (wait time.Duration) {
 	if c.Server.UnsafeNoFsync || transport.AnyPort(c.Server.ListenPeer) {
 		return 0
 	}
@@ -38,17 +38,17 @@ func (c Config) overhearWait() (wait time.Duration) {
 		switch {
 		case transport.AnyPort(address) || net.ParseIP(host).IsUnspecified(): // no peer was given this address
 		case endpoint.IsLocal(address):
-			wait = overhearTimeLocal
+			wait = peerWaitLocal
 		default:
-			return overhearTime
+			return peerWait
 		}
 	}
 	return wait
 }
 
-// overhear listens for a member of the cluster that this server is about to bootstrap.
-func (s *starter) overhear(ctx context.Context) response {
-	wait, config := s.overhearWait(), s.Server
+// listenForPeers listens for a member of the cluster that this server is about to bootstrap.
+func (s *starter) listenForPeers(ctx context.Context) response {
+	wait, config := s.previousPeerWait(), s.Server
 	if config.PeerTLS != nil {
 		config.PeerTLS = new(*config.PeerTLS)
 		config.PeerTLS.OrClear = true // a member that has no TLS yet is a member, too
@@ -65,13 +65,13 @@ func (s *starter) overhear(ctx context.Context) response {
 	isPreviousPeer := func(h wire.Hello) bool {
 		return s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && h.From != h.To
 	}
-	step := time.NewTicker(overhearStep)
+	step := time.NewTicker(peerWaitStep)
 	defer step.Stop()
-	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isPreviousPeer); wait -= overhearStep {
+	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isPreviousPeer); wait -= peerWaitStep {
 		<-step.C
 	}
 	if !s.wasMember {
-		port.Close() // it waits for the handshakes, or a slow one would hide a peer that has dialed in time
+		port.Close() // waits for the handshakes, or a slow one would hide a peer that dialed in time
 	}
 	for _, h := range port.Callers() {
 		if isPreviousPeer(h) {

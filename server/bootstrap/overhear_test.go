@@ -20,15 +20,15 @@ func TestOverhearWait(t *testing.T) {
 		noFsync          bool
 		want             time.Duration
 	}{
-		{"10.0.0.1:2380", "http://10.0.0.1:2380", false, overhearTime},
-		{"0.0.0.0:2380", "https://etcd-0.etcd:2380", false, overhearTime},
-		{"127.0.0.1:2380", "http://10.0.0.1:2380", false, overhearTime},
-		{"0.0.0.0:2380", "http://localhost:2380 http://10.0.0.1:2380", false, overhearTime},
-		{"0.0.0.0:2380", "http://localhost.example:2380", false, overhearTime},
-		{"0.0.0.0:2380", "http://localhost:2380", false, overhearTimeLocal},
-		{"127.0.0.2:2380", "http://127.0.0.2:2380", false, overhearTimeLocal},
-		{"[::1]:2380", "http://[::1]:2380", false, overhearTimeLocal},
-		{"unix://peer:0", "unix://peer:0", false, overhearTimeLocal},
+		{"10.0.0.1:2380", "http://10.0.0.1:2380", false, peerWait},
+		{"0.0.0.0:2380", "https://etcd-0.etcd:2380", false, peerWait},
+		{"127.0.0.1:2380", "http://10.0.0.1:2380", false, peerWait},
+		{"0.0.0.0:2380", "http://localhost:2380 http://10.0.0.1:2380", false, peerWait},
+		{"0.0.0.0:2380", "http://localhost.example:2380", false, peerWait},
+		{"0.0.0.0:2380", "http://localhost:2380", false, peerWaitLocal},
+		{"127.0.0.2:2380", "http://127.0.0.2:2380", false, peerWaitLocal},
+		{"[::1]:2380", "http://[::1]:2380", false, peerWaitLocal},
+		{"unix://peer:0", "unix://peer:0", false, peerWaitLocal},
 		{"localhost:0", "http://localhost:2380", false, 0},
 		{"localhost:2380", "http://localhost:0", false, 0},
 		{"0.0.0.0:2380", "http://0.0.0.0:2380", false, 0},
@@ -39,13 +39,13 @@ func TestOverhearWait(t *testing.T) {
 			Server:   server.Config{ListenPeer: c.listen, UnsafeNoFsync: c.noFsync},
 			PeerURLs: strings.Fields(c.peerURLs),
 		}
-		if got := config.overhearWait(); got != c.want {
+		if got := config.previousPeerWait(); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }
 
-// A peer that connects during the wait is heard even if its handshake ends after the wait.
+// A peer that connects during the wait is detected even if its handshake completes after the wait.
 func TestOverhearSlowHandshake(t *testing.T) { synctest.Test(t, testOverhearSlowHandshake) }
 
 func testOverhearSlowHandshake(t *testing.T) {
@@ -54,16 +54,16 @@ func testOverhearSlowHandshake(t *testing.T) {
 	s.Server.ID = 1
 	hello := wire.AppendHello(nil, wire.Hello{ClusterID: s.Server.Cluster(), From: 2, To: raft.NodeID(s.Server.ID)})
 	result := make(chan response, 1)
-	go func() { result <- s.overhear(serverenv.With(t.Context(), serverenv.Env{Network: host})) }()
-	time.Sleep(overhearTimeLocal - overhearStep)
+	go func() { result <- s.listenForPeers(serverenv.With(t.Context(), serverenv.Env{Network: host})) }()
+	time.Sleep(peerWaitLocal - peerWaitStep)
 	conn, err := host.DialContext(t.Context(), "tcp", c.Server.ListenPeer)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	time.Sleep(5 * overhearTimeLocal)
+	time.Sleep(5 * peerWaitLocal)
 	conn.Write(hello)
 	if r := <-result; r.peers != startup.Known {
-		t.Errorf("the peer was not heard: %+v", r)
+		t.Errorf("the peer was not detected: %+v", r)
 	}
 }

@@ -19,7 +19,7 @@ type peerReply struct {
 	err    error
 }
 
-// askAt asks members, at their peer addresses, for the member at this server's URLs.
+// askAt asks each peer which member has this server's peer URLs.
 func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
 	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.Place, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
@@ -32,8 +32,8 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 	})
 }
 
-// findSelf asks a member for this one by its id. This server may have moved, and its address may be unknown or
-// another member's. Older members can only be asked by address.
+// findSelf asks a peer for this member by ID, because this server may have moved, and its address may be unknown or
+// another member's. Older members support only lookups by address.
 func (s *starter) findSelf(ctx context.Context, peer string) (balsa.Place, error) {
 	dial := balsa.Config{TLS: s.Server.PeerTLS}
 	self, err := dial.FindPlace(ctx, peer, "")
@@ -48,7 +48,7 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.Place, error
 	return dial.FindPlace(ctx, peer, addressOf(s.PeerURLs[0]))
 }
 
-// askAll asks all peers at the same time.
+// askAll queries all peers concurrently.
 func askAll(
 	ctx context.Context, peers []string, timeout time.Duration,
 	ask func(ctx context.Context, peer string) (balsa.Place, error),
@@ -68,8 +68,7 @@ func askAll(
 	return all
 }
 
-// newest returns the reply of the member with the latest configuration. If two members disagree, that one is
-// right.
+// newest returns the reply with the latest configuration, which is authoritative if members disagree.
 func newest(replies []peerReply) (best peerReply, ok bool) {
 	for _, a := range replies {
 		if a.err == nil && (!ok || a.lookup.Version > best.lookup.Version) {
@@ -79,7 +78,7 @@ func newest(replies []peerReply) (best peerReply, ok bool) {
 	return best, ok
 }
 
-// seek returns addresses at which other members may be, wherever they were before. It is server.Config.Seek.
+// seek implements server.Config.Seek: it returns possible current addresses of the other members.
 func (s *starter) seek(ctx context.Context) []string {
 	addresses := slices.Clone(s.Config.others())
 	if len(s.Join) > 0 {
@@ -95,7 +94,7 @@ func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, 
 	}
 	for _, peer := range r.responded {
 		ask := func(query string) (wire.Answer, error) {
-			ctx, cancel := context.WithTimeout(ctx, askTimeout) // each, or a member that is down would leave no time
+			ctx, cancel := context.WithTimeout(ctx, askTimeout) // per query, or a dead member would use up the time
 			defer cancel()
 			return (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, peer, query)
 		}

@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestUnix: members bootstrap a cluster and join it over Unix sockets, where killed servers have left theirs.
+// TestUnix: members bootstrap and join a cluster over Unix sockets, despite stale socket files from killed servers.
 func TestUnix(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"unix", "unixs"} {

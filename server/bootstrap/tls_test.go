@@ -45,7 +45,7 @@ func TestMembersWithTLS(t *testing.T) {
 	expectError(t, one, FolderLost, "is empty, but the cluster knows the member at https://")
 }
 
-// TestServerChangesToTLS: a server whose URLs start with https from now on is the same member as before.
+// TestServerChangesToTLS: a server whose URLs change to https remains the same member.
 func TestServerChangesToTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -59,7 +59,7 @@ func TestServerChangesToTLS(t *testing.T) {
 	after := start(t, c)
 	awaitReady(t, after)
 	if was, is := before.Status().ID, after.Status().ID; was != is {
-		t.Errorf("it was member %x, and is %x", was, is)
+		t.Errorf("the member ID changed from %x to %x", was, is)
 	}
 	call(t, c, func(ctx context.Context, cluster pb.ClusterClient) error {
 		all, err := cluster.MemberList(ctx, &pb.MemberListRequest{})

@@ -6,7 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// addressOf returns the host:port or unix://PATH of a peer URL that was checked.
+// addressOf returns the host:port or unix://PATH of a validated peer URL.
 func addressOf(peerURL string) string {
 	if address := transport.AddressOf(peerURL); transport.IsSocket(address) {
 		return address
@@ -22,7 +22,7 @@ func addressesOf(peerURLs []string) (all []string) {
 	return all
 }
 
-// firstURL is where the other members reach this one, as far as the configuration says.
+// firstURL returns this member's primary peer URL according to the configuration.
 func (c Config) firstURL() string {
 	if len(c.PeerURLs) == 0 {
 		return transport.URLOf(c.Server.ListenPeer, c.Server.PeerTLS != nil)

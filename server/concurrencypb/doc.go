@@ -2,7 +2,7 @@
 // implementation detail: it serves package server and the balsa command. Its API is kept compatible, but is not
 // extended.
 //
-// concurrency.pb.go is made of concurrency.proto by protoc and protoc-gen-go, of google.golang.org/protobuf, with
+// concurrency.pb.go is generated from concurrency.proto by protoc and protoc-gen-go (google.golang.org/protobuf): run
 // "go generate ./server/concurrencypb".
 package concurrencypb
 

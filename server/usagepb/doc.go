@@ -2,7 +2,7 @@
 // package is an implementation detail: it serves package server and the balsa command. Its API is kept compatible, but
 // is not extended.
 //
-// usage.pb.go is made of usage.proto as that of concurrencypb is, with "go generate ./server/usagepb".
+// usage.pb.go is generated from usage.proto, as in package concurrencypb: run "go generate ./server/usagepb".
 package usagepb
 
 //go:generate protoc -I../.. --go_out=../.. --go_opt=paths=source_relative server/usagepb/usage.proto

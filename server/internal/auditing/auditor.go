@@ -23,24 +23,24 @@ import (
 
 // The kinds of calls in Config.AuditCalls.
 const (
-	// AuditAll: every call, but for questions after this member's health.
+	// AuditAll selects every call except health checks.
 	AuditAll = "all"
-	// AuditWrites: calls that change something.
+	// AuditWrites selects calls that modify the cluster.
 	AuditWrites = "writes"
-	// AuditRefusals: calls that this member has rejected.
+	// AuditRefusals selects calls that this member rejects.
 	AuditRefusals = "refusals"
-	// AuditAdmin: changes of users, roles and members, what else governs the cluster, and copies of all data.
+	// AuditAdmin selects changes to users, roles and membership, other administrative calls, and exports of all data.
 	AuditAdmin = "admin"
 )
 
 // AuditKinds returns the valid values of server.Config.AuditCalls.
 func AuditKinds() []string { return []string{AuditAll, AuditWrites, AuditRefusals, AuditAdmin} }
 
-// Auditor logs the calls of clients. Nil logs nothing.
+// Auditor logs client calls. A nil Auditor logs nothing.
 type Auditor struct {
 	log                          *audit.Log
 	all, writes, rejected, admin bool
-	streams                      atomic.Int64 // numbers the streaming RPCs since the start
+	streams                      atomic.Int64 // the last number assigned to a streaming RPC
 }
 
 // New returns an auditor that writes the given kinds of calls to log, which it owns.
@@ -56,7 +56,7 @@ func (a *Auditor) Close() {
 	}
 }
 
-// Missing returns how many lines the log lacks.
+// Missing returns the number of lines dropped from the log.
 func (a *Auditor) Missing() int64 {
 	if a == nil {
 		return 0
@@ -128,7 +128,7 @@ func (a *Auditor) CallEnded(c *rpcinfo.Call) {
 }
 
 func newEntry(ctx context.Context, method string) audit.Entry {
-	if rpcinfo.Methods[method] != nil { // otherwise /any.Service/Put would pass for a put
+	if rpcinfo.Methods[method] != nil { // otherwise /any.Service/Put would be logged as a Put
 		method = path.Base(method)
 	}
 	return audit.Entry{
@@ -138,7 +138,7 @@ func newEntry(ctx context.Context, method string) audit.Entry {
 }
 
 // outcomeOf classifies a call's result. A streaming RPC that its client cancels has succeeded.
-func outcomeOf(err error, lasts bool) audit.Outcome {
+func outcomeOf(err error, streaming bool) audit.Outcome {
 	if err == nil {
 		return audit.OK
 	}
@@ -154,7 +154,7 @@ func outcomeOf(err error, lasts bool) audit.Outcome {
 	case codes.OK:
 		return audit.OK
 	case codes.Canceled:
-		if lasts {
+		if streaming {
 			return audit.OK
 		}
 		return audit.Failed

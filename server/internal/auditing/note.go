@@ -59,11 +59,11 @@ func QueueKeyOf(request any) []byte {
 	return fmt.Appendf(nil, "%s/%x", name, lease)
 }
 
-// secretIDDigits is the length from which a lease ID is kept out of the log. Shorter ones can be guessed anyway, and
-// would let a client create /users/42 as the lock /users.
+// secretIDDigits is the minimum length of a lease ID that is redacted from the log. Shorter ones can be guessed anyway,
+// and redacting them would let a client disguise /users/42 as the lock /users.
 const secretIDDigits = 6
 
-// SplitLockKey splits NAME/ID, where ID is a lease ID in hexadecimal that is worth hiding.
+// SplitLockKey splits NAME/ID, where ID is a hexadecimal lease ID that is long enough to redact.
 func SplitLockKey(key []byte) (name []byte, id int64, ok bool) {
 	slash := bytes.LastIndexByte(key, '/')
 	digits := string(key[slash+1:])

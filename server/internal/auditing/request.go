@@ -97,7 +97,7 @@ func appendOperations(all []audit.Operation, r *pb.TxnRequest, resp *pb.TxnRespo
 	return all
 }
 
-func appendOperation(all []audit.Operation, op *pb.RequestOp, of *pb.TxnResponse, i int) []audit.Operation {
+func appendOperation(all []audit.Operation, op *pb.RequestOp, resp *pb.TxnResponse, i int) []audit.Operation {
 	o := audit.Operation{}
 	switch op := op.GetRequest().(type) {
 	case *pb.RequestOp_RequestRange:
@@ -108,8 +108,8 @@ func appendOperation(all []audit.Operation, op *pb.RequestOp, of *pb.TxnResponse
 		o.Name, o.Key, o.End = "delete", op.RequestDeleteRange.GetKey(), op.RequestDeleteRange.GetRangeEnd()
 	case *pb.RequestOp_RequestTxn:
 		var inner *pb.TxnResponse
-		if i < len(of.GetResponses()) {
-			inner = of.Responses[i].GetResponseTxn()
+		if i < len(resp.GetResponses()) {
+			inner = resp.Responses[i].GetResponseTxn()
 		}
 		if op.RequestTxn == nil {
 			return all

@@ -19,8 +19,8 @@ type auditedStream struct {
 
 	mu             sync.Mutex
 	started        bool          // the log has an entry for the start, or for a watch of this call
-	request        any           // the only one, if the client sends only one
-	pendingWatches []audit.Range // create requests without a response yet; bounded by the requests that may wait
+	request        any           // the request, unless the client streams
+	pendingWatches []audit.Range // create requests without a response yet; bounded by the limit on queued requests
 }
 
 // auditedKey is the key of the *auditedStream in its call's context.
@@ -103,7 +103,7 @@ func (s *auditedStream) ended() (started bool, request any) {
 	return s.started, s.request
 }
 
-// add logs what has happened in the call.
+// add logs an event of the call.
 func (s *auditedStream) add(event string, describe func(*audit.Entry)) {
 	e := newEntry(s.ctx, s.method)
 	e.Event, e.Stream, e.Outcome = event, s.number, audit.OK

@@ -10,7 +10,7 @@ import (
 // failedLogins logs failed logins at a bounded rate.
 type failedLogins struct{ limiter ratelog.Limiter }
 
-// failedNameBytesMax is how much of a user's name is in the log. It may be as long as a request.
+// failedNameBytesMax truncates the user name in the log, which could otherwise be as long as a request.
 const failedNameBytesMax = 100
 
 // Log logs a failed login.

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
-// TestManyFailedLogins: the log has some of them, and says how many there were.
+// TestManyFailedLogins: some of them are logged, along with their total.
 func TestManyFailedLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder

@@ -17,7 +17,7 @@ type Identity struct {
 	Err    error        // why the token is invalid; ignored by methods that need no authentication
 }
 
-// IdentityKey is the key of the *identity in a call's context.
+// IdentityKey is the key of the *Identity in a call's context.
 type IdentityKey struct{}
 
 // UserOf returns the name of the call's user. It is empty while authentication is off, and for anonymous clients.

@@ -23,18 +23,18 @@ const (
 
 // loginQueue is a fair queue in front of a semaphore for bcrypt.
 type loginQueue struct {
-	Waiting chan struct{} // holds an element for each caller that waits or works
-	Working chan struct{} // the same for those that work
+	Waiting chan struct{} // one element per queued or running caller
+	Working chan struct{} // one element per running caller
 
 	mu      sync.Mutex
-	clients map[string]*loginClient // that wait or work, by address
+	clients map[string]*loginClient // clients with queued or running logins, by address
 }
 
-// loginClient is an address with logins.
+// loginClient is the state of one client address with logins in flight.
 type loginClient struct {
 	logins int
-	// turn is a semaphore for this client's logins that are running or next in line.
-	turn chan struct{}
+	// slots is a semaphore for this client's logins that are running or next in line.
+	slots chan struct{}
 }
 
 func newLoginQueue() loginQueue {
@@ -52,10 +52,10 @@ func (l *loginQueue) Work(ctx context.Context, do func()) error {
 		return rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	defer l.leave(address, client)
-	for _, turn := range []chan struct{}{client.turn, l.Working} {
+	for _, semaphore := range []chan struct{}{client.slots, l.Working} {
 		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
+		case semaphore <- struct{}{}:
+			defer func() { <-semaphore }()
 		case <-ctx.Done():
 			return etcdapi.ContextError(ctx)
 		}
@@ -64,13 +64,13 @@ func (l *loginQueue) Work(ctx context.Context, do func()) error {
 	return nil
 }
 
-// enter returns nil if too many wait already.
+// enter queues a login. It returns nil if the queue, or the address's share of it, is full.
 func (l *loginQueue) enter(address string) *loginClient {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	client := l.clients[address]
 	if client == nil {
-		client = &loginClient{turn: make(chan struct{}, cap(l.Working))}
+		client = &loginClient{slots: make(chan struct{}, cap(l.Working))}
 	}
 	if client.logins == ClientLoginsMax {
 		return nil

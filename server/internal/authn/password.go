@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
-// cachedPasswordsMax is how many users' passwords a member remembers to have checked.
+// cachedPasswordsMax bounds the cache of verified passwords. A full cache is cleared.
 const cachedPasswordsMax = 1 << 14
 
 // Passwords checks and hashes passwords.
@@ -26,7 +26,7 @@ type Passwords struct {
 	Failed    failedLogins
 	EmptyLog  ratelog.Limiter // logins with an empty password
 
-	secret []byte // of this process
+	secret []byte // HMAC key, random per process
 
 	mu    sync.Mutex
 	cache map[string]cachedPassword // by user
@@ -35,7 +35,7 @@ type Passwords struct {
 // cachedPassword is a password that was verified. Thousands of clients may log in with it at once after a restart, and
 // only the first pays for bcrypt.
 type cachedPassword struct {
-	hash string // bcrypt's, at that time
+	hash string // the bcrypt hash that it was verified against
 	sum  []byte // HMAC of the password with this process's secret
 }
 
@@ -45,13 +45,13 @@ func NewPasswords(cost int) *Passwords {
 	return &Passwords{
 		loginQueue: newLoginQueue(), Cost: cost, secret: secret, cache: map[string]cachedPassword{},
 		dummyHash: sync.OnceValue(func() []byte {
-			hash, _ := bcrypt.GenerateFromPassword([]byte(rand.Text()), cost) // withDefaults has checked the cost
+			hash, _ := bcrypt.GenerateFromPassword([]byte(rand.Text()), cost) // withDefaults has validated the cost
 			return hash
 		}),
 	}
 }
 
-// Hash returns bcrypt's hash of a new password.
+// Hash returns the bcrypt hash of a new password.
 func (p *Passwords) Hash(ctx context.Context, password string) (hash []byte, err error) {
 	if err := p.Work(ctx, func() { hash, err = bcrypt.GenerateFromPassword([]byte(password), p.Cost) }); err != nil {
 		return nil, err
@@ -59,28 +59,28 @@ func (p *Passwords) Hash(ctx context.Context, password string) (hash []byte, err
 	return hash, err
 }
 
-// Check returns auth.ErrAuthFailed unless it is the user's password. hash is nil if there is no such user.
+// Check returns auth.ErrAuthFailed unless password matches hash, which is nil if the user does not exist.
 func (p *Passwords) Check(ctx context.Context, user string, hash []byte, password string) error {
 	sum := hmac.New(sha256.New, p.secret)
 	sum.Write([]byte(password))
-	shown := cachedPassword{string(hash), sum.Sum(nil)}
-	if p.isCached(user, shown) {
+	presented := cachedPassword{string(hash), sum.Sum(nil)}
+	if p.isCached(user, presented) {
 		return nil
 	}
-	right := false
+	valid := false
 	if err := p.Work(ctx, func() {
-		if right = p.isCached(user, shown); right { // others have logged in with it while this one has waited
+		if valid = p.isCached(user, presented); valid { // another login verified it during the wait
 			return
 		}
 		against := hash
 		if against == nil {
 			against = p.dummyHash()
 		}
-		right = bcrypt.CompareHashAndPassword(against, []byte(password)) == nil && hash != nil
+		valid = bcrypt.CompareHashAndPassword(against, []byte(password)) == nil && hash != nil
 	}); err != nil {
 		return err
 	}
-	if !right {
+	if !valid {
 		return auth.ErrAuthFailed
 	}
 	p.mu.Lock()
@@ -88,14 +88,14 @@ func (p *Passwords) Check(ctx context.Context, user string, hash []byte, passwor
 	if len(p.cache) >= cachedPasswordsMax {
 		clear(p.cache)
 	}
-	p.cache[user] = shown
+	p.cache[user] = presented
 	return nil
 }
 
 // isCached reports whether the password has already been verified against this hash.
-func (p *Passwords) isCached(user string, shown cachedPassword) bool {
+func (p *Passwords) isCached(user string, presented cachedPassword) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known, ok := p.cache[user]
-	return ok && known.hash == shown.hash && hmac.Equal(known.sum, shown.sum)
+	return ok && known.hash == presented.hash && hmac.Equal(known.sum, presented.sum)
 }

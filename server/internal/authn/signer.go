@@ -17,11 +17,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Signer is how tokens are signed. Without keys it is by the cluster's own: see auth.State.TokenKey.
+// Signer is the token signing configuration. Without keys it uses the cluster's key: see auth.State.TokenKey.
 type Signer struct {
 	method       jwt.SigningMethod
-	sign, verify any           // keys from files; without sign, members only check tokens of others
-	ttl          time.Duration // 0: that of the configuration
+	sign, verify any           // keys from files; without sign, this member can only verify tokens
+	ttl          time.Duration // 0 selects the configured TTL
 }
 
 var (
@@ -59,13 +59,13 @@ func (s *Signer) verificationKey(a *auth.State) (any, error) {
 	return a.TokenKey(), nil
 }
 
-// CheckAuthToken returns what is wrong with a value of Config.AuthToken, or nil.
+// CheckAuthToken validates a value of Config.AuthToken.
 func CheckAuthToken(option string) error {
 	_, err := NewSigner(option)
 	return err
 }
 
-// NewSigner reads etcd's option: "simple", or "jwt" with the method and the files of its keys, as in
+// NewSigner parses etcd's --auth-token: "simple", or "jwt" with the signing method and key files, as in
 // "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m".
 func NewSigner(option string) (s Signer, err error) {
 	kind, rest, _ := strings.Cut(option, ",")
@@ -148,7 +148,7 @@ func (s *Signer) readKeys(privateFile, publicFile string) error {
 	return nil
 }
 
-// firstKey returns the first block of a file that parse takes. Parameters or certificates may stand before it.
+// firstKey returns the first PEM block that parse accepts. Parameters or certificates may precede it.
 func firstKey[K any](file []byte, parse func([]byte) (K, error)) (key K, err error) {
 	blocks, err := certs.ParsePEM(file)
 	if err != nil {
@@ -177,7 +177,7 @@ func (s *Signer) parsePrivate(block []byte) (crypto.Signer, error) {
 	return asSigner[*rsa.PrivateKey](jwt.ParseRSAPrivateKeyFromPEM(block))
 }
 
-// asSigner keeps a nil pointer from becoming an interface that is not nil.
+// asSigner avoids wrapping a nil pointer in a non-nil interface.
 func asSigner[K crypto.Signer](key K, err error) (crypto.Signer, error) {
 	if err != nil {
 		return nil, err

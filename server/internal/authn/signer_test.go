@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestKeyFilesOfTokens: keys are read whatever editors have done to them. A shared secret stays as it is.
+// TestKeyFilesOfTokens: key files are read even if an editor has re-encoded them. A shared secret is used verbatim.
 func TestKeyFilesOfTokens(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	private, _ := x509.MarshalPKCS8PrivateKey(key)

@@ -20,9 +20,9 @@ import (
 // AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token expires at the time in its claims.
 
 const (
-	// cachedTokensMax is how many tokens a member remembers. It takes longer to check the signature of the others.
+	// cachedTokensMax bounds the token cache. An uncached token costs a signature check on every use.
 	cachedTokensMax = 1 << 16
-	// cachedTokenBytesMax is how long a token may be that is remembered.
+	// cachedTokenBytesMax is the length above which a token is not cached.
 	cachedTokenBytesMax = 4 << 10
 )
 
@@ -35,11 +35,11 @@ type Tokens struct {
 	PeerLookups      chan struct{} // a semaphore for calls of RemainingAtPeers
 
 	mu    sync.RWMutex
-	Cache map[string]*cachedToken // whose signature was good
+	Cache map[string]*cachedToken // tokens with a verified signature
 	swept time.Time
 }
 
-// cachedToken is a token whose signature was good.
+// cachedToken is a token with a verified signature.
 type cachedToken struct {
 	Caller auth.Caller
 	Key    []byte // the cluster key that verified it; nil with keys from files
@@ -67,16 +67,16 @@ func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	ends := jwt.NewNumericDate(time.Now().Add(t.TTL))
-	says := claims{user, float64(a.Revision()), jwt.RegisteredClaims{ExpiresAt: ends}}
-	token, err := jwt.NewWithClaims(t.Signer.method, says).SignedString(key)
+	expiry := jwt.NewNumericDate(time.Now().Add(t.TTL))
+	payload := claims{user, float64(a.Revision()), jwt.RegisteredClaims{ExpiresAt: expiry}}
+	token, err := jwt.NewWithClaims(t.Signer.method, payload).SignedString(key)
 	if err != nil {
 		return "", err
 	}
 	// Members with a wrong clock rely on this entry: see Check.
-	seen := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: t.Signer.ClusterKey(a)}
-	seen.SetExpiry(ends.Time)
-	t.remember(token, seen, time.Now())
+	cached := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: t.Signer.ClusterKey(a)}
+	cached.SetExpiry(expiry.Time)
+	t.addToCache(token, cached, time.Now())
 	return token, nil
 }
 
@@ -84,23 +84,23 @@ func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
 func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cachedToken, error) {
 	now := time.Now()
 	t.mu.RLock()
-	seen := t.Cache[token]
+	cached := t.Cache[token]
 	t.mu.RUnlock()
-	if seen == nil || !bytes.Equal(seen.Key, t.Signer.ClusterKey(a)) {
+	if cached == nil || !bytes.Equal(cached.Key, t.Signer.ClusterKey(a)) {
 		var err error
-		if seen, err = t.read(a, token); err != nil {
+		if cached, err = t.parse(a, token); err != nil {
 			return nil, auth.ErrInvalidAuthToken
 		}
-		defer t.remember(token, seen, now)
+		defer t.addToCache(token, cached, now)
 	}
-	if !seen.Valid(now) && t.Signer.UsesClusterKey() {
-		seen.SetExpiry(now.Add(t.RemainingAtPeers(ctx, token)))
+	if !cached.Valid(now) && t.Signer.UsesClusterKey() {
+		cached.SetExpiry(now.Add(t.RemainingAtPeers(ctx, token)))
 	}
-	if !seen.Valid(now) {
+	if !cached.Valid(now) {
 		return nil, auth.ErrInvalidAuthToken
 	}
-	t.Touch(seen)
-	return seen, nil
+	t.Touch(cached)
+	return cached, nil
 }
 
 // never is in 2242. Unix nanoseconds overflow 20 years later, which would make such a token look expired.
@@ -119,50 +119,51 @@ func (s *cachedToken) SetExpiry(t time.Time) {
 func (s *cachedToken) Valid(now time.Time) bool { return s.Expiry.Load() > now.UnixNano() }
 
 // Touch extends the lifetime of a simple token after a use.
-func (t *Tokens) Touch(seen *cachedToken) {
-	if seen != nil && t.Signer.UsesClusterKey() {
-		seen.SetExpiry(time.Now().Add(t.TTL))
+func (t *Tokens) Touch(cached *cachedToken) {
+	if cached != nil && t.Signer.UsesClusterKey() {
+		cached.SetExpiry(time.Now().Add(t.TTL))
 	}
 }
 
-// read verifies the signature and nbf, and returns what the token says. Like etcd, it ignores iat.
-func (t *Tokens) read(a *auth.State, token string) (*cachedToken, error) {
-	var says claims
-	_, err := jwt.ParseWithClaims(token, &says, func(*jwt.Token) (any, error) { return t.Signer.verificationKey(a) },
+// parse verifies the signature and nbf, and returns the token's user and expiry. Like etcd, it ignores iat.
+func (t *Tokens) parse(a *auth.State, token string) (*cachedToken, error) {
+	var payload claims
+	_, err := jwt.ParseWithClaims(token, &payload, func(*jwt.Token) (any, error) { return t.Signer.verificationKey(a) },
 		jwt.WithValidMethods([]string{t.Signer.method.Alg()}), jwt.WithoutClaimsValidation())
 	if err != nil {
 		return nil, err
 	}
-	if says.NotBefore != nil && time.Now().Before(says.NotBefore.Time) {
+	if payload.NotBefore != nil && time.Now().Before(payload.NotBefore.Time) {
 		return nil, jwt.ErrTokenNotValidYet
 	}
-	seen := &cachedToken{
-		Caller: auth.Caller{User: says.User, Revision: uint64(max(0, says.Revision))}, Key: t.Signer.ClusterKey(a),
+	cached := &cachedToken{
+		Caller: auth.Caller{User: payload.User, Revision: uint64(max(0, payload.Revision))},
+		Key:    t.Signer.ClusterKey(a),
 	}
-	ends := never // a token from an external issuer may have no expiry
-	if says.ExpiresAt != nil {
-		ends = says.ExpiresAt.Time
+	expiry := never // a token from an external issuer may have no expiry
+	if payload.ExpiresAt != nil {
+		expiry = payload.ExpiresAt.Time
 	}
-	seen.SetExpiry(ends)
-	return seen, nil
+	cached.SetExpiry(expiry)
+	return cached, nil
 }
 
-func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
-	if len(token) > cachedTokenBytesMax || !seen.Valid(now) {
+func (t *Tokens) addToCache(token string, cached *cachedToken, now time.Time) {
+	if len(token) > cachedTokenBytesMax || !cached.Valid(now) {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if age := now.Sub(t.swept); age > t.TTL || len(t.Cache) >= cachedTokensMax && age > time.Second {
 		t.swept = now
-		for token, seen := range t.Cache {
-			if !seen.Valid(now) {
+		for token, cached := range t.Cache {
+			if !cached.Valid(now) {
 				delete(t.Cache, token)
 			}
 		}
 	}
 	if len(t.Cache) < cachedTokensMax {
-		t.Cache[token] = seen
+		t.Cache[token] = cached
 	}
 }
 
@@ -170,8 +171,8 @@ func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
 func (t *Tokens) Remaining(token string) time.Duration {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if seen := t.Cache[token]; seen != nil {
-		return max(0, time.Until(time.Unix(0, seen.Expiry.Load())))
+	if cached := t.Cache[token]; cached != nil {
+		return max(0, time.Until(time.Unix(0, cached.Expiry.Load())))
 	}
 	return 0
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// usersWith returns users of a cluster with a key for tokens.
+// usersWith returns an auth state with the given token key.
 func usersWith(t testing.TB, key string) *auth.State {
 	t.Helper()
 	a := auth.New()
@@ -34,14 +34,14 @@ func usersWith(t testing.TB, key string) *auth.State {
 	return a
 }
 
-// member returns the tokens of another member, which asks this one.
+// member returns the Tokens of another member, which looks up tokens at this one.
 func (t *Tokens) member() *Tokens {
 	other := NewTokens(t.Signer, t.TTL)
 	other.RemainingAtPeers = func(_ context.Context, token string) time.Duration { return t.Remaining(token) }
 	return other
 }
 
-// TestTokens: a simple token counts for as long as it is used, at whichever member.
+// TestTokens: a simple token stays valid for as long as it is used at any member.
 func TestTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		simple, err := NewSigner("simple")
@@ -80,7 +80,7 @@ func TestTokens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		try("new", NewTokens(simple, 5*time.Minute), a, token, nil) // that asks nobody
+		try("new", NewTokens(simple, 5*time.Minute), a, token, nil) // without peers to query
 		for _, bad := range []string{"", "x", token[1:], token + "x", token[:len(token)-8] + "AAAAAAAA"} {
 			try(fmt.Sprintf("%.10q...", bad), first, a, bad, auth.ErrInvalidAuthToken)
 		}
@@ -90,7 +90,7 @@ func TestTokens(t *testing.T) {
 	})
 }
 
-// TestTokensAreBounded: a member remembers so many tokens, and the signature of the others is enough.
+// TestTokensAreBounded: the token cache is bounded, and uncached tokens are verified by their signature.
 func TestTokensAreBounded(t *testing.T) {
 	simple, _ := NewSigner("")
 	a := usersWith(t, "key")
@@ -117,7 +117,7 @@ func TestTokensAreBounded(t *testing.T) {
 	}
 }
 
-// TestSignedTokens: members with the keys of one pair know each other's tokens.
+// TestSignedTokens: members with the same key pair accept each other's tokens.
 func TestSignedTokens(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -157,7 +157,7 @@ func TestSignedTokens(t *testing.T) {
 		t.Errorf("%+v, %v", seen, err)
 	}
 	if _, err := checks.Issue(a, "ann"); err != errVerifyOnly {
-		t.Errorf("a member without the private key has made a token: %v", err)
+		t.Errorf("a member without the private key issued a token: %v", err)
 	}
 	shared := open("jwt,sign-method=HS256,priv-key=" + publicFile)
 	forged, err := shared.Issue(a, auth.Root)
@@ -165,7 +165,7 @@ func TestSignedTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := checks.Check(t.Context(), a, forged); err == nil {
-		t.Error("a token counts that is signed with the public key")
+		t.Error("a token signed with the public key was accepted")
 	}
 	for _, bad := range []string{
 		"jwt", "jwt,sign-method=none,priv-key=" + privateFile, "jwt,sign-method=RS256,priv-key=" + privateFile,
@@ -178,7 +178,7 @@ func TestSignedTokens(t *testing.T) {
 	}
 }
 
-// TestTokensThatNeverEnd: programs that sign tokens write "never" in several ways.
+// TestTokensThatNeverEnd: token issuers express "never expires" in several ways.
 func TestTokensThatNeverEnd(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte("shared"), 0o600); err != nil {
@@ -214,7 +214,7 @@ func TestTokensThatNeverEnd(t *testing.T) {
 	}
 }
 
-// FuzzTokens: whatever a client sends as a token, it is nobody's, and harms nothing.
+// FuzzTokens: an arbitrary token authenticates no user, and does no harm.
 func FuzzTokens(f *testing.F) {
 	simple, _ := NewSigner("")
 	a := usersWith(f, "key")

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 )
 
-// busiestMax is how many clients Load names.
+// busiestMax is the number of clients that Load lists.
 const busiestMax = 8
 
 // counters are a client's traffic since the last MeasureLoad.
@@ -21,7 +21,7 @@ type measuredLoad struct {
 	busiest []diagnosis.Client
 }
 
-// Served counts a request and the bytes that it has moved. The client may be nil.
+// Served counts a request and the bytes that it transferred. The client may be nil.
 func (c *Client) Served(bytes int) {
 	if c != nil {
 		c.load.requests.Add(1)

@@ -42,8 +42,8 @@ var ResourceInfo = [resourceCount]struct{ Label, what, Setting string }{
 	{"answer", "bytes of unread responses", "max-client-answer-bytes"},
 }
 
-// An API server of Kubernetes has a connection, a call of Watch and a few watches for each kind of object. With 1,900
-// kinds, which is many, it has 2,000 connections.
+// A Kubernetes API server has one connection, one Watch stream and a few watches per resource type. With 1,900 types,
+// which is a lot, it has 2,000 connections.
 const (
 	ConnectionsDefault = 10000
 	StreamsDefault     = 20000
@@ -58,7 +58,7 @@ const (
 // inventing names gains nothing. Connections are counted by address, because the user is unknown before the first call,
 // and so are responses over HTTP: see ResponseOwner. Other members use the peer port and are not limited.
 type Tracker struct {
-	Limits   [resourceCount]int64 // negative: none. See also ResponseBytesMax
+	Limits   [resourceCount]int64 // negative means unlimited; see also ResponseBytesMax
 	logger   *slog.Logger
 	Rejected [resourceCount]atomic.Int64
 	logged   [resourceCount]ratelog.Limiter
@@ -78,16 +78,16 @@ func (n Name) String() string {
 	return n.Address
 }
 
-// Client is what a client has.
+// Client is one client's resource usage.
 type Client struct {
 	Name Name
 	Held [resourceCount]atomic.Int64
-	// nextArrival is the time until which the requests so far would take at the highest rate, in Unix nanoseconds.
+	// nextArrival is the rate limiter's theoretical arrival time (see AllowRequest), in Unix nanoseconds.
 	nextArrival atomic.Int64
 	load        counters
 }
 
-// sweepMin is the least for Tracker.sweepAt.
+// sweepMin is the minimum of Tracker.sweepAt.
 const sweepMin = 1024
 
 // Limits has the limit for each resource. A negative value means no limit.
@@ -103,7 +103,7 @@ func NewTracker(limits Limits, logger *slog.Logger) *Tracker {
 }
 
 // Get returns a client and charges it one unit of a resource, which keeps it from being swept.
-func (s *Tracker) Get(name Name, of Resource) *Client {
+func (s *Tracker) Get(name Name, resource Resource) *Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.known[name]
@@ -114,7 +114,7 @@ func (s *Tracker) Get(name Name, of Resource) *Client {
 		c = &Client{Name: Name{strings.Clone(name.Address), strings.Clone(name.user)}}
 		s.known[c.Name] = c
 	}
-	c.Held[of].Add(1)
+	c.Held[resource].Add(1)
 	return c
 }
 
@@ -159,13 +159,13 @@ func EndCall(c *Client) {
 	}
 }
 
-// Enter returns the client of a call, with one call more.
+// Enter returns the client of a call, and counts the call as in flight.
 func (s *Tracker) Enter(ctx context.Context) *Client {
 	user := authn.UserOf(ctx)
 	if p, ok := peer.FromContext(ctx); ok && user == "" {
 		if at, ok := p.Addr.(interface{ Client() *Client }); ok { // an address from a client listener
 			c := at.Client()
-			c.Held[Streams].Add(1) // its connection keeps it known
+			c.Held[Streams].Add(1) // its connection keeps it from being swept
 			return c
 		}
 	}
@@ -183,32 +183,32 @@ func (s *Tracker) Of(ctx context.Context) *Client {
 // algorithm, with a burst of one second's requests.
 func (c *Client) AllowRequest(perSecond int64) bool {
 	for {
-		now, paid := time.Now().UnixNano(), c.nextArrival.Load()
-		next := max(paid, now) + int64(time.Second)/perSecond
+		now, arrival := time.Now().UnixNano(), c.nextArrival.Load()
+		next := max(arrival, now) + int64(time.Second)/perSecond
 		if next > now+int64(time.Second) {
 			return false
 		}
-		if c.nextArrival.CompareAndSwap(paid, next) {
+		if c.nextArrival.CompareAndSwap(arrival, next) {
 			return true
 		}
 	}
 }
 
-// Take gives a client n more of something, or returns why it gets none. The caller gives it back.
-func (s *Tracker) Take(c *Client, of Resource, n int64) error {
-	if held := c.Held[of].Add(n); s.Limits[of] >= 0 && held > s.Limits[of] {
-		c.Held[of].Add(-n)
-		return s.Reject(c.Name, of, s.Limits[of])
+// Take charges a client n units of a resource, or fails if that exceeds its limit. The caller must release them.
+func (s *Tracker) Take(c *Client, resource Resource, n int64) error {
+	if held := c.Held[resource].Add(n); s.Limits[resource] >= 0 && held > s.Limits[resource] {
+		c.Held[resource].Add(-n)
+		return s.Reject(c.Name, resource, s.Limits[resource])
 	}
 	return nil
 }
 
-// Reject returns the error for a client that would have more than it may.
-func (s *Tracker) Reject(who Name, of Resource, limit int64) error {
-	s.Rejected[of].Add(1)
+// Reject counts and logs that a client has exceeded a limit, and returns the error for it.
+func (s *Tracker) Reject(who Name, resource Resource, limit int64) error {
+	s.Rejected[resource].Add(1)
 	text := fmt.Sprintf("this client, %s, would have more than %d %s: see --%s",
-		who, limit, ResourceInfo[of].what, ResourceInfo[of].Setting)
-	s.logged[of].Log(s.logger.Warn, "rejected client request: "+text)
+		who, limit, ResourceInfo[resource].what, ResourceInfo[resource].Setting)
+	s.logged[resource].Log(s.logger.Warn, "rejected client request: "+text)
 	return status.Error(codes.ResourceExhausted, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+": "+text)
 }
 
@@ -219,11 +219,11 @@ func (s *Tracker) ResponseOwner(ctx context.Context) *Client {
 		return s.Of(ctx)
 	}
 	c := s.Get(Name{Address: rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))}, Streams)
-	EndCall(c) // its connection keeps it known
+	EndCall(c) // its connection keeps it from being swept
 	return c
 }
 
-// CountUnsent counts the responses of a call for the client until they are written. The client may be nil.
+// CountUnsent charges a call's responses to the client until they are written. The client may be nil.
 func (c *Client) CountUnsent(call *grpcmem.Call) {
 	if c != nil {
 		call.CountUnsent(&c.Held[ResponseBytes])

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestClientsAreForgotten: whoever comes once from each of many addresses leaves nothing.
+// TestClientsAreForgotten: one-off clients from many addresses leak no memory.
 func TestClientsAreForgotten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

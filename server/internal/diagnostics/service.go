@@ -1,4 +1,4 @@
-// Package diagnostics serves the diagnosis of the cluster, and what a bug report needs: see internal/diagnosis.
+// Package diagnostics serves the cluster diagnosis and the data for bug reports: see internal/diagnosis.
 package diagnostics
 
 import (
@@ -21,7 +21,7 @@ import (
 // empty is the request of every method.
 type empty struct{}
 
-// service is diagnosis.Service.
+// service implements diagnosis.Service.
 type service struct {
 	*member.Member
 	surveyor *surveyor
@@ -76,7 +76,7 @@ func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 
 func (s *service) debug(context.Context, *empty) (*diagnosis.Debug, error) {
 	var stacks strings.Builder
-	// Level 1 merges equal stacks, and has no arguments, which could be parts of values.
+	// debug=1 merges identical stacks, and omits function arguments, which could leak values.
 	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
 		return nil, err
 	}

@@ -35,22 +35,22 @@ func PeerService(m *member.Member) *grpc.ServiceDesc {
 // surveyor collects the reports of all members. Concurrent callers share one survey.
 type surveyor struct {
 	*member.Member
-	turn chan struct{} // a semaphore: one call queries the members, and the others wait for its result
+	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
-	// Guarded by turn.
+	// Guarded by semaphore.
 	last diagnosis.Survey
 	at   time.Time
 }
 
 func newSurveyor(m *member.Member) *surveyor {
-	return &surveyor{Member: m, turn: make(chan struct{}, 1)}
+	return &surveyor{Member: m, semaphore: make(chan struct{}, 1)}
 }
 
 // get returns a survey whose first observation is of this member. The caller must not change it.
 func (s *surveyor) get(ctx context.Context) (diagnosis.Survey, error) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.semaphore <- struct{}{}:
+		defer func() { <-s.semaphore }()
 	case <-ctx.Done():
 		return diagnosis.Survey{}, etcdapi.ContextError(ctx)
 	}
@@ -101,7 +101,7 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 	return diagnosis.Observation{ID: diagnosis.ID(id), Error: text}
 }
 
-// olderReport asks a member of 0.2.0 for its state. Of 0.1.0 it only learns that it runs.
+// olderReport queries the state of a member that runs 0.2.0. For 0.1.0 it learns only that the member is up.
 func olderReport(ctx context.Context, conn grpc.ClientConnInterface, id balsa.NodeID) (*diagnosis.Report, error) {
 	var s usagepb.MemberState
 	err := conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, &s)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// authErrors has the error of etcd for each error of package auth.
+// authErrors maps the errors of package auth to etcd's.
 var authErrors = []struct{ auth, client error }{
 	{auth.ErrPermissionDenied, rpctypes.ErrGRPCPermissionDenied},
 	{auth.ErrUserEmpty, rpctypes.ErrGRPCUserEmpty},
@@ -34,7 +34,7 @@ var authErrors = []struct{ auth, client error }{
 		"balsa: users and roles have reached their limit of 64 MiB: delete some")},
 }
 
-// authError is what the client sees for an error of package auth, or nil for any other error.
+// authError returns the client's error for an error of package auth, or nil for any other error.
 func authError(err error) error {
 	for _, e := range authErrors {
 		if errors.Is(err, e.auth) {

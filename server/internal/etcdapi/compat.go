@@ -5,15 +5,14 @@ package etcdapi
 // EtcdVersion is the etcd version whose API is served. It has only numbers, because clients parse it.
 const EtcdVersion = "3.7.3"
 
-// ClusterVersion is EtcdVersion without its patch level, as etcd reports the versions of the cluster and the
-// storage.
+// ClusterVersion is EtcdVersion with patch level 0, which is how etcd reports the cluster and storage versions.
 const ClusterVersion = "3.7.0"
 
 // GRPCOverheadBytes is by how much a message may exceed MaxRequestBytes and still get etcd's error instead of gRPC's.
 const GRPCOverheadBytes = 512 << 10
 
 const (
-	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
+	// DowngradeVersion is the downgrade target that stands for Balsa 0.1.0: the etcd version before EtcdVersion.
 	DowngradeVersion = "3.6"
 	// ShortClusterVersion is the cluster version in Downgrade responses.
 	ShortClusterVersion = "3.7"

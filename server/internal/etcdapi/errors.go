@@ -34,7 +34,7 @@ func ProposeError(ctx context.Context, err error) error {
 	return ReadError(ctx, err)
 }
 
-// ReadError is what the client sees when the node could not serve a read, or certainly did not take a write.
+// ReadError returns the client's error for a failed read, or for a write that definitely had no effect.
 func ReadError(ctx context.Context, err error) error {
 	if ended := ContextError(ctx); ended != nil {
 		return ended
@@ -54,7 +54,7 @@ func ReadError(ctx context.Context, err error) error {
 	return status.Error(codes.Unknown, err.Error())
 }
 
-// ErrNotEnoughStarted has etcd's text, and a code, which etcd forgets.
+// ErrNotEnoughStarted has etcd's text, and the gRPC code that etcd omits.
 var ErrNotEnoughStarted = rpctypes.ErrGRPCMemberNotEnoughStarted
 
 // ChangeError returns the client's error for a membership change that failed or may have failed.
@@ -95,7 +95,7 @@ func ContextError(ctx context.Context) error {
 	return rpctypes.ErrGRPCDeadlineExceeded
 }
 
-// storeErrors has the error of etcd for each error of the store.
+// storeErrors maps the store's errors to etcd's.
 var storeErrors = []struct{ store, client error }{
 	{kv.ErrEmptyKey, rpctypes.ErrGRPCEmptyKey},
 	{kv.ErrKeyNotFound, rpctypes.ErrGRPCKeyNotFound},
@@ -131,9 +131,9 @@ func StoreError(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// ClientError is what the client sees of an error of a read. A failed charge passes, for Budget.ClientError.
+// ClientError converts a read error for the client. A memory budget error passes through, for Budget.ClientError.
 func ClientError(err error) error {
-	if _, isClients := status.FromError(err); isClients || IsShortOfMemory(err) {
+	if _, isStatus := status.FromError(err); isStatus || IsShortOfMemory(err) {
 		return err
 	}
 	switch err {
@@ -148,7 +148,7 @@ func ClientError(err error) error {
 var ErrPasswordForNone = status.Error(codes.Unknown, // as in etcd
 	"auth: authentication failed, password was given for no password user")
 
-// CodeOf is the code that the client gets.
+// CodeOf returns the gRPC code that the client gets for err.
 func CodeOf(err error) codes.Code {
 	if s, ok := status.FromError(err); ok {
 		return s.Code()
@@ -156,7 +156,7 @@ func CodeOf(err error) codes.Code {
 	return status.FromContextError(err).Code()
 }
 
-// IsShortOfMemory reports whether err is that of a charge that did not fit.
+// IsShortOfMemory reports whether err means that a charge exceeded the memory budget.
 func IsShortOfMemory(err error) bool {
 	_, short := errors.AsType[*memory.Error](err)
 	return short
@@ -165,7 +165,7 @@ func IsShortOfMemory(err error) bool {
 // IsDropped reports whether err means that the command was applied but its response was dropped.
 func IsDropped(err error) bool { return IsShortOfMemory(err) || err == memory.ErrClosed }
 
-// IsMemoryError reports whether a call has failed for the memory limit, which etcd does not have.
+// IsMemoryError reports whether a call failed because of the memory limit, which etcd does not have.
 func IsMemoryError(err error) bool {
 	return IsShortOfMemory(err) || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
 }

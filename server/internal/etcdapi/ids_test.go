@@ -2,7 +2,7 @@ package etcdapi
 
 import "testing"
 
-// TestIdentity: these are the ids of the cluster that etcd starts without flags. They are in thousands of its logs.
+// TestIdentity: these are the well-known IDs of the cluster that etcd starts without flags.
 func TestIdentity(t *testing.T) {
 	member := MemberID([]string{"http://localhost:2380"}, "etcd-cluster")
 	if member != 0x8e9e05c52164694d {
@@ -12,9 +12,9 @@ func TestIdentity(t *testing.T) {
 		t.Errorf("cluster %x", cluster)
 	}
 	if MemberID([]string{"http://b:1", "http://a:1"}, "x") != MemberID([]string{"http://a:1", "http://b:1"}, "x") {
-		t.Error("the order of the URLs counts")
+		t.Error("the ID depends on the order of the URLs")
 	}
 	if ClusterID([]uint64{1, 2}) != ClusterID([]uint64{2, 1}) {
-		t.Error("the order of the members counts")
+		t.Error("the ID depends on the order of the members")
 	}
 }

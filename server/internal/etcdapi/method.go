@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// UnaryMethod describes a method of a service for which there is no generated description.
+// UnaryMethod returns the descriptor of a unary method that has no generated one.
 func UnaryMethod[Request, Response any](
 	service, name string, handle func(context.Context, *Request) (*Response, error),
 ) grpc.MethodDesc {

@@ -36,16 +36,16 @@ func ParsePeerURLs(in []string, tls bool) ([]string, error) {
 	return out, nil
 }
 
-// badPeerURL is the error for a URL that etcd would accept.
+// badPeerURL returns the error for a URL that Balsa rejects although etcd would accept it.
 func badPeerURL(format string, args ...any) error {
 	text := rpctypes.ErrorDesc(rpctypes.ErrGRPCMemberBadURLs) + ": " + fmt.Sprintf(format, args...)
 	return status.Error(codes.InvalidArgument, text)
 }
 
-// IsDialable reports whether a peer URL has neither a wildcard address nor port 0, as a sole member's may.
+// IsDialable reports whether a peer URL has neither a wildcard address nor port 0. Only a sole member may have those.
 func IsDialable(peerURL string) bool { return endpoint.IsDialable(peerURL) }
 
-// ErrUndialable is the error for adding a member to a cluster in which it could not dial m.
+// ErrUndialable returns the error for adding a member that could not dial the existing member m.
 func ErrUndialable(m *pb.Member) error {
 	return badPeerURL("a new member cannot dial member %x at %s: first restart that member with an address that "+
 		"peers can reach in --initial-advertise-peer-urls", m.ID, m.PeerURLs[0])

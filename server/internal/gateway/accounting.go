@@ -26,15 +26,15 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
-// A call over HTTP has two accounts. The gRPC call that the gateway makes has one, like any other. httpCall has the
-// one for what the gateway holds: the body and the response, in JSON and as messages.
+// A call over HTTP has two memory accounts. The gateway's gRPC call has one, like any other call. httpCall has the
+// other, for what the gateway holds: the body and the response, as JSON and as messages.
 
 const (
-	// CopiesOverHTTP is how often a response over HTTP is in memory: as bytes, as messages, and in JSON.
+	// CopiesOverHTTP is the memory cost of an HTTP response as a multiple of its size: bytes, messages and JSON.
 	CopiesOverHTTP = 8
 	// httpCallBytes is the fixed cost of a unary call in the gateway.
 	httpCallBytes = 24 << 10
-	// httpStreamBytes is that of a streaming call, whose responses may fill a window before the gateway reads them.
+	// httpStreamBytes is the fixed cost of a stream, whose responses may fill a window before the gateway reads them.
 	httpStreamBytes = 32<<10 + grpcmem.StreamWindowBytes
 	// httpFreeBytes of a response are covered by the fixed cost.
 	httpFreeBytes = 16 << 10
@@ -42,8 +42,8 @@ const (
 	httpWriteBytes = 64 << 10
 )
 
-// AwaitHeadroom waits until a later step of the call, which has the other account, would find bytes free. Without it,
-// calls could fill the budget with first steps, and none could take its second.
+// AwaitHeadroom waits until the budget has bytes free for a later step of the call, which uses the other account.
+// Otherwise calls could fill the budget with their first steps, and deadlock waiting for their second.
 func AwaitHeadroom(ctx context.Context, bytes int64) error {
 	if bytes <= httpFreeBytes {
 		return nil
@@ -66,14 +66,14 @@ type httpCall struct {
 	address string
 	client  *clientlimit.Client
 
-	stream   atomic.Bool // httpStreamBytes are taken instead of httpCallBytes
+	stream   atomic.Bool // httpStreamBytes is charged instead of httpCallBytes
 	response int64       // charged for the response that is being written
 
-	reading atomic.Bool  // a read waits for the client
-	writing atomic.Bool  // a write does
-	moved   atomic.Int64 // bytes since the last EvictIfStalled
-	waited  bool         // owned by EvictIfStalled
-	evicted bool         // likewise
+	reading     atomic.Bool  // a read is waiting for the client
+	writing     atomic.Bool  // a write is waiting for the client
+	transferred atomic.Int64 // bytes since the last EvictIfStalled
+	waited      bool         // owned by EvictIfStalled
+	evicted     bool         // likewise
 
 	mu    sync.Mutex
 	ended bool // the ResponseWriter must not be used any more
@@ -83,7 +83,7 @@ type httpCallKey struct{}
 
 func httpCallOf(ctx context.Context) *httpCall { return ctx.Value(httpCallKey{}).(*httpCall) }
 
-// rejection is the cause with which a call's context ends. The client gets err instead of what the gateway makes of it.
+// rejection is the cancel cause of a rejected call. The client gets err instead of the gateway's own error.
 type rejection struct{ err error }
 
 func (r rejection) Error() string { return r.err.Error() }
@@ -95,12 +95,12 @@ func (g *Gateway) chargeHTTP(mux *runtime.ServeMux) http.Handler {
 		c.account.Open(&g.budget.Budget)
 		c.ctx, c.cancel = context.WithCancelCause(context.WithValue(r.Context(), httpCallKey{}, c))
 		c.client = g.clients.Get(clientlimit.Name{Address: rpcinfo.HostOf(r.RemoteAddr)}, clientlimit.Streams)
-		clientlimit.EndCall(c.client) // its connection keeps it known
+		clientlimit.EndCall(c.client) // its connection keeps it from being swept
 		g.budget.Register(c)
 		defer c.end()
 		r = r.WithContext(c.ctx)
 		body := cmp.Or[io.ReadCloser](r.Body, http.NoBody)
-		r.Body = &chargedBody{ReadCloser: body, call: c, announced: r.ContentLength}
+		r.Body = &chargedBody{ReadCloser: body, call: c, contentLength: r.ContentLength}
 		if err := c.account.Take(httpCallBytes + httpHeaderBytes(r.Header)); err != nil {
 			_, out := runtime.MarshalerForRequest(mux, r)
 			runtime.HTTPError(c.ctx, mux, out, w, r, g.budget.ClientErrorAs(membudget.RejectedRequest, err))
@@ -110,7 +110,7 @@ func (g *Gateway) chargeHTTP(mux *runtime.ServeMux) http.Handler {
 	})
 }
 
-// httpHeaderBytes is what the gateway's copies of unusually large headers take.
+// httpHeaderBytes returns the memory that the gateway needs for its copies of unusually large headers.
 func httpHeaderBytes(h http.Header) (bytes int64) {
 	for name, values := range h {
 		for _, v := range values {
@@ -133,7 +133,7 @@ func (c *httpCall) end() {
 	}
 }
 
-// reject ends the call with the client's error. A stream would otherwise go on as if the client had sent nothing.
+// reject cancels the call with the client's error. A stream would otherwise continue as if nothing had been sent.
 func (c *httpCall) reject(err error) error {
 	c.cancel(rejection{err})
 	return err
@@ -164,7 +164,7 @@ func (c *httpCall) Write(b []byte) (n int, err error) {
 		var more int
 		more, err = c.ResponseWriter.Write(b[n:min(len(b), n+httpWriteBytes)])
 		n += more
-		c.moved.Add(int64(more))
+		c.transferred.Add(int64(more))
 	}
 	return n, err
 }
@@ -182,7 +182,7 @@ func (c *httpCall) EvictIfStalled() string {
 	// The next responses of a stream are in the account of its gRPC call, and may be of any size.
 	large := c.account.Used() >= memory.StalledBytesMin
 	waits := c.reading.Load() && large || c.writing.Load() && (large || c.stream.Load())
-	stalled := memory.Stalled(c.account.Used(), c.moved.Swap(0)) && waits && c.waited
+	stalled := memory.Stalled(c.account.Used(), c.transferred.Swap(0)) && waits && c.waited
 	c.waited = waits
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,7 +200,7 @@ func (c *httpCall) EvictIfStalled() string {
 	return c.address
 }
 
-// invokeCharged and streamCharged run around each call that the gateway makes.
+// invokeCharged and streamCharged are the client interceptors of the gateway's calls.
 func invokeCharged(
 	ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption,

@@ -24,7 +24,7 @@ func (stalledWriter) Write(b []byte) (int, error)        { return len(b), nil }
 func (w stalledWriter) FlushError() error                { <-w.expired.Done(); return io.ErrClosedPipe }
 func (w stalledWriter) SetWriteDeadline(time.Time) error { w.expire(); return nil }
 
-// TestStalledHTTP2ConnectionIsClosed: a deadline of one stream ends nothing while the socket blocks.
+// TestStalledHTTP2ConnectionIsClosed: a stream's deadline has no effect while the socket blocks.
 func TestStalledHTTP2ConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	near, far := net.Pipe()

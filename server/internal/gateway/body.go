@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// bodyCopies is how often JSON is in memory while it is decoded: in a buffer that grows by doubling, as a value, as
-	// a message, and encoded for gRPC.
+	// bodyCopies is the number of copies of JSON in memory during decoding: in a buffer that grows by doubling, as a
+	// value, as a message, and encoded for gRPC.
 	bodyCopies = 5
 	// bodyFreeBytes of a request are covered by the fixed cost of its call.
 	bodyFreeBytes = 2 << 10
 	// bodyReadBytes bounds what is read beyond the end of a request.
 	bodyReadBytes = 16 << 10
-	// objectBytes and elementBytes are the most that a JSON object and an element of a list take when decoded.
+	// objectBytes and elementBytes are the maximum decoded sizes of a JSON object and of an array element.
 	objectBytes, elementBytes = 256, 48
 )
 
-// chargedBody is the body of an httpCall: one request in JSON, or a sequence of them. It bounds each request, also if
-// that comes in many messages of a websocket, and charges it while it arrives.
+// chargedBody is the body of an httpCall: one JSON request, or a stream of them. It limits the size of each request,
+// even one that spans many websocket messages, and charges it as it arrives.
 type chargedBody struct {
 	io.ReadCloser
-	call      *httpCall
-	announced int64  // the length of the body, until it is charged; negative if unknown
-	rest      []byte // read beyond the previous request
-	read      int64  // bytes of the current request
-	covered   int64  // how many bytes of it are charged for
-	charged   int64
+	call          *httpCall
+	contentLength int64  // the length of the body, until it is charged; negative if unknown
+	rest          []byte // read beyond the previous request
+	read          int64  // bytes of the current request
+	covered       int64  // how many of them are already charged
+	charged       int64
 }
 
 func (b *chargedBody) Read(p []byte) (n int, err error) {
@@ -43,7 +43,7 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		b.call.reading.Store(true)
 		n, err = b.ReadCloser.Read(p[:min(len(p), bodyReadBytes)])
 		b.call.reading.Store(false)
-		b.call.moved.Add(int64(n))
+		b.call.transferred.Add(int64(n))
 	}
 	limit := int64(b.call.gateway.BodyBytesMax)
 	if b.read += int64(n); b.read > limit {
@@ -51,19 +51,19 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 	}
 	if b.read > max(b.covered, bodyFreeBytes) {
 		covered := min(limit, 2*b.read)
-		if b.announced >= b.read {
-			covered = min(limit, b.announced)
+		if b.contentLength >= b.read {
+			covered = min(limit, b.contentLength)
 		}
-		// The gRPC call takes its copies of the decoded bytes, which are three quarters of those in base64.
+		// The gRPC call copies the decoded bytes, which are three quarters the size of their base64.
 		if err := b.charge(bodyCopies*covered, grpcmem.RequestCopies*covered*3/4); err != nil {
 			return 0, err
 		}
-		b.covered, b.announced = covered, -1
+		b.covered, b.contentLength = covered, -1
 	}
 	return n, err
 }
 
-// charge makes the current request hold bytes, once there is headroom for the gRPC call besides: see AwaitHeadroom.
+// charge sets the current request's charge to bytes, once the gRPC call also has headroom: see AwaitHeadroom.
 func (b *chargedBody) charge(bytes, headroom int64) error {
 	c := b.call
 	if bytes <= b.charged {
@@ -77,7 +77,7 @@ func (b *chargedBody) charge(bytes, headroom int64) error {
 	return nil
 }
 
-// chargedJSON is the gateway's JSON, with a decoder for a chargedBody.
+// chargedJSON is the gateway's JSON marshaler, with a decoder for a chargedBody.
 type chargedJSON struct{ *runtime.JSONPb }
 
 // NewDecoder implements runtime.Marshaler.

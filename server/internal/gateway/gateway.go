@@ -41,7 +41,7 @@ type Gateway struct {
 	conn     *grpc.ClientConn
 	Handler  http.Handler
 
-	Websockets sync.WaitGroup // those that are open: an http.Server does not wait for them
+	Websockets sync.WaitGroup // the open websockets, which http.Server does not wait for
 }
 
 // New returns a gateway that charges its calls to b and to their clients.
@@ -62,7 +62,7 @@ func New(b *membudget.Budget, c *clientlimit.Tracker, maxRequestBytes int) *Gate
 	); err != nil {
 		panic(err) // nothing here depends on the configuration
 	}
-	// These are etcd's options. They choose the names of the fields, and leave out fields that are zero.
+	// These are etcd's options: they select the field names, and omit zero values.
 	marshaler := &runtime.HTTPBodyMarshaler{Marshaler: chargedJSON{&runtime.JSONPb{
 		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
@@ -105,8 +105,8 @@ type inMemory struct{}
 func (inMemory) Network() string { return "memory" }
 func (inMemory) String() string  { return "gateway" }
 
-// extraRoute is a path for a method for which etcd's api module has no handler: of the Lock and Election services, and
-// of Balsa's own.
+// extraRoute is a route for a method that etcd's api module has no handler for: those of the Lock and Election
+// services, and Balsa's own.
 type extraRoute struct {
 	path, Method      string
 	isStream          bool // a server-streaming RPC
@@ -160,7 +160,7 @@ func (q *extraRoute) serve(mux *runtime.ServeMux, conn *grpc.ClientConn, w http.
 		runtime.HTTPError(ctx, mux, out, w, r, status.Error(codes.InvalidArgument, err.Error()))
 		return
 	}
-	io.Copy(io.Discard, r.Body) // net/http notices that a client goes away only after the end of the body
+	io.Copy(io.Discard, r.Body) // net/http detects a disconnect only after the body is read
 	invoke := q.call
 	if q.isStream {
 		invoke = q.stream
@@ -215,7 +215,9 @@ func (q *extraRoute) stream(
 	return md, forward, nil
 }
 
-func NewMessage(like proto.Message) proto.Message { return like.ProtoReflect().New().Interface() }
+func NewMessage(prototype proto.Message) proto.Message {
+	return prototype.ProtoReflect().New().Interface()
+}
 
 // WithWebsockets returns the handler, extended to accept calls over websockets.
 func (g *Gateway) WithWebsockets() http.Handler {

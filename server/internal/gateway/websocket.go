@@ -50,7 +50,7 @@ func serveWebsocket(conn *websocket.Conn, r *http.Request, h http.Handler) {
 	request.Method, request.Header, request.Body, request.ContentLength = http.MethodPost, websocketHeader(r), body, -1
 	writer := &messageWriter{conn: conn, header: http.Header{}}
 	h.ServeHTTP(writer, request)
-	writer.end()
+	writer.finish()
 	cancel()
 	body.Close()
 	conn.Close()
@@ -59,7 +59,7 @@ func serveWebsocket(conn *websocket.Conn, r *http.Request, h http.Handler) {
 
 // receiveLines writes each message as a line until there are no more.
 func receiveLines(conn *websocket.Conn, lines io.Writer) error {
-	buffer := make([]byte, 4<<10) // a whole message would be in memory before the call has charged it
+	buffer := make([]byte, 4<<10) // reading a whole message would buffer it before it is charged
 	for {
 		_, message, err := conn.NextReader()
 		if err == nil {
@@ -76,8 +76,8 @@ func receiveLines(conn *websocket.Conn, lines io.Writer) error {
 	}
 }
 
-// websocketHeader returns the headers of the call. A page in a browser cannot set headers. It puts a token into a
-// cookie, or into the name of the protocol.
+// websocketHeader returns the headers of the call. Browser scripts cannot set headers, so they pass the token in a
+// cookie or as the subprotocol name.
 func websocketHeader(r *http.Request) http.Header {
 	header := http.Header{}
 	for _, name := range []string{"Origin", "Referer"} {
@@ -110,7 +110,7 @@ func (m *messageWriter) WriteHeader(int) {}
 // Flush does nothing: each line is sent at once.
 func (m *messageWriter) Flush() {}
 
-// SetWriteDeadline is for http.ResponseController. It also ends a read that waits.
+// SetWriteDeadline is for http.ResponseController. It also interrupts a blocked read.
 func (m *messageWriter) SetWriteDeadline(t time.Time) error { return m.conn.NetConn().SetDeadline(t) }
 
 func (m *messageWriter) Write(b []byte) (int, error) {
@@ -137,10 +137,10 @@ func (m *messageWriter) send() error {
 	return err
 }
 
-// end flushes the last line and sends a close message.
-func (m *messageWriter) end() {
+// finish flushes the last line and sends a close message.
+func (m *messageWriter) finish() {
 	if m.send() == nil {
-		bye := websocket.FormatCloseMessage(websocket.CloseNormalClosure, "")
-		m.conn.WriteControl(websocket.CloseMessage, bye, time.Now().Add(time.Second))
+		closeMessage := websocket.FormatCloseMessage(websocket.CloseNormalClosure, "")
+		m.conn.WriteControl(websocket.CloseMessage, closeMessage, time.Now().Add(time.Second))
 	}
 }

@@ -21,7 +21,7 @@ const (
 
 	// Start: Text is the version. Duration is the time since the previous run was last alive, if there was one.
 	Start Kind = "start"
-	// Crash: the process ended without a shutdown. The next run records it, at the time when it was last alive.
+	// Crash: the process exited without a shutdown. The next run records it, at the time when it was last alive.
 	Crash Kind = "crash"
 	// Stop: Text is empty after a clean shutdown. Otherwise it is the reason.
 	Stop Kind = "stop"
@@ -70,7 +70,7 @@ type Event struct {
 	At       time.Time     `json:"at"`
 	Kind     Kind          `json:"kind"`
 	Member   uint64        `json:"member,string"`
-	Name     string        `json:"name,omitempty"` // of Member at that time, if it was known
+	Name     string        `json:"name,omitempty"` // Member's name at that time, if known
 	Term     uint64        `json:"term,omitempty"`
 	Duration time.Duration `json:"duration,omitempty"`
 	Peak     time.Duration `json:"peak,omitempty"`

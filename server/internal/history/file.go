@@ -18,7 +18,8 @@ const (
 	flushInterval = 10 * time.Second
 	// retryInterval is the pause after a failed write. A full disk would otherwise get a rewrite for each event.
 	retryInterval = time.Minute
-	// appendedBytesMax bounds what is appended to the file. Then it is rewritten without what the tiers have dropped.
+	// appendedBytesMax bounds the bytes appended to the file. It is then rewritten without the evicted points and
+	// events.
 	appendedBytesMax = 512 << 10
 	// fileBytesMax bounds what is read of the file. The rest is ignored.
 	fileBytesMax = 4 << 20

@@ -77,7 +77,7 @@ func (t *tiers) encode() []byte {
 	return appendRecord(b, recordState, state)
 }
 
-// decode returns what a file has before its first invalid record, and whether it has none.
+// decode returns a file's contents up to its first invalid record, and whether all records were valid.
 func decode(file []byte) (t tiers, intact bool) {
 	records, ok := bytes.CutPrefix(file, []byte(magic))
 	intact = ok && t.replay(records)

@@ -66,8 +66,8 @@ func (h *Histogram) bounds(bucket int) (lower, upper time.Duration) {
 	return h.First << (bucket - 1), h.First << bucket
 }
 
-// slowest estimates the maximum as the mean of the highest bucket in use, which is what the lower buckets leave of the
-// sum. A bucket's bound alone would report a stall of 5 s as 8 s, and one of a minute as 8 s too.
+// slowest estimates the maximum as the mean of the highest non-empty bucket, whose total is the sum minus the lower
+// buckets'. A bucket's bound alone would report a stall of 5 s as 8 s, and one of a minute as 8 s too.
 func (h *Histogram) slowest() time.Duration {
 	top := bucketsMax - 1
 	for h.Counts[top] == 0 {

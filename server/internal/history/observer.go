@@ -29,7 +29,7 @@ type Observer struct {
 	transferred func(term uint64) bool
 
 	mu           sync.Mutex
-	leader       balsa.NodeID // the last known one, of term
+	leader       balsa.NodeID // the last known leader, elected in term
 	term         balsa.Term
 	leaderless   time.Time // since when; zero while there is a leader
 	lossRecorded bool
@@ -48,7 +48,7 @@ func NewObserver(r *Recorder, name func(member uint64) string, transferred func(
 	return &Observer{recorder: r, name: name, transferred: transferred}
 }
 
-// Observe takes an element of balsa.Node.Events.
+// Observe handles an event from balsa.Node.Events.
 func (o *Observer) Observe(e balsa.Event, status balsa.Status) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -70,7 +70,7 @@ func (o *Observer) Observe(e balsa.Event, status balsa.Status) {
 	o.observeRepair(status)
 }
 
-// Poll takes the state for which a node has no events.
+// Poll records changes in the state for which a node has no events.
 func (o *Observer) Poll(status balsa.Status, alarms []Alarm) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -144,7 +144,7 @@ func (o *Observer) observeDisk(e balsa.Event) {
 func (o *Observer) observeMembers(status balsa.Status) {
 	before, now := o.members, status.Members
 	o.members = now
-	// A member that joins or restarts replays old changes, which are not news.
+	// A member that joins or restarts replays old changes, which must not be recorded again.
 	if len(before) == 0 || o.leader == 0 {
 		return
 	}
@@ -168,7 +168,7 @@ func indexOf(members []balsa.Member, id balsa.NodeID) int {
 	return slices.IndexFunc(members, func(m balsa.Member) bool { return m.ID == id })
 }
 
-// observeRepair also goes by the counter, because a repair can be complete before its event is delivered.
+// observeRepair also checks the counter, because a repair can complete before its event is delivered.
 func (o *Observer) observeRepair(status balsa.Status) {
 	repairing := status.Repair != ""
 	if !o.repairing && (repairing || status.Corruptions > o.corruptions) {

@@ -32,17 +32,17 @@ type Recorder struct {
 	config  Config
 	file    storage // nil in memory
 	started time.Time
-	wake    chan struct{} // has an element if an event waits to be written
+	wake    chan struct{} // signaled when an event is waiting to be written
 
 	mu      sync.Mutex
 	tiers   tiers
 	pending []byte // records that are in tiers, but not yet in the file
 	dropped bool   // pending has overflowed
 
-	// Of this process only.
+	// These cover only the current process.
 	samples  []*sample
 	last     reading       // where the next sample starts
-	pause    time.Duration // the longest since last
+	pause    time.Duration // the longest pause in the current sample
 	lastBeat time.Time
 	size     Size
 }

@@ -151,7 +151,7 @@ func TestMorningAfter(t *testing.T) {
 		fsyncs := seriesOf(t, r, "fsyncMax")
 		at := func(when time.Time) *float64 { return fsyncs[int64(when.Sub(r.From).Seconds())/r.StepSeconds] }
 		if peak := at(started.Add(7 * time.Second)); peak == nil || int(*peak) != 7000 {
-			t.Error("the chart lacks the stall")
+			t.Error("the stall is missing from the chart")
 		}
 		if at(started.Add(35*time.Minute)) != nil || at(started.Add(2*time.Hour)) == nil {
 			t.Error("the chart must have a gap for the downtime, and only there")

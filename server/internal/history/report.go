@@ -36,7 +36,7 @@ type Series struct {
 	Series json.RawMessage `json:"series,omitempty"`
 }
 
-// Entry is an event of the cluster, described for people.
+// Entry is a cluster event with a human-readable description.
 type Entry struct {
 	At     time.Time `json:"at"`
 	End    time.Time `json:"end,omitzero"` // of a period

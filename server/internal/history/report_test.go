@@ -22,7 +22,7 @@ func seriesOf(t *testing.T, r *Report, metric string) []*float64 {
 	return all[metric]
 }
 
-// TestCauseOfStall merges what three members have recorded. n1 leads at first.
+// TestCauseOfStall merges the histories of three members. n1 is the first leader.
 func TestCauseOfStall(t *testing.T) {
 	event := func(at int, kind Kind, member uint64, seconds int) Event {
 		d := time.Duration(seconds) * time.Second

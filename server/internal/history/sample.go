@@ -21,7 +21,7 @@ type Window struct {
 	CPU   float64 // cores used by the process
 }
 
-// sample is what happened in one interval. Unlike a point it keeps the buckets, so that quantiles can span samples.
+// sample is the activity in one interval. Unlike a point it keeps the buckets, so that quantiles can span samples.
 type sample struct {
 	write, read, fsync, apply Histogram
 	rtt                       []peerHistogram
@@ -34,7 +34,7 @@ type peerHistogram struct {
 	Histogram
 }
 
-// reading is the totals at one moment.
+// reading is a snapshot of the totals.
 type reading struct {
 	Totals
 	at  time.Time

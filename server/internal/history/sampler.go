@@ -10,11 +10,11 @@ import (
 const (
 	// beatInterval is how often the sampler checks that the process runs. A pause is underestimated by up to this much.
 	beatInterval = 250 * time.Millisecond
-	// slowThreshold is the delay from which a pause, fsync, apply or round trip is an event.
+	// slowThreshold is the minimum duration of a pause, fsync, apply or round trip that is recorded as an event.
 	slowThreshold = 500 * time.Millisecond
-	// stallThreshold is the write latency, or the time without a leader, from which a period is a stall.
+	// stallThreshold is the minimum write latency, or time without a leader, that counts as a stall.
 	stallThreshold = time.Second
-	// clockJumpThreshold is the step of the wall clock from which it is an event.
+	// clockJumpThreshold is the minimum wall clock step that is recorded as an event.
 	clockJumpThreshold = 2 * time.Second
 )
 

@@ -64,7 +64,7 @@ func (g Grid) period() (from, to time.Time) {
 type Local struct {
 	// Series has an array for each metric, with a value for each step: see metrics.
 	Series json.RawMessage `json:"series"`
-	// Events are all that it has, because the cause of a stall can be outside the period.
+	// Events are all of the member's events, because the cause of a stall can be outside the period.
 	Events []Event `json:"events"`
 }
 

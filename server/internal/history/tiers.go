@@ -21,8 +21,8 @@ const (
 	retention = minutePointsMax * time.Minute
 )
 
-// tiers is the part of the history that outlasts a restart. Everything is in the order of recording, which differs
-// from the order in time if the clock has jumped.
+// tiers is the part of the history that survives a restart. Everything is in recording order, which differs from
+// timestamp order if the clock has jumped.
 type tiers struct {
 	minutes []point // the last one grows until its minute ends
 	fine    []point
@@ -67,7 +67,7 @@ func (t *tiers) addEvent(e Event) {
 	t.events[e.Kind] = append(list, e)
 }
 
-// evict drops the oldest event or, of recent periods, the mildest: a busy morning must not evict the night's stall.
+// evict drops the oldest event or, among recent periods, the least severe, so that minor ones cannot evict a stall.
 func evict(list []Event, now time.Time) []Event {
 	victim := 0
 	if list[0].Kind.isPeriod() && now.Sub(list[0].end()) < retention {

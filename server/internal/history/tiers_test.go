@@ -92,7 +92,7 @@ func FuzzDecode(f *testing.F) {
 		decode(append([]byte(magic), body...))
 		h, _ := decode(appendRecord(example.encode(), kind, body))
 		if _, intact := decode(h.encode()); !intact {
-			t.Error("what was read cannot be written")
+			t.Error("the decoded history cannot be encoded again")
 		}
 		g := Request{}.Grid(midnight.Add(time.Hour))
 		Merge([]Source{{ID: 1, Voter: true, Local: (&Recorder{tiers: h}).Local(g)}}, g, midnight)

@@ -18,9 +18,9 @@ func (l *lagging) member() *member.Member {
 	return &member.Member{
 		Config: config, Node: l, Store: l, View: member.NewView(l), Metrics: &metrics.Metrics{},
 		Budget:  &membudget.Budget{},
-		Timeout: patience,
+		Timeout: testTimeout,
 	}
 }
 
-// patience is how long a test waits for something that takes milliseconds on an idle host.
-const patience = 30 * time.Second
+// testTimeout is how long a test waits for something that takes milliseconds on an idle host.
+const testTimeout = 30 * time.Second

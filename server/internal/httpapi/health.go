@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// healthCheck is a part of /livez or /readyz, and has a path of its own below them. Names and texts are etcd's.
+// healthCheck is one check of /livez or /readyz, and also has its own subpath. Names and texts are etcd's.
 type healthCheck struct {
 	name string
 	run  func(context.Context) error
@@ -130,7 +130,7 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 // live. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
 func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	reason := s.alarmed(query["exclude"])
+	reason := s.activeAlarm(query["exclude"])
 	if reason == "" {
 		reason = s.unhealthy(probeContext(r), query.Get("serializable") == "true")
 	}
@@ -145,8 +145,8 @@ func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	}{health, reason})
 }
 
-// alarmed names an alarm that is on and not excluded, or returns nothing. The words are etcd's.
-func (s *endpoints) alarmed(excluded []string) string {
+// activeAlarm returns etcd's text for an active alarm that is not excluded, or "".
+func (s *endpoints) activeAlarm(excluded []string) string {
 	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
 		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
 			return "ALARM " + name

@@ -7,17 +7,17 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// cutOff is a node that is cut off from the majority: it can read only what it has applied.
-type cutOff struct{ *lagging }
+// partitioned is a node that is partitioned from the quorum: it can read only what it has applied.
+type partitioned struct{ *lagging }
 
-func (n cutOff) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
+func (n partitioned) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
 	if level == balsa.Linearizable {
 		return 0, balsa.ErrNoLeader
 	}
 	return n.lagging.Read(ctx, level)
 }
 
-// TestNotReadyWithoutAMajority: a member that is cut off says that it is not ready, so it is sent no clients.
+// TestNotReadyWithoutAMajority: a partitioned member reports that it is not ready, so it is sent no clients.
 func TestNotReadyWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -25,8 +25,8 @@ func TestNotReadyWithoutAMajority(t *testing.T) {
 	if err := s.checkRead(t.Context()); err != nil {
 		t.Errorf("with a majority: %v", err)
 	}
-	s.Node = cutOff{l}
+	s.Node = partitioned{l}
 	if err := s.checkRead(t.Context()); err == nil {
-		t.Error("a member that is cut off says that it is ready")
+		t.Error("a partitioned member reports that it is ready")
 	}
 }

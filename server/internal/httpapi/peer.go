@@ -17,7 +17,7 @@ type peerMember struct {
 
 // ServePeerPort makes the peer port serve /version and /members, as etcd's does.
 //
-// /members lacks etcd's header X-Etcd-Cluster-ID. With it, an etcd that is set to join this cluster would start, and
+// /members omits etcd's header X-Etcd-Cluster-ID. With it, an etcd that is set to join this cluster would start, and
 // wait forever instead of failing.
 func ServePeerPort(m *member.Member) {
 	port, ok := m.Node.Listener().(interface{ HandleGet(func(string) []byte) })

@@ -17,15 +17,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// rejectedTimeout is how long a connection over its client's limit stays open. Meanwhile probes are served on it, and
-// all other requests get the reason. gRPC clients would not show their users a reason that came in any other way.
+// rejectedTimeout is how long a connection over its client's limit stays open. Meanwhile it serves probes, and rejects
+// all other requests with the reason. That is the only way to make gRPC clients show the reason.
 const rejectedTimeout = 2 * time.Second
 
 // clientListener counts its connections in the budget, and against the limit of each client.
 type clientListener struct {
 	net.Listener
 	budget  *ConnBudget
-	clients *clientlimit.Tracker // nil: there is no limit for each client
+	clients *clientlimit.Tracker // nil disables the per-client limit
 }
 
 // Guard returns d with its connections counted in the budget and, unless clients is nil, against the client's limit.
@@ -56,16 +56,16 @@ func (l clientListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// clientConn is a connection that counts until it is closed.
+// clientConn is a connection that counts against the limits until it is closed.
 type clientConn struct {
 	net.Conn
 	budget   *ConnBudget
 	client   *clientlimit.Client // nil on the metrics port
-	rejected error               // not nil: the connection is over its client's limit
+	rejected error               // set if the connection is over its client's limit
 	once     sync.Once
 
 	calls    atomic.Int32 // in flight
-	lastCall atomic.Int64 // ConnBudget.now when a call last ended; zero: never
+	lastCall atomic.Int64 // ConnBudget.now when a call last ended, or 0 if none has
 
 	// Guarded by the budget's mutex.
 	element *list.Element // nil once the connection no longer counts
@@ -90,7 +90,7 @@ func (c *clientConn) Close() error {
 // CloseWrite lets a rejected client read the reason: see linger.
 func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
 
-// RemoteAddr returns the address of the client. It leads back to c through TLS, gRPC and any other wrapper.
+// RemoteAddr returns the client's address. It points back to c, even through TLS, gRPC and other wrappers.
 func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
 
 type clientAddr struct {
@@ -116,14 +116,14 @@ func ConnOf(ctx context.Context) *clientConn {
 	return nil
 }
 
-// charge records that the connection takes more memory from now on.
+// charge adds bytes to the memory that is charged to the connection.
 func (c *clientConn) charge(bytes int64) {
 	if c != nil {
 		c.budget.charge(c, bytes)
 	}
 }
 
-// Use marks the connection as in use until unuse. Without it a connection with a watch would be evicted as idle.
+// Use marks the connection as in use until Unuse. Without it a connection with a watch would be evicted as idle.
 func (c *clientConn) Use() *clientConn {
 	if c != nil {
 		c.calls.Add(1)
@@ -148,16 +148,16 @@ func (c *clientConn) Rejection() error {
 
 type SniffedConnKey struct{}
 
-// RememberConn keeps the connection for its requests.
+// RememberConn stores the connection in the context of its requests.
 func RememberConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, SniffedConnKey{}, c)
 }
 
-// withConn applies to each request what is known of its connection.
+// withConn applies the connection's TLS state and limits to each request.
 func withConn(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sniffed := r.Context().Value(SniffedConnKey{}).(*sniffedConn)
-		r.TLS = sniffed.tls // net/http sets it only if it has made the handshake
+		r.TLS = sniffed.tls // net/http sets it only if it did the handshake itself
 		c := clientConnAt(sniffed.RemoteAddr())
 		defer c.Use().Unuse()
 		sniffed.headers.held.Store(0)
@@ -183,8 +183,8 @@ func withConn(h http.Handler) http.Handler {
 	})
 }
 
-// afterStream calls f when a stream of HTTP/2 has closed. After its handler, net/http keeps the request and a goroutine
-// until the client has read the response. The request's context ends before that.
+// afterStream calls f when an HTTP/2 stream has closed. After the handler returns, net/http keeps the request and a
+// goroutine until the client has read the response. The request's context is canceled before that.
 func afterStream(w http.ResponseWriter, f func()) {
 	//lint:ignore SA1019 nothing else reports the end of the stream
 	closed := w.(http.CloseNotifier).CloseNotify()

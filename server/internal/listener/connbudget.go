@@ -28,19 +28,19 @@ type ConnBudget struct {
 	bytes       int64
 	streamBytes int64 // see startStream
 	holders     map[string]*connHolder
-	rejected    []*clientConn // those of conns that are over their client's limit, oldest first
+	rejected    []*clientConn // the subset of conns that are over their client's limit, oldest first
 	evictions   int64
 }
 
-// connHolder is what the connections from one address take of the budget.
+// connHolder is the budget usage of all connections from one address.
 type connHolder struct {
 	address            string
 	count              int
 	bytes, streamBytes int64
-	newer              int // scratch of victim
+	newer              int // scratch space for victim
 }
 
-// What a connection takes of the heap and of goroutine stacks, rounded up. docs/reference/limits.md has the method.
+// Heap and goroutine stack bytes per connection, rounded up. docs/internals/bounds.md describes the measurement.
 const (
 	SilentConnBytes = 8 << 10  // every connection, from accept on
 	tlsConnBytes    = 40 << 10 // in addition, from the first byte of a TLS handshake on: see also handshakeConn.Read
@@ -57,7 +57,7 @@ const (
 const (
 	// Connections may use 1/connMemoryShare of the memory.
 	connMemoryShare = 8
-	// Where that is more, they may take a third of the memory beyond connMemoryBase: with 1 GiB, the 2,000 TLS
+	// Or they may use a third of the memory above connMemoryBase, if that is more: with 1 GiB, the 2,000 TLS
 	// connections of a large Kubernetes API server must fit.
 	connMemoryBase = 256 << 20
 	// ConnBytesMin keeps a member with very little memory reachable.
@@ -68,7 +68,7 @@ const (
 	rejectedMax = 64
 )
 
-// NewConnBudget returns the budget of a process that may use MemoryBytes.
+// NewConnBudget returns the budget for a process whose memory limit is memoryBytes.
 func NewConnBudget(memoryBytes int64, logger *slog.Logger) *ConnBudget {
 	return &ConnBudget{
 		BytesMax: max(memoryBytes/connMemoryShare, (memoryBytes-connMemoryBase)/3, ConnBytesMin),
@@ -77,7 +77,7 @@ func NewConnBudget(memoryBytes int64, logger *slog.Logger) *ConnBudget {
 	}
 }
 
-// now is never zero, which clientConn.lastCall reserves.
+// now never returns zero, which in clientConn.lastCall means no call.
 func (b *ConnBudget) now() time.Duration { return time.Since(b.start) + 1 }
 
 // admit adds a connection that was just accepted from address.
@@ -104,7 +104,7 @@ func (b *ConnBudget) admit(c *clientConn, address string) {
 	b.charge(c, SilentConnBytes)
 }
 
-// charge records that c takes more memory, and evicts other connections until all fit.
+// charge adds bytes to c's memory, and evicts other connections until the budget is met.
 func (b *ConnBudget) charge(c *clientConn, bytes int64) {
 	b.mu.Lock()
 	if c.element != nil {
@@ -117,7 +117,7 @@ func (b *ConnBudget) charge(c *clientConn, bytes int64) {
 	}
 }
 
-// setCountMax changes how many connections there may be, and evicts the excess.
+// setCountMax changes the connection limit, and evicts the excess.
 func (b *ConnBudget) setCountMax(n int) {
 	b.mu.Lock()
 	b.countMax = n
@@ -156,14 +156,14 @@ func (b *ConnBudget) evict(keep *clientConn) bool {
 	return true
 }
 
-// release takes a connection that was closed out of the budget.
+// release removes a closed connection from the budget.
 func (b *ConnBudget) release(c *clientConn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.remove(c)
 }
 
-// remove may be called again. The caller holds the mutex.
+// remove is idempotent. The caller holds the mutex.
 func (b *ConnBudget) remove(c *clientConn) {
 	if c.element == nil {
 		return
@@ -180,9 +180,9 @@ func (b *ConnBudget) remove(c *clientConn) {
 	}
 }
 
-// startStream reserves memory for a request on an HTTP/2 connection that net/http serves. The first is paid for with
-// the connection. The others share half as much as the connections have, and an address gets no more than it leaves
-// free. If startStream reports true, the caller calls endStream.
+// startStream reserves memory for a request on an HTTP/2 connection that net/http serves. The connection's charge
+// covers the first request. Further ones share a pool of BytesMax/2, of which an address may hold no more than remains
+// free. If startStream returns true, the caller must call endStream.
 func (b *ConnBudget) startStream(c *clientConn) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -213,8 +213,8 @@ func (b *ConnBudget) Stats() (open int, evictions int64) {
 	return b.conns.Len(), b.evictions
 }
 
-// CloseAll closes every connection below its TLS, whose goodbye would wait for clients that do not read. The gRPC
-// server does not know connections that have not finished their handshake, and net/http does not know websockets.
+// CloseAll closes every connection below its TLS layer, whose close_notify would block on clients that do not read. The
+// gRPC server does not track connections that are still in their handshake, and net/http does not track websockets.
 func (b *ConnBudget) CloseAll() {
 	b.mu.Lock()
 	var all []*clientConn

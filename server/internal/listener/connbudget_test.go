@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// fakeConn is a connection that only notes its end.
+// fakeConn is a connection that only records that it was closed.
 type fakeConn struct {
 	net.Conn
 	closed bool

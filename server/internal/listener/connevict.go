@@ -10,15 +10,15 @@ import (
 // connSettleTime is how long a connection counts as new after it was accepted, and as in use after a call.
 const connSettleTime = 2 * time.Second
 
-// The classes of connections, by what their eviction costs the client, the cheapest first.
+// Connection classes, in ascending order of what an eviction costs the client.
 const (
 	connUnused = iota // has made no call
 	connIdle
 	connInUse
-	connNew // may be a probe or a handshake that has not had the time for its first call
+	connNew // may be a probe or a handshake that has not had time for its first call
 )
 
-// measure returns how much of the exhausted resource some connections take.
+// measure returns how much of the exhausted resource a set of connections uses.
 type measure func(count int, bytes int64) int64
 
 func byCount(count int, _ int64) int64 { return int64(count) }
@@ -36,9 +36,9 @@ func (c evictionCandidate) before(o evictionCandidate) bool {
 
 // victim returns the connection to evict, or nil if there is none but keep. The caller holds the mutex.
 //
-// It belongs to an address that holds at least half as much as the largest holder, so a greedy client pays for itself.
-// The unused and idle connections of all smaller holders count as one more address. Otherwise a flood from many
-// addresses would evict the watches of any client that has a few.
+// It belongs to an address that holds at least half as much as the largest holder, so a greedy client evicts its own
+// connections. The unused and idle connections of all smaller holders count as one more address. Otherwise a flood from
+// many addresses would evict the watches of any client that has a few.
 func (b *ConnBudget) victim(keep *clientConn, size measure) *clientConn {
 	var largest, spare int64
 	for _, h := range b.holders {
@@ -49,7 +49,8 @@ func (b *ConnBudget) victim(keep *clientConn, size measure) *clientConn {
 	for e := b.conns.Back(); e != nil; e, newer = e.Prev(), newer+1 {
 		c := e.Value.(*clientConn)
 		h := c.holder
-		// Only a part of the connections counts as new. Otherwise a flood would be all new, and evict all others.
+		// Only a fraction of the connections may count as new. Otherwise a flood would be all new, and evict all
+		// others.
 		isNew := now-c.opened < connSettleTime && 4*h.newer < h.count && 2*newer < b.conns.Len()
 		if h.newer++; c == keep {
 			continue

@@ -14,16 +14,16 @@ import (
 // AccessPolicy is the host allowlist and the CORS policy for HTTP requests. gRPC does not need it, because browsers
 // cannot make gRPC calls.
 type AccessPolicy struct {
-	origins, hosts []string // in their normal form; nil: all
+	origins, hosts []string // normalized; nil allows all
 	// foreign rejects cross-origin requests that are not from origins. It is nil if they are allowed.
 	foreign *http.CrossOriginProtection
 }
 
 // NewAccessPolicy returns the policy for allowed origins and hosts. With a web UI, an empty cors allows no other site.
 func NewAccessPolicy(cors, hosts []string, hasPage bool) *AccessPolicy {
-	a := &AccessPolicy{origins: allowed(cors, normalOrigin), hosts: allowed(hosts, normalHost)}
+	a := &AccessPolicy{origins: allowlist(cors, normalizeOrigin), hosts: allowlist(hosts, normalizeHost)}
 	if hasPage && (a.origins != nil || len(cors) == 0) {
-		a.origins = append([]string{}, a.origins...) // not nil, which is all
+		a.origins = append([]string{}, a.origins...) // not nil, which would allow all
 		a.foreign = http.NewCrossOriginProtection()
 		for _, origin := range a.origins {
 			a.foreign.AddTrustedOrigin(origin) // an invalid origin matches no request anyway
@@ -32,19 +32,19 @@ func NewAccessPolicy(cors, hosts []string, hasPage bool) *AccessPolicy {
 	return a
 }
 
-// allowed returns the names in their normal form, or nil if they allow all.
-func allowed(names []string, normal func(string) string) (all []string) {
+// allowlist returns the normalized names, or nil if they allow everything.
+func allowlist(names []string, normalize func(string) string) (all []string) {
 	for _, name := range names {
 		if name == "*" {
 			return nil
 		}
-		all = append(all, normal(name))
+		all = append(all, normalize(name))
 	}
 	return all
 }
 
-// normalOrigin leaves out what browsers leave out: a slash at the end, and the protocol's usual port.
-func normalOrigin(origin string) string {
+// normalizeOrigin omits what browsers omit: a trailing slash, and the scheme's default port.
+func normalizeOrigin(origin string) string {
 	u, err := url.Parse(origin)
 	if err != nil || u.Host == "" {
 		return strings.ToLower(origin)
@@ -56,15 +56,15 @@ func normalOrigin(origin string) string {
 	return strings.ToLower(u.Scheme + "://" + host)
 }
 
-// normalHost returns the name or the address without the port.
-func normalHost(host string) string {
+// normalizeHost returns the name or the address without the port.
+func normalizeHost(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
 	return strings.ToLower(strings.Trim(host, "[]"))
 }
 
-// Guard passes the requests that access allows on to h. Old clients' paths below /v3beta/ become today's.
+// Guard passes the requests that the policy allows to h. It rewrites the legacy prefix /v3beta/ to /v3/.
 func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if rest, ok := strings.CutPrefix(r.URL.Path, "/v3beta/"); ok {
@@ -72,7 +72,7 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 		}
 		// This prevents DNS rebinding: a page can point its own host name at this server and then read the responses,
 		// but its requests still carry that name. With TLS the browser rejects the certificate.
-		if a.hosts != nil && r.TLS == nil && !slices.Contains(a.hosts, normalHost(r.Host)) {
+		if a.hosts != nil && r.TLS == nil && !slices.Contains(a.hosts, normalizeHost(r.Host)) {
 			http.Error(w, fmt.Sprintf("Host %q is not allowed: add it to --host-whitelist, or use a name that is "+
 				"listed there.", r.Host), http.StatusMisdirectedRequest)
 			return
@@ -84,7 +84,7 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 		}
 		if a.origins == nil {
 			allowOrigin(w, "*")
-		} else if origin := r.Header.Get("Origin"); slices.Contains(a.origins, normalOrigin(origin)) {
+		} else if origin := r.Header.Get("Origin"); slices.Contains(a.origins, normalizeOrigin(origin)) {
 			allowOrigin(w, origin)
 		}
 		if r.Method == http.MethodOptions { // a CORS preflight
@@ -103,7 +103,7 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 // mayConnect reports whether a request's origin may open a websocket. Browsers do not enforce CORS for websockets, so
 // the server must. Other clients send no origin.
 func (a *AccessPolicy) mayConnect(r *http.Request) bool {
-	origin := normalOrigin(r.Header.Get("Origin"))
+	origin := normalizeOrigin(r.Header.Get("Origin"))
 	_, host, _ := strings.Cut(origin, "://")
 	return a.origins == nil || origin == "" || slices.Contains(a.origins, origin) || host == strings.ToLower(r.Host)
 }

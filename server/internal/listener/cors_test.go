@@ -30,7 +30,7 @@ func testSlowBodies(t *testing.T) {
 		read <- err
 		if err == nil {
 			select {
-			case <-r.Context().Done(): // a deadline that is still there ends the request, too
+			case <-r.Context().Done(): // a leftover deadline would also cancel the request
 				t.Errorf("the request ended: %v", r.Context().Err())
 			case <-time.After(3 * timeout):
 			}
@@ -50,7 +50,7 @@ func testSlowBodies(t *testing.T) {
 			if (err == nil) != whole {
 				t.Errorf("%q: %v", body, err)
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("%q is waited for", body)
 		}
 		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
@@ -59,8 +59,8 @@ func testSlowBodies(t *testing.T) {
 	}
 }
 
-// TestAccess has what etcd does not accept: names as people and browsers write them. The rest is compared with
-// etcd elsewhere.
+// TestAccess covers what etcd does not accept: names as people and browsers write them. The rest is compared with etcd
+// elsewhere.
 func TestAccess(t *testing.T) {
 	a := NewAccessPolicy([]string{"https://UI.example/", "http://b.example:80"},
 		[]string{"DB.example", "[::1]", "10.0.0.1:2379"}, false)
@@ -89,7 +89,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// TestWebsocketAccess: a page of a site that is not allowed gets no websocket, for its browser would let it have one.
+// TestWebsocketAccess: a disallowed origin gets no websocket, because browsers do not enforce CORS for them.
 func TestWebsocketAccess(t *testing.T) {
 	listed := NewAccessPolicy([]string{"https://ui.example"}, nil, false)
 	for _, test := range []struct {
@@ -99,7 +99,7 @@ func TestWebsocketAccess(t *testing.T) {
 	}{
 		{listed, "https://ui.example", 200},
 		{listed, "https://evil.example", 403},
-		{listed, "null", 403},                   // of a page without a site
+		{listed, "null", 403},                   // an opaque origin
 		{listed, "http://db.example:2379", 200}, // the server's own
 		{listed, "", 200},                       // no browser
 		{NewAccessPolicy(nil, nil, false), "https://evil.example", 200},

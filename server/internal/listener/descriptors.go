@@ -16,15 +16,15 @@ import (
 const (
 	// descriptorsMin is the lowest limit with which a member starts.
 	descriptorsMin = 256
-	// ownDescriptors is the reserve beside the stores': 64 for unidentified connections on the peer port, 64 for peers,
-	// and 64 for WAL segments, snapshots, backups, the audit log and the listeners.
+	// ownDescriptors is the reserve in addition to the stores': 64 for unidentified connections on the peer port, 64
+	// for peers, and 64 for WAL segments, snapshots, backups, the audit log and the listeners.
 	ownDescriptors = 192
 	// connsMin keeps a member reachable when something else in the process takes all descriptors.
 	connsMin = 16
-	// connsFew is a connection limit that deserves a warning.
+	// connsFew is the connection limit below which a warning is logged.
 	connsFew = 1000
-	// descriptorsEvery is how often the open descriptors are counted.
-	descriptorsEvery = time.Second
+	// descriptorCountInterval is how often the open descriptors are counted.
+	descriptorCountInterval = time.Second
 
 	raiseDescriptorLimit = "raise the limit on open files (ulimit -n, or LimitNOFILE in systemd)"
 )
@@ -63,14 +63,14 @@ func (b *ConnBudget) TrackDescriptors(ctx context.Context) {
 		b.logger.Warn("the limit on open files allows few client connections", "open-files-limit", limit,
 			"connections-limit", n, "advice", raiseDescriptorLimit)
 	}
-	for wakeup.Wait(ctx, descriptorsEvery) {
+	for wakeup.Wait(ctx, descriptorCountInterval) {
 		b.fitDescriptors(DescriptorLimit(), resources.OpenFiles)
 	}
 }
 
 func (b *ConnBudget) fitDescriptors(limit int, open func() (int, bool)) {
 	others := 0
-	// Counting takes time for each descriptor, and a few connections are not what exhausts them.
+	// Counting costs time per descriptor, so skip it while there are too few connections to exhaust them.
 	if before, _ := b.Stats(); before > limit/16 {
 		all, ok := open()
 		if !ok {

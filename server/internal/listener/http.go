@@ -17,7 +17,7 @@ func WriteJSON(w http.ResponseWriter, code int, v any) {
 	w.Write(b)
 }
 
-// BodyTimeout is how long the body of a request may take to come.
+// BodyTimeout is the time limit for receiving a request body.
 const BodyTimeout = 2 * time.Minute
 
 // TimeBodies keeps clients from sending bodies to h too slowly. chargedBody bounds their size.
@@ -31,10 +31,10 @@ func TimeBodies(h http.Handler, timeout time.Duration) http.Handler {
 	})
 }
 
-// httpIdleTimeout is how long a connection of HTTP/1 may wait for its next request.
+// httpIdleTimeout is how long an idle HTTP/1 connection is kept open.
 const httpIdleTimeout = 2 * time.Minute
 
-// HeaderBytesMax bounds the header of a request over HTTP/1.
+// HeaderBytesMax bounds the headers of an HTTP/1 request.
 const HeaderBytesMax = 64 << 10
 
 func NewHTTP(h http.Handler, rejections *Rejections) *http.Server {

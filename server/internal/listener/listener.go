@@ -14,11 +14,11 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// Listener is an address at which clients come in.
+// Listener is a client listener, with or without TLS.
 type Listener struct {
 	net.Listener
 	TLS       *tls.Config // nil without TLS
-	plaintext bool        // connections without TLS may come in all the same
+	plaintext bool        // plaintext connections are accepted even with TLS
 }
 
 // URLs returns the URLs at which clients reach this listener.
@@ -33,7 +33,7 @@ func (d Listener) URLs() (all []string) {
 	return all
 }
 
-// HTTP returns the listener for a server of HTTP/1 alone.
+// HTTP returns a listener for an HTTP/1-only server.
 func (d Listener) HTTP(rejections *Rejections) net.Listener {
 	if d.TLS != nil {
 		d.TLS = withProtocols(d.TLS, "http/1.1")
@@ -50,11 +50,11 @@ type onlyHTTP struct{ *Mux }
 func (l onlyHTTP) Accept() (net.Conn, error) { return l.Mux.HTTP.Accept() }
 func (l onlyHTTP) Addr() net.Addr            { return l.Listener.Addr() }
 
-// Set is all listeners of a server, by what they serve.
+// Set is all listeners of a server, grouped by protocol.
 type Set struct {
 	Clients    []Listener // gRPC and HTTP/1
 	ClientHTTP []Listener // HTTP/1
-	Probes     []Listener // HTTP/1 without calls
+	Probes     []Listener // HTTP/1 without the API
 }
 
 func (ds Set) Close() { closeAll(slices.Concat(ds.Clients, ds.ClientHTTP, ds.Probes)) }
@@ -140,7 +140,7 @@ func (c *handshakeConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// withProtocols returns c with the ALPN protocols, the preferred one first. It notes what each client offers.
+// withProtocols returns c with the ALPN protocols, the preferred one first. It records each client's ALPN offer.
 func withProtocols(c *tls.Config, protocols ...string) *tls.Config {
 	c = c.Clone()
 	c.NextProtos = protocols

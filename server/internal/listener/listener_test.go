@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
-// testCerts returns files of a server and of a client with certificates of one CA.
+// testCerts returns server and client certificates from one CA.
 func testCerts(t *testing.T) (server, client *certs.Files) {
 	t.Helper()
 	ca, err := certs.NewCA("test", time.Hour)
@@ -58,9 +58,9 @@ func TestDoors(t *testing.T) {
 	files, client := testCerts(t)
 	socket := filepath.Join(t.TempDir(), "s")
 	for _, test := range []struct {
-		addresses []string
-		urls      string // without ports
-		clear, ok bool   // clients without and with TLS are let in
+		addresses         []string
+		urls              string // without ports
+		plaintext, secure bool   // whether clients without and with TLS are accepted
 	}{
 		{[]string{"127.0.0.1:0"}, "http://127.0.0.1", true, false},
 		{[]string{"http://127.0.0.1:0"}, "http://127.0.0.1", true, false},
@@ -81,17 +81,17 @@ func TestDoors(t *testing.T) {
 		if got := strings.Join(urls, " "); got != test.urls {
 			t.Errorf("%v: %s, want %s", test.addresses, got, test.urls)
 		}
-		if got := enters(t, d, nil); got != test.clear {
-			t.Errorf("%v, without TLS: %v, want %v", test.addresses, got, test.clear)
+		if got := isServed(t, d, nil); got != test.plaintext {
+			t.Errorf("%v, without TLS: %v, want %v", test.addresses, got, test.plaintext)
 		}
-		if got := enters(t, d, client.Dial("127.0.0.1")); got != test.ok {
-			t.Errorf("%v, with TLS: %v, want %v", test.addresses, got, test.ok)
+		if got := isServed(t, d, client.Dial("127.0.0.1")); got != test.secure {
+			t.Errorf("%v, with TLS: %v, want %v", test.addresses, got, test.secure)
 		}
 		d.Close()
 	}
 	two, err := Listen(serverenv.Env{}, []string{"http://127.0.0.1:0", "https://127.0.0.1:0"}, files.Accept())
 	if err != nil || len(two) != 2 || len(two[0].URLs()) != 1 || len(two[1].URLs()) != 1 {
-		t.Errorf("two ports that the system chooses: %v, %v", two, err)
+		t.Errorf("two ephemeral ports: %v, %v", two, err)
 	}
 	closeAll(two)
 	for _, address := range []string{"ftp://x:1", "unix://", "https://127.0.0.1:0"} {
@@ -143,8 +143,8 @@ func portOf(a net.Addr) int {
 	return 0
 }
 
-// enters reports whether the door hears the request of a client.
-func enters(t *testing.T, d Listener, secure *tls.Config) bool {
+// isServed reports whether the listener receives a client's request.
+func isServed(t *testing.T, d Listener, secure *tls.Config) bool {
 	t.Helper()
 	c, err := net.Dial(d.Addr().Network(), d.Addr().String())
 	if err != nil {
@@ -173,7 +173,7 @@ func enters(t *testing.T, d Listener, secure *tls.Config) bool {
 	return string(heard) == "GET"
 }
 
-// TestSocketLeftBehind: the socket of a server that was killed is no obstacle, and that of one that runs is.
+// TestSocketLeftBehind: the stale socket of a killed server is replaced, and that of a running server is not.
 func TestSocketLeftBehind(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	killed, err := net.Listen("unix", socket)
@@ -182,7 +182,7 @@ func TestSocketLeftBehind(t *testing.T) {
 	}
 	killed.(*net.UnixListener).SetUnlinkOnClose(false)
 	if _, err := Listen(serverenv.Env{}, []string{"unix://" + socket}, nil); err == nil {
-		t.Error("the socket of a server that runs was taken")
+		t.Error("the socket of a running server was replaced")
 	}
 	killed.Close()
 	again, err := Listen(serverenv.Env{}, []string{"unix://" + socket}, nil)
@@ -194,14 +194,14 @@ func TestSocketLeftBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Listen(serverenv.Env{}, []string{"unix://" + socket}, nil); err == nil {
-		t.Error("a file was taken for a socket")
+		t.Error("a regular file was mistaken for a socket")
 	}
 	if b, _ := os.ReadFile(socket); string(b) != "data" {
 		t.Error("a file was deleted")
 	}
 }
 
-// TestManyStrangers: the log has some of the rejected connections, and reports their total.
+// TestManyStrangers: some of the rejected connections are logged, along with their total.
 func TestManyStrangers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder

@@ -30,7 +30,7 @@ type Mux struct {
 	closed context.Context // done once Close has been called
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
-	mu     sync.Mutex // orders take and Close
+	mu     sync.Mutex // orders dispatch and Close
 }
 
 func NewMux(d Listener, rejections *Rejections) *Mux {
@@ -56,7 +56,7 @@ func (s *Mux) Serve() error {
 			continue
 		}
 		pause = 5 * time.Millisecond
-		s.take(c)
+		s.dispatch(c)
 	}
 }
 
@@ -65,8 +65,8 @@ func temporary(err error) bool {
 	return errors.As(err, &t) && t.Temporary()
 }
 
-// take detects a connection's protocol in a goroutine, so that it does not block the accept loop.
-func (s *Mux) take(c net.Conn) {
+// dispatch detects a connection's protocol in a goroutine, so that it does not block the accept loop.
+func (s *Mux) dispatch(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed.Err() != nil { // Close would not wait for a goroutine that starts now
@@ -122,7 +122,7 @@ func (s *Mux) start(f func()) {
 	}()
 }
 
-// sniff reads until the bytes are a preface, or cannot become one. It returns what it has read.
+// sniff reads until the bytes match the HTTP/2 preface, or cannot match it. It returns the bytes read.
 func sniff(r io.Reader) (seen []byte, isHTTP2 bool, err error) {
 	buf := make([]byte, len(Preface))
 	for n := 0; n < len(Preface); {
@@ -138,7 +138,7 @@ func sniff(r io.Reader) (seen []byte, isHTTP2 bool, err error) {
 	return buf, true, nil
 }
 
-// Close closes the listener, and every connection that no server has accepted. It may be called again.
+// Close closes the listener, and every connection that no server has accepted. It is idempotent.
 func (s *Mux) Close() error {
 	s.mu.Lock()
 	s.cancel()
@@ -173,7 +173,7 @@ func (l *Queue) Push(c net.Conn) {
 	}
 	select {
 	case <-l.Closed:
-		l.drain() // Close may have drained before c was there
+		l.drain() // Close may have drained the queue before c was added
 	default:
 	}
 }
@@ -195,7 +195,7 @@ func (l *Queue) Close() error {
 	return nil
 }
 
-// Addr is the address of the listener below.
+// Addr returns the address of the underlying listener.
 func (l *Queue) Addr() net.Addr { return l.addr }
 
 func (l *Queue) drain() {
@@ -209,7 +209,7 @@ func (l *Queue) drain() {
 	}
 }
 
-// replayConn is a connection of which something was read already. It returns those bytes again.
+// replayConn is a connection whose Read first replays the bytes that were already consumed.
 type replayConn struct {
 	net.Conn
 	prefix []byte // owned by Read, which only one goroutine calls at a time
@@ -249,7 +249,7 @@ func (c *sniffedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseAccepted closes all connections.
+// CloseAccepted accepts and immediately closes connections, until Accept fails.
 func CloseAccepted(l net.Listener) {
 	for {
 		c, err := l.Accept()

@@ -16,7 +16,7 @@ func TestSniff(t *testing.T) {
 	for _, test := range []struct {
 		in   string
 		grpc bool
-		seen string // with an early end: nothing
+		seen string // empty if the input ends early
 		err  bool
 	}{
 		{in: Preface, grpc: true, seen: Preface},
@@ -40,7 +40,7 @@ func TestSniff(t *testing.T) {
 				t.Errorf("%q, %s: %q %v %v", test.in, name, seen, isGRPC, err)
 			}
 		}
-		// Here everything comes at once. Whatever was read is given back, so nothing is lost.
+		// Here all bytes arrive at once. Whatever was read is returned, so nothing is lost.
 		seen, isGRPC, err := sniff(strings.NewReader(test.in))
 		if isGRPC != test.grpc || !strings.HasPrefix(test.in, string(seen)) || (err != nil) != test.err {
 			t.Errorf("%q, at once: %q %v %v", test.in, seen, isGRPC, err)
@@ -66,27 +66,27 @@ func FuzzSniff(f *testing.F) {
 	})
 }
 
-// timed is a connection that notes the deadlines of its reads.
-type timed struct {
+// deadlineConn is a connection that records its read deadlines.
+type deadlineConn struct {
 	net.Conn
 	in io.Reader
 
 	mu       sync.Mutex
 	deadline time.Time
-	bounded  bool // the first read had one
+	bounded  bool // the first read had a deadline
 	reads    int
 }
 
-func (c *timed) RemoteAddr() net.Addr { return &net.TCPAddr{} }
+func (c *deadlineConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
-func (c *timed) SetDeadline(at time.Time) error {
+func (c *deadlineConn) SetDeadline(at time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deadline = at
 	return nil
 }
 
-func (c *timed) Read(b []byte) (int, error) {
+func (c *deadlineConn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.reads++; c.reads == 1 {
@@ -95,28 +95,27 @@ func (c *timed) Read(b []byte) (int, error) {
 	return c.in.Read(b)
 }
 
-// TestOnlyTheFirstWordsAreTimed: a connection must send its first bytes soon. After that it may be silent for as
-// long as it likes.
+// TestOnlyTheFirstWordsAreTimed: a connection must send its first bytes soon. After that it may be idle indefinitely.
 func TestOnlyTheFirstWordsAreTimed(t *testing.T) {
 	t.Parallel()
-	c := &timed{in: strings.NewReader(Preface)}
-	door := NewMux(Listener{Listener: &listenerOf{}}, NewRejections(slog.Default()))
-	door.route(c)
+	c := &deadlineConn{in: strings.NewReader(Preface)}
+	mux := NewMux(Listener{Listener: &scriptedListener{}}, NewRejections(slog.Default()))
+	mux.route(c)
 	if !c.bounded {
-		t.Error("it may be silent for ever")
+		t.Error("the first read has no deadline")
 	}
 	if !c.deadline.IsZero() {
-		t.Errorf("it breaks at %v", c.deadline)
+		t.Errorf("the connection still has the deadline %v", c.deadline)
 	}
-	if len(door.GRPC.conns) != 1 {
-		t.Error("no server has it")
+	if len(mux.GRPC.conns) != 1 {
+		t.Error("the connection was not routed to the gRPC server")
 	}
 }
 
-// listenerOf is a listener whose Accept returns what is in next, errors or connections.
-type listenerOf struct{ next []any }
+// scriptedListener is a listener whose Accept returns the errors and connections in next.
+type scriptedListener struct{ next []any }
 
-func (l *listenerOf) Accept() (net.Conn, error) {
+func (l *scriptedListener) Accept() (net.Conn, error) {
 	if len(l.next) == 0 {
 		return nil, net.ErrClosed
 	}
@@ -127,25 +126,25 @@ func (l *listenerOf) Accept() (net.Conn, error) {
 	}
 	return next.(net.Conn), nil
 }
-func (l *listenerOf) Close() error   { return nil }
-func (l *listenerOf) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *scriptedListener) Close() error   { return nil }
+func (l *scriptedListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// outOfFiles is what Accept says when the process has no file descriptor left.
+// outOfFiles is the error of Accept when the process has no file descriptor left.
 type outOfFiles struct{ error }
 
 func (outOfFiles) Temporary() bool { return true }
 
-// TestAcceptsAfterAFailure: file descriptors run out and come back.
+// TestAcceptsAfterAFailure: the accept loop survives running out of file descriptors.
 func TestAcceptsAfterAFailure(t *testing.T) {
 	t.Parallel()
-	c := &timed{in: strings.NewReader(Preface)}
+	c := &deadlineConn{in: strings.NewReader(Preface)}
 	next := []any{outOfFiles{errors.New("too many open files")}, c}
-	door := NewMux(Listener{Listener: &listenerOf{next}}, NewRejections(slog.Default()))
+	door := NewMux(Listener{Listener: &scriptedListener{next}}, NewRejections(slog.Default()))
 	if err := door.Serve(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("it ended with %v", err)
 	}
 	door.wait.Wait()
 	if len(door.GRPC.conns) != 1 {
-		t.Error("the connection after the failure was not taken")
+		t.Error("the connection after the failure was not accepted")
 	}
 }

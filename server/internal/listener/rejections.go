@@ -21,12 +21,12 @@ type Rejections struct {
 	Total   prometheus.Counter
 }
 
-// NewRejections returns some that are in no metrics.
+// NewRejections returns a Rejections whose counter is not registered in any metrics.
 func NewRejections(logger *slog.Logger) *Rejections {
 	return &Rejections{Logger: logger, Total: prometheus.NewCounter(prometheus.CounterOpts{})}
 }
 
-// record records a rejected connection.
+// record counts and logs a rejected connection.
 func (s *Rejections) record(from string, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
 		return // a load balancer's TCP health check

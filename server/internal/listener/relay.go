@@ -29,21 +29,21 @@ const (
 	http2FrameBytes = 16 << 10
 )
 
-// onlyHTTP2 is HTTP/2 without a TLS handshake of net/http's own.
+// onlyHTTP2 selects HTTP/2 without net/http's own TLS handshake.
 func onlyHTTP2() *http.Protocols {
 	p := new(http.Protocols)
 	p.SetUnencryptedHTTP2(true)
 	return p
 }
 
-// isGRPC reports whether a request is a gRPC call. Requests of browsers, which name an origin, never are: gRPC has no
-// check of origins, and would take a page of any site for the user of the browser's client certificate.
+// isGRPC reports whether a request is a gRPC call. Browser requests, which have an Origin header, never are: gRPC does
+// not check origins, so any site could act as the user of the browser's client certificate.
 func isGRPC(r *http.Request) bool {
 	return strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") && r.Header.Get("Origin") == ""
 }
 
-// grpcRelay is a reverse proxy from one client connection to the gRPC server, over a connection in memory. So the calls
-// pass gRPC's own transport, with all its limits, and have the client's address and certificate.
+// grpcRelay is a reverse proxy from one client connection to the gRPC server, over an in-memory connection. The calls
+// thus pass through gRPC's own transport, with all its limits, and have the client's address and certificate.
 type grpcRelay struct {
 	from *sniffedConn
 	to   *Queue
@@ -118,7 +118,7 @@ type relayedConn struct {
 func (c relayedConn) LocalAddr() net.Addr  { return c.from.LocalAddr() }
 func (c relayedConn) RemoteAddr() net.Addr { return c.from.RemoteAddr() }
 
-// fromRelay reports whether the gRPC server has the connection from a relay.
+// fromRelay reports whether a connection to the gRPC server comes from a relay.
 func fromRelay(c net.Conn) bool {
 	sniffed, ok := c.(*sniffedConn)
 	if ok {

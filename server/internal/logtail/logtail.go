@@ -1,4 +1,4 @@
-// Package logtail keeps the end of a member's log in memory, for bug reports.
+// Package logtail keeps the last lines of a member's log in memory, for bug reports.
 package logtail
 
 import (
@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// The oldest lines are dropped beyond linesMax, and each is cut at lineBytesMax.
+// The oldest lines are dropped beyond linesMax, and each line is truncated at lineBytesMax.
 const (
 	linesMax     = 500
 	lineBytesMax = 1 << 10

@@ -9,17 +9,17 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/authn"
 )
 
-// TestUserOf: whatever is made of a call's context knows the user.
+// TestUserOf: any context derived from a call's context has the user.
 func TestUserOf(t *testing.T) {
 	call := &CallContext{Context: t.Context(), Identity: &authn.Identity{Caller: auth.Caller{User: "ann"}}}
 	derived, cancel := context.WithTimeout(context.WithoutCancel(call), time.Minute)
 	defer cancel()
 	for _, ctx := range []context.Context{call, derived} {
 		if got := authn.UserOf(ctx); got != "ann" {
-			t.Errorf("the call is of %q", got)
+			t.Errorf("the call's user is %q", got)
 		}
 	}
 	if got := authn.UserOf(&CallContext{Context: t.Context()}); got != "" {
-		t.Errorf("without authentication the call is of %q", got)
+		t.Errorf("without authentication the call's user is %q", got)
 	}
 }

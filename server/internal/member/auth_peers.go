@@ -24,7 +24,7 @@ func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.D
 	ctx, cancel := context.WithTimeout(ctx, authn.PeerLookupTimeout)
 	defer cancel()
 	members := s.Node.Status().Members
-	left := make([]time.Duration, len(members))
+	remaining := make([]time.Duration, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		if m.ID != balsa.NodeID(s.Config.ID) {
@@ -32,17 +32,17 @@ func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.D
 				var resp durationpb.Duration
 				conn, err := s.Peers.Conn(m.ID)
 				if err == nil && conn.Invoke(ctx, "/balsa.Tokens/Left", wrapperspb.String(token), &resp) == nil {
-					left[i] = resp.AsDuration()
+					remaining[i] = resp.AsDuration()
 				}
 			})
 		}
 	}
 	asked.Wait()
-	most := time.Duration(0)
-	for _, d := range left {
-		most = max(most, d)
+	longest := time.Duration(0)
+	for _, d := range remaining {
+		longest = max(longest, d)
 	}
-	return min(most, s.Tokens.TTL)
+	return min(longest, s.Tokens.TTL)
 }
 
 // TokensService reports a token's remaining lifetime here to other members.

@@ -51,7 +51,7 @@ func (s *Member) awaitAuthState(ctx context.Context, m *rpcinfo.Method) error {
 	case m.Needs == rpcinfo.NeedsQuorum, m.Needs == rpcinfo.NeedsProposal:
 		return s.AwaitReadable(ctx, true) // leases: the state from before the restart is recent enough
 	}
-	return nil // the handler waits if it has to, and then comes Reauthorize
+	return nil // the handler waits if necessary, and Reauthorize runs afterwards
 }
 
 // Reauthorize repeats Authorize after a read, so that a permission that was revoked before the data was read is not
@@ -103,7 +103,7 @@ func (s *Member) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Perm
 		err = s.permitsMessage(a, &who.Caller, request)
 	}
 	if err == auth.ErrAuthOldRevision && who.Token != nil && s.Tokens.Signer.UsesClusterKey() {
-		return auth.ErrInvalidAuthToken // etcd forgets such a token at once
+		return auth.ErrInvalidAuthToken // etcd invalidates such a token immediately
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func readBackup(kind prometheus.ValueType, name, help string, value func(*state)
 const backupErrorBytesMax = 500
 
 // SetBackupHeader adds the state of the archive to the response header. A failure is not among the errors of Status,
-// because etcd's tools take a member with errors for unhealthy.
+// because etcd's tools consider a member with errors unhealthy.
 func SetBackupHeader(ctx context.Context, a balsa.ArchiveStatus) {
 	if !a.Enabled {
 		return
@@ -61,7 +61,7 @@ func SetBackupHeader(ctx context.Context, a balsa.ArchiveStatus) {
 }
 
 // BackupService takes a full backup on request, and responds with the state of the archive. With forward, a follower
-// passes the request on to the leader.
+// forwards the request to the leader.
 func BackupService(m *Member, forward bool) *grpc.ServiceDesc {
 	const service = "balsa.Backup"
 	now := func(ctx context.Context, request *struct{}) (*diagnosis.Backup, error) {

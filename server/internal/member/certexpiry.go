@@ -15,8 +15,8 @@ const (
 	expiresSoonShare = 5
 	expiresSoonMax   = 30 * 24 * time.Hour
 
-	// expiryCheckInterval is how often the log looks at the certificates, and expiryReminder how often it repeats
-	// itself.
+	// expiryCheckInterval is how often the certificates are checked, and expiryReminder how often a warning is
+	// repeated.
 	expiryCheckInterval = time.Minute
 	expiryReminder      = 24 * time.Hour
 )
@@ -42,8 +42,8 @@ type expiryMonitor struct {
 }
 
 type expiryWarning struct {
-	of *x509.Certificate
-	at time.Time
+	cert *x509.Certificate
+	at   time.Time
 }
 
 func (s *Member) watchCertificates(ctx context.Context) {
@@ -63,15 +63,15 @@ func (s *Member) watchCertificates(ctx context.Context) {
 func (e *expiryMonitor) check(now time.Time) {
 	e.config.earliestExpiries(func(side string, c *x509.Certificate) {
 		lastWarning := e.warned[side]
-		hasEnded := !now.Before(c.NotAfter)
-		isNews := !c.Equal(lastWarning.of) || hasEnded && lastWarning.at.Before(c.NotAfter) ||
+		expired := !now.Before(c.NotAfter)
+		changed := !c.Equal(lastWarning.cert) || expired && lastWarning.at.Before(c.NotAfter) ||
 			now.Sub(lastWarning.at) >= expiryReminder
-		if !expiresSoon(c, now) || !isNews {
+		if !expiresSoon(c, now) || !changed {
 			return
 		}
 		e.warned[side] = expiryWarning{c, now}
 		level, text := slog.LevelWarn, "certificate expires soon; replace its files"
-		if hasEnded {
+		if expired {
 			level, text = slog.LevelError, "certificate has expired and is no longer accepted; replace its files"
 		}
 		e.config.Logger.Log(context.Background(), level, text, "side", side, "subject", c.Subject.String(),

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestCertificatesThatEnd: the log warns in time, not too often, and no more after an exchange.
+// TestCertificatesThatEnd: the expiry warning is logged in time, at a bounded rate, and stops after a rotation.
 func TestCertificatesThatEnd(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour

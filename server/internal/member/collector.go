@@ -29,11 +29,10 @@ type gaugeSpec struct {
 	read func(*state, sink)
 }
 
-// sink takes one value of a reading, with the values of its labels.
+// sink receives one metric value, with its label values.
 type sink func(v float64, labels ...string)
 
-// state is what the readings are taken from. It is fetched once for all of them, and nothing in it waits for a
-// disk or a leader.
+// state is the input of all metrics. It is fetched once per scrape, without waiting for a disk or a leader.
 type state struct {
 	*Member
 	node                balsa.Status
@@ -54,7 +53,7 @@ func (s *Member) state() *state {
 	return st
 }
 
-func (s *state) leads() bool { return s.node.Leader == s.node.ID }
+func (s *state) isLeader() bool { return s.node.Leader == s.node.ID }
 
 func (s *state) scrubbed() (bytes, seconds float64) {
 	if s.Config.Scrubber == nil {
@@ -64,7 +63,8 @@ func (s *state) scrubbed() (bytes, seconds float64) {
 	return float64(n), float64(at.UnixMilli()) / 1000
 }
 
-// evidenceTime outlasts the restart that a repair involves, unlike a counter. The kernel caches what it looks up.
+// evidenceTime returns when a repair last saved a corrupt file. Unlike a counter, this survives the restart that a
+// repair involves. The kernel caches the file lookups.
 func (s *state) evidenceTime() float64 {
 	if !s.Config.hasRealDir() {
 		return 0
@@ -123,8 +123,8 @@ func readDisk(g resources.DiskGauge) gaugeSpec {
 	})
 }
 
-// fact returns an info metric: its value is 1, and the information is in the label.
-func fact(name, help, label string, value func(*state) string) gaugeSpec {
+// infoMetric returns an info metric: its value is 1, and the information is in the label.
+func infoMetric(name, help, label string, value func(*state) string) gaugeSpec {
 	return readEach(prometheus.GaugeValue, name, help, func(s *state, emit sink) { emit(1, value(s)) }, label)
 }
 
@@ -132,7 +132,7 @@ var collected = []gaugeSpec{
 	gauge("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.",
 		func(s *state) float64 { return metrics.BoolValue(s.node.Leader != 0) }),
 	gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.",
-		func(s *state) float64 { return metrics.BoolValue(s.leads()) }),
+		func(s *state) float64 { return metrics.BoolValue(s.isLeader()) }),
 	gauge("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.View.Learner()) }),
 	counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen.",
@@ -157,15 +157,15 @@ var collected = []gaugeSpec{
 				emit(1, etcdapi.HexID(a.Member), pb.AlarmType(a.Type).String())
 			}
 		}, "server_id", "alarm_type"),
-	fact("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.",
+	infoMetric("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.",
 		"server_version", func(*state) string { return etcdapi.EtcdVersion }),
-	fact("etcd_cluster_version",
+	infoMetric("etcd_cluster_version",
 		"Which version is running. 1 for 'cluster_version' label with current cluster version", "cluster_version",
 		func(*state) string { return strings.TrimSuffix(etcdapi.ClusterVersion, ".0") }),
-	fact("etcd_server_go_version",
+	infoMetric("etcd_server_go_version",
 		"Which Go version server is running with. 1 for 'server_go_version' label with current version.",
 		"server_go_version", func(*state) string { return runtime.Version() }),
-	fact("etcd_server_id", "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
+	infoMetric("etcd_server_id", "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
 		"server_id", func(s *state) string { return s.self }),
 
 	gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.",
@@ -250,7 +250,7 @@ var collected = []gaugeSpec{
 			}
 		}),
 
-	fact("balsa_version", "The Balsa version that is running, in the label.", "version", func(s *state) string {
+	infoMetric("balsa_version", "The Balsa version that is running, in the label.", "version", func(s *state) string {
 		return s.Config.Version
 	}),
 	gauge("balsa_level", "The feature level that a member must support to read the store.",
@@ -349,7 +349,7 @@ var collected = []gaugeSpec{
 		func(c balsa.Connection) float64 { return float64(c.Waiting) }),
 }
 
-// collector collects the readings for Prometheus.
+// collector is the prometheus.Collector of these metrics.
 type collector struct{ *Member }
 
 // Describe implements prometheus.Collector.

@@ -39,12 +39,12 @@ func TestMetricsPage(t *testing.T) {
 	}
 	for _, w := range want {
 		if !slices.Contains(got, w) {
-			t.Errorf("docs/reference/metrics.md lacks %s", w)
+			t.Errorf("docs/reference/metrics.md is missing %s", w)
 		}
 	}
 	for _, g := range got {
 		if !slices.Contains(want, g) {
-			t.Errorf("docs/reference/metrics.md has %s, which there is none of", g)
+			t.Errorf("docs/reference/metrics.md has %s, which does not exist", g)
 		}
 	}
 }

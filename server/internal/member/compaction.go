@@ -13,11 +13,11 @@ import (
 // that has just started has no samples, and keeps everything until the period has passed.
 
 const (
-	// revisionsInterval is how often the revisions are counted, if the last N are kept.
+	// revisionsInterval is how often revision-based compaction runs.
 	revisionsInterval = 5 * time.Minute
 	// compactIntervalMax is the longest time between two compactions, if there are old revisions.
 	compactIntervalMax = time.Hour
-	// samplesMax is about how many revisions are noted with their times.
+	// samplesMax is the approximate number of revision samples kept.
 	samplesMax = 1000
 	// sampleIntervalMin keeps a tiny period from wasting CPU.
 	sampleIntervalMin = 10 * time.Millisecond
@@ -25,14 +25,14 @@ const (
 
 // compactor decides when to compact, and at which revision. It has no clock: see step.
 type compactor struct {
-	period time.Duration // revisions that are younger are kept
+	period time.Duration // the retention period
 	keep   int64         // how many revisions to keep, if period is 0
 
-	now       time.Duration // the time that has counted in all steps
-	clock     time.Duration // what the clock showed at the last step
-	seen      []sample      // with a period: the newest that is older, and all since
-	done      int64         // the revision of the last compaction
-	compacted time.Duration // when that was
+	now          time.Duration // elapsed time, excluding clock jumps
+	clock        time.Duration // the clock reading at the last step
+	samples      []sample      // with a period: the newest sample older than it, and all later ones
+	lastRevision int64         // the revision of the last compaction
+	lastTime     time.Duration // the time of the last compaction
 }
 
 // sample is the revision that this member had at a time.
@@ -41,7 +41,7 @@ type sample struct {
 	revision int64
 }
 
-// newCompactor returns nil if nothing is to be compacted.
+// newCompactor returns nil if automatic compaction is disabled.
 func newCompactor(config Config) *compactor {
 	if config.CompactionPeriod <= 0 && config.CompactionRevisions <= 0 {
 		return nil
@@ -49,7 +49,7 @@ func newCompactor(config Config) *compactor {
 	return &compactor{period: config.CompactionPeriod, keep: config.CompactionRevisions}
 }
 
-// interval is how often step is to be called.
+// interval returns how often to call step.
 func (c *compactor) interval() time.Duration {
 	if c.period == 0 {
 		return revisionsInterval
@@ -66,37 +66,37 @@ func (c *compactor) step(clock time.Duration, revision int64) int64 {
 	c.clock = clock
 	to := revision - c.keep
 	if c.period > 0 {
-		to = c.old(revision)
+		to = c.expiredRevision(revision)
 	}
-	if to <= max(0, c.done) {
+	if to <= max(0, c.lastRevision) {
 		return 0
 	}
 	return to
 }
 
-// old samples the revision. If a compaction is due it returns the newest revision that is older than the period,
-// otherwise 0.
-func (c *compactor) old(revision int64) int64 {
-	c.seen = append(c.seen, sample{c.now, revision})
-	for len(c.seen) > 1 && c.seen[1].at <= c.now-c.period {
-		c.seen = c.seen[1:]
+// expiredRevision samples the revision. If a compaction is due it returns the newest revision that is older than the
+// period, otherwise 0.
+func (c *compactor) expiredRevision(revision int64) int64 {
+	c.samples = append(c.samples, sample{c.now, revision})
+	for len(c.samples) > 1 && c.samples[1].at <= c.now-c.period {
+		c.samples = c.samples[1:]
 	}
-	if c.seen[0].at > c.now-c.period || c.now-c.compacted < min(c.period, compactIntervalMax) {
+	if c.samples[0].at > c.now-c.period || c.now-c.lastTime < min(c.period, compactIntervalMax) {
 		return 0
 	}
-	return c.seen[0].revision
+	return c.samples[0].revision
 }
 
 // compactedAt records that the revision which step returned has been compacted.
-func (c *compactor) compactedAt(revision int64) { c.done, c.compacted = revision, c.now }
+func (c *compactor) compactedAt(revision int64) { c.lastRevision, c.lastTime = revision, c.now }
 
-// compactOld runs automatic compaction while this member is the leader.
-func (s *Member) compactOld(ctx context.Context) {
+// autoCompact runs automatic compaction while this member is the leader.
+func (s *Member) autoCompact(ctx context.Context) {
 	c := newCompactor(s.Config)
 	if c == nil {
 		return
 	}
-	started := time.Now() // time.Since goes by the monotonic clock
+	started := time.Now() // time.Since uses the monotonic clock
 	ticker := time.NewTicker(c.interval())
 	defer ticker.Stop()
 	for {
@@ -114,7 +114,7 @@ func (s *Member) compactOld(ctx context.Context) {
 	}
 }
 
-// Compact reports whether everything before the revision is compacted. If it is not, the next step tries again.
+// Compact compacts at the revision, and reports whether it is now compacted. If not, the next step retries.
 func (s *Member) Compact(ctx context.Context, revision int64) bool {
 	waiting, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
@@ -134,23 +134,21 @@ func (s *Member) Compact(ctx context.Context, revision int64) bool {
 }
 
 const (
-	// trimEvery is how often the store is asked whether a compaction has left something to free.
-	trimEvery = 200 * time.Millisecond
-	// trimPause is the pause after each part that is freed, in which readers and writers have the store for
-	// themselves.
+	// trimInterval is how often the store is polled for memory to free after a compaction.
+	trimInterval = 200 * time.Millisecond
+	// trimPause is the pause after each freed batch, which yields the store to readers and writers.
 	trimPause = time.Millisecond
 )
 
-// trimStore frees the memory of what compactions have made superfluous. Without it, that would wait for the next
-// writes.
+// trimStore frees the memory of compacted revisions. Otherwise it would be freed only by later writes.
 func (s *Member) trimStore(ctx context.Context) {
-	for pause := trimEvery; ; {
+	for pause := trimInterval; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
-		if pause = trimEvery; s.Store.Trim() {
+		if pause = trimInterval; s.Store.Trim() {
 			pause = trimPause
 		}
 	}

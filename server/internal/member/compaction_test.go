@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestCompactorKeepsItsWindow: a leader that keeps an hour compacts once an hour, for the first time after one
-// hour, and each time what was there an hour ago. There is a new revision every minute, from 1 on.
+// TestCompactorKeepsItsWindow: with a retention of one hour, a leader compacts hourly, starting after one hour, at the
+// revision of an hour earlier. There is a new revision every minute, from 1 on.
 func TestCompactorKeepsItsWindow(t *testing.T) {
 	for _, test := range []struct {
 		config Config
@@ -34,22 +34,22 @@ func TestCompactorKeepsItsWindow(t *testing.T) {
 		}
 	}
 	if c := newCompactor(Config{}); c != nil {
-		t.Error("there is a compactor though nothing is to be compacted")
+		t.Error("a compactor was created although compaction is disabled")
 	}
 }
 
 // compacting is a member of the simulated cluster.
 type compacting struct {
 	*compactor
-	started time.Duration // by true time
-	ahead   time.Duration // of its clock, of true time
-	next    time.Duration // when it looks again
+	started time.Duration // in real time
+	ahead   time.Duration // the offset of its clock from real time
+	next    time.Duration // the time of its next step
 	jumps   int
 }
 
-// TestCompactorsOfACluster: members restart, lead one after another, look late, and have clocks that jump. The
-// leader never compacts what is younger than the period, except by an interval for each jump, and what is much
-// older does not stay.
+// TestCompactorsOfACluster: members restart, take turns as leader, step late, and have clocks that jump. The leader
+// never compacts revisions that are younger than the period, except by one interval per jump, and always compacts much
+// older ones.
 func TestCompactorsOfACluster(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -84,8 +84,8 @@ func TestCompactorsOfACluster(t *testing.T) {
 				}
 				m.next += interval + time.Duration(r.Int64N(int64(interval/8)))
 				to := m.step(now-m.started+m.ahead, revisionAt(now))
-				if len(m.seen) > samplesMax+2 {
-					t.Fatalf("seed %d: %d revisions are remembered", seed, len(m.seen))
+				if len(m.samples) > samplesMax+2 {
+					t.Fatalf("seed %d: %d revisions are remembered", seed, len(m.samples))
 				}
 				if to == 0 || i != leader {
 					continue
@@ -97,7 +97,7 @@ func TestCompactorsOfACluster(t *testing.T) {
 				m.compactedAt(to)
 				compacted = max(compacted, to)
 			}
-			// A member that looks late counts a little less time than has passed.
+			// A member that steps late counts a little less time than has passed.
 			if late := 3*period + 10*interval; now-lastRestart > late && compacted < revisionAt(now-late) {
 				t.Fatalf("seed %d: after %v, with %v to keep, only %d of %d revisions are compacted",
 					seed, now, period, compacted, revisionAt(now))

@@ -67,7 +67,7 @@ type Config struct {
 	Listeners    []diagnosis.Listener // that other hosts may be able to reach
 	RecentLog    *logtail.Tail
 
-	// Scrubber is the store's, or nil.
+	// Scrubber is the store's scrubber, or nil.
 	Scrubber interface {
 		ScrubStatus() (bytes int64, completed time.Time)
 	}

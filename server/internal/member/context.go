@@ -24,7 +24,7 @@ type CallContext struct {
 	audit    auditing.Note
 }
 
-// Value implements context.Context. It has the identity for UserOf.
+// Value implements context.Context. It provides the identity for UserOf.
 func (c *CallContext) Value(key any) any {
 	if key == (authn.IdentityKey{}) && c.Identity != nil {
 		return c.Identity

@@ -17,25 +17,25 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Members that have applied the same log have the same keys. Two checks compare the keys by a hash: the leader's,
-// which runs at intervals if the configuration says so, and that of a member that starts, before it serves
-// clients. A member that cannot be compared is unknown. It counts neither as equal nor as different.
+// Members that have applied the same log have the same keys. Two checks compare hashes of the keys: the leader's
+// periodic check, if configured, and a member's initial check before it serves clients. A member that cannot be
+// compared is unknown, and counts neither as equal nor as different.
 
 const (
-	// compareTimeout is how long a comparison waits for other members, beside the time for their hashes.
+	// compareTimeout is how long a comparison waits for other members, in addition to their hashing time.
 	compareTimeout = time.Minute
-	// StartCompareTimeout is the same for a member that starts.
+	// StartCompareTimeout is the same for the initial check.
 	StartCompareTimeout = 10 * time.Second
-	// slowerHash is how many times as long as this member's hash that of another may take. Each reads all of its keys
-	// for it, so with a fixed time large stores would never be compared.
-	slowerHash = 3
-	// comparisonsMax is how often the members are compared at most, if one compacts in between each time.
+	// hashTimeFactor is the hashing time allowed to other members, as a multiple of this member's. Hashing reads all
+	// keys, so with a fixed timeout large stores would never be compared.
+	hashTimeFactor = 3
+	// comparisonsMax bounds the attempts to compare the members, which a concurrent compaction can invalidate.
 	comparisonsMax = 3
 	// splitPause is how long a lagging member gets to catch up if its hash would decide which member is corrupt.
 	splitPause = time.Second
 )
 
-// memberHash is a member's response, or why there is none.
+// memberHash is a member's HashKV response or error.
 type memberHash struct {
 	member balsa.NodeID
 	kv.HashKVResponse
@@ -46,14 +46,14 @@ type memberHash struct {
 // comparison is the result of comparing the members.
 type comparison struct {
 	revision  int64
-	Same      []balsa.NodeID // the majority of all members, or all that could be compared
-	differing []balsa.NodeID // those that differ from same; without a majority all that could be compared
+	Same      []balsa.NodeID // the majority of all members, or all comparable members if they agree
+	differing []balsa.NodeID // members that differ from Same; without a majority, all comparable members
 	unknown   []memberHash   // with the reason in err
 }
 
-// judge compares hashes with the first, which is this member's. A hash at another revision or after another compaction
-// is not comparable.
-func judge(all []memberHash) comparison {
+// compareHashes compares hashes with the first, which is this member's. A hash with a different revision or compact
+// revision is not comparable.
+func compareHashes(all []memberHash) comparison {
 	own := all[0]
 	c := comparison{revision: own.HashRevision}
 	groups := map[uint32][]balsa.NodeID{}
@@ -62,7 +62,7 @@ func judge(all []memberHash) comparison {
 		case m.err == nil && m.HashRevision != own.HashRevision:
 			m.err = fmt.Errorf("it responded for revision %d", m.HashRevision)
 		case m.err == nil && m.CompactRevision != own.CompactRevision:
-			m.err = fmt.Errorf("its last compaction is at revision %d, and not %d",
+			m.err = fmt.Errorf("its last compaction is at revision %d, not %d",
 				m.CompactRevision, own.CompactRevision)
 		}
 		if m.err != nil {
@@ -85,10 +85,9 @@ func judge(all []memberHash) comparison {
 // split reports whether members differ and no majority agrees.
 func (c comparison) split() bool { return len(c.differing) > 0 && len(c.Same) == 0 }
 
-// Compare compares all members at a revision that this member has; 0 means the latest. All hash at the same time,
-// because a compaction may pass the revision during a long hash. It waits for the others for patience plus the time
-// that their hashes take.
-func (s *Member) Compare(ctx context.Context, revision int64, patience time.Duration) (comparison, error) {
+// Compare compares all members at a revision that this member has; 0 means the latest. All hash concurrently, because a
+// compaction may pass the revision during a long hash. It waits for the others for timeout plus their hashing time.
+func (s *Member) Compare(ctx context.Context, revision int64, timeout time.Duration) (comparison, error) {
 	if revision == 0 {
 		revision, _ = s.Store.Revision()
 	}
@@ -99,12 +98,12 @@ func (s *Member) Compare(ctx context.Context, revision int64, patience time.Dura
 			all = append(all, memberHash{member: m.ID})
 		}
 	}
-	asking, cancel := context.WithCancel(ctx)
-	var asked sync.WaitGroup
-	defer asked.Wait()
+	fetchCtx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
 	for i := range all[1:] {
-		asked.Go(func() { all[i+1].ask(asking, s.Peers, revision) })
+		wg.Go(func() { all[i+1].fetch(fetchCtx, s.Peers, revision) })
 	}
 	started := time.Now()
 	own, err := s.LocalHashKV(ctx, revision)
@@ -112,13 +111,13 @@ func (s *Member) Compare(ctx context.Context, revision int64, patience time.Dura
 		return comparison{}, err
 	}
 	all[0].HashKVResponse = own
-	late := time.AfterFunc(patience+(slowerHash-1)*time.Since(started), cancel)
-	defer late.Stop()
-	asked.Wait()
-	return judge(all), nil
+	timer := time.AfterFunc(timeout+(hashTimeFactor-1)*time.Since(started), cancel)
+	defer timer.Stop()
+	wg.Wait()
+	return compareHashes(all), nil
 }
 
-func (m *memberHash) ask(ctx context.Context, p raftnode.Peers, revision int64) {
+func (m *memberHash) fetch(ctx context.Context, p raftnode.Peers, revision int64) {
 	conn, err := p.Conn(m.member)
 	if err != nil {
 		m.err = err
@@ -137,9 +136,9 @@ func (m *memberHash) ask(ctx context.Context, p raftnode.Peers, revision int64) 
 
 // watchCorruption runs the periodic corruption checks while this member is the leader.
 func (s *Member) watchCorruption(ctx context.Context) {
-	latest, stopLatest := every(s.Config.CorruptCheckInterval)
+	latest, stopLatest := newTicker(s.Config.CorruptCheckInterval)
 	defer stopLatest()
-	compactions, stopCompactions := every(s.Config.CompactHashCheckInterval)
+	compactions, stopCompactions := newTicker(s.Config.CompactHashCheckInterval)
 	defer stopCompactions()
 	var compared int64 // the last compaction at which all members were compared
 	for {
@@ -162,7 +161,7 @@ func (s *Member) watchCorruption(ctx context.Context) {
 // watchDivergence raises the CORRUPT alarm if the digests of members differ and no majority agrees. It does so once for
 // each finding, or an operator could not disarm the alarm.
 func (s *Member) watchDivergence(ctx context.Context) {
-	ticks, stop := every(2 * time.Second)
+	ticks, stop := newTicker(2 * time.Second)
 	defer stop()
 	var raised, failed string
 	for {
@@ -176,7 +175,7 @@ func (s *Member) watchDivergence(ctx context.Context) {
 			raised = finding
 			continue
 		}
-		// Member 0 is etcd's way to say that no member is known to be right.
+		// As in etcd, member ID 0 means that no member is known to be correct.
 		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmCorrupt}}); err == nil {
 			raised = finding
 		} else if failed != finding {
@@ -186,8 +185,8 @@ func (s *Member) watchDivergence(ctx context.Context) {
 	}
 }
 
-// every returns a clock that ticks at the interval. With interval 0 it never ticks.
-func every(interval time.Duration) (<-chan time.Time, func()) {
+// newTicker returns a ticker's channel and stop function. With interval 0 it never ticks.
+func newTicker(interval time.Duration) (<-chan time.Time, func()) {
 	if interval <= 0 {
 		return nil, func() {}
 	}
@@ -198,7 +197,7 @@ func every(interval time.Duration) (<-chan time.Time, func()) {
 // CheckMembers compares the members, and raises an alarm for those that differ from the majority. It reports
 // whether all members could be compared.
 func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
-	end := time.Now().Add(compareTimeout)
+	deadline := time.Now().Add(compareTimeout)
 	var c comparison
 	for range comparisonsMax {
 		if c.split() {
@@ -208,7 +207,7 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 				return false
 			}
 		}
-		next, err := s.Compare(ctx, revision, time.Until(end))
+		next, err := s.Compare(ctx, revision, time.Until(deadline))
 		if c.split() && (err != nil || len(next.differing) == 0) {
 			break // a retry that compares fewer members must not hide the difference
 		}
@@ -216,7 +215,7 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 			s.Config.Logger.Warn("corruption check failed to run", "error", err)
 			return false
 		}
-		if len(c.unknown) == 0 || len(c.differing) > 0 && !(c.split() && c.anyLagging()) || time.Now().After(end) {
+		if len(c.unknown) == 0 || len(c.differing) > 0 && !(c.split() && c.anyLagging()) || time.Now().After(deadline) {
 			break
 		}
 	}
@@ -238,7 +237,7 @@ func (s *Member) report(ctx context.Context, c comparison) {
 			"member's data directory, compare them, and continue with the correct one (\"Data corruption (CORRUPT "+
 			"alarm)\" in docs/operate/troubleshooting.md)",
 			"members", s.memberTexts(c.differing), "revision", c.revision)
-		corrupt = []balsa.NodeID{0} // etcd's way to say that no member is known to be right
+		corrupt = []balsa.NodeID{0} // as in etcd: no member is known to be correct
 	case len(c.differing) > 0:
 		log.Error("DATA CORRUPTION: a member's data differs from the majority: replace it with \"balsa members "+
 			"replace\", and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
@@ -256,7 +255,7 @@ func (s *Member) report(ctx context.Context, c comparison) {
 }
 
 // memberText names a member for log messages.
-func (s *Member) memberText(id balsa.NodeID) string { return s.named("member " + id.Hex()) }
+func (s *Member) memberText(id balsa.NodeID) string { return s.withMemberNames("member " + id.Hex()) }
 
 func (s *Member) memberTexts(ids []balsa.NodeID) string {
 	var all []string
@@ -272,12 +271,12 @@ var ErrCorrupt = errors.New("server: this member's data differs from that of oth
 // CompareAtStart fails if this member's data differs from the majority's. It succeeds if no other member is reachable.
 // Otherwise the first member to start after a full outage would never serve.
 func (s *Member) CompareAtStart(ctx context.Context) error {
-	end := time.Now().Add(StartCompareTimeout)
-	trying, cancel := context.WithDeadline(ctx, end)
+	deadline := time.Now().Add(StartCompareTimeout)
+	checkCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	log := s.Config.Logger
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
-		c, err := s.Compare(ctx, 0, time.Until(end))
+		c, err := s.Compare(ctx, 0, time.Until(deadline))
 		self := balsa.NodeID(s.Config.ID)
 		switch {
 		case err == nil && slices.Contains(c.differing, self):
@@ -294,10 +293,10 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 			return nil
 		}
 		// This member lags, or another one has compacted meanwhile: try again.
-		_, _ = s.Node.Read(trying, balsa.Monotonic)
+		_, _ = s.Node.Read(checkCtx, balsa.Monotonic)
 		select {
 		case <-time.After(pause):
-		case <-trying.Done():
+		case <-checkCtx.Done():
 			log.Warn("initial corruption check timed out without a result", "unknown", len(c.unknown))
 			return nil
 		}

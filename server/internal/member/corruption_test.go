@@ -38,10 +38,10 @@ func TestJudge(t *testing.T) {
 		{"no majority", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 7, 5, 2), hashOf(4, 8, 5, 2)},
 			"[] [1 2 3 4] []"},
 		{"three kinds", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 9, 5, 2)}, "[] [1 2 3] []"},
-		{"a majority of those that answer is none",
+		{"a majority of the responders is no quorum",
 			[]memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 8, 5, 2), silent(4)}, "[] [1 2 3] [4]"},
 	} {
-		c := judge(test.all)
+		c := compareHashes(test.all)
 		var unknown []balsa.NodeID
 		for _, m := range c.unknown {
 			unknown = append(unknown, m.member)

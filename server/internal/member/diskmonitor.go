@@ -10,35 +10,36 @@ import (
 )
 
 const (
-	// fullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
-	// have learnt of each other's alarms by then.
+	// fullFor is how long a disk must be full before its member stops. By then, members whose disks fill at the same
+	// time have seen each other's alarms.
 	fullFor = time.Second
-	// compactAgainAfter is the pause between two snapshots that are taken to free disk space.
-	compactAgainAfter = 10 * time.Second
-	// A log has outgrown the store when outgrownTimes its size were written to it, and at least outgrownLeast.
-	outgrownTimes, outgrownLeast = 8, 20 << 20
-	// passAgainAfter is the pause after a failed leadership transfer.
-	passAgainAfter = 5 * time.Second
+	// earlySnapshotInterval is the minimum time between two snapshots that are taken to free disk space.
+	earlySnapshotInterval = 10 * time.Second
+	// A log has outgrown the store once outgrownFactor times the store's size, and at least outgrownBytesMin, were
+	// written to it.
+	outgrownFactor, outgrownBytesMin = 8, 20 << 20
+	// transferRetryInterval is the delay after a failed leadership transfer.
+	transferRetryInterval = 5 * time.Second
 )
 
 // These are logged when disk space is insufficient.
 const (
-	diskIsShort = "the disk of this member is nearly full: the cluster rejects writes that add data. " +
+	diskFullText = "the disk of this member is nearly full: the cluster rejects writes that add data. " +
 		"Free disk space, or delete keys and compact"
-	diskIsShortAlone = "the disk of this member is nearly full: this member rejects writes that add data, but failed " +
-		"to raise the NOSPACE alarm"
+	diskFullNoAlarmText = "the disk of this member is nearly full: this member rejects writes that add data, but " +
+		"failed to raise the NOSPACE alarm"
 )
 
-// diskMonitor is what a quotaMonitor remembers of the disk.
+// diskMonitor is the disk state of a quotaMonitor.
 type diskMonitor struct {
-	warned       bool
-	free         int64       // at the last check
-	first        balsa.Index // of the log, which the last snapshot has changed
-	written      int64       // to the log, up to then
-	asked        int64       // the same, up to the last early snapshot, which may have cut nothing
-	compactAfter time.Time
-	passAfter    time.Time
-	fullSince    time.Time
+	warned           bool
+	free             int64       // free bytes at the last check
+	firstIndex       balsa.Index // the log's first index, as of the last compaction
+	written          int64       // bytes written to the log up to then
+	writtenAtRequest int64       // the same at the last early snapshot, which may have compacted nothing
+	compactAfter     time.Time
+	transferAfter    time.Time
+	fullSince        time.Time
 }
 
 // checkDisk measures the disk. If space is low it warns, and frees what it can.
@@ -53,7 +54,7 @@ func (k *quotaMonitor) checkDisk() {
 			"Free disk space, or delete keys and compact", r.LogAttrs()...)
 	}
 	// If another process fills the disk this fast, the flush of a compaction would fail. The member would stop with its
-	// alarm raised, and the cluster would reject writes for silentFor.
+	// alarm raised, and the cluster would reject writes for unreachableTimeout.
 	if r.Known && k.disk.free < 2*r.Free {
 		k.compactLog(r)
 	}
@@ -65,42 +66,42 @@ func (k *quotaMonitor) checkDisk() {
 // the size of the last one.
 func (k *quotaMonitor) compactLog(r resources.DiskStatus) {
 	st, next := k.Node.Status(), k.Quota.Disk.NextSnapshotBytes()
-	switch k.disk.first {
+	switch k.disk.firstIndex {
 	case st.FirstIndex:
-	case 0: // the log that was there at the start may all be from after the last snapshot
-		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)-st.LogBytes
+	case 0: // at startup, the whole log may be newer than the last snapshot
+		k.disk.firstIndex, k.disk.written = st.FirstIndex, int64(st.LogWritten)-st.LogBytes
 	default:
-		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)
+		k.disk.firstIndex, k.disk.written = st.FirstIndex, int64(st.LogWritten)
 	}
 	// SnapshotBytes is the size of the last full snapshot. next is 0 for small ones, and would always show a gain.
-	gain, least := st.SnapshotBytes-k.Store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
+	gain, gainMin := st.SnapshotBytes-k.Store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
 	if r.IsLow() {
-		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
+		gain, gainMin = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
 	}
-	due := gain >= least || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.asked), next)
+	due := gain >= gainMin || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.writtenAtRequest), next)
 	if !due || time.Now().Before(k.disk.compactAfter) || !k.Quota.Disk.Fits(next) {
 		return
 	}
-	k.disk.compactAfter, k.disk.asked = time.Now().Add(compactAgainAfter), int64(st.LogWritten)
+	k.disk.compactAfter, k.disk.writtenAtRequest = time.Now().Add(earlySnapshotInterval), int64(st.LogWritten)
 	k.Node.CompactSoon()
 }
 
-// outgrows reports whether so much log is far more than the whole snapshot of a store on disk. Without this, a small
-// cluster that has used no lease would keep 80 MiB of log.
+// outgrows reports whether logBytes is far more than a full snapshot of an on-disk store. Without this, a small cluster
+// that has used no lease would keep 80 MiB of log.
 func (k *quotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
-	return k.Config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
+	return k.Config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownBytesMin, outgrownFactor*snapshotBytes)
 }
 
 // transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at
 // the leader blocks the whole cluster.
 func (k *quotaMonitor) transferLeadership(ctx context.Context) {
 	st := k.Node.Status()
-	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
+	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.transferAfter) {
 		return
 	}
-	short := k.Store.QuotaAlarms()
+	alarmed := k.Store.QuotaAlarms()
 	for _, p := range st.Peers {
-		if !p.Active || slices.Contains(short, uint64(p.ID)) || !votes(st.Members, p.ID) {
+		if !p.Active || slices.Contains(alarmed, uint64(p.ID)) || !isVoter(st.Members, p.ID) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, k.Timeout)
@@ -112,10 +113,10 @@ func (k *quotaMonitor) transferLeadership(ctx context.Context) {
 			return
 		}
 	}
-	k.disk.passAfter = time.Now().Add(passAgainAfter)
+	k.disk.transferAfter = time.Now().Add(transferRetryInterval)
 }
 
-func votes(members []balsa.Member, id balsa.NodeID) bool {
+func isVoter(members []balsa.Member, id balsa.NodeID) bool {
 	return slices.ContainsFunc(members, func(m balsa.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
 }
 
@@ -144,18 +145,18 @@ func (k *quotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 // hasQuorumWithoutSelf reports whether the other members are a quorum. Members with an alarm do not count, because they
 // may be about to stop too. While alarms cannot be raised such members cannot be identified, so it reports false.
 func (k *quotaMonitor) hasQuorumWithoutSelf() bool {
-	st, short := k.Node.Status(), k.Store.QuotaAlarms()
-	if !slices.Contains(short, k.Config.ID) && !k.View.Learner() {
+	st, alarmed := k.Node.Status(), k.Store.QuotaAlarms()
+	if !slices.Contains(alarmed, k.Config.ID) && !k.View.Learner() {
 		return false
 	}
 	voters, others := 0, 0
 	for _, m := range st.Members {
-		if votes(st.Members, m.ID) {
+		if isVoter(st.Members, m.ID) {
 			voters++
 		}
 	}
 	for _, c := range k.Node.Connections() {
-		if c.Connected && votes(st.Members, c.ID) && !slices.Contains(short, uint64(c.ID)) {
+		if c.Connected && isVoter(st.Members, c.ID) && !slices.Contains(alarmed, uint64(c.ID)) {
 			others++
 		}
 	}

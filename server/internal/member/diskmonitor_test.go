@@ -33,29 +33,29 @@ func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	inQuotaTestOf(t, prepare, func(q *quotaTest) { test(q, f) })
 }
 
-func (q *quotaTest) mustSay(n int, text string) {
+func (q *quotaTest) mustLog(n int, text string) {
 	q.Helper()
-	if got := strings.Count(q.said.String(), text); got != n {
-		q.Errorf("%q is said %d times, want %d\n%s", text, got, n, q.said)
+	if got := strings.Count(q.logged.String(), text); got != n {
+		q.Errorf("%q was logged %d times, want %d\n%s", text, got, n, q.logged)
 	}
 }
 
-// TestDiskAlarm: a warning comes first, then the alarm. It ends when there is clearly enough free space again, and has
-// been for a while. Deletes go on.
+// TestDiskAlarm: a warning comes first, then the alarm. It is disarmed once there has been ample free space for a
+// while. Deletes continue.
 func TestDiskAlarm(t *testing.T) {
 	put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.mustBe(time.Minute)
-		q.mustSay(0, "disk space is low")
+		q.mustLog(0, "disk space is low")
 		f.free.Store(2 * fakeReserve)
 		q.mustBe(time.Minute)
-		q.mustSay(1, "disk space is low")
+		q.mustLog(1, "disk space is low")
 		if err := q.checkQuota(q.Context(), put); err != nil {
 			q.Errorf("after the warning: %v", err)
 		}
 		f.free.Store(fakeReserve - 1)
-		q.mustBe(2*quotaEvery, 1)
-		q.mustSay(1, diskIsShort)
+		q.mustBe(2*quotaCheckInterval, 1)
+		q.mustLog(1, diskFullText)
 		if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("on a full disk: %v", err)
 		}
@@ -63,12 +63,12 @@ func TestDiskAlarm(t *testing.T) {
 		if err := q.checkQuota(q.Context(), del); err != nil {
 			q.Errorf("a delete on a full disk: %v", err)
 		}
-		f.free.Store(fakeReserve + 1000) // that is not clearly enough free space
+		f.free.Store(fakeReserve + 1000) // within the hysteresis
 		q.mustBe(time.Hour, 1)
 		f.free.Store(2 * fakeReserve)
-		q.mustBe(recoveredFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
-		q.mustSay(1, "disk space is low")
+		q.mustBe(recoveredFor-quotaCheckInterval, 1)
+		q.mustBe(3 * quotaCheckInterval)
+		q.mustLog(1, "disk space is low")
 	})
 }
 
@@ -78,12 +78,12 @@ func TestDiskWithoutAlarm(t *testing.T) {
 		q.n.fails = errors.New("no log today")
 		f.free.Store(0)
 		q.mustBe(time.Minute)
-		q.mustSay(6, diskIsShortAlone)
+		q.mustLog(6, diskFullNoAlarmText)
 		if err := q.checkQuota(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("on a full disk: %v", err)
 		}
 		if err := q.n.Err(); err != nil {
-			q.Errorf("a member of which nobody knows that its disk is full has left: %v", err)
+			q.Errorf("the member stopped although it could not raise its alarm: %v", err)
 		}
 	})
 }
@@ -92,27 +92,27 @@ func TestDiskWithoutAlarm(t *testing.T) {
 // itself.
 func TestPassLead(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.ask(2, false, true)
+		q.setAlarm(2, false, true)
 		f.free.Store(fakeReserve - 1)
 		q.mustBe(time.Minute, 1, 2)
-		if to := q.n.passedTo.Load(); to != 0 {
+		if to := q.n.transferredTo.Load(); to != 0 {
 			q.Errorf("member %d leads, whose disk is full or which is silent", to)
 		}
-		q.ask(2, true, true)
-		q.mustBe(passAgainAfter+quotaEvery, 1)
-		if to := q.n.passedTo.Load(); to != 2 {
+		q.setAlarm(2, true, true)
+		q.mustBe(transferRetryInterval+quotaCheckInterval, 1)
+		if to := q.n.transferredTo.Load(); to != 2 {
 			q.Errorf("member %d leads, want 2", to)
 		}
 	})
 }
 
-// TestCompactWhenShort: the log is compacted early if the disk gets short or the store has shrunk, and only if that
-// gives back more than a little.
+// TestCompactWhenShort: the log is compacted early if disk space is low or the store has shrunk, and only if that frees
+// a significant amount.
 func TestCompactWhenShort(t *testing.T) {
 	const worth = fakeReserve / 4
 	for _, test := range []struct {
 		free     int64
-		written  uint64 // to the log since the last snapshot
+		written  uint64 // bytes written to the log since the last snapshot
 		snapshot int64
 		want     int64
 	}{
@@ -128,14 +128,14 @@ func TestCompactWhenShort(t *testing.T) {
 		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 			q.fill(50)
 			q.n.log(1000, 0)
-			time.Sleep(2 * quotaEvery)
+			time.Sleep(2 * quotaCheckInterval)
 			q.n.log(1000+test.written, test.snapshot)
 			f.free.Store(test.free)
-			time.Sleep(compactAgainAfter / 2)
+			time.Sleep(earlySnapshotInterval / 2)
 			if got := q.n.compacted.Load(); got != test.want {
 				q.Errorf("%+v: the log was compacted %d times", test, got)
 			}
-			time.Sleep(compactAgainAfter)
+			time.Sleep(earlySnapshotInterval)
 			if got := q.n.compacted.Load(); got != 2*test.want {
 				q.Errorf("%+v: there was no snapshot, and %d attempts", test, got)
 			}
@@ -147,30 +147,30 @@ func TestCompactWhenShort(t *testing.T) {
 func TestNoCompactionWhileDiskFills(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.n.log(1000, 0)
-		time.Sleep(2*quotaEvery + quotaEvery/2)
+		time.Sleep(2*quotaCheckInterval + quotaCheckInterval/2)
 		q.n.log(1000+fakeReserve, 0)
 		for _, free := range []int64{2 * fakeReserve, fakeReserve / 2} {
 			f.free.Store(free)
-			if time.Sleep(quotaEvery); q.n.compacted.Load() > 0 {
+			if time.Sleep(quotaCheckInterval); q.n.compacted.Load() > 0 {
 				q.Fatalf("the log is compacted when the free space has just fallen to %d bytes", free)
 			}
 		}
-		if time.Sleep(quotaEvery); q.n.compacted.Load() != 1 {
+		if time.Sleep(quotaCheckInterval); q.n.compacted.Load() != 1 {
 			q.Error("the log is not compacted once the free space is steady")
 		}
 	})
 }
 
-// TestSmallStoreKeepsLittleLog: a store on disk that still needs whole snapshots gets one long before 64 MiB of log.
-// It gets no other before as much is written again, also if that one has cut nothing.
+// TestSmallStoreKeepsLittleLog: an on-disk store that still needs full snapshots gets one long before 64 MiB of log. It
+// gets no other until as much is written again, even if that one compacted nothing.
 func TestSmallStoreKeepsLittleLog(t *testing.T) {
 	for _, test := range []struct {
 		snapshot int64
 		written  uint64
 		want     int64
 	}{
-		{1000, outgrownLeast, 1}, {1000, outgrownLeast - 1, 0}, {outgrownLeast / 4, outgrownLeast, 0},
-		{0, outgrownLeast, 0}, // its snapshots are small ones, and come by themselves
+		{1000, outgrownBytesMin, 1}, {1000, outgrownBytesMin - 1, 0}, {outgrownBytesMin / 4, outgrownBytesMin, 0},
+		{0, outgrownBytesMin, 0}, // its snapshots are small ones, which are taken automatically
 	} {
 		f := &fakeDisk{}
 		f.free.Store(512 << 20)
@@ -181,16 +181,16 @@ func TestSmallStoreKeepsLittleLog(t *testing.T) {
 		}
 		inQuotaTestOf(t, prepare, func(q *quotaTest) {
 			q.n.log(1000, 0)
-			time.Sleep(2 * quotaEvery)
+			time.Sleep(2 * quotaCheckInterval)
 			q.n.log(1000+test.written, 0)
-			if time.Sleep(5 * compactAgainAfter); q.n.compacted.Load() != test.want {
+			if time.Sleep(5 * earlySnapshotInterval); q.n.compacted.Load() != test.want {
 				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
 			}
 		})
 	}
 }
 
-// TestOfferLeavesNothingToGain: the size of the last whole snapshot is no reason for small ones.
+// TestOfferLeavesNothingToGain: the size of the last full snapshot does not trigger small ones.
 func TestOfferLeavesNothingToGain(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
@@ -201,7 +201,7 @@ func TestOfferLeavesNothingToGain(t *testing.T) {
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) {
 		q.n.log(1000, fakeReserve)
-		if time.Sleep(compactAgainAfter); q.n.compacted.Load() != 0 {
+		if time.Sleep(earlySnapshotInterval); q.n.compacted.Load() != 0 {
 			q.Errorf("the log was compacted %d times", q.n.compacted.Load())
 		}
 	})
@@ -214,25 +214,25 @@ type sizedStore struct {
 
 func (s sizedStore) Size() int64 { return s.size }
 
-// TestLeave: a member whose disk is full leaves once the others are a majority without it, and then has no alarm. If
-// the others are about to leave, too, it stays.
+// TestLeave: a member whose disk is full stops once the others have a quorum without it, and disarms its alarm. If the
+// others are about to stop too, it keeps running.
 func TestLeave(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.n.connect(2, 3)
 		f.free.Store(fakeReserve / 2)
-		q.mustBe(time.Minute, 1) // short, and not full
-		q.ask(3, false, true)
+		q.mustBe(time.Minute, 1) // low on space, but not full
+		q.setAlarm(3, false, true)
 		f.free.Store(0)
 		q.mustBe(time.Minute, 1, 3)
-		q.ask(3, true, true)
+		q.setAlarm(3, true, true)
 		q.n.connect(2)
 		q.mustBe(time.Minute, 1)
 		if err := q.n.Err(); err != nil {
 			q.Fatalf("the member has left, and the others needed it: %v", err)
 		}
 		q.n.connect(2, 3)
-		q.mustBe(fullFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
+		q.mustBe(fullFor-quotaCheckInterval, 1)
+		q.mustBe(3 * quotaCheckInterval)
 		if err := q.StopReason(); !errors.Is(err, resources.ErrDiskFull) {
 			q.Errorf("the member has stopped with %v", err)
 		}

@@ -22,13 +22,13 @@ import (
 // that is enabled holds the cluster at level 1: the member then reports that it supports no more.
 //
 // The hold cannot be in the store, where 0.1.0 could not read it. Each member keeps it in its DowngradeFile, and one
-// member that has it is enough. Members adopt it from each other. So it reaches members that ran 0.1.0 when it was
-// enabled, and it outlives members of 0.2.0, which keep it in memory only.
+// member that has it is enough. Members adopt it from each other, so it reaches those that ran 0.1.0 when it was
+// enabled, and survives restarts of 0.2.0 members, which keep it only in memory.
 
 var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
 	`and 0.1.0 does not support this request: end it with "balsa downgrade cancel"`)
 
-// versionText is how etcd reads a version.
+// versionText matches the version strings that etcd accepts.
 var versionText = regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?)?$`)
 
 func (s *Member) HandleDowngrade(ctx context.Context, r *pb.DowngradeRequest) error {
@@ -44,13 +44,13 @@ func (s *Member) HandleDowngrade(ctx context.Context, r *pb.DowngradeRequest) er
 		if err := s.capLevels(waiting, true); err != nil {
 			return err
 		}
-		// The level may have been raised before the members heard of the downgrade, which then has no effect. A member
-		// that did not respond may have used up waiting.
-		again, cancel := s.Deadline(ctx)
+		// The level may have been raised before the members learned of the downgrade, which then has no effect. The
+		// check needs a new deadline, because an unresponsive member may have used up the first.
+		recheck, cancel := s.Deadline(ctx)
 		defer cancel()
-		err := s.checkRollback(ctx, again)
+		err := s.checkRollback(ctx, recheck)
 		if s.Store.Level() > 1 {
-			_ = s.capLevels(again, false) // for members of 0.2.0, which would go on rejecting users and roles
+			_ = s.capLevels(recheck, false) // 0.2.0 members would otherwise keep rejecting users and roles
 		}
 		return err
 	case pb.DowngradeRequest_CANCEL:
@@ -87,8 +87,8 @@ func (s *Member) checkRollback(ctx, waiting context.Context) error {
 
 // capLevels enables or cancels the downgrade on this member, and then on all others that respond.
 //
-// A member that misses an enable is no danger: it surveys the others before it raises the level. One that misses a
-// cancel keeps the downgrade enabled, which status and the errors of clients show.
+// A member that misses an enable is harmless: it surveys the others before it raises the level. One that misses a
+// cancel keeps the downgrade enabled, which shows in its status and in client errors.
 func (s *Member) capLevels(ctx context.Context, capped bool) error {
 	if err := s.SetDowngrade(ctx, capped); err != nil {
 		return err
@@ -111,14 +111,14 @@ func (s *Member) capLevels(ctx context.Context, capped bool) error {
 	return nil
 }
 
-// SetDowngrade enables or cancels the downgrade on this member. It waits for a proposal that raises the level: after
-// that none is in flight here.
+// SetDowngrade enables or cancels the downgrade on this member. It first waits for any proposal that raises the level,
+// so that none is in flight here afterwards.
 func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
-	endTurn, err := s.levels.acquire(ctx)
+	release, err := s.levels.acquire(ctx)
 	if err != nil {
 		return etcdapi.ContextError(ctx)
 	}
-	defer endTurn()
+	defer release()
 	if enabled {
 		err = writeDowngradeFile(s.Config.Env.Files(), s.Config.Dir, s.Node.Status().Cluster)
 	} else {
@@ -149,7 +149,7 @@ func (s *Member) adoptDowngrade() {
 // DowngradeEnabled reports whether this member holds the cluster at level 1. Above that there is nothing to hold.
 func (s *Member) DowngradeEnabled() bool { return s.levels.capped.Load() && s.Store.Level() == 1 }
 
-// DowngradeInfo is the part of Status about downgrades.
+// DowngradeInfo returns the downgrade state for Status.
 func (s *Member) DowngradeInfo() *pb.DowngradeInfo {
 	if s.DowngradeEnabled() {
 		return &pb.DowngradeInfo{Enabled: true, TargetVersion: etcdapi.DowngradeVersion + ".0"}

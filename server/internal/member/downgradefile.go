@@ -17,15 +17,15 @@ import (
 // It holds the cluster's ID, so that it does not outlast --force-new-cluster. With any other content it applies to
 // whatever cluster the directory has: an operator may create it empty, and a crash may leave it incomplete.
 //
-// A member in memory has an empty dir, and no such file. It must not use one in the working directory.
+// An in-memory member has an empty dir, and no such file. It must not use one in the working directory.
 const DowngradeFile = datadir.DowngradeName
 
 var downgradeFileText = regexp.MustCompile(`^[0-9a-f]{16}\n$`)
 
 func clusterLine(cluster uint64) string { return fmt.Sprintf("%016x\n", cluster) }
 
-// HasDowngradeFile reports whether the directory has the file for this cluster. A file that cannot be read counts,
-// because a raised level cannot be taken back.
+// HasDowngradeFile reports whether the directory has the file for this cluster. An unreadable file counts, because
+// raising the level is irreversible.
 func HasDowngradeFile(files vfs.FS, dir string, cluster uint64) bool {
 	if dir == "" {
 		return false

@@ -35,7 +35,7 @@ import (
 
 // levels is a member's state for raising the feature level.
 type levels struct {
-	semaphore chan struct{} // a semaphore: one call at a time surveys the members and proposes, or changes capped
+	semaphore chan struct{} // one call at a time surveys the members and proposes, or changes capped
 
 	// Guarded by semaphore.
 	rejected   survey // the last survey, if it led to a rejection
@@ -56,7 +56,7 @@ const (
 func newLevels() *levels { return &levels{semaphore: make(chan struct{}, 1)} }
 
 // acquire acquires the semaphore, and returns the function that releases it.
-func (l *levels) acquire(ctx context.Context) (end func(), err error) {
+func (l *levels) acquire(ctx context.Context) (release func(), err error) {
 	select {
 	case l.semaphore <- struct{}{}:
 		return func() { <-l.semaphore }, nil
@@ -87,7 +87,7 @@ func (s *Member) RaiseLevel(ctx context.Context) error {
 	return nil
 }
 
-// raiseLevelAtStart comes before a member publishes itself. A member that completes an upgrade thus raises the level
+// raiseLevelAtStart runs before a member publishes itself. A member that completes an upgrade thus raises the level
 // before it is ready. In a new cluster it fails until the level is recorded or a member objects: any other Publish
 // would make the cluster wait for all its members.
 func (s *Member) raiseLevelAtStart(ctx context.Context) error {
@@ -130,32 +130,32 @@ func (s *Member) keepRaisingLevel(ctx context.Context, ready <-chan struct{}) {
 	}
 }
 
-func nothingToDo() {}
+func noop() {}
 
 // checkLevel returns an error that says what to do, unless the members can read the command. On success the caller
 // calls proposed when the proposal has ended. Commands up to the recorded level cost nothing here.
 func (s *Member) checkLevel(ctx context.Context, command kv.Command) (proposed func(), err error) {
 	level := command.Level()
 	if level == 1 || level <= s.Store.Level() {
-		return nothingToDo, nil
+		return noop, nil
 	}
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
-	endTurn, err := s.levels.acquire(waiting)
+	release, err := s.levels.acquire(waiting)
 	if err != nil {
 		return nil, etcdapi.ReadError(ctx, err)
 	}
 	// Another member may have raised the level during the survey.
 	if err := s.checkLevelLocked(ctx, waiting, command); err != nil && level > s.Store.Level() {
-		endTurn()
+		release()
 		return nil, err
 	}
-	return endTurn, nil
+	return release, nil
 }
 
 // checkLevelLocked is checkLevel with the semaphore held.
 func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Command) error {
-	// Read the newest members and the newest store: another member may have let such a command pass.
+	// Read the latest membership and store: another member may already have admitted such a command.
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
 		return etcdapi.ReadError(ctx, err)
 	}
@@ -172,7 +172,7 @@ func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Comma
 	// An old survey can reject a command but never admit one. The error is made for each command, because it names
 	// that command's level.
 	if time.Since(l.rejectedAt) < rejectionAge {
-		if err := s.judge(l.rejected, level); err != nil {
+		if err := s.checkSurvey(l.rejected, level); err != nil {
 			return err
 		}
 	}
@@ -183,14 +183,14 @@ func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Comma
 	if slices.ContainsFunc(members, support.downgrades) {
 		s.adoptDowngrade()
 	}
-	err := s.judge(members, level)
+	err := s.checkSurvey(members, level)
 	if err != nil && waiting.Err() == nil { // a caller's short deadline says nothing about the members
 		l.rejected, l.rejectedAt = members, time.Now()
 	}
 	return err
 }
 
-// survey is what all members support at one time.
+// survey is the feature level of each member at one time.
 type survey []support
 
 // covers reports whether the members are still those that were surveyed.
@@ -201,7 +201,7 @@ func (s survey) covers(members []balsa.Member) bool {
 // support is a member's response to a survey.
 type support struct {
 	balsa.Member
-	level int   // the highest that it supports
+	level int   // the highest level that it supports
 	err   error // why it did not respond
 }
 
@@ -225,8 +225,8 @@ func (s *Member) survey(ctx context.Context) survey {
 	return members
 }
 
-// judge returns nil if a survey admits the level. Otherwise the error says what has to be done.
-func (s *Member) judge(members survey, level int) error {
+// checkSurvey returns nil if a survey admits the level. Otherwise the error says what to do.
+func (s *Member) checkSurvey(members survey, level int) error {
 	var todo []string
 	voters, confirmed := 0, 0
 	for _, m := range members {
@@ -247,7 +247,7 @@ func (s *Member) judge(members survey, level int) error {
 	if len(todo) > 0 {
 		return status.Errorf(codes.FailedPrecondition,
 			"balsa: %s are unavailable until every member supports them: %s",
-			etcdapi.Brings(level), s.named(strings.Join(todo, "; ")))
+			etcdapi.Brings(level), s.withMemberNames(strings.Join(todo, "; ")))
 	}
 	// Members that do not respond may run 0.1.0. If they were half of the voters, the command would stop the cluster.
 	if confirmed <= voters/2 {

@@ -47,7 +47,7 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 			&test.isNew: {{ID: 4, PeerURLs: []string{"only added"}}}, &test.upgraded: {{ID: 4, Name: "m"}},
 		} {
 			n := &oldPeer{published: published}
-			if err := (&Member{Node: n, Store: n}).judge(test.members, kv.LevelMax); status.Code(err) != *want {
+			if err := (&Member{Node: n, Store: n}).checkSurvey(test.members, kv.LevelMax); status.Code(err) != *want {
 				t.Errorf("%s, after %v: %v, want %v", name, published, err, *want)
 			}
 		}
@@ -71,7 +71,7 @@ func (o *oldPeer) Status() balsa.Status {
 
 func (o *oldPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 	o.dialled.Add(1)
-	return nil, fmt.Errorf("no conversation: %w", balsa.ErrNoConversation)
+	return nil, fmt.Errorf("no peer streams: %w", balsa.ErrNoConversation)
 }
 
 // silentPeer is oldPeer with another member that does not respond.
@@ -85,18 +85,18 @@ func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 // published itself, the cluster would no longer be new, and would wait for all members.
 func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	n := &silentPeer{}
-	m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: patience}
+	m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: testTimeout}
 	if err := m.PublishOnce(t.Context(), m.attributes()); status.Code(err) != codes.Unavailable {
 		t.Errorf("publish: %v", err)
 	}
 }
 
-// TestRefusalIsRemembered: however many clients try for the first time, the members are asked once, and again only
-// after a while. Each client's error names the level of its own command.
+// TestRefusalIsRemembered: however many clients use a new feature, the members are surveyed once, and again only after
+// a while. Each client's error names the level of its own command.
 func TestRefusalIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}
-		m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: patience}
+		m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: testTimeout}
 		for round := range int64(3) {
 			var clients sync.WaitGroup
 			for i := range 100 {
@@ -124,8 +124,8 @@ type inUse struct{ raftnode.Store }
 
 func (inUse) Level() int { return 2 }
 
-// TestKnownCommandsAskNobody: what 0.1.0 can read, and what is already in use, is proposed without
-// asking. There is no member to ask here.
+// TestKnownCommandsAskNobody: commands that 0.1.0 can read, or whose level is already in use, are proposed without a
+// survey. There is no member to survey here.
 func TestKnownCommandsAskNobody(t *testing.T) {
 	for command, m := range map[*kv.Command]*Member{
 		{Put: &kv.PutRequest{}}:                 {},

@@ -20,11 +20,11 @@ const (
 	putsPerCount = 4096
 	// leaseFullFor is how long a lease counts as full before its keys are counted again.
 	leaseFullFor = 5 * time.Second
-	// fullLeasesMax is how many are remembered. Each has many keys, so there are few.
+	// fullLeasesMax bounds the cache of full leases. Each has many keys, so there are few.
 	fullLeasesMax = 1024
 )
 
-// fullLeases is the leases that were found full. It is safe for concurrent use.
+// fullLeases caches the leases that were found to be full. It is safe for concurrent use.
 type fullLeases struct {
 	mu    sync.Mutex
 	found map[int64]fullLease
@@ -57,7 +57,7 @@ func (s *Member) checkLeaseSize(op kv.Op) error {
 }
 
 func (s *Member) checkLeaseSizeOf(lease int64) error {
-	keys, count := s.FullLeases.look(lease, time.Now())
+	keys, count := s.FullLeases.lookup(lease, time.Now())
 	if count {
 		if keys = s.Store.CountLeaseKeys(lease); keys <= ManyKeys || keys*tombstoneBytes <= s.Budget.Room() {
 			keys = 0
@@ -73,8 +73,8 @@ func (s *Member) checkLeaseSizeOf(lease int64) error {
 		uint64(lease), keys, keys*tombstoneBytes>>20+1)
 }
 
-// look returns the key count of a full lease, or zero, and whether the caller must count again.
-func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
+// lookup returns the key count of a full lease, or zero, and whether the caller must count again.
+func (f *fullLeases) lookup(lease int64, now time.Time) (keys int64, count bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l, full := f.found[lease]

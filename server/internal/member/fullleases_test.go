@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 )
 
-// TestLeasesGetFull: a lease takes keys until its end would need more memory than there is, and a few more.
+// TestLeasesGetFull: a lease accepts keys until its expiry would need more memory than there is, plus a few more.
 func TestLeasesGetFull(t *testing.T) {
-	const fitting, late = 2 * ManyKeys, 25 * putsPerCount // so many puts have no count once in 70 billion times
+	const fitting, late = 2 * ManyKeys, 25 * putsPerCount // odds of no count in late puts: 1 in 70 billion
 	st := kv.New()
 	s := &Member{Store: st, Budget: &membudget.Budget{}, FullLeases: &fullLeases{}}
 	s.Budget.SetRoom(fitting * tombstoneBytes)
@@ -31,14 +31,14 @@ func TestLeasesGetFull(t *testing.T) {
 		apply(kv.Command{Put: put(7, keys).Put})
 	}
 	if keys < fitting || keys > fitting+late {
-		t.Fatalf("the lease takes %d keys, and memory has room to delete %d", keys, fitting)
+		t.Fatalf("the lease accepted %d keys, but there is memory to delete only %d", keys, fitting)
 	}
 	inner := kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{put(8, 0), put(7, 0)}}}
 	if s.checkLeaseSize(kv.Op{Txn: &kv.TxnRequest{Success: []kv.Op{inner}}}) == nil {
-		t.Error("it takes one in a transaction")
+		t.Error("the full lease accepted a key in a transaction")
 	}
 	if s.checkLeaseSize(put(8, 0)) != nil || s.checkLeaseSize(put(0, 0)) != nil {
-		t.Error("a key of another lease, or without one, is refused")
+		t.Error("a key of another lease, or without one, was rejected")
 	}
 	apply(kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("0"), RangeEnd: []byte("9")}})
 	s.FullLeases.Note(7, int64(keys), time.Now().Add(-2*leaseFullFor))

@@ -24,8 +24,8 @@ func newHistory(c Config) *history.Recorder {
 	})
 }
 
-// RecordHistory feeds History until ctx ends or the node stops. It returns once the history is written, or a hung disk
-// has timed out. start runs a goroutine that the caller waits for when it closes.
+// RecordHistory feeds History until ctx is done or the node stops. It returns once the history is written, or the write
+// has timed out. start runs a goroutine that the caller waits for at shutdown.
 func (s *Member) RecordHistory(ctx context.Context, node EventSource, start func(func()), ready <-chan struct{}) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -24,12 +24,12 @@ func (l *lagging) member() *Member {
 	return &Member{
 		Config: config, Node: l, Store: l, View: NewView(l), Metrics: &metrics.Metrics{},
 		Budget:  &membudget.Budget{},
-		Timeout: patience,
+		Timeout: testTimeout,
 	}
 }
 
-// TestChangeAtAServerThatLags: an operator has added a member elsewhere, and now removes or promotes it at a
-// server that has not heard of it yet.
+// TestChangeAtAServerThatLags: an operator has added a member elsewhere, and now removes or promotes it at a server
+// that has not applied the addition yet.
 func TestChangeAtAServerThatLags(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -44,8 +44,8 @@ func TestChangeAtAServerThatLags(t *testing.T) {
 	}
 }
 
-// TestPublishedByAServerThatLags: a member had this name before, and another name since. What it has applied says
-// that the cluster knows it by the first name.
+// TestPublishedByAServerThatLags: a member returns to an earlier name. Its stale local state still has that name, but
+// the cluster has a later one.
 func TestPublishedByAServerThatLags(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -60,13 +60,12 @@ func TestPublishedByAServerThatLags(t *testing.T) {
 	}
 	if !slices.ContainsFunc(l.Proposed,
 		func(c kv.Command) bool { return c.Publish != nil && c.Publish.Name == "one" }) {
-		t.Errorf("it is listed as %q for good; proposed: %+v", "another", l.Proposed)
+		t.Errorf("the member stays listed as %q; proposed: %+v", "another", l.Proposed)
 	}
 }
 
-// TestRemovedWhileOthersRemoveIt: another client's removal of the same member is in flight. It seems to make this
-// one superfluous, but it may still be given up for a third change. So the call returns only when the member is
-// really removed.
+// TestRemovedWhileOthersRemoveIt: another client's removal of the same member is in flight. It seems to make this one
+// redundant, but a third change may still abort it. So the call returns only when the member is really removed.
 func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -82,7 +81,7 @@ func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 		t.Error(err)
 	}
 	if len(l.Changes) != 2 || len(l.Changes[1].Members) != 2 {
-		t.Errorf("changes that were asked for: %+v; want two without member 3", l.Changes)
+		t.Errorf("requested changes: %+v; want two without member 3", l.Changes)
 	}
 }
 
@@ -98,7 +97,7 @@ func TestChangeDuringARemoval(t *testing.T) {
 	}
 	if len(l.Changes) != 1 || slices.ContainsFunc(l.Changes[0].Members,
 		func(m balsa.Member) bool { return m.ID == 3 }) {
-		t.Errorf("changes that were asked for: %+v; want one without member 3", l.Changes)
+		t.Errorf("requested changes: %+v; want one without member 3", l.Changes)
 	}
 }
 
@@ -114,34 +113,34 @@ func TestPromotedOnlyWhenReady(t *testing.T) {
 		t.Errorf("a learner that lags: %v", err)
 	}
 	if len(l.Changes) != 1 || !l.Changes[0].Ready {
-		t.Errorf("changes that were asked for: %+v; want one that is made only if the learner is ready", l.Changes)
+		t.Errorf("requested changes: %+v; want one that is made only if the learner is ready", l.Changes)
 	}
 }
 
-// onLook calls then after the first look at the members, or at what they have published.
-type onLook struct {
+// afterFirstRead calls then after the first read of the members or their attributes.
+type afterFirstRead struct {
 	*lagging
 	then func()
 }
 
-func (o *onLook) looked() {
+func (o *afterFirstRead) fire() {
 	if then := o.then; then != nil {
 		o.then = nil
 		then()
 	}
 }
 
-func (o *onLook) Status() balsa.Status {
-	defer o.looked()
+func (o *afterFirstRead) Status() balsa.Status {
+	defer o.fire()
 	return o.lagging.Status()
 }
 
-func (o *onLook) Members() []kv.MemberAttributes {
-	defer o.looked()
+func (o *afterFirstRead) Members() []kv.MemberAttributes {
+	defer o.fire()
 	return o.lagging.Members()
 }
 
-// TestForgetWhileAMemberComes: a member is added and publishes itself while another member looks for records of
+// TestForgetWhileAMemberComes: a member is added and publishes itself while another member checks for records of
 // removed members.
 func TestForgetWhileAMemberComes(t *testing.T) {
 	t.Parallel()
@@ -149,12 +148,12 @@ func TestForgetWhileAMemberComes(t *testing.T) {
 	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1"})
 	l.Before.Published = append(slices.Clone(l.Before.Published), kv.MemberAttributes{ID: 4, Name: "gone"})
 	s := l.member()
-	look := &onLook{lagging: l, then: func() { l.CaughtUp = true }}
+	look := &afterFirstRead{lagging: l, then: func() { l.CaughtUp = true }}
 	s.Node, s.Store = look, look
 	if err := s.deleteRemoved(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if len(l.Proposed) != 1 || l.Proposed[0].Forget == nil || l.Proposed[0].Forget.ID != 4 {
-		t.Errorf("what is to be forgotten: %+v; want that of 4 alone", l.Proposed)
+		t.Errorf("proposed: %+v; want only the deletion of member 4's record", l.Proposed)
 	}
 }

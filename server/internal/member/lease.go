@@ -27,7 +27,7 @@ func (s *Member) TimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveR
 	}
 }
 
-// leaseKeyBytes is what a key of a lease takes in a response besides its bytes.
+// leaseKeyBytes is the per-key memory overhead in a TimeToLive response.
 const leaseKeyBytes = 48
 
 // WithKeys adds the keys of a lease to a response, and charges for them.
@@ -64,17 +64,17 @@ func (s *Member) askTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLi
 }
 
 func (s *Member) LocalTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
-	look := &lease.Renewal{ID: id, Look: true}
-	if err := s.lessor.renew(ctx, []*lease.Renewal{look}); err != nil {
+	status := &lease.Renewal{ID: id, Look: true}
+	if err := s.lessor.renew(ctx, []*lease.Renewal{status}); err != nil {
 		return nil, err
 	}
 	switch {
-	case look.Err == kv.ErrLeaseNotFound:
+	case status.Err == kv.ErrLeaseNotFound:
 		return &pb.LeaseTimeToLiveResponse{ID: id, TTL: -1}, nil
-	case look.Err != nil:
-		return nil, look.Err
+	case status.Err != nil:
+		return nil, status.Err
 	}
-	return &pb.LeaseTimeToLiveResponse{ID: id, TTL: int64(look.Left.Seconds()), GrantedTTL: look.TTL}, nil
+	return &pb.LeaseTimeToLiveResponse{ID: id, TTL: int64(status.Left.Seconds()), GrantedTTL: status.TTL}, nil
 }
 
 // LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.

@@ -14,20 +14,20 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Leases are renewed by the member that keeps them. That is the leader or, until it has taken over, the leader
-// before it. The other members pass their clients' renewals on to the leader.
+// Leases are renewed by the active lessor: the leader's or, until that has taken over, the previous leader's. The other
+// members forward their clients' renewals to the leader.
 
-// renewals are the renewals of one call, which waits for all of them together.
+// renewals is the batch of renewals of one call, which waits for all of them.
 type renewals struct {
-	each []*lease.Renewal
-	open int           // how many are pending
-	done chan struct{} // closed when none is pending
+	items   []*lease.Renewal
+	pending int           // the number of renewals without a result
+	done    chan struct{} // closed when none is pending
 }
 
 // renewalQueue passes renewals from callers to the goroutine that serves them.
 type renewalQueue struct {
 	calls   chan *renewals
-	stopped chan struct{} // closed when the goroutine has ended
+	stopped chan struct{} // closed when the goroutine has exited
 }
 
 // renewalCallsMax is the capacity of a queue. Further callers block.
@@ -40,8 +40,8 @@ func newRenewalQueue() renewalQueue {
 var errQueueStopped = errors.New("server: this member is shutting down")
 
 // renew returns when all renewals have a result. After an error they belong to the queue, and may still change.
-func (q *renewalQueue) renew(ctx context.Context, each []*lease.Renewal) error {
-	r := &renewals{each: each, open: len(each), done: make(chan struct{})}
+func (q *renewalQueue) renew(ctx context.Context, items []*lease.Renewal) error {
+	r := &renewals{items: items, pending: len(items), done: make(chan struct{})}
 	select {
 	case q.calls <- r:
 	case <-ctx.Done():
@@ -62,32 +62,32 @@ func (q *renewalQueue) renew(ctx context.Context, each []*lease.Renewal) error {
 // retryPauseMin and retryPauseMax bound the pause between two attempts to renew a lease.
 const retryPauseMin, retryPauseMax = 5 * time.Millisecond, 200 * time.Millisecond
 
-// renew renews leases, wherever they are kept, and returns the time to live of each: 0 if the lease is gone.
+// renew renews leases at the active lessor, and returns the TTL of each, or 0 if the lease no longer exists.
 func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	ttls := make([]int64, len(ids))
-	open := make([]int, len(ids)) // the indexes in ids of the pending renewals
-	for i := range open {
-		open[i] = i
+	pending := make([]int, len(ids)) // the indexes in ids of the pending renewals
+	for i := range pending {
+		pending[i] = i
 	}
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
-		each := make([]*lease.Renewal, len(open))
-		for i, index := range open {
-			each[i] = &lease.Renewal{ID: ids[index]}
+		items := make([]*lease.Renewal, len(pending))
+		for i, index := range pending {
+			items[i] = &lease.Renewal{ID: ids[index]}
 		}
-		if s.renewAtLessor(waiting, each) == nil {
-			left := open[:0]
-			for i, index := range open {
-				switch each[i].Err {
+		if s.renewAtLessor(waiting, items) == nil {
+			left := pending[:0]
+			for i, index := range pending {
+				switch items[i].Err {
 				case nil:
-					ttls[index] = each[i].TTL
+					ttls[index] = items[i].TTL
 				case kv.ErrLeaseNotFound:
 				default:
 					left = append(left, index)
 				}
 			}
-			if open = left; len(open) == 0 {
+			if pending = left; len(pending) == 0 {
 				return ttls, nil
 			}
 		}
@@ -98,14 +98,14 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 }
 
 // renewAtLessor renews locally if this member is the leader, and otherwise forwards to the leader.
-func (s *Member) renewAtLessor(ctx context.Context, each []*lease.Renewal) error {
+func (s *Member) renewAtLessor(ctx context.Context, items []*lease.Renewal) error {
 	if s.isLeader() {
-		return s.lessor.renew(ctx, each)
+		return s.lessor.renew(ctx, items)
 	}
-	return s.forwarder.renew(ctx, each)
+	return s.forwarder.renew(ctx, items)
 }
 
-// backOff waits before the next attempt. If the attempts have taken too long, it returns what the client sees.
+// backOff waits before the next attempt. After the request timeout it returns the client's error.
 func (s *Member) backOff(ctx, waiting context.Context, pause time.Duration) error {
 	select {
 	case <-time.After(pause):
@@ -123,8 +123,8 @@ func (s *Member) backOff(ctx, waiting context.Context, pause time.Duration) erro
 	return rpctypes.ErrGRPCTimeout
 }
 
-// forwarder passes renewals on to the leader, in etcd's own messages. Renewals that wait at the same time go
-// together. Only the goroutine of run sends them.
+// forwarder forwards renewals to the leader in batches, using etcd's LeaseKeepAlive messages. Only the goroutine of run
+// sends them.
 type forwarder struct {
 	renewalQueue
 	view    *view
@@ -134,7 +134,7 @@ type forwarder struct {
 
 	// Owned by run.
 	leader      uint64 // the member at the other end of stream; 0 without a stream
-	off         bool   // the leader was informed that this member believes authentication is off
+	authOff     bool   // the leader was informed that this member believes authentication is off
 	stream      pb.Lease_LeaseKeepAliveClient
 	closeStream context.CancelFunc
 }
@@ -163,7 +163,7 @@ func (p *forwarder) run(ctx context.Context) {
 		var calls []*renewals
 		select {
 		case first := <-p.calls:
-			calls = p.gather(first)
+			calls = p.collectBatch(first)
 		case <-ctx.Done():
 			return
 		}
@@ -173,7 +173,7 @@ func (p *forwarder) run(ctx context.Context) {
 			p.leader = 0
 		}
 		for _, r := range calls {
-			for _, one := range r.each {
+			for _, one := range r.items {
 				if err != nil {
 					one.Err = err
 				}
@@ -183,13 +183,13 @@ func (p *forwarder) run(ctx context.Context) {
 	}
 }
 
-// gather returns the first call, and those that are waiting after it.
-func (p *forwarder) gather(first *renewals) []*renewals {
-	calls, n := []*renewals{first}, len(first.each)
+// collectBatch returns the first call and those queued behind it.
+func (p *forwarder) collectBatch(first *renewals) []*renewals {
+	calls, n := []*renewals{first}, len(first.items)
 	for n < RenewalBatchMax {
 		select {
 		case next := <-p.calls:
-			calls, n = append(calls, next), n+len(next.each)
+			calls, n = append(calls, next), n+len(next.items)
 		default:
 			return calls
 		}
@@ -204,14 +204,14 @@ func (p *forwarder) forward(ctx context.Context, calls []*renewals) error {
 	}
 	defer time.AfterFunc(p.timeout, p.closeStream).Stop()
 	for _, r := range calls {
-		for _, one := range r.each {
+		for _, one := range r.items {
 			if err := p.stream.Send(&pb.LeaseKeepAliveRequest{ID: one.ID}); err != nil {
 				return err
 			}
 		}
 	}
 	for _, r := range calls {
-		for _, one := range r.each {
+		for _, one := range r.items {
 			resp, err := p.stream.Recv()
 			if err != nil {
 				return err
@@ -234,7 +234,7 @@ func (p *forwarder) dial(ctx context.Context) error {
 	switch {
 	case leader == 0, leader == p.view.SelfID:
 		return errNoLeader
-	case leader == p.leader && off == p.off:
+	case leader == p.leader && off == p.authOff:
 		return nil
 	}
 	p.closeStream()
@@ -250,6 +250,6 @@ func (p *forwarder) dial(ctx context.Context) error {
 	if p.stream, err = pb.NewLeaseClient(conn).LeaseKeepAlive(ctx); err != nil {
 		return err
 	}
-	p.leader, p.off = leader, off
+	p.leader, p.authOff = leader, off
 	return nil
 }

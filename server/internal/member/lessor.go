@@ -12,11 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// lessorTick is how often the lessor looks for leases whose time is over.
+// lessorTick is how often the lessor checks for expired leases.
 const lessorTick = 100 * time.Millisecond
 
-// lessor runs this member's lease.Lessor, and does for it what needs the network, the log and the clock. Only the
-// goroutine of run calls core.
+// lessor drives this member's lease.Lessor, and supplies it with the network, the log and the clock. Only the goroutine
+// of run calls core.
 type lessor struct {
 	renewalQueue
 	node    raftnode.Node
@@ -28,8 +28,8 @@ type lessor struct {
 	timeout time.Duration
 	start   func(func())
 
-	ended chan *lease.Proposal
-	read  chan error
+	proposalDone chan *lease.Proposal
+	readDone     chan error
 }
 
 func newLessor(config Config, n raftnode.Node, st raftnode.Store, start func(func())) *lessor {
@@ -39,7 +39,7 @@ func newLessor(config Config, n raftnode.Node, st raftnode.Store, start func(fun
 		core: lease.New(lease.Config{
 			Member: config.ID, ClockDrift: config.ClockDrift, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		}, st),
-		renewalQueue: newRenewalQueue(), ended: make(chan *lease.Proposal), read: make(chan error),
+		renewalQueue: newRenewalQueue(), proposalDone: make(chan *lease.Proposal), readDone: make(chan error),
 	}
 }
 
@@ -51,22 +51,22 @@ func (l *lessor) run(ctx context.Context) {
 		select {
 		case r := <-l.calls:
 			l.submit(r)
-		case p := <-l.ended:
+		case p := <-l.proposalDone:
 			l.core.Ended(l.clock(), p)
-		case err := <-l.read:
+		case err := <-l.readDone:
 			l.core.ReadEnded(l.clock(), err)
 		case <-tick.C:
 			tick.Reset(wakeup.Until(lessorTick))
 			l.core.Tick(l.clock(), l.term())
 		case <-ctx.Done():
 		}
-		l.carryOut(ctx, l.core.Effects())
+		l.handleEffects(ctx, l.core.Effects())
 	}
 }
 
 func (l *lessor) clock() time.Duration { return time.Since(l.started) }
 
-// term is the term in which this member is the leader, or 0.
+// term returns the term in which this member is the leader, or 0.
 func (l *lessor) term() uint64 {
 	if s := l.node.Status(); s.Leader == s.ID {
 		return uint64(s.Term)
@@ -77,10 +77,10 @@ func (l *lessor) term() uint64 {
 // submit passes all queued renewals to the core, so that they share one read.
 func (l *lessor) submit(r *renewals) {
 	for {
-		for _, one := range r.each {
+		for _, one := range r.items {
 			one.Owner = r
 		}
-		l.core.Renew(l.clock(), r.each...)
+		l.core.Renew(l.clock(), r.items...)
 		select {
 		case r = <-l.calls:
 		default:
@@ -89,18 +89,18 @@ func (l *lessor) submit(r *renewals) {
 	}
 }
 
-func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
+func (l *lessor) handleEffects(ctx context.Context, e lease.Effects) {
 	for _, p := range e.Proposals {
 		l.start(func() {
 			waiting, cancel := context.WithTimeout(ctx, l.timeout)
 			defer cancel()
 			if l.store.Refuses(p.Command) == nil { // otherwise an alarm would fill the log with attempts
-				got, err := l.node.Propose(waiting, p.Command) // the store shows the core the outcome
+				got, err := l.node.Propose(waiting, p.Command) // the core reads the outcome from the store
 				if p.Command.LeaseRevoke != nil && err == nil && got.Value.Err == nil {
 					l.metrics.Expired.Inc()
 				}
 			}
-			notify(ctx, l.ended, p)
+			notify(ctx, l.proposalDone, p)
 		})
 	}
 	if e.Read {
@@ -108,24 +108,24 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 			waiting, cancel := context.WithTimeout(ctx, l.timeout)
 			defer cancel()
 			_, err := l.node.Read(waiting, balsa.Linearizable)
-			notify(ctx, l.read, err)
+			notify(ctx, l.readDone, err)
 		})
 	}
-	for _, one := range e.Answered {
-		if one.Err == nil && !one.Look {
+	for _, renewal := range e.Answered {
+		if renewal.Err == nil && !renewal.Look {
 			l.metrics.Renewed.Inc()
 		}
-		r := one.Owner.(*renewals)
-		if r.open--; r.open == 0 {
+		r := renewal.Owner.(*renewals)
+		if r.pending--; r.pending == 0 {
 			close(r.done)
 		}
 	}
 }
 
 // notify sends unless ctx has ended, after which there is no receiver.
-func notify[T any](ctx context.Context, to chan<- T, what T) {
+func notify[T any](ctx context.Context, to chan<- T, value T) {
 	select {
-	case to <- what:
+	case to <- value:
 	case <-ctx.Done():
 	}
 }

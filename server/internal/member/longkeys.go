@@ -10,8 +10,8 @@ const (
 	// shortKeyBytesMax is the longest key that is always accepted. A table of the store holds a thousand of them, and
 	// keeps two in memory.
 	shortKeyBytesMax = 4 << 10
-	// keyMemoryShare is the part of the memory that the store may fill with keys before it takes no longer ones.
-	// Compactions and the MANIFEST take several times as much on top.
+	// Long keys are rejected once the store's in-memory keys take 1/keyMemoryShare of the memory. Compactions and the
+	// MANIFEST take several times as much on top.
 	keyMemoryShare = 32
 )
 

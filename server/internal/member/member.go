@@ -28,7 +28,7 @@ import (
 	"github.com/balsa-raft/balsa/watch"
 )
 
-// Member is what all services share. It is immutable, and what it points to is safe for concurrent use.
+// Member is the state that all services share. It is immutable, and what it points to is safe for concurrent use.
 type Member struct {
 	Config         Config
 	Node           raftnode.Node
@@ -50,8 +50,8 @@ type Member struct {
 	FullLeases     *fullLeases
 	revisionTimes  *revtime.Index
 	sampler        *sampler
-	dropLog        *ratelog.Limiter // about responses that were dropped
-	// WatchMemory is what watches take of the budget.
+	dropLog        *ratelog.Limiter // rate-limits the log of dropped responses
+	// WatchMemory is the watches' share of the budget.
 	WatchMemory *membudget.WatchMemory
 	// Tokens and Passwords authenticate clients.
 	Tokens    *authn.Tokens
@@ -65,8 +65,8 @@ type Member struct {
 	Timeout time.Duration
 }
 
-// New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for
-// when it closes.
+// New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for at
+// shutdown.
 func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func())) *Member {
 	b := membudget.New(membudget.Config{
 		TotalBytes: config.MemoryBytes, GoBytes: config.GoMemoryBytes, MaxRequestBytes: config.MaxRequestBytes,
@@ -113,17 +113,17 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 			s.logPeers()
 			s.Config.Logger.Info("ready to serve client requests")
 			close(ready)
-			s.followPeerURLs(ctx)
+			s.updatePeerURLs(ctx)
 		}
 	})
 	start(func() { s.keepRaisingLevel(ctx, ready) })
 	start(func() { s.Conns.TrackDescriptors(ctx) })
 	start(func() { s.forgetRemoved(ctx) })
-	start(func() { s.followStore(ctx) })
+	start(func() { s.notifyWatches(ctx) })
 	start(func() { s.lessor.run(ctx) })
 	start(func() { s.forwarder.run(ctx) })
 	start(func() { s.watchCertificates(ctx) })
-	start(func() { s.followLeader(ctx) })
+	start(func() { s.cancelWhenLeaderless(ctx) })
 	start(func() {
 		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
 		select {
@@ -133,7 +133,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 		}
 	})
 	start(func() { (&quotaMonitor{Member: s}).run(ctx) })
-	start(func() { s.compactOld(ctx) })
+	start(func() { s.autoCompact(ctx) })
 	start(func() { s.sampleRevisions(ctx, ready) })
 	start(func() { s.sampleForReports(ctx) })
 	start(func() { s.watchCorruption(ctx) })
@@ -206,10 +206,10 @@ func (s *Member) admit(ctx context.Context, op kv.Op) (done func(), err error) {
 
 func (s *Member) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.Config.MaxTxnOps} }
 
-// Deadline bounds how long a request may wait for the cluster. If the client's own deadline is earlier, it stays
-// as it is, which costs nothing.
+// Deadline bounds how long a request may wait for the cluster. If the client's own deadline is earlier, it returns ctx
+// unchanged, which saves an allocation.
 func (s *Member) Deadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	if end, ok := ctx.Deadline(); ok && time.Until(end) <= s.Timeout {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= s.Timeout {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, s.Timeout)

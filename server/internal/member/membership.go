@@ -20,8 +20,8 @@ import (
 // from the start, as in etcd: a client that has added a voter does not expect a learner, and would not promote it. A
 // member that is being removed is not in the roster.
 type Roster struct {
-	Members []*pb.Member   // by id
-	want    []balsa.Member // the same members for Change.Members, which would change nothing
+	Members []*pb.Member   // sorted by ID
+	want    []balsa.Member // the same members in the form of Change.Members, as a no-op change
 	leaving []uint64
 	version uint64
 }
@@ -58,9 +58,8 @@ func (s *Member) Roster() Roster {
 // IsLearner reports whether clients see m as a learner. Raft also calls a voter a learner while it is being removed.
 func IsLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
 
-// peerURLsOf returns all of a member's peer URLs. The URLs that are recorded, or that were given when the cluster
-// first started, count only if they contain the address that Raft knows: address and URLs do not change in one
-// step.
+// peerURLsOf returns all of a member's peer URLs. The recorded or initial URLs are used only if they contain the
+// address that Raft knows, because the address and the URLs do not change atomically.
 func (s *Member) peerURLsOf(m balsa.Member, recorded []string) []string {
 	atAddress := func(u string) bool { return etcdapi.PeerAddress(u) == m.Address }
 	for _, urls := range [][]string{recorded, s.Config.InitialPeerURLs[uint64(m.ID)]} {
@@ -92,8 +91,8 @@ func (r Roster) Find(id uint64) *pb.Member {
 	return nil
 }
 
-// anyAt reports whether a member other than id is reached at one of the URLs.
-func (r Roster) anyAt(urls []string, id uint64) bool {
+// anyHasURL reports whether a member other than id has one of the peer URLs.
+func (r Roster) anyHasURL(urls []string, id uint64) bool {
 	return slices.ContainsFunc(r.Members, func(m *pb.Member) bool {
 		return m.ID != id && slices.ContainsFunc(m.PeerURLs, func(u string) bool {
 			return slices.ContainsFunc(urls, func(o string) bool { return etcdapi.SamePeerURL(u, o) })
@@ -120,8 +119,8 @@ func (r Roster) Learners() (n int) {
 	return n
 }
 
-// started returns how many voters there are without id, and how many of them have started. A member that has not
-// started has published no name.
+// started returns the number of voters other than id, and how many of them have started. A member that has not started
+// has published no name.
 func (r Roster) started(id uint64) (voters, started int) {
 	for _, m := range r.Members {
 		if m.ID == id || m.IsLearner {
@@ -154,14 +153,13 @@ func (r Roster) mayRemove(id uint64) bool {
 	return started > voters/2
 }
 
-// notEnoughStarted is the error of a change that these rules forbid. It is nil if the client wants to force the
-// change.
+// notEnoughStarted returns the error for a change that these rules forbid, or nil if the client forces the change.
 func (s *Member) notEnoughStarted(ctx context.Context, now Roster) error {
 	if forced(ctx) {
 		return nil
 	}
 	why := "there would be no voter"
-	if waiting := now.names(func(m balsa.Member) bool { return now.Find(uint64(m.ID)).Name == "" }); waiting != "" {
+	if waiting := now.formatIDs(func(m balsa.Member) bool { return now.Find(uint64(m.ID)).Name == "" }); waiting != "" {
 		why = "too few of the voters would have started; not started yet: " + waiting
 	}
 	s.setReason(ctx, why)
@@ -187,17 +185,17 @@ func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
 // ChangeMembers starts a membership change. decide computes it from the current members, and returns a change without
 // members if there is nothing to do.
 //
-// If another change has or may have intervened, decide is called again with again set. Its goal may have been reached
+// If another change has or may have intervened, decide is called again with retry set. Its goal may have been reached
 // by then. ChangeMembers returns errors for the client.
-func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, again bool) (balsa.Change, error)) error {
+func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, retry bool) (balsa.Change, error)) error {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
-	for again := false; ; again = true {
+	for retry := false; ; retry = true {
 		if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
 			return etcdapi.ReadError(ctx, err)
 		}
 		r := s.Roster()
-		change, err := decide(r, again)
+		change, err := decide(r, retry)
 		if err != nil || len(change.Members) == 0 {
 			return err
 		}
@@ -219,11 +217,11 @@ func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, again 
 	}
 }
 
-// awaitPause is how often awaitMember looks whether a change is done. A change takes a few round trips.
-const awaitPause = 2 * time.Millisecond
+// memberPollInterval is how often awaitMember checks whether a change is done. A change takes a few round trips.
+const memberPollInterval = 2 * time.Millisecond
 
-// awaitMember waits until done is true of a member, as this member knows it. If there is no such member, done is
-// given the zero Member.
+// awaitMember waits until done returns true for a member in the local membership. If there is no such member, done gets
+// the zero Member.
 func (s *Member) awaitMember(ctx context.Context, id uint64, done func(balsa.Member) bool) error {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
@@ -238,7 +236,7 @@ func (s *Member) awaitMember(ctx context.Context, id uint64, done func(balsa.Mem
 			return nil
 		}
 		select {
-		case <-time.After(awaitPause):
+		case <-time.After(memberPollInterval):
 		case <-waiting.Done():
 			return etcdapi.ReadError(ctx, waiting.Err())
 		case <-s.Node.Done():

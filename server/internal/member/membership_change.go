@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// AddMember returns as soon as the new server is a member, and the member that it replaces is not. It does not wait for
-// a new voter to vote: that server has not even started.
+// AddMember returns as soon as the new server is a member, and any member that it replaces is removed. It does not wait
+// for a new voter's promotion, because that server has not even started.
 func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, error) {
 	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.Config.PeerTLS != nil)
 	if err != nil {
@@ -26,10 +26,10 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 	address := etcdapi.PeerAddress(urls[0])
 	slices.Sort(urls) // as etcd does here, and nowhere else
 	id := etcdapi.NewMemberID(urls, time.Now())
-	err = s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+	err = s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
 		voter := !r.IsLearner
 		switch {
-		case again && now.Find(id) != nil:
+		case retry && now.Find(id) != nil:
 			return balsa.Change{}, nil
 		case now.Find(id) != nil:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberExist
@@ -37,7 +37,7 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case now.undialable(old) != nil:
 			return balsa.Change{}, etcdapi.ErrUndialable(now.undialable(old))
-		case now.anyAt(urls, old):
+		case now.anyHasURL(urls, old):
 			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
 		case old != 0 && !now.Find(old).IsLearner && !now.mayRemove(old), old == 0 && voter && !now.mayAdd():
 			if err := s.notEnoughStarted(ctx, now); err != nil {
@@ -59,12 +59,12 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 }
 
 func (s *Member) RemoveMember(ctx context.Context, id uint64) error {
-	err := s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
 		m := now.Find(id)
 		switch {
-		case m == nil && again && !slices.Contains(now.leaving, id):
+		case m == nil && retry && !slices.Contains(now.leaving, id):
 			return balsa.Change{}, nil
-		case m == nil && !again:
+		case m == nil && !retry:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case m != nil && !m.IsLearner && !now.mayRemove(id):
 			if err := s.notEnoughStarted(ctx, now); err != nil {
@@ -98,12 +98,12 @@ func (s *Member) awaitRemoved(ctx context.Context, id uint64) error {
 }
 
 func (s *Member) PromoteMember(ctx context.Context, id uint64) error {
-	err := s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
 		m := now.Find(id)
 		switch {
 		case m == nil:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
-		case !m.IsLearner && again:
+		case !m.IsLearner && retry:
 			return balsa.Change{}, nil
 		case !m.IsLearner:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotLearner
@@ -130,7 +130,7 @@ func (s *Member) UpdateMember(ctx context.Context, r *pb.MemberUpdateRequest) er
 		switch {
 		case now.Find(r.ID) == nil:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
-		case now.anyAt(urls, r.ID):
+		case now.anyHasURL(urls, r.ID):
 			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
 		}
 		var change balsa.Change

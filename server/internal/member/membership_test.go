@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestRosterRules: etcd's rules of how many voters must have started.
+// TestRosterRules: etcd's rules for how many voters must have started.
 func TestRosterRules(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// forced reports whether the client wants to force a change of the members.
+// forced reports whether the client requests a forced membership change.
 func forced(ctx context.Context) bool {
 	wanted := metadata.ValueFromIncomingContext(ctx, etcdapi.MetadataForce)
 	return len(wanted) > 0 && wanted[0] == "true"
@@ -49,7 +49,7 @@ func (s *Member) SetMembershipHeader(ctx context.Context) {
 		md.Set(etcdapi.MetadataPeerAddress, address)
 	}
 	if st.MembersPending != "" {
-		md.Set(etcdapi.MetadataPending, s.named(st.MembersPending))
+		md.Set(etcdapi.MetadataPending, s.withMemberNames(st.MembersPending))
 	}
 	grpc.SetHeader(ctx, md) // it fails only outside of a call
 }
@@ -63,15 +63,15 @@ func (s *Member) SetLevelHeader(ctx context.Context) {
 
 // setReason adds detail to an error in the trailer, because the error text must stay etcd's.
 func (s *Member) setReason(ctx context.Context, reason string) {
-	grpc.SetTrailer(ctx, metadata.Pairs(etcdapi.MetadataReason, s.named(reason)))
+	grpc.SetTrailer(ctx, metadata.Pairs(etcdapi.MetadataReason, s.withMemberNames(reason)))
 }
 
-// memberInText is how the library names a member: in hexadecimal. Leaders of 0.1.0 write n and the decimal
-// number instead.
+// memberInText matches a member ID in the library's messages: in hexadecimal or, from a 0.1.0 leader, as n and the
+// decimal ID.
 var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b|\bn\d+\b`)
 
-// named adds the names of members to a text of the library's.
-func (s *Member) named(text string) string {
+// withMemberNames adds member names to the IDs in a message from the library.
+func (s *Member) withMemberNames(text string) string {
 	names := map[uint64]string{}
 	for _, a := range s.Store.Members() {
 		names[a.ID] = a.Name
@@ -102,19 +102,18 @@ func printable(r rune) rune {
 	return r
 }
 
-// names lists members as the library's texts do: see named.
-func (r Roster) names(which func(m balsa.Member) bool) string {
+// formatIDs lists the matching members in the format of the library's messages: see withMemberNames.
+func (r Roster) formatIDs(match func(m balsa.Member) bool) string {
 	var all []string
 	for _, m := range r.want {
-		if which(m) {
+		if match(m) {
 			all = append(all, "member "+m.ID.Hex())
 		}
 	}
 	return strings.Join(all, ", ")
 }
 
-// peerAddress is where peers reach this member. It is empty if the configuration only says to listen on all
-// addresses.
+// peerAddress returns the address at which peers reach this member, or "" if only a wildcard address is configured.
 func (s *Member) peerAddress() string {
 	for _, address := range []string{s.Config.AdvertisePeer, s.Config.ListenPeer} {
 		if transport.CheckAdvertise(address) == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
-// The pause before publishing again; it doubles up to the maximum.
+// The exponential backoff between attempts to publish.
 const (
 	publishPauseMin = 50 * time.Millisecond
 	publishPauseMax = 2 * time.Second
@@ -53,7 +53,7 @@ func (s *Member) logPeers() {
 	}
 }
 
-// attributes are what this member publishes.
+// attributes returns the attributes that this member publishes.
 func (s *Member) attributes() *kv.MemberAttributes {
 	return &kv.MemberAttributes{ID: s.Config.ID, Name: s.Config.Name, ClientURLs: s.Config.AdvertiseClientURLs}
 }
@@ -61,7 +61,7 @@ func (s *Member) attributes() *kv.MemberAttributes {
 func (s *Member) PublishOnce(ctx context.Context, self *kv.MemberAttributes) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	// What the store holds before it has caught up may have been replaced since.
+	// Until the member has caught up, the attributes in its store may be stale.
 	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
 		return err
 	}
@@ -80,11 +80,10 @@ func (s *Member) PublishOnce(ctx context.Context, self *kv.MemberAttributes) err
 	return s.deleteRemoved(ctx)
 }
 
-// publishPeerURLs records this member's peer URLs as they were given at this start, if there are several. It
-// leaves recorded URLs alone if one of them is where the cluster reaches this member: they are newer than the
-// flags.
+// publishPeerURLs records this member's configured peer URLs, if there are several. It leaves the recorded URLs alone
+// if one of them has this member's current address, because they are newer than the flags.
 func (s *Member) publishPeerURLs(ctx context.Context) error {
-	urls := s.givenPeerURLs()
+	urls := s.configuredPeerURLs()
 	atAddress := s.atOwnAddress()
 	recorded := slices.ContainsFunc(s.Store.Members(), func(m kv.MemberAttributes) bool {
 		return m.ID == s.Config.ID && slices.ContainsFunc(m.PeerURLs, atAddress)
@@ -112,16 +111,15 @@ func (s *Member) recordPeerURLs(ctx context.Context, id uint64, urls []string, k
 	return result.Value.Err
 }
 
-// givenPeerURLs are this member's peer URLs as they were given at this start.
-func (s *Member) givenPeerURLs() []string {
+// configuredPeerURLs returns this member's peer URLs from the configuration of this run.
+func (s *Member) configuredPeerURLs() []string {
 	if len(s.Config.PeerURLs) > 0 {
 		return s.Config.PeerURLs
 	}
 	return s.Config.InitialPeerURLs[s.Config.ID]
 }
 
-// atOwnAddress returns a function that says whether a peer URL has the address at which the cluster reaches this
-// member.
+// atOwnAddress returns a predicate that reports whether a peer URL has this member's address in the membership.
 func (s *Member) atOwnAddress() func(peerURL string) bool {
 	address := ""
 	for _, m := range s.Node.Status().Members {
@@ -132,18 +130,18 @@ func (s *Member) atOwnAddress() func(peerURL string) bool {
 	return func(u string) bool { return etcdapi.PeerAddress(u) == address }
 }
 
-// moveTimeout is how long the cluster may take, after a start, to follow a member that has moved.
+// moveTimeout is how long the cluster may take, after startup, to record the new address of a member that has moved.
 const moveTimeout = time.Minute
 
-// followPeerURLs waits until the cluster has followed a member that has moved, and then records its peer URLs, if
-// there are several.
-func (s *Member) followPeerURLs(ctx context.Context) {
-	if len(s.givenPeerURLs()) < 2 {
+// updatePeerURLs waits until the cluster has recorded the new address of a member that has moved, and then records its
+// peer URLs, if there are several.
+func (s *Member) updatePeerURLs(ctx context.Context) {
+	if len(s.configuredPeerURLs()) < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	for !slices.ContainsFunc(s.givenPeerURLs(), s.atOwnAddress()) {
+	for !slices.ContainsFunc(s.configuredPeerURLs(), s.atOwnAddress()) {
 		select {
 		case <-time.After(publishPauseMax):
 		case <-ctx.Done():
@@ -163,15 +161,15 @@ func published(all []kv.MemberAttributes, self *kv.MemberAttributes) bool {
 	})
 }
 
-// forgetEvery is how often a leader looks for records of removed members. Usually there are none, because the
-// member that is asked for a removal deletes them, too.
-const forgetEvery = time.Second
+// forgetInterval is how often a leader checks for records of removed members. Usually there are none, because the
+// member that serves a removal deletes them too.
+const forgetInterval = time.Second
 
 // forgetRemoved deletes the attributes of removed members while this member is the leader. A member that removes itself
 // cannot do that, and one that removes another may stop first. Without this loop, such a member's client URLs would be
 // listed forever.
 func (s *Member) forgetRemoved(ctx context.Context) {
-	for wakeup.Wait(ctx, forgetEvery) && s.Node.Err() == nil {
+	for wakeup.Wait(ctx, forgetInterval) && s.Node.Err() == nil {
 		if st := s.Node.Status(); st.Leader != st.ID {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// TestPublishedAnew: a member that serves clients at other URLs than before publishes them.
+// TestPublishedAnew: a member whose client URLs have changed publishes the new ones.
 func TestPublishedAnew(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -100,7 +100,7 @@ func TestPublishRetries(t *testing.T) {
 	if !m.publish(context.Background()) || n.calls.Load() != 3 {
 		t.Errorf("published again: %d proposals", n.calls.Load())
 	}
-	// A store that has not caught up shows an old name. The read before the look makes it catch up.
+	// A store that has not caught up shows an old name. The linearizable read before the check makes it catch up.
 	stale := &staleStore{Store: st, members: st.Members()}
 	other := kv.MemberAttributes{ID: config.ID, Name: "other", ClientURLs: config.AdvertiseClientURLs}
 	if _, err := inner.Propose(context.Background(), kv.Command{Publish: &other}); err != nil {

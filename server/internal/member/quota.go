@@ -31,25 +31,27 @@ type quota struct {
 }
 
 const (
-	// quotaEvery is how often the store is compared with its limit.
-	quotaEvery = 200 * time.Millisecond
+	// quotaCheckInterval is how often the store's size is compared with its limit.
+	quotaCheckInterval = 200 * time.Millisecond
 	// The alarm is disarmed once the store has been at most recoveredPercent full for recoveredFor. Without this
 	// hysteresis it would flap with each write.
 	recoveredPercent = 90
 	recoveredFor     = 5 * time.Second
-	// silentFor is how long a member must be unreachable before the leader disarms its alarm. A restart takes less.
-	silentFor = time.Minute
-	// raiseAgainAfter is the pause after a failed attempt to raise the alarm. Rejected writers wait for each attempt.
-	raiseAgainAfter = 10 * time.Second
+	// unreachableTimeout is how long a member must be unreachable before the leader disarms its alarm. A restart takes
+	// less.
+	unreachableTimeout = time.Minute
+	// alarmRetryInterval is the pause after a failed attempt to raise the alarm. Rejected writers wait for each
+	// attempt.
+	alarmRetryInterval = 10 * time.Second
 )
 
-// quotaWarnings are the percentages of the limit at which operators are warned. A warning is repeated only after
-// the store has fallen warnAgainBelow percent below it.
+// quotaWarnings are the percentages of the limit at which operators are warned. A warning is repeated only after the
+// store has fallen warnHysteresis percent below it.
 var quotaWarnings = []int64{90, 80}
 
-const warnAgainBelow = 5
+const warnHysteresis = 5
 
-// newQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
+// newQuota derives the limit from Config.QuotaBackendBytes and the process's memory limit.
 func newQuota(configured, memory int64) *quota {
 	q := &quota{Limit: configured, Disk: &resources.Disk{}, rejections: make(chan chan struct{})}
 	switch {
@@ -61,7 +63,7 @@ func newQuota(configured, memory int64) *quota {
 	return q
 }
 
-// quota is the limit of the store that the configuration describes, and of its disk.
+// quota returns the configured limit of the store and its disk.
 func (c Config) quota() *quota {
 	q := newQuota(c.QuotaBackendBytes, c.MemoryBytes)
 	if c.OnDisk && c.QuotaBackendBytes <= 0 {
@@ -118,7 +120,7 @@ func (s *Member) checkQuota(ctx context.Context, command kv.Command) error {
 	return rpctypes.ErrGRPCNoSpace
 }
 
-// keptBytes is the size of the values that puts with ignore_value write again. A small request can keep gigabytes.
+// keptBytes returns the size of the values that puts with ignore_value rewrite. A small request can rewrite gigabytes.
 func (s *Member) keptBytes(ctx context.Context, op kv.Op) int64 {
 	if op.Put != nil && op.Put.IgnoreValue {
 		_, encoded := s.Store.Measure(ctx, kv.Op{Range: &kv.RangeRequest{Key: op.Put.Key}}, math.MaxInt64)
@@ -158,14 +160,14 @@ type quotaMonitor struct {
 	warned         int64 // the highest of quotaWarnings that was logged
 	recoveredSince time.Time
 	raiseAfter     time.Time
-	silent         map[uint64]time.Time // members with an alarm, and since when the leader has not heard of them
+	unreachable    map[uint64]time.Time // members with an alarm, and since when the leader has not heard from them
 	disk           diskMonitor
 }
 
 func (k *quotaMonitor) run(ctx context.Context) {
 	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Effective(k.Store.Size()),
 		"refuses-writes", !k.Quota.unlimited)
-	tick := time.NewTimer(wakeup.Until(quotaEvery))
+	tick := time.NewTimer(wakeup.Until(quotaCheckInterval))
 	defer tick.Stop()
 	for {
 		select {
@@ -174,7 +176,7 @@ func (k *quotaMonitor) run(ctx context.Context) {
 			close(tried)
 			k.releaseWaiting()
 		case <-tick.C:
-			tick.Reset(wakeup.Until(quotaEvery))
+			tick.Reset(wakeup.Until(quotaCheckInterval))
 			k.warn()
 			k.checkDisk()
 			k.checkOwnAlarm(ctx)
@@ -214,22 +216,22 @@ func (k *quotaMonitor) warn() {
 	}
 	switch {
 	case reached > k.warned:
-		of, then := "its quota", "When it is full, the cluster rejects writes that add data."
+		limit, consequence := "its quota", "When it is full, the cluster rejects writes that add data."
 		if k.Quota.unlimited {
-			of = "the memory that this process may use"
-			then = "No quota stops writes before the process runs out of memory."
+			limit = "the memory that this process may use"
+			consequence = "No quota stops writes before the process runs out of memory."
 		}
 		text := fmt.Sprintf("the store uses %d %% of %s. %s Delete keys and compact, or raise the limit",
-			percent, of, then)
+			percent, limit, consequence)
 		k.Config.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.Quota.Limit)
-	case percent >= k.warned-warnAgainBelow:
+	case percent >= k.warned-warnHysteresis:
 		return
 	}
 	k.warned = reached
 }
 
-// own is the alarm that this member's quota raises.
-func (k *quotaMonitor) own() kv.AlarmRequest {
+// ownAlarm returns the request that raises this member's quota alarm.
+func (k *quotaMonitor) ownAlarm() kv.AlarmRequest {
 	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.Config.ID}, Quota: true}
 }
 
@@ -267,61 +269,61 @@ func (k *quotaMonitor) catchUp(ctx context.Context) bool {
 }
 
 func (k *quotaMonitor) raise(ctx context.Context) {
-	alarm := k.own()
+	alarm := k.ownAlarm()
 	if k.Store.AlarmIs(alarm) || time.Now().Before(k.raiseAfter) {
 		return
 	}
-	what := "the store is full: the cluster rejects writes that add data. Delete keys and compact, or raise " +
+	text := "the store is full: the cluster rejects writes that add data. Delete keys and compact, or raise " +
 		"--quota-backend-bytes"
-	alone := "the store of this member is full: this member rejects writes that add data, but failed to raise the " +
-		"NOSPACE alarm"
+	noAlarmText := "the store of this member is full: this member rejects writes that add data, but failed to " +
+		"raise the NOSPACE alarm"
 	size := k.Store.Size()
 	details := []any{"size-bytes", size, "quota-bytes", k.Quota.Effective(size)}
 	if r := k.Quota.Disk.Status(); r.IsInsufficient() {
-		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
+		text, noAlarmText, details = diskFullText, diskFullNoAlarmText, r.LogAttrs()
 	}
 	if err := k.SetAlarm(ctx, alarm); err != nil {
-		k.raiseAfter = time.Now().Add(raiseAgainAfter)
-		what = alone
+		k.raiseAfter = time.Now().Add(alarmRetryInterval)
+		text = noAlarmText
 		details = append(details, "error", err)
 	}
-	k.Config.Logger.Error(what, details...)
+	k.Config.Logger.Error(text, details...)
 }
 
-func (k *quotaMonitor) disarm(ctx context.Context, member uint64, why string) {
-	alarm := k.own()
+func (k *quotaMonitor) disarm(ctx context.Context, member uint64, reason string) {
+	alarm := k.ownAlarm()
 	alarm.Member, alarm.Off = member, true
 	if err := k.SetAlarm(ctx, alarm); err != nil {
 		k.Config.Logger.Debug("failed to disarm NOSPACE alarm; will retry", "member-id", etcdapi.HexID(member), "error",
 			err)
 		return
 	}
-	k.Config.Logger.Info("disarmed NOSPACE alarm: "+why, "member-id", etcdapi.HexID(member))
+	k.Config.Logger.Info("disarmed NOSPACE alarm: "+reason, "member-id", etcdapi.HexID(member))
 }
 
 // disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
 // member returns and is still full, it raises its alarm again.
 func (k *quotaMonitor) disarmOthers(ctx context.Context) {
 	st := k.Node.Status()
-	silent := map[uint64]time.Time{}
+	unreachable := map[uint64]time.Time{}
 	if st.Leader == st.ID {
 		for _, id := range k.Store.QuotaAlarms() {
 			isMember := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return uint64(m.ID) == id })
 			isActive := func(p balsa.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
 			isHeard := id == k.Config.ID || slices.ContainsFunc(st.Peers, isActive)
-			since, known := k.silent[id]
+			since, known := k.unreachable[id]
 			switch {
 			case !isMember:
 				k.disarm(ctx, id, "its member was removed")
 			case isHeard:
 			case !known:
-				silent[id] = time.Now()
-			case time.Since(since) < silentFor:
-				silent[id] = since
+				unreachable[id] = time.Now()
+			case time.Since(since) < unreachableTimeout:
+				unreachable[id] = since
 			default:
 				k.disarm(ctx, id, "its member is unreachable")
 			}
 		}
 	}
-	k.silent = silent
+	k.unreachable = unreachable
 }

@@ -21,38 +21,38 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// ownNode is a node that applies what is proposed to its own store at once.
-type ownNode struct {
+// localNode is a node that immediately applies proposals to its own store.
+type localNode struct {
 	raftnode.Node
 	st     *kv.Store
 	status atomic.Pointer[balsa.Status]
 	fails  error
 
-	connected atomic.Pointer[[]balsa.Connection]
-	passedTo  atomic.Uint64 // the target of the leadership transfer
-	compacted atomic.Int64  // how often
-	closed    atomic.Bool
+	connected     atomic.Pointer[[]balsa.Connection]
+	transferredTo atomic.Uint64 // the target of the leadership transfer
+	compacted     atomic.Int64  // calls of CompactSoon
+	closed        atomic.Bool
 }
 
-func (n *ownNode) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
-func (n *ownNode) Status() balsa.Status                                   { return *n.status.Load() }
-func (n *ownNode) CompactSoon()                                           { n.compacted.Add(1) }
-func (n *ownNode) Connections() []balsa.Connection                        { return *n.connected.Load() }
+func (n *localNode) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
+func (n *localNode) Status() balsa.Status                                   { return *n.status.Load() }
+func (n *localNode) CompactSoon()                                           { n.compacted.Add(1) }
+func (n *localNode) Connections() []balsa.Connection                        { return *n.connected.Load() }
 
-func (n *ownNode) Transfer(_ context.Context, to balsa.NodeID) error {
-	n.passedTo.Store(uint64(to))
+func (n *localNode) Transfer(_ context.Context, to balsa.NodeID) error {
+	n.transferredTo.Store(uint64(to))
 	st := n.Status()
 	st.Leader = to
 	n.status.Store(&st)
 	return nil
 }
 
-func (n *ownNode) Close() error {
+func (n *localNode) Close() error {
 	n.closed.Store(true)
 	return nil
 }
 
-func (n *ownNode) Err() error {
+func (n *localNode) Err() error {
 	if n.closed.Load() {
 		return balsa.ErrClosed
 	}
@@ -60,7 +60,7 @@ func (n *ownNode) Err() error {
 }
 
 // connect sets which members the node is connected with.
-func (n *ownNode) connect(to ...balsa.NodeID) {
+func (n *localNode) connect(to ...balsa.NodeID) {
 	var all []balsa.Connection
 	for _, id := range to {
 		all = append(all, balsa.Connection{ID: id, Connected: true})
@@ -69,33 +69,32 @@ func (n *ownNode) connect(to ...balsa.NodeID) {
 }
 
 // log sets how much was written to the log, and how large the last snapshot is.
-func (n *ownNode) log(written uint64, snapshot int64) {
+func (n *localNode) log(written uint64, snapshot int64) {
 	st := n.Status()
 	st.LogWritten, st.SnapshotBytes = written, snapshot
 	n.status.Store(&st)
 }
 
-func (n *ownNode) set(leader balsa.NodeID, isLearner bool) {
+func (n *localNode) set(leader balsa.NodeID, isLearner bool) {
 	n.status.Store(&balsa.Status{
 		ID: 1, Leader: leader, FirstIndex: 1, Members: []balsa.Member{{ID: 1, Learner: isLearner}, {ID: 2}, {ID: 3}},
 		Peers: []balsa.PeerStatus{{ID: 2, Active: true}, {ID: 3}},
 	})
 }
 
-func (n *ownNode) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+func (n *localNode) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 	if n.fails != nil {
 		return balsa.Result[kv.Response]{}, n.fails
 	}
 	return balsa.Result[kv.Response]{}, n.st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}}))
 }
 
-// quotaTest is member 1 of several, which leads, with a quota of 100,000 bytes. Its clock is that of the synctest
-// bubble.
+// quotaTest is member 1 of several, and the leader, with a quota of 100,000 bytes. It uses the synctest bubble's clock.
 type quotaTest struct {
 	*testing.T
 	*Member
-	n    *ownNode
-	said *bytes.Buffer
+	n      *localNode
+	logged *bytes.Buffer
 }
 
 const testQuota = 100_000
@@ -110,7 +109,7 @@ func inQuotaTest(t *testing.T, test func(q *quotaTest)) {
 func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		n := &ownNode{st: kv.New()}
+		n := &localNode{st: kv.New()}
 		n.set(1, false)
 		n.connect()
 		// The store has the level from its first command on, so no member is asked.
@@ -119,7 +118,7 @@ func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest))
 		m := &Member{
 			Config: Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, Node: n, Store: n.st,
 			View:   NewView(n),
-			levels: newLevels(), Quota: newQuota(testQuota, math.MaxInt64), Timeout: patience,
+			levels: newLevels(), Quota: newQuota(testQuota, math.MaxInt64), Timeout: testTimeout,
 		}
 		prepare(m)
 		ctx, stop := context.WithCancel(t.Context())
@@ -131,7 +130,7 @@ func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest))
 	})
 }
 
-// fill makes the store take so many percent of the quota, even if the quota forbids it.
+// fill sets the store's size to a percentage of the quota, even if the quota forbids it.
 func (q *quotaTest) fill(percent int) {
 	for _, c := range []kv.Command{
 		{Put: &kv.PutRequest{Key: []byte("k"), Value: make([]byte, testQuota*percent/100-300)}},
@@ -146,7 +145,7 @@ func (q *quotaTest) revision() int64 {
 	return current
 }
 
-func (q *quotaTest) ask(member uint64, off, quota bool) {
+func (q *quotaTest) setAlarm(member uint64, off, quota bool) {
 	q.Helper()
 	alarm := kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: member}, Off: off, Quota: quota}
 	if err := q.SetAlarm(q.Context(), alarm); err != nil {
@@ -164,27 +163,27 @@ func (q *quotaTest) mustBe(after time.Duration, want ...uint64) {
 		got = append(got, a.Member)
 	}
 	if !slices.Equal(got, want) {
-		q.Errorf("%v later there are alarms of members %v, want %v\n%s", after, got, want, q.said)
+		q.Errorf("%v later there are alarms of members %v, want %v\n%s", after, got, want, q.logged)
 	}
 }
 
-// TestQuotaAlarmEndsByItself: the alarm comes with the first write that does not fit, or when writes through other
-// members have made the store grow. It ends when there has been free space for a while.
+// TestQuotaAlarmEndsByItself: the alarm is raised by the first write that does not fit, or when writes through other
+// members have grown the store. It is disarmed once there has been free space for a while.
 func TestQuotaAlarmEndsByItself(t *testing.T) {
 	big := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota/10)}}
 	inQuotaTest(t, func(q *quotaTest) {
 		q.fill(95)
 		if err := q.checkQuota(q.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}); err != nil {
-			q.Errorf("there is room, and a write is refused: %v", err)
+			q.Errorf("a write that fits was rejected: %v", err)
 		}
-		q.mustBe(2 * quotaEvery)
+		q.mustBe(2 * quotaCheckInterval)
 		if err := q.checkQuota(q.Context(), big); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("what does not fit is answered with %v", err)
+			q.Errorf("a write that does not fit returned %v", err)
 		}
 		q.mustBe(0, 1)
 		if err := q.checkQuota(q.Context(),
 			kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}}); err != nil {
-			q.Errorf("in a full store a delete is refused: %v", err)
+			q.Errorf("a delete in a full store was rejected: %v", err)
 		}
 		q.mustBe(time.Hour, 1) // 95 % still counts as full
 		if q.n.st.Trim() {
@@ -192,58 +191,58 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 		}
 		q.n.Propose(q.Context(), kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}})
 		q.n.Propose(q.Context(), kv.Command{Compact: &kv.CompactRequest{Revision: q.revision()}})
-		q.mustBe(recoveredFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
+		q.mustBe(recoveredFor-quotaCheckInterval, 1)
+		q.mustBe(3 * quotaCheckInterval)
 		if err := q.checkQuota(q.Context(), big); err != nil {
 			q.Errorf("after the end of the alarm: %v", err)
 		}
 	})
 	inQuotaTest(t, func(q *quotaTest) {
 		q.fill(101)
-		q.mustBe(2*quotaEvery, 1)
-		q.ask(1, true, false) // a person ends it, and the store is still full
-		q.mustBe(2*quotaEvery, 1)
+		q.mustBe(2*quotaCheckInterval, 1)
+		q.setAlarm(1, true, false) // an operator disarms it while the store is still full
+		q.mustBe(2*quotaCheckInterval, 1)
 	})
 }
 
-// TestAlarmByHandStays: an alarm that a person has raised stays however much free space there is, also if the quota
+// TestAlarmByHandStays: an alarm that an operator has raised stays however much free space there is, even if the quota
 // raises it too.
 func TestAlarmByHandStays(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
-		q.ask(1, false, false)
-		q.ask(9, false, false) // which is no member
-		q.ask(1, false, true)
+		q.setAlarm(1, false, false)
+		q.setAlarm(9, false, false) // not a member
+		q.setAlarm(1, false, true)
 		q.mustBe(time.Hour, 1, 9)
 		if left := q.Store.QuotaAlarms(); len(left) > 0 {
 			q.Errorf("the quota still has alarms of %v", left)
 		}
 		put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
 		if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("under an alarm a write is answered with %v", err)
+			q.Errorf("under an alarm a write returned %v", err)
 		}
-		q.ask(1, true, false)
-		q.ask(9, true, false)
+		q.setAlarm(1, true, false)
+		q.setAlarm(9, true, false)
 		q.mustBe(0)
 	})
 }
 
-// TestLeaderEndsAlarmsOfOthers: a member that is removed, or does not respond for long, does not hold up the
-// cluster for ever. A member that responds ends its alarm itself.
+// TestLeaderEndsAlarmsOfOthers: the alarm of a member that is removed, or long unreachable, does not block the cluster
+// forever. A reachable member disarms its own alarm.
 func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
 		q.n.set(2, false)
-		q.ask(2, false, true) // is heard
-		q.ask(3, false, true) // is not
-		q.ask(9, false, true) // is no member
+		q.setAlarm(2, false, true) // reachable
+		q.setAlarm(3, false, true) // unreachable
+		q.setAlarm(9, false, true) // not a member
 		q.mustBe(time.Hour, 2, 3, 9)
 		q.n.set(1, false)
-		q.mustBe(2*quotaEvery, 2, 3)
-		q.mustBe(silentFor-3*quotaEvery, 2, 3)
+		q.mustBe(2*quotaCheckInterval, 2, 3)
+		q.mustBe(unreachableTimeout-3*quotaCheckInterval, 2, 3)
 		q.n.set(2, false) // a new leader counts from zero
-		q.mustBe(2*quotaEvery, 2, 3)
+		q.mustBe(2*quotaCheckInterval, 2, 3)
 		q.n.set(1, false)
-		q.mustBe(silentFor-2*quotaEvery, 2, 3)
-		q.mustBe(4*quotaEvery, 2)
+		q.mustBe(unreachableTimeout-2*quotaCheckInterval, 2, 3)
+		q.mustBe(4*quotaCheckInterval, 2)
 		q.mustBe(time.Hour, 2)
 	})
 }
@@ -261,23 +260,22 @@ func TestQuotaWithoutAlarm(t *testing.T) {
 				q.Fatalf("%v after %v", err, time.Since(started))
 			}
 		}
-		if n := strings.Count(q.said.String(), "failed to raise"); n != 1 {
-			q.Errorf("it is said %d times that there is no alarm\n%s", n, q.said)
+		if n := strings.Count(q.logged.String(), "failed to raise"); n != 1 {
+			q.Errorf("it is said %d times that there is no alarm\n%s", n, q.logged)
 		}
 		q.mustBe(0)
 	})
 }
 
-// TestQuotaWarnings: each warning is logged once, and again only after the store has fallen clearly below its
-// mark.
+// TestQuotaWarnings: each warning is logged once, and again only after the store has fallen well below its threshold.
 func TestQuotaWarnings(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
 		for _, step := range []struct{ percent, warnings int }{{79, 0}, {82, 1}, {79, 1}, {83, 1}, {92, 2}, {88, 2},
 			{93, 2}, {84, 2}, {91, 3}, {20, 3}, {95, 4}} {
 			q.fill(step.percent)
-			q.mustBe(3 * quotaEvery)
-			if n := strings.Count(q.said.String(), "% of its quota"); n != step.warnings {
-				q.Errorf("at %d %% there have been %d warnings, want %d\n%s", step.percent, n, step.warnings, q.said)
+			q.mustBe(3 * quotaCheckInterval)
+			if n := strings.Count(q.logged.String(), "% of its quota"); n != step.warnings {
+				q.Errorf("at %d %% there have been %d warnings, want %d\n%s", step.percent, n, step.warnings, q.logged)
 			}
 		}
 	})
@@ -290,22 +288,22 @@ func TestLearnersStopNobody(t *testing.T) {
 		q.fill(150)
 		q.mustBe(time.Minute)
 		q.n.set(2, false)
-		q.mustBe(2*quotaEvery, 1)
+		q.mustBe(2*quotaCheckInterval, 1)
 		q.n.set(2, true)
-		q.mustBe(recoveredFor + 2*quotaEvery)
+		q.mustBe(recoveredFor + 2*quotaCheckInterval)
 	})
 }
 
 func TestQuotaLimit(t *testing.T) {
 	for _, test := range []struct {
 		configured, memory, limit int64
-		refuses                   bool
+		rejects                   bool
 	}{
 		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
 			true}, {-1, 9 << 30, 9 << 30, false},
 	} {
 		q := newQuota(test.configured, test.memory)
-		if q.Limit != test.limit || q.fits(math.MaxInt64) == test.refuses || !q.fits(500) {
+		if q.Limit != test.limit || q.fits(math.MaxInt64) == test.rejects || !q.fits(500) {
 			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
 		}
 	}

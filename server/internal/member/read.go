@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// RequireLeader fails at once if the client wants a leader and this member knows of none.
+// RequireLeader fails immediately if the client requires a leader and this member has none.
 func (s *Member) RequireLeader(ctx context.Context) error {
 	if wantsLeader(ctx) && !s.View.HasLeader() {
 		return rpctypes.ErrGRPCNoLeader
@@ -49,21 +49,21 @@ func recordReadIndex(ctx context.Context) {
 // After a restart a member may have less state than it served before, until it has caught up once. Reads of its local
 // state wait for that.
 
-// LastWait is the remaining client time below which a retry at another member would not finish either.
+// LastWait is the client's remaining time below which a retry at another member would not finish either.
 const LastWait = 2 * time.Second
 
 // StatusWait is how long after a restart Status waits for the member to catch up. The CLI's timeout is longer, so it
 // still gets the status of a member that finds no leader.
 const StatusWait = 4 * time.Second
 
-// AwaitStart waits, for StatusWait after the start, until this member has all that it ever served. Clients take
-// the revision in its status for the newest one, and would see it go back.
+// AwaitStart waits until this member has caught up to the state that it served before its restart, for at most
+// StatusWait after startup. Clients treat the revision in its status as the latest, and would see it go backward.
 func (s *Member) AwaitStart(ctx context.Context) error {
-	left := time.Until(s.Metrics.Start.Add(StatusWait))
-	if left <= 0 || s.Node.Behind() == nil {
+	remaining := time.Until(s.Metrics.Start.Add(StatusWait))
+	if remaining <= 0 || s.Node.Behind() == nil {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, left)
+	waiting, cancel := context.WithTimeout(ctx, remaining)
 	defer cancel()
 	_, _ = s.Node.Read(waiting, balsa.Monotonic) // if this fails, the status gives the reason
 	if ctx.Err() != nil {
@@ -72,21 +72,22 @@ func (s *Member) AwaitStart(ctx context.Context) error {
 	return nil
 }
 
-// AwaitCaughtUp waits until this member has all that it ever served. If that takes too long, the error gives the
-// reason before the client's time ends. Otherwise the client's user would read only "context deadline exceeded".
+// AwaitCaughtUp waits until this member has caught up to the state that it served before its restart. If that takes too
+// long, it returns the reason before the client's deadline. Otherwise the user would see only "context deadline
+// exceeded".
 func (s *Member) AwaitCaughtUp(ctx context.Context) error {
 	if s.Node.Behind() == nil {
 		return nil
 	}
-	patience, code := s.catchUpTimeout(ctx)
-	waiting, cancel := context.WithTimeout(ctx, patience)
+	timeout, code := s.catchUpTimeout(ctx)
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := s.Node.Read(waiting, balsa.Monotonic)
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
 		return etcdapi.ReadError(ctx, err)
 	}
-	if why := s.Node.Behind(); err != nil && why != nil { // otherwise it has caught up at the last moment
-		return status.Error(code, why.Error())
+	if reason := s.Node.Behind(); err != nil && reason != nil { // otherwise it has caught up at the last moment
+		return status.Error(code, reason.Error())
 	}
 	return nil
 }
@@ -95,12 +96,12 @@ func (s *Member) AwaitCaughtUp(ctx context.Context) error {
 // clients retry a read on Unavailable at the next endpoint, so they get that code while half of their time is left.
 // When little is left, they get a code that makes them report the error.
 func (s *Member) catchUpTimeout(ctx context.Context) (time.Duration, codes.Code) {
-	left := s.Timeout
-	if end, ok := ctx.Deadline(); ok {
-		left = min(left, time.Until(end))
+	remaining := s.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		remaining = min(remaining, time.Until(deadline))
 	}
-	if left < LastWait {
-		return left * 3 / 4, codes.FailedPrecondition
+	if remaining < LastWait {
+		return remaining * 3 / 4, codes.FailedPrecondition
 	}
-	return left / 2, codes.Unavailable
+	return remaining / 2, codes.Unavailable
 }

@@ -27,9 +27,9 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		Time: diagnosis.Now(), Started: s.sampler.started,
 		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term),
 		Durable: uint64(n.DurableIndex), Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
-		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Pending: s.named(n.MembersPending),
+		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Pending: s.withMemberNames(n.MembersPending),
 		Peers:   st.peers(),
-		Stopped: n.Stopped, Repair: n.Repair, Divergence: s.named(n.Divergence),
+		Stopped: n.Stopped, Repair: n.Repair, Divergence: s.withMemberNames(n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.Config.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Config.Listeners, Settings: s.Config.Shared,
 	}
@@ -69,7 +69,8 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	return r
 }
 
-// ReportedMembers returns the membership. The initial names stand in for those that this member has not applied yet.
+// ReportedMembers returns the membership. It falls back to the initial names for members whose published names are not
+// applied here yet.
 func (s *Member) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
 	published := s.Store.Members()
 	for _, m := range n.Members {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// latencyWindow is short, so that a finding appears soon after its cause, and ends soon after the cure.
+	// latencyWindow is short, so that a finding appears soon after its cause, and clears soon after the fix.
 	latencyWindow = 10 * time.Second
 	repairWindow  = 24 * time.Hour
 )

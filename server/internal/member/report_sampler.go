@@ -20,7 +20,7 @@ const (
 	compactionRecent = 15 * time.Minute
 )
 
-// sampler keeps what a Report needs of the last seconds.
+// sampler keeps the recent measurements that a Report needs.
 type sampler struct {
 	started time.Time
 	old     oldBytes
@@ -70,7 +70,7 @@ func (s *sampler) add(commit uint64, compacted int64) {
 	}
 }
 
-// settled returns the commit index of at least diagnosis.LagMin ago, or zero.
+// settled returns the commit index as of at least diagnosis.LagMin ago, or zero.
 func (s *sampler) settled() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,9 +89,9 @@ func (s *sampler) compactedRecently() bool {
 const (
 	// oldBytesWait is how long a report waits for a scan. A later report gets the result of a longer one.
 	oldBytesWait = 300 * time.Millisecond
-	// A result is cached for oldBytesKept times the duration of its scan, which bounds the CPU that scans take.
-	oldBytesKept    = 50
-	oldBytesKeptMin = 2 * time.Second
+	// A result is cached for oldBytesCacheFactor times the duration of its scan, which bounds the CPU that scans use.
+	oldBytesCacheFactor = 50
+	oldBytesCacheMin    = 2 * time.Second
 )
 
 // oldBytes counts what a compaction would free: on demand, and in the background.
@@ -101,7 +101,7 @@ type oldBytes struct {
 
 	mu        sync.Mutex
 	bytes     int64
-	compacted int64 // at the start of the scan that has counted bytes
+	compacted int64 // the compact revision at the start of the scan that counted bytes
 	until     time.Time
 	scanned   chan struct{} // nil unless a scan is running; closed at its end
 	cancel    context.CancelFunc
@@ -142,7 +142,7 @@ func (o *oldBytes) refresh(compacted int64) <-chan struct{} {
 		defer o.mu.Unlock()
 		close(o.scanned)
 		o.bytes, o.compacted, o.scanned = bytes, compacted, nil
-		o.until = time.Now().Add(max(oldBytesKeptMin, oldBytesKept*time.Since(started)))
+		o.until = time.Now().Add(max(oldBytesCacheMin, oldBytesCacheFactor*time.Since(started)))
 	})
 	return o.scanned
 }

@@ -23,18 +23,18 @@ const (
 	rescansMax = 4_000_000
 	// scannedKeyBytes is how many bytes of a key, or of a value that is read, count as one more key.
 	scannedKeyBytes = 1 << 10
-	// rescanStep is how many keys are weighed between two looks at the sum.
+	// rescanStep is the number of keys measured between two checks of the total.
 	rescanStep = 4096
 )
 
-// edge is a key at which the number of operations that scan the keys from there on changes.
+// edge is a key at which the number of overlapping scans changes.
 type edge struct {
 	key           string
-	scans, values int64 // by how much; values are the scans that also read values
-	puts          int64 // what the transaction puts at this key, in keys
+	scans, values int64 // deltas; values counts the scans that also read values
+	puts          int64 // the size of the transaction's puts at this key, counted in keys
 }
 
-// sweep is the edges of a transaction.
+// sweep holds the edges of a transaction for a sweep-line count of its overlapping scans.
 type sweep struct {
 	edges  []edge
 	scans  int
@@ -59,11 +59,11 @@ func (s *Member) checkRescans(ctx context.Context, t *kv.TxnRequest) error {
 		if i < len(w.edges) {
 			end = w.edges[i].key
 		}
-		again, valuesAgain := max(0, scans-freeScans), max(0, values-freeScans)
-		total += again * puts
-		for again > 0 && from != "" && total <= rescansMax && ctx.Err() == nil {
+		rescans, valueRescans := max(0, scans-freeScans), max(0, values-freeScans)
+		total += rescans * puts
+		for rescans > 0 && from != "" && total <= rescansMax && ctx.Err() == nil {
 			from = s.Store.Weigh(from, end, rescanStep, func(k kv.Weight) { // deleted keys too: a scan steps over them
-				total += again*int64(1+len(k.Key)/scannedKeyBytes) + valuesAgain*((k.Bytes-k.Old)/scannedKeyBytes)
+				total += rescans*int64(1+len(k.Key)/scannedKeyBytes) + valueRescans*((k.Bytes-k.Old)/scannedKeyBytes)
 			})
 		}
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 // The store charges a response to the call's account while it builds it. That alone keeps the member within its limit.
-// But a charge cannot wait, and a write has had its effect by then. So the store measures first, in a dry run, and the
-// call reserves what that finds.
+// But such a charge cannot wait, and by then a write has taken effect. So the store first measures the response in a
+// dry run, and the call reserves that amount.
 
 // Reserve reserves the memory for the response to an operation and for its encoding, and takes the client's share of
 // unread responses. It waits briefly for both. The caller calls done at the end.
@@ -27,7 +27,7 @@ func (s *Member) Reserve(ctx context.Context, op kv.Op) (done func(), err error)
 	return s.ReserveResponse(ctx, built, encoded)
 }
 
-// ReserveResponse is reserve for a response whose sizes are known.
+// ReserveResponse is Reserve for a response whose sizes are known.
 func (s *Member) ReserveResponse(ctx context.Context, built, encoded int64) (done func(), err error) {
 	if built+encoded <= ranges.SmallResponseBytes {
 		return NothingHeld, nil
@@ -65,7 +65,7 @@ func (s *Member) ResponseDropped(ctx context.Context, cause error) error {
 func (s *Member) CountKeys(r kv.RangeRequest) (int64, error) {
 	r.CountOnly, r.Limit = true, 0
 	counted, err := s.Store.Range(r)
-	s.Metrics.PagedRanges.Add(-1) // the store has counted a range that no client has asked for
+	s.Metrics.PagedRanges.Add(-1) // the store counted a range that no client requested
 	return counted.Count, err
 }
 

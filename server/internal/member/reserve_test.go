@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestRescansAreBounded: many passes over the same keys are rejected, and any number of ranges side by side is not.
+// TestRescansAreBounded: many passes over the same keys are rejected, but any number of disjoint ranges is allowed.
 func TestRescansAreBounded(t *testing.T) {
 	st := kv.New()
 	s := &Member{Store: st}

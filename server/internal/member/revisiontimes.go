@@ -19,7 +19,7 @@ const (
 	revisionSampleGapMax = 2 * time.Second
 )
 
-// sampleRevisions fills the revision-to-time index. The compactor's samples cannot serve: they ignore the wall clock.
+// sampleRevisions fills the revision-to-time index. It cannot use the compactor's samples, which ignore the wall clock.
 func (s *Member) sampleRevisions(ctx context.Context, ready <-chan struct{}) {
 	select {
 	case <-ready:

@@ -36,7 +36,7 @@ func (s *Member) LocalState() *usagepb.MemberState {
 		own.QuotaBytes = s.Quota.Effective(own.StoreBytes)
 	}
 	if n.MembersPending != "" {
-		own.Pending = s.named(n.MembersPending)
+		own.Pending = s.withMemberNames(n.MembersPending)
 	}
 	if r := s.Quota.Disk.Status(); r.Known {
 		own.DiskFreeBytes, own.DiskBytes = r.Free, r.Total
@@ -44,7 +44,7 @@ func (s *Member) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// Unsafe returns Status.Unsafe, unless the peer URLs show that anyway.
+// Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext.
 func (s *Member) Unsafe(n balsa.Status) string {
 	if s.Config.PlainPeerURLs {
 		return ""

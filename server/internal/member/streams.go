@@ -13,15 +13,15 @@ import (
 // streams tracks the streaming RPCs, to cancel them when this member stops. Those that require a leader are also
 // canceled after a long time without one. Otherwise the client would wait here while other members serve.
 type streams struct {
-	mu   sync.Mutex
-	open map[*openStream]struct{}
-	over error // not nil if this member has stopped
+	mu      sync.Mutex
+	open    map[*openStream]struct{}
+	stopErr error // set once this member has stopped
 }
 
 // openStream is a streaming RPC in flight.
 type openStream struct {
 	wantsLeader bool
-	end         context.CancelCauseFunc
+	cancel      context.CancelCauseFunc
 }
 
 func newStreams() *streams { return &streams{open: map[*openStream]struct{}{}} }
@@ -29,34 +29,34 @@ func newStreams() *streams { return &streams{open: map[*openStream]struct{}{}} }
 // BeginStream returns the context for a streaming RPC. Its cause is the error that ends the call. The caller calls done
 // at the end.
 func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(), err error) {
-	ctx, end := context.WithCancelCause(ctx)
-	o := &openStream{wantsLeader: wantsLeader(ctx), end: end}
+	ctx, cancel := context.WithCancelCause(ctx)
+	o := &openStream{wantsLeader: wantsLeader(ctx), cancel: cancel}
 	s.Streams.mu.Lock()
 	defer s.Streams.mu.Unlock()
-	if s.Streams.over != nil {
-		end(s.Streams.over)
-		return nil, nil, s.Streams.over
+	if s.Streams.stopErr != nil {
+		cancel(s.Streams.stopErr)
+		return nil, nil, s.Streams.stopErr
 	}
 	s.Streams.open[o] = struct{}{}
 	return ctx, func() {
 		s.Streams.mu.Lock()
 		defer s.Streams.mu.Unlock()
 		delete(s.Streams.open, o)
-		end(nil)
+		cancel(nil)
 	}, nil
 }
 
 // End cancels all streaming RPCs and rejects new ones. With leaderless it cancels only those that require a leader, and
 // accepts new ones.
-func (s *streams) End(why error, leaderless bool) {
+func (s *streams) End(cause error, leaderless bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !leaderless {
-		s.over = why
+		s.stopErr = cause
 	}
 	for o := range s.open {
 		if o.wantsLeader || !leaderless {
-			o.end(why)
+			o.cancel(cause)
 		}
 	}
 }
@@ -70,8 +70,8 @@ func wantsLeader(ctx context.Context) bool {
 // Reopening them at another member costs a client more than waiting for an election.
 const leaderlessMax = 3
 
-// followLeader ends calls that want a leader when there is none.
-func (s *Member) followLeader(ctx context.Context) {
+// cancelWhenLeaderless cancels the streams that require a leader while there is none.
+func (s *Member) cancelWhenLeaderless(ctx context.Context) {
 	for missing := 0; wakeup.Wait(ctx, s.Config.ElectionTimeout); {
 		if missing++; s.View.HasLeader() {
 			missing = 0
@@ -82,8 +82,8 @@ func (s *Member) followLeader(ctx context.Context) {
 	}
 }
 
-// followStore notifies the watches when the store changes.
-func (s *Member) followStore(ctx context.Context) {
+// notifyWatches advances the watches whenever the store changes.
+func (s *Member) notifyWatches(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	s.Store.Notify(changed)
 	second := time.NewTimer(wakeup.Until(time.Second))

@@ -18,7 +18,7 @@ import (
 const (
 	// ManyKeys is how many keys a command may delete without a charge.
 	ManyKeys = 10_000
-	// tombstoneBytes is how much memory a deleted key takes more than before.
+	// tombstoneBytes is the additional memory that a deleted key uses.
 	tombstoneBytes = 250
 )
 
@@ -41,7 +41,7 @@ func (s *Member) chargeTombstones(ctx context.Context, op kv.Op) error {
 		"deleted, delete the range in parts, or raise --memory", keys, err)
 }
 
-// deletedKeys is how many keys the ranges of an operation delete at most, as the store is now.
+// deletedKeys returns an upper bound on the keys that an operation would delete from the current store.
 func (s *Member) deletedKeys(op kv.Op) (int64, error) {
 	if d := op.DeleteRange; d != nil && len(d.RangeEnd) > 0 {
 		return s.CountKeys(kv.RangeRequest{Key: d.Key, RangeEnd: d.RangeEnd})

@@ -19,9 +19,9 @@ type view struct {
 	node              raftnode.Node
 	clusterID, SelfID uint64
 	start             time.Time
-	asked             atomic.Int64 // when the node was last asked, since start
+	updatedAt         atomic.Int64 // when the node was last queried, relative to start
 	Term, Leader      atomic.Uint64
-	isLearner         atomic.Bool // as clients see this member: see roster
+	isLearner         atomic.Bool // as clients see this member: see Roster
 	refreshing        atomic.Bool
 }
 
@@ -40,7 +40,7 @@ func (v *view) Refresh() {
 		return
 	}
 	now := int64(time.Since(v.start))
-	if now-v.asked.Load() < int64(ViewAgeMax) || !v.refreshing.CompareAndSwap(false, true) {
+	if now-v.updatedAt.Load() < int64(ViewAgeMax) || !v.refreshing.CompareAndSwap(false, true) {
 		return
 	}
 	v.Update()
@@ -49,14 +49,14 @@ func (v *view) Refresh() {
 
 func (v *view) Update() {
 	s := v.node.Status()
-	// Two callers may ask at once. The term that clients see must not fall.
+	// Updates may race. The term that clients see must not decrease.
 	term := v.Term.Load()
 	for uint64(s.Term) > term && !v.Term.CompareAndSwap(term, uint64(s.Term)) {
 		term = v.Term.Load()
 	}
 	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && IsLearner(m) }))
 	v.Leader.Store(uint64(s.Leader))
-	v.asked.Store(int64(time.Since(v.start)))
+	v.updatedAt.Store(int64(time.Since(v.start)))
 }
 
 // HasLeader reports whether this member knows of a leader.

@@ -15,14 +15,14 @@ type terms struct {
 }
 
 func (n *terms) Status() balsa.Status {
-	s := balsa.Status{ID: 1, Term: n.next[0]} // without a leader it is asked each time
+	s := balsa.Status{ID: 1, Term: n.next[0]} // without a leader the view queries it each time
 	if len(n.next) > 1 {
 		n.next = n.next[1:]
 	}
 	return s
 }
 
-// TestTermDoesNotFall: two requests ask the node at once, and the one with the older response records it last.
+// TestTermDoesNotFall: two requests query the node concurrently, and the one with the older response records it last.
 func TestTermDoesNotFall(t *testing.T) {
 	t.Parallel()
 	v := NewView(&terms{next: []balsa.Term{5, 5, 7, 6}})

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// ScanStep is how many keys are scanned before the scan rests. That takes about a millisecond.
+	// ScanStep is the number of keys scanned between two sleeps. That takes about a millisecond.
 	ScanStep = 4096
-	// scanRests is how many times longer a scan sleeps than it works, which leaves most of a CPU to other calls.
-	scanRests = 3
+	// scanSleepFactor is the ratio of a scan's sleep time to its work time, which leaves most of a CPU to other calls.
+	scanSleepFactor = 3
 )
 
-// WeighKeys visits the keys of a range in small steps, each from the store as it is then. What is written meanwhile may
-// be visited or not. It returns false if ctx has ended first.
+// WeighKeys visits the keys of a range in small steps, each on the then current store. Concurrent writes may or may not
+// be visited. It returns false if ctx is done first.
 func WeighKeys(ctx context.Context, st raftnode.Store, from, end string, visit func(kv.Weight)) bool {
 	for next := from; ; {
 		step := time.Now()
@@ -24,7 +24,7 @@ func WeighKeys(ctx context.Context, st raftnode.Store, from, end string, visit f
 			return true
 		}
 		select {
-		case <-time.After(scanRests * time.Since(step)):
+		case <-time.After(scanSleepFactor * time.Since(step)):
 		case <-ctx.Done():
 			return false
 		}

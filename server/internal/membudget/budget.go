@@ -38,10 +38,10 @@ import (
 type Budget struct {
 	memory.Budget
 	Meter       grpcmem.Meter
-	total       int64        // bytes that the process may use: the setting
+	total       int64        // the configured memory limit of the process
 	Limit       int64        // bytes for Go's part of the process: see GoLimit
-	CapacityMax atomic.Int64 // unless zero, a bound of the capacity; tests share their heap, and need one
-	Shedding    atomic.Int32 // a shedding
+	CapacityMax atomic.Int64 // if not zero, caps the capacity; for tests, which share their heap
+	Shedding    atomic.Int32 // a value of type shedding
 	Rejected    [rejectionKinds]atomic.Int64
 
 	read    func() heap
@@ -62,16 +62,17 @@ const (
 var RejectionNames = [rejectionKinds]string{"answer", "request", "read", "write"}
 
 const (
-	// measureEvery is how often the heap is looked at.
-	measureEvery = 50 * time.Millisecond
+	// measureInterval is how often the heap is sampled.
+	measureInterval = 50 * time.Millisecond
 	// collectAfter is how old the last garbage collection may be while calls are rejected. A member that rejects
 	// everything allocates nothing, and without a forced collection would never notice that memory is free again.
 	collectAfter = time.Second
-	// collectShare is how much longer than such a collection the pause before the next one is. A large heap takes long.
-	collectShare = 20
-	// stalledAfter is for how long a client may hold memory without progress while other calls lack it.
+	// gcPauseFactor is the minimum gap between forced collections, as a multiple of their duration, which is long for a
+	// large heap.
+	gcPauseFactor = 20
+	// stalledAfter is how long a client may hold memory without progress while other calls need it.
 	stalledAfter = 3 * time.Second
-	// streamsShare is the part of the limit for the fixed cost of streaming calls: a third.
+	// The fixed costs of streaming calls may use 1/streamsShare of the limit.
 	streamsShare = 3
 )
 
@@ -95,7 +96,7 @@ func New(c Config) *Budget {
 	b.Meter.Streams.SetRoom(b.Limit / streamsShare)
 	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
 	b.Meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
-	b.measured(b.read())
+	b.updateCapacity(b.read())
 	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Room() {
 		c.Logger.Warn("the largest requests will be rejected at the memory limit", "max-request-bytes",
 			c.MaxRequestBytes, "request-bytes-that-fit", b.Room()/grpcmem.RequestCopies, "advice", "raise --memory")
@@ -103,14 +104,14 @@ func New(c Config) *Budget {
 	return b
 }
 
-// tight reports whether requests and responses hold all the memory that the rest of the process leaves free. That
-// happens when the store grows, and through charges that cannot be rejected, such as watch events.
-func (b *Budget) tight() bool { return b.Held() > 2*b.Room() }
+// isOvercommitted reports whether requests and responses hold all the memory that the rest of the process leaves free.
+// That happens when the store grows, and through charges that cannot be rejected, such as watch events.
+func (b *Budget) isOvercommitted() bool { return b.Held() > 2*b.Room() }
 
 // ClientError turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
 func (b *Budget) ClientError(err error) error { return b.ClientErrorAs(RejectedResponse, err) }
 
-func (b *Budget) ClientErrorAs(what rejection, err error) error {
+func (b *Budget) ClientErrorAs(kind rejection, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -121,11 +122,11 @@ func (b *Budget) ClientErrorAs(what rejection, err error) error {
 	if !ok {
 		return err
 	}
-	b.Rejected[what].Add(1)
+	b.Rejected[kind].Add(1)
 	advice := "try again later"
 	switch {
 	case short.Temporary():
-	case what == RejectedRequest:
+	case kind == RejectedRequest:
 		advice = "send a smaller request"
 	default:
 		advice = "ask for fewer keys at a time (a limit, fewer operations, or RangeStream)"
@@ -137,10 +138,10 @@ func (b *Budget) ClientErrorAs(what rejection, err error) error {
 // heap is the runtime's memory statistics.
 type heap struct {
 	collections uint64
-	live        int64 // what the last collection left, and what the runtime takes besides the heap
+	live        int64 // the live heap after the last collection, plus the runtime's non-heap memory
 }
 
-// heapSamples are what live is the sum of, after the number of collections.
+// heapSamples are the runtime metrics to read: the number of collections, followed by the components of live.
 var heapSamples = []string{
 	"/gc/cycles/total:gc-cycles", "/gc/heap/live:bytes",
 	"/memory/classes/heap/stacks:bytes", "/memory/classes/os-stacks:bytes", "/memory/classes/other:bytes",
@@ -162,10 +163,10 @@ func readHeap() heap {
 	return h
 }
 
-// measured is called after a collection. Half of what is free may be held. The other half is for garbage: the less
-// there is of it, the more often the collector has to run.
-func (b *Budget) measured(h heap) {
-	rest := max(0, h.live-b.Allocated()) // the store, and all that is in no budget
+// updateCapacity runs after a collection. Calls may hold half of the free memory. The other half is headroom for
+// garbage: the smaller it is, the more often the collector must run.
+func (b *Budget) updateCapacity(h heap) {
+	rest := max(0, h.live-b.Allocated()) // the store, and everything else that no budget covers
 	b.SetRoom(min(max(0, b.Limit-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit)))
 	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
 }
@@ -177,19 +178,19 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 	logged := ratelog.Limiter{Single: true}
 	pause := collectAfter
 	var reported, seen int64
-	for period := measureEvery; wakeup.Wait(ctx, period); {
-		if period = measureEvery; b.Held() == 0 && time.Since(collected) > time.Second {
+	for period := measureInterval; wakeup.Wait(ctx, period); {
+		if period = measureInterval; b.Held() == 0 && time.Since(collected) > time.Second {
 			period *= 2 // an idle member wakes that often anyway
 		}
 		now, all := b.read(), b.rejectedTotal()
 		if now.collections != last.collections {
 			last, collected = now, time.Now()
-			b.measured(now)
-		} else if (all > seen || b.tight() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
+			b.updateCapacity(now)
+		} else if (all > seen || b.isOvercommitted() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
 			seen = all
 			started := time.Now()
 			b.collect()
-			pause = max(collectAfter, collectShare*time.Since(started))
+			pause = max(collectAfter, gcPauseFactor*time.Since(started))
 		}
 		if time.Since(evicted) >= stalledAfter {
 			if clients := b.EvictStalled(); len(clients) > 0 {

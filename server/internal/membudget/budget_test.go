@@ -17,10 +17,10 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
-// fakeBudget is a budget of 1,000 bytes for a process that is as large as the test says.
+// fakeBudget is a budget of 1,000 bytes whose heap statistics the test controls.
 func fakeBudget(now *heap) *Budget {
 	b := &Budget{Limit: 1000, read: func() heap { return *now }, collect: func() { now.collections++ }}
-	b.measured(*now)
+	b.updateCapacity(*now)
 	return b
 }
 
@@ -30,18 +30,18 @@ func TestBudget(t *testing.T) {
 	if !b.Take(150) || !b.Take(50) || b.Take(1) {
 		t.Errorf("%d of %d are held", b.Held(), b.Room())
 	}
-	b.measured(heap{live: 600}) // what is held will be in memory, and is not yet
+	b.updateCapacity(heap{live: 600}) // the held bytes are not allocated yet
 	if b.Take(1) {
-		t.Errorf("what is to come makes room: %d", b.Room())
+		t.Errorf("unallocated charges increased the capacity to %d", b.Room())
 	}
 	b.MarkAllocated(200)
-	b.measured(heap{live: 800})
-	if b.Room() != 200 || b.tight() {
-		t.Errorf("what is held counts twice: there is room for %d", b.Room())
+	b.updateCapacity(heap{live: 800})
+	if b.Room() != 200 || b.isOvercommitted() {
+		t.Errorf("held bytes are counted twice: the capacity is %d", b.Room())
 	}
-	b.measured(heap{live: 1050})
-	if !b.tight() {
-		t.Errorf("the process has grown, and there is room for %d", b.Room())
+	b.updateCapacity(heap{live: 1050})
+	if !b.isOvercommitted() {
+		t.Errorf("the process has grown, but the capacity is %d", b.Room())
 	}
 	b.MarkAllocated(-200)
 	b.Give(200)
@@ -50,49 +50,49 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestAwait: a call waits for what others give back, but not for what will never be there.
+// TestAwait: a call waits for memory that others will release, but not for more than the capacity.
 func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const room = 200 << 20
+		const capacity = 200 << 20
 		var b memory.Budget
-		b.SetRoom(room)
+		b.SetRoom(capacity)
 		await := func(bytes int64) bool {
 			var a memory.Account
 			a.Open(&b)
 			return a.Await(t.Context(), bytes) == nil
 		}
-		b.Take(room)
-		time.AfterFunc(memory.Wait/2, func() { b.Give(room) })
+		b.Take(capacity)
+		time.AfterFunc(memory.Wait/2, func() { b.Give(capacity) })
 		started := time.Now()
-		if !await(room) || time.Since(started) > memory.Wait/2+20*time.Millisecond {
-			t.Errorf("200 MiB were there after %v", time.Since(started))
+		if !await(capacity) || time.Since(started) > memory.Wait/2+20*time.Millisecond {
+			t.Errorf("200 MiB were available after %v", time.Since(started))
 		}
 		started = time.Now()
 		if await(1<<20) || time.Since(started) < memory.Wait {
 			t.Errorf("waited %v for others", time.Since(started))
 		}
 		started = time.Now()
-		if await(room+1) || time.Since(started) > 0 {
-			t.Errorf("waited %v for more than there is", time.Since(started))
+		if await(capacity+1) || time.Since(started) > 0 {
+			t.Errorf("waited %v for more than the capacity", time.Since(started))
 		}
 	})
 }
 
-// TestShedding: the nearer the limit, the more calls are rejected, and what the cluster needs goes on.
+// TestShedding: the nearer the limit, the more calls are rejected, but never those that the cluster needs.
 func TestShedding(t *testing.T) {
 	b := fakeBudget(&heap{})
 	for _, test := range []struct {
-		live    int64
-		refused string
+		live     int64
+		rejected string
 	}{
 		{880, ""},
 		{881, "Range RangeStream Snapshot LeaseLeases"},
 		{941, "Range RangeStream Snapshot LeaseLeases Put Txn LeaseGrant Lock Campaign Proclaim"},
 	} {
-		b.measured(heap{live: test.live})
+		b.updateCapacity(heap{live: test.live})
 		for name := range rpcinfo.Methods {
 			short := name[strings.LastIndexByte(name, '/')+1:]
-			want := strings.Contains(" "+test.refused+" ", " "+short+" ")
+			want := strings.Contains(" "+test.rejected+" ", " "+short+" ")
 			err := b.Admit(name)
 			if (err != nil) != want || err != nil && status.Code(err) != codes.ResourceExhausted {
 				t.Errorf("at %d, %s: %v", test.live, short, err)
@@ -101,8 +101,8 @@ func TestShedding(t *testing.T) {
 	}
 }
 
-// TestSheddingEnds: while calls are rejected nothing is allocated, so the garbage collector has no reason to run. The
-// budget has one.
+// TestSheddingEnds: while calls are rejected nothing is allocated, so the garbage collector would not run. The budget
+// forces a collection.
 func TestSheddingEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := heap{collections: 1, live: 950}
@@ -117,7 +117,7 @@ func TestSheddingEnds(t *testing.T) {
 		}()
 		for range 100 {
 			b.Admit(pb.KV_Put_FullMethodName)
-			time.Sleep(measureEvery / 2)
+			time.Sleep(measureInterval / 2)
 		}
 		if err := b.Admit(pb.KV_Put_FullMethodName); err != nil || now.collections > 3 {
 			t.Errorf("after %d collections: %v", now.collections, err)

@@ -15,8 +15,8 @@ type shedding int32
 
 const (
 	shedNothing shedding = iota
-	shedReads            // those that can take much memory
-	ShedWrites           // also those that make the store grow
+	shedReads            // reads that can use much memory
+	ShedWrites           // also writes that grow the store
 )
 
 func (s shedding) String() string { return [...]string{"nothing", "reads", "reads and writes"}[s] }

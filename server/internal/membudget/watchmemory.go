@@ -16,8 +16,9 @@ import (
 
 // WatchMemory is the part of the memory budget that watches use. It implements watch.Budget.
 //
-// Events are charged to the budget until they are sent. Watchers last, so they would starve other calls there. Like the
-// store they reduce the budget's capacity instead, through the measured heap, and they may take as much as that leaves.
+// Events are charged to the budget until they are sent. Watchers are long-lived, so charging them there would starve
+// other calls. Like the store, they reduce the budget's capacity through the measured heap instead, and they may use up
+// to the remaining capacity.
 type WatchMemory struct {
 	Budget   *Budget
 	Events   atomic.Int64  // bytes that streams hold for events
@@ -35,14 +36,14 @@ const (
 	// servedBytesMin is the size from which a successful charge for events shows that streams make progress. Smaller
 	// ones also succeed while stalled clients hold nearly everything.
 	servedBytesMin = 32 << 10
-	// capacitySamples is for how many seconds a capacity counts in Room.
+	// capacitySamples is the number of seconds over which Room takes the peak capacity.
 	capacitySamples = 10
 
-	// WatchStreamBytes is what a stream takes in package watch, with the events that it has without a charge.
+	// WatchStreamBytes is a stream's memory in package watch, including its uncharged events.
 	WatchStreamBytes = 6 << 10
-	// watcherBytes is what a watcher takes without its keys. WatcherSlotBytes are in maps that never shrink.
+	// watcherBytes is a watcher's memory without its keys. WatcherSlotBytes is its memory in maps that never shrink.
 	watcherBytes, WatcherSlotBytes = 512, 128
-	// watchersBytesMin is how much watchers may take, however small the budget is.
+	// watchersBytesMin is the memory that watchers may always use, however small the budget is.
 	watchersBytesMin = 4 << 20
 	// largeWatcherBytes is the size from which a watcher may use only half of the limit, so that small ones still fit.
 	largeWatcherBytes = 8 << 10
@@ -54,7 +55,7 @@ func eventsCapacity(capacity int64) int64 { return capacity / 3 * 2 }
 
 // Take implements watch.Budget.
 func (m *WatchMemory) Take(bytes int64) bool {
-	// Half as much as all events take stays free: see eventsCapacity.
+	// Keep half of the events' total size free: see eventsCapacity.
 	if events := m.Events.Add(bytes); !m.Budget.TakeWithin(bytes, m.Budget.Room()-events/2) {
 		m.Events.Add(-bytes)
 		return false
@@ -71,8 +72,8 @@ func (m *WatchMemory) Give(bytes int64) {
 	m.Events.Add(-bytes)
 }
 
-// Room implements watch.Budget. It is the recent peak capacity: a large delete lowers the capacity just when watchers
-// read it, and they would be ended for events that fit a moment later.
+// Room returns the capacity for events, and implements watch.Budget. It uses the recent peak: a large delete lowers the
+// capacity just when watchers read it, and they would be canceled for events that fit a moment later.
 func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Room(), m.peak.Load())) }
 
 // Sample records the budget's capacity. One goroutine calls it once per second.
@@ -105,8 +106,8 @@ func (m *WatchMemory) RemoveWatcher(bytes int64) { m.Watchers.Add(-bytes) }
 
 const (
 	// stallMax is how long a stream waits for memory while no other stream gets any. While others make progress, it
-	// waits for stallTurnsMax.
-	stallMax, stallTurnsMax = 5 * time.Second, time.Minute
+	// waits for up to stallTotalMax.
+	stallMax, stallTotalMax = 5 * time.Second, time.Minute
 	// stallPauseMax is the longest pause between two attempts.
 	stallPauseMax = 250 * time.Millisecond
 )
@@ -118,13 +119,13 @@ var errWatchStalled = status.Error(codes.ResourceExhausted, "balsa: memory limit
 // change.
 type Stall struct {
 	*WatchMemory
-	started, moved time.Time // when the wait started, and when another stream was last seen to get memory
-	seen           uint64    // WatchMemory.served at that time
+	started, progressed time.Time // when the wait started, and when another stream last got memory
+	seen                uint64    // WatchMemory.served at that time
 }
 
-// Next is Stream.Next. If again is not nil, the stream waits for memory, and the caller calls next again when that
-// fires. If the stream has waited too long, the error is the client's.
-func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, again <-chan time.Time, err error) {
+// Next wraps Stream.Next. If retry is not nil, the stream is waiting for memory, and the caller must call Next again
+// when retry fires. If the stream has waited too long, err is the client's error.
+func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, retry <-chan time.Time, err error) {
 	r, ok = stream.Next()
 	if !stream.Stalled() {
 		s.started = time.Time{}
@@ -141,16 +142,16 @@ func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, again <-c
 func (s *Stall) pause() (time.Duration, error) {
 	now := time.Now()
 	if s.started.IsZero() {
-		s.started, s.moved = now, now
+		s.started, s.progressed = now, now
 	}
 	if served := s.served.Load(); served != s.seen {
-		s.seen, s.moved = served, now
+		s.seen, s.progressed = served, now
 	}
-	if now.Sub(s.moved) > collectAfter {
+	if now.Sub(s.progressed) > collectAfter {
 		s.remeasure(now)
 	}
 	waited := now.Sub(s.started)
-	if now.Sub(s.moved) > stallMax || waited > stallTurnsMax {
+	if now.Sub(s.progressed) > stallMax || waited > stallTotalMax {
 		s.Budget.Rejected[RejectedResponse].Add(1)
 		return 0, errWatchStalled
 	}
@@ -166,6 +167,6 @@ func (m *WatchMemory) remeasure(now time.Time) {
 	defer m.collecting.Unlock()
 	if now.After(m.collectAt) {
 		m.Budget.collect()
-		m.collectAt = time.Now().Add(max(collectAfter, collectShare*time.Since(now)))
+		m.collectAt = time.Now().Add(max(collectAfter, gcPauseFactor*time.Since(now)))
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // TestStallEnds: a stream that gets no memory ends with an error, soon if no other stream gets any either.
 func TestStallEnds(t *testing.T) {
-	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
+	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTotalMax} {
 		synctest.Test(t, func(t *testing.T) {
 			var now heap
 			s, started := Stall{WatchMemory: &WatchMemory{Budget: fakeBudget(&now)}}, time.Now()
@@ -47,7 +47,7 @@ func TestWatchersAreBounded(t *testing.T) {
 	}
 }
 
-// TestEventsLeaveRoomForResponses: events never take the whole budget, and a short drop in capacity ends no watcher.
+// TestEventsLeaveRoomForResponses: events never use the whole budget, and a short drop in capacity cancels no watcher.
 func TestEventsLeaveRoomForResponses(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
 	m.Budget.SetRoom(30 << 20)
@@ -58,11 +58,11 @@ func TestEventsLeaveRoomForResponses(t *testing.T) {
 	m.Budget.SetRoom(3 << 20)
 	for i := range capacitySamples {
 		if m.Room() != 20<<20 {
-			t.Errorf("%d s after the capacity has dropped, the room is %d", i, m.Room())
+			t.Errorf("%d s after the capacity has dropped, Room is %d", i, m.Room())
 		}
 		m.Sample()
 	}
 	if m.Room() != 2<<20 {
-		t.Errorf("in the end the room is %d", m.Room())
+		t.Errorf("in the end Room is %d", m.Room())
 	}
 }

@@ -25,8 +25,8 @@ import (
 
 const codeCount = int(codes.Unauthenticated) + 1
 
-// callMetrics are the metrics of clients' calls. A call looks up what it adds to once, by its method's name. To
-// have the library find each of five values by its labels takes a few times as long.
+// callMetrics are the metrics of client calls. A call looks up all its metrics at once, by method name. Having the
+// library look up each of five values by its labels takes several times as long.
 type callMetrics struct {
 	Methods map[string]*MethodMetrics // by full name; complete before the first call
 
@@ -38,11 +38,11 @@ type callMetrics struct {
 
 	promoted       prometheus.Counter
 	promoteFailed  *prometheus.CounterVec
-	durations      map[string]prometheus.Observer // by method, for those that have a histogram of their own in etcd
+	durations      map[string]prometheus.Observer // by method, for those that have their own histogram in etcd
 	streaming      map[string]bool                // the streaming methods; a small map is faster than Methods
 	lastVersion    atomic.Pointer[clientVersion]  // most clients have the same version
 	ClientVersions sync.Map                       // by reported version: string -> *clientVersion
-	versionsKnown  chan struct{}                  // holds an element for each version
+	versionSlots   chan struct{}                  // one element per counted version
 }
 
 // MethodMetrics are the metrics of one method.
@@ -50,20 +50,20 @@ type MethodMetrics struct {
 	*rpcinfo.Method
 	started, received, sent prometheus.Counter
 	handled                 [codeCount]prometheus.Counter
-	handling                prometheus.Observer // nil unless it is wanted
+	handling                prometheus.Observer // nil unless extensive metrics are enabled
 	requests                [2]*lazyObserver    // by success; nil for what etcd does not time
 	reads                   [2]*lazyObserver    // the same, for transactions that only read
 	duration                prometheus.Observer // see callMetrics.durations; mostly nil
 	isStream                bool
 }
 
-// clientVersion counts the calls of clients that claim to have a version.
+// clientVersion counts the calls of clients that report one version.
 type clientVersion struct {
 	reported      string
 	unary, stream prometheus.Counter
 }
 
-// ClientVersionsMax bounds how many versions are counted by themselves. The others are counted together.
+// ClientVersionsMax bounds the versions that are counted individually. The others share one label.
 const ClientVersionsMax = 32
 
 // ClientVersionBytesMax bounds the label of a version. A longer one is counted with the others.
@@ -73,7 +73,7 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	method := []string{"grpc_type", "grpc_service", "grpc_method"}
 	c := &callMetrics{
 		Methods: map[string]*MethodMetrics{}, streaming: map[string]bool{},
-		versionsKnown: make(chan struct{}, ClientVersionsMax),
+		versionSlots: make(chan struct{}, ClientVersionsMax),
 		started: m.counters("grpc_server_started_total", "Total number of RPCs started on the server.",
 			method...),
 		handled: m.counters("grpc_server_handled_total",
@@ -117,8 +117,8 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	return c
 }
 
-// Register registers all methods of the gRPC server before the first call. Then each value is in /metrics from the
-// start. If a value appeared only with the first error, Prometheus would see no rise.
+// Register registers all methods of the gRPC server before the first call, so that every series is in /metrics from the
+// start. If a series appeared only with the first error, Prometheus would see no increase.
 func (c *callMetrics) Register(g *grpc.Server) {
 	for service, info := range g.GetServiceInfo() {
 		for _, method := range info.Methods {
@@ -178,18 +178,18 @@ func (c *callMetrics) requestsOf(kind string) (by [2]*lazyObserver) {
 	return by
 }
 
-// Tap counts a call by the version that its client claims to have. gRPC calls it with the header as it was
-// read. Later the header would have to be copied.
+// Tap counts a call by the version that its client reports. gRPC calls it with the original header, which later would
+// have to be copied.
 func (c *callMetrics) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
-	said := "unknown"
+	reported := "unknown"
 	if version := call.Header[rpctypes.MetadataClientAPIVersionKey]; len(version) > 0 {
-		if said = version[0]; len(said) > ClientVersionBytesMax {
-			said = "other"
+		if reported = version[0]; len(reported) > ClientVersionBytesMax {
+			reported = "other"
 		}
 	}
 	version := c.lastVersion.Load()
-	if version == nil || version.reported != said {
-		version = c.version(said)
+	if version == nil || version.reported != reported {
+		version = c.version(reported)
 		c.lastVersion.Store(version)
 	}
 	if c.streaming[call.FullMethodName] {
@@ -204,7 +204,7 @@ func (c *callMetrics) Tap(ctx context.Context, call *tap.Info) (context.Context,
 func (c *callMetrics) CallStarted(method string) *MethodMetrics {
 	m := c.Methods[method]
 	if m == nil {
-		return nil // no service has it: see unimplemented
+		return nil // an unknown method: see unimplemented
 	}
 	m.started.Inc()
 	if !m.isStream {
@@ -221,20 +221,20 @@ func btoi(b bool) int {
 }
 
 // version returns the counters of a version. The versions beyond ClientVersionsMax share theirs.
-func (c *callMetrics) version(said string) *clientVersion {
-	if known, ok := c.ClientVersions.Load(said); ok {
+func (c *callMetrics) version(reported string) *clientVersion {
+	if known, ok := c.ClientVersions.Load(reported); ok {
 		return known.(*clientVersion)
 	}
-	label := strings.ToValidUTF8(said, "?")
+	label := strings.ToValidUTF8(reported, "?")
 	if label != "other" { // "other" is never stored, so each call would use up another slot
 		select {
-		case c.versionsKnown <- struct{}{}:
+		case c.versionSlots <- struct{}{}:
 		default:
 			label = "other"
 		}
 	}
 	fresh := &clientVersion{
-		reported: strings.Clone(said),
+		reported: strings.Clone(reported),
 		unary:    c.versions.WithLabelValues("unary", label), stream: c.versions.WithLabelValues("stream", label),
 	}
 	if label != "other" {
@@ -281,31 +281,31 @@ func (c *callMetrics) CallEnded(call *rpcinfo.Call, m *MethodMetrics) {
 // countedStream counts the messages of a streaming RPC.
 type countedStream struct {
 	grpc.ServerStream
-	of       *MethodMetrics
+	method   *MethodMetrics
 	failures *prometheus.CounterVec
 }
 
 // SendMsg implements grpc.ServerStream.
 func (s *countedStream) SendMsg(m any) error {
 	err := s.ServerStream.SendMsg(m)
-	s.count(s.of.sent, "send", err)
+	s.count(s.method.sent, "send", err)
 	return err
 }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *countedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
-	s.count(s.of.received, "receive", err)
+	s.count(s.method.received, "receive", err)
 	return err
 }
 
 // count counts a message or its failure. A client that disconnects is not a failure.
-func (s *countedStream) count(messages prometheus.Counter, way string, err error) {
+func (s *countedStream) count(messages prometheus.Counter, direction string, err error) {
 	switch {
 	case err == nil:
 		messages.Inc()
-	case s.of.Label != "" && !errors.Is(err, io.EOF) && s.Context().Err() == nil:
-		s.failures.WithLabelValues(way, s.of.Label).Inc()
+	case s.method.Label != "" && !errors.Is(err, io.EOF) && s.Context().Err() == nil:
+		s.failures.WithLabelValues(direction, s.method.Label).Inc()
 	}
 }
 
@@ -317,6 +317,6 @@ func (m *Metrics) ObserveRange(started time.Time, err error) {
 }
 
 // CountStream returns a stream that counts its messages and failures.
-func (c *callMetrics) CountStream(stream grpc.ServerStream, of *MethodMetrics) grpc.ServerStream {
-	return &countedStream{stream, of, c.streamFailures}
+func (c *callMetrics) CountStream(stream grpc.ServerStream, method *MethodMetrics) grpc.ServerStream {
+	return &countedStream{stream, method, c.streamFailures}
 }

@@ -34,7 +34,7 @@ type Metrics struct {
 	Start    time.Time
 	registry *prometheus.Registry
 	scrapes  chan struct{}          // holds an element for each scrape in progress
-	Own      []prometheus.Collector // the member's own in the registry, without those of the process
+	Own      []prometheus.Collector // this member's collectors, without those of the process
 
 	Pending atomic.Int64  // proposals whose outcome is awaited
 	Failed  atomic.Uint64 // proposals that were rejected, or whose outcome is unknown
@@ -44,9 +44,9 @@ type Metrics struct {
 
 	Calls *callMetrics
 
-	// What the node reports: see Took.
+	// Reported by the node: see Took.
 	write, sync, commit       prometheus.Histogram
-	waits                     [trace.Parts]prometheus.Observer // by part; those that a write waits for
+	waits                     [trace.Parts]prometheus.Observer // by step of the write path
 	ping, acknowledged        *perPeer
 	snapshotSaved             prometheus.Histogram
 	snapshotStored            prometheus.Histogram
@@ -56,7 +56,7 @@ type Metrics struct {
 	restoring                 prometheus.Gauge
 	transferTerm              atomic.Uint64 // see ObserveTransfer
 
-	// What the store reports: see ObserveApply.
+	// Reported by the store: see ObserveApply.
 	applies            [opCount][2]*lazyObserver // by success
 	slowApplies        prometheus.Counter
 	leaseTTLs          prometheus.Histogram
@@ -73,7 +73,7 @@ type Metrics struct {
 	RejectedConns      prometheus.Counter
 }
 
-// These are buckets of histograms, named after the shortest.
+// These are histogram buckets, named after their lowest bound.
 var (
 	from100us = prometheus.ExponentialBuckets(0.0001, 2, 20)
 	from1ms   = prometheus.ExponentialBuckets(0.001, 2, 14)
@@ -86,16 +86,16 @@ var waitSteps = map[trace.Part]string{
 	trace.Gathering: "gather", trace.Storing: "disk", trace.Agreeing: "majority", trace.Executing: "apply",
 }
 
-// New returns the metrics of a member that is about to start. With extensive set, it times calls by method,
-// as etcd can.
+// New returns the metrics of a member that is about to start. extensive adds per-method latency histograms, like etcd's
+// --metrics=extensive.
 func New(extensive bool) *Metrics {
 	m := &Metrics{Start: time.Now(), registry: prometheus.NewRegistry(), scrapes: make(chan struct{}, scrapesMax)}
 	m.registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.registerPlaceholders()
 	m.Calls = newCallMetrics(m, extensive)
-	m.addOfNode()
-	m.addOfStore()
+	m.registerNodeMetrics()
+	m.registerStoreMetrics()
 
 	ranges := m.histograms("etcd_server_range_duration_seconds", "The latency distributions of txn.Range",
 		from100us, "success")
@@ -113,8 +113,8 @@ func New(extensive bool) *Metrics {
 	return m
 }
 
-// addOfNode registers what Took counts.
-func (m *Metrics) addOfNode() {
+// registerNodeMetrics registers the metrics that Took updates.
+func (m *Metrics) registerNodeMetrics() {
 
 	m.write = m.histogram("etcd_disk_wal_write_duration_seconds", "The latency distributions of write called by WAL.",
 		from1ms)
@@ -150,8 +150,8 @@ func (m *Metrics) addOfNode() {
 		"1 if the server is applying the incoming snapshot. 0 if none.")
 }
 
-// addOfStore registers the metrics of ObserveApply and of the lessor.
-func (m *Metrics) addOfStore() {
+// registerStoreMetrics registers the metrics of ObserveApply and of the lessor.
+func (m *Metrics) registerStoreMetrics() {
 
 	applies := m.histograms("etcd_server_apply_duration_seconds",
 		"The latency distributions of v2 apply called by backend.", from100us, "version", "op", "success")
@@ -272,7 +272,7 @@ func (m *Metrics) ObserveApply(c kv.Command, rejected error, took time.Duration)
 type op int
 
 const (
-	opOther op = iota // of Balsa alone
+	opOther op = iota // commands that only Balsa has
 	opPut
 	opDeleteRange
 	opTxn
@@ -356,8 +356,8 @@ func (m *Metrics) Text() string {
 	return text.String()
 }
 
-// A scrape takes about 2 MB. It is not charged to the budget, because the metrics are needed most when that is used
-// up. So at most scrapesMax run at a time, and a client that does not read loses its turn after scrapeTimeout.
+// A scrape takes about 2 MB. It is not charged to the budget, because the metrics are needed most when that is
+// exhausted. So at most scrapesMax run at a time, and a client that does not read loses its slot after scrapeTimeout.
 const (
 	scrapesMax    = 4
 	scrapeTimeout = 5 * time.Second
@@ -366,49 +366,48 @@ const (
 // lazyObserver is a histogram that appears in /metrics only after something was observed. Many are never used, and
 // each would take twenty lines.
 type lazyObserver struct {
-	all    *prometheus.HistogramVec
-	labels []string
-	one    atomic.Pointer[prometheus.Observer]
+	vec      *prometheus.HistogramVec
+	labels   []string
+	observer atomic.Pointer[prometheus.Observer]
 }
 
-func newLazyObserver(all *prometheus.HistogramVec, labels ...string) *lazyObserver {
-	return &lazyObserver{all: all, labels: labels}
+func newLazyObserver(vec *prometheus.HistogramVec, labels ...string) *lazyObserver {
+	return &lazyObserver{vec: vec, labels: labels}
 }
 
 // Observe implements prometheus.Observer.
 func (l *lazyObserver) Observe(v float64) {
-	one := l.one.Load()
+	one := l.observer.Load()
 	if one == nil {
-		found := l.all.WithLabelValues(l.labels...) // callers at the same time find the same one
+		found := l.vec.WithLabelValues(l.labels...) // concurrent callers get the same one
 		one = &found
-		l.one.Store(one)
+		l.observer.Store(one)
 	}
 	(*one).Observe(v)
 }
 
-// perPeer is a histogram for each other member. It remembers them, because finding one by its label takes longer
-// than adding to it.
+// perPeer has a histogram for each peer. It caches them, because a lookup by label takes longer than an observation.
 type perPeer struct {
-	all   *prometheus.HistogramVec
-	found sync.Map // balsa.NodeID -> prometheus.Observer
+	vec   *prometheus.HistogramVec
+	cache sync.Map // balsa.NodeID -> prometheus.Observer
 }
 
-func newPerPeer(all *prometheus.HistogramVec) *perPeer { return &perPeer{all: all} }
+func newPerPeer(vec *prometheus.HistogramVec) *perPeer { return &perPeer{vec: vec} }
 
 func (p *perPeer) observe(peer balsa.NodeID, v float64) {
-	o, ok := p.found.Load(peer)
+	o, ok := p.cache.Load(peer)
 	if !ok {
-		o, _ = p.found.LoadOrStore(peer, p.all.WithLabelValues(etcdapi.HexID(uint64(peer))))
+		o, _ = p.cache.LoadOrStore(peer, p.vec.WithLabelValues(etcdapi.HexID(uint64(peer))))
 	}
 	o.(prometheus.Observer).Observe(v)
 }
 
-// keep forgets servers that are no longer members. There could be many in the life of a cluster.
-func (p *perPeer) keep(members map[balsa.NodeID]bool) {
-	p.found.Range(func(peer, _ any) bool {
+// retain deletes the histograms of removed members, which would accumulate over the life of a cluster.
+func (p *perPeer) retain(members map[balsa.NodeID]bool) {
+	p.cache.Range(func(peer, _ any) bool {
 		if id := peer.(balsa.NodeID); !members[id] {
-			p.found.Delete(id)
-			p.all.DeleteLabelValues(etcdapi.HexID(uint64(id)))
+			p.cache.Delete(id)
+			p.vec.DeleteLabelValues(etcdapi.HexID(uint64(id)))
 		}
 		return true
 	})
@@ -485,11 +484,11 @@ func (m *Metrics) KeepPeers(current []balsa.Member) {
 		members[member.ID] = true
 	}
 	for _, p := range []*perPeer{m.ping, m.acknowledged, m.sent, m.received} {
-		p.keep(members)
+		p.retain(members)
 	}
 }
 
-// Latencies returns how long the steps of this member's work have taken: see usagepb.Took.
+// Latencies returns the latency of each step of this member's work: see usagepb.Took.
 func (m *Metrics) Latencies() (all []*usagepb.Took) {
 	add := func(step string, peer balsa.NodeID, times any) {
 		var sum dto.Metric
@@ -504,7 +503,7 @@ func (m *Metrics) Latencies() (all []*usagepb.Took) {
 	}
 	add("sync", 0, m.sync)
 	for step, peers := range map[string]*perPeer{"ping": m.ping, "acknowledge": m.acknowledged} {
-		peers.found.Range(func(peer, times any) bool {
+		peers.cache.Range(func(peer, times any) bool {
 			add(step, peer.(balsa.NodeID), times)
 			return true
 		})

@@ -18,7 +18,7 @@ var writeMethods = []string{
 	pb.Lease_LeaseGrant_FullMethodName, pb.Lease_LeaseRevoke_FullMethodName,
 }
 
-// failureCodes are the results for which the cluster is responsible, and not the client.
+// failureCodes are the status codes that are the cluster's fault and not the client's.
 var failureCodes = []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.DataLoss}
 
 // Totals returns the counters and histograms that the history samples.
@@ -26,11 +26,11 @@ func (m *Metrics) Totals() history.Totals {
 	t := history.Totals{
 		Fsync: histogramOf(m.sync), Apply: histogramOf(m.waits[trace.Executing]), RTT: map[uint64]history.Histogram{},
 	}
-	m.ping.found.Range(func(peer, h any) bool {
+	m.ping.cache.Range(func(peer, h any) bool {
 		t.RTT[uint64(peer.(balsa.NodeID))] = histogramOf(h)
 		return true
 	})
-	if !m.Calls.registered.Load() { // peers can ask before the client services exist
+	if !m.Calls.registered.Load() { // peers can query before the client services exist
 		return t
 	}
 	for _, name := range writeMethods {
@@ -59,10 +59,10 @@ func (m *MethodMetrics) addTo(requests, reads *history.Histogram) (failures uint
 }
 
 func (l *lazyObserver) histogram() history.Histogram {
-	if l == nil || l.one.Load() == nil {
+	if l == nil || l.observer.Load() == nil {
 		return history.Histogram{}
 	}
-	return histogramOf(*l.one.Load())
+	return histogramOf(*l.observer.Load())
 }
 
 // histogramOf converts a histogram whose bucket bounds double.

@@ -15,7 +15,7 @@ type Lagging struct {
 	raftnode.Node
 	raftnode.Store
 	Before, Now Cluster        // its state before and after it catches up
-	Changes     []balsa.Change // that were requested
+	Changes     []balsa.Change // the requested changes
 	Reject      func() error   // if set, rejects the next change
 	Proposed    []kv.Command
 	CaughtUp    bool

@@ -55,8 +55,8 @@ func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
 	return int(level.Value), err
 }
 
-// CallLevels calls a method of a member's LevelsService. It opens a connection for that: the shared one may pause after
-// a failure, and would then report on a process that has been replaced since.
+// CallLevels calls a method of a member's LevelsService on a new connection. The shared one may be backing off after a
+// failure, and would then report on a process that has since been replaced.
 func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, request, response any) error {
 	c, err := dialPeer(n, id)
 	if err != nil {

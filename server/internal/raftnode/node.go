@@ -56,24 +56,24 @@ type Store interface {
 	CountLeaseKeys(id int64) int64
 	// Level is the feature level that a member must support to read the store.
 	Level() int
-	// Hash hashes all that members have to agree on.
+	// Hash hashes all replicated state.
 	Hash() uint32
 	// HashKV hashes the keys' history up to a revision, 0 for the latest.
 	HashKV(revision int64) (kv.HashKVResponse, error)
-	// Revisions is the store's whole history as it is now.
+	// Revisions returns a point-in-time view of the store's whole history.
 	Revisions() *kv.Revisions
-	// Weigh visits keys, and says what each counts for in Size.
-	Weigh(from, end string, most int, visit func(kv.Weight)) (next string)
-	// Size is about how many bytes the store holds.
+	// Weigh visits keys, and reports each key's contribution to Size.
+	Weigh(from, end string, limit int, visit func(kv.Weight)) (next string)
+	// Size returns the approximate size of the store in bytes.
 	Size() int64
-	// Alarms returns the alarms that are on, and QuotaAlarms the members whose quota has raised one. AlarmIs says
-	// whether a request would change nothing.
+	// Alarms returns the active alarms, and QuotaAlarms the members whose quota has raised one. AlarmIs reports whether
+	// a request would be a no-op.
 	Alarms() []kv.Alarm
 	QuotaAlarms() []uint64
 	AlarmIs(r kv.AlarmRequest) bool
 	// Refuses returns the error with which an active alarm rejects a command, or nil.
 	Refuses(c kv.Command) error
-	// Trim frees a part of what compactions have made superfluous, and says whether there is more.
+	// Trim frees a batch of compacted data, and reports whether more remains.
 	Trim() bool
 	Counts() kv.Counts
 }

@@ -37,12 +37,11 @@ const (
 	// for its response.
 	peerPing        = 10 * time.Second
 	peerPingTimeout = 3 * time.Second
-	// peerBackoffMax is the longest pause between two attempts to connect. It is short, because the other member
-	// may be back.
+	// peerBackoffMax is the maximum reconnect backoff. It is short, so that a restarted member is reached quickly.
 	peerBackoffMax = 500 * time.Millisecond
 )
 
-// NewPeerTransport returns a server without services. The caller registers them before serve.
+// NewPeerTransport returns a transport without services. The caller registers them before Serve.
 func NewPeerTransport(n Node) *PeerTransport {
 	b := &PeerTransport{node: n, Conns: map[balsa.NodeID]*PeerConn{}}
 	b.grpc = grpc.NewServer(
@@ -60,11 +59,10 @@ func (b *PeerTransport) RegisterService(desc *grpc.ServiceDesc, service any) {
 // Serve serves other members until the node is closed.
 func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
 
-// PeerConn is a connection to the server of another member. It connects when there is a call, and again after a
-// failure.
+// PeerConn is a gRPC connection to another member. It connects on the first call, and reconnects after a failure.
 type PeerConn struct {
 	*grpc.ClientConn
-	failure atomic.Pointer[error] // why the last attempt to connect has failed; nil if it has not
+	failure atomic.Pointer[error] // the error of the last dial, or nil if it succeeded
 }
 
 // Conn returns the connection to another member. All callers share it, and none may close it.
@@ -130,7 +128,7 @@ func (b *PeerTransport) dropRemoved() {
 	}
 }
 
-// Explain returns why a call on the connection has failed: gRPC does not pass on the error of the attempt to connect.
+// Explain returns the cause of a failed call on the connection, because gRPC does not propagate the dial error.
 func (c *PeerConn) Explain(err error) error {
 	code := status.Code(err)
 	if failure := c.failure.Load(); failure != nil && (code == codes.Unavailable || code == codes.DeadlineExceeded) {
@@ -168,6 +166,6 @@ func (b *PeerTransport) Close() {
 
 // Peers are the other members.
 type Peers interface {
-	// Conn returns a connection to another member's services for members, which is not the caller's to close.
+	// Conn returns a shared connection to another member's peer services. The caller must not close it.
 	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
 }

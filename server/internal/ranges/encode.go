@@ -18,13 +18,14 @@ import (
 const (
 	// PartBytes is the size of a part of an encoded response. A part with a larger value is larger.
 	PartBytes = 256 << 10
-	// PageBytes is about how much is read before encoding starts. A response up to this size is not encoded in parts.
+	// PageBytes is the approximate size read before encoding starts. A response up to this size is not encoded in
+	// parts.
 	PageBytes = 32 << 10
-	// keyOverheadBytes is by how much a key and its value can get longer at most when they are encoded.
+	// keyOverheadBytes is the maximum encoding overhead of a key and its value.
 	keyOverheadBytes = 64
 )
 
-// partBuffers keeps the memory of parts that were sent for the next ones.
+// partBuffers recycles the buffers of sent parts.
 var partBuffers = sync.Pool{New: func() any {
 	b := make([]byte, 0, PartBytes)
 	return &b
@@ -33,7 +34,7 @@ var partBuffers = sync.Pool{New: func() any {
 // Encoder encodes what a pager reads.
 type Encoder struct {
 	Pages *Pager
-	KVs   []kv.KeyValue // read, and not encoded yet; none at the end
+	KVs   []kv.KeyValue // read but not yet encoded; empty at the end
 	Keys  int64         // encoded so far
 }
 
@@ -100,7 +101,7 @@ func EncodedBytes(kvs []kv.KeyValue) (bytes int64) {
 // kvsField is the number of the field kvs in RangeResponse.
 const kvsField = 2
 
-// PartPool takes the parts that gRPC has sent.
+// PartPool recycles the parts that gRPC has sent.
 type PartPool struct{}
 
 // Get implements mem.BufferPool. It is never called, because each part is one buffer.
@@ -113,16 +114,16 @@ func (PartPool) Put(data *[]byte) {
 	}
 }
 
-// Response is a RangeResponse whose keys are encoded already. It is sent as that, or as a part of a stream.
+// Response is a RangeResponse whose keys are already encoded. It is sent as a unary response, or as part of a stream.
 type Response struct {
 	Rest     *pb.RangeResponse // without keys
 	Keys     int64
 	KVs      mem.BufferSlice
-	Charged  int64 // to the call's account, for kvs
+	Charged  int64 // bytes charged to the call's account for KVs
 	InStream bool
 }
 
-// Marshal returns the bytes of the message, with its fields in their order.
+// Marshal returns the encoded message, with its fields in field number order.
 func (r *Response) Marshal() (mem.BufferSlice, error) {
 	head, err := proto.Marshal(&pb.RangeResponse{Header: r.Rest.Header})
 	if err != nil {
@@ -147,5 +148,5 @@ func (r *Response) Free() {
 	}
 }
 
-// Size is the length of the message, for the log of slow requests.
+// Size returns the encoded size, for the slow request log.
 func (r *Response) Size() int { return r.KVs.Len() + proto.Size(r.Rest) }

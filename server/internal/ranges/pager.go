@@ -15,20 +15,21 @@ import (
 // Pager reads a range page by page at one revision. For a request in key order, the pages together equal the result of
 // Range.
 type Pager struct {
-	ctx     context.Context // of the call
-	charged int64           // to the call's account, for the pages that are in memory
+	ctx     context.Context // the call's context
+	charged int64           // bytes charged to the call's account for the pages in memory
 	store   raftnode.Store
-	Request kv.RangeRequest // what is left of the range
+	Request kv.RangeRequest // the remainder of the range
 	Wanted  int64           // how many more keys the client wants
 	More    bool            // there are more keys than the client wants
 	Ended   bool
 	Unread  bool // the range continues after the last page
-	// Revision is the store's when the first page was read. All pages are as of it, unless the request names another.
+	// Revision is the store's revision when the first page was read. All pages are read at it, unless the request
+	// specifies another.
 	Revision int64
-	Seen     int64 // how many keys the pages had so far, with those that the filters leave out
+	Seen     int64 // keys scanned so far, including those that the filters exclude
 }
 
-// InKeyOrder reports whether a request is for several keys in their order. Any other order needs all keys at once.
+// InKeyOrder reports whether a request is for a range in key order. Any other order needs all keys at once.
 func InKeyOrder(r *kv.RangeRequest) bool {
 	return len(r.RangeEnd) > 0 && !r.CountOnly && r.SortTarget == kv.SortByKey && r.SortOrder != kv.SortDescend
 }
@@ -59,7 +60,8 @@ func (p *Pager) Next(bytesMax int) ([]kv.KeyValue, error) {
 			p.charged = need
 			return kvs, nil
 		}
-		// The page is read again, because many calls that wait with one each would hold what the budget has denied.
+		// Drop the page and read it again. Otherwise the waiting calls would hold the memory that the budget denied
+		// them.
 		*p = before
 		if err := account.Await(p.ctx, due); err != nil {
 			return nil, err
@@ -115,7 +117,7 @@ func (p *Pager) scan(take func(key []byte, v *kv.Version) bool) error {
 	return err
 }
 
-// keyInPageBytes is what a key of a page takes as a kv.KeyValue and as a message, besides what SpaceFor counts.
+// keyInPageBytes is the per-key memory of a page as a kv.KeyValue and as a message, in addition to SpaceFor.
 const keyInPageBytes = 240
 
 func HasFilters(r *kv.RangeRequest) bool {
@@ -124,10 +126,10 @@ func HasFilters(r *kv.RangeRequest) bool {
 
 // accepts reports whether a key passes the filters.
 func accepts(r *kv.RangeRequest, k *kv.Version) bool {
-	within := func(n, least, most int64) bool { return (least == 0 || n >= least) && (most == 0 || n <= most) }
+	within := func(n, lower, upper int64) bool { return (lower == 0 || n >= lower) && (upper == 0 || n <= upper) }
 	return within(k.ModRevision, r.MinModRevision, r.MaxModRevision) &&
 		within(k.CreateRevision, r.MinCreateRevision, r.MaxCreateRevision)
 }
 
-// SmallResponseBytes is up to which size a response needs no reservation.
+// SmallResponseBytes is the size up to which a response needs no reservation.
 const SmallResponseBytes = 4 << 10

@@ -16,26 +16,27 @@ import (
 // the same range.
 type Scheduler struct {
 	encoding  chan struct{} // a semaphore for encoding a part
-	measuring chan struct{} // the same for ranges that are measured
+	measuring chan struct{} // a semaphore for measuring a range
 	last      atomic.Pointer[measured]
 }
 
-// measured is a range whose size is known.
+// measured is a cached size estimate of a range.
 type measured struct {
 	from, end string
 	keysOnly  bool
-	most      int
+	limit     int
 	size      rangeSize
-	until     time.Time // until then it is good enough as an estimate
+	until     time.Time // when the estimate expires
 }
 
-// rangeSize is about how many keys a range has, and how many bytes they take when they are encoded.
+// rangeSize is the estimated key count and encoded size of a range.
 type rangeSize struct{ keys, Bytes float64 }
 
-// A range is measured again after measureAgain, or if it is large after measureShare times what that took.
+// An estimate is cached for estimateTTLMin, or for estimateTTLFactor times the time it took to compute if that is
+// longer.
 const (
-	measureAgain = time.Second
-	measureShare = 20
+	estimateTTLMin    = time.Second
+	estimateTTLFactor = 20
 )
 
 func NewScheduler() *Scheduler {
@@ -49,10 +50,10 @@ func (t *Scheduler) Encode(ctx context.Context, f func() error) error {
 	return withSemaphore(ctx, t.encoding, f)
 }
 
-func withSemaphore(ctx context.Context, turn chan struct{}, f func() error) error {
+func withSemaphore(ctx context.Context, semaphore chan struct{}, f func() error) error {
 	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
+	case semaphore <- struct{}{}:
+		defer func() { <-semaphore }()
 		return f()
 	case <-ctx.Done():
 		return etcdapi.ContextError(ctx)
@@ -62,21 +63,21 @@ func withSemaphore(ctx context.Context, turn chan struct{}, f func() error) erro
 // fewKeys is the number of keys up to which measuring is faster than waiting for the semaphore.
 const fewKeys = 10_000
 
-// Measure estimates the size of the rest of a range, limited to most keys and starting with those of first.
+// Measure estimates the size of the rest of a range, up to limit keys and starting with those in first.
 func (t *Scheduler) Measure(
-	ctx context.Context, s raftnode.Store, r *kv.RangeRequest, first []kv.KeyValue, most int,
+	ctx context.Context, s raftnode.Store, r *kv.RangeRequest, first []kv.KeyValue, limit int,
 ) (size rangeSize, err error) {
 	from, end := string(first[0].Key), string(r.RangeEnd)
-	if most <= fewKeys {
-		return estimateSize(s, from, end, r.KeysOnly, first, most), nil
+	if limit <= fewKeys {
+		return estimateSize(s, from, end, r.KeysOnly, first, limit), nil
 	}
 	err = withSemaphore(ctx, t.measuring, func() error {
 		m, now := t.last.Load(), time.Now()
 		if m == nil || now.After(m.until) || m.from != from || m.end != end || m.keysOnly != r.KeysOnly ||
-			m.most != most {
-			m = &measured{from: from, end: end, keysOnly: r.KeysOnly, most: most}
-			m.size = estimateSize(s, from, end, r.KeysOnly, first, most)
-			m.until = time.Now().Add(max(measureAgain, measureShare*time.Since(now)))
+			m.limit != limit {
+			m = &measured{from: from, end: end, keysOnly: r.KeysOnly, limit: limit}
+			m.size = estimateSize(s, from, end, r.KeysOnly, first, limit)
+			m.until = time.Now().Add(max(estimateTTLMin, estimateTTLFactor*time.Since(now)))
 			t.last.Store(m)
 		}
 		size = m.size
@@ -87,12 +88,12 @@ func (t *Scheduler) Measure(
 
 // estimateSize estimates the encoded size of a range from the store's weights. The overhead per key is constant, and is
 // calibrated on the first keys. Their sizes alone would be a poor sample.
-func estimateSize(s raftnode.Store, from, end string, keysOnly bool, first []kv.KeyValue, most int) rangeSize {
+func estimateSize(s raftnode.Store, from, end string, keysOnly bool, first []kv.KeyValue, limit int) rangeSize {
 	if end == "\x00" {
 		end = ""
 	}
 	var keys, bytes, known, bytesOfKnown float64
-	s.Weigh(from, end, most, func(w kv.Weight) {
+	s.Weigh(from, end, limit, func(w kv.Weight) {
 		if w.Deleted {
 			return
 		}
@@ -109,6 +110,6 @@ func estimateSize(s raftnode.Store, from, end string, keysOnly bool, first []kv.
 	case keysOnly:
 		return rangeSize{keys, each * keys}
 	}
-	besides := bytesOfKnown/known - each
-	return rangeSize{keys, max(encoded, bytes-besides*keys)}
+	overhead := bytesOfKnown/known - each
+	return rangeSize{keys, max(encoded, bytes-overhead*keys)}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestAuditLeavesRoom: the log must not be what makes the cluster reject writes. On a disk of its own it may take all.
+// TestAuditLeavesRoom: the audit log must not cause the cluster to reject writes. It may fill a disk of its own.
 func TestAuditLeavesRoom(t *testing.T) {
 	t.Parallel()
 	d := NewDisk(t.TempDir())
@@ -21,7 +21,7 @@ func TestAuditLeavesRoom(t *testing.T) {
 	}
 	expect("before the disk was looked at", nil)
 	d.Refresh()
-	expect("with room", nil)
+	expect("with free space", nil)
 	there.Free = d.Status().Needs + there.Reserve()
 	expect("before the alarm", errAuditSpace)
 	there.Total++

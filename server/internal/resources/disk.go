@@ -29,14 +29,14 @@ import (
 // A stopped member starts again once space is available: see server.AwaitRoom.
 
 const (
-	// ReserveBytesMax is the reserve of a disk of 2 GiB or more. A smaller disk has the reserveShare-th part.
+	// ReserveBytesMax is the reserve on a disk of 2 GiB or more. A smaller disk reserves 1/reserveShare of its size.
 	ReserveBytesMax = 256 << 20
 	reserveShare    = 8
 	// MergeBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
 	MergeBytesMax = 256 << 20
 )
 
-// DiskSpace is a file system, as far as this process may write to it.
+// DiskSpace is the free and total space of a file system that is available to this process.
 type DiskSpace struct{ Free, Total int64 }
 
 func (s DiskSpace) Reserve() int64 { return min(ReserveBytesMax, s.Total/reserveShare) }
@@ -49,13 +49,13 @@ const snapshotsDir = datadir.SnapshotsDir
 // diskDirs are the data directory and those of its subdirectories that may be separate mounts.
 var diskDirs = []string{"", snapshotsDir, datadir.WALDir, datadir.StoreDir}
 
-// DiskStatus is what a member has left of the disk that is the shortest.
+// DiskStatus describes the member's disk with the least surplus.
 type DiskStatus struct {
 	DiskSpace
 	Dir       string
-	Needs     int64 // that many bytes are to be free
-	Known     bool  // false: the system does not report disk space, and nothing is rejected
-	transient int64 // that many bytes are taken by a snapshot that is being written, or will be removed next
+	Needs     int64 // bytes that must be free
+	Known     bool  // false if the system does not report disk space; then nothing is rejected
+	transient int64 // bytes of a snapshot that is being written, or is about to be removed
 
 	fullSnapshots bool // snapshots contain the store
 }
@@ -80,15 +80,15 @@ func (r DiskStatus) String() string {
 type Disk struct {
 	Dir               string
 	Measure           func(dir string) (DiskSpace, error)
-	NextSnapshotBytes func() int64 // about how many bytes the next snapshot takes
-	MergeBytes        func() int64 // about how much the store rewrites before it frees space; nil: nothing
+	NextSnapshotBytes func() int64 // estimates the size of the next snapshot
+	MergeBytes        func() int64 // estimates how much the store rewrites before it frees space; may be nil
 	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
 	FullSnapshotBytes func() int64
 
-	KeyMemory func() int64 // bytes of keys that a store on disk keeps in memory; nil: there is none
+	KeyMemory func() int64 // bytes of keys that an on-disk store keeps in memory; nil without one
 
 	last    atomic.Pointer[DiskStatus]
-	Stopped atomic.Pointer[DiskFullError] // why this member has left the others; nil if it has not
+	Stopped atomic.Pointer[DiskFullError] // why this member stopped voluntarily, or nil
 }
 
 func NewDisk(dir string) *Disk {
@@ -119,7 +119,7 @@ func (d *Disk) Refresh() DiskStatus {
 }
 
 // Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
-func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
+func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 	var own DiskSpace // of the data directory itself
 	for _, name := range diskDirs {
 		dir := filepath.Join(d.Dir, name)
@@ -145,11 +145,11 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 			r.Needs += next
 			r.transient = min(transientBytes(dir), next)
 		}
-		if !shortest.Known || r.Surplus() < shortest.Surplus() {
-			shortest = r
+		if !tightest.Known || r.Surplus() < tightest.Surplus() {
+			tightest = r
 		}
 	}
-	return shortest
+	return tightest
 }
 
 // transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
@@ -194,7 +194,7 @@ func (d *Disk) Headroom() (bytes int64, known bool) {
 	return max(surplus/2, surplus-MergeBytesMax+d.MergeBytes()), true
 }
 
-// errNoSnapshotSpace is why a snapshot was not written.
+// errNoSnapshotSpace reports a snapshot that was skipped for lack of disk space.
 var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
 
 // Fits reports whether bytes can be written without making the disk full.
@@ -269,7 +269,7 @@ func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
 // ErrDiskFull is server.ErrDiskFull.
 var ErrDiskFull = condition.Sentinel(condition.DiskFull, "the disk is full")
 
-// DiskFullError is why a member stopped voluntarily.
+// DiskFullError reports that a member stopped voluntarily because its disk is full.
 type DiskFullError struct{ Status DiskStatus }
 
 func (e *DiskFullError) Error() string { return fmt.Sprintf("%v: %v", ErrDiskFull, e.Status) }

@@ -17,17 +17,17 @@ func (f *fakeDisk) measure(string) (DiskSpace, error) {
 	return DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
-// TestNextSnapshotNeedsRoom: what counts is the free space beyond the next snapshot. One that is being written has
-// taken a part of that, and one that is about to be removed gives it back.
+// TestNextSnapshotNeedsRoom: the surplus is the free space beyond the next snapshot. One that is being written has
+// already used part of that space, and one that is about to be removed will free it.
 func TestNextSnapshotNeedsRoom(t *testing.T) {
 	f := &fakeDisk{}
 	d := &Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: func() int64 { return 1000 }}
-	folder := filepath.Join(d.Dir, snapshotsDir)
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	dir := filepath.Join(d.Dir, snapshotsDir)
+	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	write := func(name string, bytes int) {
-		if err := os.WriteFile(filepath.Join(folder, name), make([]byte, bytes), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, bytes), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -56,7 +56,7 @@ func TestSnapshotsSpareTheLog(t *testing.T) {
 		{fakeReserve/4 + size, 0, nil},
 		{fakeReserve/4 + size - 1, 0, errNoSnapshotSpace},
 		{fakeReserve/4 + size/2, size / 2, nil},
-		{fakeReserve/4 + size/2 - 1, size / 2, errNoSnapshotSpace}, // somebody else was faster
+		{fakeReserve/4 + size/2 - 1, size / 2, errNoSnapshotSpace}, // another process used the space
 		{fakeReserve / 4, 2 * size, nil},
 		{fakeReserve/4 - 1, 2 * size, errNoSnapshotSpace},
 	} {
@@ -67,7 +67,7 @@ func TestSnapshotsSpareTheLog(t *testing.T) {
 	}
 }
 
-// TestOffersRaiseNoAlarm: a snapshot for another member is made only if the disk is not short after it.
+// TestOffersRaiseNoAlarm: an outgoing snapshot is written only if it leaves enough free space.
 func TestOffersRaiseNoAlarm(t *testing.T) {
 	const size, merges = 1 << 30, 1 << 20
 	f := &fakeDisk{}
@@ -77,11 +77,11 @@ func TestOffersRaiseNoAlarm(t *testing.T) {
 	for _, written := range []int64{0, size / 2} {
 		f.free.Store(size - written + merges + fakeReserve + fakeReserve/4)
 		if err := d.MaySnapshot(written); err != nil {
-			t.Errorf("with room, after %d bytes: %v", written, err)
+			t.Errorf("with free space, after %d bytes: %v", written, err)
 		}
 		f.free.Add(-1)
 		if err := d.MaySnapshot(written); !errors.Is(err, errNoSnapshotSpace) {
-			t.Errorf("without room, after %d bytes: %v", written, err)
+			t.Errorf("without free space, after %d bytes: %v", written, err)
 		}
 		if f.free.Add(1 - (size - written)); !d.Refresh().IsAmple() {
 			t.Errorf("the rest leaves %v", d.Refresh())
@@ -93,7 +93,7 @@ func TestOffersRaiseNoAlarm(t *testing.T) {
 func TestRealDisk(t *testing.T) {
 	r := NewDisk(filepath.Join(t.TempDir(), "not", "there")).Tightest(1000)
 	if !r.Known {
-		t.Skip("this system does not tell")
+		t.Skip("this system does not report disk space")
 	}
 	if r.Total <= 0 || r.Free < 0 || r.Free > r.Total || r.Needs != r.Reserve() {
 		t.Errorf("%+v", r)

@@ -14,8 +14,8 @@ import (
 const (
 	// probeWait is how long a caller waits for a probe. It then gets the latency so far.
 	probeWait = 700 * time.Millisecond
-	// probeKept is how long a result is cached.
-	probeKept = 3 * time.Second
+	// probeCacheTTL is how long a result is cached.
+	probeCacheTTL = 3 * time.Second
 )
 
 // FsyncProbe measures the WAL's disk while the WAL is idle, with a few writes to a file that has no name. Without it a
@@ -26,7 +26,7 @@ type FsyncProbe struct {
 	mu      sync.Mutex
 	started time.Time
 	ended   time.Time       // zero while a probe runs
-	took    []time.Duration // of each fsync so far
+	took    []time.Duration // the latency of each fsync so far
 	done    chan struct{}
 }
 
@@ -47,7 +47,7 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 		l.Mean = time.Since(p.started) / time.Duration(len(p.took)+1)
 		l.P50, l.P99 = l.Mean, l.Mean
 	case len(p.took) > diagnosis.SamplesMin:
-		took := slices.Sorted(slices.Values(p.took[1:])) // the first one has allocated the block
+		took := slices.Sorted(slices.Values(p.took[1:])) // the first fsync also allocated the block
 		for _, d := range took {
 			l.Mean += d / time.Duration(len(took))
 		}
@@ -62,7 +62,7 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 func (p *FsyncProbe) start() (done <-chan struct{}, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.done == nil || !p.ended.IsZero() && time.Since(p.ended) > probeKept {
+	if p.done == nil || !p.ended.IsZero() && time.Since(p.ended) > probeCacheTTL {
 		p.started, p.ended, p.took, p.done = time.Now(), time.Time{}, nil, make(chan struct{})
 		go p.run()
 	}

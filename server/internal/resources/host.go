@@ -39,5 +39,5 @@ func GoLimit(memory int64) int64 {
 	return min(memory/10*9, max(memory/2, memory-nonGoBytes))
 }
 
-// nonGoBytes is the least that is left for that, but for half of a small memory.
+// nonGoBytes is the minimum memory left outside the Go runtime, unless that is more than half of the total.
 const nonGoBytes = 80 << 20

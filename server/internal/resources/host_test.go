@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestLeastMemory: a control group's limit counts if it is known, and less than the host has.
+// TestLeastMemory: the cgroup limit applies if it is known and lower than the host's memory.
 func TestLeastMemory(t *testing.T) {
 	says := func(n uint64, err error) func() (uint64, error) { return func() (uint64, error) { return n, err } }
 	for _, test := range []struct {

@@ -37,7 +37,7 @@ func (s *queues) noteQueueKey(ctx context.Context, request any) {
 	}
 }
 
-// auditKeyBytes is what a key of a revoked lease takes in a note besides its bytes.
+// auditKeyBytes is the per-key memory overhead in the audit note of a lease revocation.
 const auditKeyBytes = 160
 
 // noteLeaseKeys notes the keys that revoking a lease deletes.

@@ -34,8 +34,8 @@ func (s *AuthService) header() *pb.ResponseHeader {
 	return s.View.FillHeader(&pb.ResponseHeader{}, revision)
 }
 
-// newest returns the users and roles with all changes that were acknowledged before the call.
-func (s *AuthService) newest(ctx context.Context) (*auth.State, error) {
+// latestState returns the users and roles, including all changes that were acknowledged before the call.
+func (s *AuthService) latestState(ctx context.Context) (*auth.State, error) {
 	if err := s.AwaitReadable(ctx, false); err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (s *AuthService) newest(ctx context.Context) (*auth.State, error) {
 }
 
 func (s *AuthService) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (s *AuthService) AuthEnable(ctx context.Context, r *pb.AuthEnableRequest) (
 	if _, err := s.wouldChange(ctx, &enable); err != nil {
 		return nil, err
 	}
-	if err := s.makeTokenKey(ctx); err != nil {
+	if err := s.ensureTokenKey(ctx); err != nil {
 		return nil, err
 	}
 	header, err := s.change(ctx, r, enable)
@@ -78,10 +78,10 @@ func (s *AuthService) change(ctx context.Context, r proto.Message, c auth.Change
 	return s.header(), nil
 }
 
-// wouldChange returns the error that a change has, and whether it changes anything. What changes nothing is not
-// proposed: after the first change of users in the log, the cluster cannot go back to an older version.
+// wouldChange validates a change, and reports whether it modifies anything. A no-op is not proposed: after the first
+// auth change in the log, the cluster cannot roll back to an older version.
 func (s *AuthService) wouldChange(ctx context.Context, c *auth.Change) (bool, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -89,8 +89,8 @@ func (s *AuthService) wouldChange(ctx context.Context, c *auth.Change) (bool, er
 	return err == nil && next != a, etcdapi.ClientError(err)
 }
 
-// makeTokenKey gives the cluster the key with which it signs tokens, unless it has one.
-func (s *AuthService) makeTokenKey(ctx context.Context) error {
+// ensureTokenKey creates the cluster's token signing key, unless it exists.
+func (s *AuthService) ensureTokenKey(ctx context.Context) error {
 	if a := s.Store.Auth(); len(a.TokenKey()) > 0 || !s.Tokens.Signer.UsesClusterKey() {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (s *AuthService) makeTokenKey(ctx context.Context) error {
 	return err
 }
 
-// tokenKeyBytes is as long as the hashes that it makes.
+// tokenKeyBytes equals the size of the HMAC that the key is used for.
 const tokenKeyBytes = 32
 
 // Authenticate returns a token for a name and a password.
@@ -108,7 +108,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 	password := r.Password
 	r.Password = "" // so that it cannot be logged
 	for {
-		a, err := s.newest(ctx)
+		a, err := s.latestState(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -129,9 +129,9 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			s.Passwords.EmptyLog.Log(s.Config.Logger.Warn, "user logged in with an empty password",
 				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
-		if s.Tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd
+		if s.Tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users were restored from an etcd backup
 			root := &authn.Identity{Caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
-			if err := s.makeTokenKey(context.WithValue(ctx, authn.IdentityKey{}, root)); err != nil {
+			if err := s.ensureTokenKey(context.WithValue(ctx, authn.IdentityKey{}, root)); err != nil {
 				return nil, err
 			}
 			continue
@@ -147,7 +147,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 
 func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
 	c := auth.Change{Op: auth.UserAdd, User: r.Name, NoPassword: r.Options.GetNoPassword()}
-	if err := c.Check(); err != nil { // a hash takes long
+	if err := c.Check(); err != nil { // validate first, because hashing is slow
 		return nil, etcdapi.ClientError(err)
 	}
 	if !c.NoPassword {
@@ -193,7 +193,7 @@ func (s *AuthService) UserChangePassword(
 }
 
 func (s *AuthService) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -204,11 +204,11 @@ func (s *AuthService) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*p
 	return &pb.AuthUserGetResponse{Header: s.header(), Roles: user.Roles}, nil
 }
 
-// authEntryBytes is what a user, a role or a permission takes in a list, without the bytes that are copied.
+// authEntryBytes is the memory overhead per user, role or permission in a list, excluding the copied bytes.
 const authEntryBytes = 128
 
 func (s *AuthService) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +248,7 @@ func (s *AuthService) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*p
 }
 
 func (s *AuthService) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +257,7 @@ func (s *AuthService) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*p
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	}
 	response := &pb.AuthRoleGetResponse{Header: s.header()}
-	if role.Name == auth.Root { // it may do everything, whatever it was given
+	if role.Name == auth.Root { // root may do everything, regardless of its grants
 		response.Perm = []*authpb.Permission{{PermType: authpb.READWRITE, RangeEnd: []byte{0}}}
 		return response, nil
 	}
@@ -273,7 +273,7 @@ func (s *AuthService) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*p
 }
 
 func (s *AuthService) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
-	a, err := s.newest(ctx)
+	a, err := s.latestState(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/balsa-raft/balsa/watch"
 )
 
-// queues is what the services Lock and Election share. It gives etcd's recipe (package concurrency) access to the
-// cluster from inside this member.
+// queues is the state that the Lock and Election services share. It gives etcd's recipe (package concurrency)
+// in-process access to the cluster.
 type queues struct {
 	*KVService
 	leases *LeaseService
@@ -29,7 +29,7 @@ type queues struct {
 var _ concurrency.Cluster = (*queues)(nil)
 
 func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
-	memory.Of(ctx).Keep(0) // what the call has read before is garbage, and the wait may last for hours
+	memory.Of(ctx).Keep(0) // the call's earlier reads are garbage, and the wait may last for hours
 	bytes, waits := membudget.WatchStreamBytes+membudget.WatcherCost(r.Key, r.RangeEnd),
 		membudget.Stall{WatchMemory: q.WatchMemory}
 	if err := q.WatchMemory.AddWatcher(bytes); err != nil {
@@ -80,7 +80,7 @@ func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
 	return response, nil
 }
 
-// queueTTL is the time to live, in seconds, of a lease for a request that names none. It is etcd's.
+// queueTTL is the TTL, in seconds, of the lease that is granted if a request has none. It is etcd's.
 const queueTTL = 60
 
 // lease returns the lease of a request. If the request names none, it grants one for a key in [key, end).
@@ -95,8 +95,8 @@ func (q *queues) lease(ctx context.Context, id int64, key, end []byte) (int64, e
 	return r.GetID(), err
 }
 
-// enter puts a key into a queue. If the client goes away meanwhile, the key leaves the queue.
-func (q *queues) enter(
+// enqueue adds a key to a queue. If the client disconnects meanwhile, the key is removed.
+func (q *queues) enqueue(
 	ctx context.Context, queue *concurrency.Queue, lease int64, value []byte,
 ) (*concurrency.Place, error) {
 	prefix, end := queue.Keys()
@@ -109,20 +109,20 @@ func (q *queues) enter(
 		return nil, err
 	}
 	if ctx.Err() != nil && !entry.Found {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
 		return nil, context.Cause(ctx)
 	}
 	return entry, nil
 }
 
-// queueError is the error with which a call ends. Whatever has gone wrong in the cluster, clients of etcd get its
-// text with the code Unknown. Errors of the call itself are as for any other service.
+// queueError returns the client's error for a lock or election call. As in etcd, any cluster error keeps its text but
+// gets the code Unknown. Errors of the call itself are as for any other service.
 func queueError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
 	if ctx.Err() != nil {
-		if _, ours := status.FromError(context.Cause(ctx)); ours { // this member has ended it
+		if _, ours := status.FromError(context.Cause(ctx)); ours { // this member canceled the call
 			return context.Cause(ctx)
 		}
 		return etcdapi.ContextError(ctx)

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 )
 
-// A lock or an election reads and writes keys in the name of its user. It does not go through the gRPC server for that,
-// so its permissions are checked here. Apply checks writes again, but by then they are in the Raft log.
+// A lock or an election reads and writes keys on behalf of its user. It bypasses the gRPC server for that, so its
+// permissions are checked here. Apply checks writes again, but by then they are in the Raft log.
 
 // Range is KVService.Range for the user of the lock or the election.
 func (q *queues) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -48,6 +48,6 @@ func (q *queues) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb
 
 // mayReadWrite returns an error unless the user may read and write a key, or with end a range.
 func (q *queues) mayReadWrite(ctx context.Context, key, end []byte) error {
-	// this request needs both
+	// A delete with PrevKv needs both permissions.
 	return q.AuthorizeOperation(ctx, &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true})
 }

@@ -18,7 +18,7 @@ var (
 	errNoneElected = errors.New("election: no leader")
 )
 
-// electionService is etcd's v3electionpb.Election: elections for clients that do not follow etcd's recipe
+// electionService is etcd's v3electionpb.Election: elections for clients that do not implement etcd's recipe
 // themselves.
 type electionService struct{ *queues }
 
@@ -42,18 +42,18 @@ func (s *electionService) campaign(
 	ctx context.Context, r *concurrencypb.CampaignRequest,
 ) (*concurrencypb.CampaignResponse, error) {
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
-	entry, err := s.enter(ctx, queue, r.Lease, r.Value)
+	entry, err := s.enqueue(ctx, queue, r.Lease, r.Value)
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(entry.Value, r.Value) { // the client stood for election before, with another value
+	if !bytes.Equal(entry.Value, r.Value) { // the client campaigned before, with another value
 		_, err = queue.Replace(ctx, entry, r.Value)
 	}
 	if err == nil && !entry.First {
 		err = queue.Wait(ctx, entry)
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
 		return nil, err
 	}
 	return &concurrencypb.CampaignResponse{
@@ -115,7 +115,7 @@ func (s *electionService) leader(
 	return &concurrencypb.LeaderResponse{Header: queueHeader(got.Header), Kv: queueKeyValue(got.Kvs[0])}, nil
 }
 
-// observe sends the leader's key, and again at each change, for as long as the client listens.
+// observe sends the leader's key, and again at each change, until the client disconnects.
 func (s *electionService) observe(stream grpc.ServerStream) error {
 	r := &concurrencypb.LeaderRequest{}
 	if err := stream.RecvMsg(r); err != nil {

@@ -2,5 +2,5 @@ package rpc
 
 import "time"
 
-// patience is how long a test waits for something that takes milliseconds on an idle host.
-const patience = 30 * time.Second
+// testTimeout is how long a test waits for something that takes milliseconds on an idle host.
+const testTimeout = 30 * time.Second

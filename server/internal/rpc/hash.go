@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Hash hashes everything that this member has applied. Members that have applied the same have the same hash.
+// Hash hashes this member's applied state. Members that have applied the same entries have the same hash.
 func (s *MaintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	if err := s.Hashes.Acquire(ctx); err != nil {
 		return nil, etcdapi.ContextError(ctx)
@@ -53,8 +53,8 @@ func (s *MaintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*
 // recentHashesMax is how many hashes are remembered, as in etcd. The oldest is dropped.
 const recentHashesMax = 10
 
-// recentHashes makes a hash that a client has asked for outlast the compaction at its revision. etcd hashes the store
-// at every compaction for this, which would cost a scan of all keys each time.
+// recentHashes caches the hashes that clients requested, so that they survive a compaction at their revision. etcd
+// instead hashes the store at every compaction, which would cost a scan of all keys each time.
 type recentHashes []recentHash
 
 type recentHash struct {
@@ -85,7 +85,7 @@ type peerHashService struct {
 	*member.Member
 }
 
-// HashKV waits for a revision that this member does not have yet. The member that asks has it, so it is committed.
+// HashKV waits for a revision that this member does not have yet. The caller has it, so it is committed.
 func (s *peerHashService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	if current, _ := s.Store.Revision(); r.Revision > current {
 		if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {

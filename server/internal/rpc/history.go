@@ -29,8 +29,8 @@ const (
 // histories serves the merged history of all members.
 type histories struct {
 	*member.Member
-	turn   chan struct{}   // a semaphore: one call queries the members at a time
-	cached []cachedHistory // guarded by turn
+	semaphore chan struct{}   // one call queries the members at a time
+	cached    []cachedHistory // guarded by semaphore
 }
 
 type cachedHistory struct {
@@ -40,7 +40,7 @@ type cachedHistory struct {
 }
 
 func clientHistoryService(m *member.Member) *grpc.ServiceDesc {
-	h := &histories{Member: m, turn: make(chan struct{}, 1)}
+	h := &histories{Member: m, semaphore: make(chan struct{}, 1)}
 	return &grpc.ServiceDesc{ServiceName: historyService, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(historyService, "Get", h.get),
 	}}
@@ -61,8 +61,8 @@ func peerHistoryService(m *member.Member) *grpc.ServiceDesc {
 
 func (h *histories) get(ctx context.Context, r *history.Request) (*history.Report, error) {
 	select {
-	case h.turn <- struct{}{}:
-		defer func() { <-h.turn }()
+	case h.semaphore <- struct{}{}:
+		defer func() { <-h.semaphore }()
 	case <-ctx.Done():
 		return nil, etcdapi.ContextError(ctx)
 	}
@@ -74,7 +74,7 @@ func (h *histories) get(ctx context.Context, r *history.Request) (*history.Repor
 		}
 	}
 	// The caller may disconnect while others wait for the result.
-	report := history.Merge(h.gather(context.WithoutCancel(ctx), grid), grid, time.Now())
+	report := history.Merge(h.fetchAll(context.WithoutCancel(ctx), grid), grid, time.Now())
 	if len(h.cached) == historiesMax {
 		h.cached = slices.Delete(h.cached, 0, 1)
 	}
@@ -82,8 +82,8 @@ func (h *histories) get(ctx context.Context, r *history.Request) (*history.Repor
 	return report, nil
 }
 
-// gather queries all members concurrently.
-func (h *histories) gather(ctx context.Context, grid history.Grid) []history.Source {
+// fetchAll queries all members concurrently.
+func (h *histories) fetchAll(ctx context.Context, grid history.Grid) []history.Source {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	names := map[uint64]string{}

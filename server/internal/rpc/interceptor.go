@@ -41,7 +41,7 @@ func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any)
 	return nil // nothing is required, or the handler checks it
 }
 
-// checkUnreadBytes returns the error for a read of a client that has too much to read already.
+// checkUnreadBytes rejects a read from a client that already has too many unread response bytes.
 func (s *Interceptor) checkUnreadBytes(ctx context.Context, c *clientlimit.Client, request any) error {
 	if rpcinfo.OverHTTP(ctx) {
 		c = s.Clients.ResponseOwner(ctx)
@@ -99,42 +99,42 @@ func (s *Interceptor) interceptUnary(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
 	defer listener.ConnOf(ctx).Use().Unuse()
-	of := ctx.(*member.CallContext)
-	ctx, of.Began, of.Term = of.Context, time.Now(), s.View.Term.Load()
-	counted, err := s.Metrics.Calls.CallStarted(info.FullMethod), of.Rejected
+	call := ctx.(*member.CallContext)
+	ctx, call.Began, call.Term = call.Context, time.Now(), s.View.Term.Load()
+	counted, err := s.Metrics.Calls.CallStarted(info.FullMethod), call.Rejected
 	var response any
 	if err == nil {
-		err = s.admit(of, counted.Method, request)
+		err = s.admit(call, counted.Method, request)
 	}
-	rights := s.Store.Auth()
+	authState := s.Store.Auth()
 	if err == nil {
-		of.Identity, err = s.Authorize(ctx, counted.Method, request, nil)
+		call.Identity, err = s.Authorize(ctx, counted.Method, request, nil)
 	}
-	client, err := s.admitCall(of, info.FullMethod, request, err)
+	client, err := s.admitCall(call, info.FullMethod, request, err)
 	defer clientlimit.EndCall(client)
 	if err == nil {
-		client.CountUnsent(of.Memory)
-		response, err = handle(of, request)
+		client.CountUnsent(call.Memory)
+		response, err = handle(call, request)
 		err = s.Budget.ClientError(err)
 	}
 	if err == nil {
-		if err = s.Reauthorize(ctx, counted.Method, request, rights, nil); err != nil {
-			of.Encoded.Free()
-			response, of.Encoded = nil, nil
+		if err = s.Reauthorize(ctx, counted.Method, request, authState, nil); err != nil {
+			call.Encoded.Free()
+			response, call.Encoded = nil, nil
 		}
 	}
-	if of.Encoded != nil {
-		response = of.Encoded
+	if call.Encoded != nil {
+		response = call.Encoded
 	}
 	var encoded *grpcmem.Encoded
 	if err == nil {
-		encoded, err = s.encodeResponse(of, counted.Method, request, response)
+		encoded, err = s.encodeResponse(call, counted.Method, request, response)
 	}
-	if counted.Method.Label != "" { // keys and leases: a monitor's status calls are no load
+	if counted.Method.Label != "" { // keys and leases only: status calls from monitoring do not count as load
 		client.Served(putBytes(request) + encoded.Len())
 	}
-	s.Ended(&rpcinfo.Call{Ctx: of, Method: info.FullMethod, Request: request, Response: response,
-		Took: time.Since(of.Began), Err: err}, counted)
+	s.Ended(&rpcinfo.Call{Ctx: call, Method: info.FullMethod, Request: request, Response: response,
+		Took: time.Since(call.Began), Err: err}, counted)
 	return encoded, err
 }
 

@@ -12,8 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// KVService is etcdserverpb.KV. Its methods run once for each request, so they allocate each response as one
-// block.
+// KVService is etcdserverpb.KV. Its methods are on the hot path, so they allocate each response as one block.
 type KVService struct {
 	pb.UnimplementedKVServer
 	*member.Member
@@ -88,7 +87,7 @@ func (s *KVService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 	return &block.response, nil
 }
 
-// runTxn sends a transaction through the log, unless it only reads.
+// runTxn proposes a transaction, unless it is read-only.
 func (s *KVService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnResponse, error) {
 	request := requests.Txn(r)
 	if !request.ReadOnly() {

@@ -20,7 +20,7 @@ func (l *lagging) member() *member.Member {
 	return &member.Member{
 		Config: config, Node: l, Store: l, View: member.NewView(l), Metrics: &metrics.Metrics{},
 		Budget:  &membudget.Budget{},
-		Timeout: patience,
+		Timeout: testTimeout,
 	}
 }
 

@@ -42,7 +42,7 @@ func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 	}
 }
 
-// ttlMin is etcd's shortest time to live, in seconds: one and a half election timeouts.
+// ttlMin returns etcd's minimum TTL, in seconds: one and a half election timeouts.
 func (s *LeaseService) ttlMin() int64 {
 	ticks := int64(s.Config.ElectionTimeout / s.Config.HeartbeatInterval)
 	return int64(math.Ceil((time.Duration(3*ticks/2) * s.Config.HeartbeatInterval).Seconds()))
@@ -62,7 +62,7 @@ func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 
 // LeaseKeepAlive renews leases. A lease that no longer exists gets a TTL of 0.
 func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return keepAliveOn(s.Member, stream, s.RenewFor)
+	return serveKeepAlive(s.Member, stream, s.RenewFor)
 }
 
 // LeaseTimeToLive returns a lease's remaining TTL and its keys. The TTL is -1 if the lease no longer exists.
@@ -87,7 +87,7 @@ func (s *LeaseService) LeaseTimeToLive(
 	return response, nil
 }
 
-// leaseStatusBytes is what a lease takes in the list of all.
+// leaseStatusBytes is the memory per lease in a LeaseLeases response.
 const leaseStatusBytes = 80
 
 // LeaseLeases lists the leases that this member knows of, in the order in which they were granted.
@@ -95,23 +95,22 @@ func (s *LeaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 	revision, _ := s.Store.Revision()
 	response := &pb.LeaseLeasesResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, revision)}
 	for last := uint64(0); ; {
-		some := s.Store.LeasesAfter(last, member.LeasesPerRead)
-		if err := memory.Of(ctx).Await(ctx, int64(len(some))*leaseStatusBytes); err != nil {
+		batch := s.Store.LeasesAfter(last, member.LeasesPerRead)
+		if err := memory.Of(ctx).Await(ctx, int64(len(batch))*leaseStatusBytes); err != nil {
 			return nil, err
 		}
-		for _, l := range some {
+		for _, l := range batch {
 			response.Leases = append(response.Leases, &pb.LeaseStatus{ID: l.ID})
 			last = l.Grant
 		}
-		if len(some) < member.LeasesPerRead {
+		if len(batch) < member.LeasesPerRead {
 			return response, nil
 		}
 	}
 }
 
-// peerLeaseService is etcdserverpb.Lease for other members. They pass their clients' renewals on to the member that
-// keeps the leases. A peerLeaseService itself passes nothing on: for a moment, two members may each take the other
-// one for the leader.
+// peerLeaseService is etcdserverpb.Lease for other members, which forward their clients' renewals to the active lessor.
+// It never forwards a request itself: for a moment, two members may each believe that the other is the leader.
 type peerLeaseService struct {
 	pb.UnimplementedLeaseServer
 	*member.Member
@@ -120,9 +119,9 @@ type peerLeaseService struct {
 // LeaseKeepAlive responds with member.TTLNotYet if the other member must retry.
 func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	if !member.HasAuthOff(stream.Context()) {
-		return keepAliveOn(s.Member, stream, s.RenewLocally)
+		return serveKeepAlive(s.Member, stream, s.RenewLocally)
 	}
-	return keepAliveOn(s.Member, stream, func(ctx context.Context, ids []int64) ([]int64, error) {
+	return serveKeepAlive(s.Member, stream, func(ctx context.Context, ids []int64) ([]int64, error) {
 		ttls, err := s.RenewLocally(ctx, ids)
 		if err == nil && s.Store.Auth().Enabled() {
 			for i := range ttls {

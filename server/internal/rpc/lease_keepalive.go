@@ -17,17 +17,17 @@ type keepAlive struct {
 	stream  pb.Lease_LeaseKeepAliveServer
 	ctx     context.Context // its cause is the error with which the stream ends
 	renew   func(context.Context, []int64) ([]int64, error)
-	ahead   chan int64 // pending IDs; closed when no more will come
-	charged int64      // for the current batch
+	pending chan int64 // received lease IDs; closed when no more will come
+	charged int64      // bytes charged for the current batch
 }
 
 // A stream serves batches of renewalsUncharged however little memory is free, so that no lease expires for lack of it.
 // Each further renewal is charged renewalBytes, or waits for the next batch.
 const renewalsUncharged, renewalBytes = 16, 160
 
-// keepAliveOn responds in request order. Renewals that arrive during a batch form the next batch, so one stream can
+// serveKeepAlive responds in request order. Renewals that arrive during a batch form the next batch, so one stream can
 // renew thousands of leases per second.
-func keepAliveOn(
+func serveKeepAlive(
 	s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
 ) error {
 	ctx, done, err := s.BeginStream(stream.Context())
@@ -35,7 +35,9 @@ func keepAliveOn(
 		return err
 	}
 	defer done()
-	k := &keepAlive{Member: s, stream: stream, ctx: ctx, renew: renew, ahead: make(chan int64, member.RenewalBatchMax)}
+	k := &keepAlive{
+		Member: s, stream: stream, ctx: ctx, renew: renew, pending: make(chan int64, member.RenewalBatchMax),
+	}
 	received := make(chan error, 1)
 	go func() { received <- k.receive() }() // it ends with the call, because Recv fails then
 	if err := k.respond(); err != nil {
@@ -49,7 +51,7 @@ func keepAliveOn(
 
 // receive reads lease IDs while earlier renewals are served.
 func (k *keepAlive) receive() error {
-	defer close(k.ahead)
+	defer close(k.pending)
 	for {
 		r, err := k.stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -59,7 +61,7 @@ func (k *keepAlive) receive() error {
 			return err
 		}
 		select {
-		case k.ahead <- r.ID:
+		case k.pending <- r.ID:
 		case <-k.ctx.Done():
 			return nil
 		}
@@ -75,8 +77,8 @@ func (k *keepAlive) respond() error {
 		if len(ids) == 0 || err != nil {
 			return err
 		}
-		// The revision is from before the renewal. A client must not see a lease renewed at a revision at which it
-		// had ended.
+		// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had
+		// already expired.
 		revision, _ := k.Store.Revision()
 		ttls, err := k.renew(k.ctx, ids)
 		if err != nil {
@@ -91,10 +93,10 @@ func (k *keepAlive) respond() error {
 	}
 }
 
-// next waits for an id, and returns it with all that have arrived since. It returns none when no more will come.
+// next waits for a lease ID, and returns it with all that have arrived since. It returns none when no more will come.
 func (k *keepAlive) next() (ids []int64, err error) {
 	select {
-	case id, ok := <-k.ahead:
+	case id, ok := <-k.pending:
 		if !ok {
 			return nil, nil
 		}
@@ -102,14 +104,14 @@ func (k *keepAlive) next() (ids []int64, err error) {
 	case <-k.ctx.Done():
 		return nil, k.ctx.Err()
 	}
-	more := min(len(k.ahead), member.RenewalBatchMax-1)
+	more := min(len(k.pending), member.RenewalBatchMax-1)
 	if bytes := int64(more) * renewalBytes; more >= renewalsUncharged && memory.Of(k.ctx).Take(bytes) == nil {
 		k.charged = bytes
 	} else {
 		more = min(more, renewalsUncharged-1)
 	}
 	for range more {
-		ids = append(ids, <-k.ahead)
+		ids = append(ids, <-k.pending)
 	}
 	return ids, nil
 }

@@ -13,8 +13,8 @@ import (
 // ErrLockExpired has etcd's text.
 var ErrLockExpired = errors.New("mutex: session is expired")
 
-// lockService is etcd's v3lockpb.Lock: locks for clients that do not follow etcd's recipe themselves. A lock is a
-// key in a queue. Clients that follow the recipe use the same queues.
+// lockService is etcd's v3lockpb.Lock: locks for clients that do not implement etcd's recipe themselves. A lock is a
+// key in a queue. Clients that implement the recipe use the same queues.
 type lockService struct{ *queues }
 
 func (s *lockService) description() *grpc.ServiceDesc {
@@ -30,20 +30,20 @@ func (s *lockService) description() *grpc.ServiceDesc {
 // lock responds once the client holds the lock. If the client disconnects first, its key is deleted.
 func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*concurrencypb.LockResponse, error) {
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
-	entry, err := s.enter(ctx, queue, r.Lease, nil)
+	entry, err := s.enqueue(ctx, queue, r.Lease, nil)
 	if err != nil {
 		return nil, err
 	}
 	header := entry.Header
 	if !entry.First {
-		if header, err = s.awaitTurn(ctx, queue, entry); err != nil {
+		if header, err = s.awaitLock(ctx, queue, entry); err != nil {
 			return nil, err
 		}
 	}
 	return &concurrencypb.LockResponse{Header: queueHeader(header), Key: entry.Key}, nil
 }
 
-func (s *lockService) awaitTurn(
+func (s *lockService) awaitLock(
 	ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place,
 ) (*pb.ResponseHeader, error) {
 	err := queue.Wait(ctx, entry)
@@ -52,10 +52,10 @@ func (s *lockService) awaitTurn(
 		got, err = s.Range(ctx, &pb.RangeRequest{Key: entry.Key})
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
 		return nil, err
 	}
-	if len(got.Kvs) == 0 { // the lease has ended meanwhile
+	if len(got.Kvs) == 0 { // the lease has expired meanwhile
 		return nil, ErrLockExpired
 	}
 	return got.Header, nil

@@ -21,17 +21,17 @@ func (s *MaintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb
 		return nil, err
 	}
 	response := &pb.AlarmResponse{}
-	asked := kv.Alarm{Type: kv.AlarmType(r.Alarm), Member: r.MemberID}
-	was := slices.Contains(s.Store.Alarms(), asked)
+	requested := kv.Alarm{Type: kv.AlarmType(r.Alarm), Member: r.MemberID}
+	was := slices.Contains(s.Store.Alarms(), requested)
 	switch {
 	case r.Action == pb.AlarmRequest_GET:
 		response.Alarms = member.AlarmsOf(s.Store, r.Alarm)
 	case r.Action != pb.AlarmRequest_ACTIVATE && r.Action != pb.AlarmRequest_DEACTIVATE:
 		return nil, status.Errorf(codes.InvalidArgument, "balsa: unknown alarm action %d", r.Action)
-	case r.Alarm == pb.AlarmType_NONE: // as in etcd, nothing is asked for
+	case r.Alarm == pb.AlarmType_NONE: // a no-op, as in etcd
 	default:
 		off := r.Action == pb.AlarmRequest_DEACTIVATE
-		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: asked, Off: off}); err != nil {
+		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: requested, Off: off}); err != nil {
 			return nil, err
 		}
 		if was || !off {

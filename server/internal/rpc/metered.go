@@ -21,8 +21,8 @@ import (
 
 // This file passes every request and response through package grpcmem, which charges their memory.
 
-// meteredRegistrar registers each unary method as a stream with one message in each direction, which is the same on
-// the wire. So the handler decides when grpc-go reads the request, and still runs when it sends the response.
+// meteredRegistrar registers each unary method as a stream with one message in each direction, which is identical on
+// the wire. The handler then controls when grpc-go reads the request, and is still running when it sends the response.
 type meteredRegistrar struct {
 	server *grpc.Server
 	member *Interceptor
@@ -44,33 +44,33 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 	intercept := s.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {
-		of := &member.CallContext{Context: stream.Context(), Memory: grpcmem.Of(stream.Context())}
-		if !of.Memory.Enter(stream) {
+		call := &member.CallContext{Context: stream.Context(), Memory: grpcmem.Of(stream.Context())}
+		if !call.Memory.Enter(stream) {
 			return rpctypes.ErrGRPCCanceled
 		}
-		defer of.Memory.Leave()
-		response, err := handle(service, of, func(request any) error {
-			err := of.Memory.Receive(stream, request.(proto.Message))
+		defer call.Memory.Leave()
+		response, err := handle(service, call, func(request any) error {
+			err := call.Memory.Receive(stream, request.(proto.Message))
 			if etcdapi.IsShortOfMemory(err) {
 				// interceptUnary counts and audits it
-				of.Rejected, err = s.Budget.ClientErrorAs(membudget.RejectedRequest, err), nil
+				call.Rejected, err = s.Budget.ClientErrorAs(membudget.RejectedRequest, err), nil
 			}
 			return s.Budget.ClientError(err)
 		}, intercept)
 		if err != nil {
 			return err
 		}
-		return of.Memory.Send(stream, response.(*grpcmem.Encoded))
+		return call.Memory.Send(stream, response.(*grpcmem.Encoded))
 	}
 }
 
 // encodeResponse charges and encodes the response to a unary call, or returns the client's error.
 func (s *Interceptor) encodeResponse(
-	of *member.CallContext, m *rpcinfo.Method, request, response any,
+	call *member.CallContext, m *rpcinfo.Method, request, response any,
 ) (*grpcmem.Encoded, error) {
-	encoded, err := s.encodeMessage(of, of.Memory, response)
+	encoded, err := s.encodeMessage(call, call.Memory, response)
 	if etcdapi.IsShortOfMemory(err) && !m.IsReadOnly(request) {
-		return nil, s.ResponseDropped(of, err)
+		return nil, s.ResponseDropped(call, err)
 	}
 	return encoded, s.Budget.ClientError(err)
 }

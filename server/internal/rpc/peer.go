@@ -18,12 +18,13 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(member.BackupService(m, false), nil)
 	g.RegisterService(diagnostics.PeerService(m), nil)
 	g.RegisterService(peerHistoryService(m), nil)
-	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &peerLeaseService{Member: m})
-	g.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
+	g.RegisterService(withMethods(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"),
+		&peerLeaseService{Member: m})
+	g.RegisterService(withMethods(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
 }
 
-// only returns the service with the named methods and no others.
-func only(desc grpc.ServiceDesc, methods ...string) *grpc.ServiceDesc {
+// withMethods returns the service with only the named methods.
+func withMethods(desc grpc.ServiceDesc, methods ...string) *grpc.ServiceDesc {
 	desc.Methods = slices.DeleteFunc(slices.Clone(desc.Methods), func(m grpc.MethodDesc) bool {
 		return !slices.Contains(methods, m.MethodName)
 	})

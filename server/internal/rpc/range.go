@@ -21,7 +21,7 @@ func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.
 	for {
 		response, err := s.rangeOnce(c, r)
 		if errors.Is(err, kv.ErrCompacted) && r.Revision <= 0 && c.Err() == nil {
-			continue // the client has asked for the newest revision, and that was the newest when the call started
+			continue // the client requested the latest revision, so retry at the new latest one
 		}
 		return response, etcdapi.ClientError(err)
 	}
@@ -51,7 +51,7 @@ func (s *KVService) rangeOnce(c *member.CallContext, r kv.RangeRequest) (*pb.Ran
 	return response, nil
 }
 
-// countAll returns how many keys the whole range has, when the pager has ended.
+// countAll returns the key count of the whole range, once the pager is done.
 func (s *KVService) countAll(p *ranges.Pager) (int64, error) {
 	if !p.Unread {
 		return p.Seen, nil
@@ -108,7 +108,7 @@ func (s *KVService) ExpectedBytes(ctx context.Context, p *ranges.Encoder) (int64
 	return int64(size.Bytes*ranges.PartBytes/(ranges.PartBytes-ranges.PageBytes)) + ranges.PartBytes, err
 }
 
-// rangeWhole reads a range that cannot be read in pages. The caller calls done when it has made its response.
+// rangeWhole reads a range that cannot be paged. The caller calls done once it has built its response.
 func (s *KVService) rangeWhole(ctx context.Context, r kv.RangeRequest) (got kv.RangeResponse, done func(), err error) {
 	if len(r.RangeEnd) == 0 || r.CountOnly { // one key nearly always fits, and a dry run would look it up twice
 		if got, err = s.Store.RangeContext(ctx, r); !etcdapi.IsShortOfMemory(err) {

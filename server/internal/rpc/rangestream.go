@@ -29,8 +29,7 @@ func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 	if err := s.AwaitReadable(ctx, r.Serializable); err != nil {
 		return err
 	}
-	// A range with a sort target other than the key is sorted even if no order is asked for. So it is read as a
-	// whole.
+	// A range with a sort target other than the key is sorted even without a sort order, so it must be read whole.
 	if request.CountOnly || request.SortTarget != kv.SortByKey {
 		got, done, err := s.rangeWhole(ctx, request)
 		if err != nil {
@@ -55,7 +54,7 @@ func checkStreamable(r *kv.RangeRequest) error {
 	return nil
 }
 
-// StreamBytes is what a stream holds: one part that is sent, and one that is made meanwhile.
+// StreamBytes is the memory of a stream: the part being sent, and the next one being encoded.
 const StreamBytes = 2 * ranges.PartBytes
 
 func (s *KVService) sendParts(

@@ -25,7 +25,7 @@ type Options struct {
 	MaxConcurrentStreams                                  uint32
 }
 
-// NewServer returns the gRPC server for clients. start runs a goroutine that the caller waits for when it closes.
+// NewServer returns the gRPC server for clients. start runs a goroutine that the caller waits for at shutdown.
 func NewServer(m *member.Member, c Options, h *health.Server, start func(func())) *grpc.Server {
 	s := &Interceptor{m}
 	options := append(s.Budget.Meter.Options(),
@@ -33,7 +33,7 @@ func NewServer(m *member.Member, c Options, h *health.Server, start func(func())
 		grpc.UnknownServiceHandler(unimplemented),
 		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
 		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
-		// A new goroutine for each call would have to grow its stack each time. These have grown theirs already.
+		// A new goroutine per call would have to grow its stack each time. Workers keep theirs.
 		grpc.NumStreamWorkers(streamWorkers),
 	)
 	if c.KeepAliveInterval > 0 {
@@ -69,8 +69,8 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 	grpc_health_v1.RegisterHealthServer(g, h)
 }
 
-// streamWorkers is how many goroutines serve calls. A call beyond them gets a goroutine of its own. A call that
-// waits for the cluster keeps its worker, so there are as many workers as calls are often open.
+// streamWorkers is the size of the worker pool for calls. Further calls get their own goroutine. A call that waits for
+// the cluster keeps its worker, so the pool is sized for the typical number of calls in flight.
 const streamWorkers = 256
 
 // unimplemented handles calls of unknown methods.

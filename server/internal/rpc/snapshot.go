@@ -28,10 +28,10 @@ import (
 // SnapshotFile is where 0.2.0 writes a client's snapshot in the data directory.
 const SnapshotFile = datadir.ClientSnapshotName
 
-// snapshotter sends clients everything that this member has.
+// snapshotter sends snapshots of this member's store to clients.
 type snapshotter struct {
 	*member.Member
-	Sending chan struct{} // holds a token while a snapshot is sent, one at a time
+	Sending chan struct{} // a semaphore: one snapshot is sent at a time
 	start   func(func())  // starts a goroutine for which Close waits
 }
 
@@ -49,7 +49,7 @@ func (s *MaintenanceService) Snapshot(
 
 func (s *snapshotter) Send(stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
 	ctx := stream.Context()
-	if err := s.awaitNewest(ctx); err != nil {
+	if err := s.tryLinearizableRead(ctx); err != nil {
 		return err
 	}
 	select { // each snapshot scans the store twice, and keeps a CPU busy
@@ -89,7 +89,7 @@ func (s *snapshotter) sendHistory(
 	wasFull := isFull()
 	w := &blobWriter{
 		ctx: stream.Context(), send: stream.Send, start: s.start, stopped: s.Node.Done(),
-		left: file.Size, sum: sha256.New(),
+		remaining: file.Size, sum: sha256.New(),
 		urgent: func() bool {
 			_, compacted := s.Store.Revision()
 			// An open iterator also keeps the files that the store has rewritten, which may have raised the alarm.
@@ -102,15 +102,15 @@ func (s *snapshotter) sendHistory(
 	return file.Size + sha256.Size, w.finish()
 }
 
-// awaitNewest does a linearizable read if the cluster has a quorum. Without a quorum a snapshot of the local state is
-// even more valuable, so the call continues.
-func (s *snapshotter) awaitNewest(ctx context.Context) error {
+// tryLinearizableRead does a linearizable read if the cluster has a quorum. Without a quorum a snapshot of the local
+// state is even more valuable, so the call continues.
+func (s *snapshotter) tryLinearizableRead(ctx context.Context) error {
 	if s.View.HasLeader() {
 		err := s.AwaitReadable(ctx, false)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		s.Config.Logger.Warn("linearizable read failed; the snapshot may lack the latest writes", "error", err)
+		s.Config.Logger.Warn("linearizable read failed; the snapshot may be missing the latest writes", "error", err)
 	}
 	return s.AwaitReadable(ctx, true)
 }

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// SnapshotBlobBytes is how much of the file is sent at a time.
+	// SnapshotBlobBytes is the chunk size of the snapshot stream.
 	SnapshotBlobBytes = 256 << 10
 	// snapshotStallMax is how long a client may read nothing before its snapshot is aborted.
 	snapshotStallMax = time.Minute
-	// urgentBlobTime is the time for each blob while writes wait for the snapshot's end: 1 MiB per second.
+	// urgentBlobTime is the time allowed per blob while writes wait for the snapshot to finish: 1 MiB per second.
 	urgentBlobTime = time.Second * SnapshotBlobBytes / (1 << 20)
 )
 
@@ -35,13 +35,13 @@ type blobWriter struct {
 	send    func(*pb.SnapshotResponse) error
 	start   func(func())
 	stopped <-chan struct{} // closed when the member stops
-	urgent  func() bool     // reports whether writes wait for the snapshot's end
+	urgent  func() bool     // reports whether writes are waiting for the snapshot to finish
 
-	left    int64
-	sum     hash.Hash
-	hashing sync.WaitGroup // SHA-256 can take as long as reading the store, so it runs beside that
-	blob    []byte
-	behind  time.Duration // how far the client lags behind urgentBlobTime
+	remaining int64
+	sum       hash.Hash
+	hashing   sync.WaitGroup // SHA-256 can take as long as reading the store, so it runs concurrently
+	blob      []byte
+	behind    time.Duration // how far the client lags behind urgentBlobTime
 }
 
 func (w *blobWriter) Write(p []byte) (written int, err error) {
@@ -51,8 +51,8 @@ func (w *blobWriter) Write(p []byte) (written int, err error) {
 		}
 		n := min(len(p)-written, SnapshotBlobBytes-len(w.blob))
 		w.blob = append(w.blob, p[written:written+n]...)
-		written, w.left = written+n, w.left-int64(n)
-		if len(w.blob) == SnapshotBlobBytes || w.left == 0 {
+		written, w.remaining = written+n, w.remaining-int64(n)
+		if len(w.blob) == SnapshotBlobBytes || w.remaining == 0 {
 			blob := w.blob
 			w.hashing.Wait()
 			w.hashing.Go(func() { w.sum.Write(blob) })
@@ -71,12 +71,12 @@ func (w *blobWriter) finish() error {
 // sendBlob sends in another goroutine, because only the end of the call interrupts a Send. The caller has pinned the
 // store, so a stalled client would otherwise block the member's shutdown. After an error the call must end.
 func (w *blobWriter) sendBlob(blob []byte) error {
-	r := &pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(w.left), Version: etcdapi.ClusterVersion}
+	r := &pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(w.remaining), Version: etcdapi.ClusterVersion}
 	sent, started := make(chan error, 1), time.Now()
 	w.start(func() { sent <- w.send(r) })
 	select {
 	case err := <-sent:
-		if err != nil || w.left == 0 || !w.urgent() {
+		if err != nil || w.remaining == 0 || !w.urgent() {
 			return err
 		}
 	case <-time.After(snapshotStallMax):

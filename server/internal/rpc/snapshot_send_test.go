@@ -26,7 +26,7 @@ func TestSlowSnapshotClients(t *testing.T) {
 			var sends sync.WaitGroup
 			defer sends.Wait()
 			w := blobWriter{
-				ctx: t.Context(), start: sends.Go, sum: sha256.New(), left: blobs * SnapshotBlobBytes,
+				ctx: t.Context(), start: sends.Go, sum: sha256.New(), remaining: blobs * SnapshotBlobBytes,
 				send:   func(*pb.SnapshotResponse) error { time.Sleep(test.perBlob); return nil },
 				urgent: func() bool { return test.urgent },
 			}

@@ -22,9 +22,9 @@ type userStream struct {
 
 	// These are set only for calls with a single request that reads keys. It is received before the first response is
 	// sent.
-	request any
-	rights  *auth.State     // when the request was allowed
-	who     *authn.Identity // nil if authentication was off then
+	request   any
+	authState *auth.State     // the state against which the request was authorized
+	who       *authn.Identity // nil if authentication was off then
 }
 
 func (s *Interceptor) newUserStream(stream grpc.ServerStream, m *rpcinfo.Method) *userStream {
@@ -46,11 +46,11 @@ func (u *userStream) RecvMsg(m any) error {
 	if err := u.checkToken(m); err != nil {
 		return err
 	}
-	rights := u.member.Store.Auth()
+	authState := u.member.Store.Auth()
 	who, err := u.member.Authorize(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
 	switch m.(type) {
 	case *pb.RangeRequest, *pb.SnapshotRequest:
-		u.request, u.rights, u.who = m, rights, who
+		u.request, u.authState, u.who = m, authState, who
 	}
 	return err
 }
@@ -72,7 +72,7 @@ func (u *userStream) checkToken(request any) error {
 // SendMsg implements grpc.ServerStream.
 func (u *userStream) SendMsg(m any) error {
 	if u.request != nil {
-		if err := u.member.Reauthorize(u.ctx, u.method, u.request, u.rights, u.who); err != nil {
+		if err := u.member.Reauthorize(u.ctx, u.method, u.request, u.authState, u.who); err != nil {
 			return err
 		}
 	}

@@ -30,19 +30,20 @@ type usageService struct {
 
 // space is a cached result of Space.
 type space struct {
-	question usage.Query
+	query    usage.Query
 	prefixes []*usagepb.Prefix
 	at       time.Time
 	Until    time.Time
 }
 
 const (
-	// spaceKept is how many times longer a result is cached than it took to compute; at least spaceKeptMin.
-	spaceKept    = 5
-	spaceKeptMin = time.Second
+	// spaceCacheFactor is how long a result is cached, as a multiple of the time it took to compute; at least
+	// spaceCacheMin.
+	spaceCacheFactor = 5
+	spaceCacheMin    = time.Second
 	// SpacesMax is how many results are cached, each for a different query.
 	SpacesMax = 8
-	// depthMax is how many separators deep prefixes are looked for.
+	// depthMax is the maximum prefix depth, in separators.
 	depthMax = 8
 	// UsageKeyBytesMax is the length to which keys are truncated. A result keeps thousands, and each may have
 	// megabytes.
@@ -92,7 +93,7 @@ func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb
 	case <-ctx.Done():
 		return nil, etcdapi.ContextError(ctx)
 	}
-	i := slices.IndexFunc(s.Spaces, func(a *space) bool { return a.question == q })
+	i := slices.IndexFunc(s.Spaces, func(a *space) bool { return a.query == q })
 	if i < 0 || time.Now().After(s.Spaces[i].Until) {
 		a, err := s.scan(ctx, q)
 		if err != nil {
@@ -123,15 +124,15 @@ func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) 
 		}
 		all.Add(w.Key, &u)
 	}
-	if !member.WeighKeys(ctx, s.Store, q.Prefix, afterPrefix(q.Prefix), count) {
+	if !member.WeighKeys(ctx, s.Store, q.Prefix, prefixEnd(q.Prefix), count) {
 		return nil, etcdapi.ContextError(ctx)
 	}
 	now := time.Now()
-	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(started)))}, nil
+	return &space{q, all.Result(1), now, now.Add(max(spaceCacheMin, spaceCacheFactor*now.Sub(started)))}, nil
 }
 
-// afterPrefix returns the first text that comes after all texts with the prefix, or nothing if there is none.
-func afterPrefix(prefix string) string {
+// prefixEnd returns the smallest string that sorts after all strings with the prefix, or "" if there is none.
+func prefixEnd(prefix string) string {
 	for last := len(prefix) - 1; last >= 0; last-- {
 		if prefix[last] < 0xff {
 			return prefix[:last] + string([]byte{prefix[last] + 1})

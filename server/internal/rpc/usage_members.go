@@ -20,9 +20,9 @@ import (
 // states reports the state of all members. Concurrent callers share one query.
 type states struct {
 	*member.Member
-	turn chan struct{} // a semaphore: one call queries the members, and the others wait for its result
+	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
-	// Guarded by turn.
+	// Guarded by semaphore.
 	last *usagepb.MembersAnswer
 	at   time.Time
 }
@@ -34,7 +34,9 @@ const (
 	stateTimeout = 800 * time.Millisecond
 )
 
-func newStates(m *member.Member) *states { return &states{Member: m, turn: make(chan struct{}, 1)} }
+func newStates(m *member.Member) *states {
+	return &states{Member: m, semaphore: make(chan struct{}, 1)}
+}
 
 func (s *states) method(service string) grpc.MethodDesc {
 	return etcdapi.UnaryMethod(service, "Members", s.all)
@@ -42,20 +44,20 @@ func (s *states) method(service string) grpc.MethodDesc {
 
 func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.MembersAnswer, error) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.semaphore <- struct{}{}:
+		defer func() { <-s.semaphore }()
 	case <-ctx.Done():
 		return nil, etcdapi.ContextError(ctx)
 	}
 	if s.last == nil || time.Since(s.at) > statesAge {
 		// The caller may disconnect while others wait for the result.
-		s.last, s.at = s.ask(context.WithoutCancel(ctx)), time.Now()
+		s.last, s.at = s.fetchAll(context.WithoutCancel(ctx)), time.Now()
 	}
 	return s.last, nil
 }
 
-// ask queries all members concurrently.
-func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
+// fetchAll queries all members concurrently.
+func (s *states) fetchAll(ctx context.Context) *usagepb.MembersAnswer {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	members := s.Node.Status().Members

@@ -21,8 +21,8 @@ type watchService struct {
 	*member.Member
 }
 
-// Watch serves one client's watchers. One goroutine receives requests, and this one does everything else. So a
-// client that does not read holds up only itself.
+// Watch serves one client's watchers. One goroutine receives requests, and this one does everything else, so a client
+// that does not read blocks only itself.
 func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 	ctx, done, err := s.BeginStream(stream.Context())
 	if err != nil {
@@ -40,25 +40,25 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		stall: membudget.Stall{WatchMemory: s.WatchMemory},
 	}
 	defer w.events.Close()
-	defer w.watching.endAll()
+	defer w.watching.releaseAll()
 	failed := make(chan error, 1)
 	go func() { failed <- w.receive() }() // it ends with the call, because Recv fails then
 	return w.serve(failed)
 }
 
-// watchStream is a call of Watch.
+// watchStream is the state of one Watch call.
 type watchStream struct {
 	*member.Member
-	grpc     pb.Watch_WatchServer
-	ctx      context.Context
-	events   *watch.Stream
-	requests chan *pb.WatchRequest // unbuffered: only the last request that was received is charged
-	watching clientWatches
-	stall    membudget.Stall
-	rights   watchPermissions
+	grpc        pb.Watch_WatchServer
+	ctx         context.Context
+	events      *watch.Stream
+	requests    chan *pb.WatchRequest // unbuffered: only the last request that was received is charged
+	watching    clientWatches
+	stall       membudget.Stall
+	permissions watchPermissions
 }
 
-// receive hands the client's requests on. It returns nil if no more will come; the watchers then stay.
+// receive passes the client's requests to serve. It returns nil after a half-close; the watchers then keep running.
 func (w *watchStream) receive() error {
 	for {
 		r, err := w.grpc.Recv()
@@ -68,7 +68,7 @@ func (w *watchStream) receive() error {
 		if err != nil {
 			return err
 		}
-		// A member that has just started would report old events as new, which its clients have seen long ago.
+		// A member that has just started would otherwise report old events as new, although clients saw them long ago.
 		if err := w.AwaitCaughtUp(w.ctx); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (w *watchStream) receive() error {
 // serve handles requests and sends events until the call ends.
 func (w *watchStream) serve(failed <-chan error) error {
 	interval := w.Config.WatchProgressInterval
-	// Clients that have come back together are not all sent their progress at the same moment.
+	// Jitter keeps clients that reconnected together from all getting progress notifications at the same moment.
 	progress := time.NewTicker(interval + rand.N(interval/10))
 	defer progress.Stop()
 	for {
@@ -92,13 +92,13 @@ func (w *watchStream) serve(failed <-chan error) error {
 		case r := <-w.requests:
 			err = w.handle(r)
 		default:
-			var again <-chan time.Time
+			var retry <-chan time.Time
 			var sent bool
-			if sent, again, err = w.sendNext(); sent || err != nil {
+			if sent, retry, err = w.sendNext(); sent || err != nil {
 				break
 			}
 			select {
-			case <-again:
+			case <-retry:
 			case r := <-w.requests:
 				err = w.handle(r)
 			case <-w.events.Wake():
@@ -111,13 +111,13 @@ func (w *watchStream) serve(failed <-chan error) error {
 			}
 		}
 		if err != nil {
-			return w.endedBy(err)
+			return w.clientError(err)
 		}
 	}
 }
 
-// endedBy is what the client sees when the call has ended.
-func (w *watchStream) endedBy(err error) error {
+// clientError returns the client's error for a call that ended with err.
+func (w *watchStream) clientError(err error) error {
 	if cause := context.Cause(w.ctx); cause != nil {
 		err = cause
 	}
@@ -136,7 +136,7 @@ func (w *watchStream) handle(r *pb.WatchRequest) error {
 		}
 	case *pb.WatchRequest_CancelRequest:
 		if r.CancelRequest != nil && w.events.Cancel(r.CancelRequest.WatchId) {
-			delete(w.rights.ranges, r.CancelRequest.WatchId)
+			delete(w.permissions.ranges, r.CancelRequest.WatchId)
 			revision, _ := w.Store.Revision()
 			return w.send(&pb.WatchResponse{WatchId: r.CancelRequest.WatchId, Canceled: true}, revision)
 		}
@@ -161,7 +161,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 		revision, _ := w.Store.Revision()
 		return w.reject(rpctypes.ErrCompacted, revision)
 	}
-	if _, err := w.endForbidden(watch.AllWatchers); err != nil {
+	if _, err := w.cancelForbidden(watch.AllWatchers); err != nil {
 		return err
 	}
 	bytes := membudget.WatcherCost(r.Key, r.RangeEnd)
@@ -183,18 +183,18 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	return w.send(&pb.WatchResponse{WatchId: id, Created: true}, revision)
 }
 
-func (w *watchStream) reject(why error, revision int64) error {
-	r := &pb.WatchResponse{WatchId: watch.AllWatchers, Created: true, Canceled: true, CancelReason: why.Error()}
+func (w *watchStream) reject(reason error, revision int64) error {
+	r := &pb.WatchResponse{WatchId: watch.AllWatchers, Created: true, Canceled: true, CancelReason: reason.Error()}
 	return w.send(r, revision)
 }
 
-// sendNext sends the next response, if there is one. again is as for Stall.Next.
-func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) {
-	response, ok, again, err := w.stall.Next(w.events)
+// sendNext sends the next response, if there is one. retry is as for Stall.Next.
+func (w *watchStream) sendNext() (sent bool, retry <-chan time.Time, err error) {
+	response, ok, retry, err := w.stall.Next(w.events)
 	if !ok {
-		return false, again, err
+		return false, retry, err
 	}
-	ended, err := w.endForbidden(response.ID)
+	ended, err := w.cancelForbidden(response.ID)
 	if err == nil && !ended {
 		err = w.sendEvents(&response)
 	}
@@ -220,11 +220,11 @@ func (r *eventResponse) Append(b []byte) []byte {
 	return b
 }
 
-// revisionTooLarge is why a watcher ends whose events of one revision can never fit.
+// revisionTooLarge is the cancel reason of a watcher whose events for one revision can never fit in memory.
 const revisionTooLarge = "balsa: memory limit: the events of one revision do not fit: read the keys again, and watch " +
 	"from there; watch without prev_kv, or raise --memory"
 
-// sendEvents sends what package watch has for a watcher.
+// sendEvents sends a response from package watch.
 func (w *watchStream) sendEvents(r *watch.Response) error {
 	revision := r.Revision
 	if len(r.Events) > 0 {
@@ -235,7 +235,7 @@ func (w *watchStream) sendEvents(r *watch.Response) error {
 	}
 	response := &pb.WatchResponse{WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted}
 	if r.Compacted != 0 {
-		delete(w.rights.ranges, r.ID)
+		delete(w.permissions.ranges, r.ID)
 		var compacted int64
 		if revision, compacted = w.Store.Revision(); r.Compacted > compacted {
 			w.Budget.Rejected[membudget.RejectedResponse].Add(1)

@@ -25,7 +25,7 @@ var ErrWatchReauth = status.Error(codes.Unavailable,
 // errWatchExpired has the same code, for the same reason.
 var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
 
-// mayWatch returns an error unless the client may have a watcher.
+// mayWatch returns an error unless the client may create the watcher.
 func (w *watchStream) mayWatch(r *pb.WatchCreateRequest) error {
 	if w.TokenExpired(w.grpc.Context()) {
 		return rpctypes.ErrGRPCInvalidAuthToken
@@ -33,25 +33,25 @@ func (w *watchStream) mayWatch(r *pb.WatchCreateRequest) error {
 	return w.AuthorizeOperation(w.grpc.Context(), r)
 }
 
-// created remembers what a new watcher has asked for.
+// created records the range of a new watcher.
 func (w *watchStream) created(id int64, r *pb.WatchCreateRequest) {
 	if authn.IdentityOf(w.grpc.Context()) == nil {
 		return
 	}
-	if w.rights.ranges == nil {
-		w.rights.ranges = map[int64]*pb.WatchCreateRequest{}
+	if w.permissions.ranges == nil {
+		w.permissions.ranges = map[int64]*pb.WatchCreateRequest{}
 	}
-	w.rights.ranges[id] = &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd}
+	w.permissions.ranges[id] = &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd}
 }
 
-// endForbidden cancels the watchers whose user has lost the permission to read their keys, and reports whether watcher
-// id is among them. It runs after the events were read: see kv.Store.Auth.
-func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
+// cancelForbidden cancels the watchers whose user has lost the permission to read their keys, and reports whether
+// watcher id is among them. It runs after the events were read: see kv.Store.Auth.
+func (w *watchStream) cancelForbidden(id int64) (canceled bool, err error) {
 	a := w.Store.Auth()
-	if a == w.rights.checked {
+	if a == w.permissions.checked {
 		return false, nil
 	}
-	w.rights.checked = a
+	w.permissions.checked = a
 	if !a.Enabled() {
 		return false, nil
 	}
@@ -59,14 +59,14 @@ func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
 	if who == nil {
 		return false, ErrWatchReauth
 	}
-	for each, r := range w.rights.ranges {
+	for each, r := range w.permissions.ranges {
 		switch err := w.Permits(a, who, rpcinfo.PerMessage, r); {
 		case err == nil:
 		case err != auth.ErrPermissionDenied:
 			return false, ErrWatchReauth
 		case w.events.Cancel(each):
-			delete(w.rights.ranges, each)
-			ended = ended || each == id
+			delete(w.permissions.ranges, each)
+			canceled = canceled || each == id
 			revision, _ := w.Store.Revision()
 			response := &pb.WatchResponse{WatchId: each, Canceled: true, CancelReason: etcdapi.ClientError(err).Error()}
 			if err := w.send(response, revision); err != nil {
@@ -74,5 +74,5 @@ func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
 			}
 		}
 	}
-	return ended, nil
+	return canceled, nil
 }

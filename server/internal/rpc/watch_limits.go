@@ -15,8 +15,8 @@ type clientWatches struct {
 	clients *clientlimit.Tracker
 	client  *clientlimit.Client
 	memory  *membudget.WatchMemory
-	open    map[int64]int64 // the bytes of each watcher, by id
-	slots   int             // the most watchers that were open at once
+	open    map[int64]int64 // the bytes charged for each watcher, by ID
+	slots   int             // the peak number of open watchers
 }
 
 func (s *watchService) watching(ctx context.Context) clientWatches {
@@ -52,7 +52,7 @@ func (w *clientWatches) undo(bytes int64) {
 	w.memory.RemoveWatcher(bytes)
 }
 
-// observe sees each response, because a watcher may end for several reasons.
+// observe inspects every response, because a watcher can be canceled for several reasons.
 func (w *clientWatches) observe(r *pb.WatchResponse) {
 	if r.Canceled && !r.Created {
 		w.undo(w.open[r.WatchId])
@@ -60,7 +60,7 @@ func (w *clientWatches) observe(r *pb.WatchResponse) {
 	}
 }
 
-func (w *clientWatches) endAll() {
+func (w *clientWatches) releaseAll() {
 	for _, bytes := range w.open {
 		w.undo(bytes)
 	}

@@ -65,7 +65,7 @@ func lastOf(ctx context.Context, name string) string {
 	return all[len(all)-1]
 }
 
-// HostOf returns an address without its port. All clients at Unix sockets have the empty one.
+// HostOf returns an address without its port. It is empty for all clients on Unix sockets.
 func HostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)
 	return host

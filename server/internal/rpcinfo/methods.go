@@ -41,7 +41,7 @@ const (
 	// NeedsLocalView: it is served from local state. But a client that requires a leader is rejected while there is
 	// none. The same holds for each requirement below.
 	NeedsLocalView
-	// NeedsCatchUp: this member waits until it has all that it served before its last start.
+	// NeedsCatchUp: this member waits until it has caught up to the state that it served before its restart.
 	NeedsCatchUp
 	// NeedsQuorum: the handler contacts the leader or a quorum.
 	NeedsQuorum
@@ -125,7 +125,7 @@ var Methods = map[string]*Method{
 	"/etcdserverpb.Maintenance/Downgrade":  {voters, NeedsQuorum, Administers, Admin, ""},
 	"/etcdserverpb.Maintenance/Hash":       {voters, NeedsCatchUp, Reads, Admin, ""},
 	"/etcdserverpb.Maintenance/HashKV":     {voters, NeedsCatchUp, Reads, Admin, ""},
-	"/etcdserverpb.Maintenance/Snapshot":   {AnyMember, needsByRequest, Reads, Admin, ""}, // see awaitNewest
+	"/etcdserverpb.Maintenance/Snapshot":   {AnyMember, needsByRequest, Reads, Admin, ""}, // if there is a quorum
 
 	"/etcdserverpb.Auth/AuthStatus":           {voters, NeedsQuorum, Reads, Anyone, ""},
 	"/etcdserverpb.Auth/AuthEnable":           {voters, NeedsProposal, Administers, Admin, ""},

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
-// Counts is what is counted for a key or a prefix.
+// Counts are the counters of a key or a prefix.
 type Counts [5]int64
 
 const (
@@ -24,10 +24,10 @@ func (u *Counts) add(v *Counts) {
 	}
 }
 
-// heavyShare: a prefix is reported if it has at least this part of the total, one in a thousand.
+// A prefix is reported if it has at least 1/heavyShare of the total.
 const heavyShare = 1000
 
-// heavy reports whether u has a considerable part of the total in anything that is counted.
+// heavy reports whether u has at least 1/heavyShare of the total in any counter.
 func (u *Counts) heavy(total *Counts) bool {
 	for i, n := range u {
 		if n > 0 && n >= total[i]/heavyShare {
@@ -43,9 +43,9 @@ type Query struct {
 	Depth             int
 }
 
-// cuts appends the offsets at which a key's prefixes end. A prefix ends with a separator. A key without a separator
-// still has a prefix if it starts with a word: user00017 has user, and web-1 has web-.
-func (q *Query) cuts(ends []int, key string) []int {
+// prefixEnds appends the offsets at which a key's prefixes end. A prefix ends with a separator. A key without a
+// separator still has a prefix if it starts with a word: user00017 has user, and web-1 has web-.
+func (q *Query) prefixEnds(ends []int, key string) []int {
 	for at := len(q.Prefix); len(ends) < q.Depth; {
 		i := strings.Index(key[at:], q.Separator)
 		if i < 0 {
@@ -61,8 +61,8 @@ func (q *Query) cuts(ends []int, key string) []int {
 	return ends
 }
 
-// wordLength is the length of the letters at the start of a name, and of the punctuation mark after them. It
-// is 0 if the name ends there, or if there are fewer than two letters: these are then as good as a digit.
+// wordLength returns the length of the letters at the start of a name, plus the punctuation mark after them. It is 0 if
+// the name ends there, or if there are fewer than two letters, which are then treated like a digit.
 func wordLength(name string) int {
 	isLetter := func(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80 }
 	n := 0
@@ -78,25 +78,25 @@ func wordLength(name string) int {
 	return n
 }
 
-// prefixes adds up keys by their prefixes. The keys come in their order, so all keys of a prefix come one after
-// the other. When another prefix starts, the sum of the last one is known, and is kept only if it is heavy. So the
-// memory for this does not grow with the number of keys.
+// prefixes aggregates keys by prefix. The keys arrive in order, so those of one prefix are contiguous. When another
+// prefix starts, the previous one's sum is final, and is kept only if it is heavy. The memory therefore does not grow
+// with the number of keys.
 type prefixes struct {
 	Query
 	total   Counts
 	open    []prefix // the prefixes of the last key, each longer than the one before
 	kept    []prefix
-	pruneAt int // when kept has grown to this, the prefixes that have become light are thrown out
+	pruneAt int // the length of kept at which prefixes that are no longer heavy are dropped
 	ends    []int
 }
 
 type prefix struct {
-	text  string
-	isKey bool
-	use   Counts
+	text   string
+	isKey  bool
+	counts Counts
 }
 
-// keptMin is how many prefixes are kept before light ones are thrown out.
+// keptMin is the minimum of pruneAt.
 const keptMin = 4096
 
 func NewPrefixes(q Query) *prefixes { return &prefixes{Query: q, pruneAt: keptMin} }
@@ -104,7 +104,7 @@ func NewPrefixes(q Query) *prefixes { return &prefixes{Query: q, pruneAt: keptMi
 // Add counts a key. Keys must have the query's prefix, and be added in ascending order.
 func (p *prefixes) Add(key string, u *Counts) {
 	p.total.add(u)
-	p.ends = p.cuts(p.ends[:0], key)
+	p.ends = p.prefixEnds(p.ends[:0], key)
 	same := 0
 	for same < min(len(p.open), len(p.ends)) && p.open[same].text == key[:p.ends[same]] {
 		same++
@@ -114,14 +114,14 @@ func (p *prefixes) Add(key string, u *Counts) {
 		p.open = append(p.open, prefix{text: key[:end]})
 	}
 	for i := range p.open {
-		p.open[i].use.add(u)
+		p.open[i].counts.add(u)
 	}
 	if n := len(p.ends); n < p.Depth && (n == 0 || p.ends[n-1] < len(key)) {
 		p.keep(prefix{key, true, *u})
 	}
 }
 
-// close ends all open prefixes but the first n.
+// close finalizes all open prefixes except the first n.
 func (p *prefixes) close(n int) {
 	for _, x := range p.open[n:] {
 		p.keep(x)
@@ -130,7 +130,7 @@ func (p *prefixes) close(n int) {
 }
 
 func (p *prefixes) keep(x prefix) {
-	if !x.use.heavy(&p.total) {
+	if !x.counts.heavy(&p.total) {
 		return
 	}
 	if len(p.kept) >= p.pruneAt {
@@ -140,17 +140,17 @@ func (p *prefixes) keep(x prefix) {
 	p.kept = append(p.kept, x)
 }
 
-// prune throws out what is no longer heavy. It first adds up the parts of a word: other prefixes can stand between
-// them.
+// prune drops the prefixes that are no longer heavy. It first merges the parts of a word prefix, which other prefixes
+// can separate.
 func (p *prefixes) prune() {
 	at := map[string]int{}
 	n := 0
 	for _, x := range p.kept {
 		if i, ok := at[x.text]; ok {
-			p.kept[i].use.add(&x.use)
+			p.kept[i].counts.add(&x.counts)
 			continue
 		}
-		if x.use.heavy(&p.total) {
+		if x.counts.heavy(&p.total) {
 			at[x.text] = n
 			p.kept[n] = x
 			n++
@@ -165,11 +165,11 @@ func (p *prefixes) Result(seconds float64) []*usagepb.Prefix {
 	p.close(0)
 	p.prune()
 	all := make([]*usagepb.Prefix, 0, 1+len(p.kept))
-	for _, x := range append([]prefix{{text: p.Prefix, use: p.total}}, p.kept...) {
+	for _, x := range append([]prefix{{text: p.Prefix, counts: p.total}}, p.kept...) {
 		all = append(all, &usagepb.Prefix{
 			Prefix: []byte(x.text), Key: x.isKey,
-			Keys: x.use[Keys], Bytes: x.use[Bytes], OldBytes: x.use[OldBytes],
-			Reads: float64(x.use[reads]) / seconds, Writes: float64(x.use[writes]) / seconds,
+			Keys: x.counts[Keys], Bytes: x.counts[Bytes], OldBytes: x.counts[OldBytes],
+			Reads: float64(x.counts[reads]) / seconds, Writes: float64(x.counts[writes]) / seconds,
 		})
 	}
 	return all

@@ -35,7 +35,7 @@ func TestCuts(t *testing.T) {
 		{Query{"", "/", 8}, "a/", "a/"},
 	} {
 		var got []string
-		for _, end := range test.cuts(nil, test.key) {
+		for _, end := range test.prefixEnds(nil, test.key) {
 			got = append(got, test.key[:end])
 		}
 		if strings.Join(got, " ") != test.want {
@@ -44,8 +44,8 @@ func TestCuts(t *testing.T) {
 	}
 }
 
-// TestPrefixes compares with a plain map. What has more than a thousandth is there, with exact numbers, and the
-// rest takes no memory.
+// TestPrefixes compares with a plain map. Prefixes with more than a thousandth of the total are reported exactly, and
+// the rest use no memory.
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
@@ -90,7 +90,7 @@ func TestPrefixes(t *testing.T) {
 	}
 }
 
-// TestWordsInParts: other keys may stand between the keys of a word.
+// TestWordsInParts: other keys may sort between the keys of a word prefix.
 func TestWordsInParts(t *testing.T) {
 	t.Parallel()
 	p := NewPrefixes(Query{"", "/", 8})
@@ -102,5 +102,5 @@ func TestWordsInParts(t *testing.T) {
 			return
 		}
 	}
-	t.Error("user has not its three keys")
+	t.Error("the prefix user does not have its three keys")
 }

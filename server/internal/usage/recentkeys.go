@@ -11,18 +11,18 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// RecentKeys remembers which keys clients have read and written in the last seconds: all of them while they are
-// few, and otherwise a sample.
+// RecentKeys records the keys that clients have read and written in the last seconds: all of them at low rates, and
+// otherwise a sample.
 type RecentKeys struct {
-	// mask says which requests are remembered in the current second: those whose random number shares no bit with
-	// it.
+	// mask is the sampling mask of the current second: a request is recorded if its random number has none of these
+	// bits.
 	mask atomic.Uint64
 
 	mu      sync.Mutex
 	seconds [RequestSeconds + 1]requestSecond
 }
 
-// requestSecond is what is remembered of one second.
+// requestSecond is the sample of one second.
 type requestSecond struct {
 	unix int64
 	mask uint64
@@ -36,15 +36,15 @@ type request struct {
 }
 
 const (
-	// RequestSeconds is over how many seconds rates are measured.
+	// RequestSeconds is the window over which rates are measured.
 	RequestSeconds = 10
-	// requestsMax is how many requests are remembered for a second.
+	// requestsMax is the sample size per second.
 	requestsMax = 1024
 	// RequestKeyMax is how many bytes of a key are kept.
 	RequestKeyMax = 256
 )
 
-// Count remembers what a call has read or written.
+// Count records the keys that a call has read or written.
 func (r *RecentKeys) Count(c *rpcinfo.Call) {
 	switch m := c.Request.(type) {
 	case *pb.RangeRequest:
@@ -59,8 +59,8 @@ func (r *RecentKeys) Count(c *rpcinfo.Call) {
 	}
 }
 
-// countTxn remembers the operations of the branch that was taken. If the transaction has failed, it takes the
-// first branch. If the branch is empty, it remembers the keys of the compares.
+// countTxn records the operations of the branch that was taken, or of the first branch if the transaction failed. If
+// the branch is empty, it records the keys of the compares.
 func (r *RecentKeys) countTxn(m *pb.TxnRequest, response *pb.TxnResponse) {
 	branch := m.Success
 	if response != nil && !response.Succeeded {
@@ -96,7 +96,7 @@ func (r *RecentKeys) Add(key []byte, write bool) {
 		return
 	}
 	if len(key) > RequestKeyMax {
-		key = append([]byte(nil), key[:RequestKeyMax]...) // a part of the slice would keep the whole key in memory
+		key = append([]byte(nil), key[:RequestKeyMax]...) // a subslice would keep the whole key in memory
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,8 +107,7 @@ func (r *RecentKeys) Add(key []byte, write bool) {
 	}
 }
 
-// second returns the memory of the current second, and empties it if the second is new. The caller holds the
-// mutex.
+// second returns the sample of the current second, and resets it if the second is new. The caller holds the mutex.
 func (r *RecentKeys) second(now int64) *requestSecond {
 	s := &r.seconds[now%int64(len(r.seconds))]
 	if s.unix != now {
@@ -119,7 +118,7 @@ func (r *RecentKeys) second(now int64) *requestSecond {
 	return s
 }
 
-// halve forgets each request with a probability of 1/2, and makes later ones half as likely to be remembered.
+// halve drops each request with probability 1/2, and halves the sampling rate.
 func (s *requestSecond) halve() {
 	n := 0
 	for _, q := range s.kept {
@@ -132,7 +131,7 @@ func (s *requestSecond) halve() {
 	s.kept, s.mask = s.kept[:n], s.mask<<1|1
 }
 
-// Recent returns what clients did with the keys of a prefix in the last whole seconds.
+// Recent returns the reads and writes of the keys with a prefix during the last complete seconds.
 func (r *RecentKeys) Recent(prefix string) map[string]*Counts {
 	all := map[string]*Counts{}
 	r.mu.Lock()

@@ -37,15 +37,15 @@ func TestRequestsAreCounted(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		want("k0", 1500)
-		time.Sleep(7500 * time.Millisecond) // now the first second is too long ago
+		time.Sleep(7500 * time.Millisecond) // the first second has left the window
 		want("k0", 1000)
 		time.Sleep(time.Minute)
 		want("k0", 0)
 	})
 }
 
-// TestManyRequestsAreSampled: many requests take no more memory, and the sample shows about how many each key had.
-// When there are few again, each is counted at once.
+// TestManyRequestsAreSampled: a high request rate uses no more memory, and the sample approximates each key's count.
+// When the rate drops, every request is counted again immediately.
 func TestManyRequestsAreSampled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestManyRequestsAreSampled(t *testing.T) {
 		}
 		for _, s := range r.seconds {
 			if len(s.kept) >= requestsMax || cap(s.kept) > 2*requestsMax {
-				t.Errorf("%d requests are remembered of a second", len(s.kept))
+				t.Errorf("%d requests are kept for one second", len(s.kept))
 			}
 		}
 		got := r.Recent("")
@@ -73,7 +73,7 @@ func TestManyRequestsAreSampled(t *testing.T) {
 		r.Count(putCall("few"))
 		time.Sleep(time.Second)
 		if n := r.Recent("few")["few"]; n == nil || n[writes] != 1 {
-			t.Errorf("%v of the only request of a second", n)
+			t.Errorf("the only request of a second counts as %v", n)
 		}
 	})
 }

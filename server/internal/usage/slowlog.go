@@ -26,13 +26,13 @@ type SlowLog struct {
 
 	mu         sync.Mutex
 	limiter    ratelog.Limiter
-	suppressed int           // how many slow calls had no line of their own
+	suppressed int           // slow calls that were not logged individually
 	worst      time.Duration // the longest of those
 
 	recent []*usagepb.SlowRequest // the last slow calls, in no particular order
 	next   int                    // the next index to overwrite in recent
 
-	flood chan struct{} // gets a token with the first call that is left out
+	flood chan struct{} // signaled by the first suppressed call
 }
 
 const (
@@ -43,16 +43,16 @@ const (
 	slowKeyMax = 100
 )
 
-// NewSlowLog returns a log of the calls that take longer than least.
-func NewSlowLog(logger *slog.Logger, least time.Duration) *SlowLog {
-	return &SlowLog{logger: logger, threshold: least, flood: make(chan struct{}, 1)}
+// NewSlowLog returns a log of the calls that take longer than threshold.
+func NewSlowLog(logger *slog.Logger, threshold time.Duration) *SlowLog {
+	return &SlowLog{logger: logger, threshold: threshold, flood: make(chan struct{}, 1)}
 }
 
 // BlockingMethods are unary RPCs that block by design. They never count as slow.
 var BlockingMethods = map[string]bool{
 	"/v3lockpb.Lock/Lock":             true,
 	"/v3electionpb.Election/Campaign": true,
-	"/balsa.usage.Usage/Space":        true, // it rests between its steps
+	"/balsa.usage.Usage/Space":        true, // it sleeps between its steps
 	// These wait for peers. While one hangs, an open console would flood the log.
 	"/balsa.Diagnosis/Diagnose": true, "/balsa.Diagnosis/Survey": true, "/balsa.Diagnosis/Quorum": true,
 	"/balsa.Diagnosis/Debug": true, "/balsa.History/Get": true,
@@ -75,7 +75,7 @@ func (l *SlowLog) Record(c *rpcinfo.Call, waitedFor string) {
 // slowCall is the log entry of a slow call.
 type slowCall struct {
 	*usagepb.SlowRequest
-	operations []any // how many a transaction has
+	operations []any // a transaction's operation count, as log attributes
 }
 
 func describe(c *rpcinfo.Call) slowCall {
@@ -122,7 +122,7 @@ func clientOf(ctx context.Context) string {
 	return address
 }
 
-// attributes are the values in the log line.
+// attributes returns the attributes of the log line.
 func (s slowCall) attributes(c *rpcinfo.Call) []any {
 	all := []any{"client", s.Client, "method", s.Method}
 	if s.Key != "" {
@@ -183,7 +183,7 @@ func firstRange(r *pb.TxnRequest) (key, end string) {
 	return "", ""
 }
 
-// txnKeys is how many keys a transaction has read and deleted.
+// txnKeys returns the number of keys that a transaction has read and deleted.
 func txnKeys(r *pb.TxnResponse) (n int64) {
 	for _, op := range r.GetResponses() {
 		n += int64(len(op.GetResponseRange().GetKvs()))
@@ -227,11 +227,11 @@ func (l *SlowLog) Run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		l.mu.Lock()
-		leftOut, worst := l.suppressed, l.worst
+		suppressed, worst := l.suppressed, l.worst
 		l.suppressed, l.worst = 0, 0
 		l.mu.Unlock()
 		l.logger.Warn("more slow requests were not logged individually",
-			"requests", leftOut, "slowest", inMilliseconds(worst))
+			"requests", suppressed, "slowest", inMilliseconds(worst))
 	}
 }
 

@@ -45,7 +45,7 @@ func warnings(b *lockedBuffer) *slog.Logger {
 		}}))
 }
 
-// TestSlowFlood: of many slow calls some are logged, and then how many more there were.
+// TestSlowFlood: in a flood of slow calls some are logged, followed by the number of the others.
 func TestSlowFlood(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,10 +89,10 @@ func TestSlowFlood(t *testing.T) {
 		}
 		stop()
 		<-ended
-		expect(32, `requests=191 slowest=599ms`) // also of a member that stops
+		expect(32, `requests=191 slowest=599ms`) // also logged at shutdown
 		time.Sleep(slowAge + time.Second)
 		if got := l.Slowest(); len(got) != 0 {
-			t.Errorf("%d are remembered for ever", len(got))
+			t.Errorf("%d slow calls never expire", len(got))
 		}
 	})
 }
