@@ -18,14 +18,14 @@ import (
 	"time"
 )
 
-// certDir is a directory of certificates, and a clock that tests move.
+// certDir is a directory of certificates, with a fake clock.
 type certDir struct {
 	t   *testing.T
 	dir string
 	log bytes.Buffer
 	now time.Time
 
-	accept, dial *tls.Config // of expect
+	accept, dial *tls.Config // cached by expect
 }
 
 func newCertDir(t *testing.T) *certDir { return &certDir{t: t, dir: t.TempDir(), now: time.Now()} }
@@ -44,7 +44,7 @@ func (d *certDir) writePair(name string, p PEM) {
 	d.write(name+".key", p.Key)
 }
 
-// load reads the files of a member with the names a.crt and a.key, and ca.crt.
+// load loads a member's files: a.crt, a.key and ca.crt.
 func (d *certDir) load(c Config) *Files {
 	d.t.Helper()
 	c.Cert, c.Key, c.CA = d.path("a.crt"), d.path("a.key"), d.path("ca.crt")
@@ -57,8 +57,8 @@ func (d *certDir) load(c Config) *Files {
 	return f
 }
 
-// later lets so much time pass that changed files are read.
-func (d *certDir) later() { d.now = d.now.Add(time.Hour) }
+// advance advances the clock far enough that changed files are reloaded.
+func (d *certDir) advance() { d.now = d.now.Add(time.Hour) }
 
 func newTestCA(t *testing.T) *CA {
 	t.Helper()
@@ -78,8 +78,8 @@ func issue(t *testing.T, ca *CA, name string) PEM {
 	return p
 }
 
-// talk connects two sides, and returns the common names that each has seen of the other.
-func talk(accept, dial *tls.Config) (client, server string, err error) {
+// handshake connects a client to a server, and returns the common name that each presented.
+func handshake(accept, dial *tls.Config) (client, server string, err error) {
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
@@ -109,13 +109,14 @@ func talk(accept, dial *tls.Config) (client, server string, err error) {
 	return client, c.ConnectionState().PeerCertificates[0].Subject.CommonName, nil
 }
 
-// expect connects the files with themselves. accept and dial are as old as the test.
+// expect checks the common name on both sides of a handshake that uses f. It reuses the configurations of its first
+// call.
 func (d *certDir) expect(f *Files, want string) {
 	d.t.Helper()
 	if d.accept == nil {
 		d.accept, d.dial = f.Accept("h2"), f.Dial("127.0.0.1")
 	}
-	client, server, err := talk(d.accept, d.dial)
+	client, server, err := handshake(d.accept, d.dial)
 	if err != nil || client != want || server != want {
 		d.t.Errorf("client %q, server %q, error %v: want %q", client, server, err, want)
 	}
@@ -133,7 +134,7 @@ func TestMutual(t *testing.T) {
 		"no name":        f.Dial(""),
 		"no certificate": {InsecureSkipVerify: true},
 	} {
-		if _, _, err := talk(f.Accept(), dial); err == nil {
+		if _, _, err := handshake(f.Accept(), dial); err == nil {
 			t.Errorf("%s: the connection was accepted", what)
 		}
 	}
@@ -141,12 +142,12 @@ func TestMutual(t *testing.T) {
 	other := newTestCA(t)
 	untrusted.write("ca.crt", other.Cert, ca.Cert)
 	untrusted.writePair("a", issue(t, other, "stranger"))
-	if _, _, err := talk(f.Accept(), untrusted.load(Config{}).Dial("127.0.0.1")); err == nil {
+	if _, _, err := handshake(f.Accept(), untrusted.load(Config{}).Dial("127.0.0.1")); err == nil {
 		t.Error("a certificate of another CA was accepted")
 	}
 }
 
-// TestExchange writes a new pair file by file, in both orders. No handshake in between fails.
+// TestExchange rotates a key pair file by file, in both orders. No handshake in between fails.
 func TestExchange(t *testing.T) {
 	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
@@ -168,7 +169,7 @@ func TestExchange(t *testing.T) {
 	} {
 		d.write(step.file, step.content)
 		for range 3 {
-			d.later()
+			d.advance()
 			d.expect(f, step.want)
 		}
 	}
@@ -176,49 +177,49 @@ func TestExchange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		d.later()
+		d.advance()
 		d.expect(f, "three")
 	}
 	if n := strings.Count(d.log.String(), "failed to reload"); n != 6 {
-		t.Errorf("%d warnings, want one for each of 6 reasons why files cannot be used:\n%s", n, &d.log)
+		t.Errorf("%d warnings, want one for each of the 6 kinds of invalid files:\n%s", n, &d.log)
 	}
 }
 
-// TestNewCA takes a cluster from one CA to another: both, then only the new one.
+// TestNewCA rotates the CA: first both are trusted, then only the new one.
 func TestNewCA(t *testing.T) {
 	d, old, next := newCertDir(t), newTestCA(t), newTestCA(t)
 	d.write("ca.crt", old.Cert)
 	d.writePair("a", issue(t, old, "old"))
 	f := d.load(Config{})
-	accept := f.Accept() // listeners keep theirs
+	accept := f.Accept() // listeners keep their configuration
 	d.write("ca.crt", old.Cert, next.Cert)
-	d.later()
+	d.advance()
 	d.expect(f, "old")
 	before := newCertDir(t)
 	before.write("ca.crt", old.Cert, next.Cert)
 	before.writePair("a", issue(t, old, "before"))
 	dial := before.load(Config{}).Dial("127.0.0.1")
 	d.writePair("a", issue(t, next, "next"))
-	d.later()
+	d.advance()
 	d.expect(f, "next")
-	if _, _, err := talk(accept, dial); err != nil {
-		t.Errorf("while both CAs count: %v", err)
+	if _, _, err := handshake(accept, dial); err != nil {
+		t.Errorf("while both CAs are trusted: %v", err)
 	}
 	d.write("ca.crt", next.Cert)
-	d.later()
+	d.advance()
 	d.expect(f, "next")
-	if _, _, err := talk(accept, dial); err == nil {
-		t.Error("the old CA still counts")
+	if _, _, err := handshake(accept, dial); err == nil {
+		t.Error("the old CA is still trusted")
 	}
 	d.write("ca.crt", next.Cert, old.Cert[:len(old.Cert)/2])
-	d.later()
+	d.advance()
 	d.expect(f, "next")
 	if !strings.Contains(d.log.String(), "is truncated") {
-		t.Errorf("half a CA is not in the log:\n%s", &d.log)
+		t.Errorf("the truncated CA file was not logged:\n%s", &d.log)
 	}
 }
 
-// TestFilesBeingWritten: a list that is being written looks whole after each of its certificates.
+// TestFilesBeingWritten: a CA bundle that is being written looks complete after each certificate.
 func TestFilesBeingWritten(t *testing.T) {
 	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
@@ -229,7 +230,7 @@ func TestFilesBeingWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.looked = time.Time{}
+	f.lastCheck = time.Time{}
 	d.now = info.ModTime().Add(settleTime / 2)
 	d.expect(f, "one")
 	d.write("ca.crt", newTestCA(t).Cert, ca.Cert)
@@ -240,7 +241,7 @@ func TestFilesBeingWritten(t *testing.T) {
 	}
 }
 
-// TestMovedLink changes files as Kubernetes does: the directory's link is moved to a new directory.
+// TestMovedLink changes files as Kubernetes does, by repointing a symbolic link to a new directory.
 func TestMovedLink(t *testing.T) {
 	d, ca := newCertDir(t), newTestCA(t)
 	for _, name := range []string{"one", "two"} {
@@ -270,7 +271,7 @@ func TestMovedLink(t *testing.T) {
 	f := d.load(Config{})
 	d.expect(f, "one")
 	link("two")
-	d.later()
+	d.advance()
 	d.expect(f, "two")
 }
 
@@ -289,17 +290,17 @@ func TestNames(t *testing.T) {
 		{Config{HostNames: []string{"one"}}, false},
 	} {
 		f := d.load(c.config)
-		if _, _, err := talk(f.Accept(), d.load(Config{}).Dial("127.0.0.1")); (err == nil) != c.ok {
+		if _, _, err := handshake(f.Accept(), d.load(Config{}).Dial("127.0.0.1")); (err == nil) != c.ok {
 			t.Errorf("accepting, %+v: %v", c.config, err)
 		}
-		if _, _, err := talk(d.load(Config{}).Accept(), f.Dial("127.0.0.1")); (err == nil) != c.ok {
+		if _, _, err := handshake(d.load(Config{}).Accept(), f.Dial("127.0.0.1")); (err == nil) != c.ok {
 			t.Errorf("dialling, %+v: %v", c.config, err)
 		}
 	}
 }
 
-// TestMembers: a client's certificate of the members' CA makes nobody a member. Those of other tools do that say
-// nothing of their use, or name both.
+// TestMembers: a client-only certificate from the members' CA is not accepted for a member. Certificates from other
+// tools are, if they have no extended key usage or have both.
 func TestMembers(t *testing.T) {
 	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
@@ -328,11 +329,11 @@ func TestMembers(t *testing.T) {
 		"client": false, "alice": false, "both": true, "any": true, "unsaid": true, "a": true,
 	} {
 		dial := d.load(Config{DialCert: d.path(name + ".crt"), DialKey: d.path(name + ".key")}).Dial("127.0.0.1")
-		_, _, err := talk(members.Accept(), dial)
+		_, _, err := handshake(members.Accept(), dial)
 		if (err == nil) != ok || !ok && !strings.Contains(err.Error(), "only for client authentication") {
 			t.Errorf("%s as a member: %v", name, err)
 		}
-		if _, _, err := talk(clients.Accept(), dial); err != nil {
+		if _, _, err := handshake(clients.Accept(), dial); err != nil {
 			t.Errorf("%s as a client: %v", name, err)
 		}
 	}
@@ -359,14 +360,14 @@ func TestRevoked(t *testing.T) {
 	f := d.load(Config{CRL: d.path("crl")})
 	d.expect(f, "one")
 	d.write("crl", revoke(f.Certificate().SerialNumber))
-	d.later()
-	_, _, err := talk(f.Accept(), d.load(Config{}).Dial("127.0.0.1"))
+	d.advance()
+	_, _, err := handshake(f.Accept(), d.load(Config{}).Dial("127.0.0.1"))
 	if err == nil || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("a revoked certificate: %v", err)
 	}
 }
 
-// TestSelfSigned: a certificate that was made at the start is renewed before it ends.
+// TestSelfSigned: a certificate that was generated at startup is renewed before it expires.
 func TestSelfSigned(t *testing.T) {
 	auto := &Request{CommonName: "auto", Valid: time.Hour}
 	f, err := Load(Config{SelfSigned: auto, TrustAnybody: true, DemandCert: true})
@@ -378,19 +379,19 @@ func TestSelfSigned(t *testing.T) {
 	first := f.Certificate()
 	now = now.Add(50 * time.Minute)
 	if !f.Certificate().Equal(first) {
-		t.Error("the certificate changes before its time")
+		t.Error("the certificate was renewed too early")
 	}
 	now = now.Add(5 * time.Minute)
 	if next := f.Certificate(); next.Equal(first) || !next.NotAfter.After(now.Add(55*time.Minute)) {
-		t.Errorf("the certificate ends at %v, and it is %v", next.NotAfter, now)
+		t.Errorf("the certificate expires at %v, and the time is %v", next.NotAfter, now)
 	}
-	client, server, err := talk(f.Accept(), f.Dial(""))
+	client, server, err := handshake(f.Accept(), f.Dial(""))
 	if err != nil || client != "auto" || server != "auto" {
 		t.Errorf("%q %q %v", client, server, err)
 	}
 }
 
-// TestSelfSignedDir: the certificate outlasts a restart, and is replaced if it is corrupt or about to expire.
+// TestSelfSignedDir: the certificate survives a restart, and is replaced if it is corrupt or about to expire.
 func TestSelfSignedDir(t *testing.T) {
 	d := newCertDir(t)
 	load := func(dir string, valid time.Duration) *Files {

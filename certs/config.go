@@ -15,8 +15,8 @@ type Config struct {
 	// SelfSigned describes a self-signed certificate to use if Cert is empty. It is regenerated before it expires.
 	// Only a peer that has a copy of it can verify it.
 	SelfSigned *Request
-	// SelfSignedDir is an existing directory in which that certificate is kept, as cert.pem and key.pem. A pair that is
-	// there is used, whatever its names. Without SelfSignedDir, each Load generates a new certificate.
+	// SelfSignedDir is an existing directory in which that certificate is kept, as cert.pem and key.pem. An existing
+	// pair is used regardless of the names in it. Without SelfSignedDir, each Load generates a new certificate.
 	SelfSignedDir string
 	// DialCert and DialKey are the client certificate and its key. The default is Cert and Key.
 	DialCert, DialKey string
@@ -46,7 +46,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// check returns an error about the first field that cannot work.
+// check returns an error for the first invalid field.
 func (c Config) check() error {
 	switch {
 	case (c.Cert == "") != (c.Key == ""):
@@ -56,7 +56,7 @@ func (c Config) check() error {
 			c.DialCert, c.DialKey)
 	case len(c.CommonNames) > 0 && len(c.HostNames) > 0:
 		return errors.New("certs: allowed common names and allowed host names are mutually exclusive: set only one")
-	case len(c.CommonNames)+len(c.HostNames) > 0 && !c.demandsCert():
+	case len(c.CommonNames)+len(c.HostNames) > 0 && !c.requiresCert():
 		return errors.New("certs: allowed names require client certificates: set the trusted CA")
 	case c.MaxVersion != 0 && c.MaxVersion < c.minVersion():
 		return fmt.Errorf("certs: the maximum TLS version, %s, is below the minimum, %s",
@@ -65,7 +65,7 @@ func (c Config) check() error {
 	return nil
 }
 
-func (c Config) demandsCert() bool { return c.CA != "" || c.DemandCert }
+func (c Config) requiresCert() bool { return c.CA != "" || c.DemandCert }
 
 func (c Config) minVersion() uint16 {
 	if c.MinVersion == 0 {

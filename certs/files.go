@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// lookInterval is how often handshakes look for changed files, at most.
-const lookInterval = time.Second
+// checkInterval is the minimum time between two checks for changed files, which run during handshakes.
+const checkInterval = time.Second
 
 // Files holds certificates, CAs and a CRL, and reloads them when their files change. It is safe for concurrent use.
 type Files struct {
@@ -21,18 +21,18 @@ type Files struct {
 	now    func() time.Time
 	inUse  atomic.Pointer[contents]
 
-	mu     sync.Mutex // held while files are read; a handshake that finds it held does not wait
-	looked time.Time
+	mu        sync.Mutex // held while files are read; a handshake that finds it held does not wait
+	lastCheck time.Time
 
-	made *tls.Certificate // of Config.SelfSigned
+	selfSigned *tls.Certificate // for Config.SelfSigned
 
-	// Each is nil if no file is named.
+	// Each is nil if its file is not configured.
 	pair, dialPair *part[*tls.Certificate]
 	cas            *part[*x509.CertPool]
 	revoked        *part[revocations]
 }
 
-// contents is what all files together say. It does not change.
+// contents is an immutable snapshot of all parsed files.
 type contents struct {
 	pair, dialPair *tls.Certificate
 	cas            *x509.CertPool
@@ -56,11 +56,11 @@ func Load(config Config) (*Files, error) {
 	if err := errors.Join(f.pair.load(), f.dialPair.load(), f.cas.load(), f.revoked.load()); err != nil {
 		return nil, err
 	}
-	f.looked = f.now()
-	if _, err := f.renew(f.looked); err != nil {
+	f.lastCheck = f.now()
+	if _, err := f.renew(f.lastCheck); err != nil {
 		return nil, err
 	}
-	f.use()
+	f.publish()
 	return f, nil
 }
 
@@ -78,7 +78,7 @@ func (f *Files) parsePair(files [][]byte) (*tls.Certificate, error) {
 // Modifying the configuration has no effect: each connection uses the one that GetConfigForClient returns.
 func (f *Files) Accept(protocols ...string) *tls.Config {
 	return &tls.Config{
-		MinVersion: f.config.minVersion(), // for programs that check it: see above
+		MinVersion: f.config.minVersion(), // for applications that inspect it; otherwise unused
 		NextProtos: protocols,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			now := f.current()
@@ -101,15 +101,15 @@ func (f *Files) Dial(host string) *tls.Config {
 	return &tls.Config{
 		MinVersion: f.config.minVersion(), MaxVersion: f.config.MaxVersion, CipherSuites: f.config.CipherSuites,
 		ServerName: host,
-		// crypto/tls reads RootCAs only once, so verifyServer checks the certificate, with the CAs of that moment.
+		// crypto/tls reads RootCAs only once, so verifyServer checks the certificate against the current CAs.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			state.ServerName = cmp.Or(host, state.ServerName)
 			now := f.current()
 			return cmp.Or(f.config.verifyServer(now.cas, state), f.config.verify(now.revoked, state))
 		},
-		// With Certificates instead, crypto/tls shows none if the other side names other CAs, and the error there is
-		// that there is none.
+		// With Certificates instead, crypto/tls would present none if the server lists other CAs, and the server would
+		// misleadingly report a missing certificate.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			now := f.current()
 			return cmp.Or(now.dialPair, now.pair, &tls.Certificate{}), nil
@@ -136,42 +136,43 @@ func (f *Files) Certificates() (all []*x509.Certificate) {
 	return all
 }
 
-// current returns what the files say. If it is time, it looks for changes first.
+// current returns the parsed files. It first reloads changed ones if checkInterval has passed.
 func (f *Files) current() *contents {
 	if f.mu.TryLock() {
 		defer f.mu.Unlock()
-		if now := f.now(); now.Sub(f.looked) >= lookInterval || now.Before(f.looked) {
-			f.look(now)
+		if now := f.now(); now.Sub(f.lastCheck) >= checkInterval || now.Before(f.lastCheck) {
+			f.reload(now)
 		}
 	}
 	return f.inUse.Load()
 }
 
-// look reads the files that have changed.
-func (f *Files) look(now time.Time) {
-	f.looked = now
+// reload reloads the files that have changed.
+func (f *Files) reload(now time.Time) {
+	f.lastCheck = now
 	log := f.config.Logger
-	results := []result{f.pair.again(now, log), f.dialPair.again(now, log), f.cas.again(now, log),
-		f.revoked.again(now, log)}
+	results := []result{f.pair.reload(now, log), f.dialPair.reload(now, log), f.cas.reload(now, log),
+		f.revoked.reload(now, log)}
 	isNew, err := f.renew(now)
 	if err != nil {
 		log.Error("failed to renew the expiring self-signed certificate", "error", err)
 	}
 	for _, r := range results {
-		isNew = isNew || r == taken
+		isNew = isNew || r == reloaded
 		if r == unsettled {
-			f.looked = time.Time{} // the next handshake looks again
+			f.lastCheck = time.Time{} // the next handshake checks again
 		}
 	}
 	if isNew {
-		f.use()
+		f.publish()
 	}
 }
 
-// use puts in use what was read.
-func (f *Files) use() {
+// publish makes new handshakes use the loaded files.
+func (f *Files) publish() {
 	c := &contents{
-		pair: cmp.Or(f.pair.get(), f.made), dialPair: f.dialPair.get(), cas: f.cas.get(), revoked: f.revoked.get(),
+		pair: cmp.Or(f.pair.get(), f.selfSigned), dialPair: f.dialPair.get(),
+		cas: f.cas.get(), revoked: f.revoked.get(),
 	}
 	c.accept = &tls.Config{
 		MinVersion: f.config.minVersion(), MaxVersion: f.config.MaxVersion, CipherSuites: f.config.CipherSuites,
@@ -185,12 +186,12 @@ func (f *Files) use() {
 	if c.pair != nil {
 		c.accept.Certificates = []tls.Certificate{*c.pair}
 	}
-	if f.config.demandsCert() {
+	if f.config.requiresCert() {
 		c.accept.ClientAuth, c.accept.ClientCAs = tls.RequireAndVerifyClientCert, c.cas
 		if f.config.TrustAnybody {
 			c.accept.ClientAuth = tls.RequireAnyClientCert
 		}
-		// A session that is resumed is not checked against CAs that have changed since.
+		// A resumed session would not be verified against CAs that have changed since.
 		c.accept.SessionTicketsDisabled = true
 	}
 	f.inUse.Store(c)

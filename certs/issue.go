@@ -33,7 +33,7 @@ type Request struct {
 	Valid      time.Duration
 }
 
-// clockSkew is how far the clock of another host may be behind the one on which a certificate is made.
+// clockSkew is how far another host's clock may be behind that of the issuer.
 const clockSkew = 5 * time.Minute
 
 // NewCA creates a CA.
@@ -83,7 +83,7 @@ func (ca *CA) Issue(r Request) (PEM, error) {
 	return files, err
 }
 
-// selfSigned makes a certificate that no CA has signed.
+// selfSigned generates a self-signed certificate.
 func selfSigned(r Request, now time.Time) (PEM, error) {
 	template := newTemplate(r, now)
 	files, _, err := sign(template, template, nil)
@@ -91,7 +91,7 @@ func selfSigned(r Request, now time.Time) (PEM, error) {
 }
 
 func newTemplate(r Request, now time.Time) *x509.Certificate {
-	template := &x509.Certificate{ // CreateCertificate draws the serial number
+	template := &x509.Certificate{ // CreateCertificate generates the serial number
 		Subject:   pkix.Name{CommonName: r.CommonName},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(r.Valid),
 		KeyUsage:              x509.KeyUsageDigitalSignature,
@@ -108,7 +108,7 @@ func newTemplate(r Request, now time.Time) *x509.Certificate {
 	return template
 }
 
-// sign makes a key and a certificate for it. Without a key of a CA the new key signs its own certificate.
+// sign generates a key and a certificate for it. Without parentKey the certificate is self-signed.
 func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey) (PEM, crypto.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

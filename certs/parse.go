@@ -23,7 +23,7 @@ func Read(path string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// parseCertificates parses certificates that stand one after the other.
+// parseCertificates parses concatenated certificates.
 func parseCertificates(file []byte) (all []*x509.Certificate, err error) {
 	blocks, err := parsePEM(file)
 	if err != nil {
@@ -65,7 +65,7 @@ func parsePair(files [][]byte) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// parseCAs parses the certificates of one CA or more.
+// parseCAs parses one or more CA certificates.
 func parseCAs(files [][]byte) (*x509.CertPool, error) {
 	all, err := parseCertificates(files[0])
 	if err != nil {
@@ -81,10 +81,10 @@ func parseCAs(files [][]byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// revocations are revoked certificates, by the issuer's name and the serial number.
+// revocations is the set of revoked certificates, keyed by issuer name and serial number.
 type revocations map[[2]string]bool
 
-// parseRevoked parses one list in DER, or several in PEM.
+// parseRevoked parses one CRL in DER, or several in PEM.
 func parseRevoked(files [][]byte) (revocations, error) {
 	blocks, err := parsePEM(files[0])
 	if err != nil {

@@ -9,31 +9,31 @@ import (
 	"time"
 )
 
-// settleTime is how old a changed file must be before it is read. A list of CAs is often written in several steps, and
-// each of them leaves a file that looks whole.
+// settleTime is how old a changed file must be before it is read. A CA bundle is often written in several steps, each
+// of which leaves a file that looks complete.
 const settleTime = 100 * time.Millisecond
 
-// fileBytesMax is far above any list of revoked certificates. A wrong path may lead to a file without end.
+// fileBytesMax is far above the size of any CRL. It guards against a wrong path that names an endless file.
 const fileBytesMax = 16 << 20
 
-// part is what one file says, or two that belong together. A nil part has no files.
+// part is the reloadable value parsed from one file, or from a certificate and its key. A nil part has no files.
 type part[T any] struct {
 	what  string
 	paths []string
 	parse func(files [][]byte) (T, error)
 
-	value  T             // the last that could be used
-	read   []os.FileInfo // the files when they were last read, of use or not
+	value  T             // the last valid value
+	read   []os.FileInfo // the files' metadata at the last read, valid or not
 	logged string        // the last error that was logged
 }
 
-// result says what has come of a look at the files.
+// result is the outcome of a reload.
 type result int
 
 const (
 	unchanged result = iota
-	unsettled        // they are being written: look again soon
-	taken            // there is a new value
+	unsettled        // the files are being written: check again soon
+	reloaded         // there is a new value
 )
 
 func newPart[T any](what string, parse func([][]byte) (T, error), paths ...string) *part[T] {
@@ -51,7 +51,7 @@ func (p *part[T]) get() (value T) {
 	return p.value
 }
 
-// load reads the files, whatever was read before.
+// load reads the files unconditionally.
 func (p *part[T]) load() error {
 	if p == nil {
 		return nil
@@ -60,26 +60,26 @@ func (p *part[T]) load() error {
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}
-	return p.take(infos)
+	return p.readAndParse(infos)
 }
 
-// again reads the files if they have changed. If they are of no use, the value stays, and the log says so once.
-func (p *part[T]) again(now time.Time, log *slog.Logger) result {
+// reload reads the files if they have changed. If they are invalid, it keeps the old value and logs the error once.
+func (p *part[T]) reload(now time.Time, log *slog.Logger) result {
 	if p == nil {
 		return unchanged
 	}
 	infos, err := p.stat()
 	if err == nil {
-		if p.isRead(infos) {
+		if p.isUnchanged(infos) {
 			return unchanged
 		}
 		if p.isBeingWritten(infos, now) {
 			return unsettled
 		}
-		if err = p.take(infos); err == nil {
+		if err = p.readAndParse(infos); err == nil {
 			p.logged = ""
 			log.Info("reloaded "+p.what, "files", p.paths)
-			return taken
+			return reloaded
 		}
 	}
 	if text := err.Error(); text != p.logged {
@@ -92,7 +92,7 @@ func (p *part[T]) again(now time.Time, log *slog.Logger) result {
 
 func (p *part[T]) stat() (infos []os.FileInfo, err error) {
 	for _, path := range p.paths {
-		info, err := os.Stat(path) // follows links: a link that leads elsewhere is another file
+		info, err := os.Stat(path) // follows symbolic links, so repointing one counts as a change
 		if err != nil {
 			return nil, err
 		}
@@ -101,8 +101,8 @@ func (p *part[T]) stat() (infos []os.FileInfo, err error) {
 	return infos, nil
 }
 
-// isRead reports whether these files are those that were last read.
-func (p *part[T]) isRead(infos []os.FileInfo) bool {
+// isUnchanged reports whether the files are unchanged since the last read.
+func (p *part[T]) isUnchanged(infos []os.FileInfo) bool {
 	for i, info := range infos {
 		if i >= len(p.read) || !os.SameFile(info, p.read[i]) || info.Size() != p.read[i].Size() ||
 			!info.ModTime().Equal(p.read[i].ModTime()) {
@@ -121,8 +121,8 @@ func (p *part[T]) isBeingWritten(infos []os.FileInfo, now time.Time) bool {
 	return false
 }
 
-// take reads and parses the files. infos is older than what it reads: if a file changes meanwhile, it is read again.
-func (p *part[T]) take(infos []os.FileInfo) error {
+// readAndParse updates the value. infos must predate the read, so that a file that changes meanwhile is read again.
+func (p *part[T]) readAndParse(infos []os.FileInfo) error {
 	var files [][]byte
 	for _, path := range p.paths {
 		b, err := readFile(path)

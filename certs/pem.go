@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// plainText undoes what editors do to PEM. That is ASCII, so without marks of byte order and zeros UTF-16 is, too.
+// plainText undoes re-encoding by editors. PEM is ASCII, so removing byte order marks and zeros also decodes UTF-16.
 var plainText = strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "")
 
-// plainLines also parts two files that were put together without a line end between them.
+// plainLines normalizes line endings, and separates two files that were concatenated without a newline.
 var plainLines = strings.NewReplacer("\r\n", "\n", "\r", "\n", "----------BEGIN ", "-----\n-----BEGIN ")
 
-// parsePEM returns the blocks of a file, and ignores the text between them. A block that cannot be read is an error.
-// pem.Decode would skip it, and with it a CA, or a list of revoked certificates.
+// parsePEM returns the blocks of a file, and ignores the text between them. A malformed block is an error: pem.Decode
+// would skip it, and silently drop a CA or a CRL.
 func parsePEM(file []byte) (blocks []*pem.Block, err error) {
 	var text []byte // of the current block
 	startLine, n := 0, 0
@@ -45,7 +45,7 @@ func parsePEM(file []byte) (blocks []*pem.Block, err error) {
 	return blocks, nil
 }
 
-// encodePEM writes blocks as crypto/tls wants them.
+// encodePEM re-encodes blocks for crypto/tls.
 func encodePEM(blocks []*pem.Block) []byte {
 	var b bytes.Buffer
 	for _, block := range blocks {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// revocationOf returns a list in PEM that has one serial number.
+// revocationOf returns a PEM-encoded CRL with one serial number.
 func revocationOf(t *testing.T, ca *CA, serial int64) []byte {
 	t.Helper()
 	now := time.Now()
@@ -25,7 +25,7 @@ func revocationOf(t *testing.T, ca *CA, serial int64) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 }
 
-// TestFilesAsPeopleSaveThem: no block gets lost in an editor, or when two files are put together.
+// TestFilesAsPeopleSaveThem: no PEM block is lost when an editor re-encodes a file, or two files are concatenated.
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	replace := func(old, new string) func(string) string { return strings.NewReplacer(old, new).Replace }
 	for name, save := range map[string]func(string) string{
@@ -58,7 +58,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestFilesWithABrokenBlock: the rest of such a file does not pass for all of it.
+// TestFilesWithABrokenBlock: a file with a malformed block is rejected as a whole.
 func TestFilesWithABrokenBlock(t *testing.T) {
 	ca := newTestCA(t)
 	pair, list := issue(t, ca, "one"), revocationOf(t, ca, 1)
@@ -80,14 +80,14 @@ func TestFilesWithABrokenBlock(t *testing.T) {
 		f := d.load(Config{CRL: d.path("crl")})
 		before := f.current()
 		d.write(test.file, test.content...)
-		d.later()
+		d.advance()
 		if f.current() != before || !strings.Contains(d.log.String(), test.says) {
 			t.Errorf("%s: want no change and %q; the log has %s", test.file, test.says, &d.log)
 		}
 	}
 }
 
-// FuzzPEM: what was read says the same when it is written and read again.
+// FuzzPEM: parsed blocks survive a round trip through encodePEM.
 func FuzzPEM(f *testing.F) {
 	f.Add([]byte("\ufeff -----BEGIN A-----\r\nYQ==\r-----END A----------BEGIN B-----\n-----END B-----"))
 	f.Fuzz(func(t *testing.T, file []byte) {

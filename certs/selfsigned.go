@@ -13,15 +13,15 @@ const (
 	selfSignedKey  = "key.pem"
 )
 
-// renew provides the certificate of Config.SelfSigned, if that is needed: the saved one, or a new one if there is none
-// or only a tenth of its validity is left.
+// renew loads the saved certificate for Config.SelfSigned, if one is needed. It generates a new one if there is none,
+// or if only a tenth of its validity is left.
 func (f *Files) renew(now time.Time) (isNew bool, err error) {
 	r, dir := f.config.SelfSigned, f.config.SelfSignedDir
-	if r == nil || f.pair != nil || isFresh(f.made, r.Valid, now) {
+	if r == nil || f.pair != nil || isFresh(f.selfSigned, r.Valid, now) {
 		return false, nil
 	}
 	if saved := readSelfSigned(dir); isFresh(saved, r.Valid, now) {
-		f.made = saved
+		f.selfSigned = saved
 		return true, nil
 	}
 	files, err := selfSigned(*r, now)
@@ -32,7 +32,7 @@ func (f *Files) renew(now time.Time) (isNew bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	f.made = pair
+	f.selfSigned = pair
 	// Not an error: a full disk must not take TLS down.
 	if err := saveSelfSigned(dir, files); err != nil {
 		f.config.Logger.Warn("failed to save the self-signed certificate; the next start generates another one",
@@ -69,7 +69,7 @@ func saveSelfSigned(dir string, files PEM) error {
 	return replaceFile(filepath.Join(dir, selfSignedCert), files.Cert, 0o644)
 }
 
-// replaceFile writes by rename, so that a client never reads half a file.
+// replaceFile replaces a file atomically by rename, so that a client never reads a partial file.
 func replaceFile(name string, content []byte, mode os.FileMode) error {
 	if err := os.WriteFile(name+".new", content, mode); err != nil {
 		return err

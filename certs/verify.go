@@ -8,12 +8,12 @@ import (
 	"slices"
 )
 
-// verifyServer checks the certificate of whoever was dialled, as crypto/tls would.
+// verifyServer verifies the server's certificate, as crypto/tls would.
 func (c Config) verifyServer(cas *x509.CertPool, state tls.ConnectionState) error {
 	if c.TrustAnybody {
 		return nil
 	}
-	if state.ServerName == "" { // Verify would take a certificate of any server
+	if state.ServerName == "" { // Verify would accept any server's certificate
 		return errors.New("certs: no server name to verify the server's certificate against")
 	}
 	between := x509.NewCertPool()
@@ -39,7 +39,7 @@ func (c Config) verifyMember(state tls.ConnectionState) error {
 		state.PeerCertificates[0].Subject)
 }
 
-// isForServers reports whether all of a chain are good for servers. A certificate without extended key usages is.
+// isForServers reports whether a whole chain allows server authentication. No extended key usage allows everything.
 func isForServers(chain []*x509.Certificate) bool {
 	return !slices.ContainsFunc(chain, func(cert *x509.Certificate) bool {
 		return len(cert.ExtKeyUsage)+len(cert.UnknownExtKeyUsage) > 0 &&
@@ -48,7 +48,7 @@ func isForServers(chain []*x509.Certificate) bool {
 	})
 }
 
-// verify checks the certificates of the other side, beyond what crypto/tls has checked.
+// verify makes the checks of the peer's certificates that crypto/tls does not.
 func (c Config) verify(revoked revocations, state tls.ConnectionState) error {
 	for _, cert := range state.PeerCertificates {
 		if revoked.has(cert) {
