@@ -36,22 +36,22 @@ func BenchmarkMillion(b *testing.B) {
 	}
 	path := filepath.Join(b.TempDir(), "db")
 	for b.Loop() {
-		began, before := time.Now(), allocated()
+		started, before := time.Now(), allocated()
 		r := s.Revisions()
 		size, err := backup.WriteEtcd(path, r, nil)
 		r.Close()
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.ReportMetric(time.Since(began).Seconds(), "s-out")
+		b.ReportMetric(time.Since(started).Seconds(), "s-out")
 		b.ReportMetric(float64(allocated()-before)/1e6, "MB-out")
 		b.ReportMetric(float64(size)/1e6, "MB-file")
-		began, before = time.Now(), allocated()
+		started, before = time.Now(), allocated()
 		read, info, err := backup.Read(path, backup.Options{})
 		if err != nil || info.Keys != keys || info.Leases != leases {
 			b.Fatal(info, err)
 		}
-		b.ReportMetric(time.Since(began).Seconds(), "s-in")
+		b.ReportMetric(time.Since(started).Seconds(), "s-in")
 		b.ReportMetric(float64(allocated()-before)/1e6, "MB-in")
 		runtime.KeepAlive(read)
 	}

@@ -5,18 +5,18 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// OpenDisk opens a disk for keys that take about so many bytes, or returns nil if they may be read into memory. What is
-// written to the disk is of no use after kv.DurableStore.Close.
+// OpenDisk opens on-disk storage for keys of about the given total size, or returns nil if they may be loaded into
+// memory. The disk's contents are not needed after kv.DurableStore.Close.
 //
-// A Balsa server may have its keys only on the disk that it keeps in its data directory. Then source is that directory,
-// and the disk must start with these keys, without modifying the directory. Otherwise source is empty, and so must the
-// disk be.
+// If a Balsa server keeps its keys only in the on-disk store in its data directory, source is that directory. The disk
+// must then start with those keys, and must not modify the directory. Otherwise source is empty, and the disk must
+// start empty.
 type OpenDisk func(source string, bytes int64) (kv.Disk, error)
 
-// diskCacheBytes is for keys of a store on a disk that are kept in memory. Backups read each key a few times only.
+// diskCacheBytes is the cache size of an on-disk store. It is small because a backup reads each key only a few times.
 const diskCacheBytes = 16 << 20
 
-// disk calls open, if there is one.
+// disk calls open, unless it is nil.
 func (open OpenDisk) disk(source string, bytes int64) (kv.Disk, error) {
 	if open == nil {
 		return nil, nil
@@ -24,8 +24,7 @@ func (open OpenDisk) disk(source string, bytes int64) (kv.Disk, error) {
 	return open(source, bytes)
 }
 
-// store opens a store for keys that take about so many bytes. It starts with the contents of source, if that is not
-// empty.
+// store opens a store for keys of about the given total size. If source is set, the store starts with its contents.
 func (open OpenDisk) store(source string, bytes int64) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	disk, err := open.disk(source, bytes)
 	switch {
@@ -40,11 +39,11 @@ func (open OpenDisk) store(source string, bytes int64) (*kv.Store, balsa.StateMa
 		disk.Close()
 		return nil, nil, err
 	}
-	return s.Store, s, nil // balsa sees by its methods that it is on a disk
+	return s.Store, s, nil // package balsa recognizes an on-disk state machine by its methods
 }
 
-// loader returns a loader of a history that takes about so many bytes. The caller calls end if there will be no store.
-func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, end func(), err error) {
+// loader returns a loader for a history of about the given size. The caller must call abort if loading fails.
+func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, abort func(), err error) {
 	disk, err := open.disk("", bytes)
 	switch {
 	case err != nil:
@@ -56,7 +55,7 @@ func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, end func(), e
 	return l, func() { l.Abort(); disk.Close() }, nil
 }
 
-// closeStore ends a store that is not used any more. What its disk has then does not matter.
+// closeStore closes a temporary store. It ignores errors, because the disk's contents are no longer needed.
 func closeStore(s *kv.Store) {
 	if on, ok := s.OnDisk(); ok {
 		_ = on.Close()

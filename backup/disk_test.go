@@ -9,15 +9,15 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestOnDiskFails: an error of a disk is an error of the call that needs it.
+// TestOnDiskFails: a disk error fails the call that uses the disk.
 func TestOnDiskFails(t *testing.T) {
 	broken := errors.New("broken")
 	open := func(string, int64) (kv.Disk, error) { return nil, broken }
 	dir := filepath.Join(t.TempDir(), "data")
-	if _, err := backup.Restore(alone(dir), small(t), backup.RestoreOptions{OpenDisk: open}); !errors.Is(err, broken) {
+	if _, err := backup.Restore(solo(dir), small(t), backup.RestoreOptions{OpenDisk: open}); !errors.Is(err, broken) {
 		t.Errorf("restored: %v", err)
 	}
-	if _, err := backup.Restore(alone(dir), small(t), backup.RestoreOptions{}); err != nil {
+	if _, err := backup.Restore(solo(dir), small(t), backup.RestoreOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := backup.Read(dir, backup.Options{OpenDisk: open}); !errors.Is(err, broken) {

@@ -4,23 +4,20 @@
 //
 // # What it reads
 //
-// Read takes a file that `etcdctl snapshot save` or `balsa snapshot save` has made, the bare db file of an etcd,
-// or the data directory of a stopped etcd, of the versions 3.4 to 3.7. It also takes the data directory of a stopped
-// Balsa. All keys come with their history, leases and revisions, and
-// users with their passwords and roles. Info.Hash is what HashKV returns at the source,
-// so that the copy can be proved equal.
+// Read accepts a snapshot file from `etcdctl snapshot save` or `balsa snapshot save`, a bare etcd db file, or the data
+// directory of a stopped etcd (3.4 to 3.7) or Balsa server. It loads all keys with their history, leases and revisions,
+// and all users with their passwords and roles. Info.Hash is the source's HashKV, so that the copy can be verified.
 //
-// If an etcd was killed, its last writes are only in its log. Read applies them as etcd would. One directory cannot
-// show which of the last entries were committed. So Read takes all entries of the log, as a
-// member that goes on alone would. These may be a few more than were acknowledged to clients. They are never fewer if
-// the directory belongs to the member with the longest log. For a cluster of several members, it is better to take a
-// snapshot while it runs.
+// If etcd was killed, its last writes are only in its WAL. Read applies them as etcd would. A single directory does not
+// show which of the last entries were committed, so Read applies all of them, as a member that continues alone would.
+// These may include a few that were not acknowledged to clients. No acknowledged write is missing if the directory
+// belongs to the member with the longest log. For a cluster of several members, prefer a snapshot of the running
+// cluster.
 //
 // # What it writes
 //
-// WriteEtcd writes the file in which etcd 3.6 and 3.7 keep their data. `etcdutl snapshot restore` makes a member
-// from it.
+// WriteEtcd writes a db file in the format of etcd 3.6 and 3.7. `etcdutl snapshot restore` creates a member from it.
 //
-// Restore writes what was read into the data directory of a member of a new cluster. `balsa snapshot restore` is this
-// package with flags.
+// Restore writes a loaded store into the data directory of a member of a new cluster. `balsa snapshot restore` is a
+// command-line wrapper for this package.
 package backup

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// sectorBytes divides the length of a db file. It does not divide the length of a file that ends with a checksum.
+// The length of a db file is a multiple of sectorBytes, unless a checksum is appended.
 const sectorBytes = 512
 
 // readEtcdFile reads a db file, with or without a checksum at its end.
@@ -32,7 +32,7 @@ func readEtcdFile(path string, o Options) (*kv.Store, Info, error) {
 		}
 	}()
 	store, err := loadEtcdFile(ctx, path, &info, o)
-	return o.described(store, info, cmp.Or(<-checked, err)) // a wrong checksum explains any other error
+	return o.finishRead(store, info, cmp.Or(<-checked, err)) // a wrong checksum explains any other error
 }
 
 func loadEtcdFile(ctx context.Context, path string, info *Info, o Options) (*kv.Store, error) {
@@ -82,7 +82,7 @@ func checkSize(path string) (size int64, hasSum bool, err error) {
 	}
 }
 
-// checkSum checks the sha256 that a saved file ends with, if there is one.
+// checkSum verifies the SHA-256 at the end of a saved snapshot, if there is one.
 func checkSum(path string) (size int64, verified bool, err error) {
 	if size, verified, err = checkSize(path); !verified {
 		return size, false, err

@@ -66,7 +66,7 @@ func TestEtcdFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if done != info.Bytes || total != done {
-		t.Errorf("progress ends with %d of %d bytes, of %d", done, total, info.Bytes)
+		t.Errorf("final progress is %d of %d bytes, want %d", done, total, info.Bytes)
 	}
 	want, _ := s.HashKV(0)
 	if hash, err := got.HashKV(0); hash != want || err != nil {
@@ -104,7 +104,7 @@ func TestManyLeases(t *testing.T) {
 	}
 }
 
-// TestCompactionUnderWay: a compaction that an etcd has started but not finished is in force.
+// TestCompactionUnderWay: a compaction that etcd started but did not finish takes effect.
 func TestCompactionUnderWay(t *testing.T) {
 	path := write(t, small(t))
 	db, err := bbolt.Open(path, 0o600, nil)

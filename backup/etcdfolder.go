@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// readEtcdDir reads the data directory of a stopped etcd: its db, and what is only in its WAL.
+// readEtcdDir reads the data directory of a stopped etcd: its db file, and the entries that are only in its WAL.
 func readEtcdDir(path string, o Options) (*kv.Store, Info, error) {
 	dir, err := etcddata.OpenDir(path, o.WAL)
 	if err != nil {
@@ -25,5 +25,5 @@ func readEtcdDir(path string, o Options) (*kv.Store, Info, error) {
 		return r.Apply([]etcddata.Entry{e})
 	})
 	info.Corrupt = r.Corrupt()
-	return o.described(store, info, err)
+	return o.finishRead(store, info, err)
 }

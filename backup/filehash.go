@@ -2,8 +2,8 @@ package backup
 
 import "github.com/balsa-raft/balsa/internal/etcd/etcddata"
 
-// FileHash returns what `etcdutl snapshot status` shows as the hash and the size of an etcd file. The hash covers
-// everything in the file, also the list of members, so it differs between members. To compare data, use Info.Hash.
+// FileHash returns the hash and the size that `etcdutl snapshot status` shows for an etcd file. The hash covers the
+// whole file, including the member list, so it differs between members. To compare data, use Info.Hash.
 func FileHash(path string) (hash uint32, size int64, err error) {
 	db, err := etcddata.OpenDB(path)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// readBalsaDir reads the data directory of a stopped Balsa: its newest snapshot, and all of the log after it. If the
-// snapshot is a small one, the keys are on the disk that the server has kept them on.
+// readBalsaDir reads the data directory of a stopped Balsa server: its newest snapshot, and the log after it. If that
+// snapshot does not contain the keys, they are read from the server's on-disk store.
 func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	store, dir, err := loadDataDir(path, "", o)
 	if errors.Is(err, balsa.ErrStateElsewhere) && o.OpenDisk != nil {
@@ -31,7 +31,7 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 		return nil, Info{}, err
 	}
 	info := Info{Kind: BalsaFolder, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
-	return o.described(store, info, nil)
+	return o.finishRead(store, info, nil)
 }
 
 // loadDataDir reads a data directory into a store that starts with the contents of source.
@@ -48,7 +48,7 @@ func loadDataDir(path, source string, o Options) (*kv.Store, balsa.Folder, error
 	return store, dir, err
 }
 
-// dirBytes returns the total size of the files in a directory, as far as they can be read.
+// dirBytes returns the total size of the files in a directory. It ignores errors.
 func dirBytes(path string) (n int64) {
 	filepath.WalkDir(path, func(_ string, e os.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {

@@ -2,36 +2,36 @@ package backup
 
 import "github.com/balsa-raft/balsa/kv"
 
-// Kind says what a source is.
+// Kind is the type of a source.
 type Kind string
 
 // The kinds of sources.
 const (
-	EtcdFile    Kind = "etcd file"    // what etcdctl or balsa have saved, or the db file of an etcd
+	EtcdFile    Kind = "etcd file"    // a snapshot saved by etcdctl or balsa, or an etcd db file
 	EtcdFolder  Kind = "etcd folder"  // an etcd data directory
 	BalsaFolder Kind = "balsa folder" // a Balsa data directory
 )
 
-// Info says what a source holds.
+// Info describes the contents of a source.
 type Info struct {
 	Kind      Kind
-	Version   string // of the etcd that has stored it: "3.6.0", or "3.4" if it does not say
+	Version   string // etcd's storage version, such as "3.6.0"; "3.4" if the source records none
 	Revision  int64
-	Compacted int64 // the revision of the last compaction; -1: none
-	Keys      int64 // that are there at Revision
-	Versions  int64 // of all keys, deletes included
-	Bytes     int64 // of the source
+	Compacted int64 // the revision of the last compaction, or -1
+	Keys      int64 // live keys at Revision
+	Versions  int64 // key versions in the history, including tombstones
+	Bytes     int64 // size of the source
 	Leases    int
 	Hash      uint32 // HashKV at Revision
-	Verified  bool   // the source had a checksum of all its bytes, and it is right
-	Entries   int    // how many entries of the source were only in its log
-	// Corrupt: the source has found that its members differ (etcd's alarm CORRUPT). Compare Hash with the others'.
+	Verified  bool   // the source has a whole-file checksum, and it matches
+	Entries   int    // number of entries that were only in the source's log
+	// Corrupt is set if the source has etcd's CORRUPT alarm: its members differ. Compare Hash with the other members'.
 	Corrupt bool
 }
 
-// described ends the reading of a store, which has come as far as err says. After an error it closes the store, if
-// there is one.
-func (o *Options) described(s *kv.Store, i Info, err error) (*kv.Store, Info, error) {
+// finishRead completes the Info of a store that was read. If err is set or that fails, it closes the store, which may
+// be nil.
+func (o *Options) finishRead(s *kv.Store, i Info, err error) (*kv.Store, Info, error) {
 	if err == nil && o.SkipHash {
 		err = i.count(s)
 	} else if err == nil {
@@ -46,7 +46,7 @@ func (o *Options) described(s *kv.Store, i Info, err error) (*kv.Store, Info, er
 	return nil, Info{}, err
 }
 
-// describe fills in what the store says.
+// describe fills in the hash and all counts, which takes two scans of the store.
 func (i *Info) describe(s *kv.Store) error {
 	h, err := s.HashKV(0)
 	if err != nil {
@@ -62,7 +62,7 @@ func (i *Info) describe(s *kv.Store) error {
 	return i.count(s)
 }
 
-// count fills in what takes no scan.
+// count fills in the fields that need no scan of the history.
 func (i *Info) count(s *kv.Store) error {
 	r := s.Revisions()
 	defer r.Close()

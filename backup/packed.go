@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// packedFormats are the formats in which backup jobs leave a snapshot. A database file starts with zeros.
+// packedFormats are the compression and archive formats that backup jobs commonly use. A db file starts with zeros.
 var packedFormats = []struct {
 	name, magic string
 	offset      int

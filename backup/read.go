@@ -8,23 +8,22 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Options say how a source is read. The zero value is right for most.
+// Options configure Read. The zero value suits most uses.
 type Options struct {
-	// WithoutUsers leaves out users and roles, and authentication is off. So everybody who reaches the new cluster may
-	// read and write everything, also if nobody knows the password of root.
+	// WithoutUsers omits users and roles, and disables authentication. Anyone who can reach the new cluster may then
+	// read and write everything, even if the root password is lost.
 	WithoutUsers bool
-	// WAL is the directory of etcd's WAL, if it is not in the data directory: the one that etcd was given as
-	// --wal-dir.
+	// WAL is etcd's --wal-dir, if its WAL is not in the data directory.
 	WAL string
-	// OpenDisk, if it is set, lets a source be read that has more keys than fit in memory, and the data directory of
-	// a Balsa that has them on a disk alone. The store that Read returns may be on such a disk: close it
-	// (kv.Store.OnDisk).
+	// OpenDisk, if set, allows reading a source that does not fit in memory, or the data directory of a Balsa server
+	// whose keys are only in its on-disk store. Read may then return an on-disk store, which the caller must close: see
+	// kv.Store.OnDisk.
 	OpenDisk OpenDisk
 	// SkipHash leaves Info.Hash and Info.Versions zero, which saves two scans of the store.
 	SkipHash bool
 	// SkipHistory allows Read to compact the history, which it then need not load.
 	SkipHistory bool
-	// Progress, if it is set, is called now and then with how many bytes of the source have been read.
+	// Progress, if set, is called periodically with the number of source bytes read.
 	Progress func(done, total int64)
 }
 
@@ -37,8 +36,8 @@ func (o *Options) progress(done, total int64) {
 	}
 }
 
-// Read reads everything in a source: a file that etcdctl or balsa has saved, the db file of an etcd, or the data
-// directory of a stopped etcd or Balsa. It changes nothing there. Its errors say what to do.
+// Read loads a source: a snapshot saved by etcdctl or balsa, an etcd db file, or the data directory of a stopped etcd
+// or Balsa server. It does not modify the source. Its errors say what to do.
 func Read(path string, o Options) (*kv.Store, Info, error) {
 	store, info, err := read(path, o)
 	if err != nil {

@@ -10,33 +10,31 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// RaiseDefault is by how much Restore raises the revision. At 10,000 writes a second it takes a day to get that
-// far. The old cluster may have gone on for so long after the backup.
+// RaiseDefault is the default revision bump of Restore. It covers an old cluster that kept running for a day after the
+// backup, at 10,000 writes per second.
 const RaiseDefault = 1_000_000_000
 
-// RestoreOptions say how a store becomes that of a new cluster. The zero value is right if the new cluster has
-// clients of the old one.
+// RestoreOptions configure Restore. The zero value is correct if clients of the old cluster will use the new one.
 type RestoreOptions struct {
-	// Raise is by how much the revision is raised; RaiseDefault if it is zero. Everything before the new revision
-	// counts as compacted. So clients of the old cluster notice the change: a watch that goes on from an old
-	// revision hears that it is compacted, and a cache is read anew, as Kubernetes does. Otherwise clients would
-	// mistake new revisions for old ones.
+	// Raise is the revision bump; RaiseDefault by default. All earlier revisions are marked as compacted, so that
+	// clients of the old cluster notice the restore: a watch that resumes from an old revision fails as compacted, and
+	// caches such as Kubernetes' are reloaded. Otherwise clients would mistake new revisions for old ones.
 	Raise int64
-	// KeepRevisions keeps the revisions and the history as they are. It is for a copy that is to be compared, or
-	// that no client of the old cluster will use.
+	// KeepRevisions leaves the revisions and the history unchanged. Use it for a copy that will be compared with the
+	// original, or that no client of the old cluster will use.
 	KeepRevisions bool
-	// OpenDisk, if it is set, lets what was written be read back even if it does not fit in memory.
+	// OpenDisk, if set, allows verifying restored data that does not fit in memory.
 	OpenDisk OpenDisk
-	// Progress, if it is set, is called now and then, first with how many bytes are written, and then with how
-	// many of them have been read back. total is zero while it is unknown.
+	// Progress, if set, is called periodically, first with the bytes written, and then with the bytes read back. total
+	// is zero while it is unknown.
 	Progress func(done, total int64)
 }
 
 // Restore creates the data directory of a member of a new cluster with the keys, leases and users of a store. The store
-// is of no use afterwards. Before a member can start from the directory, what was written is read back and compared by
-// HashKV. Info describes the new cluster's initial state. The leases get their full TTL again.
+// must not be used afterwards. Before a member can start from the directory, the data is read back and verified with
+// HashKV. Info describes the new cluster's initial state. Leases restart with their full TTL.
 //
-// config says which member of which cluster it is: see balsa.RestoreFolder, and server/bootstrap for a server's.
+// config identifies the member and its cluster: see balsa.RestoreFolder and, for a server, package server/bootstrap.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
 	if o.Raise = cmp.Or(o.Raise, RaiseDefault); o.KeepRevisions {
 		o.Raise = 0
@@ -68,7 +66,7 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 	return want, nil
 }
 
-// verify reads a snapshot, and compares it with what the store that wrote it had.
+// verify loads a snapshot, and compares it with the store that wrote it.
 func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.Summary, want Info) error {
 	copied, _, err := o.OpenDisk.store("", size)
 	if err != nil {
@@ -88,16 +86,16 @@ func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.S
 	return summary.Compare(copied)
 }
 
-// progress counts the bytes that pass, and reports them after every progressBytes.
+// progress is an io.Writer that counts bytes, and reports the count every progressBytes.
 type progress struct {
-	report            func(done, total int64)
-	done, said, total int64
+	report                func(done, total int64)
+	done, reported, total int64
 }
 
 func (p *progress) Write(b []byte) (int, error) {
 	p.done += int64(len(b))
-	if p.report != nil && (p.done >= p.said+progressBytes || p.done < p.said || p.done == p.total) {
-		p.said = p.done
+	if p.report != nil && (p.done >= p.reported+progressBytes || p.done < p.reported || p.done == p.total) {
+		p.reported = p.done
 		p.report(p.done, p.total)
 	}
 	return len(b), nil

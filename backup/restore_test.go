@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-func alone(dir string) balsa.Config {
+func solo(dir string) balsa.Config {
 	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
@@ -24,7 +24,7 @@ func alone(dir string) balsa.Config {
 func restored(t *testing.T, s *kv.Store, o backup.RestoreOptions) (*kv.Store, backup.Info) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	told, err := backup.Restore(alone(dir), s, o)
+	reported, err := backup.Restore(solo(dir), s, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,9 +32,9 @@ func restored(t *testing.T, s *kv.Store, o backup.RestoreOptions) (*kv.Store, ba
 	if err != nil {
 		t.Fatal(err)
 	}
-	told.Bytes = info.Bytes // of all files
-	if told != info {
-		t.Errorf("Restore tells of %+v, and there is %+v", told, info)
+	reported.Bytes = info.Bytes // of all files
+	if reported != info {
+		t.Errorf("Restore reported %+v, but the directory has %+v", reported, info)
 	}
 	return got, info
 }
@@ -56,7 +56,7 @@ func TestRestore(t *testing.T) {
 		t.Errorf("the lease is %+v, with keys %q", lease, got.LeaseKeys(7))
 	}
 	if len(got.Members()) != 0 || got.Keeper() != (kv.Keeper{}) {
-		t.Errorf("members %v, keeper %v", got.Members(), got.Keeper())
+		t.Errorf("members %v, lessor %v", got.Members(), got.Keeper())
 	}
 }
 
@@ -70,7 +70,7 @@ func TestRestoreRaises(t *testing.T) {
 	}
 	got, info := restored(t, s, backup.RestoreOptions{})
 	if now := was + backup.RaiseDefault; info.Revision != now || info.Compacted != now {
-		t.Errorf("it begins at revision %d, compacted at %d; want %d", info.Revision, info.Compacted, now)
+		t.Errorf("it starts at revision %d, compacted at %d; want %d", info.Revision, info.Compacted, now)
 	}
 	have, err := got.Range(kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 	if err != nil || fmt.Sprint(have.KVs) != fmt.Sprint(want.KVs) || len(want.KVs) == 0 {
@@ -96,23 +96,23 @@ func TestRestoreVerifies(t *testing.T) {
 		}
 		return nil
 	})
-	config := alone("data")
+	config := solo("data")
 	config.FS = fs
 	if _, err := backup.Restore(config, small(t), backup.RestoreOptions{}); err == nil {
-		t.Error("nothing was written, and it is restored")
+		t.Error("Restore succeeded although nothing was written")
 	}
 	fs.SetHook(nil)
 	if _, err := balsa.Open(t.Context(), config, kv.New()); err == nil ||
 		!strings.Contains(err.Error(), "partially restored") {
-		t.Errorf("the folder is started: %v", err)
+		t.Errorf("a member starts from the directory: %v", err)
 	}
 	if _, err := backup.Restore(config, small(t), backup.RestoreOptions{}); err != nil {
-		t.Errorf("it is not restored when the disk is well: %v", err)
+		t.Errorf("Restore failed on a healthy disk: %v", err)
 	}
 }
 
-// TestReadReleasedFolder: Read finds in the data directories of each release what its members had, at each revision,
-// and does not change the directories.
+// TestReadReleasedFolder: Read recovers the members' state at each revision from the data directories of each release,
+// and does not modify them.
 func TestReadReleasedFolder(t *testing.T) {
 	for _, release := range released.All(t) {
 		_, want, _ := strings.Cut(release.Text(t, "server.txt"), "\nrevision ")
@@ -130,7 +130,7 @@ func TestReadReleasedFolder(t *testing.T) {
 				t.Errorf("%+v", info)
 			}
 			if after := files(t, dir); after != before {
-				t.Errorf("the folder was\n%s\nand is\n%s", before, after)
+				t.Errorf("the directory changed from\n%s\nto\n%s", before, after)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func history(t *testing.T, s *kv.Store) string {
 func files(t *testing.T, dir string) string {
 	var out strings.Builder
 	err := filepath.Walk(dir, func(name string, info os.FileInfo, err error) error {
-		if err == nil && !info.IsDir() && info.Name() != "lock" { // which the release has not packed
+		if err == nil && !info.IsDir() && info.Name() != "lock" { // the release's archive omits it
 			fmt.Fprintln(&out, name, info.Size(), info.ModTime())
 		}
 		return err
@@ -174,12 +174,12 @@ func TestReadRefuses(t *testing.T) {
 	dir := t.TempDir()
 	if _, _, err := backup.Read(dir, backup.Options{}); err == nil ||
 		!strings.Contains(err.Error(), "not a Balsa or etcd data directory") {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("an empty directory: %v", err)
 	}
 	if _, _, err := backup.Read(filepath.Join(dir, "none"), backup.Options{}); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("nothing: %v", err)
 	}
-	config := alone(filepath.Join(dir, "data"))
+	config := solo(filepath.Join(dir, "data"))
 	config.Listen, config.Members[0].Address = "127.0.0.1:0", "127.0.0.1:70001"
 	n, err := balsa.Open(t.Context(), config, kv.New())
 	if err != nil {
@@ -188,6 +188,6 @@ func TestReadRefuses(t *testing.T) {
 	defer n.Close()
 	_, _, err = backup.Read(config.Dir, backup.Options{})
 	if !errors.Is(err, balsa.ErrLocked) || !strings.Contains(err.Error(), "balsa snapshot save") {
-		t.Errorf("a folder in use: %v", err)
+		t.Errorf("a directory in use: %v", err)
 	}
 }

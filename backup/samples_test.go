@@ -73,15 +73,15 @@ func save(t testing.TB, b []byte) string {
 	return path
 }
 
-// TestSamples: what each version has stored has the same hash here as it had there.
+// TestSamples: the data that each etcd version stored has the same hash in Balsa as in etcd.
 func TestSamples(t *testing.T) {
 	for _, version := range versions {
 		text, err := os.ReadFile(filepath.Join("testdata", version+".txt"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		var snapshot, folder uint32
-		if _, err := fmt.Sscanf(string(text), "snapshot %d\nfolder %d", &snapshot, &folder); err != nil {
+		var snapshot, dir uint32
+		if _, err := fmt.Sscanf(string(text), "snapshot %d\nfolder %d", &snapshot, &dir); err != nil {
 			t.Fatal(err)
 		}
 		saved := snapshotOf(t, version)
@@ -92,7 +92,7 @@ func TestSamples(t *testing.T) {
 		}{
 			{"snapshot", save(t, saved), snapshot, 0},
 			{"without its sum", save(t, saved[:len(saved)-32]), snapshot, 0},
-			{"folder", unpackDataDir(t, version), folder, 21},
+			{"folder", unpackDataDir(t, version), dir, 21},
 		} {
 			store, info, err := backup.Read(c.path, backup.Options{})
 			if err != nil {
@@ -122,7 +122,7 @@ func TestDamaged(t *testing.T) {
 		b := append([]byte(nil), saved...)
 		b[at] ^= 4
 		if _, _, err := backup.Read(save(t, b), backup.Options{}); err == nil {
-			t.Errorf("byte %d is changed, and accepted", at)
+			t.Errorf("a file with byte %d changed was accepted", at)
 		}
 	}
 	for _, b := range [][]byte{nil, saved[:len(saved)-1], saved[:512], make([]byte, 8192), []byte("something else")} {
@@ -130,7 +130,7 @@ func TestDamaged(t *testing.T) {
 			t.Errorf("%d bytes are accepted", len(b))
 		}
 	}
-	// Without a checksum corruption can go undetected, but it never ends the process.
+	// Without a checksum corruption can go undetected, but it never crashes the process.
 	bare := saved[:len(saved)-32]
 	for at := 0; at < len(bare); at += 61 {
 		b := append([]byte(nil), bare...)

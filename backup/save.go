@@ -16,12 +16,13 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Save asks a server, of Balsa or etcd, for a snapshot of all keys, their history and the leases, and writes it to
-// a file as `etcdctl snapshot save` does. The file gets its name only when it is complete, verified and on disk.
-// So a file that is there already is replaced by a good one, or stays. progress, which may be nil, is called now
-// and then with how much has come, and of how much.
+// Save downloads a snapshot of all keys, their history and the leases from a Balsa or etcd server, and writes it to a
+// file as `etcdctl snapshot save` does. The file is renamed into place only once it is complete, verified and synced,
+// so an existing file is either replaced by a valid one or left unchanged. progress, if not nil, is called periodically
+// with the bytes received and the total.
 //
-// Save takes little memory, however large the snapshot is. So Info has neither Keys nor Hash. Read finds those.
+// Save uses little memory regardless of the snapshot's size, so it leaves Info.Keys and Info.Hash unset. Read computes
+// those.
 func Save(
 	ctx context.Context, server grpc.ClientConnInterface, path string, progress func(done, total int64),
 ) (Info, error) {
@@ -46,7 +47,7 @@ func save(
 	if err != nil {
 		return Info{}, err
 	}
-	defer os.Remove(f.Name()) // if all goes well it has been renamed by then
+	defer os.Remove(f.Name()) // on success it has already been renamed
 	err = receive(stream, f, progress)
 	if err == nil {
 		err = f.Sync()
@@ -64,14 +65,14 @@ func save(
 	return info, err
 }
 
-// blobBytesMax is the longest part of a snapshot that is accepted.
+// blobBytesMax is the size limit of one chunk of the snapshot stream.
 const blobBytesMax = 64 << 20
 
-// receive writes what comes, and checks the checksum at its end.
+// receive writes the snapshot stream, and verifies its trailing checksum.
 func receive(
 	stream grpc.ServerStreamingClient[pb.SnapshotResponse], w io.Writer, progress func(done, total int64),
 ) error {
-	sum := tailedSum{Hash: sha256.New()}
+	sum := trailingSum{Hash: sha256.New()}
 	done := int64(0)
 	for {
 		part, err := stream.Recv()
@@ -92,13 +93,13 @@ func receive(
 	}
 }
 
-// tailedSum computes the checksum of bytes that end with their own checksum.
-type tailedSum struct {
+// trailingSum hashes a stream that ends with its own checksum.
+type trailingSum struct {
 	hash.Hash
 	tail []byte // the last bytes, which may be the checksum
 }
 
-func (s *tailedSum) add(b []byte) {
+func (s *trailingSum) add(b []byte) {
 	s.tail = append(s.tail, b...)
 	if n := len(s.tail) - sha256.Size; n > 0 {
 		s.Write(s.tail[:n])
@@ -106,14 +107,14 @@ func (s *tailedSum) add(b []byte) {
 	}
 }
 
-func (s *tailedSum) check() error {
+func (s *trailingSum) check() error {
 	if got := s.Sum(nil); string(got) != string(s.tail) {
 		return errors.New("the snapshot is incomplete: it does not end with its sha256; try again")
 	}
 	return nil
 }
 
-// scan describes what a saved file holds, and so shows that it can be read.
+// scan returns the Info of a saved file, which also proves that it is readable.
 func scan(path string) (Info, error) {
 	info := Info{Kind: EtcdFile}
 	var err error

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// sender sends a snapshot in small parts, and may fail at the end.
+// sender sends a snapshot in small chunks, and may fail at the end.
 type sender struct {
 	pb.UnimplementedMaintenanceServer
 	blob []byte
@@ -31,11 +31,11 @@ func (s *sender) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStreamingServ
 	return s.err
 }
 
-// TestSave: a file is replaced only by a complete one. Otherwise it stays as it is.
+// TestSave: an existing file is replaced only by a complete snapshot.
 func TestSave(t *testing.T) {
 	whole := snapshotOf(t, "3.6.16")
-	rotten := append([]byte(nil), whole...)
-	rotten[5000] ^= 1
+	corrupt := append([]byte(nil), whole...)
+	corrupt[5000] ^= 1
 	s := &sender{}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -63,7 +63,7 @@ func TestSave(t *testing.T) {
 		"it ends early":    {whole[:9000], nil},
 		"without a sum":    {whole[:len(whole)-32], nil},
 		"nothing comes":    {nil, nil},
-		"a byte is wrong":  {rotten, nil},
+		"a byte is wrong":  {corrupt, nil},
 	} {
 		s.blob, s.err = c.blob, c.err
 		if info, err := backup.Save(t.Context(), conn, path, nil); err == nil {

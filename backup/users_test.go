@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestUsersThroughEtcdsFile: users survive the way to an etcd's file and back, though not their tokens.
+// TestUsersThroughEtcdsFile: users survive a round trip through an etcd file, but their tokens do not.
 func TestUsersThroughEtcdsFile(t *testing.T) {
 	want := auth.Parts{Revision: 9, Enabled: true, TokenKey: []byte("key"), Users: []auth.User{
 		{Name: "ann", NoPassword: true, Since: 3},

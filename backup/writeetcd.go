@@ -5,16 +5,16 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// StorageVersion is the oldest layout that contains its version. etcd 3.6 and 3.7 read it.
+// StorageVersion is the oldest etcd storage format that records its version. etcd 3.6 and 3.7 read it.
 const StorageVersion = "3.6.0"
 
-// WriteEtcd writes a history to a new file in the layout of etcd 3.6 and 3.7, and returns its length. The file is
-// not synced. After an error there is no file.
+// WriteEtcd writes a history to a new file in the format of etcd 3.6 and 3.7, and returns its size. It does not sync
+// the file, and leaves no file after an error.
 //
-// before, which may be nil, is called before every few megabytes are written, with how many versions were written
-// so far. If it returns an error, the writing ends.
+// before, if not nil, is called before each few megabytes with the number of versions written so far. If it returns an
+// error, the write is aborted.
 //
-// `etcdutl snapshot restore` takes the file with --skip-hash-check, or with the sha256 of its bytes appended.
+// `etcdutl snapshot restore` accepts the file with --skip-hash-check, or with its SHA-256 appended.
 func WriteEtcd(path string, r *kv.Revisions, before func(versions int64) error) (size int64, err error) {
 	return etcddata.Write(path, StorageVersion, r, before)
 }
