@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// startTimeout is far longer than a start takes, so that an overloaded host fails no test.
+// startTimeout is generous, so that tests do not fail on an overloaded host.
 const startTimeout = time.Minute
 
 // Start starts an empty server and returns its client URL, such as http://127.0.0.1:41873. The server accepts writes
@@ -34,7 +34,7 @@ func Start(t testing.TB) string {
 			t.Logf("etcdtest: server log:\n%s", log)
 		}
 	})
-	// Not t.Context: that has ended already if Start is called from a cleanup function.
+	// Not t.Context, which is already canceled if Start is called from a cleanup function.
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	s, err := server.Open(ctx, config(log))
@@ -49,7 +49,7 @@ func Start(t testing.TB) string {
 	select {
 	case <-s.Ready():
 	case <-s.Done():
-		t.Fatalf("etcdtest: the server stopped during its start: %v", s.Err())
+		t.Fatalf("etcdtest: the server stopped during startup: %v", s.Err())
 	case <-ctx.Done():
 		t.Fatalf("etcdtest: the server is not ready after %v", startTimeout)
 	}

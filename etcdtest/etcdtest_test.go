@@ -53,8 +53,8 @@ func TestParallelServersAreIndependent(t *testing.T) {
 	}
 }
 
-// A server leaves no file, goroutine or listener, even if a client still has a watch. It does not take the working
-// directory for its data directory.
+// A server leaks no file, goroutine or listener, even if a client still has a watch. It does not use the working
+// directory as its data directory.
 func TestNothingLeaks(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
@@ -81,7 +81,7 @@ func TestNothingLeaks(t *testing.T) {
 	if err != io.EOF {
 		t.Errorf("snapshot: %v", err)
 	}
-	server.end()
+	server.runCleanups()
 
 	if _, err := watch.Recv(); err == nil {
 		t.Error("the watch is still open")
@@ -106,7 +106,7 @@ func TestLogOnlyAfterFailure(t *testing.T) {
 	for _, failed := range []bool{false, true} {
 		r := &recorder{TB: t, failed: failed}
 		Start(r)
-		r.end()
+		r.runCleanups()
 		if failed && !strings.Contains(r.log, "serving client traffic") || !failed && r.log != "" {
 			t.Errorf("failed is %v, and the output is %q", failed, r.log)
 		}
@@ -123,7 +123,7 @@ func TestLogIsBounded(t *testing.T) {
 	}
 }
 
-// recorder is a test whose result, output and end another test controls.
+// recorder is a fake test whose result, output and cleanup another test controls.
 type recorder struct {
 	testing.TB
 	failed   bool
@@ -135,7 +135,7 @@ func (r *recorder) Failed() bool                    { return r.failed }
 func (r *recorder) Logf(format string, args ...any) { r.log += fmt.Sprintf(format, args...) }
 func (r *recorder) Cleanup(f func())                { r.cleanups = append(r.cleanups, f) }
 
-func (r *recorder) end() {
+func (r *recorder) runCleanups() {
 	for _, f := range slices.Backward(r.cleanups) {
 		f()
 	}
@@ -147,6 +147,6 @@ func BenchmarkStart(b *testing.B) {
 	for b.Loop() {
 		r := &recorder{TB: b}
 		firstPut(r, connect(r, Start(r)))
-		r.end()
+		r.runCleanups()
 	}
 }

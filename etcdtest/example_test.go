@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/etcdtest"
 )
 
-// In a program this is a function TestHealth(t *testing.T).
+// In real code this is the body of TestHealth(t *testing.T).
 func ExampleStart() {
 	_ = func(t *testing.T) {
 		endpoint := etcdtest.Start(t) // for etcd's Go client: clientv3.NewFromURL(endpoint)

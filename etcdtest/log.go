@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// logLinesMax bounds the lines that are kept of a server's log. The oldest are dropped.
+// logLinesMax is the number of log lines kept. The oldest are dropped.
 const logLinesMax = 200
 
-// logTail keeps the end of a log. A slog handler calls Write once per line.
+// logTail keeps the last lines of a log. A slog handler calls Write once per line.
 type logTail struct {
 	mu      sync.Mutex
 	lines   []string
