@@ -1,0 +1,76 @@
+package manual
+
+import (
+	"os"
+	"sync/atomic"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+)
+
+// covered are the pages of docs/operate on which each sh block must be run or skipped.
+var covered = []string{"install", "deploy", "tls", "auth", "membership", "backup", "restore", "disaster-recovery",
+	"migrate-from-etcd", "upgrade"}
+
+// skipped has the reason for each block that is not run.
+var skipped = map[blockID]string{
+	{"install", "With go install", 0}:              "downloads the module",
+	{"install", "Build from source", 0}:            "clones the repository",
+	{"install", "Install a deb or rpm package", 0}: "needs a package manager; .ci/release tests the packages",
+	{"install", "Run under the name etcd", 1}:      "needs a package manager",
+	{"install", "Release image", 0}:                "needs Docker and a registry",
+	{"install", "Dockerfile image", 0}:             "needs Docker",
+	{"deploy", "Docker and Docker Compose", 0}:     "needs Docker",
+	{"deploy", "Kubernetes", 0}:                    "needs a Kubernetes cluster",
+}
+
+var procedures = map[string]func(*cluster){
+	"deploy":            deploy,
+	"tls":               bootstrapWithTLS,
+	"tls-rolling":       enableTLS,
+	"auth":              enableAuth,
+	"add-member":        addAndRemoveMember,
+	"replace-member":    replaceAndMoveMember,
+	"restore-snapshot":  restoreSnapshot,
+	"restore-archive":   restoreArchive,
+	"disaster-recovery": recoverFromQuorumLoss,
+	"migrate":           migrateAndRollBack,
+	"upgrade":           upgrade,
+}
+
+func TestMain(m *testing.M) {
+	defer proctest.Cleanup()
+	m.Run()
+}
+
+func TestManual(t *testing.T) {
+	m := readManual(t)
+	var completed atomic.Int64
+	t.Cleanup(func() {
+		// A procedure that has failed, or that -run excludes, leaves blocks unused.
+		if int(completed.Load()) == len(procedures) {
+			m.checkCoverage(t)
+		}
+	})
+	for name, procedure := range procedures {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			procedure(newCluster(t, m))
+			completed.Add(1)
+		})
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	check(t, err)
+	return string(text)
+}

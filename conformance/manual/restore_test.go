@@ -1,0 +1,69 @@
+package manual
+
+import (
+	"regexp"
+	"time"
+)
+
+func restoreSnapshot(c *cluster) {
+	c.bootstrapUnits("")
+	c.n4.run(c.block("backup", "Save a snapshot", 0))
+	c.n1.put("second")
+
+	for _, h := range c.initial {
+		h.loseDisk()
+	}
+	for _, h := range c.initial {
+		h.fetch(c.n4, "backup.db")
+		h.run(h.adapt(c.block("restore", "Restore a backup", 0), c.n1))
+	}
+	startRestored(c)
+}
+
+func restoreArchive(c *cluster) {
+	c.bootstrapUnits("backup-url: s3://backups/prod\n")
+	history := c.find(`\b[0-9a-f]{16}\b`, c.n4.run(c.block("backup", "Continuous backup", 0)))
+	for _, h := range c.initial {
+		h.expect("first") // the time of a write is when the uploading member applied it
+	}
+	c.examples["2026-03-02T14:05:00Z"] = time.Now().Format(time.RFC3339Nano)
+	c.n1.put("second")
+	c.n4.run(c.block("backup", "Verify an archive", 0))
+
+	for _, h := range c.initial {
+		h.loseDisk()
+	}
+	restore := c.block("restore", "Point-in-time restore", 0)
+	point := c.find(`--history \S+ --index \d+ --bump-revision \d+`, c.n1.run(restore))
+	c.examples[history] = history
+	restore = regexp.MustCompile(`--time \S+`).ReplaceAllString(restore, point)
+	c.n2.run(c.n2.adapt(restore, c.n1))
+	c.n3.run(c.n3.adapt(restore, c.n1))
+	startRestored(c)
+
+	// The restored cluster's history is now the current one. After a promotion, a restore takes the old one again.
+	c.n1.run(c.n1.client("backup now"))
+	c.examples["5b1f0c7e9a3d4468"] = history
+	c.n4.run(c.block("backup", "Histories, drills and clones", 0))
+	c.contains(c.n4.run("balsa backup restore s3://backups/prod --drill"), history)
+}
+
+func startRestored(c *cluster) {
+	c.serveAll(c.n1.execStart("balsa"))
+	c.awaitVoters(c.initial...)
+	for _, h := range c.initial {
+		h.expect("first")
+	}
+	c.n1.rejects(c.n1.client("get /app/key --rev 2"), "compacted")
+	c.n1.put("third")
+}
+
+// find returns the first match of a pattern in the output of a command.
+func (c *cluster) find(pattern, out string) string {
+	c.t.Helper()
+	match := regexp.MustCompile(pattern).FindString(out)
+	if match == "" {
+		c.t.Fatalf("want %s in:\n%s", pattern, out)
+	}
+	return match
+}
