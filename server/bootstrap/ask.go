@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 const (
@@ -187,6 +188,10 @@ func (s *starter) add(ctx context.Context) (response, error) {
 func (s *starter) failedCall(err error) (response, error) {
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
+	}
+	if isOneOf(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied) {
+		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role",
+			err)
 	}
 	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.Join, ","), err)
 	if isTransient(err) {

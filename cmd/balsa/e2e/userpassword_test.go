@@ -64,7 +64,7 @@ func TestJoinWithUsers(t *testing.T) {
 	client, peer := fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)
 	args := []string{"server", "--name", "n2", "--data-dir", filepath.Join(t.TempDir(), "n2"), "--join", d.endpoints(),
 		"--listen-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer}
-	if got := try(t, "", args...); got.code == cli.ExitOK || !strings.Contains(got.err, "user name is empty") {
+	if got := try(t, "", args...); got.code == cli.ExitOK || !strings.Contains(got.err, "set BALSA_USER") {
 		t.Errorf("without a user: %+v", got)
 	}
 	a, log := clitest.NewApp([]string{"BALSA_USER=root", "BALSA_PASSWORD=r"}), &proctest.Buffer{}
