@@ -433,15 +433,15 @@ func TestLoadRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]Config{
-		"no such file":         {Cert: d.path("a.crt"), Key: d.path("none")},
-		"does not match":       {Cert: d.path("a.crt"), Key: d.path("b.key")},
-		"set both or neither":  {Cert: d.path("a.crt")},
-		"no PEM certificate":   {CA: d.path("a.key")},
-		"mutually exclusive":   {CA: d.path("ca.crt"), CommonNames: []string{"x"}, HostNames: []string{"x"}},
-		"set the trusted CA":   {CommonNames: []string{"x"}},
-		"is it the right file": {CA: d.path("endless")},
-		"malformed":            {CRL: d.path("empty")},
-		"below the minimum":    {MaxVersion: tls.VersionTLS12, MinVersion: tls.VersionTLS13},
+		"no such file":        {Cert: d.path("a.crt"), Key: d.path("none")},
+		"does not match":      {Cert: d.path("a.crt"), Key: d.path("b.key")},
+		"set both or neither": {Cert: d.path("a.crt")},
+		"no PEM certificate":  {CA: d.path("a.key")},
+		"mutually exclusive":  {CA: d.path("ca.crt"), CommonNames: []string{"x"}, HostNames: []string{"x"}},
+		"set the trusted CA":  {CommonNames: []string{"x"}},
+		"check the path":      {CA: d.path("endless")},
+		"malformed":           {CRL: d.path("empty")},
+		"below the minimum":   {MaxVersion: tls.VersionTLS12, MinVersion: tls.VersionTLS13},
 	} {
 		if _, err := Load(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: error %v, want %q", c, err, want)

@@ -2,11 +2,12 @@ package certs
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // settleTime is how old a changed file must be before it is read. A CA bundle is often written in several steps, each
@@ -125,7 +126,7 @@ func (p *part[T]) isBeingWritten(infos []os.FileInfo, now time.Time) bool {
 func (p *part[T]) readAndParse(infos []os.FileInfo) error {
 	var files [][]byte
 	for _, path := range p.paths {
-		b, err := readFile(path)
+		b, err := textfile.ReadRaw(path, fileBytesMax)
 		if err != nil {
 			return fmt.Errorf("certs: %w", err)
 		}
@@ -138,17 +139,4 @@ func (p *part[T]) readAndParse(infos []os.FileInfo) error {
 	}
 	p.value = value
 	return nil
-}
-
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
-	if len(b) > fileBytesMax {
-		return nil, fmt.Errorf("%s has more than %d bytes: is it the right file?", path, fileBytesMax)
-	}
-	return b, err
 }

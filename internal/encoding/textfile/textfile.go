@@ -20,20 +20,26 @@ const byteOrderMark = "\ufeff"
 
 // Read returns the text of a file.
 func Read(path string) ([]byte, error) {
+	b, err := ReadRaw(path, fileBytesMax)
+	if b = Decode(b); bytes.IndexByte(b, 0) >= 0 {
+		return nil, fmt.Errorf("%s has NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8", path)
+	}
+	return b, err
+}
+
+// ReadRaw returns the bytes of a file that may also be binary, such as a CRL in DER.
+func ReadRaw(path string, bytesMax int) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	b, err := io.ReadAll(io.LimitReader(f, int64(bytesMax)+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(b) > fileBytesMax {
-		return nil, fmt.Errorf("%s has more than %d MiB: check the path", path, fileBytesMax>>20)
-	}
-	if b = Decode(b); bytes.IndexByte(b, 0) >= 0 {
-		return nil, fmt.Errorf("%s has NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8", path)
+	if len(b) > bytesMax {
+		return nil, fmt.Errorf("%s has more than %d MiB: check the path", path, bytesMax>>20)
 	}
 	return b, nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
@@ -74,20 +74,15 @@ func reportOn(ctx context.Context, a *cli.App, dir string) (*recovery.Report, er
 	})
 }
 
-// recoveryFileBytesMax bounds what is read of a report or plan. A longer file is rejected as incomplete.
+// recoveryFileBytesMax is the size above which a report or a plan is rejected.
 const recoveryFileBytesMax = 1 << 30
 
 func readRecoveryFile(path string) (f recovery.File, _ error) {
-	file, err := os.Open(path)
+	b, err := textfile.ReadRaw(path, recoveryFileBytesMax)
 	if err != nil {
 		return f, cli.InputError("%w", err)
 	}
-	defer file.Close()
-	b, err := io.ReadAll(io.LimitReader(file, recoveryFileBytesMax))
-	if err == nil {
-		f, err = recovery.Decode(b)
-	}
-	if err != nil {
+	if f, err = recovery.Decode(b); err != nil {
 		return f, cli.InputError("%s: %w", path, err)
 	}
 	return f, nil
