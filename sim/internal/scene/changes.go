@@ -110,10 +110,11 @@ func loseDuringChange(w *cluster.World, leader *cluster.Member) {
 	ended := func() bool { return changeEnded(w, gone) }
 	w.Run(w.Now+w.Patience(), func() bool { return served && ended() })
 	if w.Failure == nil && !(served && ended()) {
-		served = true
+		wasServed := served
+		served = true // stops the probes
 		w.Fail("Liveness", "without %v the servers are a quorum in every configuration,"+
 			" but after %v clients served: %v, change ended: %v; %v; %v",
-			gone, cluster.RecoveryMax, served, ended(), w.Leader(), w.Members)
+			gone, cluster.RecoveryMax, wasServed, ended(), w.Leader(), w.Members)
 	}
 	w.ReachIf(record.GoesOnChanging, w.Failure == nil)
 }
