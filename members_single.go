@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -256,9 +257,7 @@ func (n *Node[C, R]) unlessRejected(ctx context.Context, members []Member, chang
 	watching.Go(func() {
 		var last error
 		for timeouts := 0; timeouts < rejectedTimeouts; {
-			select {
-			case <-time.After(n.config.ElectionTimeout):
-			case <-ctx.Done():
+			if !wakeup.Sleep(ctx, n.config.ElectionTimeout) {
 				return
 			}
 			timeouts++

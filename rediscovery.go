@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -26,7 +27,7 @@ import (
 // change nothing. If the listed address has changed since the member started, the member leaves it alone: an
 // administrator may be preparing its next move.
 //
-// Two kinds of address are never replaced: a host name by an IP address, and the address of a proxy (rediscovery.go).
+// Two kinds of address are never replaced: a host name by an IP address, and the address of a proxy.
 // They follow the member after a delay, and are the only addresses that its peers have after the next full restart.
 
 // peerAddresses returns the other members' addresses from Config.Members. They are fallbacks for the listed ones.
@@ -107,9 +108,7 @@ func (n *Node[C, R]) publishAddress(ctx context.Context) {
 		case n.tryUpdateAddress(ctx, actual, listed, version):
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
@@ -196,12 +197,7 @@ func (r *replacer) request(ctx context.Context, peers []string) bool {
 
 // pause waits until the next attempt. It returns false if ctx ends first.
 func (r *replacer) pause(ctx context.Context) bool {
-	select {
-	case <-time.After(min(r.config.ElectionTimeout/2, time.Second)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return wakeup.Sleep(ctx, min(r.config.ElectionTimeout/2, time.Second))
 }
 
 // inboundTimeout is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.

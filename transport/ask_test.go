@@ -30,7 +30,7 @@ func TestAsk(t *testing.T) {
 			t.Errorf("about %q: %+v, %v", about, a, err)
 		}
 	}
-	if s := m.Stats(); s.Refused != 0 || len(s.Peers) != 0 || m.logs.count("refused") != 0 {
+	if s := m.Stats(); s.Refused != 0 || len(s.Peers) != 0 || m.logs.count("rejected") != 0 {
 		t.Errorf("%+v\n%s", s, m.logs)
 	}
 	blank := start1(t, 3, nil)

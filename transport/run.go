@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/rawsock"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // The goroutines. Each is counted in Transport.running, or its starter waits for it.
@@ -79,9 +80,7 @@ func (l *lane) pump(conn net.Conn) {
 // expireWhenIdle drops the guest after IdleTimeout without an inbound connection.
 func (p *peer) expireWhenIdle() {
 	for left := p.t.config.IdleTimeout; left > 0; left = p.t.expireGuest(p) {
-		select {
-		case <-time.After(left):
-		case <-p.ctx.Done():
+		if !wakeup.Sleep(p.ctx, left) {
 			return
 		}
 	}

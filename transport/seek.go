@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -28,9 +29,7 @@ const (
 func (t *Transport) seek() {
 	pause := seekPauseMin
 	for {
-		select {
-		case <-time.After(pause):
-		case <-t.ctx.Done():
+		if !wakeup.Sleep(t.ctx, pause) {
 			return
 		}
 		if t.isUnbound() || !t.needsDiscovery() {

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // New returns the archive in a real store. Its requests have deadlines, and are retried with backoff.
@@ -88,9 +90,7 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 			attempt >= attemptsMax && time.Since(failedAt)+pause > timeout {
 			return value, err
 		}
-		select {
-		case <-time.After(pause/2 + rand.N(pause/2)):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, pause/2+rand.N(pause/2)) {
 			return value, ctx.Err()
 		}
 	}

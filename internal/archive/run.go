@@ -182,7 +182,7 @@ func (r *Runner) finishWithRetries(ctx context.Context) error {
 	}
 	for {
 		switch err := r.Finish(ctx); {
-		case err == nil, err == errNotContinued, err == errOtherKeys, err == errNoRecipients,
+		case err == nil, err == errNotContinued, err == errOtherRecipients, err == errNoRecipients,
 			errors.Is(err, fs.ErrPermission), errors.Is(err, ErrSourceStopped), !r.pause(ctx):
 			return err
 		}

@@ -23,8 +23,8 @@ func (u *Uploader) isStarting(ctx context.Context) bool {
 }
 
 var (
-	errNotContinued = errors.New("this member's log does not continue a history that its cluster is known to hold")
-	errOtherKeys    = errors.New("the leader encrypts for other recipients than this member")
+	errNotContinued    = errors.New("this member's log does not continue a history that its cluster is known to hold")
+	errOtherRecipients = errors.New("the leader encrypts for other recipients than this member")
 )
 
 // Finish archives what this member has applied, whatever its role. If all members stop at once, the last leader may
@@ -43,7 +43,7 @@ func (u *Uploader) Finish(ctx context.Context) error {
 		}
 	}
 	if c.term == 0 && c.key != "" && c.key != u.archive.KeyID {
-		return errOtherKeys
+		return errOtherRecipients
 	}
 	all, err := u.archive.listRecords(ctx)
 	if err != nil && !isMissing(err) {

@@ -1,5 +1,5 @@
-// Package wakeup aligns periodic work to multiples of its period. Waking an idle process costs more than most of that
-// work, so loops whose periods have common multiples should wake it together.
+// Package wakeup has the pauses of retry loops and of periodic work. It aligns the latter to multiples of its period:
+// waking an idle process costs more than most of that work, so loops should wake it together.
 package wakeup
 
 import (
@@ -17,13 +17,18 @@ func Until(period time.Duration) time.Duration {
 }
 
 // Wait waits for the next multiple of period. It returns false if ctx is done first.
-func Wait(ctx context.Context, period time.Duration) bool {
-	timer := time.NewTimer(Until(period))
+func Wait(ctx context.Context, period time.Duration) bool { return Sleep(ctx, Until(period)) }
+
+// Sleep waits for d. It reports false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return true
 	case <-ctx.Done():
-		return false
 	}
+	return ctx.Err() == nil
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 const (
@@ -73,7 +74,7 @@ func (s *store) Scrub(ctx context.Context, interval time.Duration) {
 
 // repeat runs a check on the store in use periodically, until ctx is done or corruption is found.
 func (f *dataDir) repeat(ctx context.Context, period time.Duration, check func(*store) error) {
-	for pause := period; sleep(ctx, pause) == nil && f.found.Load() == nil; {
+	for pause := period; wakeup.Sleep(ctx, pause) && f.found.Load() == nil; {
 		s := f.inUse()
 		if pause = period; s == nil {
 			continue
@@ -87,14 +88,6 @@ func (f *dataDir) repeat(ctx context.Context, period time.Duration, check func(*
 			pause = time.Minute
 		}
 	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 // scrub continues the scrub in progress, or runs the next if it is due.
@@ -342,5 +335,6 @@ func (p *scrubPace) wait(ctx context.Context, bytes int) error {
 		return ctx.Err()
 	}
 	defer func() { p.owed = 0 }()
-	return sleep(ctx, p.owed)
+	wakeup.Sleep(ctx, p.owed)
+	return ctx.Err()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -163,7 +164,9 @@ func (s *starter) wait(ctx context.Context, kind condition.Kind, cause error) er
 	if s.recheck = true; s.standby.Wait(kind, cause.Error()) {
 		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(condition.Member{Dir: s.Server.Dir}))
 	}
-	return cmp.Or(s.standby.ServePeers(s.standby.Reject), standby.Sleep(ctx, waitPause))
+	err := s.standby.ServePeers(s.standby.Reject)
+	wakeup.Sleep(ctx, waitPause)
+	return cmp.Or(err, ctx.Err())
 }
 
 // open starts the member. If its directory turns out to be unusable, the next step handles that.

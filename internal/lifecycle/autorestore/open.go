@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/balsa-raft/balsa/transport"
@@ -59,7 +59,7 @@ func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, 
 	opening, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for standby.Sleep(opening, time.Second) == nil {
+		for wakeup.Sleep(opening, time.Second) {
 			if r.query(opening, survivor.address).state != running && hasNoIdentity(start.Server.Dir) {
 				cancel(errSurvivorGone)
 			}

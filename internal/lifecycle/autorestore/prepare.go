@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -26,8 +26,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 		return err
 	}
 	// Give an unlisted survivor time to dial this member, or to advance the archive.
-	if err := standby.Sleep(ctx, listenTime); err != nil || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
-		return err
+	if !wakeup.Sleep(ctx, listenTime) || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
+		return ctx.Err()
 	}
 	plan := r.plan(newest)
 	if !r.staging.has(plan) {

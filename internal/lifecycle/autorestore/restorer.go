@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -91,8 +92,8 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
 				"cluster, start without --backup-auto-restore", err)
 		}
-		if err := standby.Sleep(ctx, pollInterval); err != nil {
-			return nil, err
+		if !wakeup.Sleep(ctx, pollInterval) {
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -215,7 +216,7 @@ func (m *member) tryBootstrap(ctx context.Context) (done bool, err error) {
 	}
 	broadcast := func(op operation, b ballot) map[uint64]vote { return votesOf(m.broadcast(ctx, op, b)) }
 	if !campaign(b, m.start.Voters, broadcast) {
-		standby.Sleep(ctx, rand.N(pollFast)) // or two candidates could outbid each other forever
+		wakeup.Sleep(ctx, rand.N(pollFast)) // or two candidates could outbid each other forever
 		return false, nil
 	}
 	return true, m.bootstrap(*m.start)

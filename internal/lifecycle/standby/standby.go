@@ -180,15 +180,6 @@ func (s *Standby) Close() {
 	}
 }
 
-// Sleep waits for d, and fails if ctx is done first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
 // CanListen returns an error if a server could not listen for clients or peers, for example because a port is in use.
 func CanListen(ctx context.Context, c server.Config) error {
 	env := serverenv.From(ctx)

@@ -21,12 +21,12 @@ func KeyValues(in []kv.KeyValue) []*mvccpb.KeyValue {
 	out := make([]*mvccpb.KeyValue, len(in))
 	for i := range in {
 		out[i] = &block[i]
-		FillKeyValue(out[i], &in[i])
+		fillKeyValue(out[i], &in[i])
 	}
 	return out
 }
 
-func FillKeyValue(out *mvccpb.KeyValue, in *kv.KeyValue) {
+func fillKeyValue(out *mvccpb.KeyValue, in *kv.KeyValue) {
 	out.Key, out.Value = in.Key, in.Value
 	out.CreateRevision, out.ModRevision = in.CreateRevision, in.ModRevision
 	out.Version, out.Lease = in.Version, in.Lease
@@ -37,7 +37,7 @@ func KeyValue(in *kv.KeyValue) *mvccpb.KeyValue {
 		return nil
 	}
 	out := &mvccpb.KeyValue{}
-	FillKeyValue(out, in)
+	fillKeyValue(out, in)
 	return out
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -143,9 +144,7 @@ const (
 // trimStore frees the memory of compacted revisions. Otherwise it would be freed only by later writes.
 func (s *Member) trimStore(ctx context.Context) {
 	for pause := trimInterval; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, pause) {
 			return
 		}
 		if pause = trimInterval; s.Store.Trim() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -201,9 +202,7 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 	var c comparison
 	for range comparisonsMax {
 		if c.split() {
-			select {
-			case <-time.After(splitPause):
-			case <-ctx.Done():
+			if !wakeup.Sleep(ctx, splitPause) {
 				return false
 			}
 		}
@@ -294,9 +293,7 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 		}
 		// This member lags, or another one has compacted meanwhile: try again.
 		_, _ = s.Node.Read(checkCtx, balsa.Monotonic)
-		select {
-		case <-time.After(pause):
-		case <-checkCtx.Done():
+		if !wakeup.Sleep(checkCtx, pause) {
 			log.Warn("initial corruption check timed out without a result", "unknown", len(c.unknown))
 			return nil
 		}

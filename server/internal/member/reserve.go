@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -97,9 +98,7 @@ func (s *Member) acquireResponseBytes(ctx context.Context, c *clientlimit.Client
 		if time.Since(started) >= memory.Wait {
 			return s.Clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
 		}
-		select {
-		case <-time.After(memory.Retry):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, memory.Retry) {
 			return etcdapi.ContextError(ctx)
 		}
 	}

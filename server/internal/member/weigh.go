@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
@@ -23,9 +24,7 @@ func WeighKeys(ctx context.Context, st raftnode.Store, from, end string, visit f
 		if next = st.Weigh(next, end, ScanStep, visit); next == "" {
 			return true
 		}
-		select {
-		case <-time.After(scanSleepFactor * time.Since(step)):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, scanSleepFactor*time.Since(step)) {
 			return false
 		}
 	}

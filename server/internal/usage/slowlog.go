@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/usagepb"
@@ -222,10 +223,7 @@ func (l *SlowLog) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(time.Until(l.limiter.WindowEnd())):
-		case <-ctx.Done():
-		}
+		wakeup.Sleep(ctx, time.Until(l.limiter.WindowEnd()))
 		l.mu.Lock()
 		suppressed, worst := l.suppressed, l.worst
 		l.suppressed, l.worst = 0, 0

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/latency"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 const (
@@ -185,7 +185,7 @@ func (c *worker) run(ctx context.Context, l *load) {
 		c.mu.Lock()
 		c.samples = append(c.samples, s)
 		c.mu.Unlock()
-		if s.err != nil && !cli.Sleep(ctx, benchPause) {
+		if s.err != nil && !wakeup.Sleep(ctx, benchPause) {
 			return
 		}
 	}
@@ -205,7 +205,7 @@ func (l *load) next(ctx context.Context) (n int64, due time.Time, ok bool) {
 	if !l.end.IsZero() && (now.After(l.end) || due.After(l.end)) {
 		return n, due, false
 	}
-	return n, due, cli.Sleep(ctx, due.Sub(now))
+	return n, due, wakeup.Sleep(ctx, due.Sub(now))
 }
 
 // choose returns the index of the next request's operation.

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/trace"
 )
 
@@ -115,7 +116,7 @@ func (c *traceCluster) open(ctx context.Context, dir string) error {
 		c.nodes, c.recorders = append(c.nodes, n), append(c.recorders, recorder)
 	}
 	for deadline := time.Now().Add(traceLeaderWait); time.Now().Before(deadline) &&
-		cli.Sleep(ctx, 10*time.Millisecond); {
+		wakeup.Sleep(ctx, 10*time.Millisecond); {
 		for _, n := range c.nodes {
 			if n.Status().Role == "leader" {
 				c.leader = n

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -107,12 +108,10 @@ func (r *Failover) failed(ctx context.Context, err error) error {
 		r.warned = true
 		r.onWaiting(all)
 	}
-	select {
-	case <-time.After(min(retryPauseMin*time.Duration(r.failures/len(r.errs)), retryPauseMax)):
-		return nil
-	case <-ctx.Done():
+	if !wakeup.Sleep(ctx, min(retryPauseMin*time.Duration(r.failures/len(r.errs)), retryPauseMax)) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // allFailed returns the error for a command that failed at all endpoints. reached reports whether any of them

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -51,9 +52,7 @@ func (k *KeepAliveLoop) Run(ctx context.Context, renewed func(*pb.LeaseKeepAlive
 		if err := renewed(r); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(k.ttl / 3):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, k.ttl/3) {
 			return context.Cause(ctx)
 		}
 	}

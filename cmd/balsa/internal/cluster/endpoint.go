@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -157,7 +158,7 @@ const retryInterval = 250 * time.Millisecond
 func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target, wait time.Duration) error {
 	deadline := time.Now().Add(wait)
 	health, unhealthy := checkHealth(ctx, c, all)
-	for unhealthy && time.Now().Before(deadline) && cli.Sleep(ctx, retryInterval) {
+	for unhealthy && time.Now().Before(deadline) && wakeup.Sleep(ctx, retryInterval) {
 		health, unhealthy = checkHealth(ctx, c, all)
 	}
 	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {

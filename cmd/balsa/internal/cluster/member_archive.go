@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -73,7 +74,7 @@ func awaitRoster(ctx context.Context, c *client.Client) (roster, error) {
 	deadline := time.Now().Add(c.Timeout)
 	for {
 		r, err := fetchRoster(ctx, c)
-		if err == nil || time.Now().After(deadline) || !cli.Sleep(ctx, retryInterval) {
+		if err == nil || time.Now().After(deadline) || !wakeup.Sleep(ctx, retryInterval) {
 			return r, err
 		}
 	}

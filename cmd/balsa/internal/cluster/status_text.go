@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -35,9 +36,7 @@ func findLagging(ctx context.Context, c *client.Client, all []*memberStatus) {
 		if len(lagging) == 0 || poll == lagPolls {
 			return
 		}
-		select {
-		case <-time.After(lagPause):
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, lagPause) {
 			return
 		}
 		for _, m := range lagging {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"golang.org/x/term"
 )
@@ -78,13 +79,13 @@ func (s *screen) run(ctx context.Context, c *client.Client) error {
 	defer signal.Stop(resized)
 	// Each request is repeated after its own response, so that a slow one does not delay the other.
 	pollRequests := func(after time.Duration) {
-		cli.Sleep(ctx, after)
+		wakeup.Sleep(ctx, after)
 		next := usage{request: &s.flags.request}
 		err := next.fetchRequests(ctx, c)
 		requests <- screenRequests{next.members, err}
 	}
 	pollSpace := func(after time.Duration) {
-		cli.Sleep(ctx, after)
+		wakeup.Sleep(ctx, after)
 		resp, err := fetchSpace(ctx, c, &s.flags.request)
 		spaces <- screenSpace{resp, err}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {
@@ -146,7 +147,7 @@ func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t bal
 		case newest.Revision < want && time.Now().After(end):
 			return fmt.Errorf(`the archive is behind: history %s ends at revision %d, %v ago, and the cluster is at `+
 				`revision %d: run "%s doctor"`, chosen.History, newest.Revision, age, want, v.a.Program)
-		case newest.Revision < want && !cli.Sleep(ctx, time.Second):
+		case newest.Revision < want && !wakeup.Sleep(ctx, time.Second):
 			return cli.ErrInterrupted
 		case newest.Revision < want:
 		case v.ageMax > 0 && age > v.ageMax:

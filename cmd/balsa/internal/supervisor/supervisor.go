@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -90,7 +91,8 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 	pause := s.backoff(20*time.Millisecond, 5*time.Second)
 	log.Warn("restarting this member to repair its data directory", "pause", pause.String())
 	ports.Wait(condition.Restarting, "restarting to repair the data directory")
-	return standby.Sleep(ctx, pause)
+	wakeup.Sleep(ctx, pause)
+	return ctx.Err()
 }
 
 // backoffReset is how long a member must run for the backoff to be reset.

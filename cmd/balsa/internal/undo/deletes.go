@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 const progressInterval = 50 * time.Millisecond
@@ -65,7 +66,7 @@ func (u *undo) watchDeletes(ctx context.Context, found *deletions, upTo int64) e
 	// Only a progress notification shows that no more events follow, and a watch that is behind gets none.
 	progress := make(chan struct{})
 	go func() {
-		for cli.Sleep(ctx, progressInterval) {
+		for wakeup.Sleep(ctx, progressInterval) {
 			select {
 			case progress <- struct{}{}:
 			default:
