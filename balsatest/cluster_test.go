@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -69,10 +69,10 @@ func TestCluster(t *testing.T) {
 // TestAllInABubble: all features of a member work in a synctest bubble: time advances, and synctest.Wait returns.
 func TestAllInABubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := papers.NewCA(t)
+		ca := testcerts.NewCA(t)
 		c := balsatest.NewCluster(t, 3, newStock, func(config *balsa.Config) {
-			files := papers.New(t, ca)
-			config.TLS = &balsa.TLS{Accept: files.Accept(), Dial: files.Dial(papers.Name)}
+			files := testcerts.New(t, ca)
+			config.TLS = &balsa.TLS{Accept: files.Accept(), Dial: files.Dial(testcerts.Name)}
 			config.ClockDrift = 0.05
 			config.SnapshotLogBytes, config.LogTailBytes = 1, 1
 		})

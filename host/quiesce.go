@@ -8,7 +8,7 @@ import (
 )
 
 // Quiescence: an idle group is not ticked, and its members exchange no messages. The cores decide when a group may
-// quiesce, and what wakes it (raft/sleep.go). A quiescent leader sends no heartbeats, so hosts monitor each other
+// quiesce, and what wakes it (raft/quiesce.go). A quiescent leader sends no heartbeats, so hosts monitor each other
 // instead: see failureDetector. Only the shard calls the functions in this file.
 
 // quiescence is the shard's state of a group that may quiesce.

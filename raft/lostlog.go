@@ -3,7 +3,7 @@ package raft
 import "slices"
 
 // Detecting a peer that has lost its log during the leader's term, because its host has removed the group and rejoined
-// it (former.go). The leader assumes that the peer still has the entries that it acknowledged. It must detect the loss
+// it (rejoin.go). The leader assumes that the peer still has the entries that it acknowledged. It must detect the loss
 // and resend them.
 //
 // Such a peer rejects a request whose PrevLogIndex it has acknowledged. But that could also be a delayed rejection from

@@ -150,7 +150,7 @@ const removedPeerTimeouts = 5
 // figure 4.6).
 //
 // A server that is behind its lost log position may not campaign, because it must not vote for such a log, not even its
-// own (former.go).
+// own (rejoin.go).
 func (r *Raft) mayStand() bool {
 	//mutant:true 1 campaign-with-a-lost-log
 	return !r.isBehindFormer() && r.isListedAs(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })

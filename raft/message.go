@@ -22,13 +22,13 @@ type RequestVoteReply struct {
 	VoteGranted bool
 	PreVote     bool
 	// Founded means bootstrapped: it reports to a candidate with an empty log that the cluster has committed an entry.
-	// See founded.go.
+	// See bootstrap.go.
 	Founded bool
 	// Stranger reports removal: it is the index of a committed configuration that excludes the candidate, and that is
 	// not in the candidate's log. It is zero if there is none.
 	Stranger Index
 	// Leader is set in a rejection if the candidate's log may not have the current leader's incarnation. It names the
-	// leader and that incarnation. See vouch.go.
+	// leader and that incarnation. See incarnation_confirm.go.
 	Leader Vouch
 }
 
@@ -41,7 +41,7 @@ type AppendEntries struct {
 	Entries      []Entry // contiguous from PrevLogIndex+1
 	LeaderCommit Index
 	ReadSeq      uint64 // the leader's latest round of read confirmation; the reply echoes it
-	// Sleep is set only in a heartbeat: no further heartbeat follows, and the follower may quiesce. See sleep.go.
+	// Sleep is set only in a heartbeat: no further heartbeat follows, and the follower may quiesce. See quiesce.go.
 	Sleep bool
 }
 
@@ -144,7 +144,7 @@ type ForwardChangeReply struct {
 }
 
 // Awake notifies the leader of Term that its sender is no longer quiesced, and needs heartbeats. It does not prove that
-// its sender hears the leader. See sleep.go.
+// its sender hears the leader. See quiesce.go.
 type Awake struct{ Term Term }
 
 // Digests carries a member's digests of the entries that it has applied, from host to host. No core sees it.

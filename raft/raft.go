@@ -81,7 +81,7 @@ type Raft struct {
 	members    members
 	former     Former
 	ledTerm    Term // the last term that this server has led since it started; zero after a truncation
-	founded    bool // see founded.go
+	founded    bool // see bootstrap.go
 	begun      bool // see firstleader.go
 	sleep      sleep
 

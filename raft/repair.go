@@ -3,7 +3,7 @@ package raft
 import "fmt"
 
 // Repair of a corrupt log (ADR 24). The server starts with the readable prefix, and votes as if it had the rest
-// (former.go). A leader then resends the rest. Two cases need more, and Repair handles both.
+// (rejoin.go). A leader then resends the rest. Two cases need more, and Repair handles both.
 //
 // There may be no leader, because every server is missing entries. So a leaderless server extends its log from any
 // other log that contains its last entry. The result is a prefix of a leader's log, so Log Matching holds. Nothing is

@@ -12,7 +12,7 @@ type Status struct {
 	Term         Term
 	VotedFor     NodeID
 	Leader       NodeID // zero while unknown
-	Asleep       bool   // see sleep.go
+	Asleep       bool   // see quiesce.go
 	FirstIndex   Index
 	LastIndex    Index
 	LastTerm     Term

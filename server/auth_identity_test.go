@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -36,7 +36,7 @@ func clientCert(t *testing.T, ca *certs.CA, name string) tls.Certificate {
 func TestCertificates(t *testing.T) { simulate(t, testCertificates) }
 
 func testCertificates(t *testing.T) {
-	ca, pool := papers.NewCA(t), x509.NewCertPool()
+	ca, pool := testcerts.NewCA(t), x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca.Cert)
 	own := clientCert(t, ca, "server")
 	for _, certAuth := range []bool{true, false} {

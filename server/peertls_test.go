@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -15,8 +15,8 @@ func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
 
 func testServersSpeakTLS(t *testing.T) {
 	for _, orClear := range []bool{false, true} {
-		p := papers.New(t, papers.NewCA(t))
-		secure := &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name), OrClear: orClear}
+		p := testcerts.New(t, testcerts.NewCA(t))
+		secure := &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: orClear}
 		one := startInitialMember(t, func(c *Config) { c.PeerTLS = secure })
 		joining := one.add(t, false)
 		joining.PeerTLS = secure

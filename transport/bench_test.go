@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -59,7 +59,7 @@ func BenchmarkThroughput(b *testing.B) {
 // eachSecurity runs a benchmark without TLS and with it.
 func eachSecurity(b *testing.B, name string, run func(*testing.B, *TLS)) {
 	b.Run(name+"/clear", func(b *testing.B) { run(b, nil) })
-	b.Run(name+"/tls", func(b *testing.B) { run(b, secured(b, papers.NewCA(b))) })
+	b.Run(name+"/tls", func(b *testing.B) { run(b, secured(b, testcerts.NewCA(b))) })
 }
 
 // benchPair connects members 1 and 2, with the handlers h1 and h2.

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // TestFlushToAPeerThatDoesNotRead: Flush does not block when the socket is full, and what the socket did not take
 // arrives whole and in order.
 func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
-	for name, secure := range map[string]*TLS{"clear": nil, "TLS": secured(t, papers.NewCA(t))} {
+	for name, secure := range map[string]*TLS{"clear": nil, "TLS": secured(t, testcerts.NewCA(t))} {
 		t.Run(name, func(t *testing.T) {
 			a, b := secure2(t, secure, secure)
 			a.waitConnected(t, 2)

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // eachHTTPClient runs f for a member without and with TLS. do sends a request to its peer port.
 func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
-	secure := secured(t, papers.NewCA(t))
+	secure := secured(t, testcerts.NewCA(t))
 	for name, c := range map[string]struct {
 		tls *TLS
 		h2  bool // curl offers h2 and http/1.1, etcd no protocol at all

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -24,7 +24,7 @@ func TestBitFlipInFrame(t *testing.T) {
 
 // TestStreamWithAnotherMembersCertificate: a certificate of the cluster authenticates only the member that it names.
 func TestStreamWithAnotherMembersCertificate(t *testing.T) {
-	ca := papers.NewCA(t)
+	ca := testcerts.NewCA(t)
 	_, impostor := secure2(t, requireMemberName(secured(t, ca, "n1")), secured(t, ca, "n3"))
 	if _, err := impostor.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "not valid for member 2") {
 		t.Fatalf("got %v, want a rejected certificate", err)

@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // secured returns the TLS settings of a member with a certificate from ca for these names.
 func secured(t testing.TB, ca *certs.CA, names ...string) *TLS {
-	p := papers.New(t, ca, names...)
+	p := testcerts.New(t, ca, names...)
 	own, err := p.Dial("").GetClientCertificate(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca.Cert)
-	c := &tls.Config{Certificates: []tls.Certificate{*own}, RootCAs: pool, ServerName: papers.Name}
+	c := &tls.Config{Certificates: []tls.Certificate{*own}, RootCAs: pool, ServerName: testcerts.Name}
 	return &TLS{Accept: c, Dial: c}
 }
 
@@ -51,7 +51,7 @@ func waitRejected(t *testing.T, a, b *member, cause string) {
 }
 
 func TestTLS(t *testing.T) {
-	ca := papers.NewCA(t)
+	ca := testcerts.NewCA(t)
 	for name, set := range map[string]func(*TLS){
 		"only":          func(*TLS) {},
 		"or clear":      func(c *TLS) { c.OrClear = true },
@@ -101,7 +101,7 @@ func useCallbacks(c *TLS) {
 }
 
 func TestTLSRefuses(t *testing.T) {
-	ca := papers.NewCA(t)
+	ca := testcerts.NewCA(t)
 	good := func() *TLS { return secured(t, ca) }
 	for _, c := range []struct {
 		name     string
@@ -109,7 +109,7 @@ func TestTLSRefuses(t *testing.T) {
 		logged   string // in the log of member 1, which member 2 dials
 		reported string // reported to member 2
 	}{
-		{"another cluster's certificate", good(), trusting(secured(t, papers.NewCA(t)), good()),
+		{"another cluster's certificate", good(), trusting(secured(t, testcerts.NewCA(t)), good()),
 			"TLS handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority",
 			"it rejected this member: remote error: tls: "},
 		{"no certificate", good(), noCert(good()), "TLS handshake failed: tls: client didn't provide a certificate",
@@ -160,7 +160,7 @@ func requireMemberName(c *TLS) *TLS {
 // TestTLSOfAnotherMember: a server that has taken over a member's address is rejected, even with a certificate of the
 // cluster.
 func TestTLSOfAnotherMember(t *testing.T) {
-	ca := papers.NewCA(t)
+	ca := testcerts.NewCA(t)
 	a, b := secure2(t, secured(t, ca, "n3"), requireMemberName(secured(t, ca, "n2")))
 	b.waitUnreachable(t, 1)
 	if cause := b.peer(t, 1).LastErr; cause == nil || !strings.Contains(cause.Error(), "not valid for member 1") {
@@ -175,7 +175,7 @@ func TestTLSOfAnotherMember(t *testing.T) {
 }
 
 func TestTLSCheck(t *testing.T) {
-	good := secured(t, papers.NewCA(t)).Accept
+	good := secured(t, testcerts.NewCA(t)).Accept
 	change := func(set func(*tls.Config)) *tls.Config {
 		c := good.Clone()
 		set(c)
@@ -201,7 +201,7 @@ func TestTLSCheck(t *testing.T) {
 // TestHandshakesThatNeverEnd: clients that start TLS and then stall do not hold a slot for long, and do not keep others
 // from completing their handshakes.
 func TestHandshakesThatNeverEnd(t *testing.T) {
-	both := secured(t, papers.NewCA(t))
+	both := secured(t, testcerts.NewCA(t))
 	m := start1(t, 1, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Second })
 	var silent []fake
 	for range 2 * unidentifiedMax {
@@ -228,7 +228,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 
 // TestHealthChecks: port probes that send nothing are neither counted nor logged as rejections.
 func TestHealthChecks(t *testing.T) {
-	for name, secure := range map[string]*TLS{"clear": nil, "TLS": secured(t, papers.NewCA(t))} {
+	for name, secure := range map[string]*TLS{"clear": nil, "TLS": secured(t, testcerts.NewCA(t))} {
 		t.Run(name, func(t *testing.T) {
 			m := start1(t, 1, func(c *Config) { c.TLS = secure })
 			for _, reset := range []bool{false, true} {
@@ -260,11 +260,11 @@ func TestTLSOrClear(t *testing.T) {
 		c.OrClear = true
 		return c
 	}
-	ca := papers.NewCA(t)
+	ca := testcerts.NewCA(t)
 	for name, two := range map[string]*TLS{
 		"no TLS there":                   nil,
-		"another cluster's certificates": orClear(secured(t, papers.NewCA(t))),
-		"a certificate that is rejected": orClear(trusting(secured(t, papers.NewCA(t)), secured(t, ca))),
+		"another cluster's certificates": orClear(secured(t, testcerts.NewCA(t))),
+		"a certificate that is rejected": orClear(trusting(secured(t, testcerts.NewCA(t)), secured(t, ca))),
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := secure2(t, orClear(secured(t, ca)), two)
@@ -289,7 +289,7 @@ func TestTLSOrClear(t *testing.T) {
 
 // TestRemovedPeerHearsTheLastByTLS: packets queued for a removed peer are written before the connection closes.
 func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
-	both := secured(t, papers.NewCA(t))
+	both := secured(t, testcerts.NewCA(t))
 	a, b := secure2(t, both, both)
 	a.waitConnected(t, 2)
 	const large = 16
@@ -308,7 +308,7 @@ func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
 
 // TestConversationByTLS: data written before a peer stream is closed still arrives.
 func TestConversationByTLS(t *testing.T) {
-	both := secured(t, papers.NewCA(t))
+	both := secured(t, testcerts.NewCA(t))
 	a, b := secure2(t, both, both)
 	l := b.Listener()
 	here, err := a.Dial(t.Context(), 2)
@@ -328,7 +328,7 @@ func TestConversationByTLS(t *testing.T) {
 
 // TestSlowHandshakeOutlastsAFlood: silent connections from the peer's own host do not evict its handshake.
 func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
-	both := secured(t, papers.NewCA(t))
+	both := secured(t, testcerts.NewCA(t))
 	m := start1(t, 1, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Hour })
 	dialRaw(t, m).write([]byte{tlsHandshakeByte, 3, 1})
 	handshakeIsOldest := func() bool {

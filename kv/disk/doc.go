@@ -32,7 +32,7 @@
 // those that a crash has left: see undo.go.
 //
 // The directory holds a store and possibly its successor, each in its own subdirectory, and a file that names the one
-// in use: see folder.go. Open verifies the store, and changes no file until the first write: see verify.go.
+// in use: see datadir.go. Open verifies the store, and changes no file until the first write: see verify.go.
 //
 // # Corruption
 //

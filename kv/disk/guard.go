@@ -139,7 +139,7 @@ func (f *guardedFile) flush() {
 }
 
 // Write yields to other goroutines. Otherwise a compaction would hold a CPU for ten milliseconds at a time, and a
-// client's write would wait for one several times. Write may also pause: see rest.go.
+// client's write would wait for one several times. Write may also pause: see throttle.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
 	if len(f.buffer)+len(b) > cap(f.buffer) {
 		f.flush()

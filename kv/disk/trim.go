@@ -43,7 +43,7 @@ func (s *store) trimState() trimState {
 }
 
 // Trim implements kv.Disk. It walks the events, because each names the version that it has superseded. Those versions
-// are deleted once they fill a bulk batch, or the walk is complete: see doomed.go.
+// are deleted once they fill a bulk batch, or the walk is complete: see deletequeue.go.
 func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	if err := s.acquire(); err != nil {
 		return false, err

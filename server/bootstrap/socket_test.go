@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -19,7 +19,7 @@ func TestUnix(t *testing.T) {
 	for _, scheme := range []string{"unix", "unixs"} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
-			ca, dir := papers.NewCA(t), t.TempDir()
+			ca, dir := testcerts.NewCA(t), t.TempDir()
 			var all []Config
 			var members []server.Member
 			for _, name := range []string{"a", "b", "c"} {
@@ -27,7 +27,7 @@ func TestUnix(t *testing.T) {
 				leaveSocket(t, file)
 				c.Server.ListenPeer, c.PeerURLs = "unix://"+file, []string{scheme + "://" + file}
 				if scheme == "unixs" {
-					p := papers.New(t, ca, name)
+					p := testcerts.New(t, ca, name)
 					c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial("")}
 				}
 				all, members = append(all, c), append(members, server.Member{Name: name, PeerURLs: c.PeerURLs})

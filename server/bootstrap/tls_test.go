@@ -8,7 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -19,9 +19,9 @@ import (
 func TestMembersWithTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	p := papers.New(t, papers.NewCA(t))
+	p := testcerts.New(t, testcerts.NewCA(t))
 	secure := func(c Config) Config {
-		c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name)}
+		c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
 		c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 		return c
 	}
@@ -53,8 +53,8 @@ func TestServerChangesToTLS(t *testing.T) {
 	before := start(t, c)
 	awaitReady(t, before)
 	before.Close()
-	p := papers.New(t, papers.NewCA(t))
-	c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name), OrClear: true}
+	p := testcerts.New(t, testcerts.NewCA(t))
+	c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: true}
 	c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 	after := start(t, c)
 	awaitReady(t, after)

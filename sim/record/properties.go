@@ -103,7 +103,7 @@ var Properties = map[string]property{
 	},
 	"Vouch": {
 		"A voter vouches for its leader's data directory only on the basis of committed entries.",
-		"raft/vouch.go", aboutMembers,
+		"raft/incarnation_confirm.go", aboutMembers,
 	},
 
 	"Room": {

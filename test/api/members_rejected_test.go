@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // TestNewVoterRejects: a change that waits for a server that can never join fails with the reason.
@@ -19,7 +19,7 @@ func TestNewVoterRejects(t *testing.T) {
 			c.Join, c.Members = 0, []balsa.Member{{ID: c.ID, Address: c.Listen}}
 		},
 		"this is member 63, not 4": func(c *balsa.Config) { c.ID = 99 },
-		"TLS":                      func(c *balsa.Config) { c.TLS = withTLS(papers.New(t, papers.NewCA(t))) },
+		"TLS":                      func(c *balsa.Config) { c.TLS = withTLS(testcerts.New(t, testcerts.NewCA(t))) },
 	} {
 		withNamedCluster(t, 4, func(t *testing.T, c *namedCluster) {
 			right := c.configs[3]

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -55,7 +55,7 @@ func simulatedMinute(t *testing.T) context.Context {
 func TestNetworkWithTLS(t *testing.T) {
 	for _, manyGroups := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, secure := simulatedMinute(t), withTLS(papers.New(t, papers.NewCA(t)))
+			ctx, secure := simulatedMinute(t), withTLS(testcerts.New(t, testcerts.NewCA(t)))
 			configs := configsInMemory(3)
 			var nodes []*balsa.Node[newOrder, int]
 			for i := range configs {

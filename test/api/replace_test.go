@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -207,7 +207,7 @@ func TestEmptyMajorityStops(t *testing.T) {
 // TestReplaceKeepsData: a directory is moved only once a quorum has agreed, and the certificate is the member's.
 func TestReplaceKeepsData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		configs, secure := configsInMemory(3), withTLS(papers.New(t, papers.NewCA(t)))
+		configs, secure := configsInMemory(3), withTLS(testcerts.New(t, testcerts.NewCA(t)))
 		var revoked atomic.Bool
 		secure.VerifyMember = func(id balsa.NodeID, _ *x509.Certificate) error {
 			if id == 1 && revoked.Load() {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // underLoad is a cluster under continuous write load while its members are reconfigured.
@@ -131,8 +131,8 @@ func (u *underLoad) finish() {
 // member.
 func TestClusterChangesToTLSAndBack(t *testing.T) {
 	long.Test(t)
-	ca := papers.NewCA(t)
-	tls := withTLS(papers.New(t, ca))
+	ca := testcerts.NewCA(t)
+	tls := withTLS(testcerts.New(t, ca))
 	both := *tls
 	both.OrClear = true
 	u := newUnderLoad(t, func(int) *balsa.TLS { return nil })
@@ -167,7 +167,7 @@ func TestClusterChangesToTLSAndBack(t *testing.T) {
 // does not disrupt them. Once it has TLS, it catches up.
 func TestMemberThatMissedTheChange(t *testing.T) {
 	long.Test(t)
-	tls := withTLS(papers.New(t, papers.NewCA(t)))
+	tls := withTLS(testcerts.New(t, testcerts.NewCA(t)))
 	both := *tls
 	both.OrClear = true
 	u := newUnderLoad(t, func(int) *balsa.TLS { return nil })
@@ -205,10 +205,10 @@ func (u *underLoad) change(tls *balsa.TLS) {
 // other, and none fails.
 func TestNewCAWhileMembersRun(t *testing.T) {
 	long.Test(t)
-	old, next := papers.NewCA(t), papers.NewCA(t)
-	var files []papers.Papers
+	old, next := testcerts.NewCA(t), testcerts.NewCA(t)
+	var files []testcerts.Papers
 	for range 3 {
-		files = append(files, papers.New(t, old))
+		files = append(files, testcerts.New(t, old))
 	}
 	u := newUnderLoad(t, func(i int) *balsa.TLS { return withTLS(files[i]) })
 	u.awaitAll(0, 1, 2)
@@ -238,10 +238,10 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 		}
 	})
 	const reloadDelay = 1500 * time.Millisecond // by then all members have reloaded changed files
-	for _, change := range []func(papers.Papers){
-		func(p papers.Papers) { p.Trust(old, next) },
-		func(p papers.Papers) { p.Issue(next) },
-		func(p papers.Papers) { p.Trust(next) },
+	for _, change := range []func(testcerts.Papers){
+		func(p testcerts.Papers) { p.Trust(old, next) },
+		func(p testcerts.Papers) { p.Issue(next) },
+		func(p testcerts.Papers) { p.Trust(next) },
 	} {
 		for _, p := range files {
 			change(p)
@@ -252,7 +252,7 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	close(stop)
 	dialling.Wait()
 	t.Logf("%d connections", dialled)
-	late := papers.New(t, old)
+	late := testcerts.New(t, old)
 	late.Trust(old, next)
 	if place, err := (balsa.Config{TLS: withTLS(late)}).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
 		t.Errorf("a certificate of the old CA is still accepted: %+v", place)

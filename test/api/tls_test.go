@@ -7,18 +7,18 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // withTLS returns a member's TLS settings for the test certificates p.
-func withTLS(p papers.Papers) *balsa.TLS {
-	return &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name)}
+func withTLS(p testcerts.Papers) *balsa.TLS {
+	return &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
 }
 
 func TestMembersSpeakTLS(t *testing.T) {
 	t.Parallel()
-	ca := papers.NewCA(t)
-	c := newCluster(t, 3, func(config *balsa.Config) { config.TLS = withTLS(papers.New(t, ca)) })
+	ca := testcerts.NewCA(t)
+	c := newCluster(t, 3, func(config *balsa.Config) { config.TLS = withTLS(testcerts.New(t, ca)) })
 	sum := 0
 	for i := range c.nodes {
 		sum += i + 1
@@ -41,7 +41,7 @@ func TestMembersSpeakTLS(t *testing.T) {
 	}
 	c.start(0)
 	peer := c.members[0].Address
-	place, err := (balsa.Config{TLS: withTLS(papers.New(t, ca))}).FindPlace(t.Context(), peer, c.members[1].Address)
+	place, err := (balsa.Config{TLS: withTLS(testcerts.New(t, ca))}).FindPlace(t.Context(), peer, c.members[1].Address)
 	if err != nil || place.Member != 2 {
 		t.Errorf("a server with a certificate got %+v, %v", place, err)
 	}
@@ -50,7 +50,7 @@ func TestMembersSpeakTLS(t *testing.T) {
 	} else {
 		t.Log(err)
 	}
-	otherCA := balsa.Config{TLS: withTLS(papers.New(t, papers.NewCA(t)))}
+	otherCA := balsa.Config{TLS: withTLS(testcerts.New(t, testcerts.NewCA(t)))}
 	if place, err := otherCA.FindPlace(t.Context(), peer, ""); err == nil {
 		t.Errorf("a server of another cluster got %+v", place)
 	} else {

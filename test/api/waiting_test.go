@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
-	"github.com/balsa-raft/balsa/internal/testkit/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -111,7 +111,7 @@ func TestWaitingCalls(t *testing.T) {
 func TestWaitingStaysUnbound(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		var revoked atomic.Bool
-		secure := withTLS(papers.New(t, papers.NewCA(t)))
+		secure := withTLS(testcerts.New(t, testcerts.NewCA(t)))
 		secure.VerifyMember = func(id balsa.NodeID, _ *x509.Certificate) error {
 			if id == 1 && revoked.Load() {
 				return errors.New("revoked")

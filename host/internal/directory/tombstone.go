@@ -52,7 +52,7 @@ func ReadRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 }
 
 // Tombstone is what a host keeps of a removed group: the term, vote and last entry that its member has reported to the
-// others. If the group is joined again, the new member honors them (raft/former.go).
+// others. If the group is joined again, the new member honors them (raft/rejoin.go).
 type Tombstone struct {
 	raft.HardState
 	raft.Former

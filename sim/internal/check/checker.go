@@ -16,7 +16,7 @@ import (
 //   - Find the point at which a violation becomes visible. The hooks of package cluster are these points; most already
 //     have a Checker method.
 //   - Add a method to the file for its subject: votes.go, log.go, commits.go, configurations.go, snapshots.go,
-//     machines.go, sessions.go, reads.go, quota.go, folders.go. Keep its state in Checker, or in a note
+//     machines.go, sessions.go, reads.go, quota.go, datadirs.go. Keep its state in Checker, or in a note
 //     (cluster.NewNote).
 //   - On a violation, call c.W.Fail("Name", format, args...), which ends the run. Pass members, indexes and terms as
 //     raft.NodeID, raft.Index and raft.Term. The simulator uses these types to select the failure's trail: the few

@@ -1,14 +1,14 @@
 // Package fault injects faults into a run.
 //
 // Each fault has an injector: the function that applies it to a member. Start reading at the table injectors in
-// harms.go, which lists them all. They are called by:
+// injectors.go, which lists them all. They are called by:
 //
 //   - The nemesis (nemesis.go), which periodically draws a fault and a victim.
-//   - Ambushes (ambush.go), which wait for a rare or brief state, such as a log truncation, and inject a fault there.
+//   - Ambushes (targeted.go), which wait for a rare or brief state, such as a log truncation, and inject a fault there.
 //   - The run's options, which can add a fault at any time (AddFaults).
 //
 // Some bugs need a sequence of faults that random injection does not find. These sequences have their own files:
-// attacks on leases (leases.go), precisely delayed messages (late.go, handover.go), and the plot, in which a wiped
+// attacks on leases (leases.go), precisely delayed messages (late.go, transfer.go), and the plot, in which a wiped
 // member is partitioned with lagging ones (plot.go).
 //
 // # Rules for faults

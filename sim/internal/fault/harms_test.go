@@ -22,7 +22,7 @@ func TestSteps(t *testing.T) {
 			continue
 		}
 		if injectors[f] == nil {
-			t.Errorf("harms.go: %v has no row in injectors", f)
+			t.Errorf("injectors.go: %v has no row in injectors", f)
 		}
 		if !slices.Contains(plan.FaultsOfMembers, f) {
 			t.Errorf("sim/plan/faults.go: %v is not in FaultsOfMembers, so it is never injected", f)

@@ -54,7 +54,7 @@ func AmbushAt(m *cluster.Member, e raft.Event) {
 	switch e.Kind {
 	case raft.EventTransfer:
 		if h := transferFaults.Of(w); w.Now < max(h.lateUntil, h.promptUntil) {
-			return // this transfer's fault is already chosen: see handover.go
+			return // this transfer's fault is already chosen: see transfer.go
 		}
 		ambush(m, 900, w.Knobs.ElectionTimeout()/4)
 	case raft.EventInstalled:

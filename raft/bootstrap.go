@@ -55,7 +55,7 @@ func (r *Raft) removalIndex(id NodeID, lastTerm Term, last Index) Index {
 
 // queryMembership requests pre-votes, but never campaigns, whatever the responses. It is for a server that has no
 // leader, and either is not a voter or has missed the bootstrap. The responses reveal whether it was removed, has lost
-// its disk, or is waiting for a leader that its host rejects (vouch.go).
+// its disk, or is waiting for a leader that its host rejects (incarnation_confirm.go).
 func (r *Raft) queryMembership() {
 	if r.leader != 0 {
 		r.becomeFollower(0) // otherwise pending requests would wait for the leader forever

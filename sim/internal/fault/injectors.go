@@ -29,7 +29,7 @@ var injectors = map[plan.Faults]func(w *cluster.World, m *cluster.Member){
 	plan.FaultBridge:    injectBridge,
 	plan.FaultRing:      injectRing,
 
-	// Disks: disks.go, stall.go and rot.go.
+	// Disks: disks.go, stall.go and bitrot.go.
 	plan.FaultSlowDisk:  injectSlowDisk,
 	plan.FaultDiskError: injectDiskError,
 	plan.FaultReadError: injectReadError,
@@ -37,7 +37,7 @@ var injectors = map[plan.Faults]func(w *cluster.World, m *cluster.Member){
 	plan.FaultStall:     injectStall,
 	plan.FaultRot:       injectCorruption,
 
-	// Operator actions and leadership: operator.go and usurp.go.
+	// Operator actions and leadership: operator.go and staleleader.go.
 	plan.FaultMembers:  injectMembershipChange,
 	plan.FaultWipe:     injectWipe,
 	plan.FaultRecycle:  injectRecycle,

@@ -1,5 +1,5 @@
-// Package papers creates TLS certificate files for tests of peer TLS.
-package papers
+// Package testcerts creates TLS certificate files for tests of peer TLS.
+package testcerts
 
 import (
 	"cmp"
