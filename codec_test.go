@@ -17,9 +17,9 @@ type unexported struct {
 	amount int
 }
 
-// TestOpenRefusesLoss: a new member rejects a type that loses data, and names the field. A member with existing data
+// TestOpenRejectsLoss: a new member rejects a type that loses data, and names the field. A member with existing data
 // only logs a warning.
-func TestOpenRefusesLoss(t *testing.T) {
+func TestOpenRejectsLoss(t *testing.T) {
 	var log bytes.Buffer
 	config := Config{Dir: "data", FS: memfs.New(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	commands, err := newMachine[unexported, int](nil)

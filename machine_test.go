@@ -57,8 +57,8 @@ func TestNoEntryIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestAnswersAreGivenAway: the adapter does not retain the session replies of a batch after Apply.
-func TestAnswersAreGivenAway(t *testing.T) {
+// TestRepliesAreNotRetained: the adapter does not retain the session replies of a batch after Apply.
+func TestRepliesAreNotRetained(t *testing.T) {
 	m := &machine[int, string]{user: &earlyExit{}, codec: CodecFor[int](), results: CodecFor[string]()}
 	for range 3 {
 		batch := entriesOf("1")

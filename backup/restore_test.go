@@ -111,9 +111,9 @@ func TestRestoreVerifies(t *testing.T) {
 	}
 }
 
-// TestReadReleasedFolder: Read recovers the members' state at each revision from the data directories of each release,
+// TestReadReleasedDataDir: Read recovers the members' state at each revision from the data directories of each release,
 // and does not modify them.
-func TestReadReleasedFolder(t *testing.T) {
+func TestReadReleasedDataDir(t *testing.T) {
 	for _, release := range released.All(t) {
 		_, want, _ := strings.Cut(release.Text(t, "server.txt"), "\nrevision ")
 		for _, name := range []string{"a", "b", "c"} {
@@ -169,8 +169,8 @@ func files(t *testing.T, dir string) string {
 	return out.String()
 }
 
-// TestReadRefuses: Read rejects a directory without data, a path without a directory, and a directory that is in use.
-func TestReadRefuses(t *testing.T) {
+// TestReadRejects: Read rejects a directory without data, a path without a directory, and a directory that is in use.
+func TestReadRejects(t *testing.T) {
 	dir := t.TempDir()
 	if _, _, err := backup.Read(dir, backup.Options{}); err == nil ||
 		!strings.Contains(err.Error(), "not a Balsa or etcd data directory") {

@@ -114,9 +114,9 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// TestDamaged: a saved file with a single changed byte is rejected. Any other corruption is an error too, and never a
+// TestCorrupt: a saved file with a single changed byte is rejected. Any other corruption is an error too, and never a
 // panic.
-func TestDamaged(t *testing.T) {
+func TestCorrupt(t *testing.T) {
 	saved := snapshotOf(t, "3.7.3")
 	for at := 0; at < len(saved); at += 997 {
 		b := append([]byte(nil), saved...)

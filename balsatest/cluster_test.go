@@ -130,9 +130,9 @@ func TestAllInABubble(t *testing.T) {
 	})
 }
 
-// TestKilledMemberAnswersNobody: a proposal on a killed member fails at once with an unknown outcome, as if its process
+// TestKilledMemberFailsProposals: a proposal on a killed member fails at once with an unknown outcome, as if its process
 // had died.
-func TestKilledMemberAnswersNobody(t *testing.T) {
+func TestKilledMemberFailsProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := balsatest.NewCluster(t, 3, newStock)
 		m := c.Leader()

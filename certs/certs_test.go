@@ -422,7 +422,7 @@ func TestSelfSignedDir(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadRejects(t *testing.T) {
 	d, ca := newCertDir(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)
 	d.write("empty", nil)

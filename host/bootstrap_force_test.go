@@ -189,8 +189,8 @@ func TestNewClusterOfASnapshotAlone(t *testing.T) {
 	}
 }
 
-// TestNewClusterRefuses: a directory that is corrupt, or is not a survivor's, is left unchanged.
-func TestNewClusterRefuses(t *testing.T) {
+// TestNewClusterRejects: a directory that is corrupt, or is not a survivor's, is left unchanged.
+func TestNewClusterRejects(t *testing.T) {
 	for _, test := range []struct {
 		want   string
 		change func(m *member)

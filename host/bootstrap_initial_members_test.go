@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestFounders: a directory stores its cluster's initial members, for starts that are not given them.
-func TestFounders(t *testing.T) {
+// TestInitialMembersAreStored: a directory stores its cluster's initial members, for starts that are not given them.
+func TestInitialMembersAreStored(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.member(1)
 	m.start()

@@ -44,8 +44,8 @@ func (m *member) bootstrap() Identity {
 	return id
 }
 
-// TestBegin: clusters of one and of three members bootstrap with an initial state, and continue from it.
-func TestBegin(t *testing.T) {
+// TestBootstrapWithState: clusters of one and of three members bootstrap with an initial state, and continue from it.
+func TestBootstrapWithState(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		c := newUnbootstrapped(t, n)
 		var ids []uint64
@@ -71,9 +71,9 @@ func TestBegin(t *testing.T) {
 	}
 }
 
-// TestBeginTellsClustersApart: members with different bootstrap data belong to different clusters, and so never
+// TestBootstrapDataDistinguishesClusters: members with different bootstrap data belong to different clusters, and so never
 // communicate. A single member need not agree with others, and gets a new cluster ID each time.
-func TestBeginTellsClustersApart(t *testing.T) {
+func TestBootstrapDataDistinguishesClusters(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	m := c.member(1)
 	all := map[uint64]string{m.cluster: "an empty directory"}
@@ -111,9 +111,9 @@ func TestBeginTellsClustersApart(t *testing.T) {
 	}
 }
 
-// TestBeginAndJoin: one member bootstraps with the state, and others get it from that member, although its snapshot has
+// TestBootstrapAndJoin: one member bootstraps with the state, and others get it from that member, although its snapshot has
 // another cluster's ID.
-func TestBeginAndJoin(t *testing.T) {
+func TestBootstrapAndJoin(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	m, first := c.member(1), c.raft.Configuration
 	c.raft.Configuration = raft.NewConfiguration(1)
@@ -137,9 +137,9 @@ func TestBeginAndJoin(t *testing.T) {
 	c.expectApplied("a", "b", "c", "d")
 }
 
-// TestBeginWithoutOne: one of three initial members has an empty directory, and joins under its configured ID. It
+// TestBootstrapWithOneEmptyMember: one of three initial members has an empty directory, and joins under its configured ID. It
 // receives the state, and cannot lead before that.
-func TestBeginWithoutOne(t *testing.T) {
+func TestBootstrapWithOneEmptyMember(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	id := c.member(1).bootstrap().ClusterID
 	c.member(2).bootstrap()
@@ -158,8 +158,8 @@ func TestBeginWithoutOne(t *testing.T) {
 	c.expectApplied("a", "b", "c", "d")
 }
 
-// TestBeginRefuses: existing contents are left unchanged, and the state is still released.
-func TestBeginRefuses(t *testing.T) {
+// TestBootstrapRejects: existing contents are left unchanged, and the state is still released.
+func TestBootstrapRejects(t *testing.T) {
 	no := errors.New("it is not what it was")
 	for _, test := range []struct {
 		want   string
@@ -242,8 +242,8 @@ func (m *member) checkBootstrapped(what string, finished bool) {
 	m.close()
 }
 
-// TestBeginFailsAnywhere: each disk operation fails in turn, or the process is killed there and then the power fails.
-func TestBeginFailsAnywhere(t *testing.T) {
+// TestBootstrapFailsAnywhere: each disk operation fails in turn, or the process is killed there and then the power fails.
+func TestBootstrapFailsAnywhere(t *testing.T) {
 	m := newUnbootstrapped(t, 1).member(1)
 	for n, fired := 1, true; fired; n++ {
 		m.fs = memfs.New()
@@ -317,8 +317,8 @@ func TestLoadFolder(t *testing.T) {
 	}
 }
 
-// TestBeginKeeper: a durable state machine has its applied index in its initial state. It restarts before any command.
-func TestBeginKeeper(t *testing.T) {
+// TestBootstrapDurableMachine: a durable state machine has its applied index in its initial state. It restarts before any command.
+func TestBootstrapDurableMachine(t *testing.T) {
 	old := newDurableCluster(t, 3).startAll()
 	old.elect(1)
 	old.depose(1, 2) // so that the term is not the first one

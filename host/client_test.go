@@ -9,10 +9,10 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestK1_ALostAnswerIsNotRepeated: a command is applied, and the member that proposed it gets no response, and does not
+// TestK1_ALostResponseIsNotRepeated: a command is applied, and the member that proposed it gets no response, and does not
 // even learn that the leader has died. It does not propose the command again. It may retry only when the command is
 // certainly lost, and this one is not.
-func TestK1_ALostAnswerIsNotRepeated(t *testing.T) {
+func TestK1_ALostResponseIsNotRepeated(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	m := c.member(3)

@@ -187,8 +187,8 @@ func (k *diskMachine) Sync() error {
 	return errors.Join(k.file.Sync(), k.disk.SyncDir(machineDir))
 }
 
-// TestKeeper: after a crash, diskMachine has everything that it synced, and a prefix of the rest.
-func TestKeeper(t *testing.T) {
+// TestDiskMachineAfterCrash: after a crash, diskMachine has everything that it synced, and a prefix of the rest.
+func TestDiskMachineAfterCrash(t *testing.T) {
 	disk := memfs.New()
 	k, err := openDiskMachine(disk)
 	if err != nil {

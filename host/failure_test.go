@@ -188,9 +188,9 @@ func TestAFailedMachineIsNotCalledAgain(t *testing.T) {
 	}
 }
 
-// TestAStoppedGroupExecutesNothing: an application that was notified that a group has stopped may have closed its state
+// TestAStoppedGroupAppliesNothing: an application that was notified that a group has stopped may have closed its state
 // machine's resources.
-func TestAStoppedGroupExecutesNothing(t *testing.T) {
+func TestAStoppedGroupAppliesNothing(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	m.stalled[PartApplier] = true
 	p := m.propose("a")
@@ -255,9 +255,9 @@ func TestABadMessageIsIgnored(t *testing.T) {
 	}
 }
 
-// TestNobodyWaitsForWhoHasStopped: a group stops, or a host is closed. Every pending call fails, whether or not the
+// TestStopFailsPendingCalls: a group stops, or a host is closed. Every pending call fails, whether or not the
 // shard has seen it, and so does every later call.
-func TestNobodyWaitsForWhoHasStopped(t *testing.T) {
+func TestStopFailsPendingCalls(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		looked bool

@@ -198,8 +198,8 @@ func TestRemove(t *testing.T) {
 	check("after another removal")
 }
 
-// TestDamagedRemains: a member with a corrupt tombstone cannot rejoin. The error names the problem.
-func TestDamagedRemains(t *testing.T) {
+// TestCorruptRemains: a member with a corrupt tombstone cannot rejoin. The error names the problem.
+func TestCorruptRemains(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.startAll().elect(1)
 	do(c, []*replica{m.joinGroup(5)}, "a")

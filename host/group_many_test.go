@@ -111,9 +111,9 @@ func TestShownIsBounded(t *testing.T) {
 	expect(t, "with another incarnation", s.mayDiffer(raft.Member{ID: 1, Incarnation: 6}), true)
 }
 
-// TestFoldersAreLearnedFromTheFirstGroup: a new group gets the incarnations that the first one knows, without a
+// TestIncarnationsAreLearnedFromTheFirstGroup: a new group gets the incarnations that the first one knows, without a
 // Recheck, which would consult all groups. An incarnation that is in doubt is not passed on.
-func TestFoldersAreLearnedFromTheFirstGroup(t *testing.T) {
+func TestIncarnationsAreLearnedFromTheFirstGroup(t *testing.T) {
 	c := newCluster(t, 3)
 	m := c.member(1)
 	m.start()

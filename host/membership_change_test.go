@@ -156,9 +156,9 @@ func TestAdmitByOneThatIsNoMember(t *testing.T) {
 	}
 }
 
-// TestFoldersAreWrittenDown: a cluster bootstraps without knowing its members' incarnations. Each member is admitted
+// TestIncarnationsAreRecorded: a cluster bootstraps without knowing its members' incarnations. Each member is admitted
 // with the first one that it presents, and the leader records that. From then on the member is rejected with any other.
-func TestFoldersAreWrittenDown(t *testing.T) {
+func TestIncarnationsAreRecorded(t *testing.T) {
 	c := newCluster(t, 3)
 	for i := range c.raft.Configuration.Members {
 		c.raft.Configuration.Members[i].Incarnation = 0
@@ -192,9 +192,9 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 	}
 }
 
-// TestStrangerThatIsAMember: a new server gets a late report that it is not a member. It stops, unless a leader has
+// TestLateRemovalReportToNewMember: a new server gets a late report that it is not a member. It stops, unless a leader has
 // contacted it, because a leader is more up to date. That holds even if the connection to that leader has broken since.
-func TestStrangerThatIsAMember(t *testing.T) {
+func TestLateRemovalReportToNewMember(t *testing.T) {
 	for _, test := range []struct{ led, broken bool }{{false, false}, {true, false}, {true, true}} {
 		led := test.led
 		c := newCluster(t, 3)
@@ -216,9 +216,9 @@ func TestStrangerThatIsAMember(t *testing.T) {
 	}
 }
 
-// TestStrangerAsksOnceMore: a member that reports that a server is not a member may be out of date. So the server asks
+// TestRemovalReportIsRechecked: a member that reports that a server is not a member may be out of date. So the server asks
 // again before it stops, however long it has had no leader.
-func TestStrangerAsksOnceMore(t *testing.T) {
+func TestRemovalReportIsRechecked(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	c.settle()
@@ -235,10 +235,10 @@ func TestStrangerAsksOnceMore(t *testing.T) {
 	}
 }
 
-// TestStrangerAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change that
+// TestRemovedMemberAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change that
 // added it again. If the member has no leader at the next tick, it does not stop, whichever of the two are committed
 // and applied by then.
-func TestStrangerAddedAgain(t *testing.T) {
+func TestRemovedMemberAddedAgain(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		committed raft.Index
@@ -306,9 +306,9 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 	}
 }
 
-// TestStrangerWhileLed: a member that is in contact with its leader gets a late report that it was removed. If it is
+// TestRemovalReportWithLiveLeader: a member that is in contact with its leader gets a late report that it was removed. If it is
 // partitioned after that, it does not stop.
-func TestStrangerWhileLed(t *testing.T) {
+func TestRemovalReportWithLiveLeader(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
 	c.settle()
@@ -364,9 +364,9 @@ func TestStaleInDoubt(t *testing.T) {
 	expect(t, "accepted, it has completed before the log shows the outcome", isClosed(ch.Done()), false)
 }
 
-// TestRefusedWithALog: a member that is rejected because of its incarnation stops if its directory is empty. If it has
+// TestRejectedWithALog: a member that is rejected because of its incarnation stops if its directory is empty. If it has
 // a log, it keeps running: an operator must decide which directory is the right one.
-func TestRefusedWithALog(t *testing.T) {
+func TestRejectedWithALog(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
 	m.host.Refused(2, wire.WrongMember, "another member") // transient, when two members have swapped addresses

@@ -7,10 +7,10 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestVouch: a member that was offline knows another one with the incarnation from before it was removed and added
+// TestConfirmIncarnation: a member that was offline knows another one with the incarnation from before it was removed and added
 // again. A voter confirms the new incarnation. The member then accepts it as its leader, and for nothing else, until
 // its own configuration has it.
-func TestVouch(t *testing.T) {
+func TestConfirmIncarnation(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
 	g := m.group
@@ -69,8 +69,8 @@ func TestVouch(t *testing.T) {
 	}
 }
 
-// TestVouchForEach: one configuration has re-added two members with new incarnations; one leads, and then the other.
-func TestVouchForEach(t *testing.T) {
+// TestConfirmEachIncarnation: one configuration has re-added two members with new incarnations; one leads, and then the other.
+func TestConfirmEachIncarnation(t *testing.T) {
 	c := newCluster(t, 5).startAll()
 	m := c.elect(1)
 	c.settle()
@@ -97,10 +97,10 @@ type rechecked struct {
 
 func (r rechecked) Recheck() { r.recheck() }
 
-// TestVouchEndsWithItsConnection: an incarnation was accepted as leader on a voter's confirmation, and was removed
+// TestConfirmationEndsWithItsConnection: an incarnation was accepted as leader on a voter's confirmation, and was removed
 // since. When the member's own configuration shows that, the connection is rechecked against it. Otherwise all messages
 // of that incarnation would count.
-func TestVouchEndsWithItsConnection(t *testing.T) {
+func TestConfirmationEndsWithItsConnection(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		testConfirmationExpiry(t, late)
 	}
@@ -152,9 +152,9 @@ func testConfirmationExpiry(t *testing.T, late bool) {
 	}
 }
 
-// TestVouchEndsForOne: voters have confirmed two leaders. The member's own configuration is as new as the first
+// TestConfirmationEndsForOneLeader: voters have confirmed two leaders. The member's own configuration is as new as the first
 // confirmation, which expires, but older than the second, which stays.
-func TestVouchEndsForOne(t *testing.T) {
+func TestConfirmationEndsForOneLeader(t *testing.T) {
 	var v confirmations
 	v.set(raft.Vouch{ID: 2, Incarnation: 22, Index: 5})
 	v.set(raft.Vouch{ID: 3, Incarnation: 33, Index: 9})
@@ -167,10 +167,10 @@ func TestVouchEndsForOne(t *testing.T) {
 	expect(t, "the incarnation of n3", v.incarnationOf(raft.Member{ID: 3, Incarnation: 3}), 3)
 }
 
-// TestVouchOnceMore: a leader returns with yet another incarnation, which a later confirmation reports. Once the
+// TestConfirmNewerIncarnation: a leader returns with yet another incarnation, which a later confirmation reports. Once the
 // member's own configuration has that incarnation, it counts as a full member, although the confirmation has not
 // expired.
-func TestVouchOnceMore(t *testing.T) {
+func TestConfirmNewerIncarnation(t *testing.T) {
 	g := newCluster(t, 3).startAll().member(1).group
 	c := g.Configuration()
 	c.Members = slices.Clone(c.Members)

@@ -139,7 +139,7 @@ func TestOpenAfterEveryCrash(t *testing.T) {
 	}
 }
 
-func TestJoinRefuses(t *testing.T) {
+func TestJoinRejects(t *testing.T) {
 	c := newCluster(t, 1)
 	h, err := Open(c.member(1).config())
 	if err != nil {

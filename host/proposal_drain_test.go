@@ -84,9 +84,9 @@ func TestTransferHoldsProposalsNoLongerThanItLasts(t *testing.T) {
 	expect(t, "held by a follower", firstWord(c.member(3).outcome(second)), "applied")
 }
 
-// TestRefusalAfterTheNextLeaderIsKnown: a proposal that is rejected after the next leader is known is forwarded to it
+// TestRejectionAfterTheNextLeaderIsKnown: a proposal that is rejected after the next leader is known is forwarded to it
 // in the same step.
-func TestRefusalAfterTheNextLeaderIsKnown(t *testing.T) {
+func TestRejectionAfterTheNextLeaderIsKnown(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	old, m := c.elect(1), c.member(3)
 	old.group.Transfer(2)

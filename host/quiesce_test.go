@@ -364,8 +364,8 @@ func TestWhoComesBackWakesOthers(t *testing.T) {
 	c.quiesce()
 }
 
-// TestNoSleepAmongOthers: a host that does not support beats never gets a message that it cannot decode.
-func TestNoSleepAmongOthers(t *testing.T) {
+// TestNoQuiescenceWithUnsupportedPeer: a host that does not support beats never gets a message that it cannot decode.
+func TestNoQuiescenceWithUnsupportedPeer(t *testing.T) {
 	c := newMultiCluster(t, 1)
 	c.hosts[2].host.config.Sleep = 0
 	c.pass(10*multiElection, func() bool {
@@ -408,8 +408,8 @@ func (c chanTransport) Send(to raft.NodeID, packet wire.Packet) {
 	c.to[to] <- multiMessage{c.from, to, packet}
 }
 
-// TestSleepOfRunningHosts tests quiescence with the hosts' own goroutines, to expose data races.
-func TestSleepOfRunningHosts(t *testing.T) {
+// TestQuiescenceOfRunningHosts tests quiescence with the hosts' own goroutines, to expose data races.
+func TestQuiescenceOfRunningHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &multiCluster{t: t, groups: 5}
 		network := map[raft.NodeID]chan multiMessage{}

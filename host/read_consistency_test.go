@@ -337,9 +337,9 @@ func TestSuspendDetector(t *testing.T) {
 	}
 }
 
-// TestOneSleepEndsOneLease: after its host was suspended, a leader holds a lease again as soon as the other members
+// TestOneSuspendEndsOneLease: after its host was suspended, a leader holds a lease again as soon as the other members
 // have promised one.
-func TestOneSleepEndsOneLease(t *testing.T) {
+func TestOneSuspendEndsOneLease(t *testing.T) {
 	c := newCluster(t, 3)
 	c.promise, c.lease = 20*testTick, 15*testTick
 	m := c.startAll().elect(1)

@@ -13,9 +13,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestC6_C7_StateAndPlaceAreOne: the power fails before each disk operation. The state that the member restarts with
+// TestC6_C7_StateMatchesAppliedIndex: the power fails before each disk operation. The state that the member restarts with
 // matches its applied index. So no acknowledged command is skipped, and none is applied twice.
-func TestC6_C7_StateAndPlaceAreOne(t *testing.T) {
+func TestC6_C7_StateMatchesAppliedIndex(t *testing.T) {
 	const commands = 32
 	stride := 2
 	if testing.Short() || raced {

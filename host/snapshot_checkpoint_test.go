@@ -385,8 +385,8 @@ func TestCheckpointWaitsForSpace(t *testing.T) {
 	c.expectCheckpointed(away)
 }
 
-// TestCheckpointRefills: a member that has lost its state gets a checkpoint, also of the entry of its own snapshot.
-func TestCheckpointRefills(t *testing.T) {
+// TestCheckpointRestoresLostState: a member that has lost its state gets a checkpoint, also of the entry of its own snapshot.
+func TestCheckpointRestoresLostState(t *testing.T) {
 	c, leader, lost := lagBehind(t)
 	lost.start()
 	c.expectCheckpointed(lost)

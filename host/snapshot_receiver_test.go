@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestFailedTransferBeginsAnew: a snapshot could not be received, because the disk was briefly full. It does not count
+// TestFailedTransferRestarts: a snapshot could not be received, because the disk was briefly full. It does not count
 // as received, and is sent again.
-func TestFailedTransferBeginsAnew(t *testing.T) {
+func TestFailedTransferRestarts(t *testing.T) {
 	for _, op := range []memfs.Op{memfs.OpCreate, memfs.OpWriteAt, memfs.OpRename} {
 		c := compacting(t, 3)
 		leader, m := c.elect(1), c.member(3)
@@ -164,9 +164,9 @@ func TestSnapshotThatIsThereAlready(t *testing.T) {
 	c.sameState()
 }
 
-// TestLateAnswersToChunks: a response about another snapshot, or from an earlier term, is ignored. Otherwise parts of
+// TestLateResponsesToChunks: a response about another snapshot, or from an earlier term, is ignored. Otherwise parts of
 // the current snapshot would count as received.
-func TestLateAnswersToChunks(t *testing.T) {
+func TestLateResponsesToChunks(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
 	c.fill(leader, 0, 5)

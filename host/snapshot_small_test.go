@@ -316,8 +316,8 @@ func TestLostStateComesFromALearner(t *testing.T) {
 	expect(t, "the term", lost.term(), term)
 }
 
-// TestDamagedOfferIsReplaced: an outgoing snapshot is corrupted on the leader's disk. The leader takes another.
-func TestDamagedOfferIsReplaced(t *testing.T) {
+// TestCorruptOutgoingSnapshotIsReplaced: an outgoing snapshot is corrupted on the leader's disk. The leader takes another.
+func TestCorruptOutgoingSnapshotIsReplaced(t *testing.T) {
 	c := newSoleCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
 	away.kill()
@@ -338,9 +338,9 @@ func TestDamagedOfferIsReplaced(t *testing.T) {
 	expect(t, "full snapshots that were taken", leader.durable.snapshots, 2)
 }
 
-// TestCorruptSnapshotOfARestoredKeeper: the leader has applied no command since its restore, so it cannot take a
+// TestCorruptSnapshotOfARestoredDurableMachine: the leader has applied no command since its restore, so it cannot take a
 // metadata-only snapshot. It replaces a corrupt one with a full one.
-func TestCorruptSnapshotOfARestoredKeeper(t *testing.T) {
+func TestCorruptSnapshotOfARestoredDurableMachine(t *testing.T) {
 	c := newSoleCluster(t, 3).startAll()
 	first, restored, away := c.elect(1), c.member(2), c.member(3)
 	away.kill()
@@ -367,8 +367,8 @@ func TestCorruptSnapshotOfARestoredKeeper(t *testing.T) {
 	away.expectRestores(1)
 }
 
-// TestRefusedOfferHoldsNoLog: a leader whose outgoing snapshots keep failing still compacts its log.
-func TestRefusedOfferHoldsNoLog(t *testing.T) {
+// TestRejectedSnapshotHoldsNoLog: a leader whose outgoing snapshots keep failing still compacts its log.
+func TestRejectedSnapshotHoldsNoLog(t *testing.T) {
 	c := newSoleCluster(t, 1).startAll()
 	m := c.elect(1)
 	m.durable.snapshotErr = errors.New("no space")

@@ -45,7 +45,7 @@ func (c *cluster) sameState() {
 	}
 }
 
-func TestSnapshotTakesTheLogsPlace(t *testing.T) {
+func TestSnapshotReplacesTheLog(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
 	c.fill(leader, 0, 100)
@@ -156,9 +156,9 @@ func TestN5_RestartsContinueFromTheSnapshot(t *testing.T) {
 	c.sameState()
 }
 
-// TestDamagedSnapshotIsReplaced: a member rejects a snapshot. The leader finds out that it is corrupt on its own
+// TestCorruptSnapshotIsReplaced: a member rejects a snapshot. The leader finds out that it is corrupt on its own
 // disk, and writes another one.
-func TestDamagedSnapshotIsReplaced(t *testing.T) {
+func TestCorruptSnapshotIsReplaced(t *testing.T) {
 	for _, at := range []int64{20, 150} { // in its first chunk, and in a later one
 		c := compacting(t, 3)
 		leader := c.elect(1)
@@ -184,9 +184,9 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotIsReplacedByItsLike: the leader's newest snapshot is corrupt, and nothing can be committed until
+// TestCorruptSnapshotIsReplacedByAnEquivalent: the leader's newest snapshot is corrupt, and nothing can be committed until
 // the lagging member has received it. So the leader writes another one at the same index.
-func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
+func TestCorruptSnapshotIsReplacedByAnEquivalent(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
 	c.member(3).kill()
@@ -219,9 +219,9 @@ func TestDamagedSnapshotIsReplacedByItsLike(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotOnAFullDisk: a leader cannot replace a corrupt snapshot. It does not retry for every request of
+// TestCorruptSnapshotOnAFullDisk: a leader cannot replace a corrupt snapshot. It does not retry for every request of
 // the lagging member, but replaces the snapshot once it can.
-func TestDamagedSnapshotOnAFullDisk(t *testing.T) {
+func TestCorruptSnapshotOnAFullDisk(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
 	c.member(3).kill()
@@ -271,9 +271,9 @@ func (c *cluster) streamToTwo(leader *member) {
 	}
 }
 
-// TestDamagedSnapshotIsReplacedForTwo: two members are being sent the corrupt snapshot. Then it is replaced by one
+// TestCorruptSnapshotIsReplacedForTwo: two members are being sent the corrupt snapshot. Then it is replaced by one
 // of the same entry, which has the same name.
-func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
+func TestCorruptSnapshotIsReplacedForTwo(t *testing.T) {
 	c := compacting(t, 5)
 	leader := c.elect(1)
 	c.member(3).kill()
@@ -336,9 +336,9 @@ func TestDamagedSnapshotIsReplacedForTwo(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotOfWhatWasKept: a durable state machine has applied the whole log, its member restarts, and then
+// TestCorruptSnapshotOfWhatWasKept: a durable state machine has applied the whole log, its member restarts, and then
 // the newest snapshot is corrupted. It is replaced, although nothing may ever be applied after it.
-func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
+func TestCorruptSnapshotOfWhatWasKept(t *testing.T) {
 	c := newDurableCluster(t, 3).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 64)
@@ -407,9 +407,9 @@ func TestSnapshotResumes(t *testing.T) {
 	c.sameState()
 }
 
-// TestWhoAnswersGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not respond.
+// TestResponsivePeerGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not respond.
 // The other one gets every second chunk, however the token bucket fills.
-func TestWhoAnswersGetsItsShare(t *testing.T) {
+func TestResponsivePeerGetsItsShare(t *testing.T) {
 	for _, responder := range []raft.NodeID{3, 4} { // the one that was served first, and the other one
 		testFairShare(t, responder)
 	}
@@ -461,7 +461,7 @@ func TestTransfer(t *testing.T) {
 	}
 }
 
-func TestTransferRefuses(t *testing.T) {
+func TestTransferRejects(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
 	for to, want := range map[raft.NodeID]string{1: "it is already the leader", 9: "not a voter"} {
@@ -557,10 +557,10 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	expect(t, "applied term", m.group.onApplier.appliedTerm, term)
 }
 
-// TestPlaceOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the index
+// TestAppliedIndexOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the index
 // and the term of the state. It may then take a snapshot to replace a corrupt one. With a wrong index in it, a member
 // that restores the snapshot would apply commands twice.
-func TestPlaceOfARestoredMachine(t *testing.T) {
+func TestAppliedIndexOfARestoredMachine(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)
 	c.fill(leader, 0, 3)
@@ -579,10 +579,10 @@ func TestPlaceOfARestoredMachine(t *testing.T) {
 	expect(t, "the core's applied index", m.group.Status().AppliedIndex, snapshot.LastIncludedIndex)
 }
 
-// TestNoSnapshotBeforeTheMachinesPlace: a durable state machine is ahead of the entries that the host replays. Until
+// TestNoSnapshotBeforeTheAppliedIndex: a durable state machine is ahead of the entries that the host replays. Until
 // the replay reaches it, the state does not match the host's last entry. So no snapshot is taken, not even to replace a
 // corrupt one.
-func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
+func TestNoSnapshotBeforeTheAppliedIndex(t *testing.T) {
 	c := newDurableCluster(t, 3).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 64)

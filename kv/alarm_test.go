@@ -23,8 +23,8 @@ func quotaDisarms(member uint64) Command {
 	return Command{Alarm: &AlarmRequest{Alarm: Alarm{AlarmNoSpace, member}, Off: true, Quota: true}}
 }
 
-// TestAlarmsRefuse tries each kind of command under each alarm, and again after it is disarmed.
-func TestAlarmsRefuse(t *testing.T) {
+// TestAlarmsReject tries each kind of command under each alarm, and again after it is disarmed.
+func TestAlarmsReject(t *testing.T) {
 	nested := func(o Op) Command {
 		return Command{Txn: &TxnRequest{Compare: []Compare{{Key: []byte("a")}},
 			Failure: []Op{{Txn: &TxnRequest{Success: []Op{o}}}}}}

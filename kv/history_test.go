@@ -66,7 +66,7 @@ func compareEvents(t *testing.T, g *generator, s *Store, m *model) {
 	}
 }
 
-func TestEventsRefuseWhatIsCompacted(t *testing.T) {
+func TestEventsRejectWhatIsCompacted(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"), put("a", "3"), compact(3))
 	if err := s.Events(2, 9, nil, nil); !errors.Is(err, ErrCompacted) {
 		t.Errorf("events from 2, compacted at 3: %v", err)

@@ -6,8 +6,8 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestRefusedCommandWritesNoNote: a store can be reopened after its first command of a kind was rejected.
-func TestRefusedCommandWritesNoNote(t *testing.T) {
+// TestRejectedCommandWritesNoNote: a store can be reopened after its first command of a kind was rejected.
+func TestRejectedCommandWritesNoNote(t *testing.T) {
 	for _, c := range []Command{
 		{Alarm: &AlarmRequest{Alarm: Alarm{Type: 3, Member: 1}}},
 		{LeaseGrant: &LeaseGrantRequest{ID: 1, TTL: leaseTTLMax + 1}},

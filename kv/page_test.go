@@ -49,7 +49,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-func TestPageRefuses(t *testing.T) {
+func TestPageRejects(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"), compact(3))
 	for _, test := range []struct {
 		r    RangeRequest

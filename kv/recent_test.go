@@ -405,8 +405,8 @@ func TestFailedBacklogStopsTheStore(t *testing.T) {
 	}
 }
 
-// TestValuesMakeRoomForKeys: a cache that is full of values stays within its limit while the index grows.
-func TestValuesMakeRoomForKeys(t *testing.T) {
+// TestValuesAreEvictedForKeys: a cache that is full of values stays within its limit while the index grows.
+func TestValuesAreEvictedForKeys(t *testing.T) {
 	const limit = 1 << 20
 	for _, how := range []string{"written", "read"} {
 		r := newRecent(DiskState{Current: 1 << 20}, limit)

@@ -83,8 +83,8 @@ func TestRestoreFromAnyReader(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses: snapshots with valid checksums but impossible content are rejected.
-func TestRestoreRefuses(t *testing.T) {
+// TestRestoreRejects: snapshots with valid checksums but impossible content are rejected.
+func TestRestoreRejects(t *testing.T) {
 	// The blocks of a snapshot: a store at revision 5, for example, that is compacted at 3; no members; the end.
 	at := func(current, compacted int64) string {
 		b := binary.AppendVarint(binary.AppendUvarint(nil, uint64(current)), compacted)

@@ -146,8 +146,8 @@ func TestRevisionsArePinned(t *testing.T) {
 	}
 }
 
-// TestLoaderRefuses: changes that no commands could have made are rejected.
-func TestLoaderRefuses(t *testing.T) {
+// TestLoaderRejects: changes that no commands could have made are rejected.
+func TestLoaderRejects(t *testing.T) {
 	put := func(key string, revision int64, sub int32, create, number int64) Change {
 		return Change{Key: key, Sub: sub, Now: Version{ModRevision: revision, CreateRevision: create, Version: number}}
 	}

@@ -189,9 +189,9 @@ func TestNewLeaderGivesFullTime(t *testing.T) {
 	}
 }
 
-// TestDeposedKeeper: a deposed primary's proposal may still be committed. It does not revoke the leases of clients that
+// TestDeposedPrimary: a deposed primary's proposal may still be committed. It does not revoke the leases of clients that
 // renew at the next primary.
-func TestDeposedKeeper(t *testing.T) {
+func TestDeposedPrimary(t *testing.T) {
 	a := newHarness(t, 2, 1)
 	a.elapse(3 * time.Second)
 	late := a.inFlight[0].Command // revokes the lease

@@ -55,8 +55,8 @@ func TestT15_ForwardsToADeafLeader(t *testing.T) {
 	}
 }
 
-// TestForwardsOfStrangers: proposals from non-members leave no state behind, and get no response.
-func TestForwardsOfStrangers(t *testing.T) {
+// TestForwardsOfNonMembers: proposals from non-members leave no state behind, and get no response.
+func TestForwardsOfNonMembers(t *testing.T) {
 	r := follower(t, Config{})
 	for id := NodeID(4); id < 1000; id++ {
 		m := ForwardProposals{Term: 1, Stream: 1, Seq: 1, Commands: [][]byte{[]byte("x")}}
@@ -72,10 +72,10 @@ func TestForwardsOfStrangers(t *testing.T) {
 	}
 }
 
-// TestForwardsFromAnotherFolder: a member that rejoins with an empty disk has forgotten its stream numbers. The leader
+// TestForwardsFromAnotherIncarnation: a member that rejoins with an empty disk has forgotten its stream numbers. The leader
 // accepts a smaller number from the new incarnation, but no duplicates from the same one. The member's first stream may
 // predate its recorded incarnation. What it sends before it is a member again is not accepted.
-func TestForwardsFromAnotherFolder(t *testing.T) {
+func TestForwardsFromAnotherIncarnation(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		forwardsFromAnotherIncarnation(t, known)
 	}
@@ -144,10 +144,10 @@ func forwardsFromAnotherIncarnation(t *testing.T, known bool) {
 	forward(2000, "z", true)
 }
 
-// TestForwardsOfAnUndoneFolder: a member was removed and re-added with another incarnation, by configurations that are
+// TestForwardsOfATruncatedIncarnation: a member was removed and re-added with another incarnation, by configurations that are
 // then truncated. The leader must remember what it accepted from the first incarnation. Otherwise it would report that
 // as never accepted, and the member would forward it again.
-func TestForwardsOfAnUndoneFolder(t *testing.T) {
+func TestForwardsOfATruncatedIncarnation(t *testing.T) {
 	r := follower(t, Config{})
 	receive := func(from NodeID, m Message) {
 		t.Helper()
@@ -211,9 +211,9 @@ func TestForwardsOfAnUndoneFolder(t *testing.T) {
 	}
 }
 
-// TestForwardsWaitForAnswers: a follower keeps the commands that its leader has not acknowledged, and accepts no more
+// TestForwardsWaitForAcks: a follower keeps the commands that its leader has not acknowledged, and accepts no more
 // than fit in the window. Otherwise commands would fill its memory while the leader does not respond.
-func TestForwardsWaitForAnswers(t *testing.T) {
+func TestForwardsWaitForAcks(t *testing.T) {
 	r := follower(t, Config{InflightBytesMax: 100})
 	received(t, r, 2, AppendEntries{Term: 1, LeaderID: 2})
 	propose := func(what string, want error) {

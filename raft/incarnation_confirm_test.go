@@ -2,9 +2,9 @@ package raft
 
 import "testing"
 
-// TestVouch: a voter reports the incarnation of its current leader, but only to servers whose logs cannot have it, and
+// TestConfirmIncarnation: a voter reports the incarnation of its current leader, but only to servers whose logs cannot have it, and
 // only from a committed configuration.
-func TestVouch(t *testing.T) {
+func TestConfirmIncarnation(t *testing.T) {
 	known := ConfigurationAt{Index: 2, Configuration: NewConfiguration(1, 2, 3)}
 	known.Members[1].Incarnation = 22
 	for _, test := range []struct {
@@ -41,8 +41,8 @@ func TestVouch(t *testing.T) {
 	}
 }
 
-// TestVouchIsHeard: a report counts only if it comes from a voter, and its index is beyond the local commit index.
-func TestVouchIsHeard(t *testing.T) {
+// TestConfirmationIsValidated: a report counts only if it comes from a voter, and its index is beyond the local commit index.
+func TestConfirmationIsValidated(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		from  NodeID

@@ -2,9 +2,9 @@ package raft
 
 import "testing"
 
-// TestWhoHasAnotherDataFolder: a server participates if the configuration records its incarnation. Until one is
+// TestParticipationByIncarnation: a server participates if the configuration records its incarnation. Until one is
 // recorded, only an initial member can be sure that the configuration refers to it.
-func TestWhoHasAnotherDataFolder(t *testing.T) {
+func TestParticipationByIncarnation(t *testing.T) {
 	initial, joins := NewConfiguration(1, 2, 3), Configuration{}
 	for _, test := range []struct {
 		name    string

@@ -88,9 +88,9 @@ func follower(t *testing.T, c Config) *Raft {
 	return r
 }
 
-// TestInstallVoidsWhatWasNotBegun: a snapshot arrives before the host has drained the entries to apply. They are
+// TestInstallDropsUndrainedEntries: a snapshot arrives before the host has drained the entries to apply. They are
 // dropped, because the snapshot covers them.
-func TestInstallVoidsWhatWasNotBegun(t *testing.T) {
+func TestInstallDropsUndrainedEntries(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10})
 	r, err := New(Config{ID: 1, Configuration: c.config.Configuration, Rand: &fixedRand{}},
 		LogState{HardState: HardState{CurrentTerm: 1}, First: 1, Last: 2, Runs: []TermRun{{1, 1}}})

@@ -91,9 +91,9 @@ func TestChangeWaits(t *testing.T) {
 	}
 }
 
-// TestRefusedChangeStaysRefused: a forwarded change was rejected, and the follower was told that nothing has changed. A
+// TestRejectedChangeStaysRejected: a forwarded change was rejected, and the follower was told that nothing has changed. A
 // late duplicate does not start the change, even if the reason for the rejection no longer applies.
-func TestRefusedChangeStaysRefused(t *testing.T) {
+func TestRejectedChangeStaysRejected(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})
 	for _, s := range c.servers {
 		c.start(s)

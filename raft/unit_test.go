@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestNewRefuses: New rejects an invalid Config or LogState, with an error that names the problem.
-func TestNewRefuses(t *testing.T) {
+// TestNewRejects: New rejects an invalid Config or LogState, with an error that names the problem.
+func TestNewRejects(t *testing.T) {
 	empty := LogState{First: 1}
 	for _, test := range []struct {
 		want   string
@@ -230,9 +230,9 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// TestRefusalInNoTerm: a server with an empty disk has term zero, but may reject a pre-vote. No other message may have
+// TestRejectionInNoTerm: a server with an empty disk has term zero, but may reject a pre-vote. No other message may have
 // term zero.
-func TestRefusalInNoTerm(t *testing.T) {
+func TestRejectionInNoTerm(t *testing.T) {
 	r := follower(t, Config{})
 	for _, test := range []struct {
 		m    RequestVoteReply
@@ -248,9 +248,9 @@ func TestRefusalInNoTerm(t *testing.T) {
 	}
 }
 
-// TestNewServerKnowsNoStrangers: a joining server has the first entries, but no configuration yet. So it reports no
+// TestNewServerReportsNoRemovals: a joining server has the first entries, but no configuration yet. So it reports no
 // other server as removed.
-func TestNewServerKnowsNoStrangers(t *testing.T) {
+func TestNewServerReportsNoRemovals(t *testing.T) {
 	r, err := New(Config{ID: 1, Rand: &fixedRand{}}, LogState{First: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -271,8 +271,8 @@ func TestNewServerKnowsNoStrangers(t *testing.T) {
 	}
 }
 
-// TestStrangerOfLongAgo: a server that was removed and re-added ignores a late report of its removal.
-func TestStrangerOfLongAgo(t *testing.T) {
+// TestStaleRemovalReport: a server that was removed and re-added ignores a late report of its removal.
+func TestStaleRemovalReport(t *testing.T) {
 	for since, want := range map[Index]NodeID{1: 0, 2: 0, 3: 3} {
 		r := follower(t, Config{})
 		entries := []Entry{{Term: 1, Index: 1}, {Term: 2, Index: 2}}
@@ -308,9 +308,9 @@ func received(t *testing.T, r *Raft, from NodeID, m Message) (sent []Envelope) {
 	}
 }
 
-// TestStranger: a removed server is notified if its log cannot have a configuration that re-added it. That is so if the
+// TestRemovedServerIsNotified: a removed server is notified if its log cannot have a configuration that re-added it. That is so if the
 // log is a prefix of the committed log, or ends in an earlier term, however long it is.
-func TestStranger(t *testing.T) {
+func TestRemovedServerIsNotified(t *testing.T) {
 	for _, test := range []struct {
 		lastTerm Term
 		last     Index
@@ -343,9 +343,9 @@ func TestStranger(t *testing.T) {
 	}
 }
 
-// TestNoStrangerWithoutALeader: a voter without a leader reports no removal: it may have missed the candidate's
+// TestNoRemovalReportWithoutALeader: a voter without a leader reports no removal: it may have missed the candidate's
 // addition.
-func TestNoStrangerWithoutALeader(t *testing.T) {
+func TestNoRemovalReportWithoutALeader(t *testing.T) {
 	r := follower(t, Config{})
 	received(t, r, 2, AppendEntries{Term: 2, LeaderID: 2, LeaderCommit: 2, Entries: []Entry{
 		{Term: 2, Index: 1},

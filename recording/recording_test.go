@@ -132,7 +132,7 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-func TestDamage(t *testing.T) {
+func TestCorruption(t *testing.T) {
 	b := recordDeposedLeader(t, Options{})
 	for i := range b {
 		if i > 30 && i < len(b)-30 && i%37 != 0 {

@@ -200,11 +200,11 @@ func TestAuditCalls(t *testing.T) {
 	}
 }
 
-// TestAuditedRefusals: locks and elections, and logins of users without a password, are rejected with the code Unknown,
+// TestAuditedRejections: locks and elections, and logins of users without a password, are rejected with the code Unknown,
 // as in etcd. The log still records them as rejected.
-func TestAuditedRefusals(t *testing.T) { simulate(t, testAuditedRefusals) }
+func TestAuditedRejections(t *testing.T) { simulate(t, testAuditedRejections) }
 
-func testAuditedRefusals(t *testing.T) {
+func testAuditedRejections(t *testing.T) {
 	s, end := startAudited(t, AuditRefusals)
 	c, root, ann := s.withUsers(t)
 	c.mustCall("UserAdd", `name:"bob" options:{no_password:true}`, "token", root)

@@ -33,11 +33,11 @@ func (s *testServer) rejectsUnauthenticated(t *testing.T, calls ...string) {
 	}
 }
 
-// TestStrangersAfterAStart: a member that has just started has not yet applied the entry that enables authentication.
+// TestAnonymousClientsAfterAStart: a member that has just started has not yet applied the entry that enables authentication.
 // Anonymous clients cannot exploit that, and users do not notice it.
-func TestStrangersAfterAStart(t *testing.T) { simulate(t, testStrangersAfterAStart) }
+func TestAnonymousClientsAfterAStart(t *testing.T) { simulate(t, testAnonymousClientsAfterAStart) }
 
-func testStrangersAfterAStart(t *testing.T) {
+func testAnonymousClientsAfterAStart(t *testing.T) {
 	configs := pairOf(t)
 	var pair [2]*testServer
 	for i := range pair {
@@ -84,10 +84,10 @@ func (l *staleAuthStore) Auth() *auth.State {
 	return l.Store.Auth()
 }
 
-// TestStrangersAtAMemberThatLags: authentication was turned on at another member a moment ago.
-func TestStrangersAtAMemberThatLags(t *testing.T) { simulate(t, testStrangersAtAMemberThatLags) }
+// TestAnonymousClientsAtALaggingMember: authentication was turned on at another member a moment ago.
+func TestAnonymousClientsAtALaggingMember(t *testing.T) { simulate(t, testAnonymousClientsAtALaggingMember) }
 
-func testStrangersAtAMemberThatLags(t *testing.T) {
+func testAnonymousClientsAtALaggingMember(t *testing.T) {
 	config := testConfig(t)
 	store := &staleAuthStore{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {

@@ -260,11 +260,11 @@ func testClientRequestRateIsEnforced(t *testing.T) {
 	}
 }
 
-// TestClientAnswers: if a client does not read responses, its further reads are rejected. Others read, and it can
+// TestClientResponses: if a client does not read responses, its further reads are rejected. Others read, and it can
 // write.
-func TestClientAnswers(t *testing.T) { simulate(t, testClientAnswers) }
+func TestClientResponses(t *testing.T) { simulate(t, testClientResponses) }
 
-func testClientAnswers(t *testing.T) {
+func testClientResponses(t *testing.T) {
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = 4 * size })
 	kv := pb.NewKVClient(s.conn)
@@ -328,13 +328,13 @@ func testClientAnswers(t *testing.T) {
 	})
 }
 
-// TestSmallReadsBesideALargeAnswer: a response may exceed the limit if it is the only one. Meanwhile its client can
+// TestSmallReadsBesideALargeResponse: a response may exceed the limit if it is the only one. Meanwhile its client can
 // still read single keys and counts, up to a bound.
-func TestSmallReadsBesideALargeAnswer(t *testing.T) {
-	simulate(t, testSmallReadsBesideALargeAnswer)
+func TestSmallReadsBesideALargeResponse(t *testing.T) {
+	simulate(t, testSmallReadsBesideALargeResponse)
 }
 
-func testSmallReadsBesideALargeAnswer(t *testing.T) {
+func testSmallReadsBesideALargeResponse(t *testing.T) {
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
 	kv := pb.NewKVClient(s.conn)
@@ -375,10 +375,10 @@ func testSmallReadsBesideALargeAnswer(t *testing.T) {
 	}
 }
 
-// TestClientAnswersOverHTTP: if a user does not read responses over HTTP, further reads there are rejected.
-func TestClientAnswersOverHTTP(t *testing.T) { simulate(t, testClientAnswersOverHTTP) }
+// TestClientResponsesOverHTTP: if a user does not read responses over HTTP, further reads there are rejected.
+func TestClientResponsesOverHTTP(t *testing.T) { simulate(t, testClientResponsesOverHTTP) }
 
-func testClientAnswersOverHTTP(t *testing.T) {
+func testClientResponsesOverHTTP(t *testing.T) {
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
 	c, root, _ := s.withUsers(t)

@@ -28,9 +28,9 @@ func diskWaiterOf(t *testing.T, f *fakeDisk) *diskWaiter {
 	return &diskWaiter{disk: &resources.Disk{Dir: t.TempDir(), Measure: f.measure}, log: slog.New(slog.DiscardHandler)}
 }
 
-// TestAwaitRoom: the wait ends once the reserve is free or the context is done, and lasts at least as long as
+// TestAwaitFreeSpace: the wait ends once the reserve is free or the context is done, and lasts at least as long as
 // requested.
-func TestAwaitRoom(t *testing.T) {
+func TestAwaitFreeSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeDisk{}
 		w := diskWaiterOf(t, f)
@@ -57,9 +57,9 @@ func TestAwaitRoom(t *testing.T) {
 	})
 }
 
-// TestRoomToComeBack: a member that stopped voluntarily waits until its disk is well clear of the alarm threshold. Any
+// TestFreeSpaceToRestart: a member that stopped voluntarily waits until its disk is well clear of the alarm threshold. Any
 // other member waits only for the reserve.
-func TestRoomToComeBack(t *testing.T) {
+func TestFreeSpaceToRestart(t *testing.T) {
 	r := resources.DiskStatus{DiskSpace: resources.DiskSpace{Total: 512 << 20}, Needs: fakeReserve + 1000}
 	left := fmt.Errorf("this member has stopped: %w", &resources.DiskFullError{Status: r})
 	if w := newDiskWaiter(Config{}, left); w.next != 1000+fakeReserve/4 {
@@ -70,8 +70,8 @@ func TestRoomToComeBack(t *testing.T) {
 	}
 }
 
-// TestWaitingRoomAnswers: probes report that the process is alive, and why it is not ready.
-func TestWaitingRoomAnswers(t *testing.T) {
+// TestDiskWaitProbes: probes report that the process is alive, and why it is not ready.
+func TestDiskWaitProbes(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(3 << 20)
 	h := diskWaiterOf(t, f).probes().handler()
@@ -96,10 +96,10 @@ func TestWaitingRoomAnswers(t *testing.T) {
 	}
 }
 
-// TestWaitingRoomAddresses: while a member waits, its addresses serve HTTP and reject gRPC. Then they are free.
-func TestWaitingRoomAddresses(t *testing.T) { simulate(t, testWaitingRoomAddresses) }
+// TestDiskWaitAddresses: while a member waits, its addresses serve HTTP and reject gRPC. Then they are free.
+func TestDiskWaitAddresses(t *testing.T) { simulate(t, testDiskWaitAddresses) }
 
-func testWaitingRoomAddresses(t *testing.T) {
+func testDiskWaitAddresses(t *testing.T) {
 	config := testConfig(t)
 	config.ListenClients = []string{freeAddress(t)}
 	config.ListenHTTP = []string{freeAddress(t)}
@@ -126,10 +126,10 @@ func testWaitingRoomAddresses(t *testing.T) {
 	open(t, config)
 }
 
-// TestWaitingRoomWithTLS: TLS probes report that the member is alive, even on an address that also serves plaintext.
-func TestWaitingRoomWithTLS(t *testing.T) { simulate(t, testWaitingRoomWithTLS) }
+// TestDiskWaitWithTLS: TLS probes report that the member is alive, even on an address that also serves plaintext.
+func TestDiskWaitWithTLS(t *testing.T) { simulate(t, testDiskWaitWithTLS) }
 
-func testWaitingRoomWithTLS(t *testing.T) {
+func testDiskWaitWithTLS(t *testing.T) {
 	files, client := testCerts(t)
 	both := func(address string) []string { return []string{"http://" + address, "https://" + address} }
 	config := Config{

@@ -180,9 +180,9 @@ func testSimulatedEnv(t *testing.T) {
 	}
 }
 
-func TestAwaitRoomOnSimulatedEnv(t *testing.T) { simulate(t, testAwaitRoomOnSimulatedEnv) }
+func TestAwaitFreeSpaceOnSimulatedEnv(t *testing.T) { simulate(t, testAwaitFreeSpaceOnSimulatedEnv) }
 
-func testAwaitRoomOnSimulatedEnv(t *testing.T) {
+func testAwaitFreeSpaceOnSimulatedEnv(t *testing.T) {
 	env, dir := newEnv(t)
 	c := Config{Dir: dir, ListenClients: []string{freeAddress(t)}, Logger: slog.New(slog.DiscardHandler)}
 	ended := make(chan error, 1)

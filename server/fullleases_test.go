@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestFullLeaseIsRefused: the error tells clients what to do.
-func TestFullLeaseIsRefused(t *testing.T) { simulate(t, testFullLeaseIsRefused) }
+// TestFullLeaseIsRejected: the error tells clients what to do.
+func TestFullLeaseIsRejected(t *testing.T) { simulate(t, testFullLeaseIsRejected) }
 
-func testFullLeaseIsRefused(t *testing.T) {
+func testFullLeaseIsRejected(t *testing.T) {
 	s := start(t, keysInMemory) // an on-disk store can expire a lease with any number of keys
 	if err := s.grant(t, 7); err != nil {
 		t.Fatal(err)

@@ -99,11 +99,11 @@ func testLeasesAtEveryMember(t *testing.T) {
 	}
 }
 
-// TestLeaseOutlivesItsKeeper: a lease that is renewed survives leader changes, and any other lease expires. Its keys
+// TestLeaseSurvivesLeaderChange: a lease that is renewed survives leader changes, and any other lease expires. Its keys
 // are deleted in one revision.
-func TestLeaseOutlivesItsKeeper(t *testing.T) { simulate(t, testLeaseOutlivesItsKeeper) }
+func TestLeaseSurvivesLeaderChange(t *testing.T) { simulate(t, testLeaseSurvivesLeaderChange) }
 
-func testLeaseOutlivesItsKeeper(t *testing.T) {
+func testLeaseSurvivesLeaderChange(t *testing.T) {
 	servers := cluster(t)
 	h, kvs := newHolder(t, servers[1]), pb.NewKVClient(servers[1].conn)
 	held, abandoned := h.grant(2), h.grant(2)

@@ -83,10 +83,10 @@ func testTLS(t *testing.T) {
 	}
 }
 
-// TestStrangers: a client that is rejected loses only its own connection, and gets the reason.
-func TestStrangers(t *testing.T) { simulate(t, testStrangers) }
+// TestRejectedClients: a client that is rejected loses only its own connection, and gets the reason.
+func TestRejectedClients(t *testing.T) { simulate(t, testRejectedClients) }
 
-func testStrangers(t *testing.T) {
+func testRejectedClients(t *testing.T) {
 	s, client := startTLS(t)
 	r, err := httpClient(t).Get("http://" + s.address() + "/health")
 	if err != nil {

@@ -152,13 +152,13 @@ func testLocksAreHeldByOne(t *testing.T) {
 	awaitQueue(t, s.conn, "l", 0)
 }
 
-// TestWaitersAreToldThatTheServerStops: clients that wait for a lock are notified, because they can wait at another
+// TestWaitersAreNotifiedOfShutdown: clients that wait for a lock are notified, because they can wait at another
 // member.
-func TestWaitersAreToldThatTheServerStops(t *testing.T) {
-	simulate(t, testWaitersAreToldThatTheServerStops)
+func TestWaitersAreNotifiedOfShutdown(t *testing.T) {
+	simulate(t, testWaitersAreNotifiedOfShutdown)
 }
 
-func testWaitersAreToldThatTheServerStops(t *testing.T) {
+func testWaitersAreNotifiedOfShutdown(t *testing.T) {
 	s := start(t, nil)
 	holds, waits := newLocker(t, s), newLocker(t, s)
 	if _, err := holds.lock(t.Context(), "l"); err != nil {

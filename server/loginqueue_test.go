@@ -18,8 +18,8 @@ func callFrom(ctx context.Context, ip string) context.Context {
 	return peer.NewContext(ctx, &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip), Port: 1}})
 }
 
-// TestOneClientKeepsNobodyOut: a client that retries logins in a tight loop does not starve another one.
-func TestOneClientKeepsNobodyOut(t *testing.T) {
+// TestOneClientDoesNotStarveOthers: a client that retries logins in a tight loop does not starve another one.
+func TestOneClientDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := authn.NewPasswords(BcryptCostMin)
 		for range cap(p.Working) {

@@ -45,10 +45,10 @@ func testForce(t *testing.T) {
 	}
 }
 
-// TestRefusalIsExplained: the error names the member that does not respond.
-func TestRefusalIsExplained(t *testing.T) { simulate(t, testRefusalIsExplained) }
+// TestRejectionIsExplained: the error names the member that does not respond.
+func TestRejectionIsExplained(t *testing.T) { simulate(t, testRejectionIsExplained) }
 
-func testRefusalIsExplained(t *testing.T) {
+func testRejectionIsExplained(t *testing.T) {
 	s := start(t, nil)
 	f := func(context.Context, balsa.Change) error {
 		return &balsa.ChangeError{Reason: balsa.ChangeUnreachable,

@@ -118,9 +118,9 @@ func testConnectionsLeaveNothing(t *testing.T) {
 	})
 }
 
-// TestRefusedWithUnreadBytes: a client that is rejected while it is still sending reads the whole response, and then
+// TestRejectedWithUnreadBytes: a client that is rejected while it is still sending reads the whole response, and then
 // EOF. If the member closed the connection at once, TCP would reset it.
-func TestRefusedWithUnreadBytes(t *testing.T) {
+func TestRejectedWithUnreadBytes(t *testing.T) {
 	t.Parallel()
 	files, _ := testCerts(t)
 	clear := start(t, nil)

@@ -106,11 +106,11 @@ func compareLargeRanges(t *testing.T, requests int) {
 	s.expectNothingHeld(t)
 }
 
-// TestAnswersAreRefusedEarly: without memory for a large response, every API that requests it is rejected, and small
+// TestResponsesAreRejectedEarly: without memory for a large response, every API that requests it is rejected, and small
 // requests continue.
-func TestAnswersAreRefusedEarly(t *testing.T) { simulate(t, testAnswersAreRefusedEarly) }
+func TestResponsesAreRejectedEarly(t *testing.T) { simulate(t, testResponsesAreRejectedEarly) }
 
-func testAnswersAreRefusedEarly(t *testing.T) {
+func testResponsesAreRejectedEarly(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
@@ -191,11 +191,11 @@ func testAnswersAreRefusedEarly(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestManyDeletesAreRefusedEarly: a command that deletes more keys than there is memory for never gets into the log,
+// TestManyDeletesAreRejectedEarly: a command that deletes more keys than there is memory for never gets into the log,
 // where it would crash every member.
-func TestManyDeletesAreRefusedEarly(t *testing.T) { simulate(t, testManyDeletesAreRefusedEarly) }
+func TestManyDeletesAreRejectedEarly(t *testing.T) { simulate(t, testManyDeletesAreRejectedEarly) }
 
-func testManyDeletesAreRefusedEarly(t *testing.T) {
+func testManyDeletesAreRejectedEarly(t *testing.T) {
 	s := start(t, keysInMemory) // a store on disk deletes any number of keys
 	fill(t, s, member.ManyKeys+1, 1)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
@@ -265,11 +265,11 @@ func (s *testServer) expectNothingHeld(t *testing.T) {
 	}
 }
 
-// TestAnswersThatNobodyTakes: a client that reads nothing holds its response's memory, and a closed connection frees
+// TestUnreadResponses: a client that reads nothing holds its response's memory, and a closed connection frees
 // it.
-func TestAnswersThatNobodyTakes(t *testing.T) { simulate(t, testAnswersThatNobodyTakes) }
+func TestUnreadResponses(t *testing.T) { simulate(t, testUnreadResponses) }
 
-func testAnswersThatNobodyTakes(t *testing.T) {
+func testUnreadResponses(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 1000)
 	conn := dial(t, s.address())
@@ -324,10 +324,10 @@ func testListScansOncePerPart(t *testing.T) {
 	}
 }
 
-// TestCompactionDuringAnswer: a read of the latest revision never fails as compacted.
-func TestCompactionDuringAnswer(t *testing.T) { simulate(t, testCompactionDuringAnswer) }
+// TestCompactionDuringResponse: a read of the latest revision never fails as compacted.
+func TestCompactionDuringResponse(t *testing.T) { simulate(t, testCompactionDuringResponse) }
 
-func testCompactionDuringAnswer(t *testing.T) {
+func testCompactionDuringResponse(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
 	for _, revision := range []int64{0, 3} {

@@ -16,7 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// recordDataDirs records this release's data directories for TestReleasedFolders: every kind of data that servers
+// recordDataDirs records this release's data directories for TestReleasedDataDirs: every kind of data that servers
 // write, in a snapshot and in the log after it.
 func recordDataDirs(t *testing.T) {
 	c := newStored(t, t.TempDir())

@@ -185,9 +185,9 @@ func (c *stored) expect(want string) {
 	}
 }
 
-// TestReleasedFolders: the members read everything that members of each release have stored, in a snapshot and in the
+// TestReleasedDataDirs: the members read everything that members of each release have stored, in a snapshot and in the
 // log after it. They accept new writes, and keep them across a restart.
-func TestReleasedFolders(t *testing.T) {
+func TestReleasedDataDirs(t *testing.T) {
 	if released.Recording() != "" {
 		recordDataDirs(t)
 		return

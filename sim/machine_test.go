@@ -620,8 +620,8 @@ func TestPlantedOptions(t *testing.T) {
 	}
 }
 
-// TestMachineRefused: an invalid Machine is rejected with a reason.
-func TestMachineRefused(t *testing.T) {
+// TestMachineRejected: an invalid Machine is rejected with a reason.
+func TestMachineRejected(t *testing.T) {
 	n := 0
 	for want, spoil := range map[string]func(m *Machine[order, string]){
 		"Machine.Command is nil":       func(m *Machine[order, string]) { m.Command = nil },

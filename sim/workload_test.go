@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// TestSleep runs clusters whose group quiesces whenever it is idle.
-func TestSleep(t *testing.T) {
+// TestQuiescence runs clusters whose group quiesces whenever it is idle.
+func TestQuiescence(t *testing.T) {
 	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }
 

@@ -265,7 +265,7 @@ func TestChangeThatTheBlocksChecksumMisses(t *testing.T) {
 
 // N13: the newest snapshot is corrupt, an older one exists, and the log may start after the older one. The store keeps
 // reporting that until the caller has obtained a replacement.
-func TestN13_DamagedNewestIsReported(t *testing.T) {
+func TestN13_CorruptNewestIsReported(t *testing.T) {
 	for _, c := range []struct {
 		what   string
 		offset int64
@@ -337,7 +337,7 @@ func expectLatest(t *testing.T, s *Store, want Meta) {
 
 // N15: if all snapshots are corrupt, none is removed. Once a newer one is valid, a corrupt one is pruned like any
 // other.
-func TestN15_DamageRemovesNothing(t *testing.T) {
+func TestN15_CorruptionRemovesNothing(t *testing.T) {
 	d := memfs.New()
 	s := mustOpen(t, d)
 	mustPut(t, s, at(10), []byte("x"))
@@ -374,7 +374,7 @@ func TestWrongName(t *testing.T) {
 }
 
 // Corruption that appears while the store is open is detected by the next reader, and recorded.
-func TestDamageWhileOpen(t *testing.T) {
+func TestCorruptionWhileOpen(t *testing.T) {
 	for _, offset := range []int64{3, 80, 200_000} {
 		d := memfs.New()
 		s := mustOpen(t, d)

@@ -9,9 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestFormerClusters: a snapshot written under a previous cluster ID is valid here, and is marked as unusable by other
+// TestPreviousClusterIDs: a snapshot written under a previous cluster ID is valid here, and is marked as unusable by other
 // members.
-func TestFormerClusters(t *testing.T) {
+func TestPreviousClusterIDs(t *testing.T) {
 	d := memfs.New()
 	old, fresh := at(5), at(8)
 	content := contentOf(old, 100_000)

@@ -307,7 +307,7 @@ func TestN9_PrunedWhileStreamed(t *testing.T) {
 }
 
 // Open ignores unrelated files, and removes a Writer's temporary file.
-func TestOpenKeepsStrangers(t *testing.T) {
+func TestOpenKeepsUnrelatedFiles(t *testing.T) {
 	d := memfs.New()
 	name := at(1).key().name()
 	unrelated := []string{
@@ -331,7 +331,7 @@ func TestOpenKeepsStrangers(t *testing.T) {
 	}
 }
 
-func TestOtherClusterIsRefused(t *testing.T) {
+func TestOtherClusterIsRejected(t *testing.T) {
 	d := memfs.New()
 	mustPut(t, mustOpen(t, d), at(1), []byte("x"))
 	_, err := Open(d, dir, Options{ClusterID: 7})

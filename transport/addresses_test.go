@@ -62,7 +62,7 @@ func TestPeerMoves(t *testing.T) {
 }
 
 // SetPeer's address is dialed before all others. If it is not reachable yet, the peer is only briefly disconnected.
-func TestConfiguredPlaceIsFirst(t *testing.T) {
+func TestConfiguredAddressIsFirst(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 2, "n2:1", func(c *Config) { c.ListenAlso, c.Advertise = []string{"n2:2"}, "n2:2" })
 		one := n.start(t, 1, "n1:1", func(c *Config) {
@@ -84,7 +84,7 @@ func TestConfiguredPlaceIsFirst(t *testing.T) {
 }
 
 // An address that now belongs to another member, of this cluster or another, costs only one attempt.
-func TestPlaceOfSomebodyElse(t *testing.T) {
+func TestAddressOfAnotherMember(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 3, "three:1", func(c *Config) {})
 		n.start(t, 2, "stranger:1", func(c *Config) { c.ClusterID = cluster + 1 })
@@ -157,7 +157,7 @@ func TestSeekFindsOlderMembers(t *testing.T) {
 }
 
 // Hellos cannot make a peer's address list grow without bound.
-func TestPlacesAreBounded(t *testing.T) {
+func TestAddressesAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "nowhere:1"})
 		for i := range 3 * otherAddressesMax {

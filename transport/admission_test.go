@@ -212,7 +212,7 @@ func TestAdmitIsAskedAgain(t *testing.T) {
 }
 
 // The handler is notified of each rejection of the main connection, with its reason, and of nothing else.
-func TestHandlerIsToldOfRefusals(t *testing.T) {
+func TestHandlerIsNotifiedOfRejections(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		l, _ := n.listen("n2:1")
 		m := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"})
@@ -286,8 +286,8 @@ func TestClustersThatMeet(t *testing.T) {
 	}
 }
 
-// TestFormerCluster: members of the cluster that this member's directory belonged to before are rejected with a reason.
-func TestFormerCluster(t *testing.T) {
+// TestPreviousClusterID: members of the cluster that this member's directory belonged to before are rejected with a reason.
+func TestPreviousClusterID(t *testing.T) {
 	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
 	tr.cluster.Store(tr.config.ClusterID)
 	for cluster, want := range map[uint64]string{

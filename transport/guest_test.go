@@ -65,7 +65,7 @@ func (n *memory) startJoiner(t *testing.T) (joiner, other *member) {
 }
 
 // A member without peers accepts any member's hello and can respond. It dials only when it has something to send.
-func TestGuestIsAnswered(t *testing.T) {
+func TestGuestGetsResponse(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		joiner, other := n.startJoiner(t)
 		other.Send(1, numbered(1))

@@ -17,7 +17,7 @@ import (
 )
 
 // Each invalid hello is rejected with a verdict and a reason, which are sent to the dialer and logged once.
-func TestHelloIsRefused(t *testing.T) {
+func TestHelloIsRejected(t *testing.T) {
 	m := start1(t, 2, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{1: "127.0.0.1:1", 3: "127.0.0.1:1"}
 		c.Admit = func(peer raft.NodeID, incarnation uint64) error {
@@ -85,7 +85,7 @@ func withChecksum(b []byte) []byte {
 }
 
 // Two members that reject each other log the cause once, keep retrying, and connect when it is fixed.
-func TestRefusedDialerTriesOn(t *testing.T) {
+func TestRejectedDialerTriesOn(t *testing.T) {
 	var known atomic.Bool
 	a := start1(t, 1, func(c *Config) {
 		c.Admit = func(raft.NodeID, uint64) error {
@@ -133,7 +133,7 @@ func TestAdmitIsAskedWhenDialling(t *testing.T) {
 }
 
 // A peer that accepts and then stays silent or disconnects is unreachable. The cause distinguishes the two.
-func TestNoAnswer(t *testing.T) {
+func TestNoResponse(t *testing.T) {
 	l := newFakePeer(t)
 	m := start1(t, 1, func(c *Config) {
 		c.Peers = map[raft.NodeID]string{2: l.address()}
@@ -153,7 +153,7 @@ func TestNoAnswer(t *testing.T) {
 }
 
 // Unidentified clients that send garbage or nothing lose their connection, and affect no other.
-func TestHostileStrangers(t *testing.T) {
+func TestHostileUnidentifiedConnections(t *testing.T) {
 	t.Parallel()
 	ms := startAll(t, 2, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
 	m := ms[0]
@@ -181,7 +181,7 @@ func TestHostileStrangers(t *testing.T) {
 }
 
 // A member can connect however many unidentified clients connect and send nothing.
-func TestManyStrangers(t *testing.T) {
+func TestManyUnidentifiedConnections(t *testing.T) {
 	m := start1(t, 1, func(c *Config) {
 		c.HandshakeTimeout = time.Hour
 		c.Peers = map[raft.NodeID]string{2: "127.0.0.1:1"}

@@ -139,7 +139,7 @@ func (c *halfClosed) Close() error {
 }
 
 // Packets queued for a removed peer are written even if it is now rejected, perhaps because of its removal.
-func TestRemovedPeerIsRefused(t *testing.T) {
+func TestRemovedPeerIsRejected(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		var rejecting atomic.Bool
 		m, err := tryStart(t, 1, func(c *Config) {

@@ -55,7 +55,7 @@ func expectAlive(t *testing.T, here, there net.Conn) {
 }
 
 // Both applications can exchange arbitrary data, even after the handshake timeout and without keepalives.
-func TestConversation(t *testing.T) {
+func TestPeerStream(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
 		here, there := dialStream(t, one, two)
@@ -118,7 +118,7 @@ func TestNoListener(t *testing.T) {
 }
 
 // A member running 0.1.0 responds to the query as to any other, and is sent no hello.
-func TestConversationWithTheFirstRelease(t *testing.T) {
+func TestPeerStreamWithTheFirstRelease(t *testing.T) {
 	old := newFakePeer(t)
 	one := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: old.address()} })
 	response := wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster})
@@ -148,7 +148,7 @@ func TestConversationWithTheFirstRelease(t *testing.T) {
 }
 
 // A peer stream is admitted like any connection, and is closed once Admit rejects it.
-func TestConversationsAreAdmitted(t *testing.T) {
+func TestPeerStreamsAreAdmitted(t *testing.T) {
 	var rejectedID atomic.Uint64
 	ms := startAll(t, 3, func(c *Config) {
 		c.Incarnation = uint64(c.ID)
@@ -181,7 +181,7 @@ func TestConversationsAreAdmitted(t *testing.T) {
 }
 
 // The configuration can change during a stream's handshake, where Recheck misses it.
-func TestConversationIsAdmittedAgain(t *testing.T) {
+func TestPeerStreamIsAdmittedAgain(t *testing.T) {
 	for name, asked := range map[string]int64{"at the acceptor": 1, "at the dialer": 2} {
 		t.Run(name, func(t *testing.T) {
 			inMemory(t, func(t *testing.T, n *memory) {
@@ -217,7 +217,7 @@ func TestConversationIsAdmittedAgain(t *testing.T) {
 }
 
 // When a peer restarts, streams to its previous process are closed at once, without waiting for TCP.
-func TestConversationWithAnEarlierProcess(t *testing.T) {
+func TestPeerStreamWithAnEarlierProcess(t *testing.T) {
 	one := start1(t, 1, nil)
 	l := one.Listener()
 	hello := wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 7, Class: wire.Conversation}
@@ -238,7 +238,7 @@ func TestConversationWithAnEarlierProcess(t *testing.T) {
 }
 
 // The inbound streams per peer and the accept backlog are bounded. A peer that exceeds a limit is notified.
-func TestConversationsAreBounded(t *testing.T) {
+func TestPeerStreamsAreBounded(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
 		three := n.start1(t, 3, "n3", map[raft.NodeID]string{1: "n1"})
@@ -285,7 +285,7 @@ func TestConversationsAreBounded(t *testing.T) {
 }
 
 // A guest does not expire while it has a peer stream.
-func TestConversationWithAGuest(t *testing.T) {
+func TestPeerStreamWithAGuest(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one := n.start1(t, 1, "n1:1", nil)
 		two := n.start1(t, 2, "n2:1", map[raft.NodeID]string{1: "n1:1"})
@@ -361,7 +361,7 @@ func TestDialInVain(t *testing.T) {
 }
 
 // An unidentified client that queries for peer streams and then sends nothing, or garbage, is handled like any other.
-func TestHostileConversations(t *testing.T) {
+func TestHostilePeerStreams(t *testing.T) {
 	one := start1(t, 1, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
 	one.Listener()
 	for name, next := range map[string][]byte{

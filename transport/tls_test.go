@@ -100,7 +100,7 @@ func useCallbacks(c *TLS) {
 	}
 }
 
-func TestTLSRefuses(t *testing.T) {
+func TestTLSRejects(t *testing.T) {
 	ca := testcerts.NewCA(t)
 	good := func() *TLS { return secured(t, ca) }
 	for _, c := range []struct {
@@ -306,8 +306,8 @@ func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
 	}
 }
 
-// TestConversationByTLS: data written before a peer stream is closed still arrives.
-func TestConversationByTLS(t *testing.T) {
+// TestPeerStreamOverTLS: data written before a peer stream is closed still arrives.
+func TestPeerStreamOverTLS(t *testing.T) {
 	both := secured(t, testcerts.NewCA(t))
 	a, b := secure2(t, both, both)
 	l := b.Listener()

@@ -148,7 +148,7 @@ func mustReject(t testing.TB, d *memfs.FS) *CorruptError {
 }
 
 // The catalogue's own scenario: one flipped bit in the third of ten batches.
-func TestD2_RotInTheMiddleIsRefused(t *testing.T) {
+func TestD2_BitRotInTheMiddleIsRejected(t *testing.T) {
 	s := newSample(t)
 	file, offset := s.at(2)
 	if err := s.disk.Flip(file, offset+frameHeaderBytes+20, 0x10); err != nil {
@@ -256,7 +256,7 @@ func (s *sample) reopen() (err error) {
 }
 
 // All other kinds of corruption of durable bytes.
-func TestD2_DamageIsRefused(t *testing.T) {
+func TestD2_CorruptionIsRejected(t *testing.T) {
 	block := func(b []byte, n int) []byte { return b[n*blockBytes : (n+1)*blockBytes] }
 	edit := func(seg int, f func(b []byte)) func(*testing.T, *sample) {
 		return func(t *testing.T, s *sample) {
@@ -455,7 +455,7 @@ func TestD3_WhatOpenFindsIsDurable(t *testing.T) {
 }
 
 // The next frame reveals that the disk lost an acknowledged write.
-func TestD12_LostWriteIsRefused(t *testing.T) {
+func TestD12_LostWriteIsRejected(t *testing.T) {
 	s := newSample(t)
 	s.disk.SetHook((&memfs.Fault{
 		N: 1, Err: memfs.ErrPretend, Match: func(op memfs.Op, _ string) bool { return op == memfs.OpWriteAt },
@@ -491,7 +491,7 @@ func TestReadBackFindsRot(t *testing.T) {
 }
 
 // Random corruption of a random log never causes a panic, and never recovers a state that did not exist.
-func TestD2_RandomDamage(t *testing.T) {
+func TestD2_RandomCorruption(t *testing.T) {
 	seeds := 40
 	if raceEnabled {
 		seeds = 5

@@ -317,7 +317,7 @@ func TestD9_PrepareFailsAloneAndTriesRarely(t *testing.T) {
 	mustRecover(t, d, small, model{}.apply([]Save{put(1, 1, 1, "a", "b")}))
 }
 
-func TestOpenOfAFolderThatCannotBeMade(t *testing.T) {
+func TestOpenCannotCreateDir(t *testing.T) {
 	d := memfs.New()
 	if f, err := d.Create("data"); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ func install(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term, t
 }
 
 // The first index takes effect at once, and survives every way of reopening the log.
-func TestBegin(t *testing.T) {
+func TestFirstIndex(t *testing.T) {
 	long := strings.Repeat("x", 20000)
 	for _, c := range []struct {
 		name  string
@@ -107,7 +107,7 @@ func each(saves []Save) (batches [][]Save) {
 }
 
 // A first index is validated against earlier entries in the same batch.
-func TestBeginInTheBatchOfItsEntries(t *testing.T) {
+func TestFirstIndexInTheBatchOfItsEntries(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	batch := []Save{
@@ -119,7 +119,7 @@ func TestBeginInTheBatchOfItsEntries(t *testing.T) {
 }
 
 // An unchanged first index causes no I/O.
-func TestBeginIsNotRepeated(t *testing.T) {
+func TestFirstIndexIsNotRewritten(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	mustAppend(t, l, put(1, 1, 1, "a", "b", "c"), compactTo(1, 1, 3, 1), install(2, 1, 50, 1))
@@ -163,7 +163,7 @@ func TestBytesAreCounted(t *testing.T) {
 }
 
 // R10: a request for compacted entries fails, and the log remains usable.
-func TestR10_EntriesBeforeTheBeginning(t *testing.T) {
+func TestR10_EntriesBeforeTheFirstIndex(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	m := model{}

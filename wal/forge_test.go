@@ -25,7 +25,7 @@ func (s *sample) forge(t *testing.T, records ...[]byte) {
 }
 
 // Frames with valid checksums but inconsistent contents are rejected.
-func TestForgedRecordsAreRefused(t *testing.T) {
+func TestForgedRecordsAreRejected(t *testing.T) {
 	state := func(g raft.GroupID, term raft.Term) []byte { return wire.AppendStateRecord(nil, g, stateOf(term)) }
 	entry := func(g raft.GroupID, term raft.Term, i raft.Index) []byte {
 		return wire.AppendEntriesRecord(nil, g, []raft.Entry{{Term: term, Index: i}})
@@ -70,7 +70,7 @@ func TestForgedRecordsAreRefused(t *testing.T) {
 
 // A checkpoint that contradicts the earlier segments is rejected. Without earlier segments, it is accepted only if it
 // is consistent with the rest of the log.
-func TestForgedRestatementsAreRefused(t *testing.T) {
+func TestForgedRestatementsAreRejected(t *testing.T) {
 	group := func(g raft.GroupID, term raft.Term, first raft.Index, base raft.Term, last raft.Index) []byte {
 		return wire.AppendGroupRecord(nil, &wire.Record{
 			Group: g, HardState: stateOf(term), First: first, BaseTerm: base, Last: last,
@@ -125,7 +125,7 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 }
 
 // A checkpoint record is valid only in a segment's first frame.
-func TestRestatementElsewhereIsRefused(t *testing.T) {
+func TestRestatementElsewhereIsRejected(t *testing.T) {
 	s := newSample(t)
 	s.forge(t, wire.AppendGroupRecord(nil, &wire.Record{Group: 1, HardState: stateOf(1), First: 1, Last: 10}))
 	if ce := mustReject(t, s.disk); !strings.Contains(ce.Error(), "unexpected record of kind 6") {
@@ -133,7 +133,7 @@ func TestRestatementElsewhereIsRefused(t *testing.T) {
 	}
 }
 
-func TestForgedMovesAreRefused(t *testing.T) {
+func TestForgedMovesAreRejected(t *testing.T) {
 	moved := func(first raft.Index, terms ...raft.Term) []byte {
 		var es []raft.Entry
 		for i, term := range terms {

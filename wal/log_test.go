@@ -162,7 +162,7 @@ func TestEntriesRangesAndLimits(t *testing.T) {
 
 // A leader that catches up a follower requests the whole remaining log with a small byte limit. That must not allocate
 // for the whole range each time.
-func TestEntriesMakesRoomForLittle(t *testing.T) {
+func TestEntriesAllocatesLittle(t *testing.T) {
 	l := mustOpen(t, memfs.New(), small)
 	fill(t, l, model{}, 50, 0)
 	es, err := l.Entries(1, 1, 100, 10_000)
@@ -440,7 +440,7 @@ func TestClose(t *testing.T) {
 
 // After a failed write, Close writes nothing. A frame that confirmed the missing one would make the next Open reject a
 // log that has all acknowledged data.
-func TestD3_CloseAfterAFailureVouchesForNothing(t *testing.T) {
+func TestD3_CloseAfterAFailureConfirmsNothing(t *testing.T) {
 	for _, op := range []memfs.Op{memfs.OpWriteAt, memfs.OpSync} {
 		d := memfs.New()
 		l := mustOpen(t, d, small)

@@ -188,7 +188,7 @@ func TestD3_NothingIsMovedAfterAFailure(t *testing.T) {
 }
 
 // Vouch confirms the durability of moved entries like that of any others.
-func TestMovesAreVouchedFor(t *testing.T) {
+func TestMovesAreConfirmed(t *testing.T) {
 	d, l, m := pinned(t, put(2, 1, 1, "a"))
 	if err := l.Vouch(); err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func bytesOf(t testing.TB, d *memfs.FS) (bytes int64) {
 
 // However long a log is used, its directory holds only the live data, the current segment and the spares. Open reads no
 // more than that, and appends eventually need no zero-filling.
-func TestSteadyCompactionBoundsTheFolder(t *testing.T) {
+func TestSteadyCompactionBoundsTheDir(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	m := model{}
@@ -313,7 +313,7 @@ func TestReadersKeepTheirSegment(t *testing.T) {
 }
 
 // On a full disk, Prepare first reclaims space, and then retries the next segment.
-func TestD9_GivingBackMakesRoom(t *testing.T) {
+func TestD9_ReclaimingFreesSpace(t *testing.T) {
 	d := memfs.New()
 	l := mustOpen(t, d, small)
 	m := fill(t, l, model{}, 20, 0)
@@ -332,7 +332,7 @@ func TestD9_GivingBackMakesRoom(t *testing.T) {
 }
 
 // Removing a segment frees space too, so the next segment is retried at once, not only after many more appends.
-func TestD9_RemovingMakesRoom(t *testing.T) {
+func TestD9_RemovingFreesSpace(t *testing.T) {
 	const more = 16 * blockBytes
 	o := Options{SegmentBytes: segmentBytesSmall + more, ID: 7} // new segments are smaller, so not recycled
 	d := memfs.New()

@@ -41,8 +41,8 @@ func TestReadIsOpenWithoutChanges(t *testing.T) {
 	}
 }
 
-// TestReadRefusesDamage: Read rejects a log that Open would reject.
-func TestReadRefusesDamage(t *testing.T) {
+// TestReadRejectsCorruption: Read rejects a log that Open would reject.
+func TestReadRejectsCorruption(t *testing.T) {
 	f := startAfter(t, "open append append append")
 	disk := f.disk.KillClone()
 	if err := disk.Flip(segmentPath(1), blockBytes+50, 1); err != nil {

@@ -185,8 +185,8 @@ func TestSmallEventsFlowWithoutBudget(t *testing.T) {
 	expect(t, "without the watcher that has waited", drain(t, s), "-1 @4")
 }
 
-// TestReadAheadLeavesRoom: unsynced watchers whose clients do not read leave most of the budget to the others.
-func TestReadAheadLeavesRoom(t *testing.T) {
+// TestReadAheadLeavesBudget: unsynced watchers whose clients do not read leave most of the budget to the others.
+func TestReadAheadLeavesBudget(t *testing.T) {
 	store := kv.New()
 	for range 100 {
 		apply(store, put("a", strings.Repeat("x", 3<<10)))

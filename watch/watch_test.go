@@ -140,7 +140,7 @@ func TestWatch(t *testing.T) {
 	expect(t, "progress without watchers", drain(t, s))
 }
 
-func TestCreateRefuses(t *testing.T) {
+func TestCreateRejects(t *testing.T) {
 	hub := NewHub(kv.New())
 	s := hub.NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a"), ID: 7})

@@ -102,7 +102,7 @@ func helloOf(body []byte) []byte {
 	return handshakeCRC(append(handshakeHead(nil, helloMagic, 0, len(body)), body...), 0)
 }
 
-func TestGreetingRefuses(t *testing.T) {
+func TestHandshakeRejects(t *testing.T) {
 	hello := AppendHello(nil, hellos[0].h)
 	for _, c := range []struct {
 		name string

@@ -378,7 +378,7 @@ func TestPacketSizeMaxOfMany(t *testing.T) {
 }
 
 // Each case is a valid packet with one thing wrong.
-func TestDecodePacketRefuses(t *testing.T) {
+func TestDecodePacketRejects(t *testing.T) {
 	entries := func(m raft.AppendEntries, first uint64, terms ...byte) []byte {
 		m.Entries = nil
 		b := AppendPacket(nil, Packet{1, m})

@@ -102,7 +102,7 @@ func TestRecordGolden(t *testing.T) {
 	}
 }
 
-func TestRecordRefuses(t *testing.T) {
+func TestRecordRejects(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		b    string

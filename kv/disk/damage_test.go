@@ -42,8 +42,8 @@ func (p *modelTest) readAll(fs *memfs.FS) error {
 	return nil
 }
 
-// TestDamage: corruption in a file either is detected, with an error that names the file, or loses no data.
-func TestDamage(t *testing.T) {
+// TestCorruption: corruption in a file either is detected, with an error that names the file, or loses no data.
+func TestCorruption(t *testing.T) {
 	p := newModelTest(t, 1)
 	for i := range 100 {
 		if p.batch(); i%10 == 0 {

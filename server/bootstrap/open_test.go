@@ -101,9 +101,9 @@ func isFree(t *testing.T, address string) {
 	l.Close()
 }
 
-// TestReplacedServerIsRefused: another member has replaced a server, and the server is started again with its
+// TestReplacedServerIsRejected: another member has replaced a server, and the server is started again with its
 // old command and an empty directory. It is rejected before it serves any client, wherever the new member is.
-func TestReplacedServerIsRefused(t *testing.T) {
+func TestReplacedServerIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, sameURL := range []bool{false, true} {
 		cs := initialMembers(t, "a", "b", "c")
@@ -180,8 +180,8 @@ func TestSpellings(t *testing.T) {
 	awaitReady(t, start(t, cs[0]), start(t, cs[1]), start(t, cs[2]))
 }
 
-// TestOtherFounders: two initial members were given different clusters, and neither is bootstrapped yet.
-func TestOtherFounders(t *testing.T) {
+// TestDifferentInitialMembers: two initial members were given different clusters, and neither is bootstrapped yet.
+func TestDifferentInitialMembers(t *testing.T) {
 	t.Parallel()
 	cs := initialMembers(t, "a", "b", "c")
 	start(t, cs[0])
@@ -189,9 +189,9 @@ func TestOtherFounders(t *testing.T) {
 	expectError(t, cs[1], Invalid, "was started with a different member list or token")
 }
 
-// TestFolderDecides: after the first start, the bootstrap settings do not matter, not even
+// TestDataDirOverridesSettings: after the first start, the bootstrap settings do not matter, not even
 // before the cluster is bootstrapped.
-func TestFolderDecides(t *testing.T) {
+func TestDataDirOverridesSettings(t *testing.T) {
 	t.Parallel()
 	cs := initialMembers(t, "a", "b", "c")
 	forget := func(c *Config) {

@@ -229,7 +229,7 @@ func TestArchiveCorruption(t *testing.T) {
 	})
 }
 
-func TestArchiveIsRefilledAfterDeletion(t *testing.T) {
+func TestArchiveIsRebuiltAfterDeletion(t *testing.T) {
 	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
 		a.write(5)
 		a.bucket.objects.Clear()
@@ -239,8 +239,8 @@ func TestArchiveIsRefilledAfterDeletion(t *testing.T) {
 	})
 }
 
-// TestArchiveIsRefilledAfterUnmount: uploads must not succeed in a recreated directory that has no full backup.
-func TestArchiveIsRefilledAfterUnmount(t *testing.T) {
+// TestArchiveIsRebuiltAfterUnmount: uploads must not succeed in a recreated directory that has no full backup.
+func TestArchiveIsRebuiltAfterUnmount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		a := &archived{t: t, archive: &balsa.Archive{Store: balsa.DirStore(dir)}}

@@ -142,8 +142,8 @@ func TestBackupWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses: an invalid restore is rejected with a reason, and no member can start in the directory.
-func TestRestoreRefuses(t *testing.T) {
+// TestRestoreRejects: an invalid restore is rejected with a reason, and no member can start in the directory.
+func TestRestoreRejects(t *testing.T) {
 	old := newCluster(t, 1)
 	old.add(0, 7)
 	stored, _ := old.backup(0, balsa.Linearizable)

@@ -103,9 +103,9 @@ func (g *soloCluster) expectStop(twin member) {
 	}
 }
 
-// TestBegunTwice: after a duplicate bootstrap, the member stops permanently once a peer reaches it. Its directory can
+// TestDuplicateBootstrap: after a duplicate bootstrap, the member stops permanently once a peer reaches it. Its directory can
 // still become a new cluster.
-func TestBegunTwice(t *testing.T) {
+func TestDuplicateBootstrap(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
 		term, twin := second.Status().Term, g.startDuplicate()
@@ -128,8 +128,8 @@ func TestBegunTwice(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndAddedAgain: the leader must not mistake the duplicate member's entries of term 1 for its own.
-func TestBegunTwiceAndAddedAgain(t *testing.T) {
+// TestDuplicateBootstrapAndAddedAgain: the leader must not mistake the duplicate member's entries of term 1 for its own.
+func TestDuplicateBootstrapAndAddedAgain(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
 		g.change(second.ChangeMembers, 2, 3)
@@ -147,9 +147,9 @@ func TestBegunTwiceAndAddedAgain(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceAndGrowing: a duplicate initial member that the cluster has removed adds the same servers as after the
+// TestDuplicateBootstrapAndGrowing: a duplicate initial member that the cluster has removed adds the same servers as after the
 // first bootstrap.
-func TestBegunTwiceAndGrowing(t *testing.T) {
+func TestDuplicateBootstrapAndGrowing(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
 		g.change(second.ChangeMembers, 2, 3)
@@ -163,9 +163,9 @@ func TestBegunTwiceAndGrowing(t *testing.T) {
 	})
 }
 
-// TestBegunTwiceSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even if that
+// TestDuplicateBootstrapSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even if that
 // is alone again.
-func TestBegunTwiceSparesTheFirst(t *testing.T) {
+func TestDuplicateBootstrapSparesTheFirst(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, other := g.start(1), g.start(4)
 		g.change(first.ChangeMembers, 1, 4)
@@ -181,9 +181,9 @@ func TestBegunTwiceSparesTheFirst(t *testing.T) {
 	})
 }
 
-// TestBegunOnce: an initial member that is the only voter recognizes its own learner, even one that advertises no
+// TestSingleBootstrap: an initial member that is the only voter recognizes its own learner, even one that advertises no
 // address.
-func TestBegunOnce(t *testing.T) {
+func TestSingleBootstrap(t *testing.T) {
 	for _, listen := range []string{"2:7000", ":7000"} {
 		withSolo(t, func(t *testing.T, g *soloCluster) {
 			first, config, machine, members := g.start(1), g.config(2, true), &adder{}, servers(1, 2)
@@ -200,8 +200,8 @@ func TestBegunOnce(t *testing.T) {
 	}
 }
 
-// TestGroupBegunTwice: a host correctly rejoins with an empty directory, but then bootstraps a group again.
-func TestGroupBegunTwice(t *testing.T) {
+// TestGroupDuplicateBootstrap: a host correctly rejoins with an empty directory, but then bootstraps a group again.
+func TestGroupDuplicateBootstrap(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		open := func(id balsa.NodeID, join bool) *balsa.Host {
 			h, err := balsa.OpenHost(t.Context(), g.config(id, join))

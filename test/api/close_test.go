@@ -304,9 +304,9 @@ func (unreadable) Apply(iter.Seq[balsa.Entry[unreadable, int]]) error {
 func (unreadable) Snapshot() (func(io.Writer) error, error) { return nil, errors.ErrUnsupported }
 func (unreadable) Restore(io.Reader) error                  { return errors.ErrUnsupported }
 
-// TestCommandsThatNobodyCouldReadAreRefused: undecodable commands are rejected. In the log they would stop every
+// TestUndecodableCommandsAreRejected: undecodable commands are rejected. In the log they would stop every
 // member, at every start.
-func TestCommandsThatNobodyCouldReadAreRefused(t *testing.T) {
+func TestUndecodableCommandsAreRejected(t *testing.T) {
 	c, err := openOne(t, t.TempDir(), nonAppending{})
 	if err != nil {
 		t.Fatal(err)

@@ -124,11 +124,11 @@ func testMembersInAnyOrder(t *testing.T, c *cluster) {
 	c.members = sorted
 }
 
-// TestAFolderBelongsToItsMembers: one of three members is restarted as the only member. It must be rejected: it would
+// TestADataDirBelongsToItsMembers: one of three members is restarted as the only member. It must be rejected: it would
 // be a quorum by itself, without the writes that the other two have acknowledged.
-func TestAFolderBelongsToItsMembers(t *testing.T) { simulated(t, 3, testAFolderBelongsToItsMembers) }
+func TestADataDirBelongsToItsMembers(t *testing.T) { simulated(t, 3, testADataDirBelongsToItsMembers) }
 
-func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
+func testADataDirBelongsToItsMembers(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	c.stop(0)
 	all := c.members

@@ -103,8 +103,8 @@ func TestForceNewCluster(t *testing.T) {
 	}
 }
 
-// TestForceNewClusterIsRefused: the call is rejected if it would be harmful or pointless.
-func TestForceNewClusterIsRefused(t *testing.T) {
+// TestForceNewClusterIsRejected: the call is rejected if it would be harmful or pointless.
+func TestForceNewClusterIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)

@@ -20,9 +20,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// TestConversations: members run the application's protocol over peer streams, whichever of them dials, and after a
+// TestPeerStreams: members run the application's protocol over peer streams, whichever of them dials, and after a
 // restart.
-func TestConversations(t *testing.T) {
+func TestPeerStreams(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	serve := func(i int) {
@@ -85,9 +85,9 @@ func TestConversations(t *testing.T) {
 	both("after a restart")
 }
 
-// TestConversationWithAReleasedMember: a member of 0.1.0 is detected, whichever of the two starts first. It connects,
+// TestPeerStreamWithAReleasedMember: a member of 0.1.0 is detected, whichever of the two starts first. It connects,
 // and rejects no connection.
-func TestConversationWithAReleasedMember(t *testing.T) {
+func TestPeerStreamWithAReleasedMember(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}

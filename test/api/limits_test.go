@@ -232,9 +232,9 @@ func (f *flood) await(what string, count *atomic.Int64, n int64) {
 	}
 }
 
-// TestOverloadIsRefusedEarly: while the disks are stalled, every member immediately rejects proposals beyond its limit,
+// TestOverloadIsRejectedEarly: while the disks are stalled, every member immediately rejects proposals beyond its limit,
 // so no caller waits for its deadline. Accepted commands get their outcome when the disks resume.
-func TestOverloadIsRefusedEarly(t *testing.T) {
+func TestOverloadIsRejectedEarly(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		disks := &gate{}
 		b := newBlobs(t, members, func(c *balsa.Config) {
@@ -282,8 +282,8 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 	expectNoGoroutines(t)
 }
 
-// TestFloodIsRefusedEarly: with healthy disks, proposals beyond the limits are also rejected immediately.
-func TestFloodIsRefusedEarly(t *testing.T) {
+// TestFloodIsRejectedEarly: with healthy disks, proposals beyond the limits are also rejected immediately.
+func TestFloodIsRejectedEarly(t *testing.T) {
 	long.Test(t)
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.FS, c.PendingBytesMax = memfs.New(), 50_000 })
 	b.leader()

@@ -270,12 +270,12 @@ func (c *cluster) awaitInactive(id balsa.NodeID) {
 	c.t.Fatalf("member %d is still heard", id)
 }
 
-// TestUnreachableMajorityIsRefused: the change would leave two voters, and one of them is down.
-func TestUnreachableMajorityIsRefused(t *testing.T) {
-	simulated(t, 3, testUnreachableMajorityIsRefused)
+// TestUnreachableMajorityIsRejected: the change would leave two voters, and one of them is down.
+func TestUnreachableMajorityIsRejected(t *testing.T) {
+	simulated(t, 3, testUnreachableMajorityIsRejected)
 }
 
-func testUnreachableMajorityIsRefused(t *testing.T, c *cluster) {
+func testUnreachableMajorityIsRejected(t *testing.T, c *cluster) {
 	leader := c.leader()
 	down, up := (leader+1)%3, (leader+2)%3
 	c.stop(down)

@@ -298,7 +298,7 @@ func testProposeSaysThatThereIsNoLeader(t *testing.T, c *cluster) {
 	}
 }
 
-func TestOpenRefusesWhatCannotWork(t *testing.T) {
+func TestOpenRejectsWhatCannotWork(t *testing.T) {
 	c := newCluster(t, 1)
 	for name, change := range map[string]func(*balsa.Config){
 		"in use":              func(*balsa.Config) {},
@@ -330,7 +330,7 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 	}
 }
 
-func TestCommandTooLargeIsRefused(t *testing.T) {
+func TestCommandTooLargeIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	n, err := balsa.Open(t.Context(), balsa.Config{
 		Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}}, CommandBytesMax: 100,
@@ -420,7 +420,7 @@ func (s *settings) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(&s.m)
 }
 
-func TestSnapshotsTakeTheLogsPlace(t *testing.T) {
+func TestSnapshotsReplaceTheLog(t *testing.T) {
 	long.Test(t)
 	base := newCluster(t, 3)
 	for i := range 3 {

@@ -30,9 +30,9 @@ func (s *stock) Snapshot() (func(io.Writer) error, error) {
 
 func (s *stock) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&s.left) }
 
-// TestC9_RefusedWhenExecuted: all commands are valid when they are proposed, but only some are when they are applied in
+// TestC9_RejectedWhenApplied: all commands are valid when they are proposed, but only some are when they are applied in
 // order. No result is decided before the apply. A rejection is an ordinary reply, and the member keeps running.
-func TestC9_RefusedWhenExecuted(t *testing.T) {
+func TestC9_RejectedWhenApplied(t *testing.T) {
 	machine := &stock{left: 3}
 	n, err := openOne(t, t.TempDir(), machine)
 	if err != nil {

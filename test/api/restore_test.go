@@ -40,9 +40,9 @@ func (c *cluster) restore(i int, s balsa.State) {
 	}
 }
 
-// TestRestoreFolder: a cluster is lost, and its state is loaded from one member's directory. A new three-member cluster
+// TestRestoreDataDir: a cluster is lost, and its state is loaded from one member's directory. A new three-member cluster
 // bootstraps from this state with the old Config, and its log continues after the last entry.
-func TestRestoreFolder(t *testing.T) {
+func TestRestoreDataDir(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t, 3)
 	for k := 1; k <= 10; k++ {
@@ -87,8 +87,8 @@ func TestRestoreFolder(t *testing.T) {
 	}
 }
 
-// TestRestoreFolderForOne: one member bootstraps from a state, and others join and get it.
-func TestRestoreFolderForOne(t *testing.T) {
+// TestRestoreDataDirForOne: one member bootstraps from a state, and others join and get it.
+func TestRestoreDataDirForOne(t *testing.T) {
 	t.Parallel()
 	c := unstarted(t, 1)
 	c.restore(0, sumState("41"))
@@ -165,8 +165,8 @@ func (l *lockedLog) String() string {
 	return l.Builder.String()
 }
 
-// TestRestoreFolderRefuses: invalid settings are rejected, and State.Write is still called to release the state.
-func TestRestoreFolderRefuses(t *testing.T) {
+// TestRestoreDataDirRejects: invalid settings are rejected, and State.Write is still called to release the state.
+func TestRestoreDataDirRejects(t *testing.T) {
 	for want, change := range map[string]func(*balsa.Config){
 		"Config.Join is set":              func(c *balsa.Config) { c.Join, c.Members = 5, nil },
 		"Config.Members does not include": func(c *balsa.Config) { c.ID = 9 },

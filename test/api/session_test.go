@@ -295,8 +295,8 @@ func (m *echo[R]) Snapshot() (func(io.Writer) error, error) {
 }
 func (m *echo[R]) Restore(io.Reader) error { return nil }
 
-// TestAnswersOfAllTypes: a retry returns the same reply as the first attempt, whatever its type.
-func TestAnswersOfAllTypes(t *testing.T) {
+// TestRepliesOfAllTypes: a retry returns the same reply as the first attempt, whatever its type.
+func TestRepliesOfAllTypes(t *testing.T) {
 	type pair struct {
 		Key   string
 		Value *int

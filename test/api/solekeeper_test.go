@@ -204,9 +204,9 @@ func TestSoleKeeperAlone(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperFolder: ReadFolder and LoadFolder report that the state is not in the data directory, and LoadFolder
+// TestSoleKeeperDataDir: ReadFolder and LoadFolder report that the state is not in the data directory, and LoadFolder
 // continues from a copy of the state machine's files.
-func TestSoleKeeperFolder(t *testing.T) {
+func TestSoleKeeperDataDir(t *testing.T) {
 	t.Parallel()
 	c := newSoleCluster(t)
 	c.write(0, 200)

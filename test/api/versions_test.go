@@ -243,8 +243,8 @@ func (m newestTab) VersionOf(c newOrder) int {
 	return m.newerTab.VersionOf(c)
 }
 
-// TestRefusalIsOfOneVersion: the cached rejection of one version does not apply to a lower one.
-func TestRefusalIsOfOneVersion(t *testing.T) {
+// TestRejectionIsOfOneVersion: the cached rejection of one version does not apply to a lower one.
+func TestRejectionIsOfOneVersion(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()

@@ -262,7 +262,7 @@ func TestD6_RenameWithoutSyncDirMayBeUndone(t *testing.T) {
 	}
 }
 
-func TestRenameBetweenFoldersIsAtomic(t *testing.T) {
+func TestRenameBetweenDirsIsAtomic(t *testing.T) {
 	for _, synced := range []string{"x", "y"} {
 		d := memfs.New()
 		ok(t, d.MkdirAll("x"))

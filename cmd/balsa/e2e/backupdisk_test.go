@@ -107,9 +107,9 @@ func TestBackupOnDisk(t *testing.T) {
 	}
 }
 
-// TestEtcdFolderOnDisk: a large etcd data directory is read through a disk store, including the entries that are only
+// TestEtcdDataDirOnDisk: a large etcd data directory is read through a disk store, including the entries that are only
 // in its WAL.
-func TestEtcdFolderOnDisk(t *testing.T) {
+func TestEtcdDataDirOnDisk(t *testing.T) {
 	open := func(string, int64) (kv.Disk, error) {
 		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
 	}

@@ -137,7 +137,7 @@ func TestBenchTrace(t *testing.T) {
 	}
 }
 
-func TestBenchRefuses(t *testing.T) {
+func TestBenchRejects(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"fly", `unknown workload "fly"`},
 		{"put get", "usage: balsa bench"},

@@ -32,9 +32,9 @@ func readFiles(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestFolderWithoutKeysInSnapshots: every offline command accepts a data directory whose keys are only in the store,
+// TestDataDirWithoutKeysInSnapshots: every offline command accepts a data directory whose keys are only in the store,
 // not in its snapshots.
-func TestFolderWithoutKeysInSnapshots(t *testing.T) {
+func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 	long.Test(t)
 	n := newTestCluster(t, 5)
 	p := n.bootstrap()

@@ -113,8 +113,8 @@ func TestWatchFailsOver(t *testing.T) {
 	}
 }
 
-// TestWatchNobodyServes: a watch that cannot start reports why, at once if the error is not retryable.
-func TestWatchNobodyServes(t *testing.T) {
+// TestWatchCannotStart: a watch that cannot start reports why, at once if the error is not retryable.
+func TestWatchCannotStart(t *testing.T) {
 	t.Parallel()
 	dead := deadAddress(t)
 	if got := try(t, "", "watch", "k", "--endpoints", dead); got.code != cli.ExitConnect ||

@@ -157,7 +157,7 @@ func TestUnmountDoesNotBootstrap(t *testing.T) {
 	m.awaitKey(m.all...)
 }
 
-func TestCloneReplacesNobody(t *testing.T) {
+func TestCloneReplacesNoMember(t *testing.T) {
 	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	original, clone := m.all[0], m.all[2]

@@ -144,8 +144,8 @@ func expectKeys(t *testing.T, conn *grpc.ClientConn, want map[string]string) {
 	}
 }
 
-// TestSnapshotRestoreRefuses: an invalid restore is rejected with advice, and creates nothing.
-func TestSnapshotRestoreRefuses(t *testing.T) {
+// TestSnapshotRestoreRejects: an invalid restore is rejected with advice, and creates nothing.
+func TestSnapshotRestoreRejects(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	used, junk := filepath.Join(dir, "used"), filepath.Join(dir, "junk")

@@ -80,9 +80,9 @@ func testCodec[C any](t *testing.T, c C, want string) {
 	}
 }
 
-// TestCodecRefuses: a command that could not be read back is rejected before it is in the log. There it would stop
+// TestCodecRejects: a command that could not be read back is rejected before it is in the log. There it would stop
 // every member at every start.
-func TestCodecRefuses(t *testing.T) {
+func TestCodecRejects(t *testing.T) {
 	reject(t, odd{kind("a")}, "read back")
 	reject[fmt.Stringer](t, kind("a"), "read back")
 	reject(t, func() {}, "unsupported type")
@@ -96,8 +96,8 @@ func reject[C any](t *testing.T, c C, want string) {
 	}
 }
 
-// TestDecodeRefuses: commands that another program wrote are errors.
-func TestDecodeRefuses(t *testing.T) {
+// TestDecodeRejects: commands that another program wrote are errors.
+func TestDecodeRejects(t *testing.T) {
 	if _, err := For[plain]().Decode([]byte("{")); err == nil {
 		t.Error("a truncated object is accepted")
 	}

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestOneFounder interleaves the campaigns of all members message by message. Requests and responses get lost, and
+// TestOneMemberBootstraps interleaves the campaigns of all members message by message. Requests and responses get lost, and
 // requests arrive late. The candidates disagree about a membership change in flight, as etcd's logs can.
-func TestOneFounder(t *testing.T) {
+func TestOneMemberBootstraps(t *testing.T) {
 	committed := []uint64{1, 2, 3}
 	views := [][][]uint64{{committed}, {committed, {1, 2, 3, 4}}, {{1, 2}, committed}, {committed, {2, 3}}}
 	elected := 0

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestRefusedCertificate: a client learns after its handshake that it needs a certificate, even if the server closes
+// TestRejectedCertificate: a client learns after its handshake that it needs a certificate, even if the server closes
 // the connection before the client's next write.
-func TestRefusedCertificate(t *testing.T) {
+func TestRejectedCertificate(t *testing.T) {
 	s := httptest.NewTLSServer(nil) // which has a certificate
 	defer s.Close()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

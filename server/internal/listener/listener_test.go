@@ -201,8 +201,8 @@ func TestSocketLeftBehind(t *testing.T) {
 	}
 }
 
-// TestManyStrangers: some of the rejected connections are logged, along with their total.
-func TestManyStrangers(t *testing.T) {
+// TestManyRejectedConnections: some of the rejected connections are logged, along with their total.
+func TestManyRejectedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		s := NewRejections(slog.New(slog.NewTextHandler(&log, nil)))

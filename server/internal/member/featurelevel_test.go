@@ -91,9 +91,9 @@ func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	}
 }
 
-// TestRefusalIsRemembered: however many clients use a new feature, the members are surveyed once, and again only after
+// TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only after
 // a while. Each client's error names the level of its own command.
-func TestRefusalIsRemembered(t *testing.T) {
+func TestRejectionIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}
 		m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: testTimeout}
@@ -124,9 +124,9 @@ type inUse struct{ raftnode.Store }
 
 func (inUse) Level() int { return 2 }
 
-// TestKnownCommandsAskNobody: commands that 0.1.0 can read, or whose level is already in use, are proposed without a
+// TestKnownCommandsNeedNoSurvey: commands that 0.1.0 can read, or whose level is already in use, are proposed without a
 // survey. There is no member to survey here.
-func TestKnownCommandsAskNobody(t *testing.T) {
+func TestKnownCommandsNeedNoSurvey(t *testing.T) {
 	for command, m := range map[*kv.Command]*Member{
 		{Put: &kv.PutRequest{}}:                 {},
 		{LeaseGrant: &kv.LeaseGrantRequest{}}:   {Store: inUse{}},

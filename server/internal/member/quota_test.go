@@ -281,8 +281,8 @@ func TestQuotaWarnings(t *testing.T) {
 	})
 }
 
-// TestLearnersStopNobody: a learner raises no alarm, because it would stop all other members.
-func TestLearnersStopNobody(t *testing.T) {
+// TestLearnersRaiseNoAlarm: a learner raises no alarm, because it would stop all other members.
+func TestLearnersRaiseNoAlarm(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
 		q.n.set(2, true)
 		q.fill(150)

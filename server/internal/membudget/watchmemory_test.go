@@ -47,8 +47,8 @@ func TestWatchersAreBounded(t *testing.T) {
 	}
 }
 
-// TestEventsLeaveRoomForResponses: events never use the whole budget, and a short drop in capacity cancels no watcher.
-func TestEventsLeaveRoomForResponses(t *testing.T) {
+// TestEventsLeaveBudgetForResponses: events never use the whole budget, and a short drop in capacity cancels no watcher.
+func TestEventsLeaveBudgetForResponses(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
 	m.Budget.SetRoom(30 << 20)
 	m.Sample()

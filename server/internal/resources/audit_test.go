@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestAuditLeavesRoom: the audit log must not cause the cluster to reject writes. It may fill a disk of its own.
-func TestAuditLeavesRoom(t *testing.T) {
+// TestAuditLeavesFreeSpace: the audit log must not cause the cluster to reject writes. It may fill a disk of its own.
+func TestAuditLeavesFreeSpace(t *testing.T) {
 	t.Parallel()
 	d := NewDisk(t.TempDir())
 	there := DiskSpace{Free: 10 << 30, Total: 20 << 30}

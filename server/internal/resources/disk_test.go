@@ -17,9 +17,9 @@ func (f *fakeDisk) measure(string) (DiskSpace, error) {
 	return DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
-// TestNextSnapshotNeedsRoom: the surplus is the free space beyond the next snapshot. One that is being written has
+// TestNextSnapshotNeedsFreeSpace: the surplus is the free space beyond the next snapshot. One that is being written has
 // already used part of that space, and one that is about to be removed will free it.
-func TestNextSnapshotNeedsRoom(t *testing.T) {
+func TestNextSnapshotNeedsFreeSpace(t *testing.T) {
 	f := &fakeDisk{}
 	d := &Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: func() int64 { return 1000 }}
 	dir := filepath.Join(d.Dir, snapshotsDir)

@@ -109,8 +109,8 @@ Log Matching does not hold
 	}
 }
 
-// TestTrailOfRefusal checks that a message that must be rejected is in the trail, however long the trail is.
-func TestTrailOfRefusal(t *testing.T) {
+// TestTrailOfRejection checks that a message that must be rejected is in the trail, however long the trail is.
+func TestTrailOfRejection(t *testing.T) {
 	p := newFakeRun()
 	p.save(3, raft.HardState{CurrentTerm: 1}, 1, 1, 2)
 	p.send(1, 3, raft.AppendEntries{Term: 20, PrevLogIndex: 2, PrevLogTerm: 1}, record.TraceArrive)
