@@ -35,7 +35,7 @@ func (c Config) FindPlace(ctx context.Context, peer, address string) (Place, err
 	return Place{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
 }
 
-// FindMember is FindPlace by ID. A member of 0.1.0 finds nobody by ID, or by an empty address.
+// FindMember is FindPlace by ID. A member of 0.1.0 finds no member by ID, or by an empty address.
 func (c Config) FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
 	return c.FindPlace(ctx, peer, byID+id.Hex())
 }

@@ -130,8 +130,8 @@ func TestAllInABubble(t *testing.T) {
 	})
 }
 
-// TestKilledMemberFailsProposals: a proposal on a killed member fails at once with an unknown outcome, as if its process
-// had died.
+// TestKilledMemberFailsProposals: a proposal on a killed member fails at once with an unknown outcome, as if its
+// process had died.
 func TestKilledMemberFailsProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := balsatest.NewCluster(t, 3, newStock)

@@ -97,7 +97,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestRestoreDurableMachine: a durable state machine stores its applied index in its state. It restarts before any command.
+// TestRestoreDurableMachine: a durable state machine stores its applied index in its state. It restarts before any
+// command.
 func TestRestoreDurableMachine(t *testing.T) {
 	for name, prepare := range map[string]func(*testing.T, int) *cluster{
 		"durable": newDurableCluster, "alone": newSoleCluster,

@@ -71,8 +71,8 @@ func TestBootstrapWithState(t *testing.T) {
 	}
 }
 
-// TestBootstrapDataDistinguishesClusters: members with different bootstrap data belong to different clusters, and so never
-// communicate. A single member need not agree with others, and gets a new cluster ID each time.
+// TestBootstrapDataDistinguishesClusters: members with different bootstrap data belong to different clusters, and so
+// never communicate. A single member need not agree with others, and gets a new cluster ID each time.
 func TestBootstrapDataDistinguishesClusters(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	m := c.member(1)
@@ -111,8 +111,8 @@ func TestBootstrapDataDistinguishesClusters(t *testing.T) {
 	}
 }
 
-// TestBootstrapAndJoin: one member bootstraps with the state, and others get it from that member, although its snapshot has
-// another cluster's ID.
+// TestBootstrapAndJoin: one member bootstraps with the state, and others get it from that member, although its snapshot
+// has another cluster's ID.
 func TestBootstrapAndJoin(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	m, first := c.member(1), c.raft.Configuration
@@ -137,8 +137,8 @@ func TestBootstrapAndJoin(t *testing.T) {
 	c.expectApplied("a", "b", "c", "d")
 }
 
-// TestBootstrapWithOneEmptyMember: one of three initial members has an empty directory, and joins under its configured ID. It
-// receives the state, and cannot lead before that.
+// TestBootstrapWithOneEmptyMember: one of three initial members has an empty directory, and joins under its configured
+// ID. It receives the state, and cannot lead before that.
 func TestBootstrapWithOneEmptyMember(t *testing.T) {
 	c := newUnbootstrapped(t, 3)
 	id := c.member(1).bootstrap().ClusterID
@@ -242,7 +242,8 @@ func (m *member) checkBootstrapped(what string, finished bool) {
 	m.close()
 }
 
-// TestBootstrapFailsAnywhere: each disk operation fails in turn, or the process is killed there and then the power fails.
+// TestBootstrapFailsAnywhere: each disk operation fails in turn, or the process is killed there and then the power
+// fails.
 func TestBootstrapFailsAnywhere(t *testing.T) {
 	m := newUnbootstrapped(t, 1).member(1)
 	for n, fired := 1, true; fired; n++ {
@@ -317,7 +318,8 @@ func TestLoadFolder(t *testing.T) {
 	}
 }
 
-// TestBootstrapDurableMachine: a durable state machine has its applied index in its initial state. It restarts before any command.
+// TestBootstrapDurableMachine: a durable state machine has its applied index in its initial state. It restarts before
+// any command.
 func TestBootstrapDurableMachine(t *testing.T) {
 	old := newDurableCluster(t, 3).startAll()
 	old.elect(1)

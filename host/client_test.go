@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestK1_ALostResponseIsNotRepeated: a command is applied, and the member that proposed it gets no response, and does not
-// even learn that the leader has died. It does not propose the command again. It may retry only when the command is
+// TestK1_ALostResponseIsNotRepeated: a command is applied, and the member that proposed it gets no response, and does
+// not even learn that the leader has died. It does not propose the command again. It may retry only when the command is
 // certainly lost, and this one is not.
 func TestK1_ALostResponseIsNotRepeated(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -57,7 +57,7 @@ func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 }
 
 // TestK3_DeposedIsNotFailed: a leader is deposed with a command in flight, and the caller stops waiting. The
-// command may still be applied, and it is. So the caller must not have been told that it failed.
+// command may still be applied, and it is. So the caller must not have received a definite failure.
 func TestK3_DeposedIsNotFailed(t *testing.T) {
 	for _, test := range []struct {
 		name string

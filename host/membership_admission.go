@@ -131,8 +131,8 @@ func (g *shardSide) introduced(peer raft.NodeID, incarnation uint64) {
 }
 
 // confirmations holds what voters have reported about the incarnations of leaders. A voter confirms a leader that an
-// outdated local configuration records with another incarnation: see raft/incarnation_confirm.go. There is at most one raft.Vouch for
-// each member. The shard writes them; Admit and Receive read them.
+// outdated local configuration records with another incarnation: see raft/incarnation_confirm.go. There is at most one
+// raft.Vouch for each member. The shard writes them; Admit and Receive read them.
 type confirmations struct {
 	list atomic.Pointer[[]raft.Vouch] // copy-on-write; nil: none
 }

@@ -192,8 +192,9 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 	}
 }
 
-// TestLateRemovalReportToNewMember: a new server gets a late report that it is not a member. It stops, unless a leader has
-// contacted it, because a leader is more up to date. That holds even if the connection to that leader has broken since.
+// TestLateRemovalReportToNewMember: a new server gets a late report that it is not a member. It stops, unless a leader
+// has contacted it, because a leader is more up to date. That holds even if the connection to that leader has broken
+// since.
 func TestLateRemovalReportToNewMember(t *testing.T) {
 	for _, test := range []struct{ led, broken bool }{{false, false}, {true, false}, {true, true}} {
 		led := test.led
@@ -216,8 +217,8 @@ func TestLateRemovalReportToNewMember(t *testing.T) {
 	}
 }
 
-// TestRemovalReportIsRechecked: a member that reports that a server is not a member may be out of date. So the server asks
-// again before it stops, however long it has had no leader.
+// TestRemovalReportIsRechecked: a member that reports that a server is not a member may be out of date. So the server
+// asks again before it stops, however long it has had no leader.
 func TestRemovalReportIsRechecked(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)
@@ -235,9 +236,9 @@ func TestRemovalReportIsRechecked(t *testing.T) {
 	}
 }
 
-// TestRemovedMemberAddedAgain: a member is told that it was removed. Then a leader sends it its removal, and the change that
-// added it again. If the member has no leader at the next tick, it does not stop, whichever of the two are committed
-// and applied by then.
+// TestRemovedMemberAddedAgain: a member learns that it was removed. Then a leader sends it its removal, and the change
+// that added it again. If the member has no leader at the next tick, it does not stop, whichever of the two are
+// committed and applied by then.
 func TestRemovedMemberAddedAgain(t *testing.T) {
 	for _, test := range []struct {
 		name      string
@@ -306,8 +307,8 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 	}
 }
 
-// TestRemovalReportWithLiveLeader: a member that is in contact with its leader gets a late report that it was removed. If it is
-// partitioned after that, it does not stop.
+// TestRemovalReportWithLiveLeader: a member that is in contact with its leader gets a late report that it was removed.
+// If it is partitioned after that, it does not stop.
 func TestRemovalReportWithLiveLeader(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	c.elect(1)

@@ -7,9 +7,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// TestConfirmIncarnation: a member that was offline knows another one with the incarnation from before it was removed and added
-// again. A voter confirms the new incarnation. The member then accepts it as its leader, and for nothing else, until
-// its own configuration has it.
+// TestConfirmIncarnation: a member that was offline knows another one with the incarnation from before it was removed
+// and added again. A voter confirms the new incarnation. The member then accepts it as its leader, and for nothing
+// else, until its own configuration has it.
 func TestConfirmIncarnation(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
@@ -69,7 +69,8 @@ func TestConfirmIncarnation(t *testing.T) {
 	}
 }
 
-// TestConfirmEachIncarnation: one configuration has re-added two members with new incarnations; one leads, and then the other.
+// TestConfirmEachIncarnation: one configuration has re-added two members with new incarnations; one leads, and then the
+// other.
 func TestConfirmEachIncarnation(t *testing.T) {
 	c := newCluster(t, 5).startAll()
 	m := c.elect(1)
@@ -97,9 +98,9 @@ type rechecked struct {
 
 func (r rechecked) Recheck() { r.recheck() }
 
-// TestConfirmationEndsWithItsConnection: an incarnation was accepted as leader on a voter's confirmation, and was removed
-// since. When the member's own configuration shows that, the connection is rechecked against it. Otherwise all messages
-// of that incarnation would count.
+// TestConfirmationEndsWithItsConnection: an incarnation was accepted as leader on a voter's confirmation, and was
+// removed since. When the member's own configuration shows that, the connection is rechecked against it. Otherwise all
+// messages of that incarnation would count.
 func TestConfirmationEndsWithItsConnection(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		testConfirmationExpiry(t, late)
@@ -152,8 +153,8 @@ func testConfirmationExpiry(t *testing.T, late bool) {
 	}
 }
 
-// TestConfirmationEndsForOneLeader: voters have confirmed two leaders. The member's own configuration is as new as the first
-// confirmation, which expires, but older than the second, which stays.
+// TestConfirmationEndsForOneLeader: voters have confirmed two leaders. The member's own configuration is as new as the
+// first confirmation, which expires, but older than the second, which stays.
 func TestConfirmationEndsForOneLeader(t *testing.T) {
 	var v confirmations
 	v.set(raft.Vouch{ID: 2, Incarnation: 22, Index: 5})
@@ -167,8 +168,8 @@ func TestConfirmationEndsForOneLeader(t *testing.T) {
 	expect(t, "the incarnation of n3", v.incarnationOf(raft.Member{ID: 3, Incarnation: 3}), 3)
 }
 
-// TestConfirmNewerIncarnation: a leader returns with yet another incarnation, which a later confirmation reports. Once the
-// member's own configuration has that incarnation, it counts as a full member, although the confirmation has not
+// TestConfirmNewerIncarnation: a leader returns with yet another incarnation, which a later confirmation reports. Once
+// the member's own configuration has that incarnation, it counts as a full member, although the confirmation has not
 // expired.
 func TestConfirmNewerIncarnation(t *testing.T) {
 	g := newCluster(t, 3).startAll().member(1).group

@@ -117,7 +117,7 @@ func (h *Host) eachMirrored(tombstones bool, do func(f *datadir.File, dir string
 			return err
 		}
 	}
-	// The epoch is last, because it tells dropStaleCopies that there is work left.
+	// The epoch is last, because it signals to dropStaleCopies that there is work left.
 	for _, f := range datadir.Files() {
 		if err := do(f, h.config.Dir); err != nil {
 			return err

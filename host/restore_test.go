@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestC6_C7_StateMatchesAppliedIndex: the power fails before each disk operation. The state that the member restarts with
-// matches its applied index. So no acknowledged command is skipped, and none is applied twice.
+// TestC6_C7_StateMatchesAppliedIndex: the power fails before each disk operation. The state that the member restarts
+// with matches its applied index. So no acknowledged command is skipped, and none is applied twice.
 func TestC6_C7_StateMatchesAppliedIndex(t *testing.T) {
 	const commands = 32
 	stride := 2

@@ -385,7 +385,8 @@ func TestCheckpointWaitsForSpace(t *testing.T) {
 	c.expectCheckpointed(away)
 }
 
-// TestCheckpointRestoresLostState: a member that has lost its state gets a checkpoint, also of the entry of its own snapshot.
+// TestCheckpointRestoresLostState: a member that has lost its state gets a checkpoint, also of the entry of its own
+// snapshot.
 func TestCheckpointRestoresLostState(t *testing.T) {
 	c, leader, lost := lagBehind(t)
 	lost.start()

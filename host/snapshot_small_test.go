@@ -316,7 +316,8 @@ func TestLostStateComesFromALearner(t *testing.T) {
 	expect(t, "the term", lost.term(), term)
 }
 
-// TestCorruptOutgoingSnapshotIsReplaced: an outgoing snapshot is corrupted on the leader's disk. The leader takes another.
+// TestCorruptOutgoingSnapshotIsReplaced: an outgoing snapshot is corrupted on the leader's disk. The leader takes
+// another.
 func TestCorruptOutgoingSnapshotIsReplaced(t *testing.T) {
 	c := newSoleCluster(t, 3).startAll()
 	leader, away := c.elect(1), c.member(3)
@@ -338,8 +339,8 @@ func TestCorruptOutgoingSnapshotIsReplaced(t *testing.T) {
 	expect(t, "full snapshots that were taken", leader.durable.snapshots, 2)
 }
 
-// TestCorruptSnapshotOfARestoredDurableMachine: the leader has applied no command since its restore, so it cannot take a
-// metadata-only snapshot. It replaces a corrupt one with a full one.
+// TestCorruptSnapshotOfARestoredDurableMachine: the leader has applied no command since its restore, so it cannot take
+// a metadata-only snapshot. It replaces a corrupt one with a full one.
 func TestCorruptSnapshotOfARestoredDurableMachine(t *testing.T) {
 	c := newSoleCluster(t, 3).startAll()
 	first, restored, away := c.elect(1), c.member(2), c.member(3)

@@ -184,8 +184,8 @@ func TestCorruptSnapshotIsReplaced(t *testing.T) {
 	}
 }
 
-// TestCorruptSnapshotIsReplacedByAnEquivalent: the leader's newest snapshot is corrupt, and nothing can be committed until
-// the lagging member has received it. So the leader writes another one at the same index.
+// TestCorruptSnapshotIsReplacedByAnEquivalent: the leader's newest snapshot is corrupt, and nothing can be committed
+// until the lagging member has received it. So the leader writes another one at the same index.
 func TestCorruptSnapshotIsReplacedByAnEquivalent(t *testing.T) {
 	c := compacting(t, 3)
 	leader := c.elect(1)
@@ -407,8 +407,8 @@ func TestSnapshotResumes(t *testing.T) {
 	c.sameState()
 }
 
-// TestResponsivePeerGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not respond.
-// The other one gets every second chunk, however the token bucket fills.
+// TestResponsivePeerGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not
+// respond. The other one gets every second chunk, however the token bucket fills.
 func TestResponsivePeerGetsItsShare(t *testing.T) {
 	for _, responder := range []raft.NodeID{3, 4} { // the one that was served first, and the other one
 		testFairShare(t, responder)
@@ -557,9 +557,9 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	expect(t, "applied term", m.group.onApplier.appliedTerm, term)
 }
 
-// TestAppliedIndexOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the index
-// and the term of the state. It may then take a snapshot to replace a corrupt one. With a wrong index in it, a member
-// that restores the snapshot would apply commands twice.
+// TestAppliedIndexOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the
+// index and the term of the state. It may then take a snapshot to replace a corrupt one. With a wrong index in it, a
+// member that restores the snapshot would apply commands twice.
 func TestAppliedIndexOfARestoredMachine(t *testing.T) {
 	c := compacting(t, 3)
 	leader, m := c.elect(1), c.member(3)

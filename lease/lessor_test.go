@@ -189,8 +189,8 @@ func TestNewLeaderGivesFullTime(t *testing.T) {
 	}
 }
 
-// TestDeposedPrimary: a deposed primary's proposal may still be committed. It does not revoke the leases of clients that
-// renew at the next primary.
+// TestDeposedPrimary: a deposed primary's proposal may still be committed. It does not revoke the leases of clients
+// that renew at the next primary.
 func TestDeposedPrimary(t *testing.T) {
 	a := newHarness(t, 2, 1)
 	a.elapse(3 * time.Second)

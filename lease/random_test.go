@@ -8,8 +8,8 @@ import (
 
 var seeds = flag.Int("seeds", 60, "how many clusters TestHolders runs")
 
-// TestHolders: under any faults, no client loses a lease early on its own clock, and no client is wrongly told that its
-// lease is gone. Leases that no client renews expire.
+// TestHolders: under any faults, no client loses a lease early on its own clock, and no client is wrongly notified that
+// its lease is gone. Leases that no client renews expire.
 func TestHolders(t *testing.T) {
 	var renewed, expired int
 	for seed := uint64(1); seed <= uint64(*seeds); seed++ {

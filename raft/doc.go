@@ -86,7 +86,7 @@
 //	configuration.go
 //	                the Configuration type and its encoding
 //	firstleader.go  a designated first leader for a new group; quiesce.go: quiescence of idle groups
-//	bootstrap.go      detecting a duplicate bootstrap or a removal; incarnation_confirm.go: the leader's new incarnation
+//	bootstrap.go    detecting a duplicate bootstrap or a removal; incarnation_confirm.go: the leader's new incarnation
 //	rejoin.go       servers that rejoin without their log; lostlog.go: how the leader detects that
 //	durable.go      §3.8 persisted state, §10.2.1 the leader's disk in parallel
 //	read.go         §6.4 linearizable reads
@@ -300,10 +300,10 @@
 //
 // A server can be down while another member is removed and added again. It knows that member by its old data directory,
 // and its host rejects the new one, even if that member is the leader. So a server that denies its vote to a candidate
-// with an outdated log also reports the leader's data directory (RequestVoteReply.Leader, incarnation_confirm.go). Learners without a
-// leader ask too. The host then accepts that directory as a leader, and counts nothing else from it until its own
-// configuration has it. One case remains: if none of the voters that the server knows is still a voter, it has no
-// server to ask, and has to be replaced.
+// with an outdated log also reports the leader's data directory (RequestVoteReply.Leader, incarnation_confirm.go).
+// Learners without a leader ask too. The host then accepts that directory as a leader, and counts nothing else from it
+// until its own configuration has it. One case remains: if none of the voters that the server knows is still a voter,
+// it has no server to ask, and has to be replaced.
 //
 // A server that starts with the initial configuration and an empty log knows no incarnations. Several such servers,
 // which may have lost their disks at different times, must not bootstrap the cluster a second time. So servers that

@@ -72,9 +72,9 @@ func TestForwardsOfNonMembers(t *testing.T) {
 	}
 }
 
-// TestForwardsFromAnotherIncarnation: a member that rejoins with an empty disk has forgotten its stream numbers. The leader
-// accepts a smaller number from the new incarnation, but no duplicates from the same one. The member's first stream may
-// predate its recorded incarnation. What it sends before it is a member again is not accepted.
+// TestForwardsFromAnotherIncarnation: a member that rejoins with an empty disk has forgotten its stream numbers. The
+// leader accepts a smaller number from the new incarnation, but no duplicates from the same one. The member's first
+// stream may predate its recorded incarnation. What it sends before it is a member again is not accepted.
 func TestForwardsFromAnotherIncarnation(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		forwardsFromAnotherIncarnation(t, known)
@@ -144,9 +144,9 @@ func forwardsFromAnotherIncarnation(t *testing.T, known bool) {
 	forward(2000, "z", true)
 }
 
-// TestForwardsOfATruncatedIncarnation: a member was removed and re-added with another incarnation, by configurations that are
-// then truncated. The leader must remember what it accepted from the first incarnation. Otherwise it would report that
-// as never accepted, and the member would forward it again.
+// TestForwardsOfATruncatedIncarnation: a member was removed and re-added with another incarnation, by configurations
+// that are then truncated. The leader must remember what it accepted from the first incarnation. Otherwise it would
+// report that as never accepted, and the member would forward it again.
 func TestForwardsOfATruncatedIncarnation(t *testing.T) {
 	r := follower(t, Config{})
 	receive := func(from NodeID, m Message) {

@@ -2,8 +2,8 @@ package raft
 
 import "testing"
 
-// TestConfirmIncarnation: a voter reports the incarnation of its current leader, but only to servers whose logs cannot have it, and
-// only from a committed configuration.
+// TestConfirmIncarnation: a voter reports the incarnation of its current leader, but only to servers whose logs cannot
+// have it, and only from a committed configuration.
 func TestConfirmIncarnation(t *testing.T) {
 	known := ConfigurationAt{Index: 2, Configuration: NewConfiguration(1, 2, 3)}
 	known.Members[1].Incarnation = 22
@@ -41,7 +41,8 @@ func TestConfirmIncarnation(t *testing.T) {
 	}
 }
 
-// TestConfirmationIsValidated: a report counts only if it comes from a voter, and its index is beyond the local commit index.
+// TestConfirmationIsValidated: a report counts only if it comes from a voter, and its index is beyond the local commit
+// index.
 func TestConfirmationIsValidated(t *testing.T) {
 	for _, test := range []struct {
 		name  string

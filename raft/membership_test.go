@@ -91,8 +91,8 @@ func TestChangeWaits(t *testing.T) {
 	}
 }
 
-// TestRejectedChangeStaysRejected: a forwarded change was rejected, and the follower was told that nothing has changed. A
-// late duplicate does not start the change, even if the reason for the rejection no longer applies.
+// TestRejectedChangeStaysRejected: a forwarded change was rejected, and the follower was told that nothing has changed.
+// A late duplicate does not start the change, even if the reason for the rejection no longer applies.
 func TestRejectedChangeStaysRejected(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1})
 	for _, s := range c.servers {

@@ -160,7 +160,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	case !r.ack.pending || len(m.Entries) == 0 || newRound || repeated:
 		// Heartbeats and read rounds are acknowledged without waiting for the disk: the response shows that this server
 		// is alive, and reports what is durable so far. So is a repeated probe. A new leader sends nothing else, so
-		// without that response it would hear from nobody until its first entry is on our disk, and might step down.
+		// without that response it would hear from no peer until its first entry is on our disk, and might step down.
 		r.sendAcknowledgement()
 	}
 	return nil

@@ -230,8 +230,8 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// TestRejectionInNoTerm: a server with an empty disk has term zero, but may reject a pre-vote. No other message may have
-// term zero.
+// TestRejectionInNoTerm: a server with an empty disk has term zero, but may reject a pre-vote. No other message may
+// have term zero.
 func TestRejectionInNoTerm(t *testing.T) {
 	r := follower(t, Config{})
 	for _, test := range []struct {
@@ -308,8 +308,8 @@ func received(t *testing.T, r *Raft, from NodeID, m Message) (sent []Envelope) {
 	}
 }
 
-// TestRemovedServerIsNotified: a removed server is notified if its log cannot have a configuration that re-added it. That is so if the
-// log is a prefix of the committed log, or ends in an earlier term, however long it is.
+// TestRemovedServerIsNotified: a removed server is notified if its log cannot have a configuration that re-added it.
+// That is so if the log is a prefix of the committed log, or ends in an earlier term, however long it is.
 func TestRemovedServerIsNotified(t *testing.T) {
 	for _, test := range []struct {
 		lastTerm Term

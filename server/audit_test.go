@@ -200,8 +200,8 @@ func TestAuditCalls(t *testing.T) {
 	}
 }
 
-// TestAuditedRejections: locks and elections, and logins of users without a password, are rejected with the code Unknown,
-// as in etcd. The log still records them as rejected.
+// TestAuditedRejections: locks and elections, and logins of users without a password, are rejected with the code
+// Unknown, as in etcd. The log still records them as rejected.
 func TestAuditedRejections(t *testing.T) { simulate(t, testAuditedRejections) }
 
 func testAuditedRejections(t *testing.T) {

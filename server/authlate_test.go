@@ -33,8 +33,8 @@ func (s *testServer) rejectsUnauthenticated(t *testing.T, calls ...string) {
 	}
 }
 
-// TestAnonymousClientsAfterAStart: a member that has just started has not yet applied the entry that enables authentication.
-// Anonymous clients cannot exploit that, and users do not notice it.
+// TestAnonymousClientsAfterAStart: a member that has just started has not yet applied the entry that enables
+// authentication. Anonymous clients cannot exploit that, and users do not notice it.
 func TestAnonymousClientsAfterAStart(t *testing.T) { simulate(t, testAnonymousClientsAfterAStart) }
 
 func testAnonymousClientsAfterAStart(t *testing.T) {
@@ -85,7 +85,9 @@ func (l *staleAuthStore) Auth() *auth.State {
 }
 
 // TestAnonymousClientsAtALaggingMember: authentication was turned on at another member a moment ago.
-func TestAnonymousClientsAtALaggingMember(t *testing.T) { simulate(t, testAnonymousClientsAtALaggingMember) }
+func TestAnonymousClientsAtALaggingMember(t *testing.T) {
+	simulate(t, testAnonymousClientsAtALaggingMember)
+}
 
 func testAnonymousClientsAtALaggingMember(t *testing.T) {
 	config := testConfig(t)

@@ -57,8 +57,8 @@ func TestAwaitFreeSpace(t *testing.T) {
 	})
 }
 
-// TestFreeSpaceToRestart: a member that stopped voluntarily waits until its disk is well clear of the alarm threshold. Any
-// other member waits only for the reserve.
+// TestFreeSpaceToRestart: a member that stopped voluntarily waits until its disk is well clear of the alarm threshold.
+// Any other member waits only for the reserve.
 func TestFreeSpaceToRestart(t *testing.T) {
 	r := resources.DiskStatus{DiskSpace: resources.DiskSpace{Total: 512 << 20}, Needs: fakeReserve + 1000}
 	left := fmt.Errorf("this member has stopped: %w", &resources.DiskFullError{Status: r})

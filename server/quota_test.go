@@ -72,7 +72,7 @@ func testFullCluster(t *testing.T) {
 	}
 	current, _ := all[1].Store.Revision()
 	c.call("Compact", fmt.Sprintf("revision:%d", current))
-	for i, s := range all { // nobody writes
+	for i, s := range all { // no client writes
 		eventually(t, fmt.Sprintf("the space of member %d", i), func() bool { return s.Store.Size() < 10_000 })
 	}
 	eventually(t, "a write to be accepted", func() bool { return put(all[0], "new") == nil })

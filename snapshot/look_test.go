@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestPreviousClusterIDs: a snapshot written under a previous cluster ID is valid here, and is marked as unusable by other
-// members.
+// TestPreviousClusterIDs: a snapshot written under a previous cluster ID is valid here, and is marked as unusable by
+// other members.
 func TestPreviousClusterIDs(t *testing.T) {
 	d := memfs.New()
 	old, fresh := at(5), at(8)

@@ -286,7 +286,8 @@ func TestClustersThatMeet(t *testing.T) {
 	}
 }
 
-// TestPreviousClusterID: members of the cluster that this member's directory belonged to before are rejected with a reason.
+// TestPreviousClusterID: members of the cluster that this member's directory belonged to before are rejected with a
+// reason.
 func TestPreviousClusterID(t *testing.T) {
 	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
 	tr.cluster.Store(tr.config.ClusterID)

@@ -82,7 +82,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
-	case c.leader == nil: // nobody uploads
+	case c.leader == nil: // no member uploads
 	case since(b.Newest) > backupAgeMax:
 		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(since(b.Newest)))
 	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:

@@ -43,7 +43,8 @@ func TestArchiveHeals(t *testing.T) {
 	}
 }
 
-// TestArchiveReportsCorruption: the leader reports no backup while it cannot take the full backup that repairs the archive.
+// TestArchiveReportsCorruption: the leader reports no backup while it cannot take the full backup that repairs the
+// archive.
 func TestArchiveReportsCorruption(t *testing.T) {
 	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
 		a.write(5)

@@ -103,8 +103,8 @@ func (g *soloCluster) expectStop(twin member) {
 	}
 }
 
-// TestDuplicateBootstrap: after a duplicate bootstrap, the member stops permanently once a peer reaches it. Its directory can
-// still become a new cluster.
+// TestDuplicateBootstrap: after a duplicate bootstrap, the member stops permanently once a peer reaches it. Its
+// directory can still become a new cluster.
 func TestDuplicateBootstrap(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
@@ -128,7 +128,8 @@ func TestDuplicateBootstrap(t *testing.T) {
 	})
 }
 
-// TestDuplicateBootstrapAndAddedAgain: the leader must not mistake the duplicate member's entries of term 1 for its own.
+// TestDuplicateBootstrapAndAddedAgain: the leader must not mistake the duplicate member's entries of term 1 for its
+// own.
 func TestDuplicateBootstrapAndAddedAgain(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
@@ -147,8 +148,8 @@ func TestDuplicateBootstrapAndAddedAgain(t *testing.T) {
 	})
 }
 
-// TestDuplicateBootstrapAndGrowing: a duplicate initial member that the cluster has removed adds the same servers as after the
-// first bootstrap.
+// TestDuplicateBootstrapAndGrowing: a duplicate initial member that the cluster has removed adds the same servers as
+// after the first bootstrap.
 func TestDuplicateBootstrapAndGrowing(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		second := g.loseFirstMember()
@@ -163,8 +164,8 @@ func TestDuplicateBootstrapAndGrowing(t *testing.T) {
 	})
 }
 
-// TestDuplicateBootstrapSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even if that
-// is alone again.
+// TestDuplicateBootstrapSparesTheFirst: a second cluster that has grown cannot stop the original initial member, even
+// if that is alone again.
 func TestDuplicateBootstrapSparesTheFirst(t *testing.T) {
 	withSolo(t, func(t *testing.T, g *soloCluster) {
 		first, other := g.start(1), g.start(4)

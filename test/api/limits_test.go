@@ -232,8 +232,8 @@ func (f *flood) await(what string, count *atomic.Int64, n int64) {
 	}
 }
 
-// TestOverloadIsRejectedEarly: while the disks are stalled, every member immediately rejects proposals beyond its limit,
-// so no caller waits for its deadline. Accepted commands get their outcome when the disks resume.
+// TestOverloadIsRejectedEarly: while the disks are stalled, every member immediately rejects proposals beyond its
+// limit, so no caller waits for its deadline. Accepted commands get their outcome when the disks resume.
 func TestOverloadIsRejectedEarly(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		disks := &gate{}

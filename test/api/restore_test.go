@@ -40,8 +40,8 @@ func (c *cluster) restore(i int, s balsa.State) {
 	}
 }
 
-// TestRestoreDataDir: a cluster is lost, and its state is loaded from one member's directory. A new three-member cluster
-// bootstraps from this state with the old Config, and its log continues after the last entry.
+// TestRestoreDataDir: a cluster is lost, and its state is loaded from one member's directory. A new three-member
+// cluster bootstraps from this state with the old Config, and its log continues after the last entry.
 func TestRestoreDataDir(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t, 3)

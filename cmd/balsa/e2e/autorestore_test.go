@@ -328,7 +328,7 @@ func TestBackupOwnership(t *testing.T) {
 	n.awaitLog("restored for a drill", drill)
 	drill.awaitReady(t)
 	for args, want := range map[string]string{
-		"get key": "second", "backup now": "takes no backups",
+		"get key": "second", "backup now": "backups are disabled",
 	} {
 		await(t, want, func() bool {
 			got := try(t, "", append(strings.Fields(args), "--endpoints", drill.client)...)

@@ -116,7 +116,7 @@ func testDoctorNetwork(t *testing.T) {
 	links[0].cut(true)
 	links[1].cut(true)
 	doctor.first("no-quorum", "cannot reach each other")
-	if securityOf(t) != nil { // without a login, m2 does not tell the doctor where the others are
+	if securityOf(t) != nil { // without a login, m2 does not report the others' addresses to the doctor
 		f := newPatient(t, c.processes[2]).first("no-quorum", "There is no quorum for m2")
 		if !strings.Contains(f.Advice, "may be running") || strings.Contains(f.Commands[0], "start") {
 			t.Errorf("the advice would endanger a healthy majority: %+v", f)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestOneMemberBootstraps interleaves the campaigns of all members message by message. Requests and responses get lost, and
-// requests arrive late. The candidates disagree about a membership change in flight, as etcd's logs can.
+// TestOneMemberBootstraps interleaves the campaigns of all members message by message. Requests and responses get lost,
+// and requests arrive late. The candidates disagree about a membership change in flight, as etcd's logs can.
 func TestOneMemberBootstraps(t *testing.T) {
 	committed := []uint64{1, 2, 3}
 	views := [][][]uint64{{committed}, {committed, {1, 2, 3, 4}}, {{1, 2}, committed}, {committed, {2, 3}}}

@@ -16,4 +16,4 @@ const (
 )
 
 // TooLarge is the format of the reason for a request that is too large: its size and the limit.
-const TooLarge = "it has %s bytes, and may have %s"
+const TooLarge = "its size is %s bytes, and the limit is %s"

@@ -29,7 +29,7 @@ var descriptions = map[Kind]string{
 	SnapshotInstalled: "{name} installed a snapshot from the leader",
 	SnapshotSaved:     "A client saved a snapshot from {name} in {duration}",
 	Backup:            "{name} took a full backup",
-	BackupFailing:     "Backups on {name} began to fail",
+	BackupFailing:     "Backups on {name} started failing",
 	BackupResumed:     "Backups on {name} resumed",
 	BackupGap:         "The backup archive has a gap: {name} compacted entries before they were archived",
 	DiskStalled:       "The disk of {name} stalled",

@@ -115,7 +115,7 @@ func TestObserver(t *testing.T) {
 			"n2 became unreachable", "n3 was added at host:1", "n2 was removed from the cluster",
 			"n3 was promoted to a voter", "The NOSPACE alarm was raised for n1", "The CORRUPT alarm of n2 was cleared",
 			"n1 found corrupt data", "n1 repaired its corrupt data", "n1 took a full backup",
-			"Backups on n1 began to fail",
+			"Backups on n1 started failing",
 		} {
 			i := slices.Index(got, want)
 			if i < 0 {

@@ -83,11 +83,11 @@ func BackupService(m *Member, forward bool) *grpc.ServiceDesc {
 
 func (s *Member) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
 	if lineage.IsDrill(s.Node.Status().Cluster) {
-		return nil, status.Error(codes.FailedPrecondition, "balsa: this cluster takes no backups: it is for a drill")
+		return nil, status.Error(codes.FailedPrecondition, "balsa: backups are disabled in a drill cluster")
 	}
 	if !s.Node.Status().Archive.Enabled {
 		return nil, status.Error(codes.FailedPrecondition,
-			"balsa: the leader takes no backups: set --backup-url")
+			"balsa: backups are disabled on the leader: set --backup-url")
 	}
 	switch err := s.Node.ArchiveNow(ctx); {
 	case ctx.Err() != nil:

@@ -91,8 +91,8 @@ func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	}
 }
 
-// TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only after
-// a while. Each client's error names the level of its own command.
+// TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only
+// after a while. Each client's error names the level of its own command.
 func TestRejectionIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}

@@ -47,7 +47,8 @@ func TestWatchersAreBounded(t *testing.T) {
 	}
 }
 
-// TestEventsLeaveBudgetForResponses: events never use the whole budget, and a short drop in capacity cancels no watcher.
+// TestEventsLeaveBudgetForResponses: events never use the whole budget, and a short drop in capacity cancels no
+// watcher.
 func TestEventsLeaveBudgetForResponses(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
 	m.Budget.SetRoom(30 << 20)

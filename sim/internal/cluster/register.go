@@ -125,7 +125,7 @@ func (r *Register) Snapshot() (func(io.Writer) error, error) {
 	return r.withEmbedded(b)
 }
 
-// Timeline tells the host whether the group is archived.
+// Timeline reports to the host whether the group is archived.
 func (r *Register) Timeline() archive.Recorder { return r.M.Timeline }
 
 // SnapshotForArchive allows concurrent snapshots in every other process.

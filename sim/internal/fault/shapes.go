@@ -95,7 +95,7 @@ func applyTemporarily(w *cluster.World, s Shape) {
 	mendLater(w)
 }
 
-// injectBridge splits the members into two halves, with m as the only bridge. m may soon be told that the leader is
+// injectBridge splits the members into two halves, with m as the only bridge. m may soon be notified that the leader is
 // unreachable, so that it helps elect a new leader that the old one does not hear of.
 func injectBridge(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultBridge, nil)

@@ -239,7 +239,7 @@ func (p *replica) probe(then func(error)) {
 func (r *run) checkElection(candidate *cluster.Member, id raft.GroupID, term raft.Term) {
 	g := r.group(id)
 	if g != nil && g.leaders[term] != nil {
-		return // the term already has a leader, so this candidate deposes nobody
+		return // the term already has a leader, so this candidate deposes no leader
 	}
 	if r.operated != nil && (g == nil || !g.isOperated() && len(g.leaders) > 0) {
 		r.w.Fail("Liveness", "n%d starts an election for term %d in group %d, whose leader is healthy, "+

@@ -57,8 +57,8 @@ func handleRemoved(m *cluster.Member) {
 	w.ReachIf(record.OldRefused, m.Shelf != nil)
 }
 
-// startMember restarts a server that was told that it is not a member, if it is one. The peer that said so did not know
-// yet that the server had been added again.
+// startMember restarts a server that was notified that it is not a member, if it is one. The peer that said so did not
+// know yet that the server had been added again.
 func startMember(m *cluster.Member) {
 	if c := check.CheckerOf(m.W); c.IsMemberAt(c.CommittedTo(), m.ID) {
 		Install(m)

@@ -35,7 +35,7 @@ import (
 // eventually fires first, and this quorum grants its pre-vote and its vote. No log changes until somebody is elected,
 // so the voter stays electable until another one wins; and from then on the winner has the most up-to-date log.
 //
-// If there is no such voter, nobody can be elected without violating Leader Completeness. An example is a star whose
+// If there is no such voter, no member can be elected without violating Leader Completeness. An example is a star whose
 // hub is missing entries that a majority of the others have. In a ring, and in a balanced bridge with an odd number of
 // voters, every voter can lead, so the one with the most up-to-date log can be elected.
 //
@@ -107,7 +107,7 @@ func DemandLeader(w *cluster.World) {
 				return
 			}
 		case leader == nil && !canBeElected(w, healthy, cfg):
-			w.Tell("nobody can be elected")
+			w.Tell("no member can be elected")
 			return
 		}
 		switch {
@@ -119,7 +119,7 @@ func DemandLeader(w *cluster.World) {
 			w.Fail("Liveness", "the network is %s for %v, and n%d still leads without a quorum: %v; %v",
 				s.Name, cluster.RecoveryMax, leader.ID, leader, w.Network)
 		default:
-			w.Tell("nobody can be elected any more")
+			w.Tell("no member can be elected any more")
 			return
 		}
 	}
@@ -225,8 +225,8 @@ func demandLeaderStays(w *cluster.World) {
 	stays("all links are healed")
 }
 
-// breakConnections tells some voters, one after the other, that the leader is unreachable, and checks that it stays in
-// office. The rest still hear from it, and each of these voters rejects candidates again as soon as it does, too.
+// breakConnections notifies some voters, one after the other, that the leader is unreachable, and checks that it stays
+// in office. The rest still hear from it, and each of these voters rejects candidates again as soon as it does, too.
 func breakConnections(w *cluster.World, leader *cluster.Member, voters []*cluster.Member) {
 	term := operator.LatestTerm(w)
 	for _, m := range voters {

@@ -119,7 +119,7 @@ type oldConnection struct {
 //  1. Member away is cut off while the disk of member back is replaced (replace).
 //  2. The old disk is started in place of the new one. Neither away nor the old directory knows of the replacement,
 //     so they connect (connect).
-//  3. A leader that has just started tells away of the replacement. It does not know yet that this is committed;
+//  3. A leader that has just started notifies away of the replacement. It does not know yet that this is committed;
 //     soon after it is (inform).
 //  4. The rest loses members until it is one vote short of a quorum (elect).
 //
@@ -233,7 +233,7 @@ func (c *oldConnection) connect() bool {
 	return w.Failure == nil && both()
 }
 
-// inform restarts the rest, and makes its next leader tell away of the replacement before that leader has committed
+// inform restarts the rest, and makes its next leader notify away of the replacement before that leader has committed
 // anything: until then the AppendEntries replies of the rest are dropped.
 func (c *oldConnection) inform() bool {
 	w := c.w

@@ -82,8 +82,8 @@ func isolateMajority(w *cluster.World, core map[raft.NodeID]bool) {
 //
 // Suppose that A was down while B was removed and added again with an empty directory. A takes B for a server that has
 // lost its disk, and rejects it. If only B's log can win an election, B needs A's vote and does not get it. Peers
-// confirm only a leader's new incarnation (raft/incarnation_confirm.go), and there is no leader. So the members wait for a server
-// outside of core.
+// confirm only a leader's new incarnation (raft/incarnation_confirm.go), and there is no leader. So the members wait
+// for a server outside of core.
 func blockedOnIncarnation(w *cluster.World, core map[raft.NodeID]bool) bool {
 	found := false
 	for _, m := range w.Members {
@@ -163,7 +163,7 @@ func DemandListed(w *cluster.World) {
 }
 
 // DemandGone checks that removed servers learn of their removal, and stop. Once all faults are healed they request
-// votes, and the responses tell them.
+// votes, and the responses inform them.
 func DemandGone(w *cluster.World) {
 	unaware := func() *cluster.Member {
 		_, cfg := committedConfiguration(w)

@@ -15,7 +15,7 @@ import (
 // demandRemovedLeaderStops checks that a leader learns that it was removed, and stops, although its log is longer than
 // the logs of those who removed it.
 //
-// The leader is isolated with many entries that nobody else has. They are all from an earlier term than the last
+// The leader is isolated with many entries that no other member has. They are all from an earlier term than the last
 // committed entry. So the leader is not a member, however long its log is.
 func demandRemovedLeaderStops(w *cluster.World) {
 	removed, before := w.Leader(), w.Leader().Group.Status()
@@ -117,7 +117,7 @@ func demandStaleRemovalIgnored(w *cluster.World) {
 	awaitLeader(w)
 }
 
-// removalDelayer holds back the messages that tell a member that it was removed.
+// removalDelayer holds back the messages that notify a member that it was removed.
 type removalDelayer struct {
 	to   *cluster.Member
 	held []cluster.Packet

@@ -179,8 +179,8 @@ func demandTermFromSnapshot(w *cluster.World) {
 // demandStaleSnapshot checks that a member behaves correctly when it receives a snapshot that is behind its log.
 //
 // A leader has a slow disk, and sends the snapshot only when it leads a later term. Meanwhile another leader has caught
-// the member up, and the member has led. Its log has entries after the snapshot that nobody else has, and the snapshot
-// says nothing about those.
+// the member up, and the member has led. Its log has entries after the snapshot that no other member has, and the
+// snapshot says nothing about those.
 func demandStaleSnapshot(w *cluster.World) {
 	leader, voters := w.Leader(), check.Voters(w)
 	if len(voters) != 3 {
