@@ -130,7 +130,7 @@ func TestRestoreRejects(t *testing.T) {
 		{"an alarm", "", alarmed("0101" + "020101")},
 		{"never an alarm", "alarm request count 0 is out of range", alarmed("0000")},
 		{"2^62+1 requests for alarms", "out of range", alarmed("818080808080808040" + "00")},
-		{"more alarms than requests", "2 alarms after 1 requests", alarmed("0102" + "020101" + "020201")},
+		{"more alarms than requests", "too many alarms: 2 after 1 requests", alarmed("0102" + "020101" + "020201")},
 		{"2^40 alarms", "the remaining", alarmed("01" + "808080808020")},
 		{"alarms out of order", "comes after alarm 2 of member 1", alarmed("0202" + "040101" + "020101")},
 		{"an alarm twice", "comes after alarm 1 of member 1", alarmed("0202" + "020101" + "020101")},

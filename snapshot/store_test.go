@@ -122,7 +122,7 @@ func TestMetaIsChecked(t *testing.T) {
 	}{
 		{Meta{Group: 1, Term: 1}, "at least 1"},
 		{Meta{Group: 1, Index: 1}, "at least 1"},
-		{Meta{Group: 1, Index: 1, Term: 1, Configuration: make([]byte, ConfigurationBytesMax+1)}, "at most 32768"},
+		{Meta{Group: 1, Index: 1, Term: 1, Configuration: make([]byte, ConfigurationBytesMax+1)}, "the limit is 32768"},
 	} {
 		for range 2 {
 			if _, err := s.Create(c.m); err == nil || !strings.Contains(err.Error(), c.want) {

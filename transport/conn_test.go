@@ -274,7 +274,7 @@ func TestHostilePeer(t *testing.T) {
 		{"flipped bit", flipped, "checksum"},
 		{"random", random, "frame"},
 		{"packet beyond its frame", reframe([]byte{200, 0, 0, 0, 1, 2, 3}), "packet of 200 bytes where 3 are left"},
-		{"half a packet head", reframe([]byte{200, 0}), "2 bytes at the end"},
+		{"half a packet head", reframe([]byte{200, 0}), "2 stray bytes at the end"},
 		{"unknown kind", reframe([]byte{1, 0, 0, 0, 99}), "kind 99"},
 	} {
 		f := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 1}).mustAccept()
