@@ -74,22 +74,24 @@ func (u *Uploader) isTaken(all records, history string) bool {
 // mayBeForeign reports whether the holder of one of this cluster's histories may be a running clone. It cannot be if
 // this process has been in the cluster since that holder's term.
 func (u *Uploader) mayBeForeign(holder record) bool {
-	return holder.kind != "" && holder.kind != kindReleased && holder.number < uint64(u.firstTerm)
+	return u.predatesStart(holder) && holder.kind != kindReleased
+}
+
+// predatesStart reports whether there is a holder, and its term is older than this process's first.
+func (u *Uploader) predatesStart(holder record) bool {
+	return holder.kind != "" && holder.number < uint64(u.firstTerm)
 }
 
 // hasMoved reports whether this cluster started at other addresses than the history's. It may be a clone whose original
 // is down, so it gets its own history.
 func (u *Uploader) hasMoved(all records, h *history) bool {
-	holder := all.holder(h.id)
-	return holder.kind != "" && holder.number < uint64(u.firstTerm) && u.ownership.holds != h.id &&
-		!h.hadAnyOf(u.addresses)
+	return u.predatesStart(all.holder(h.id)) && u.ownership.holds != h.id && !h.hadAnyOf(u.addresses)
 }
 
 // isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
 func (u *Uploader) isMoving(holder record) bool {
 	listed := u.addresses
-	return holder.kind != "" && holder.number < uint64(u.firstTerm) && len(listed) == 1 &&
-		u.options.Advertise != "" && listed[0] != u.options.Advertise
+	return u.predatesStart(holder) && len(listed) == 1 && u.options.Advertise != "" && listed[0] != u.options.Advertise
 }
 
 // sendObjections writes an objection to each question about the history that this leader holds.

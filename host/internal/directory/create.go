@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -141,10 +140,8 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return errorf("balsa: list %s: %w", dir, err)
 	}
-	// The first two are left by a Begin that stopped before it wrote anything; the third is on every new disk.
-	allowed := []string{datadir.LockName, datadir.IdentityName + ".new", datadir.LostAndFound}
-	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(allowed, name) }); i >= 0 {
-		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
+	if name := datadir.FirstStray(names); name != "" {
+		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, name, ErrFolderInUse)
 	}
 	return nil
 }

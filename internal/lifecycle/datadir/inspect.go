@@ -251,3 +251,15 @@ func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 	}
 	return lock, nil
 }
+
+// FirstStray returns the first of a directory's names that rules it out as a new data directory, or "". An interrupted
+// start may have left the lock and an uncommitted identity, and every new disk has lost+found.
+func FirstStray(names []string, allowed ...string) string {
+	allowed = append(allowed, LockName, IdentityName+".new", LostAndFound)
+	for _, name := range names {
+		if !slices.Contains(allowed, name) {
+			return name
+		}
+	}
+	return ""
+}

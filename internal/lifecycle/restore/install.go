@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -93,11 +92,8 @@ func checkEmpty(in datadir.Install) error {
 			in.Dir, member.Hex(), cluster, balsa.ErrFolderInUse)
 	}
 	names, err := datadir.List(in.FS, in.Dir)
-	allowed := []string{datadir.LockName, datadir.LostAndFound, datadir.IdentityName + ".new", in.Work}
-	for _, name := range names {
-		if !slices.Contains(allowed, name) {
-			return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrFolderInUse)
-		}
+	if name := datadir.FirstStray(names, in.Work); name != "" {
+		return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrFolderInUse)
 	}
 	return err
 }
