@@ -125,7 +125,7 @@ func (c *cluster) splitBackup(with []*member) Finding {
 		Evidence: []string{sprintf("%s has archived history %s up to %s", c.leader.title, leader.Backup.History,
 			moment(leader.Backup.Newest))},
 		Advice: "Give all members the same --backup-url. A directory must be the same shared storage on all of them: " +
-			"check that it is mounted.",
-		Commands: []string{onHost("balsa backup list BACKUP-URL", titles(blind)...)},
+			"check that it is mounted. If they do share one archive, it may be corrupt: verify it.",
+		Commands: []string{onHost("balsa backup verify BACKUP-URL", titles(blind)...)},
 	}
 }

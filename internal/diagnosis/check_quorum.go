@@ -116,8 +116,12 @@ func (c *cluster) mayHaveQuorumElsewhere() bool {
 	unseen := len(c.filter(func(m *member) bool {
 		return !m.Learner && !m.runs() && !m.failed.Refused && !m.isWaiting() && !m.stopped
 	}))
-	for _, o := range c.unknown { // without a quorum, members may be unable to say whose endpoints these are
-		unseen -= int(count(o.Refused || o.Condition != ""))
+	// Without a quorum, members may be unable to say whose endpoints these are. If there is not one for each missing
+	// member, they may be mistyped.
+	if len(c.unknown) >= unseen {
+		for _, o := range c.unknown {
+			unseen -= int(count(o.Refused || o.Condition != ""))
+		}
 	}
 	return c.newest != nil && unseen >= c.quorum()
 }
@@ -195,8 +199,8 @@ func checkDown(c *cluster) (found []Finding) {
 				"start %s again. If it is running, check that it is not paused, and that the network reaches it. If "+
 				"its data is lost, replace it with \"%s\", and start it with --join. If it is gone permanently, "+
 				"remove it with \"%s\".", m.title,
-				commandLine("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
-				commandLine("members", "remove", m.argument())),
+				c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
+				c.command("members", "remove", m.argument())),
 			Commands: []string{
 				onHost("journalctl --unit=balsa -n 20", m.title), onHost("systemctl restart balsa", m.title),
 			},
@@ -240,8 +244,26 @@ func checkMembership(c *cluster) (found []Finding) {
 	return found
 }
 
+// checkLogin keeps a wrong password from passing for a fault of the cluster.
+func checkLogin(c *cluster) []Finding {
+	f := Finding{
+		Severity: Critical, Problem: "The login is rejected, so the members behind these endpoints were not checked.",
+		Advice:   "Run the doctor again with the right --user and password, before you act on another finding.",
+		Commands: []string{c.command("doctor")},
+	}
+	for _, o := range c.survey.Observations {
+		if o.Denied {
+			f.Evidence = append(f.Evidence, o.Endpoint+": "+trim(o.Error))
+		}
+	}
+	if len(f.Evidence) == 0 {
+		return nil
+	}
+	return []Finding{f}
+}
+
 func checkEndpoints(c *cluster) (found []Finding) {
-	for _, m := range c.filter(func(m *member) bool { return m.runs() && m.failed.Error != "" }) {
+	for _, m := range c.filter(func(m *member) bool { return m.runs() && m.failed.Error != "" && !m.failed.Denied }) {
 		found = append(found, Finding{
 			Severity: Warning, Members: []string{m.title},
 			Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
@@ -252,7 +274,8 @@ func checkEndpoints(c *cluster) (found []Finding) {
 		})
 	}
 	unknown := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
-		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull
+		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull ||
+			o.Denied
 	})
 	if len(unknown) == 0 && (c.newest != nil || len(c.unknown) > 0) {
 		return found
@@ -260,7 +283,8 @@ func checkEndpoints(c *cluster) (found []Finding) {
 	f := Finding{
 		Severity: Warning,
 		Problem:  sprintf("%s not respond.", plural(len(unknown), "of the endpoints does", "of the endpoints do")),
-		Advice:   "No member advertises these endpoints. Correct --endpoints, here and in the clients.",
+		Advice: "No member advertises these endpoints. If they are servers that have yet to join, start them with " +
+			"--join. Otherwise correct --endpoints, here and in the clients.",
 		Commands: []string{c.command("members")},
 	}
 	if down := c.filter(func(m *member) bool { return !m.runs() }); len(down) > 0 {

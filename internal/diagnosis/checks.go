@@ -78,6 +78,7 @@ const DocsPage = "docs/operate/troubleshooting.md"
 
 // Checks are in the order in which findings of one severity are shown: a cause comes before its effects.
 var Checks = []Check{
+	{"login", "the-login-is-rejected", checkLogin},
 	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
 	{"certificate", "a-certificate-expires", checkCertificates},
 	{"corruption", "corruption-and-repair", checkCorruption},
@@ -105,7 +106,7 @@ var Checks = []Check{
 }
 
 // withoutReports are the checks that can work with errors alone.
-var withoutReports = []string{"certificate", "migration", "data-directory", "space", "endpoint"}
+var withoutReports = []string{"login", "certificate", "migration", "data-directory", "space", "endpoint"}
 
 // Options adapt a diagnosis to its reader.
 type Options struct {

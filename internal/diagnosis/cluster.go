@@ -240,15 +240,11 @@ func (c *cluster) alarms(kind string) (ids []ID) {
 
 // command returns a balsa command line that connects to this cluster.
 func (c *cluster) command(words ...string) string {
-	return strings.TrimSpace(commandLine(words...) + " " + c.flags)
-}
-
-func commandLine(words ...string) string {
 	line := "balsa"
 	for _, word := range words {
 		line += " " + shell.Quote(word)
 	}
-	return line
+	return strings.TrimSpace(line + " " + c.flags)
 }
 
 func (c *cluster) state(m *member) string {

@@ -30,6 +30,10 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 	if c.leader == nil {
 		all = append(all, Omission{"membership changes", "there is no leader"})
 	}
+	if c.newest.Backup != nil {
+		all = append(all, Omission{"changes to the backup archive since the leader's last audit",
+			`"balsa backup verify" reads it now`})
+	}
 	if foreign := c.foreign(); len(foreign) > 0 {
 		all = append(all, Omission{"the members behind " + list(foreign), "they belong to another cluster"})
 	}

@@ -38,6 +38,8 @@ type Observation struct {
 	Condition condition.Kind `json:"condition,omitzero"`
 	// Refused means that nothing listens at Endpoint. Any other error leaves open whether the member is running.
 	Refused bool `json:"refused,omitzero"`
+	// Denied means that the member has responded, and has rejected the client's credentials.
+	Denied bool `json:"denied,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.

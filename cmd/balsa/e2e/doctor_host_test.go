@@ -277,6 +277,9 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	if !strings.Contains(f.Evidence[0], "certificate") || strings.Contains(f.Advice, "firewall") {
 		t.Errorf("%+v", f)
 	}
+	wrong := c.patient(t) // only m2, which has no quorum, responds without a login
+	wrong.flags = append(wrong.flags, "--password", "wrong")
+	wrong.first("login", "rejected")
 	other.CA = s.CA
 	other.Issue("m2")
 	doctor.well()

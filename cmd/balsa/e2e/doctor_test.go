@@ -445,6 +445,8 @@ func TestDoctorWithAuth(t *testing.T) {
 
 	m[1].Kill()
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+	doctor.flags[1] = m[0].client + "," + deadAddress(t) // a mistyped endpoint is no evidence that a member is down
+	doctor.first("no-quorum", "There is no quorum for m0")
 }
 
 // readBundle returns the names and contents of all files.

@@ -118,7 +118,7 @@ func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 		case m.Status != nil:
 			o.Report, o.Lag = partialReport(m, members), m.lag
 		default:
-			o.Error, o.Condition, o.Refused = m.Error, m.Condition, m.refused
+			o.Error, o.Condition, o.Refused, o.Denied = m.Error, m.Condition, m.refused, m.denied
 		}
 		o.Endpoint = m.Endpoint
 		merged.Observations = append(merged.Observations, o)

@@ -57,6 +57,7 @@ type memberStatus struct {
 	unstarted bool              // it was added, and has never connected
 	connected bool              // a connection was established
 	refused   bool              // nothing listens at its endpoint
+	denied    bool              // it has rejected the client's credentials
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
@@ -212,6 +213,8 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
+		m.denied = client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthFailed,
+			rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCInvalidAuthToken)
 		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
 		m.BackupError = strings.Join(header.Get(server.MetadataBackupError), "")
