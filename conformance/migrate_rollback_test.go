@@ -121,7 +121,7 @@ func TestRollbackStalledMigration(t *testing.T) {
 // TestDoctorDuringMigration: the last etcd member is not taken for a partition or a rolling upgrade.
 func TestDoctorDuringMigration(t *testing.T) {
 	t.Parallel()
-	s := newSwapping(t, "3.7", 3, false)
+	s := newMigration(t, "3.7", 3, false)
 	s.fill(t, 2)
 	var endpoints []string
 	for _, m := range s.members {
