@@ -103,21 +103,21 @@ func TestDoctorNetwork(t *testing.T) {
 
 func testDoctorNetwork(t *testing.T) {
 	c, links := startLinked(t, t.TempDir())
-	doctor := c.patient(t)
+	doctor := c.doctor(t)
 	doctor.run("move-leader m0")
 	links[2].delay.Store(int64(60 * time.Millisecond))
 	doctor.first("slow-network", "Round trips to m2 are slow", "m2")
 	links[2].delay.Store(0)
-	doctor.well()
+	doctor.awaitHealthy()
 
-	doctor = c.patient(t)
+	doctor = c.doctor(t)
 	links[2].cut(true)
 	doctor.first("partition", "m2 is running, but is cut off", "m2")
 	links[0].cut(true)
 	links[1].cut(true)
 	doctor.first("no-quorum", "cannot reach each other")
 	if securityOf(t) != nil { // without a login, m2 does not report the others' addresses to the doctor
-		f := newPatient(t, c.processes[2]).first("no-quorum", "There is no quorum for m2")
+		f := newDoctor(t, c.processes[2]).first("no-quorum", "There is no quorum for m2")
 		if !strings.Contains(f.Advice, "may be running") || strings.Contains(f.Commands[0], "start") {
 			t.Errorf("the advice would endanger a healthy majority: %+v", f)
 		}
@@ -125,7 +125,7 @@ func testDoctorNetwork(t *testing.T) {
 	for _, l := range links {
 		l.cut(false)
 	}
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // slowDown delays each fsync of a process, until the returned function is called.
@@ -156,7 +156,7 @@ func TestDoctorSlowDisk(t *testing.T) {
 
 func testDoctorSlowDisk(t *testing.T) {
 	c := startCluster(t)
-	doctor, m := c.patient(t), c.processes[2]
+	doctor, m := c.doctor(t), c.processes[2]
 	doctor.run("move-leader m0")
 	stop := slowDown(t, m, 100*time.Millisecond)
 	doctor.first("slow-disk", "The disk of m2 is slow", "m2") // without any write
@@ -170,7 +170,7 @@ func testDoctorSlowDisk(t *testing.T) {
 	doctor.has("lagging-member", "m2 is lagging, because its disk is slow")
 	stop()
 	stopWrites()
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 func TestDoctorElections(t *testing.T) {
@@ -180,7 +180,7 @@ func TestDoctorElections(t *testing.T) {
 
 func testDoctorElections(t *testing.T) {
 	c := startCluster(t)
-	doctor := c.patient(t)
+	doctor := c.doctor(t)
 	for range 3 {
 		c.processes[c.leader(t)].restart(t)
 	}
@@ -208,11 +208,11 @@ func testDoctorPauses(t *testing.T) {
 		p.Signal(syscall.SIGCONT)
 		time.Sleep(1500 * time.Millisecond)
 	})
-	doctor := newPatient(t, p)
+	doctor := newDoctor(t, p)
 	doctor.first("process-pauses", "paused", p.name)
 	stop()
 	time.Sleep(recovery)
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // clockOffset is the variable that shifts the clock of the test binary while it stands in for the program.
@@ -235,11 +235,11 @@ func testDoctorClockSkew(t *testing.T) {
 	m.env = []string{clockOffset + "=-1h"}
 	m.restart(t)
 	for _, asked := range c.processes[:2] { // the member itself is outvoted, too
-		newPatient(t, asked).first("clock-skew", "The clock of m1 is 60 minutes behind", "m1")
+		newDoctor(t, asked).first("clock-skew", "The clock of m1 is 60 minutes behind", "m1")
 	}
 	m.env = nil
 	m.restart(t)
-	c.patient(t).well()
+	c.doctor(t).awaitHealthy()
 }
 
 func TestDoctorCertificate(t *testing.T) {
@@ -252,8 +252,8 @@ func TestDoctorCertificate(t *testing.T) {
 		s.Write("member.key", pair.Key)
 	}
 	p := newTestCluster(t, 1).bootstrap()
-	doctor := newPatient(t, p)
-	doctor.well()
+	doctor := newDoctor(t, p)
+	doctor.awaitHealthy()
 	issue(70 * time.Second) // less than a fifth of its validity, which starts five minutes earlier
 	doctor.first("certificate", "A certificate of m0 will expire in", "m0")
 	issue(-time.Minute)
@@ -261,7 +261,7 @@ func TestDoctorCertificate(t *testing.T) {
 	p.start(t)
 	doctor.first("certificate", "has expired", "https://"+p.client)
 	issue(time.Hour)
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorUntrustedPeer: the network is not blamed for a peer certificate of another CA.
@@ -269,7 +269,7 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	t.Parallel()
 	s, other := secure(t), clitest.NewPKI(t, "m2")
 	c := startCluster(t)
-	doctor, m := c.patient(t), c.processes[2]
+	doctor, m := c.doctor(t), c.processes[2]
 	m.Kill()
 	m.args = append(m.args, "--peer-cert-file", other.Path("m2.crt"), "--peer-key-file", other.Path("m2.key"))
 	m.start(t)
@@ -277,12 +277,12 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	if !strings.Contains(f.Evidence[0], "certificate") || strings.Contains(f.Advice, "firewall") {
 		t.Errorf("%+v", f)
 	}
-	wrong := c.patient(t) // only m2, which has no quorum, responds without a login
+	wrong := c.doctor(t) // only m2, which has no quorum, responds without a login
 	wrong.flags = append(wrong.flags, "--password", "wrong")
 	wrong.first("login", "rejected")
 	other.CA = s.CA
 	other.Issue("m2")
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorOpenPorts listens on all addresses, and connects to the loopback address.
@@ -295,7 +295,7 @@ func TestDoctorOpenPorts(t *testing.T) {
 	}
 	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--advertise-client-urls", "http://"+p.client)
 	n.start(p)
-	doctor := newPatient(t, p)
+	doctor := newDoctor(t, p)
 	f := doctor.first("insecure", "authentication is off", "m0")
 	runPrinted(t, strings.Replace(f.Commands[0], "root", "root:"+rootPassword, 1))
 	runPrinted(t, f.Commands[1])
@@ -304,5 +304,5 @@ func TestDoctorOpenPorts(t *testing.T) {
 	doctor.has("insecure", "not encrypted")
 	secure(t)
 	p.restart(t)
-	newPatient(t, p).well()
+	newDoctor(t, p).awaitHealthy()
 }

@@ -20,8 +20,8 @@ func testDoctorLostDirectories(t *testing.T) {
 	m := mounts{T: t, dir: t.TempDir()}
 	c := startClusterIn(t, m.dir, binary(t), "--auto-replace")
 	m.all = c.processes
-	doctor := c.patient(t)
-	doctor.well()
+	doctor := c.doctor(t)
+	doctor.awaitHealthy()
 
 	m.restartToggled("", m.all[1:]...)
 	f := doctor.first("data-directory", "waits for a quorum to replace it")
@@ -29,14 +29,14 @@ func testDoctorLostDirectories(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	m.restartToggled("", m.all[1:]...)
-	doctor.well()
+	doctor.awaitHealthy()
 
 	m.restartToggled("wal", m.all...)
 	doctor.first("data-directory", "has no WAL")
 	for _, p := range m.all {
 		m.toggle(p, "wal")
 	}
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorSupersededDirectory: a member runs on the directory that it had before it was replaced.
@@ -48,11 +48,11 @@ func TestDoctorSupersededDirectory(t *testing.T) {
 func testDoctorSupersededDirectory(t *testing.T) {
 	m := mounts{T: t, dir: t.TempDir()}
 	c := startClusterIn(t, m.dir, binary(t), "--auto-replace")
-	doctor, p := c.patient(t), c.processes[2]
-	doctor.well()
+	doctor, p := c.doctor(t), c.processes[2]
+	doctor.awaitHealthy()
 	m.restartToggled("", p)
 	p.awaitReady(t)
-	doctor.well()
+	doctor.awaitHealthy()
 
 	p.args = append(p.args, "--auto-replace=false")
 	m.restartToggled("", p)
@@ -61,7 +61,7 @@ func testDoctorSupersededDirectory(t *testing.T) {
 	}
 	p.AwaitLog(t, "start this server with --auto-replace")
 	p.restart(t, "--auto-replace")
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorOlderRelease: a member of 0.2.0 sends no report, so only its version and its errors are known.
@@ -72,7 +72,7 @@ func TestDoctorOlderRelease(t *testing.T) {
 
 func testDoctorOlderRelease(t *testing.T) {
 	c := startClusterOf(t, released.Named(t, "0.2.0").Build(t, "./cmd/balsa"))
-	doctor, last := c.patient(t), c.processes[2]
+	doctor, last := c.doctor(t), c.processes[2]
 	if s := securityOf(t); s != nil {
 		// The environment is not changed to https, as flags are.
 		unsafe := "ETCD_LISTEN_PEER_URLS=" + last.peer + "," + s.urls(last.peer)[0]
@@ -83,7 +83,7 @@ func testDoctorOlderRelease(t *testing.T) {
 		last.env, last.args = nil, args
 		last.restart(t)
 	}
-	doctor.well()
+	doctor.awaitHealthy()
 	for _, p := range c.processes {
 		if p == last {
 			doctor.first("mixed-versions", "different versions", "m2")
@@ -91,7 +91,7 @@ func testDoctorOlderRelease(t *testing.T) {
 		p.binary = binary(t)
 		p.restart(t)
 	}
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 func withoutFlag(args []string, name string) []string {

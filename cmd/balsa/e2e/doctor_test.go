@@ -24,24 +24,24 @@ import (
 	"google.golang.org/grpc"
 )
 
-// patient runs "balsa doctor" against servers.
-type patient struct {
+// doctorClient runs "balsa doctor" against servers.
+type doctorClient struct {
 	t     *testing.T
 	flags []string
 	// unrelated are checks that a busy host can trigger. They are skipped, unless a test expects them.
 	unrelated []string
 }
 
-func newPatient(t *testing.T, all ...*process) *patient {
+func newDoctor(t *testing.T, all ...*process) *doctorClient {
 	var endpoints []string
 	for _, p := range all {
 		endpoints = append(endpoints, p.client)
 	}
-	return &patient{t, append([]string{"--endpoints", strings.Join(endpoints, ",")}, securityOf(t).loginFlags()...),
-		[]string{"slow-disk", "slow-network", "process-pauses", "frequent-elections"}}
+	flags := append([]string{"--endpoints", strings.Join(endpoints, ",")}, securityOf(t).loginFlags()...)
+	return &doctorClient{t, flags, []string{"slow-disk", "slow-network", "process-pauses", "frequent-elections"}}
 }
 
-func (p *patient) await(what string, done func(diagnosis.Diagnosis) bool) (d diagnosis.Diagnosis) {
+func (p *doctorClient) await(what string, done func(diagnosis.Diagnosis) bool) (d diagnosis.Diagnosis) {
 	p.t.Helper()
 	var got outcome
 	defer func() {
@@ -69,7 +69,7 @@ func (p *patient) await(what string, done func(diagnosis.Diagnosis) bool) (d dia
 }
 
 // first waits until the first finding is of a check, has a text, and names exactly the members, if any are given.
-func (p *patient) first(check, text string, members ...string) diagnosis.Finding {
+func (p *doctorClient) first(check, text string, members ...string) diagnosis.Finding {
 	p.t.Helper()
 	p.unrelated = slices.DeleteFunc(p.unrelated, func(name string) bool { return name == check })
 	f := p.await(check+": "+text, func(d diagnosis.Diagnosis) bool {
@@ -84,7 +84,7 @@ func (p *patient) first(check, text string, members ...string) diagnosis.Finding
 }
 
 // has waits until any finding is of a check, and has a text.
-func (p *patient) has(check, text string) {
+func (p *doctorClient) has(check, text string) {
 	p.t.Helper()
 	p.await(check+": "+text, func(d diagnosis.Diagnosis) bool {
 		return slices.ContainsFunc(d.Findings, func(f diagnosis.Finding) bool {
@@ -94,24 +94,24 @@ func (p *patient) has(check, text string) {
 }
 
 // run retries a command until it succeeds.
-func (p *patient) run(command string) {
+func (p *doctorClient) run(command string) {
 	runPrinted(p.t, "balsa "+securityOf(p.t).urls(command)[0]+" "+strings.Join(p.flags, " "))
 }
 
-func (p *patient) well() {
+func (p *doctorClient) awaitHealthy() {
 	p.t.Helper()
 	p.await("no finding", func(d diagnosis.Diagnosis) bool { return d.Healthy && len(d.Findings) == 0 })
 }
 
-func (c *processCluster) patient(t *testing.T) *patient { return newPatient(t, c.processes...) }
+func (c *processCluster) doctor(t *testing.T) *doctorClient { return newDoctor(t, c.processes...) }
 
 // TestDoctorMembers: the command, the status and the console's call agree while members stop and return.
 func TestDoctorMembers(t *testing.T) { plainAndSecure(t, testDoctorMembers) }
 
 func testDoctorMembers(t *testing.T) {
 	c := startCluster(t, "--cluster-name", "production")
-	doctor, m := c.patient(t), c.processes
-	doctor.well()
+	doctor, m := c.doctor(t), c.processes
+	doctor.awaitHealthy()
 
 	m[2].Kill()
 	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
@@ -146,18 +146,18 @@ func testDoctorMembers(t *testing.T) {
 	}
 
 	m[0].start(t) // alone, it cannot list the members, but knows whom it waits for
-	newPatient(t, m[0]).first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+	newDoctor(t, m[0]).first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
 	m[1].start(t)
 	m[2].restart(t, "--max-txn-ops", "7")
 	doctor.first("mixed-settings", "--max-txn-ops", "m2")
 	m[2].restart(t, "--advertise-client-urls", "http://"+deadAddress(t))
-	newPatient(t, m[0]).first("endpoint", "m2 is running, but", "m2")
+	newDoctor(t, m[0]).first("endpoint", "m2 is running, but", "m2")
 	m[2].restart(t)
-	doctor.well()
+	doctor.awaitHealthy()
 
 	doctor.run("members add m3 --learner --peer-urls http://" + deadAddress(t))
 	runPrinted(t, doctor.first("membership-change", "has not started").Commands[0])
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorUnderLoad: a cluster with default settings has no finding while one client loads it.
@@ -167,11 +167,11 @@ func TestDoctorUnderLoad(t *testing.T) {
 	l := startLoad(c, 16)
 	defer l.wait.Wait()
 	defer l.stop()
-	doctor := c.patient(t)
+	doctor := c.doctor(t)
 	doctor.unrelated = []string{"process-pauses"}                  // they would be reported for a minute
 	for began := time.Now(); time.Since(began) < 12*time.Second; { // until every window is full
 		l.awaitMore(t, 5000)
-		doctor.well()
+		doctor.awaitHealthy()
 	}
 }
 
@@ -197,8 +197,8 @@ func testDoctorSplit(t *testing.T) {
 		}
 	}
 	m := n.c.processes
-	newPatient(t, m...).first("split-cluster", "3 different clusters")
-	split := newPatient(t, m[1], m[2])
+	newDoctor(t, m...).first("split-cluster", "3 different clusters")
+	split := newDoctor(t, m[1], m[2])
 	f := split.first("split-cluster", "2 different clusters", "m1", "m2")
 	for _, format := range []string{"text", "table", "json"} {
 		got := try(t, "", append([]string{"status", "-w", format}, split.flags...)...)
@@ -208,13 +208,13 @@ func testDoctorSplit(t *testing.T) {
 		}
 	}
 	alias := &process{client: strings.Replace(m[1].client, "127.0.0.1", "localhost", 1)}
-	newPatient(t, m[1], alias).well()
+	newDoctor(t, m[1], alias).awaitHealthy()
 
 	for _, command := range f.Commands { // they save a backup of each cluster
 		runPrinted(t, "cd "+t.TempDir()+" && "+command)
 	}
 	m[2].rejoin(t, m[1])
-	split.well()
+	split.awaitHealthy()
 }
 
 // rejoin moves the data directory aside, and starts the server with --join instead of --initial-cluster.
@@ -241,7 +241,7 @@ func testDoctorEmptyMajority(t *testing.T) {
 	c, links := startLinked(t, dir)
 	m := c.processes
 	m[0].at(t, "put", "k", "precious")
-	c.patient(t).well()
+	c.doctor(t).awaitHealthy()
 	for _, p := range m {
 		p.Kill()
 	}
@@ -256,7 +256,7 @@ func testDoctorEmptyMajority(t *testing.T) {
 		l.cut(true)
 	}
 	m[0].start(t)
-	f := c.patient(t).first("split-cluster", "2 separate histories")
+	f := c.doctor(t).first("split-cluster", "2 separate histories")
 	empty := "0 keys"
 	if securityOf(t) != nil {
 		empty = "a login needs a quorum"
@@ -278,7 +278,7 @@ func testDoctorSpace(t *testing.T) {
 	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
 	n.start(p)
 	p.awaitReady(t)
-	doctor := newPatient(t, p)
+	doctor := newDoctor(t, p)
 	put := func(bytes int) error {
 		_, err := pb.NewKVClient(n.c.conn(0)).Put(t.Context(),
 			&pb.PutRequest{Key: []byte("k"), Value: make([]byte, bytes)})
@@ -288,7 +288,7 @@ func testDoctorSpace(t *testing.T) {
 		noError(t, put(1<<20))
 	}
 	runPrinted(t, doctor.first("no-compaction", "not compacted").Commands[0])
-	doctor.well()
+	doctor.awaitHealthy()
 
 	stop := repeat(t, 1, func(context.Context) {
 		put(40_000)
@@ -298,7 +298,7 @@ func testDoctorSpace(t *testing.T) {
 	stop()
 	await(t, "the quota", func() bool { return put(1<<20) != nil })
 	runPrinted(t, doctor.first("space", "NOSPACE", p.name).Commands[0])
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // repeat calls do in loops until the returned function is called, or the test ends.
@@ -325,7 +325,7 @@ func TestDoctorCorruptAlarm(t *testing.T) {
 
 func testDoctorCorruptAlarm(t *testing.T) {
 	c := startCluster(t)
-	doctor, m := c.patient(t), c.processes[2]
+	doctor, m := c.doctor(t), c.processes[2]
 	id := doctor.await("the members", func(d diagnosis.Diagnosis) bool { return d.Healthy }).Members[2].ID
 	await(t, "the alarm", func() bool {
 		_, err := pb.NewMaintenanceClient(c.conn(0)).Alarm(t.Context(), &pb.AlarmRequest{
@@ -338,7 +338,7 @@ func testDoctorCorruptAlarm(t *testing.T) {
 	runPrinted(t, f.Commands[0])
 	m.rejoin(t, c.processes[0])
 	runPrinted(t, f.Commands[1])
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 func TestDoctorBackup(t *testing.T) {
@@ -349,25 +349,25 @@ func TestDoctorBackup(t *testing.T) {
 func testDoctorBackup(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "archive")
 	c := startCluster(t, "--backup-url", "file://"+archive)
-	doctor, m := c.patient(t), c.processes[2]
+	doctor, m := c.doctor(t), c.processes[2]
 	repeat(t, 1, func(ctx context.Context) {
 		pb.NewKVClient(c.conn(0)).Put(ctx, &pb.PutRequest{Key: []byte("k")})
 		time.Sleep(100 * time.Millisecond)
 	})
 	await(t, "a backup", func() bool { return try(t, "", "backup", "list", "file://"+archive).code == cli.ExitOK })
-	doctor.well()
+	doctor.awaitHealthy()
 	await(t, "the archive to fail", func() bool { // an upload may create the directory again
 		os.RemoveAll(archive)
 		return os.WriteFile(archive, nil, 0o600) == nil
 	})
 	doctor.first("backup", "The backup archive is failing")
 	noError(t, os.Remove(archive))
-	doctor.well()
+	doctor.awaitHealthy()
 	m.args = m.args[:len(m.args)-2]
 	m.restart(t)
 	doctor.first("backup", "m2 has no --backup-url", "m2")
 	m.restart(t, "--backup-url", "file://"+archive)
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorHeavyClient has a heavy and a light client at different addresses.
@@ -398,14 +398,14 @@ func testDoctorHeavyClient(t *testing.T) {
 	}
 	repeat(t, 1, func(ctx context.Context) { get(ctx, n.c.conn(0), 100*time.Millisecond) })
 	stop := repeat(t, 32, func(ctx context.Context) { get(ctx, heavy, 5*time.Millisecond) })
-	doctor := newPatient(t, p)
+	doctor := newDoctor(t, p)
 	doctor.first("heavy-client", "127.0.0.2 sends 9")
 	p.restart(t, "--max-client-request-rate", "100")
 	if f := doctor.first("heavy-client", "127.0.0.2 exceeds its limits"); f.Severity != diagnosis.Notice {
 		t.Errorf("%+v", f)
 	}
 	stop()
-	doctor.well()
+	doctor.awaitHealthy()
 }
 
 // TestDoctorWithAuth: the bundle has no secrets, and a lost quorum is explained although nobody can log in.
@@ -414,7 +414,7 @@ func TestDoctorWithAuth(t *testing.T) {
 	t.Parallel()
 	const secret = "s3cr3t"
 	c := startCluster(t, "--warning-unary-request-duration", "1ns", "--initial-cluster-token", secret)
-	doctor, m := c.patient(t), c.processes
+	doctor, m := c.doctor(t), c.processes
 	doctor.run("put " + secret + "-key " + secret + "-value")
 	doctor.run("user add root:" + secret)
 	doctor.run("auth enable")
@@ -423,7 +423,7 @@ func TestDoctorWithAuth(t *testing.T) {
 		return got.code == cli.ExitFailure && strings.Contains(got.err, "log in with --user")
 	})
 	doctor.flags = append(doctor.flags, "--user", "root:"+secret)
-	doctor.well()
+	doctor.awaitHealthy()
 
 	m[2].Kill()
 	doctor.first("member-down", "m2")

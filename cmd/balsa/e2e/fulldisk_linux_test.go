@@ -149,7 +149,7 @@ func TestFullDisk(t *testing.T) {
 	})
 	l.awaitMore(t, 500)
 	c.say(t, cli.ExitFailure, "m2 is unreachable: the disk is full", "status", "-w", "text")
-	c.patient(t).first("space", "the disk is full", "m2")
+	c.doctor(t).first("space", "the disk is full", "m2")
 	if got := m.answer("/livez"); got != "ok\n" {
 		t.Errorf("/livez returns %s", got)
 	}
@@ -172,7 +172,7 @@ func TestFullDisk(t *testing.T) {
 	await(t, "the disk to be full of data", func() bool { n++; return isFull(put(n)) })
 	t.Logf("full after %d MiB", n)
 	c.say(t, cli.ExitOK, "m2 is out of space", "status", "-w", "text")
-	if f := c.patient(t).first("space", "NOSPACE", "m2"); !strings.Contains(f.Commands[0], "df -h "+small) {
+	if f := c.doctor(t).first("space", "NOSPACE", "m2"); !strings.Contains(f.Commands[0], "df -h "+small) {
 		t.Errorf("%+v", f)
 	}
 	r, err := pb.NewKVClient(c.conn(1)).DeleteRange(t.Context(),

@@ -153,7 +153,7 @@ func upgradeFrom(t *testing.T, r released.Release) {
 	}
 	u.change(a, syscall.SIGTERM, today)
 	for _, asked := range []*process{a, b} {
-		newPatient(t, asked).first("mixed-versions", "different versions", a.name)
+		newDoctor(t, asked).first("mixed-versions", "different versions", a.name)
 	}
 	switch {
 	case r.Name == "0.1.0":
