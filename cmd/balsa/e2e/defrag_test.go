@@ -34,7 +34,7 @@ func TestTooLarge(t *testing.T) {
 	for size, words := range map[int]string{1_600_000: "1600", 20_000_000: "200000"} {
 		got := try(t, strings.Repeat("x", size), "put", "k", "--endpoints", d.endpoints())
 		if got.code != cli.ExitFailure || !strings.Contains(got.err, "too large: it has "+words) ||
-			!strings.Contains(got.err, "bytes, and the limit is 1572864.") {
+			!strings.Contains(got.err, "bytes, and may have 1572864.") {
 			t.Errorf("%d bytes: %+v", size, got)
 		}
 	}

@@ -16,4 +16,5 @@ const (
 )
 
 // TooLarge is the format of the reason for a request that is too large: its size and the limit.
-const TooLarge = "its size is %s bytes, and the limit is %s"
+// Programs may parse the trailer with it, so its wording must not change.
+const TooLarge = "it has %s bytes, and may have %s"
