@@ -318,6 +318,11 @@ func (d *drill) cloneHost(h *host) {
 	if !isRunning(h) || !h.intact || slices.ContainsFunc(d.members, func(h *host) bool { return h.disturbed }) {
 		return // nobody could distinguish the clone from a member that has moved
 	}
+	var cannotObject bool
+	d.s3.with(func() { cannotObject = d.s3.faults[h.ip] != "" })
+	if cannotObject && len(d.members) == 1 {
+		return // it counts as stopped, so the clone would continue its history: see docs/operate/backup.md
+	}
 	clone := d.testHost()
 	d.logf("  clone the disk of %s to %s", h, clone)
 	must(copyTree(d.copyOf(h.data()), clone.data()))
