@@ -195,15 +195,12 @@ func checkDown(c *cluster) (found []Finding) {
 			Severity: Warning, Members: []string{m.title},
 			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
 			Evidence: []string{c.describeDown(m)},
-			Advice: sprintf("Read the end of its log: if it has exited with an error, that says what to do. Otherwise "+
-				"start %s again. If it is running, check that it is not paused, and that the network reaches it. If "+
-				"its data is lost, replace it with \"%s\", and start it with --join. If it is gone permanently, "+
-				"remove it with \"%s\".", m.title,
-				c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
+			Advice: sprintf("Read the end of its log, and follow the advice of any error there. Start %s again. If it "+
+				"is running, check that it is not paused, and that the network reaches it. If its data is lost, "+
+				"replace it with \"%s\", and start it with --join. If it is gone permanently, remove it with \"%s\".",
+				m.title, c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
 				c.command("members", "remove", m.argument())),
-			Commands: []string{
-				onHost("journalctl --unit=balsa -n 20", m.title), onHost("systemctl restart balsa", m.title),
-			},
+			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
 		if !m.Learner && len(c.runningVoters()) == c.quorum() {
 			f.Problem += " One more failure would lose the quorum."
