@@ -82,18 +82,22 @@ func (c *cluster) partition(broken []link) Finding {
 	if len(names) == 1 {
 		f.Problem = names[0] + " is running, but is cut off from the other members."
 	}
+	// A link keeps an old error until its next dial, so the rejections that the advice refers to come first.
+	slices.SortStableFunc(broken, func(a, b link) int {
+		return cmp.Compare(count(b.peer().Rejected), count(a.peer().Rejected))
+	})
 	for _, l := range broken {
 		f.Evidence = append(f.Evidence, l.describe())
 	}
 	l := broken[0]
 	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
 	f.Commands = []string{onHost("curl -k -m 3 "+shell.Quote(url), l.from.title)}
-	if i := slices.IndexFunc(broken, func(l link) bool { return l.peer().Rejected }); i >= 0 {
+	if l.peer().Rejected {
 		f.Problem += " The peer port responds, but the handshake is rejected."
 		f.Advice = "Correct what the errors name, such as a peer certificate that the other side does not trust, " +
 			"http:// in place of https://, or another server at that address. Certificates are reloaded without a " +
 			"restart."
-		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", broken[i].from.title)}
+		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", l.from.title)}
 	}
 	return f
 }

@@ -82,19 +82,21 @@ func checkQuorum(c *cluster) []Finding {
 	if needed < len(missing) {
 		who = sprintf("%d of %s", needed, who)
 	}
-	f := Finding{
-		Severity: Critical, Members: titles(missing),
-		Problem: sprintf("There is no quorum: it needs %d of the %d voters, and %d %s. %s must return.", c.quorum(),
-			len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
-		Advice:   "Start " + startOrRecover,
-		Commands: []string{onHost("systemctl start balsa", titles(missing)...)},
-	}
+	scope, start, command := "", "Start", "systemctl start balsa"
 	if c.mayHaveQuorumElsewhere() {
 		seen := list(titles(c.running()))
-		f.Problem = strings.Replace(f.Problem, "no quorum", "no quorum for "+seen, 1)
-		f.Advice = sprintf("The others may be running, and have a quorum without %s. To find out, run the doctor with "+
-			"their endpoints, on one of their hosts. If they are down, start %s", seen, startOrRecover)
-		f.Commands = []string{onHost("systemctl status balsa", titles(missing)...)}
+		scope, command = " for "+seen, "systemctl status balsa"
+		start = sprintf("The others may be running, and have a quorum without %s. To find out, run the doctor with "+
+			"their endpoints, on one of their hosts. If they are down, start", seen)
+	}
+	f := Finding{
+		Severity: Critical, Members: titles(missing),
+		Problem: sprintf("There is no quorum%s: it needs %d of the %d voters, and %d %s. %s must return.", scope,
+			c.quorum(), len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
+		Advice: start + " them with their data directories, or restore the network to them. Only if those " +
+			"directories are lost permanently, stop all members and recover from the survivors, starting with " +
+			`"balsa recover report DATA-DIR report.json". Do not delete any data directory.`,
+		Commands: []string{onHost(command, titles(missing)...)},
 	}
 	for _, m := range missing {
 		f.Evidence = append(f.Evidence, c.describeDown(m))
@@ -105,10 +107,6 @@ func checkQuorum(c *cluster) []Finding {
 	}
 	return []Finding{f}
 }
-
-const startOrRecover = "them with their data directories, or restore the network to them. Only if those directories " +
-	`are lost permanently, stop all members and recover from the survivors, starting with "balsa recover report ` +
-	`DATA-DIR report.json". Do not delete any data directory.`
 
 // mayHaveQuorumElsewhere reports whether the voters that are not known to be down could be a quorum on the other side
 // of a partition. Advice to restart or recover them would then cause the outage that it claims.
@@ -197,7 +195,8 @@ func checkDown(c *cluster) (found []Finding) {
 			Evidence: []string{c.describeDown(m)},
 			Advice: sprintf("Read the end of its log, and follow the advice of any error there. Start %s again. If it "+
 				"is running, check that it is not paused, and that the network reaches it. If its data is lost, "+
-				"replace it with \"%s\", and start it with --join. If it is gone permanently, remove it with \"%s\".",
+				"replace it with \"%s\", and start it with --join; with authentication, also set BALSA_USER and "+
+				"BALSA_PASSWORD. If it is gone permanently, remove it with \"%s\".",
 				m.title, c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
 				c.command("members", "remove", m.argument())),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},

@@ -196,6 +196,20 @@ func TestCauses(t *testing.T) {
 	}
 }
 
+// TestEvidenceOfRejection: the advice refers to an error, so the evidence starts with it, or says where it is.
+func TestEvidenceOfRejection(t *testing.T) {
+	r := healthy()
+	r[0].Peers[1] = Peer{ID: 3, Down: true, Error: "connection refused"} // from before n3 has restarted
+	r[1].Peers[1] = Peer{ID: 3, Down: true, Error: "unknown authority", Rejected: true}
+	for want, s := range map[string]Survey{"unknown authority": surveyOf(r), "log": surveyOf(r).QuorumOnly()} {
+		f := Diagnose(s, Options{}).Findings[0]
+		if !regexp.MustCompile("^n2 cannot reach n3: .*"+want).MatchString(f.Evidence[0]) ||
+			!strings.HasSuffix(f.Commands[0], "n2") {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
 func TestTrends(t *testing.T) {
 	for name, test := range map[string]struct {
 		at    func(second int64) int64

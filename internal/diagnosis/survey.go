@@ -141,6 +141,7 @@ func (s Survey) QuorumOnly() Survey {
 		for _, p := range r.Peers {
 			o.Report.Peers = append(o.Report.Peers, Peer{
 				ID: p.ID, Down: p.Down, LastContact: p.LastContact, Condition: p.Condition, Rejected: p.Rejected,
+				Error: redact(p.Error),
 			})
 		}
 	})

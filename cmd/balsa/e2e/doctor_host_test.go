@@ -273,10 +273,10 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	m.Kill()
 	m.args = append(m.args, "--peer-cert-file", other.Path("m2.crt"), "--peer-key-file", other.Path("m2.key"))
 	m.start(t)
-	f := doctor.first("partition", "the handshake is rejected", "m2")
-	if !strings.Contains(f.Evidence[0], "certificate") || strings.Contains(f.Advice, "firewall") {
+	if f := doctor.first("partition", "the handshake is rejected", "m2"); strings.Contains(f.Advice, "firewall") {
 		t.Errorf("%+v", f)
 	}
+	doctor.evidence("partition", "^.*certificate")
 	wrong := c.doctor(t) // only m2, which has no quorum, responds without a login
 	wrong.flags = append(wrong.flags, "--password", "wrong")
 	wrong.first("login", "rejected")

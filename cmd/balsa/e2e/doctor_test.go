@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -83,6 +84,16 @@ func (p *doctorClient) first(check, text string, members ...string) diagnosis.Fi
 	return f
 }
 
+// evidence waits until the first finding is of a check, and its evidence, one item per line, matches a pattern. The
+// evidence can be complete later than the finding, because members notice a fault one after the other.
+func (p *doctorClient) evidence(check, pattern string) {
+	p.t.Helper()
+	p.await(check+": "+pattern, func(d diagnosis.Diagnosis) bool {
+		return len(d.Findings) > 0 && d.Findings[0].Check == check &&
+			regexp.MustCompile(pattern).MatchString(strings.Join(d.Findings[0].Evidence, "\n"))
+	})
+}
+
 // has waits until any finding is of a check, and has a text.
 func (p *doctorClient) has(check, text string) {
 	p.t.Helper()
@@ -115,9 +126,7 @@ func testDoctorMembers(t *testing.T) {
 
 	m[2].Kill()
 	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
-	if !strings.Contains(f.Evidence[0], m[2].client) || !strings.Contains(f.Evidence[0], "last contact at") {
-		t.Errorf("no address, or no time: %q", f.Evidence)
-	}
+	doctor.evidence("member-down", "^.*"+m[2].client+".*last contact at")
 	s := securityOf(t)
 	browser := http.Client{Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
 	post := func(path, token, body string, result any) {
@@ -256,14 +265,14 @@ func testDoctorEmptyMajority(t *testing.T) {
 		l.cut(true)
 	}
 	m[0].start(t)
-	f := c.doctor(t).first("split-cluster", "2 separate histories")
+	if f := c.doctor(t).first("split-cluster", "2 separate histories"); strings.HasSuffix(f.Evidence[0], "0 keys") {
+		t.Errorf("the only copy of the data looks empty: %q", f.Evidence)
+	}
 	empty := "0 keys"
 	if securityOf(t) != nil {
 		empty = "a login needs a quorum"
 	}
-	if strings.HasSuffix(f.Evidence[0], "0 keys") || !strings.HasSuffix(f.Evidence[1], empty) {
-		t.Errorf("%q", f.Evidence)
-	}
+	c.doctor(t).evidence("split-cluster", "^.*\n.*"+empty+"$")
 }
 
 // TestDoctorSpace: the forecast, the missing compaction and the alarm, each cured by the command in its finding.
