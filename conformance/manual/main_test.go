@@ -12,12 +12,12 @@ import (
 var covered = []string{"install", "deploy", "tls", "auth", "membership", "backup", "restore", "disaster-recovery",
 	"migrate-from-etcd", "upgrade"}
 
-// skipped has the reason for each block that is not run.
+// skipped has the reason for each block that this package does not run.
 var skipped = map[blockID]string{
-	{"install", "With go install", 0}:              "downloads the module",
-	{"install", "Build from source", 0}:            "clones the repository",
-	{"install", "Install a deb or rpm package", 0}: "needs a package manager; .ci/release tests the packages",
-	{"install", "Run under the name etcd", 1}:      "needs a package manager",
+	{"install", "With go install", 0}:              ".ci/modules runs it",
+	{"install", "Build from source", 0}:            ".ci/modules runs it",
+	{"install", "Install a deb or rpm package", 0}: ".ci/release runs it",
+	{"install", "Run under the name etcd", 1}:      ".ci/release runs it",
 	{"install", "Release image", 0}:                "needs Docker and a registry",
 	{"install", "Dockerfile image", 0}:             "needs Docker",
 	{"deploy", "Docker and Docker Compose", 0}:     "needs Docker",
