@@ -121,16 +121,33 @@ func TestRollbackStalledMigration(t *testing.T) {
 // TestDoctorDuringMigration: the last etcd member is not taken for a partition or a rolling upgrade.
 func TestDoctorDuringMigration(t *testing.T) {
 	t.Parallel()
-	s := newMigration(t, "3.7", 3, false)
-	s.fill(t, 2)
+	t.Run("plain", func(t *testing.T) {
+		s := newMigration(t, "3.7", 3, false)
+		s.fill(t, 2)
+		s.migrateWithDoctor(t)
+	})
+	t.Run("secure", func(t *testing.T) {
+		s := newStacked(t, "3.7")
+		must := func(_ any, err error) { t.Helper(); noError(t, err) }
+		admin := s.client(t, "", s.members[0])
+		must(admin.UserAdd(t.Context(), "root", "root"))
+		must(admin.UserGrantRole(t.Context(), "root", "root"))
+		must(admin.AuthEnable(t.Context()))
+		s.migrateWithDoctor(t, "--cacert", s.ca, "--cert", s.cert, "--key", s.key, "--user", "root:root")
+	})
+}
+
+func (s *migration) migrateWithDoctor(t *testing.T, flags ...string) {
 	var endpoints []string
 	for _, m := range s.members {
 		endpoints = append(endpoints, m.endpoint)
 	}
+	args := append([]string{"doctor", "--endpoints", strings.Join(endpoints, ","),
+		"--ignore", "slow-disk,slow-network,process-pauses,frequent-elections,certificate"}, flags...)
 	awaitDoctor := func(want string) {
 		s.until(t, want, func() bool {
-			out, _ := exec.Command(balsaServer()[0], "doctor", "--endpoints", strings.Join(endpoints, ","),
-				"--ignore", "slow-disk,slow-network,process-pauses,frequent-elections").Output()
+			out, _ := exec.Command(balsaServer()[0], args...).CombinedOutput()
+			t.Logf("%s", out)
 			return strings.Contains(string(out), want)
 		})
 	}

@@ -29,7 +29,7 @@ func (m *member) isWaiting() bool {
 // isExplained reports whether one of these checks has a finding for a member, so that no other needs to guess.
 func (c *cluster) isExplained(m *member) bool {
 	kind := c.condition(m)
-	return problems[kind] != "" || kind == condition.Migrating || m.runs() && len(c.stillEtcd()) > 0
+	return problems[kind] != "" || kind == condition.Migrating || (m.runs() || m.runsEtcd()) && len(c.stillEtcd()) > 0
 }
 
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
@@ -72,19 +72,21 @@ func (c *cluster) waitingEndpoints() (all []*member) {
 	return all
 }
 
+func (m *member) runsEtcd() bool  { return m.runs() && m.seen.Report.Etcd || !m.runs() && m.failed.Etcd }
+func (m *member) runsBalsa() bool { return m.runs() && !m.runsEtcd() }
+
 // stillEtcd returns the members that run etcd, if others run Balsa.
 func (c *cluster) stillEtcd() []*member {
-	etcd := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Etcd })
-	if len(etcd) == len(c.running()) {
+	if !slices.ContainsFunc(c.members, (*member).runsBalsa) {
 		return nil
 	}
-	return etcd
+	return c.filter((*member).runsEtcd)
 }
 
 func checkMigration(c *cluster) (found []Finding) {
 	// An etcd quorum may have acknowledged writes that the Balsa members lack.
 	if etcd := c.stillEtcd(); len(etcd) >= c.quorum() && c.newest != nil {
-		stale := titles(c.filter(func(m *member) bool { return m.runs() && !m.seen.Report.Etcd }))
+		stale := titles(c.filter((*member).runsBalsa))
 		found = append(found, Finding{
 			Severity: Critical, Members: stale,
 			Problem: sprintf("etcd has a quorum, but Balsa runs on %s, which may have missed a rollback.",

@@ -58,7 +58,7 @@ func newCluster(s Survey, flags string) *cluster {
 // addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
 func (c *cluster) addEndpoints() {
 	for _, o := range c.unknown {
-		failed := Observation{Error: o.Error, Condition: o.Condition, Refused: o.Refused}
+		failed := Observation{Error: o.Error, Condition: o.Condition, Failure: o.Failure}
 		c.members = append(c.members, &member{title: o.Endpoint, failed: failed})
 	}
 }

@@ -185,7 +185,8 @@ func TestCauses(t *testing.T) {
 		for _, s := range []Survey{surveyOf(reports), surveyOf(reports).QuorumOnly()} {
 			for id := ID(1); id <= 3; id++ {
 				if !slices.ContainsFunc(reports, func(r *Report) bool { return r.ID == id }) {
-					failed := Observation{ID: id, Endpoint: id.String(), Error: "failed", Refused: test.refused}
+					failed := Observation{ID: id, Endpoint: id.String(), Error: "failed"}
+					failed.Refused = test.refused
 					s.Observations = append(s.Observations, failed)
 				}
 			}
@@ -207,6 +208,17 @@ func TestEvidenceOfRejection(t *testing.T) {
 			!strings.HasSuffix(f.Commands[0], "n2") {
 			t.Errorf("%+v", f)
 		}
+	}
+}
+
+// TestEtcdWithoutLogin: nobody can log in at the last etcd member, because it has no quorum.
+func TestEtcdWithoutLogin(t *testing.T) {
+	s := surveyOf(healthy()[:2])
+	s.Observations = append(s.Observations,
+		Observation{ID: 3, Endpoint: "n3:2379", Error: "request timed out", Failure: Failure{Etcd: true}})
+	f := Diagnose(s, Options{}).Findings
+	if len(f) != 1 || !strings.Contains(f[0].Problem, "etcd still runs on n3") {
+		t.Errorf("%+v", f)
 	}
 }
 

@@ -36,15 +36,22 @@ type Observation struct {
 	Error    string  `json:"error,omitzero"`
 	// Condition is the kind of the error, if it has one.
 	Condition condition.Kind `json:"condition,omitzero"`
-	// Refused means that nothing listens at Endpoint. Any other error leaves open whether the member is running.
-	Refused bool `json:"refused,omitzero"`
-	// Denied means that the member has responded, and has rejected the client's credentials.
-	Denied bool `json:"denied,omitzero"`
+	Failure
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
 	Skew      time.Duration `json:"skew,omitzero"`
 	SkewError time.Duration `json:"skewError,omitzero"`
+}
+
+// Failure is what a client's failed query has established.
+type Failure struct {
+	// Refused means that nothing listens at the endpoint. Other errors leave open whether the member is running.
+	Refused bool `json:"refused,omitzero"`
+	// Denied means that the member has responded, and has rejected the client's credentials.
+	Denied bool `json:"denied,omitzero"`
+	// Etcd means that etcd listens at the endpoint.
+	Etcd bool `json:"etcd,omitzero"`
 }
 
 // KindOf returns the kind of the error of a connection, or "".

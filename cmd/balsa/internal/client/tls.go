@@ -2,12 +2,10 @@ package client
 
 import (
 	"crypto/tls"
-	"net/http"
 	"strings"
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/spf13/pflag"
 )
 
@@ -53,12 +51,3 @@ func (s *tlsFlags) load() error {
 
 // IsSecure reports whether a URL uses TLS.
 func IsSecure(u string) bool { return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") }
-
-// RoundTrip sends one HTTP request on a connection of its own, with the client's TLS settings.
-func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
-	web := &http.Transport{
-		DialContext: endpoint.Dialer(r.Context()), TLSClientConfig: c.TLS.Config(r.URL.Hostname()),
-		DisableKeepAlives: true,
-	}
-	return web.RoundTrip(r)
-}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,9 +83,21 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 		one.Login, one.Timeout, method = nil, 2*diagnosis.ReportTimeout, diagnosis.MethodQuorum
 	}
 	var s diagnosis.Survey
-	if callJSON(ctx, &one, method, &s) == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil {
+	switch err := callJSON(ctx, &one, method, &s); {
+	case err == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil:
 		m.survey = &s
+	case err == errOlderRelease && m.Status == nil:
+		m.failure.Etcd = isEtcd(ctx, c, m.Endpoint)
 	}
+}
+
+// isEtcd needs no login, which the last etcd member of a migration cannot grant.
+func isEtcd(ctx context.Context, c *client.Client, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	defer cancel()
+	var version struct{ EtcdServer, Balsa string }
+	_, body, err := c.Get(ctx, endpoint, "/version", 1<<10)
+	return err == nil && json.Unmarshal(body, &version) == nil && version.EtcdServer != "" && version.Balsa == ""
 }
 
 // errOlderRelease reports that a server lacks a method.
@@ -118,7 +131,7 @@ func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 		case m.Status != nil:
 			o.Report, o.Lag = partialReport(m, members), m.lag
 		default:
-			o.Error, o.Condition, o.Refused, o.Denied = m.Error, m.Condition, m.refused, m.denied
+			o.Error, o.Condition, o.Failure = m.Error, m.Condition, m.failure
 		}
 		o.Endpoint = m.Endpoint
 		merged.Observations = append(merged.Observations, o)

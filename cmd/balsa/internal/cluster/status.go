@@ -8,8 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"sort"
 	"strings"
@@ -56,8 +54,7 @@ type memberStatus struct {
 	member    *pb.Member        // its entry in the member list; nil if there is none
 	unstarted bool              // it was added, and has never connected
 	connected bool              // a connection was established
-	refused   bool              // nothing listens at its endpoint
-	denied    bool              // it has rejected the client's credentials
+	failure   diagnosis.Failure // what Error has established
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
@@ -213,7 +210,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
-		m.denied = client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthFailed,
+		m.failure.Denied = client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthFailed,
 			rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCInvalidAuthToken)
 		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
@@ -225,7 +222,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 			err = cmp.Or(standbyReason(ctx, c, m.Endpoint), err)
 		}
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
-		m.refused = errors.Is(err, syscall.ECONNREFUSED)
+		m.failure.Refused = errors.Is(err, syscall.ECONNREFUSED)
 	}
 }
 
@@ -319,20 +316,10 @@ func pending(all []*memberStatus) (waits string) {
 func standbyReason(ctx context.Context, c *client.Client, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	url := endpoint
-	if !strings.Contains(url, "://") {
-		url = "http://" + endpoint
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
+	resp, text, err := c.Get(ctx, endpoint, "/readyz", 1<<10)
 	if err != nil {
 		return nil
 	}
-	resp, err := c.RoundTrip(r)
-	if err != nil {
-		return nil
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	kind := condition.Kind(resp.Header.Get(condition.Header))
 	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
 		kind = condition.DiskFull

@@ -3,10 +3,8 @@ package migrate
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
@@ -68,20 +66,12 @@ func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {
 func hasV2Keys(ctx context.Context, c *client.Client, endpoint string) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if !strings.Contains(endpoint, "://") {
-		endpoint = "http://" + endpoint
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/v2/keys/", nil)
+	const limit = 1 << 20
+	response, body, err := c.Get(ctx, endpoint, "/v2/keys/", limit)
 	if err != nil {
 		return false
 	}
-	resp, err := c.RoundTrip(r)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
 	var root struct{ Node struct{ Nodes []struct{} } }
-	body := &io.LimitedReader{R: resp.Body, N: 1 << 20}
-	_ = json.NewDecoder(body).Decode(&root) // a listing that exceeds the limit has keys too
-	return resp.StatusCode == http.StatusOK && (len(root.Node.Nodes) > 0 || body.N == 0)
+	_ = json.Unmarshal(body, &root) // a listing that exceeds the limit has keys too
+	return response.StatusCode == http.StatusOK && (len(root.Node.Nodes) > 0 || len(body) == limit)
 }
