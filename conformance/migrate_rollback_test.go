@@ -124,7 +124,7 @@ func TestDoctorDuringMigration(t *testing.T) {
 	t.Run("plain", func(t *testing.T) {
 		s := newMigration(t, "3.7", 3, false)
 		s.fill(t, 2)
-		s.migrateWithDoctor(t)
+		s.migrateWithDoctor(t, "is incomplete")
 	})
 	t.Run("secure", func(t *testing.T) {
 		s := newStacked(t, "3.7")
@@ -133,11 +133,12 @@ func TestDoctorDuringMigration(t *testing.T) {
 		must(admin.UserAdd(t.Context(), "root", "root"))
 		must(admin.UserGrantRole(t.Context(), "root", "root"))
 		must(admin.AuthEnable(t.Context()))
-		s.migrateWithDoctor(t, "--cacert", s.ca, "--cert", s.cert, "--key", s.key, "--user", "root:root")
+		s.migrateWithDoctor(t, "may be incomplete",
+			"--cacert", s.ca, "--cert", s.cert, "--key", s.key, "--user", "root:root")
 	})
 }
 
-func (s *migration) migrateWithDoctor(t *testing.T, flags ...string) {
+func (s *migration) migrateWithDoctor(t *testing.T, incomplete string, flags ...string) {
 	var endpoints []string
 	for _, m := range s.members {
 		endpoints = append(endpoints, m.endpoint)
@@ -154,7 +155,7 @@ func (s *migration) migrateWithDoctor(t *testing.T, flags ...string) {
 	for _, m := range s.members[1:] {
 		s.restart(t, m, false, balsaServer()...)
 	}
-	awaitDoctor("1. CRITICAL [migration] The migration is incomplete")
+	awaitDoctor("1. CRITICAL [migration] The migration " + incomplete)
 	s.restart(t, s.members[0], false, balsaServer()...)
 	awaitDoctor("The cluster is healthy")
 }

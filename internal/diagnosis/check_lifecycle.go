@@ -29,7 +29,7 @@ func (m *member) isWaiting() bool {
 // isExplained reports whether one of these checks has a finding for a member, so that no other needs to guess.
 func (c *cluster) isExplained(m *member) bool {
 	kind := c.condition(m)
-	return problems[kind] != "" || kind == condition.Migrating || (m.runs() || m.runsEtcd()) && len(c.stillEtcd()) > 0
+	return problems[kind] != "" || kind == condition.Migrating || m.runs() && len(c.stillEtcd()) > 0
 }
 
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
@@ -72,8 +72,8 @@ func (c *cluster) waitingEndpoints() (all []*member) {
 	return all
 }
 
-func (m *member) runsEtcd() bool  { return m.runs() && m.seen.Report.Etcd || !m.runs() && m.failed.Etcd }
-func (m *member) runsBalsa() bool { return m.runs() && !m.runsEtcd() }
+func (m *member) runsEtcd() bool  { return m.runs() && m.seen.Report.Etcd }
+func (m *member) runsBalsa() bool { return m.runs() && !m.seen.Report.Etcd }
 
 // stillEtcd returns the members that run etcd, if others run Balsa.
 func (c *cluster) stillEtcd() []*member {
@@ -81,6 +81,17 @@ func (c *cluster) stillEtcd() []*member {
 		return nil
 	}
 	return c.filter((*member).runsEtcd)
+}
+
+// unknownEtcd returns the endpoints at which etcd grants no login, if members run Balsa. The last etcd member of a
+// migration has no quorum to grant one, but neither has an unrelated etcd without a quorum.
+func (c *cluster) unknownEtcd() (all []Observation) {
+	for _, o := range c.survey.Observations {
+		if o.Failure == Etcd && slices.ContainsFunc(c.members, (*member).runsBalsa) {
+			all = append(all, o)
+		}
+	}
+	return all
 }
 
 func checkMigration(c *cluster) (found []Finding) {
@@ -104,6 +115,16 @@ func checkMigration(c *cluster) (found []Finding) {
 			Evidence: []string{"the other members run Balsa, with which etcd cannot replicate"},
 			Advice:   sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags.", names),
 			Commands: []string{onHost("systemctl stop etcd", titles(etcd)...)},
+		})
+	}
+	for _, o := range c.unknownEtcd() {
+		found = append(found, Finding{
+			Severity: Critical,
+			Problem:  sprintf("The migration may be incomplete: etcd runs at %s, and grants no login.", o.Endpoint),
+			Evidence: []string{o.describe(), "without a login, the cluster of that etcd cannot be checked"},
+			Advice: "If it is a member of the cluster that you are migrating, stop it now, and restart it as Balsa " +
+				"with the same flags. Otherwise move it to another address, or correct --endpoints.",
+			Commands: []string{onHost("systemctl status etcd", o.Endpoint)},
 		})
 	}
 	waiting := slices.DeleteFunc(append(c.waitingEndpoints(), c.members...), func(m *member) bool {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The checks of who is in the cluster, and who reaches whom.
@@ -112,13 +111,13 @@ func checkQuorum(c *cluster) []Finding {
 // of a partition. Advice to restart or recover them would then cause the outage that it claims.
 func (c *cluster) mayHaveQuorumElsewhere() bool {
 	unseen := len(c.filter(func(m *member) bool {
-		return !m.Learner && !m.runs() && !m.failed.Refused && !m.isWaiting() && !m.stopped
+		return !m.Learner && !m.runs() && m.failed.Failure != Refused && !m.isWaiting() && !m.stopped
 	}))
 	// Without a quorum, members may be unable to say whose endpoints these are. If there is not one for each missing
 	// member, they may be mistyped.
 	if len(c.unknown) >= unseen {
 		for _, o := range c.unknown {
-			unseen -= int(count(o.Refused || o.Condition != ""))
+			unseen -= int(count(o.Failure == Refused || o.Condition != ""))
 		}
 	}
 	return c.newest != nil && unseen >= c.quorum()
@@ -238,65 +237,6 @@ func checkMembership(c *cluster) (found []Finding) {
 		})
 	}
 	return found
-}
-
-// checkLogin keeps a wrong password from passing for a fault of the cluster.
-func checkLogin(c *cluster) []Finding {
-	f := Finding{
-		Severity: Critical, Problem: "The login is rejected, so the members behind these endpoints were not checked.",
-		Advice:   "Run the doctor again with the right --user and password, before you act on another finding.",
-		Commands: []string{c.command("doctor")},
-	}
-	for _, o := range c.survey.Observations {
-		if o.Denied {
-			f.Evidence = append(f.Evidence, o.Endpoint+": "+trim(o.Error))
-		}
-	}
-	if len(f.Evidence) == 0 {
-		return nil
-	}
-	return []Finding{f}
-}
-
-func checkEndpoints(c *cluster) (found []Finding) {
-	for _, m := range c.filter(func(m *member) bool { return m.runs() && m.failed.Error != "" && !m.failed.Denied }) {
-		found = append(found, Finding{
-			Severity: Warning, Members: []string{m.title},
-			Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
-			Evidence: []string{m.failed.Endpoint + ": " + trim(m.failed.Error)},
-			Advice: "Clients that discover the members cannot use it. Correct its --advertise-client-urls or " +
-				"--listen-client-urls, or open the port.",
-			Commands: []string{c.command("members")},
-		})
-	}
-	unknown := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
-		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull ||
-			o.Denied
-	})
-	if len(unknown) == 0 && (c.newest != nil || len(c.unknown) > 0) {
-		return found
-	}
-	f := Finding{
-		Severity: Warning,
-		Problem:  sprintf("%s not respond.", plural(len(unknown), "of the endpoints does", "of the endpoints do")),
-		Advice: "No member advertises these endpoints. If they are servers that have yet to join, start them with " +
-			"--join. Otherwise correct --endpoints, here and in the clients.",
-		Commands: []string{c.command("members")},
-	}
-	if down := c.filter(func(m *member) bool { return !m.runs() }); len(down) > 0 {
-		f.Advice = sprintf("They may belong to %s. Start the members that are down. If an endpoint still does not "+
-			"respond, correct --endpoints, here and in the clients.", list(titles(down)))
-	}
-	if c.newest == nil {
-		f.Severity, f.Problem = Critical, "No endpoint responds."
-		f.Advice = "Check --endpoints and the TLS flags. If they are right, start the members: their logs say why " +
-			"they have stopped."
-		f.Commands = []string{"systemctl status balsa   # on each member's host"}
-	}
-	for _, o := range unknown {
-		f.Evidence = append(f.Evidence, o.Endpoint+": "+trim(o.Error))
-	}
-	return append(found, f)
 }
 
 func checkErrors(c *cluster) (found []Finding) {

@@ -143,6 +143,8 @@ func Diagnose(s Survey, o Options) Diagnosis {
 
 func (c *cluster) summary(d Diagnosis) string {
 	switch {
+	case c.newest == nil && c.survey.HasResponse():
+		return "No member could be checked."
 	case c.newest == nil:
 		return "No member responds."
 	case len(c.histories) > 1:

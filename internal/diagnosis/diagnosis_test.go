@@ -155,38 +155,37 @@ func TestCauses(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		reports func([]*Report) []*Report
-		refused bool // by the members without a report
+		failure Failure // of the members without a report
 		want    string
 	}{
-		"an isolated member": {func(r []*Report) []*Report { return leaderless(r[2:]) }, false, "no quorum for n3"},
-		"a lost quorum":      {func(r []*Report) []*Report { return leaderless(r[2:]) }, true, "There is no quorum:"},
+		"an isolated member": {func(r []*Report) []*Report { return leaderless(r[2:]) }, "", "no quorum for n3"},
+		"a lost quorum":      {func(r []*Report) []*Report { return leaderless(r[2:]) }, Refused, "There is no quorum:"},
 		"an election beside a broken link": {func(r []*Report) []*Report {
 			r[0].Peers[0].Down = true
 			return leaderless(r)
-		}, false, "although a quorum of the voters is running"},
+		}, "", "although a quorum of the voters is running"},
 		"a joint configuration": {func(r []*Report) []*Report {
 			r[0].Pending, r[1].Pending = "n3 is not heard", "n3 is not heard"
 			return leaderless(r[:2])
-		}, true, "needs a quorum of the old voters too"},
+		}, Refused, "needs a quorum of the old voters too"},
 		"lost logs": {func(r []*Report) []*Report {
 			r[0].Repair, r[1].Repair = "bad record", "bad record"
 			return leaderless(r)
-		}, false, "have lost a part of their log"},
+		}, "", "have lost a part of their log"},
 		"a diverged member": {func(r []*Report) []*Report {
 			r[0].Peers[1] = Peer{ID: 3, Down: true, Condition: condition.Diverged}
 			return r[:2]
-		}, true, "n3 has stopped, because its state has diverged"},
+		}, Refused, "n3 has stopped, because its state has diverged"},
 		"a rejected handshake": {func(r []*Report) []*Report {
 			r[0].Peers[1] = Peer{ID: 3, Down: true, Rejected: true}
 			return r
-		}, false, "the handshake is rejected"},
+		}, "", "the handshake is rejected"},
 	} {
 		reports := test.reports(healthy())
 		for _, s := range []Survey{surveyOf(reports), surveyOf(reports).QuorumOnly()} {
 			for id := ID(1); id <= 3; id++ {
 				if !slices.ContainsFunc(reports, func(r *Report) bool { return r.ID == id }) {
-					failed := Observation{ID: id, Endpoint: id.String(), Error: "failed"}
-					failed.Refused = test.refused
+					failed := Observation{ID: id, Endpoint: id.String(), Error: "failed", Failure: test.failure}
 					s.Observations = append(s.Observations, failed)
 				}
 			}
@@ -211,14 +210,35 @@ func TestEvidenceOfRejection(t *testing.T) {
 	}
 }
 
-// TestEtcdWithoutLogin: nobody can log in at the last etcd member, because it has no quorum.
-func TestEtcdWithoutLogin(t *testing.T) {
-	s := surveyOf(healthy()[:2])
-	s.Observations = append(s.Observations,
-		Observation{ID: 3, Endpoint: "n3:2379", Error: "request timed out", Failure: Failure{Etcd: true}})
-	f := Diagnose(s, Options{}).Findings
-	if len(f) != 1 || !strings.Contains(f[0].Problem, "etcd still runs on n3") {
-		t.Errorf("%+v", f)
+// TestFailedEndpoints: a finding claims no more than how far the query of n3's endpoint has come.
+func TestFailedEndpoints(t *testing.T) {
+	for _, test := range []struct {
+		reports int // of n1, n2 and n3, in that order
+		id      ID  // zero if no member is known to have the endpoint
+		failure Failure
+		want    string
+	}{
+		{3, 3, Refused, `^endpoint: .*URL does not work[^\n]*$`},
+		{3, 3, BadTLS, `^endpoint: .*TLS handshake[^\n]*$`},
+		{3, 3, Connected, `^endpoint: .*accepts connections[^\n]*$`},
+		{3, 3, Learner, `^$`},
+		{2, 3, Denied, `^login: .*\nmember-down: [^\n]*$`},
+		{2, 3, Etcd, `^migration: The migration may be incomplete.*\nmember-down: .*One more failure[^\n]*$`},
+		{1, 0, Etcd, `^migration: The migration may be incomplete.*\nno-quorum: [^\n]*$`},
+		{0, 0, Etcd, `^endpoint: .*accepts connections[^\n]*$`},
+		{0, 0, Learner, `^endpoint: .*accepts connections[^\n]*$`},
+		{0, 0, BadTLS, `^endpoint: No endpoint responds.$`},
+	} {
+		s := surveyOf(healthy()[:test.reports])
+		s.Observations = append(s.Observations,
+			Observation{ID: test.id, Endpoint: "n3:2379", Error: "failed", Failure: test.failure})
+		var got []string
+		for _, f := range Diagnose(s, Options{}).Findings {
+			got = append(got, f.Check+": "+f.Problem)
+		}
+		if !regexp.MustCompile(test.want).MatchString(strings.Join(got, "\n")) {
+			t.Errorf("%+v: got %q", test, got)
+		}
 	}
 }
 
@@ -314,7 +334,7 @@ func TestNotChecked(t *testing.T) {
 	}{
 		{surveyOf(all[:2]), `of n3 no response.* of n2 etcd and Balsa 0.2.0.*{insecure --ignore}`},
 		{surveyOf(all[:1]).QuorumOnly(), `of n2 and n3 no response.* of n1 .*log in.*changes there is no leader`},
-		{Survey{}, `no member responds`},
+		{Survey{}, `no member has sent a report`},
 	} {
 		got := fmt.Sprint(Diagnose(test.survey, Options{Ignore: []string{"insecure"}}).NotChecked)
 		if !regexp.MustCompile(test.want).MatchString(got) {

@@ -11,7 +11,7 @@ const ownState = "disk, latency, clock, certificates, backup and settings"
 
 func (c *cluster) omissions(ignored []string) (all []Omission) {
 	if c.newest == nil {
-		return []Omission{{"anything but the errors of the endpoints", "no member responds"}}
+		return []Omission{{"anything but the errors of the endpoints", "no member has sent a report"}}
 	}
 	ofMembers := func(reason string, keep func(*member) bool) {
 		if members := c.filter(keep); len(members) > 0 {
@@ -19,7 +19,9 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		}
 	}
 	isPartial := func(m *member) bool { return m.runs() && m.seen.Report.Partial }
-	ofMembers("no response", func(m *member) bool { return !m.runs() })
+	responded := func(m *member) bool { return m.failed.Failure.Responded() || m.isWaiting() || m.stopped }
+	ofMembers("no response", func(m *member) bool { return !m.runs() && !responded(m) })
+	ofMembers("the request for a report has failed", func(m *member) bool { return !m.runs() && responded(m) })
 	ofMembers("etcd and Balsa 0.2.0 or older do not report them",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
 	ofMembers("no complete report was available, as when nobody can log in without a quorum",

@@ -36,7 +36,7 @@ type Observation struct {
 	Error    string  `json:"error,omitzero"`
 	// Condition is the kind of the error, if it has one.
 	Condition condition.Kind `json:"condition,omitzero"`
-	Failure
+	Failure   Failure        `json:"failure,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
@@ -44,15 +44,21 @@ type Observation struct {
 	SkewError time.Duration `json:"skewError,omitzero"`
 }
 
-// Failure is what a client's failed query has established.
-type Failure struct {
-	// Refused means that nothing listens at the endpoint. Other errors leave open whether the member is running.
-	Refused bool `json:"refused,omitzero"`
-	// Denied means that the member has responded, and has rejected the client's credentials.
-	Denied bool `json:"denied,omitzero"`
-	// Etcd means that etcd listens at the endpoint.
-	Etcd bool `json:"etcd,omitzero"`
-}
+// Failure is how far a client's failed query has come. It is empty if the error shows nothing, as a dial timeout.
+type Failure string
+
+// The failures. Only Refused shows that no member is running at an endpoint.
+const (
+	Refused   Failure = "refused"   // nothing listens
+	BadTLS    Failure = "tls"       // the TLS handshake has failed
+	Denied    Failure = "denied"    // the server has rejected the credentials
+	Learner   Failure = "learner"   // the server is a learner, which grants no login
+	Connected Failure = "connected" // the request has failed in another way, or has timed out
+	Etcd      Failure = "etcd"      // like Connected, and the server is etcd of an unknown cluster
+)
+
+// Responded reports whether a server has accepted the connection.
+func (f Failure) Responded() bool { return f != "" && f != Refused && f != BadTLS }
 
 // KindOf returns the kind of the error of a connection, or "".
 func KindOf(err error) condition.Kind {
@@ -98,6 +104,13 @@ func NewSurvey(all []Observation) Survey {
 		}
 	}
 	return Survey{Now(), all}
+}
+
+// HasResponse reports whether a server has accepted a connection, and then failed the query for no known condition.
+func (s Survey) HasResponse() bool {
+	return slices.ContainsFunc(s.Observations, func(o Observation) bool {
+		return o.Failure.Responded() && o.Condition == ""
+	})
 }
 
 // edit returns a copy of the survey in which change has been applied to a shallow copy of each report.

@@ -285,6 +285,33 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	doctor.awaitHealthy()
 }
 
+// TestDoctorClientPort: the URL and the firewall are not blamed if the port accepts connections.
+func TestDoctorClientPort(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	secure(t)
+	other, c := clitest.NewPKI(t, "m2"), startCluster(t)
+	doctor, m := c.doctor(t), c.processes[2]
+	startWithOther := func(prefix string) {
+		m.Kill()
+		args := m.args
+		m.args = append(slices.Clip(args), prefix+"cert-file", other.Path("m2.crt"),
+			prefix+"key-file", other.Path("m2.key"))
+		m.start(t)
+		m.args = args
+	}
+	startWithOther("--")
+	doctor.first("endpoint", "the TLS handshake at its client URL fails", "m2")
+	m.restart(t)
+	doctor.awaitHealthy()
+
+	startWithOther("--peer-client-") // it hears the leader, but cannot forward a login
+	newDoctor(t, m).first("endpoint", "accepts connections, but requests fail")
+	doctor.first("partition", "the handshake is rejected", "m2")
+	m.restart(t)
+	doctor.awaitHealthy()
+}
+
 // TestDoctorOpenPorts listens on all addresses, and connects to the loopback address.
 func TestDoctorOpenPorts(t *testing.T) {
 	t.Parallel()

@@ -76,7 +76,7 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	one, method := *c, diagnosis.MethodSurvey
 	one.Endpoints, one.Timeout = []string{m.Endpoint}, c.Timeout+diagnosis.ReportTimeout
 	if m.Status == nil {
-		if !m.connected {
+		if !m.failure.Responded() {
 			return
 		}
 		// Without a quorum nobody can log in.
@@ -86,8 +86,8 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	switch err := callJSON(ctx, &one, method, &s); {
 	case err == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil:
 		m.survey = &s
-	case err == errOlderRelease && m.Status == nil:
-		m.failure.Etcd = isEtcd(ctx, c, m.Endpoint)
+	case err == errOlderRelease && m.failure == diagnosis.Connected && isEtcd(ctx, c, m.Endpoint):
+		m.failure = diagnosis.Etcd
 	}
 }
 

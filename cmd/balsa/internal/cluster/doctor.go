@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,12 +55,11 @@ func (d *doctor) run(ctx context.Context) error {
 		return err
 	}
 	e := examine(ctx, &d.client)
-	var unreachable *client.UnreachableError
 	switch {
 	case ctx.Err() != nil:
 		return cli.ErrInterrupted
-	case e.hasNoReports() && e.err != nil && !errors.As(e.err, &unreachable) && e.wasRejected():
-		return e.err // such as a wrong password, which says nothing about the cluster
+	case e.hasNoReports() && e.err != nil && e.wasDenied():
+		return e.err // a wrong password says nothing about the cluster
 	}
 	result := diagnosis.Diagnose(e.survey, d.options)
 	if p := client.NewPrinter(d.App, &d.client); p.Format != "json" {
@@ -75,7 +73,7 @@ func (d *doctor) run(ctx context.Context) error {
 		}
 	}
 	switch {
-	case e.hasNoReports():
+	case e.hasNoReports() && !e.survey.HasResponse():
 		return &cli.CommandExitError{Code: cli.ExitConnect}
 	case !result.Healthy:
 		return &cli.CommandExitError{Code: cli.ExitFailure}
@@ -83,9 +81,9 @@ func (d *doctor) run(ctx context.Context) error {
 	return nil
 }
 
-// wasRejected reports whether an endpoint has responded with an error.
-func (e *examination) wasRejected() bool {
-	return slices.ContainsFunc(e.others, func(m *memberStatus) bool { return m.connected })
+// wasDenied reports whether a given endpoint has rejected the credentials.
+func (e *examination) wasDenied() bool {
+	return slices.ContainsFunc(e.others, func(m *memberStatus) bool { return m.failure == diagnosis.Denied })
 }
 
 func checkNames(given []string) error {

@@ -53,8 +53,7 @@ type memberStatus struct {
 	at        target            // the endpoint to query
 	member    *pb.Member        // its entry in the member list; nil if there is none
 	unstarted bool              // it was added, and has never connected
-	connected bool              // a connection was established
-	failure   diagnosis.Failure // what Error has established
+	failure   diagnosis.Failure // how far the query has come, if Error is set
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
@@ -84,7 +83,7 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	e := examine(ctx, c)
 	d, p := diagnosis.Diagnose(e.survey, diagnosis.Options{}), client.NewPrinter(a, c)
 	switch {
-	case e.hasNoReports() && e.err != nil:
+	case e.hasNoReports() && e.err != nil && (e.wasDenied() || !e.survey.HasResponse()):
 		return e.err
 	case c.Format == "text":
 		printProblems(p, d)
@@ -205,25 +204,47 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	one.Endpoints = []string{m.Endpoint}
 	err := one.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var header metadata.MD
-		m.connected = true
 		r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
-		m.failure.Denied = client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthFailed,
-			rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCInvalidAuthToken)
+		m.failure = callFailure(err)
 		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
 		m.BackupError = strings.Join(header.Get(server.MetadataBackupError), "")
 		return err
 	})
 	if err != nil {
+		m.failure = cmp.Or(m.failure, dialFailure(err))
 		if errors.Is(err, dial.ErrNoGRPC) {
 			err = cmp.Or(standbyReason(ctx, c, m.Endpoint), err)
 		}
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
-		m.failure.Refused = errors.Is(err, syscall.ECONNREFUSED)
 	}
+}
+
+// callFailure classifies the error of a request on an established connection.
+func callFailure(err error) diagnosis.Failure {
+	switch message := status.Convert(err).Message(); {
+	case err == nil:
+		return ""
+	case client.IsMessage(message, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
+		rpctypes.ErrGRPCInvalidAuthToken):
+		return diagnosis.Denied
+	case client.IsMessage(message, rpctypes.ErrGRPCNotSupportedForLearner):
+		return diagnosis.Learner
+	}
+	return diagnosis.Connected
+}
+
+func dialFailure(err error) diagnosis.Failure {
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return diagnosis.Refused
+	}
+	if _, ok := errors.AsType[*dial.TLSError](err); ok {
+		return diagnosis.BadTLS
+	}
+	return ""
 }
 
 // reason returns why an endpoint failed, without the endpoint's name.

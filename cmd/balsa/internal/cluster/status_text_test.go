@@ -25,7 +25,7 @@ func reachableMember(id, leader uint64, errors ...string) *memberStatus {
 func unreachableMember(id uint64, cause string) *memberStatus {
 	name := fmt.Sprintf("n%d", id)
 	return &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: cause,
-		member: &pb.Member{ID: id, Name: name}, failure: diagnosis.Failure{Refused: cause == "connection refused"}}
+		member: &pb.Member{ID: id, Name: name}, failure: map[string]diagnosis.Failure{"connection refused": diagnosis.Refused}[cause]}
 }
 
 // atLevel sets the feature level that m supports, and the one that is in use.

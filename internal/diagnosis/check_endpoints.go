@@ -1,0 +1,117 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+)
+
+// The checks of client endpoints whose query has failed.
+
+func (o Observation) describe() string { return o.Endpoint + ": " + trim(o.Error) }
+
+func describeAll(all []Observation, keep func(Failure) bool) (evidence []string) {
+	for _, o := range all {
+		if keep(o.Failure) {
+			evidence = append(evidence, o.describe())
+		}
+	}
+	return evidence
+}
+
+// checkLogin keeps a wrong password from passing for a fault of the cluster.
+func checkLogin(c *cluster) []Finding {
+	evidence := describeAll(c.survey.Observations, func(f Failure) bool { return f == Denied })
+	if evidence == nil {
+		return nil
+	}
+	return []Finding{{
+		Severity: Critical, Problem: "The login is rejected, so the members behind these endpoints were not checked.",
+		Evidence: evidence,
+		Advice:   "Run the doctor again with the right --user and password, before you act on another finding.",
+		Commands: []string{c.command("doctor")},
+	}}
+}
+
+func checkEndpoints(c *cluster) (found []Finding) {
+	for _, m := range c.running() {
+		if m.failed.Error != "" && m.failed.Failure != Denied && m.failed.Failure != Learner {
+			found = append(found, c.brokenClientURL(m))
+		}
+	}
+	unexplained := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
+		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull ||
+			o.Failure == Denied || slices.Contains(c.unknownEtcd(), o)
+	})
+	if evidence := describeAll(unexplained, Failure.Responded); evidence != nil {
+		found = append(found, c.failedRequests(evidence))
+	}
+	silent := describeAll(unexplained, func(f Failure) bool { return !f.Responded() })
+	if silent != nil || c.newest == nil && len(c.unknown) == 0 {
+		found = append(found, c.silentEndpoints(silent))
+	}
+	return found
+}
+
+// brokenClientURL is about a member that its peers reach.
+func (c *cluster) brokenClientURL(m *member) Finding {
+	f := Finding{
+		Severity: Warning, Members: []string{m.title},
+		Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
+		Evidence: []string{m.failed.describe()},
+		Advice: "Clients that discover the members cannot use it. Correct its --advertise-client-urls or " +
+			"--listen-client-urls, or open the port.",
+		Commands: []string{c.command("members")},
+	}
+	if m.failed.Failure == BadTLS {
+		f.Problem = sprintf("%s is running, but the TLS handshake at its client URL fails.", m.title)
+		f.Advice = "Correct what the error names: the URL's scheme, the member's --cert-file or --trusted-ca-file, " +
+			"or the doctor's --cacert or --cert."
+	} else if m.failed.Failure.Responded() {
+		f.Problem = sprintf("%s is running, and its client URL accepts connections, but requests fail.", m.title)
+		f.Advice = "Follow any other finding about it first: a login needs a member that reaches the leader. " +
+			"Otherwise read its log, and check that no other server has that address."
+		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", m.title)}
+	}
+	return f
+}
+
+// failedRequests is about servers that belong to no known member.
+func (c *cluster) failedRequests(evidence []string) Finding {
+	f := Finding{
+		Severity: Warning, Evidence: evidence,
+		Problem: sprintf("%s connections, but requests fail.",
+			plural(len(evidence), "of the endpoints accepts", "of the endpoints accept")),
+		Advice: "Pass all members in --endpoints: a login needs a voter that reaches a quorum. If none of them " +
+			"serves, read their logs, start the members that are down, and check that they reach each other.",
+		Commands: []string{c.command("doctor")},
+	}
+	if c.newest == nil {
+		f.Severity = Critical
+	}
+	return f
+}
+
+func (c *cluster) silentEndpoints(evidence []string) Finding {
+	f := Finding{
+		Severity: Warning, Evidence: evidence,
+		Problem: sprintf("%s not respond.", plural(len(evidence), "of the endpoints does", "of the endpoints do")),
+		Advice: "No member advertises these endpoints. If they are servers that have yet to join, start them with " +
+			"--join. Otherwise correct --endpoints, here and in the clients.",
+		Commands: []string{c.command("members")},
+	}
+	if down := c.filter(func(m *member) bool { return !m.runs() }); len(down) > 0 {
+		f.Advice = sprintf("They may belong to %s. Start the members that are down. If an endpoint still does not "+
+			"respond, correct --endpoints, here and in the clients.", list(titles(down)))
+	}
+	if c.newest == nil {
+		f.Severity = Critical
+		f.Advice = "Check --endpoints and the TLS flags. If they are right, start the members: their logs say why " +
+			"they have stopped."
+		f.Commands = []string{"systemctl status balsa   # on each member's host"}
+	}
+	if c.newest == nil && !c.survey.HasResponse() {
+		f.Problem = "No endpoint responds."
+	}
+	return f
+}
