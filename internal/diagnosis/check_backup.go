@@ -109,6 +109,10 @@ func (c *cluster) splitBackup(with []*member) Finding {
 	blind := slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
 		r := m.seen.Report
 		b, age := r.Backup, r.Time.Sub(r.Backup.Newest)
+		// Different URLs alone may be different paths to one archive.
+		if b.Error == "" && b.URL != leader.Backup.URL && b.History != leader.Backup.History {
+			return false
+		}
 		if b.Newest.IsZero() { // the leader's last full backup may be its first
 			return b.Error != "" ||
 				min(r.Time.Sub(r.Started), leader.Time.Sub(leader.Backup.LastFull)) < backupFollowMax
@@ -118,7 +122,7 @@ func (c *cluster) splitBackup(with []*member) Finding {
 	if len(blind) == 0 {
 		return Finding{}
 	}
-	return Finding{
+	f := Finding{
 		Severity: Warning, Members: titles(blind),
 		Problem: sprintf("%s %s not see the backups that %s uploads.", list(titles(blind)),
 			pick(len(blind), "does", "do"), c.leader.title),
@@ -128,4 +132,10 @@ func (c *cluster) splitBackup(with []*member) Finding {
 			"check that it is mounted. If they do share one archive, it may be corrupt: verify it.",
 		Commands: []string{onHost("balsa backup verify BACKUP-URL", titles(blind)...)},
 	}
+	for _, m := range with {
+		if url := m.seen.Report.Backup.URL; url != "" {
+			f.Evidence = append(f.Evidence, m.title+" has --backup-url "+url)
+		}
+	}
+	return f
 }

@@ -83,6 +83,9 @@ func (c *cluster) repair(m *member) Finding {
 		f.Severity = Critical
 		f.Advice = "No running member has intact data. Start all members, so that they can repair each other, and " +
 			`delete no data directory. If that fails, restore a backup, or run "balsa data salvage DATA-DIR FILE".`
+	case c.leader == nil: // the others may be intact, but stale
+		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
+			"data directory. If there is still no leader, follow that finding."
 	}
 	return f
 }

@@ -60,13 +60,13 @@ func (c *cluster) brokenClientURL(m *member) Finding {
 		Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
 		Evidence: []string{m.failed.describe()},
 		Advice: "Clients that discover the members cannot use it. Correct its --advertise-client-urls or " +
-			"--listen-client-urls, or open the port.",
+			"--listen-client-urls, open the port, and check that no other server has that address.",
 		Commands: []string{c.command("members")},
 	}
 	if m.failed.Failure == BadTLS {
 		f.Problem = sprintf("%s is running, but the TLS handshake at its client URL fails.", m.title)
 		f.Advice = "Correct what the error names: the URL's scheme, the member's --cert-file or --trusted-ca-file, " +
-			"or the doctor's --cacert or --cert."
+			"or the doctor's --cacert or --cert. If it names none, check for a proxy or another server at that address."
 	} else if m.failed.Failure.Responded() {
 		f.Problem = sprintf("%s is running, and its client URL accepts connections, but requests fail.", m.title)
 		f.Advice = "Follow any other finding about it first: a login needs a member that reaches the leader. " +

@@ -38,11 +38,12 @@ func checkSplit(c *cluster) []Finding {
 		f.Commands = append(f.Commands, sprintf("balsa snapshot save cluster-%d.db %s", len(ids),
 			withEndpoint(c.flags, cmp.Or(first(endpointsOf(history)), "ENDPOINT"))))
 	}
-	f.Advice += " To make them one cluster, stop the clients, back up each, and choose the one with the right data: " +
-		"Balsa cannot merge them. Stop the other servers, move their data directories aside, and start them with " +
-		"--join and a client URL of the chosen one instead of --initial-cluster; with authentication, also set " +
-		"BALSA_USER and BALSA_PASSWORD. If the chosen one has no quorum, " +
-		`first run "balsa recover" on it.`
+	f.Advice += " To make them one cluster, stop the clients, and back up each; without a quorum, stop the server " +
+		"and copy its data directory. Then choose the one with the right data: Balsa cannot merge them. If it has no " +
+		`quorum, run "balsa recover" on it. Stop the other servers, and move their data directories aside. For each ` +
+		`that the chosen cluster lists, run "balsa members replace NAME PEER-URL" there. Start them with --join and ` +
+		"a client URL of the chosen cluster instead of --initial-cluster; with authentication, also set BALSA_USER " +
+		"and BALSA_PASSWORD."
 	return []Finding{f}
 }
 
@@ -92,9 +93,10 @@ func checkQuorum(c *cluster) []Finding {
 		Severity: Critical, Members: titles(missing),
 		Problem: sprintf("There is no quorum%s: it needs %d of the %d voters, and %d %s. %s must return.", scope,
 			c.quorum(), len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
-		Advice: start + " them with their data directories, or restore the network to them. Only if those " +
-			"directories are lost permanently, stop all members and recover from the survivors, starting with " +
-			`"balsa recover report DATA-DIR report.json". Do not delete any data directory.`,
+		Advice: start + " them with their data directories, or restore the network to them. If one exits again, " +
+			"follow the advice at the end of its log. Only if their data is lost permanently, stop all members and " +
+			`recover from the survivors, starting with "balsa recover report DATA-DIR report.json". Do not delete ` +
+			"any data directory.",
 		Commands: []string{onHost(command, titles(missing)...)},
 	}
 	for _, m := range missing {
@@ -200,7 +202,7 @@ func checkDown(c *cluster) (found []Finding) {
 				c.command("members", "remove", m.argument())),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
-		if !m.Learner && len(c.runningVoters()) == c.quorum() {
+		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() {
 			f.Problem += " One more failure would lose the quorum."
 		}
 		found = append(found, f)

@@ -103,6 +103,16 @@ func TestFindings(t *testing.T) {
 		}, "", ""},
 		{"a current backup", each(func(r *Report) { r.Backup = &Backup{Newest: now, LastFull: now, Interval: h} }),
 			"", ""},
+		{"two paths to one archive", func(r []*Report) {
+			for i, url := range []string{"file:///a", "file:///a", "file:///b"} {
+				r[i].Backup = &Backup{URL: url, History: "h", Newest: now}
+			}
+		}, "", ""},
+		{"two archives", func(r []*Report) {
+			for i, name := range []string{"a", "a", "b"} {
+				r[i].Backup = &Backup{URL: "file:///" + name, History: name, Newest: now}
+			}
+		}, "warning backup n3", "does not see the backups"},
 		{"an old backup", each(func(r *Report) { r.Backup = &Backup{Newest: now.Add(-6 * m)} }),
 			"warning backup", "last 6 minutes"},
 		{"no backup ever", each(func(r *Report) { r.Backup = &Backup{} }), "warning backup", "last 2 days"},
@@ -239,6 +249,17 @@ func TestFailedEndpoints(t *testing.T) {
 		if !regexp.MustCompile(test.want).MatchString(strings.Join(got, "\n")) {
 			t.Errorf("%+v: got %q", test, got)
 		}
+	}
+}
+
+// TestNoPromiseWithoutLeader: the only member without a repair may be stale, and the quorum is lost already.
+func TestNoPromiseWithoutLeader(t *testing.T) {
+	r := healthy()[:2]
+	r[0].Leader, r[1].Leader, r[1].Repair = 0, 0, "bad record"
+	got := fmt.Sprint(Diagnose(surveyOf(r), Options{}).Findings)
+	if !strings.Contains(got, "needs repair") || !strings.Contains(got, "n3 is unreachable") ||
+		strings.Contains(got, "It repairs itself") || strings.Contains(got, "One more failure") {
+		t.Error(got)
 	}
 }
 

@@ -33,7 +33,7 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		all = append(all, Omission{"membership changes", "there is no leader"})
 	}
 	if c.newest.Backup != nil {
-		all = append(all, Omission{"changes to the backup archive since the leader's last audit",
+		all = append(all, Omission{"changes to the backup archive since the leader has last read it",
 			`"balsa backup verify" reads it now`})
 	}
 	if foreign := c.foreign(); len(foreign) > 0 {

@@ -226,6 +226,31 @@ func testDoctorSplit(t *testing.T) {
 	split.awaitHealthy()
 }
 
+// TestDoctorStrayMember: a member that its cluster still lists was bootstrapped alone.
+func TestDoctorStrayMember(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorStrayMember)
+}
+
+func testDoctorStrayMember(t *testing.T) {
+	c := startCluster(t)
+	m := c.processes[2]
+	peer := m.args[slices.Index(m.args, "--listen-peer-urls")+1]
+	c.doctor(t).awaitHealthy()
+	m.Kill()
+	noError(t, os.RemoveAll(m.args[slices.Index(m.args, "--data-dir")+1]))
+	m.restart(t, "--initial-cluster", "m2="+peer)
+	f := c.doctor(t).first("split-cluster", "2 different clusters")
+	replace := regexp.MustCompile(`"balsa (members replace .*?)"`).FindStringSubmatch(f.Advice)
+	if replace == nil {
+		t.Fatalf("--join alone is rejected: %+v", f)
+	}
+	m.Kill()
+	newDoctor(t, c.processes[:2]...).run(strings.NewReplacer("NAME", "m2", "PEER-URL", peer).Replace(replace[1]))
+	m.rejoin(t, c.processes[0])
+	c.doctor(t).awaitHealthy()
+}
+
 // rejoin moves the data directory aside, and starts the server with --join instead of --initial-cluster.
 func (p *process) rejoin(t *testing.T, at *process) {
 	p.Kill()

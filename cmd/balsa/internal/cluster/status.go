@@ -99,6 +99,9 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	if len(d.Foreign) > 0 {
 		return fmt.Errorf("the endpoints are not one cluster: check %s", strings.Join(d.Foreign, ", "))
 	}
+	if e.wasDenied() { // it may belong to another cluster
+		return errors.New("an endpoint has rejected the login: check --endpoints and --user")
+	}
 	return checkResponses(c, e.members)
 }
 
