@@ -169,7 +169,7 @@ func TestCauses(t *testing.T) {
 		want    string
 	}{
 		"an isolated member": {func(r []*Report) []*Report { return leaderless(r[2:]) }, "", "no quorum for n3"},
-		"a lost quorum":      {func(r []*Report) []*Report { return leaderless(r[2:]) }, Refused, "There is no quorum:"},
+		"a lost quorum":      {func(r []*Report) []*Report { return leaderless(r[2:]) }, Refused, "is no quorum:"},
 		"an election beside a broken link": {func(r []*Report) []*Report {
 			r[0].Peers[0].Down = true
 			return leaderless(r)

@@ -24,8 +24,12 @@ func reachableMember(id, leader uint64, errors ...string) *memberStatus {
 
 func unreachableMember(id uint64, cause string) *memberStatus {
 	name := fmt.Sprintf("n%d", id)
-	return &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: cause,
-		member: &pb.Member{ID: id, Name: name}, failure: map[string]diagnosis.Failure{"connection refused": diagnosis.Refused}[cause]}
+	m := &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: cause,
+		member: &pb.Member{ID: id, Name: name}}
+	if cause == "connection refused" {
+		m.failure = diagnosis.Refused
+	}
+	return m
 }
 
 // atLevel sets the feature level that m supports, and the one that is in use.
