@@ -186,17 +186,22 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 				if n := len(s.LeaseKeys(1)); n != 0 && n != keys {
 					t.Errorf("a read sees %d of %d keys", n, keys)
 				}
-				s.mu.RLock()
-				if revoking.Load() && s.sub > 0 {
-					readMeanwhile.Store(true)
-					if s.leases.byID[1] == nil {
-						t.Error("a lease is gone before its keys are")
-					}
-				}
-				s.mu.RUnlock()
 			}
 		})
 	}
+	// This reader is separate, because LeaseKeys waits for the write lock, which a revocation need not hand over.
+	running.Go(func() {
+		for !done.Load() && !t.Failed() {
+			s.mu.RLock()
+			if revoking.Load() && s.sub > 0 {
+				readMeanwhile.Store(true)
+				if s.leases.byID[1] == nil {
+					t.Error("a lease is gone before its keys are")
+				}
+			}
+			s.mu.RUnlock()
+		}
+	})
 	var attach, detach TxnRequest
 	for i := range keys {
 		key := fmt.Sprintf("k%06d", i)
