@@ -196,9 +196,21 @@ func (w *watchStream) sendNext() (sent bool, retry <-chan time.Time, err error) 
 	}
 	ended, err := w.cancelForbidden(response.ID)
 	if err == nil && !ended {
-		err = w.sendEvents(&response)
+		err = w.sendWhole(response)
 	}
 	return true, nil, err
+}
+
+// sendWhole sends a response and, if it is a fragment, the rest of its revision. etcd's Go client silently loses events
+// if any other response comes between fragments. The revision was read as a whole, so it needs no further memory or
+// permission check.
+func (w *watchStream) sendWhole(r watch.Response) error {
+	for {
+		if err := w.sendEvents(&r); err != nil || !r.Fragment {
+			return err
+		}
+		r, _ = w.events.Next()
+	}
 }
 
 // eventResponse is a WatchResponse with events. They are encoded already, once for all watchers, and are copied
