@@ -147,6 +147,3 @@ func (r *Response) Free() {
 		r.KVs.Free()
 	}
 }
-
-// Size returns the encoded size, for the slow request log.
-func (r *Response) Size() int { return r.KVs.Len() + proto.Size(r.Rest) }

@@ -123,8 +123,9 @@ func (s *Interceptor) interceptUnary(
 			response, call.Encoded = nil, nil
 		}
 	}
+	ended := &rpcinfo.Call{Ctx: call, Method: info.FullMethod, Request: request, Response: response}
 	if call.Encoded != nil {
-		response = call.Encoded
+		response, ended.ListedKeys = call.Encoded, call.Encoded.Keys
 	}
 	var encoded *grpcmem.Encoded
 	if err == nil {
@@ -133,8 +134,8 @@ func (s *Interceptor) interceptUnary(
 	if counted.Method.Label != "" { // keys and leases only: status calls from monitoring do not count as load
 		client.Served(putBytes(request) + encoded.Len())
 	}
-	s.Ended(&rpcinfo.Call{Ctx: call, Method: info.FullMethod, Request: request, Response: response,
-		Took: time.Since(call.Began), Err: err}, counted)
+	ended.ResponseBytes, ended.Took, ended.Err = encoded.Len(), time.Since(call.Began), err
+	s.Ended(ended, counted)
 	return encoded, err
 }
 

@@ -71,11 +71,14 @@ func HostOf(address string) string {
 	return host
 }
 
-// Call is a completed call, for the metrics, the audit log and the slow request log.
+// Call is a completed call, for the metrics, the audit log and the slow request log. It must not refer to a pooled
+// buffer, which may be back in its pool by now.
 type Call struct {
 	Ctx               context.Context
 	Method            string // in full, as in "/etcdserverpb.KV/Put"
 	Request, Response any    // nil for streaming RPCs
+	ResponseBytes     int    // the encoded size
+	ListedKeys        int64  // the number of keys that were encoded directly, and so are not in Response
 	Took              time.Duration
 	Err               error
 }

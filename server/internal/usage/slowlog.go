@@ -15,7 +15,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/wakeup"
-	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
@@ -99,9 +98,7 @@ func describe(c *rpcinfo.Call) slowCall {
 	}
 	switch r := c.Response.(type) {
 	case *pb.RangeResponse:
-		s.Keys = int64(len(r.GetKvs()))
-	case *ranges.Response:
-		s.Keys = r.Keys
+		s.Keys = int64(len(r.GetKvs())) + c.ListedKeys
 	case *pb.DeleteRangeResponse:
 		s.Keys = r.GetDeleted()
 	case *pb.TxnResponse:
@@ -133,7 +130,8 @@ func (s slowCall) attributes(c *rpcinfo.Call) []any {
 		all = append(all, "end", s.End)
 	}
 	all = append(all, s.operations...)
-	all = append(all, "request_bytes", messageSize(c.Request), "response_bytes", messageSize(c.Response),
+	request, _ := c.Request.(proto.Message)
+	all = append(all, "request_bytes", proto.Size(request), "response_bytes", c.ResponseBytes,
 		"keys", s.Keys, "took", inMilliseconds(c.Took))
 	if s.WaitedFor != "" {
 		all = append(all, "waited_for", s.WaitedFor)
@@ -145,16 +143,6 @@ func (s slowCall) attributes(c *rpcinfo.Call) []any {
 }
 
 func inMilliseconds(d time.Duration) string { return d.Round(time.Millisecond).String() }
-
-func messageSize(m any) int {
-	switch m := m.(type) {
-	case *ranges.Response:
-		return m.Size()
-	case proto.Message:
-		return proto.Size(m)
-	}
-	return 0
-}
 
 // printableKey escapes and truncates a key for display.
 func printableKey(key []byte) string {
