@@ -56,7 +56,7 @@ func (i *Info) describe(s *kv.Store) error {
 	r := s.Revisions()
 	defer r.Close()
 	i.Versions = 0
-	if err := r.Each(func(*kv.Change) error { i.Versions++; return nil }); err != nil {
+	if err := r.EachSize(func(*kv.Change) error { i.Versions++; return nil }); err != nil {
 		return err
 	}
 	return i.count(s)

@@ -27,8 +27,8 @@ type hashedVersion struct {
 
 // HashKV hashes the keys' history up to a revision, 0 for the latest, exactly as etcd's HashKV does. Two members, or a
 // Balsa member and an etcd member, have the same hash if they have the same history up to that revision and the same
-// last compaction. HashKV reads and sorts all versions, and needs memory for all of them. Its errors are ErrCompacted
-// and ErrFutureRevision.
+// last compaction. HashKV reads all versions, and an in-memory store allocates memory for each. Its errors are
+// ErrCompacted and ErrFutureRevision.
 func (s *Store) HashKV(revision int64) (HashKVResponse, error) {
 	v := s.begin()
 	defer v.end()
@@ -42,8 +42,8 @@ func (v *view) hashKV(revision int64) (HashKVResponse, error) {
 	if err := v.checkRevision(&RangeRequest{Revision: revision}); err != nil {
 		return HashKVResponse{}, err
 	}
-	sum := historySum{Hash32: crc32.New(castagnoli), compacted: v.compacted}
-	sum.Write([]byte("key"))
+	sum := historySum{compacted: v.compacted}
+	sum.write([]byte("key"))
 	if v.disk != nil {
 		if err := v.disk.hash(v, revision, &sum); err != nil {
 			return HashKVResponse{}, err
@@ -59,31 +59,37 @@ func (v *view) hashKV(revision int64) (HashKVResponse, error) {
 		}
 	}
 	return HashKVResponse{
-		Hash: sum.Sum32(), HashRevision: revision, CompactRevision: v.compacted, Revision: v.current,
+		Hash: sum.crc, HashRevision: revision, CompactRevision: v.compacted, Revision: v.current,
 	}, nil
 }
 
 // historySum hashes versions in revision order.
 type historySum struct {
-	hash.Hash32
+	crc       uint32
 	compacted int64
 	anyKept   bool // a compaction at the hashed revision would keep something
 	buf       []byte
 }
 
+func (s *historySum) write(b []byte) { s.crc = crc32.Update(s.crc, castagnoli, b) }
+
 func (s *historySum) add(h *hashedVersion) {
+	if v := h.stored(); s.includes(&v, h.kept) {
+		s.buf = appendHashed(s.buf[:0], h.key, &v)
+		s.write(s.buf)
+	}
+}
+
+// includes reports whether a version is hashed. kept is as in hashedVersion.
+func (s *historySum) includes(v *Stored, kept bool) bool {
 	// Up to the last compaction, etcd leaves out what a compaction at the hashed revision would remove, unless that
 	// would remove everything.
-	if h.mod <= s.compacted && s.anyKept && !h.kept {
-		return
+	if v.ModRevision <= s.compacted && s.anyKept && !kept {
+		return false
 	}
 	// A delete exactly at the last compaction is always left out, because some etcd releases discard it and others do
 	// not.
-	if h.mod == s.compacted && h.tombstone() {
-		return
-	}
-	s.buf = h.appendEtcd(s.buf[:0])
-	s.Write(s.buf)
+	return v.ModRevision != s.compacted || v.Version.Version > 0
 }
 
 // history collects the versions up to a revision, except those that the last compaction made obsolete, whether they are
@@ -103,17 +109,15 @@ func (v *view) history(revision int64) (versions []hashedVersion, anyKept bool) 
 	return versions, anyKept
 }
 
-// appendEtcd appends what etcd hashes of a version: its revision, and the protocol buffer of the key and value.
-func (h *hashedVersion) appendEtcd(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(h.mod))
+// appendHashed appends what etcd hashes of a version: its revision, and the protocol buffer of the key and value.
+func appendHashed[K string | []byte](b []byte, key K, v *Stored) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(v.ModRevision))
 	b = append(b, '_')
-	b = binary.BigEndian.AppendUint64(b, uint64(h.sub))
-	if h.tombstone() {
-		b = append(b, 't')
-		return new(Version).AppendKeyValue(b, h.key)
+	b = binary.BigEndian.AppendUint64(b, uint64(v.Sub))
+	if v.Version.Version == 0 {
+		return keyvalue.Append(append(b, 't'), key, new(keyvalue.Version))
 	}
-	exported := h.toVersion()
-	return exported.AppendKeyValue(b, h.key)
+	return keyvalue.Append(b, key, (*keyvalue.Version)(&v.Version))
 }
 
 // AppendKeyValue appends the key and this version, encoded as etcd's mvccpb.KeyValue protocol buffer.

@@ -115,7 +115,7 @@ func (d *onDisk) readChanges(
 			return found, err
 		}
 		n, last := 0, int64(-1)
-		err := readEvents(changes, find, from, to, !v.blankValues, want, func(key string, now, before *Stored) bool {
+		err := readEvents(changes, find, from, to, true, want, func(key string, now, before *Stored) bool {
 			if n++; n > changesPerReader && now.ModRevision != last {
 				next = now.ModRevision
 				return false

@@ -1,74 +1,132 @@
 package kv
 
 import (
-	"cmp"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/storage/keyorder"
 )
 
-// keeps reports whether a version survives the last compaction, given the newest version of its key at the compaction
-// revision.
-func (v *view) keeps(ver, newest *Stored) bool {
-	switch {
-	case ver.ModRevision > v.compacted:
-		return true
-	case newest.ModRevision != ver.ModRevision || newest.Sub != ver.Sub:
-		return false
-	}
-	return ver.Version.Version > 0 || ver.ModRevision == v.compacted
-}
-
-// eachChange calls visit with all versions up to a revision that survive the last compaction, in revision order, until
-// visit fails. The Change is valid until visit returns, and visit may use the finder. The scan can take an hour, so it
-// aborts when the store is closed.
-func (d *onDisk) eachChange(v *view, revision int64, visit func(finder, *Change) error) error {
-	var stopped error
+// each implements Revisions.Each and Revisions.EachSize.
+func (h *historyScan) each(visit func(*Change) error) error {
 	var blank []byte
 	var c Change
-	kept := func(find finder, key string, s, _ *Stored) (bool, error) {
-		if d.closing.Load() {
-			stopped = errClosed
-			return false, nil
-		}
-		if s.ModRevision <= v.compacted {
-			if newest, err := find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
-				return true, err
-			}
-		}
-		c = Change{Key: key, Sub: s.Sub, Now: s.Version}
-		if v.blankValues {
+	visitSurvivor := func(s *survivor) {
+		c = Change{Key: string(s.key), Sub: s.Sub, Now: s.Version}
+		if !h.values {
 			blank = slices.Grow(blank, s.Length)
 			c.Now.Value = blank[:s.Length]
 		}
-		stopped = visit(find, &c)
-		return stopped == nil, nil
+		h.stopped = visit(&c)
 	}
-	for from, more := int64(0), true; more && from <= revision; {
-		from, more = d.readChanges(v, from, revision, nil, kept)
+	err := h.inWindows(newVersionWindow(h, visitSurvivor))
+	if err == errUseSeeks {
+		return h.bySeeks(visitSurvivor)
 	}
-	return cmp.Or(stopped, v.err)
+	return err
 }
 
-// hash hashes the history up to a revision.
-func (d *onDisk) hash(v *view, revision int64, sum *historySum) error {
-	sum.anyKept = d.count(v, "", "", revision) > 0
-	return d.eachChange(v, revision, func(find finder, c *Change) error {
-		h := hashedVersion{key: c.Key, version: c.version()}
-		if h.mod <= v.compacted && !h.tombstone() {
-			now, err := find(c.Key, revision, false)
-			if err != nil {
-				return err
+// versionWindow is a window that visits its versions. It reads their values in batches, each in the order of the blob
+// files. A file has the values of one flush, which are consecutive revisions, so most blocks are read only once.
+type versionWindow struct {
+	scan    *historyScan
+	visit   func(*survivor)
+	records records
+	lastUse map[uint64]position // of each blob file, by batched values
+
+	// The current batch.
+	blocks []keyorder.Entry // refer to slots
+	slots  []valueSlot
+	values []byte // in revision order
+}
+
+func newVersionWindow(scan *historyScan, visit func(*survivor)) *versionWindow {
+	return &versionWindow{scan: scan, visit: visit, lastUse: map[uint64]position{}}
+}
+
+// valueSlot is a value's index in its block, and its range in versionWindow.values.
+type valueSlot struct{ index, start, end uint32 }
+
+// batchedBytesMax is the length above which a value has a block to itself, so that batching would only add a copy.
+const batchedBytesMax = 4 << 10
+
+func (s *survivor) batched() bool { return s.handle.File != 0 && s.Length <= batchedBytesMax }
+
+func (w *versionWindow) cost(s *survivor) int { return recordCost(s) }
+
+func (w *versionWindow) add(_ keyOrderReader, s *survivor) error {
+	w.records.add(s)
+	if s.batched() && w.lastUse[s.handle.File].before(s.position()) {
+		w.lastUse[s.handle.File] = s.position()
+	}
+	return nil
+}
+
+func (w *versionWindow) reset() {
+	w.records.reset()
+	clear(w.lastUse)
+}
+
+func (w *versionWindow) emit(r keyOrderReader) (err error) {
+	entries := w.records.entries
+	keyorder.Sort(entries)
+	s := survivor{Stored: new(Stored)}
+	var values []byte // the rest of the batch
+	for i, e := range entries {
+		w.records.get(e, &s)
+		switch {
+		case s.batched():
+			if len(values) == 0 {
+				w.planBatch(entries[i:], r.SortBytes())
+				values, err = w.values, w.readBatch(r)
 			}
-			h.kept = now.ModRevision == h.mod && now.Sub == h.sub
+			s.Value, values = values[:s.Length:s.Length], values[s.Length:]
+		case s.handle.File != 0:
+			s.Value, err = r.Fetch(s.handle, s.Length)
 		}
-		sum.add(&h)
-		return nil
-	})
+		if err != nil || !w.scan.running() {
+			return err
+		}
+		w.visit(&s)
+	}
+	return nil
 }
 
-// version converts the change without copying its value.
-func (c *Change) version() version {
-	n := &c.Now
-	return version{
-		value: n.Value, create: n.CreateRevision, mod: n.ModRevision, number: n.Version, lease: n.Lease, sub: c.Sub,
+// planBatch selects the values of the first entries. If it can, it ends the batch where no later entry needs any of its
+// files: a file that two batches share is read twice.
+func (w *versionWindow) planBatch(entries []keyorder.Entry, bytesMax int) {
+	w.blocks, w.slots = w.blocks[:0], w.slots[:0]
+	s := survivor{Stored: new(Stored)}
+	bytes, end := 0, position{}
+	for _, e := range entries {
+		w.records.get(e, &s)
+		if !s.batched() {
+			continue
+		}
+		w.blocks = appendDoubling(w.blocks, blockEntry(s.handle, len(w.slots)))
+		w.slots = appendDoubling(w.slots, valueSlot{s.handle.Index, uint32(bytes), uint32(bytes + s.Length)})
+		bytes += s.Length
+		if last := w.lastUse[s.handle.File]; end.before(last) {
+			end = last
+		}
+		if s.position() == end || bytes >= bytesMax {
+			break
+		}
 	}
+	if bytes > cap(w.values) {
+		w.values = make([]byte, min(bytes+bytes/4, bytesMax+batchedBytesMax))
+	}
+	w.values = w.values[:bytes]
+}
+
+func (w *versionWindow) readBatch(r keyOrderReader) error {
+	keyorder.Sort(w.blocks)
+	for _, e := range w.blocks {
+		slot := w.slots[e.Ref]
+		value, err := r.Fetch(keyorder.Handle{File: e.Major, Block: e.Minor, Index: slot.index}, int(slot.end-slot.start))
+		if err != nil || !w.scan.running() {
+			return err
+		}
+		copy(w.values[slot.start:], value)
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sort"
 
@@ -23,6 +24,7 @@ type Revisions struct {
 	// Auth has the users and roles. It is nil if there has never been an auth command.
 	Auth *auth.State
 
+	ctx     context.Context
 	view    view
 	leases  leaseTable
 	changes changeLog // as it was when Store.Revisions was called
@@ -31,7 +33,7 @@ type Revisions struct {
 
 // Revisions pins the current state. It is fast regardless of the state's size. The caller must close the result.
 func (s *Store) Revisions() *Revisions {
-	r := &Revisions{}
+	r := &Revisions{ctx: context.Background()}
 	r.view = s.beginExclusive(func() {
 		r.leases = s.visibleLeases().copy()
 		r.changes = s.changes
@@ -44,6 +46,10 @@ func (s *Store) Revisions() *Revisions {
 
 // Close unpins the history. A second call does nothing.
 func (r *Revisions) Close() { r.view.unpin() }
+
+// SetContext makes Each and EachSize fail with the context's error once it is done. Failing in visit is not as prompt,
+// because a large store sorts for seconds between two calls.
+func (r *Revisions) SetContext(ctx context.Context) { r.ctx = ctx }
 
 // Leases returns the leases, in the order in which they were granted.
 func (r *Revisions) Leases() []Lease {
@@ -58,24 +64,24 @@ func (r *Revisions) Leases() []Lease {
 // Each calls visit with all versions that survive the last compaction, including tombstones, in revision order. It
 // stops when visit fails, and returns that error. The Change is valid only until visit returns. The store's lock is not
 // held meanwhile. For an in-memory store, Each allocates 24 bytes per key that existed at the last compaction.
-func (r *Revisions) Each(visit func(*Change) error) error {
-	if d := r.view.disk; d != nil {
+// An on-disk store allocates up to two sort buffers, whose size follows that of its block cache.
+func (r *Revisions) Each(visit func(*Change) error) error { return r.each(true, visit) }
+
+// EachSize is a faster Each for a caller that needs only the length of each value. Its bytes are unspecified.
+func (r *Revisions) EachSize(visit func(*Change) error) error { return r.each(false, visit) }
+
+func (r *Revisions) each(values bool, visit func(*Change) error) error {
+	if r.view.disk != nil {
 		r.view.s.mu.RLock()
 		defer r.view.s.mu.RUnlock()
-		return d.eachChange(&r.view, r.view.current, func(_ finder, c *Change) error { return visit(c) })
+		scan := historyScan{ctx: r.ctx, view: &r.view, revision: r.view.current, values: values}
+		return scan.each(visit)
 	}
 	r.batch = make([]Change, 0, versionsPerSlice)
 	if err := r.eachOld(visit); err != nil {
 		return err
 	}
 	return r.eachNew(visit)
-}
-
-// EachSize is a faster Each for a caller that needs only the length of each value. Its bytes are unspecified.
-func (r *Revisions) EachSize(visit func(*Change) error) error {
-	r.view.blankValues = true
-	defer func() { r.view.blankValues = false }()
-	return r.Each(visit)
 }
 
 // oldVersion locates a version at or before the last compaction. Each key has at most one.
@@ -151,5 +157,5 @@ func (r *Revisions) visit(visit func(*Change) error) error {
 		}
 	}
 	r.batch = r.batch[:0]
-	return nil
+	return r.ctx.Err()
 }

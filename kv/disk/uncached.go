@@ -49,10 +49,20 @@ func blobFetcher(v pebble.LazyValue) *blob.ValueFetcher {
 
 // largeValue is v.Value. The result is valid until the next call.
 func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
-	fetcher := blobFetcher(v)
-	if fetcher == nil || filesField == nil || readersField == nil {
+	if !r.openUncached(v) {
 		value, _, err := v.Value(nil)
 		return value, err
+	}
+	value, _, err := r.uncached.fetcher.FetchHandle(context.Background(), v.ValueOrHandle, v.Fetcher.BlobFileID,
+		v.Fetcher.Attribute.ValueLen, nil)
+	return value, err
+}
+
+// openUncached reports whether r.uncached can read the value, and opens it if so.
+func (r *reader) openUncached(v pebble.LazyValue) bool {
+	fetcher := blobFetcher(v)
+	if fetcher == nil || filesField == nil || readersField == nil {
+		return false
 	}
 	if r.uncached == nil {
 		u := new(uncachedValues)
@@ -61,9 +71,7 @@ func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
 		u.fetcher.Init(filesField(fetcher), readers, sstblock.ReadEnv{})
 		r.uncached = u
 	}
-	value, _, err := r.uncached.fetcher.FetchHandle(context.Background(), v.ValueOrHandle, v.Fetcher.BlobFileID,
-		v.Fetcher.Attribute.ValueLen, nil)
-	return value, err
+	return true
 }
 
 func (u *uncachedValues) close() error {

@@ -25,11 +25,12 @@ type Stream struct {
 	encoder encoder
 }
 
-// NewStream lays out the file. r must stay open until Send has returned.
+// NewStream lays out the file. r must stay open until Send has returned, and ctx also cancels Send.
 func NewStream(ctx context.Context, version string, r *kv.Revisions) (_ *Stream, err error) {
+	r.SetContext(ctx)
 	s := &Stream{encoder: encoder{version: version, history: r, each: r.Each}}
 	layout := encoder{version: version, history: r, each: r.EachSize}
-	s.head, s.Size, err = layout.encode(checkedWriter{io.Discard, ctx.Err})
+	s.head, s.Size, err = layout.encode(io.Discard)
 	return s, err
 }
 
