@@ -114,11 +114,11 @@ func (s *trailingSum) check() error {
 	return nil
 }
 
-// scan returns the Info of a saved file, which also proves that it is readable.
+// scan returns the Info of a saved file, which also proves that it is readable. receive has verified its checksum.
 func scan(path string) (Info, error) {
 	info := Info{Kind: EtcdFile}
 	var err error
-	if info.Bytes, info.Verified, err = checkSum(path); err != nil {
+	if info.Bytes, info.Verified, err = checkSize(path); err != nil {
 		return Info{}, err
 	}
 	db, err := etcddata.OpenDB(path)
