@@ -54,6 +54,15 @@ func (r *scanReader) Walk(floor int64, visit func([]byte, *Stored) bool) error {
 	})
 }
 
+func (r *scanReader) VersionsSince(
+	floor int64, from string, mod int64, sub int32, value bool, visit func([]byte, *Stored) bool,
+) error {
+	return r.keyOrderReader.VersionsSince(floor, from, mod, sub, value, func(key []byte, v *Stored) bool {
+		r.d.steps++
+		return visit(key, v)
+	})
+}
+
 func (r *scanReader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 	if r.d.fetchErr != nil {
 		return nil, r.d.fetchErr
@@ -233,6 +242,22 @@ func TestScanWork(t *testing.T) {
 	s.disk.sortBytes = 100
 	if got := s.compareEach(true); got.passes != 1 || got.seeks == 0 {
 		t.Errorf("with more than windowsMax windows: %+v", got)
+	}
+}
+
+// TestSnapshotSkipsCompactedVersions: a Raft snapshot does not read what has yet to be trimmed.
+func TestSnapshotSkipsCompactedVersions(t *testing.T) {
+	s := newScanTest(t, 1, 0)
+	defer s.store.Revisions().Close() // prevents trimming
+	for i := range 3000 {
+		s.put(i%2, 10, 0)
+	}
+	for _, behind := range []int{2800, 800, 10, 0} {
+		s.compact(int64(behind))
+		want := 2 + behind + behind/versionsPerRead // a read starts with the version that has ended the last
+		if got := s.compareSnapshot().steps; got != want {
+			t.Errorf("%d versions were read, want %d", got, want)
+		}
 	}
 }
 

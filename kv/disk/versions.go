@@ -18,15 +18,23 @@ type versionBuffer struct {
 	key      []byte
 	versions []kv.Stored
 	values   []byte // concatenated
+	floor    int64  // versions that were superseded at or before it are skipped
 	complete bool   // it has all requested versions of the key
 }
 
-// Versions implements kv.DiskReader. On disk a key's newest version comes first, so its versions are buffered and
-// visited in reverse. If there are too many, a second iterator walks them backwards.
+// Versions implements kv.DiskReader.
 func (r *reader) Versions(
 	from string, mod int64, sub int32, value bool, visit func(key []byte, v *kv.Stored) bool,
 ) error {
-	var g versionBuffer
+	return r.VersionsSince(0, from, mod, sub, value, visit)
+}
+
+// VersionsSince implements keyorder.Reader. On disk a key's newest version comes first, so its versions are buffered
+// and visited in reverse. If there are too many, a second iterator walks them backwards.
+func (r *reader) VersionsSince(
+	floor int64, from string, mod int64, sub int32, value bool, visit func(key []byte, v *kv.Stored) bool,
+) error {
+	g := versionBuffer{floor: floor}
 	r.buf = appendKey(r.buf[:0], from)
 	for valid := r.it.SeekGE(r.buf); valid; {
 		var err error
@@ -41,7 +49,7 @@ func (r *reader) Versions(
 			if string(g.key) == from {
 				oldest = position{mod, sub}
 			}
-			more, err = r.walkBack(g.key, oldest, value, visit)
+			more, err = r.walkBack(g.key, oldest, floor, value, visit)
 			valid = valid && r.it.NextPrefix()
 		}
 		if err != nil || !more {
@@ -79,6 +87,9 @@ func (r *reader) buffer(g *versionBuffer, from string, oldest position, value bo
 			g.values = append(g.values, r.v.Value...)
 		}
 		g.versions = append(g.versions, r.v)
+		if r.v.ModRevision <= g.floor {
+			return r.it.NextPrefix(), nil
+		}
 	}
 	return false, wrap(r.it.Error())
 }
@@ -99,9 +110,9 @@ func (g *versionBuffer) visit(value bool, visit func(key []byte, v *kv.Stored) b
 	return true
 }
 
-// walkBack visits the versions of a key from position oldest to the newest.
+// walkBack visits the versions of a key from position oldest to the newest, except those superseded up to the floor.
 func (r *reader) walkBack(
-	key []byte, oldest position, value bool, visit func(key []byte, v *kv.Stored) bool,
+	key []byte, oldest position, floor int64, value bool, visit func(key []byte, v *kv.Stored) bool,
 ) (more bool, err error) {
 	before := position{oldest.mod, oldest.sub - 1}
 	if oldest.sub == 0 {
@@ -112,7 +123,11 @@ func (r *reader) walkBack(
 		return false, err
 	}
 	defer r.closeIter(it)
-	for valid := it.Last(); valid; valid = it.Prev() {
+	valid := floor >= max(oldest.mod, 1) && it.SeekGE(appendAt(nil, key, floor))
+	if !valid && it.Error() == nil {
+		valid = it.Last()
+	}
+	for ; valid; valid = it.Prev() {
 		found, err := r.read(it, value)
 		if err != nil {
 			return false, err

@@ -19,6 +19,8 @@ type Reader[Version any] interface {
 	// Fetch reads a value, which is valid until the next call. It bypasses the block cache, so a block is decompressed
 	// again unless its values are fetched consecutively.
 	Fetch(h Handle, length int) ([]byte, error)
+	// VersionsSince is kv.DiskReader.Versions for only the versions that Walk would visit.
+	VersionsSince(floor int64, from string, mod int64, sub int32, value bool, visit func([]byte, *Version) bool) error
 	// SortBytes is the size of the buffer in which the caller may sort.
 	SortBytes() int
 }
