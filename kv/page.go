@@ -40,21 +40,27 @@ func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (r
 		return 0, err
 	}
 	defer v.end()
-	if end, ok := endOf(r.Key, r.RangeEnd); ok && v.disk != nil {
-		v.disk.scanWritten(&v, string(r.Key), end, v.revisionOf(&r), !r.KeysOnly, func(key []byte, s *Stored) bool {
-			return visit(key, &s.Version)
-		})
-		return v.current, v.err
+	v.scanStored(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(key []byte, s *Stored) bool {
+		return visit(key, &s.Version)
+	})
+	return v.current, v.err
+}
+
+// scanStored is scan without copies.
+func (v *view) scanStored(from, rangeEnd []byte, revision int64, values bool, visit func([]byte, *Stored) bool) {
+	if end, ok := endOf(from, rangeEnd); ok && v.disk != nil {
+		v.disk.scanWritten(v, string(from), end, revision, values, visit)
+		return
 	}
 	var key []byte
-	var found Version
-	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(c *chain, ver *version) bool {
-		if key, found = append(key[:0], c.key...), ver.toVersion(); r.KeysOnly {
+	var found Stored
+	v.scan(from, rangeEnd, revision, values, func(c *chain, ver *version) bool {
+		key, found = append(key[:0], c.key...), ver.stored()
+		if !values {
 			found.Value = nil
 		}
 		return visit(key, &found)
 	})
-	return v.current, v.err
 }
 
 // pageKeyBytes is the overhead of each key in the size of a page.
