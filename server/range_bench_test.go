@@ -42,13 +42,9 @@ func BenchmarkLargeRange(b *testing.B) {
 				if _, err := service.Range(c, request); err != nil {
 					b.Fatal(err)
 				}
-				encoded, err := c.Encoded.Marshal()
-				if err != nil {
-					b.Fatal(err)
-				}
-				responseBytes += encoded.Len()
+				responseBytes += c.Encoded.KVs.Len()
 				calls++
-				encoded.Free()
+				c.Encoded.Free()
 			}
 			runtime.ReadMemStats(&after)
 			b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/float64(responseBytes), "heap-B/B")

@@ -11,11 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -47,7 +46,7 @@ func compareLargeRanges(t *testing.T, requests int) {
 		key := fmt.Appendf(nil, "/k/%09d", random.IntN(6000))
 		put := &kv.PutRequest{Key: key, Value: make([]byte, random.IntN(9000))}
 		if random.IntN(20) == 0 {
-			put.Value = make([]byte, ranges.PartBytes+4<<10) // needs a part of its own
+			put.Value = make([]byte, grpcmem.PartBytes+4<<10) // needs a part of its own
 		}
 		if _, err := s.Member.Node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
 			t.Fatal(err)
@@ -96,7 +95,7 @@ func compareLargeRanges(t *testing.T, requests int) {
 			t.Fatalf("%d: %v: %d keys, more %v, count %d, %v; want %d, %v, %d, %v", i, r, len(got.Kvs), got.More,
 				got.Count, got.Header, len(want.Kvs), want.More, want.Count, want.Header)
 		}
-		if proto.Size(got) > ranges.PartBytes {
+		if proto.Size(got) > grpcmem.PartBytes {
 			large++
 		}
 	}
@@ -290,103 +289,6 @@ func testUnreadResponses(t *testing.T) {
 	}
 	conn.Close()
 	s.expectNothingHeld(t)
-}
-
-// compactingStore is a store in which the revision that is read is compacted after the first page.
-type compactingStore struct {
-	raftnode.Store
-	pages, compactions int
-}
-
-func (c *compactingStore) Scan(r kv.RangeRequest, visit func([]byte, *kv.Version) bool) (int64, error) {
-	if c.pages++; c.pages == 2 {
-		c.compactions++
-		return 0, kv.ErrCompacted
-	}
-	return c.Store.Scan(r, visit)
-}
-
-// TestListScansOncePerPart: each scan opens an iterator.
-func TestListScansOncePerPart(t *testing.T) { simulate(t, testListScansOncePerPart) }
-
-func testListScansOncePerPart(t *testing.T) {
-	s := start(t, nil)
-	fill(t, s, 500, 6000)
-	m, st := *s.Member, &compactingStore{Store: s.Store, pages: 2} // so it never compacts
-	m.Store = st
-	c := &member.CallContext{Context: t.Context()}
-	if _, err := (&rpc.KVService{Member: &m}).Range(c, everything()); err != nil {
-		t.Fatal(err)
-	}
-	defer c.Encoded.Free()
-	if scans, parts := st.pages-2, len(c.Encoded.KVs); c.Encoded.Keys != 500 || scans > parts+1 {
-		t.Errorf("%d keys in %d parts take %d scans", c.Encoded.Keys, parts, scans)
-	}
-}
-
-// TestCompactionDuringResponse: a read of the latest revision never fails as compacted.
-func TestCompactionDuringResponse(t *testing.T) { simulate(t, testCompactionDuringResponse) }
-
-func testCompactionDuringResponse(t *testing.T) {
-	s := start(t, nil)
-	fill(t, s, 3000, 100)
-	for _, revision := range []int64{0, 3} {
-		m := *s.Member
-		st := &compactingStore{Store: s.Store}
-		m.Store = st
-		c := &member.CallContext{Context: t.Context()}
-		r := everything()
-		r.Revision = revision
-		response, err := (&rpc.KVService{Member: &m}).Range(c, r)
-		if st.compactions != 1 {
-			t.Fatalf("%d compactions", st.compactions)
-		}
-		if revision != 0 {
-			if status.Code(err) != codes.OutOfRange {
-				t.Errorf("revision %d: %v", revision, err)
-			}
-			continue
-		}
-		if err != nil || response.Count != 3000 || c.Encoded == nil || c.Encoded.Keys != 3000 {
-			t.Errorf("%v, %v", response, err)
-		}
-		c.Encoded.Free()
-	}
-	s.expectNothingHeld(t)
-}
-
-// TestExpectedBytes: the size of a response is estimated correctly even if its first keys are not representative.
-func TestExpectedBytes(t *testing.T) { simulate(t, testExpectedBytes) }
-
-func testExpectedBytes(t *testing.T) {
-	s := start(t, nil)
-	fill(t, s, 20_000, 100)
-	for i := range 200 {
-		put := &kv.PutRequest{Key: fmt.Appendf(nil, "/k/%09d", i), Value: make([]byte, 2000)}
-		if _, err := s.Member.Node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, limit := range []int64{0, 5000} {
-		pages := ranges.NewPager(t.Context(), s.Store,
-			kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
-		kvs, err := pages.Next(ranges.PageBytes)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := (&rpc.KVService{Member: s.Member}).ExpectedBytes(t.Context(),
-			&ranges.Encoder{Pages: pages, KVs: kvs})
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, err := s.Store.Range(kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := ranges.EncodedBytes(all.KVs); got < want || got > want*5/4+ranges.PartBytes {
-			t.Errorf("limit %d: expected %d bytes, and there are %d", limit, got, want)
-		}
-	}
 }
 
 // TestRangesAreCounted: each response counts once, however it was read.

@@ -27,11 +27,14 @@ func Append[K string | []byte](b []byte, key K, v *Version) []byte {
 
 // AppendField appends the message as a field of another one. The field's number is below 16.
 func AppendField[K string | []byte](b []byte, field byte, key K, v *Version) []byte {
-	return Append(AppendHeader(b, field, size(len(key), v)), key, v)
+	return Append(AppendHeader(b, field, size(len(key), len(v.Value), v)), key, v)
 }
 
 // FieldBytes is the length of what AppendField appends for a key of that length.
-func FieldBytes(key int, v *Version) int { return WithHeader(size(key, v)) }
+func FieldBytes(key int, v *Version) int { return FieldBytesFor(key, len(v.Value), v) }
+
+// FieldBytesFor is FieldBytes for a value of that length. It ignores v.Value.
+func FieldBytesFor(key, value int, v *Version) int { return WithHeader(size(key, value, v)) }
 
 // AppendHeader appends the tag and the length of a field that has n bytes.
 func AppendHeader(b []byte, field byte, n int) []byte {
@@ -42,8 +45,8 @@ func AppendHeader(b []byte, field byte, n int) []byte {
 // WithHeader returns the length of a field of n bytes, including its tag and length prefix.
 func WithHeader(n int) int { return 1 + uvarintBytes(uint64(n)) + n }
 
-func size(key int, v *Version) (n int) {
-	for _, length := range [...]int{key, len(v.Value)} {
+func size(key, value int, v *Version) (n int) {
+	for _, length := range [...]int{key, value} {
 		if length > 0 {
 			n += WithHeader(length)
 		}

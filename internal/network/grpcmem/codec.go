@@ -16,7 +16,9 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if !ok {
 		return nil, fmt.Errorf("grpcmem: a %T was not sent through Call.Send", v)
 	}
-	return e.data, nil
+	data := e.data
+	e.data = nil
+	return data, nil
 }
 
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {

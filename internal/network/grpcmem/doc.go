@@ -16,5 +16,8 @@
 // The account is closed when the stream has ended on the wire and the handler has returned. No path through grpc-go
 // avoids both, and so no charge outlives its call.
 //
+// A pooled buffer has one owner at a time: Parts, then Encoded, then grpc-go. Each transfer empties the previous owner,
+// and only sizes can be read from them. So nothing can read a buffer that is back in its pool, or free it twice.
+//
 // The server needs the options of Meter.Options, and credentials whose handshake returns Meter.Wrap.
 package grpcmem

@@ -32,8 +32,9 @@ type response struct {
 	counted bool
 }
 
-// Encoded is a response for Send.
+// Encoded is a response for Send. It owns its buffers until the codec moves them to grpc-go, which frees them.
 type Encoded struct {
+	size  int
 	data  mem.BufferSlice
 	first [1]mem.Buffer
 }
@@ -43,7 +44,7 @@ func (e *Encoded) Len() int {
 	if e == nil {
 		return 0
 	}
-	return e.data.Len()
+	return e.size
 }
 
 // Fields are additional fields of a response, which its handler encodes itself.
@@ -77,7 +78,7 @@ func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
 	if more != nil {
 		b = more.Append(b)
 	}
-	e := &Encoded{}
+	e := &Encoded{size: len(b)}
 	if e.data = e.first[:]; pooled == nil {
 		e.data[0] = mem.SliceBuffer(b)
 	} else {
@@ -87,26 +88,29 @@ func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
 	return e, nil
 }
 
-// Adopt is Encode for a response that the handler has encoded itself, in buffers for which it has charged bytes to
-// the account. From now on the call releases them.
-func (c *Call) Adopt(data mem.BufferSlice, bytes int64) (*Encoded, error) {
+// Adopt is Encode for a response that consists of head, parts and tail. Unless it fails, it moves the buffers out of
+// parts, and the call releases their charge once they are written.
+func (c *Call) Adopt(head []byte, parts *Parts, tail []byte) (*Encoded, error) {
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
 	if !c.open {
-		data.Free()
 		return nil, memory.ErrClosed
 	}
-	c.force(bytes)
-	c.account.Give(bytes)
+	bytes := parts.layout.Bytes
+	// Only the part within the allowance is released. Charging all again first would double a large response for a
+	// moment, and other calls would be rejected.
+	c.account.Give(bytes - (beyondAllowance(c.total+bytes) - beyondAllowance(c.total)))
+	c.total += bytes
 	c.push(bytes)
-	return &Encoded{data: data}, nil
+	data := append(make(mem.BufferSlice, 0, len(parts.buffers)+2), mem.SliceBuffer(head))
+	data = append(parts.moveTo(data), mem.SliceBuffer(tail))
+	return &Encoded{size: data.Len(), data: data}, nil
 }
 
 // Send sends a response. If it has to be compressed, Send waits for the memory of the compressor.
 func (c *Call) Send(stream grpc.ServerStream, e *Encoded) error {
-	size := e.data.Len()
 	if c.compresses {
-		bytes := deflaterBytes + int64(size)
+		bytes := deflaterBytes + int64(e.size)
 		if c.account.Await(c, bytes) == nil {
 			defer c.account.Give(bytes)
 		} else {
@@ -114,7 +118,7 @@ func (c *Call) Send(stream grpc.ServerStream, e *Encoded) error {
 			grpc.SetSendCompressor(stream.Context(), "identity")
 		}
 	}
-	c.conn.meter.Sent(size)
+	c.conn.meter.Sent(e.size)
 	return stream.SendMsg(e)
 }
 

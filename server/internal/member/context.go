@@ -17,7 +17,7 @@ type CallContext struct {
 	Term          uint64          // the term that this member knew when the call started
 	Identity      *authn.Identity // nil while authentication is off
 	ReadIndexTook time.Duration   // how long a read waited until this member was fresh enough; 0 for writes
-	// Encoded is a large range response. It replaces the handler's response.
+	// Encoded is the response to a list, and replaces the handler's. The context's creator frees it.
 	Encoded  *ranges.Response
 	Memory   *grpcmem.Call
 	Rejected error // why the request was not decoded

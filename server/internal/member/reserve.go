@@ -33,18 +33,33 @@ func (s *Member) ReserveResponse(ctx context.Context, built, encoded int64) (don
 	if built+encoded <= ranges.SmallResponseBytes {
 		return NothingHeld, nil
 	}
-	done = NothingHeld
-	if encoded > ranges.PageBytes {
-		encoded *= gateway.EncodedCopies(ctx)
-		if built+encoded <= s.Budget.Room() { // otherwise waiting for the client would only delay the rejection
-			client := s.Clients.ResponseOwner(ctx)
-			if err := s.acquireResponseBytes(ctx, client, encoded); err != nil {
-				return nil, err
-			}
-			done = func() { client.Held[clientlimit.ResponseBytes].Add(-encoded) }
-		}
+	if encoded <= ranges.PageBytes {
+		return NothingHeld, etcdapi.ClientError(memory.Of(ctx).Reserve(ctx, built+encoded))
 	}
-	if err := memory.Of(ctx).Reserve(ctx, built+encoded); err != nil {
+	encoded *= gateway.EncodedCopies(ctx)
+	return s.reserveLarge(ctx, built+encoded, encoded)
+}
+
+// ReserveList is Reserve for a list of total bytes, of which the call has already charged some.
+func (s *Member) ReserveList(ctx context.Context, charged, total int64) (done func(), err error) {
+	copies := total * gateway.EncodedCopies(ctx)
+	if total <= ranges.PageBytes {
+		return NothingHeld, etcdapi.ClientError(memory.Of(ctx).Reserve(ctx, copies-charged))
+	}
+	return s.reserveLarge(ctx, copies-charged, copies)
+}
+
+// reserveLarge reserves bytes in the call's account, and takes unread bytes of its client's share.
+func (s *Member) reserveLarge(ctx context.Context, bytes, unread int64) (done func(), err error) {
+	done = NothingHeld
+	if max(bytes, unread) <= s.Budget.Room() { // otherwise waiting for the client would only delay the rejection
+		client := s.Clients.ResponseOwner(ctx)
+		if err := s.acquireResponseBytes(ctx, client, unread); err != nil {
+			return nil, err
+		}
+		done = func() { client.Held[clientlimit.ResponseBytes].Add(-unread) }
+	}
+	if err := memory.Of(ctx).Reserve(ctx, bytes); err != nil {
 		done()
 		return nil, etcdapi.ClientError(err)
 	}

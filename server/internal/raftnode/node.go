@@ -46,8 +46,8 @@ type Store interface {
 	Auth() *auth.State
 	// Members returns what the members have published, in no particular order.
 	Members() []kv.MemberAttributes
-	// Scan reads a range without copying it.
-	Scan(r kv.RangeRequest, visit func(key []byte, v *kv.Version) bool) (revision int64, err error)
+	// Pin keeps a revision readable over several reads.
+	Pin(revision int64) (*kv.Pinned, error)
 	watch.History
 	// Notify makes the store do a non-blocking send on c whenever it may have changed.
 	Notify(c chan<- struct{})

@@ -119,12 +119,11 @@ func (s *Interceptor) interceptUnary(
 	}
 	if err == nil {
 		if err = s.Reauthorize(ctx, counted.Method, request, authState, nil); err != nil {
-			call.Encoded.Free()
-			response, call.Encoded = nil, nil
+			response = nil
 		}
 	}
 	ended := &rpcinfo.Call{Ctx: call, Method: info.FullMethod, Request: request, Response: response}
-	if call.Encoded != nil {
+	if err == nil && call.Encoded != nil {
 		response, ended.ListedKeys = call.Encoded, call.Encoded.Keys
 	}
 	var encoded *grpcmem.Encoded

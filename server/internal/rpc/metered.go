@@ -49,6 +49,7 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 			return rpctypes.ErrGRPCCanceled
 		}
 		defer call.Memory.Leave()
+		defer func() { call.Encoded.Free() }()
 		response, err := handle(service, call, func(request any) error {
 			err := call.Memory.Receive(stream, request.(proto.Message))
 			if etcdapi.IsShortOfMemory(err) {
@@ -77,11 +78,7 @@ func (s *Interceptor) encodeResponse(
 
 func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
 	if r, ok := response.(*ranges.Response); ok {
-		data, err := r.Marshal()
-		if err != nil {
-			return nil, err
-		}
-		return call.Adopt(data, r.Charged)
+		return r.Encode(call)
 	}
 	var more grpcmem.Fields
 	var moreBytes int

@@ -2,110 +2,61 @@ package rpc
 
 import (
 	"context"
-	"errors"
-	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/mem"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 )
 
-// rangeInOrder serves a range of several keys. If the result is large, the keys are in c.Encoded instead of the
-// response.
+// A list is read without a reservation while calls hold less than 1/unreservedShare of the budget. Beyond that, it
+// measures and reserves its remainder. Otherwise incomplete lists could fill the budget and wait for each other.
+const unreservedShare = 8
+
+// rangeInOrder serves a list: a range of several keys in key order. The keys are in c.Encoded instead of the response.
 func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.RangeResponse, error) {
-	for {
-		response, err := s.rangeOnce(c, r)
-		if errors.Is(err, kv.ErrCompacted) && r.Revision <= 0 && c.Err() == nil {
-			continue // the client requested the latest revision, so retry at the new latest one
-		}
-		return response, etcdapi.ClientError(err)
+	pages, err := ranges.NewPager(c, s.Store, s.RangeScheduler, r)
+	if err != nil {
+		return nil, etcdapi.ClientError(err)
 	}
+	defer pages.Unpin()
+	c.Encoded = &ranges.Response{}
+	if err := s.readList(c, pages, c.Encoded); err != nil {
+		return nil, etcdapi.ClientError(err)
+	}
+	return &c.Encoded.Rest, nil
 }
 
-func (s *KVService) rangeOnce(c *member.CallContext, r kv.RangeRequest) (*pb.RangeResponse, error) {
-	pages := ranges.NewPager(c, s.Store, r)
-	kvs, err := pages.Next(ranges.PageBytes)
+func (s *KVService) readList(ctx context.Context, pages *ranges.Pager, out *ranges.Response) error {
+	needsNoReservation := func(bytes int64) bool {
+		return out.Bytes()+bytes <= ranges.PageBytes || s.Budget.Held()+bytes <= s.Budget.Room()/unreservedShare
+	}
+	if err := pages.Read(out, needsNoReservation); err != nil && !etcdapi.IsShortOfMemory(err) {
+		return err
+	}
+	total, err := pages.Measure(out, s.Budget.Room())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	response, encoded := &pb.RangeResponse{}, (*ranges.Response)(nil)
-	if pages.Ended {
-		response.Kvs = etcdapi.KeyValues(kvs)
-	} else if encoded, err = s.encode(c, &ranges.Encoder{Pages: pages, KVs: kvs}); err != nil {
-		return nil, err
-	}
-	if response.Count, err = s.countAll(pages); err != nil {
-		encoded.Free()
-		return nil, err
-	}
-	s.Metrics.PagedRanges.Add(1)
-	response.Header, response.More = s.View.FillHeader(&pb.ResponseHeader{}, pages.Revision), pages.More
-	if encoded != nil {
-		encoded.Rest, c.Encoded = response, encoded
-	}
-	return response, nil
-}
-
-// countAll returns the key count of the whole range, once the pager is done.
-func (s *KVService) countAll(p *ranges.Pager) (int64, error) {
-	if !p.Unread {
-		return p.Seen, nil
-	}
-	rest, err := s.CountKeys(p.Request)
-	return p.Seen + rest, err
-}
-
-// encode encodes the keys of a response. It reserves memory for all of them first, so that a response that is too
-// large is rejected early.
-func (s *KVService) encode(ctx context.Context, p *ranges.Encoder) (*ranges.Response, error) {
-	expected, err := s.ExpectedBytes(ctx, p)
+	done, err := s.ReserveList(ctx, out.Bytes(), total)
 	if err != nil {
-		return nil, err
-	}
-	done, err := s.ReserveResponse(ctx, 0, expected)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	defer done()
-	out := &ranges.Response{}
-	for len(p.KVs) > 0 {
-		if err := s.encodePart(ctx, p, out); err != nil {
-			out.Free()
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
-// encodePart charges the next part of a response, and adds it to out.
-func (s *KVService) encodePart(ctx context.Context, p *ranges.Encoder, out *ranges.Response) error {
-	bytes := int64(max(ranges.PartBytes, ranges.SpaceFor(p.KVs)))
-	if err := memory.Of(ctx).Await(ctx, bytes); err != nil {
+	if err := pages.Read(out, nil); err != nil {
 		return err
 	}
-	out.Charged += bytes
-	return s.RangeScheduler.Encode(ctx, func() error {
-		data, err := p.Next()
-		if len(data) > 0 {
-			out.KVs, out.Keys = append(out.KVs, mem.NewBuffer(&data, ranges.PartPool{})), p.Keys
-		}
-		return err
-	})
+	return s.completeList(pages, &out.Rest)
 }
 
-// ExpectedBytes estimates the memory for the parts of a response.
-func (s *KVService) ExpectedBytes(ctx context.Context, p *ranges.Encoder) (int64, error) {
-	if ranges.HasFilters(&p.Pages.Request) {
-		return 2 * ranges.PartBytes, nil // the number of matching keys is unknown
-	}
-	wanted := min(p.Pages.Wanted, math.MaxInt-int64(len(p.KVs))) + int64(len(p.KVs))
-	size, err := s.RangeScheduler.Measure(ctx, s.Store, &p.Pages.Request, p.KVs, int(wanted))
-	return int64(size.Bytes*ranges.PartBytes/(ranges.PartBytes-ranges.PageBytes)) + ranges.PartBytes, err
+// completeList sets the fields other than the keys, once the pager has ended.
+func (s *KVService) completeList(pages *ranges.Pager, r *pb.RangeResponse) (err error) {
+	s.Metrics.PagedRanges.Add(1)
+	r.Header, r.More = s.View.FillHeader(&pb.ResponseHeader{}, pages.Revision), pages.More
+	r.Count, err = pages.Count()
+	return err
 }
 
 // rangeWhole reads a range that cannot be paged. The caller calls done once it has built its response.

@@ -1,6 +1,9 @@
 package rpc
 
 import (
+	"context"
+	"time"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -8,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/etcd/requests"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
@@ -15,7 +19,7 @@ import (
 )
 
 // RangeStream serves a range in parts, and holds one part in memory however large the range is. All parts are at one
-// revision. If that revision is compacted meanwhile, the call fails.
+// revision, which stays pinned while the client keeps up.
 func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	ctx := stream.Context()
 	s.RecentKeys.Add(r.Key, false) // the interceptor does not see the requests of streams
@@ -40,7 +44,7 @@ func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 		whole.Header = s.View.FillHeader(&pb.ResponseHeader{}, got.Revision)
 		return stream.Send(&pb.RangeStreamResponse{RangeResponse: whole})
 	}
-	return s.sendParts(request, stream)
+	return etcdapi.ClientError(s.sendParts(request, stream))
 }
 
 // checkStreamable rejects what etcd does not stream. A sorted or filtered range must be read as a whole.
@@ -54,47 +58,79 @@ func checkStreamable(r *kv.RangeRequest) error {
 	return nil
 }
 
-// StreamBytes is the memory of a stream: the part being sent, and the next one being encoded.
-const StreamBytes = 2 * ranges.PartBytes
+const (
+	// StreamBytes is the memory of a stream: the part being sent, and the next one being encoded.
+	StreamBytes = 2 * grpcmem.PartBytes
+	// A stream releases its revision once it lags pinLagMax behind a rate of pinBytesPerSecond, and then fails if the
+	// revision is compacted. Otherwise a stalled client would keep compactions from freeing space.
+	pinLagMax         = 30 * time.Second
+	pinBytesPerSecond = 1 << 20
+)
 
-func (s *KVService) sendParts(
-	request kv.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse],
-) error {
-	ctx := stream.Context()
-	done, err := s.ReserveResponse(ctx, 0, StreamBytes)
+// rangeStream is a RangeStream call in key order.
+type rangeStream struct {
+	*KVService
+	stream  grpc.ServerStream
+	pages   *ranges.Pager
+	serving context.Context // ends at shutdown, which waits for all pins
+	lag     time.Duration   // see pinLagMax
+}
+
+func (s *KVService) sendParts(request kv.RangeRequest, stream grpc.ServerStream) error {
+	serving, end, err := s.BeginStream(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer end()
+	pages, err := ranges.NewPager(stream.Context(), s.Store, s.RangeScheduler, request)
+	if err != nil {
+		return err
+	}
+	defer pages.Unpin()
+	done, err := s.ReserveResponse(stream.Context(), 0, StreamBytes)
 	if err != nil {
 		return err
 	}
 	defer done()
-	s.Metrics.PagedRanges.Add(1)
-	pages := ranges.NewPager(ctx, s.Store, request)
-	kvs, err := pages.Next(ranges.PageBytes)
-	if err != nil {
-		return etcdapi.ClientError(err)
+	r := &rangeStream{KVService: s, stream: stream, pages: pages, serving: serving}
+	for !pages.Ended {
+		if err := r.sendPart(); err != nil {
+			return err
+		}
 	}
-	p := &ranges.Encoder{Pages: pages, KVs: kvs}
-	for {
-		part := &ranges.Response{Rest: &pb.RangeResponse{}, InStream: true}
-		// A stream that has started waits longer for memory than a new call.
-		need := int64(max(ranges.PartBytes, ranges.SpaceFor(p.KVs)))
-		err := membudget.AwaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, need) })
-		if err == nil {
-			err = s.encodePart(ctx, p, part)
-		}
-		if err != nil {
-			return etcdapi.ClientError(err)
-		}
-		if len(p.KVs) > 0 {
-			if err := stream.SendMsg(part); err != nil {
-				return err
-			}
-			continue
-		}
-		if part.Rest.Count, err = s.countAll(pages); err != nil {
-			return etcdapi.StoreError(err)
-		}
-		part.Rest.More = pages.More
-		part.Rest.Header = s.View.FillHeader(&pb.ResponseHeader{}, pages.Revision)
-		return stream.SendMsg(part)
+	return nil
+}
+
+// sendPart reads and sends a part whose memory is reserved, and reserves that of the next.
+func (r *rangeStream) sendPart() error {
+	part := &ranges.Response{InStream: true}
+	defer part.Free()
+	reserved := r.pages.NextPartBytes()
+	if err := r.pages.Read(part, func(bytes int64) bool { return part.Bytes()+bytes <= reserved }); err != nil {
+		return err
 	}
+	if r.pages.Ended {
+		if err := r.completeList(r.pages, &part.Rest); err != nil {
+			return err
+		}
+		r.pages.Unpin() // SendMsg may block
+		return r.stream.SendMsg(part)
+	}
+	started, allowed := time.Now(), time.Duration(part.KVs.Len())*time.Second/pinBytesPerSecond
+	keepsUp, cancel := context.WithTimeout(r.serving, pinLagMax-r.lag+allowed)
+	defer cancel()
+	err := r.pages.Pause(keepsUp, func() error { return r.sendAndReserve(part) })
+	r.lag = min(max(0, r.lag+time.Since(started)-allowed), pinLagMax)
+	return err
+}
+
+func (r *rangeStream) sendAndReserve(part *ranges.Response) error {
+	if part.Keys > 0 { // the first key can be larger than the first reservation
+		if err := r.stream.SendMsg(part); err != nil {
+			return err
+		}
+	}
+	// A stream that has started waits longer for memory than a new call.
+	ctx, bytes := r.stream.Context(), r.pages.NextPartBytes()
+	return membudget.AwaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, bytes) })
 }
