@@ -78,6 +78,7 @@ type store struct {
 	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
 
 	written atomic.Int64 // the revision up to which Pebble has all changes
+	steps   atomic.Int64 // of all finished reads: see stepsOf
 
 	cacheBytes        atomic.Int64 // see resizeCache
 	valuesExceedCache atomic.Bool

@@ -38,9 +38,9 @@ func (s *store) Read() (kv.DiskReader, error) {
 
 // Close implements kv.DiskReader.
 func (r *reader) Close() error {
-	err := errors.Join(r.uncached.close(), r.it.Close())
+	err := errors.Join(r.uncached.close(), r.s.closeCounted(r.it))
 	for _, it := range r.others {
-		err = errors.Join(err, it.Close())
+		err = errors.Join(err, r.s.closeCounted(it))
 	}
 	r.s.release()
 	return wrap(err)
@@ -59,7 +59,7 @@ func (r *reader) newIter(lower, upper []byte) (*pebble.Iterator, error) {
 // closeIter closes the iterator that newIter returned last, before the reader is closed.
 func (r *reader) closeIter(it *pebble.Iterator) {
 	r.others = r.others[:len(r.others)-1]
-	it.Close()
+	_ = r.s.closeCounted(it) // the caller has checked it.Error
 }
 
 // read reads the version at the iterator's position.
