@@ -39,7 +39,7 @@ func (p Previous) wants(key string) bool { return p == nil || p(key) }
 // revision itself, only the last change of each key remains. The store's lock may be held while visit runs, so visit
 // must be quick, and must not call the store.
 func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) bool) error {
-	return s.EventsOf(nil, from, to, previous, visit)
+	return s.EventsIn("", "", from, to, previous, visit)
 }
 
 // EventsOf is Events for a caller that needs only the keys that wanted selects; nil selects all. The events of other
@@ -48,74 +48,130 @@ func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) boo
 func (s *Store) EventsOf(
 	wanted func(key string) bool, from, to int64, previous Previous, visit func(*Event) bool,
 ) error {
+	if wanted == nil {
+		return s.Events(from, to, previous, visit)
+	}
+	return s.Events(from, to, func(key string) bool { return wanted(key) && previous.wants(key) }, visit)
+}
+
+// EventsIn is Events for the keys [key, end). An empty end means no upper bound. It reads either the keys of the range
+// or the changes of all keys, whichever is less. Some events of other keys may be visited too, so that the caller can
+// stop a long read. They may have only Key and Now.ModRevision.
+func (s *Store) EventsIn(key, end string, from, to int64, previous Previous, visit func(*Event) bool) error {
 	v := s.begin()
 	defer v.end()
-	v.wanted = wanted
 	if from < v.compacted {
 		return ErrCompacted
 	}
-	v.events(from, to, v.compacted, previous, visit)
+	if end == "" || key < end {
+		v.events(eventQuery{key, end, from, to, v.compacted}, previous, visit)
+	}
 	return v.err
 }
 
-// events calls visit with the changes of the revisions [from, to]. At revision compacted, which is at most from, a
-// compaction may have left only some of the changes.
-func (v *view) events(from, to, compacted int64, previous Previous, visit func(*Event) bool) {
+// eventQuery selects the changes of the keys [key, end) in the revisions [from, to].
+type eventQuery struct {
+	key, end string
+	from, to int64
+	// compacted is at most from. At that revision, a compaction may have left only some of the changes.
+	compacted int64
+}
+
+func (q *eventQuery) covers(key string) bool { return key >= q.key && (q.end == "" || key < q.end) }
+
+// events calls visit with the changes that a query selects.
+func (v *view) events(q eventQuery, previous Previous, visit func(*Event) bool) {
+	q.to = min(q.to, v.current)
 	if v.disk != nil {
-		v.disk.events(v, from, to, compacted, previous, visit)
+		v.disk.events(v, q, previous, visit)
 		return
 	}
 	changes := v.s.changes // a copy: the view's pin keeps later commands from trimming these changes
-	to = min(to, v.current)
-	i := sort.Search(changes.len, func(i int) bool { return changes.at(i).revision >= from })
-	for n := 1; i < changes.len; n++ {
-		revision := changes.at(i).revision
-		if revision > to {
+	if q.from == q.compacted && q.from <= q.to {
+		if !v.compactedEvents(&changes, q, visit) {
 			return
 		}
-		end := i + 1
-		for end < changes.len && changes.at(end).revision == revision {
-			end++
+		q.from++
+	}
+	v.loggedEvents(&changes, q, visit)
+}
+
+// search returns the index of the first change at or after a revision.
+func (l *changeLog) search(revision int64) int {
+	return sort.Search(l.len, func(i int) bool { return l.at(i).revision >= revision })
+}
+
+// skippedMin is how many consecutive changes of other keys loggedEvents skips before it first tries nextChange.
+const skippedMin = 8
+
+// loggedEvents is events for keys in memory. Once a run of other keys' changes is longer than the range has keys, it
+// finds the end of the run in their chains. It estimates the number of keys by doubling.
+func (v *view) loggedEvents(changes *changeLog, q eventQuery, visit func(*Event) bool) {
+	var m position // of change i
+	skipped, limit := 0, skippedMin
+	for i, n := changes.search(q.from), 1; i < changes.len && changes.at(i).revision <= q.to; n++ {
+		c := changes.at(i)
+		if c.revision != m.mod {
+			m = position{mod: c.revision}
 		}
-		emit := v.revisionEvents
-		if revision == compacted {
-			emit = v.compactedEvents
+		skipped++
+		if q.covers(c.chain.key) {
+			e := c.chain.eventAt(m)
+			if !visit(&e) {
+				return
+			}
+			skipped = 0
 		}
-		if !emit(&changes, i, end, visit) {
-			return
+		i, m = i+1, m.next()
+		if skipped >= limit {
+			if next, ok := v.nextChange(q, m, limit); ok {
+				i, m = changes.search(next.mod)+int(next.sub), next
+			} else {
+				limit *= 2
+			}
 		}
-		if i = end; n%scanChunk == 0 {
+		if n%scanChunk == 0 {
 			v.pause()
 		}
 	}
 }
 
-// revisionEvents calls visit with the changes of one revision, which are at [first, end) in the change log.
-func (v *view) revisionEvents(changes *changeLog, first, end int, visit func(*Event) bool) bool {
-	for i := first; i < end; i++ {
-		c := changes.at(i)
-		ver := c.chain.versionAt(position{c.revision, int32(i - first)})
-		e := Event{Key: c.chain.key, Now: ver.toVersion()}
-		// A transaction can delete a key and recreate it. A put that creates the key has no previous version.
-		if before := c.chain.at(c.revision - 1); before != nil && ver.number != 1 {
-			e.Before = before.toVersion()
-		}
-		if !visit(&e) {
+// nextChange returns the position of the query's first change at or after m, or else that of revision q.to+1. It
+// returns false if the range has more than limit keys.
+func (v *view) nextChange(q eventQuery, m position, limit int) (next position, ok bool) {
+	next = position{mod: q.to + 1}
+	v.chains(q.key, func(c *chain) bool {
+		if !q.covers(c.key) {
 			return false
 		}
-		if (i-first)%scanChunk == scanChunk-1 {
-			v.pause()
+		if ver := c.versionAt(m); ver != nil && ver.before(next) {
+			next = ver.position()
 		}
-	}
-	return true
+		limit--
+		return limit >= 0
+	})
+	return next, limit >= 0
 }
 
-// compactedEvents is revisionEvents for the revision of the last compaction. Of each key that has changed at that
+// eventAt returns the event of the version at a position.
+func (c *chain) eventAt(m position) Event {
+	ver := c.versionAt(m)
+	e := Event{Key: c.key, Now: ver.toVersion()}
+	// A transaction can delete a key and recreate it. A put that creates the key has no previous version.
+	if before := c.at(m.mod - 1); before != nil && ver.number != 1 {
+		e.Before = before.toVersion()
+	}
+	return e
+}
+
+// compactedEvents is loggedEvents for the revision of the last compaction. Of each key that has changed at that
 // revision, only the last version is left. The log may have these changes in any order: see makeChangeLog.
-func (v *view) compactedEvents(changes *changeLog, first, end int, visit func(*Event) bool) bool {
+func (v *view) compactedEvents(changes *changeLog, q eventQuery, visit func(*Event) bool) bool {
 	chains := map[*chain]struct{}{}
-	for i := first; i < end; i++ {
-		chains[changes.at(i).chain] = struct{}{}
+	for i, end := changes.search(q.compacted), changes.search(q.compacted+1); i < end; i++ {
+		if c := changes.at(i).chain; q.covers(c.key) {
+			chains[c] = struct{}{}
+		}
 	}
 	type lastChange struct {
 		key string
@@ -134,7 +190,7 @@ func (v *view) compactedEvents(changes *changeLog, first, end int, visit func(*E
 	return true
 }
 
-// versionAt returns the version at a position.
+// versionAt returns the first version at or after a position, or nil.
 func (c *chain) versionAt(m position) *version {
 	if c.latest.position() == m {
 		return &c.latest
@@ -189,14 +245,16 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 		return f.at, nil
 	}
 	var err error
+	unread := eventQuery{from: f.at + 1, to: v.current, compacted: -1}
 	switch {
 	case visit == nil:
 	case f.keys == v.keys:
-		v.events(f.at+1, v.current, -1, previous, func(e *Event) bool { visit(e); return true })
+		v.events(unread, previous, func(e *Event) bool { visit(e); return true })
 	case f.at+1 < v.compacted:
 		err = ErrCompacted
 	default:
-		v.events(f.at+1, v.current, v.compacted, previous, func(e *Event) bool { visit(e); return true })
+		unread.compacted = v.compacted
+		v.events(unread, previous, func(e *Event) bool { visit(e); return true })
 	}
 	f.s.pins.add(v.current)
 	f.s.pins.remove(f.at)

@@ -2,26 +2,26 @@ package kv
 
 import "cmp"
 
-// changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision. Package disk
-// reads changes in chunks of 1, 2, 4 and so on, so a limit above 4,095 would waste most of a large chunk.
+// changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision.
 const changesPerReader = 4000
 
 // events implements view.events.
-func (d *onDisk) events(v *view, from, to, compacted int64, previous Previous, visit func(*Event) bool) {
-	to = min(to, v.current)
-	for more := true; more && from <= to && v.err == nil; {
+func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit func(*Event) bool) {
+	for more := true; more && q.from <= q.to && v.err == nil; {
 		var few [4][]keyChange
-		if blocks, ok := d.recent.changes(few[:0], position{mod: from}, position{mod: to + 1}); ok &&
-			from != compacted {
-			d.visitAll(v, blocks, previous, visit)
+		blocks, inTail := d.recent.changes(few[:0], position{mod: q.from}, position{mod: q.to + 1})
+		if inTail && q.from != q.compacted {
+			d.tailEvents(v, q, blocks, previous, visit)
 			return
 		}
 		// The newest changes are read from the tail, so that the backlog need not be written for them.
-		from, more = d.eventsFrom(v, from, min(to, max(from, d.backlog.written.Load())), compacted, previous, visit)
+		written := q
+		written.to = min(q.to, max(q.from, d.backlog.written.Load()))
+		q.from, more = d.writtenEvents(v, written, previous, visit)
 	}
 }
 
-func (d *onDisk) visitAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
+func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
 	var e Event
 	v.reader = new(cachedReader) // opening a reader takes half as long as finding a previous value with it
 	defer func() {
@@ -35,105 +35,102 @@ func (d *onDisk) visitAll(v *view, blocks [][]keyChange, previous Previous, visi
 			v.pause()
 		}
 		for i := range block {
-			if e = d.eventOf(v, &block[i], previous); v.err != nil || !visit(&e) {
+			if !q.covers(block[i].key) {
+				continue
+			}
+			e = d.eventOf(v, &block[i], previous)
+			if v.err != nil || !visit(&e) {
 				return
 			}
 		}
 	}
 }
 
-// eventsFrom visits the changes of one or more revisions, and returns the next revision to read. It buffers no changes:
-// the previous values of one revision may not fit in memory.
-func (d *onDisk) eventsFrom(v *view, from, to, compacted int64, previous Previous, visit func(*Event) bool) (
+// writtenEvents visits the changes of one or more revisions, and returns the next revision to read. It buffers no
+// changes: the previous values of one revision may not fit in memory.
+func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit func(*Event) bool) (
 	next int64, more bool) {
-	var e Event
-	want := func(key string) (now, before bool) {
-		now = v.wanted == nil || v.wanted(key)
-		return now, now && previous.wants(key)
-	}
-	return d.readChanges(v, from, to, want, func(find finder, key string, now, before *Stored) (bool, error) {
-		current := versionOf(now, true)
-		e = Event{Key: key, Now: current.toVersion()}
-		if current.mod == compacted {
-			// Report only the last change of each key, as if the others had already been trimmed.
-			if newest, err := find(key, compacted, false); err != nil || newest.Sub != current.sub {
-				return true, err
-			}
-		} else if current.number != 1 && before.Version.Version > 0 {
-			prev := versionOf(before, len(before.Value) > 0)
-			e.Before = prev.toVersion()
-		}
-		return visit(&e), nil
-	})
-}
-
-// eventReader is a DiskReader that reads a change together with the version before it.
-type eventReader interface {
-	// Events is Changes with the version that the key had at the revision before; its Version is 0 if there is none.
-	// want selects which of the two values to read. If it selects neither, now may have only its ModRevision and Sub.
-	Events(from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *Stored) bool,
-	) error
-}
-
-// finder is DiskReader.Find for use during a visit. It returns the zero Stored if there is no version.
-type finder func(key string, revision int64, value bool) (Stored, error)
-
-// readEvents is eventReader.Events for any reader. If want is nil, before is empty, and value applies to now.
-func readEvents(
-	r DiskReader, find finder, from, to int64, value bool, want func(string) (now, before bool),
-	visit func(key string, now, before *Stored) bool,
-) (findErr error) {
-	if events, ok := r.(eventReader); ok && want != nil {
-		return events.Events(from, to, want, visit)
-	}
-	var before Stored
-	err := r.Changes(from, to, value, func(k []byte, now *Stored) bool {
-		key := string(k)
-		if before = (Stored{}); want != nil && now.Version.Version != 1 {
-			_, value := want(key)
-			before, findErr = find(key, now.ModRevision-1, value)
-		}
-		return findErr == nil && visit(key, now, &before)
-	})
-	return cmp.Or(findErr, err)
-}
-
-// readChanges calls visit with the changes of one or more revisions, starting at from, until visit returns false or a
-// disk error. It does not hold the lock. It returns the next revision to read. want is as for readEvents.
-func (d *onDisk) readChanges(
-	v *view, from, to int64, want func(string) (now, before bool),
-	visit func(find finder, key string, now, before *Stored) (bool, error),
-) (next int64, more bool) {
-	next, more = to+1, true
-	d.read(v, to, func(changes DiskReader) (visitErr error) {
-		var versions cachedReader // most reads need none
-		find := func(key string, revision int64, value bool) (found Stored, err error) {
-			err = versions.read(d.disk, 0, func(r DiskReader) (err error) {
-				found, _, err = r.Find(key, revision, value)
-				return err
-			})
-			return found, err
-		}
+	next, more = q.to+1, true
+	d.read(v, q.to, func(r DiskReader) error {
+		lookup := versionLookup{disk: d.disk}
+		var e Event
 		n, last := 0, int64(-1)
-		err := readEvents(changes, find, from, to, true, want, func(key string, now, before *Stored) bool {
-			if n++; n > changesPerReader && now.ModRevision != last {
+		err := readEvents(r, &lookup, q, previous, func(key string, now, before *Stored) bool {
+			if n >= changesPerReader && now.ModRevision != last {
 				next = now.ModRevision
 				return false
 			}
-			last = now.ModRevision
-			more, visitErr = visit(find, key, now, before)
-			return more && visitErr == nil
+			n, last = n+1, now.ModRevision
+			// Report only the last change of each key, as if the others had already been trimmed.
+			obsolete := last == q.compacted && lookup.find(key, last, false).Sub != now.Sub
+			if !obsolete && lookup.err == nil {
+				e = storedEvent(key, now, before)
+				more = visit(&e)
+			}
+			return more && lookup.err == nil
 		})
-		return cmp.Or(visitErr, err, versions.close())
+		return cmp.Or(lookup.err, err, lookup.reader.close())
 	})
-	return next, more && v.err == nil
+	return next, more
+}
+
+// storedEvent copies an event from the disk.
+func storedEvent(key string, now, before *Stored) Event {
+	current := versionOf(now, true)
+	e := Event{Key: key, Now: current.toVersion()}
+	if current.number != 1 && before.Version.Version > 0 {
+		prev := versionOf(before, len(before.Value) > 0)
+		e.Before = prev.toVersion()
+	}
+	return e
+}
+
+// eventReader is a DiskReader that finds the changes of a key range, each with the version before it.
+type eventReader interface {
+	// Events is Changes for the keys [key, end). before is the version that the key had at the revision before, with
+	// its value if previous selects the key. Its Version is 0 if there is none, and at revision compacted. Some changes
+	// of other keys may be visited too, with only now.ModRevision and now.Sub.
+	Events(key, end string, from, to, compacted int64, previous func(key string) bool,
+		visit func(key string, now, before *Stored) bool) error
+}
+
+// readEvents is eventReader.Events for any reader.
+func readEvents(
+	r DiskReader, lookup *versionLookup, q eventQuery, previous Previous, visit func(string, *Stored, *Stored) bool,
+) error {
+	if events, ok := r.(eventReader); ok {
+		return events.Events(q.key, q.end, q.from, q.to, q.compacted, previous.wants, visit)
+	}
+	return r.Changes(q.from, q.to, true, func(k []byte, now *Stored) bool {
+		key, before := string(k), Stored{}
+		if q.covers(key) && now.Version.Version != 1 && now.ModRevision != q.compacted {
+			before = lookup.find(key, now.ModRevision-1, previous.wants(key))
+		}
+		return visit(key, now, &before)
+	})
+}
+
+// versionLookup is DiskReader.Find for use during a visit, while the first reader is in use.
+type versionLookup struct {
+	disk   Disk
+	reader cachedReader
+	err    error // the first error
+}
+
+// find returns the zero Stored if there is no version.
+func (l *versionLookup) find(key string, revision int64, value bool) (found Stored) {
+	l.err = cmp.Or(l.err, l.reader.read(l.disk, 0, func(r DiskReader) (err error) {
+		found, _, err = r.Find(key, revision, value)
+		return err
+	}))
+	return found
 }
 
 // eventOf returns the event of a change in the tail.
 func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 	e, before := Event{Key: c.key, Now: c.now.toVersion()}, c.before
 	switch {
-	case c.now.number == 1, v.wanted != nil && !v.wanted(c.key):
+	case c.now.number == 1:
 		return e
 	case before.mod == c.now.mod: // the revision has changed the key more than once
 		before = d.find(v, c.key, c.now.mod-1, previous.wants(c.key))

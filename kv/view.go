@@ -22,8 +22,7 @@ type view struct {
 	err       error // a disk error, which invalidates everything that was read
 	meter     meter // of the response
 
-	wanted func(key string) bool // see Store.EventsOf
-	reader *cachedReader         // if not nil, it serves all disk reads; its owner closes it
+	reader *cachedReader // if not nil, it serves all disk reads; its owner closes it
 }
 
 // scanChunk is how many keys a scan visits before it releases the lock: about 50 us.

@@ -46,31 +46,6 @@ type changeRead struct {
 
 // Changes implements kv.DiskReader.
 func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *kv.Stored) bool) error {
-	return r.changes(from, to, func(c *changeRead) { c.wantValue, c.mayDefer = value, value },
-		func(c *changeRead) bool { return visit(c.key, &c.v) })
-}
-
-// Events implements the eventReader of package kv.
-func (r *reader) Events(
-	from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *kv.Stored) bool,
-) error {
-	return r.changes(from, to, func(c *changeRead) {
-		c.name = string(c.key)
-		c.wantValue, c.wantBeforeValue = want(c.name)
-		// The event has the superseded version, without its value. That version may be of the same revision, and has no
-		// numbers if 0.2.0 wrote the event.
-		if c.wantBefore = c.wantBeforeValue || c.before.Version.Version == 0 ||
-			c.before.ModRevision == c.mod; c.wantBefore {
-			c.before = kv.Stored{}
-		}
-		if c.done = !c.wantValue; c.done {
-			c.v.ModRevision, c.v.Sub = c.mod, c.sub
-		}
-	}, func(c *changeRead) bool { return visit(c.name, &c.v, &c.before) })
-}
-
-// changes calls plan to select what to read of each change, and then visits the change.
-func (r *reader) changes(from, to int64, plan func(*changeRead), visit func(*changeRead) bool) error {
 	events, err := r.newIter(appendEvent(nil, position{mod: max(from, 0)}), appendEvent(nil, position{mod: to + 1}))
 	if err != nil {
 		return err
@@ -83,12 +58,12 @@ func (r *reader) changes(from, to int64, plan func(*changeRead), visit func(*cha
 			return wrap(err)
 		}
 		for i := range p.changes {
-			plan(&p.changes[i])
+			p.changes[i].wantValue, p.changes[i].mayDefer = value, value
 		}
 		if err := r.readChunk(&p); err != nil {
 			return wrap(err)
 		}
-		if more, err := r.visitChunk(&p, visit); !more {
+		if more, err := r.visitChunk(&p, func(c *changeRead) bool { return visit(c.key, &c.v) }); !more {
 			return wrap(err)
 		}
 		n = p.nextSize(n)
@@ -134,24 +109,42 @@ func (p *changeChunk) nextSize(n int) int {
 
 // readEvents reads the next n events, or fewer if their keys are long.
 func (p *changeChunk) readEvents(events *pebble.Iterator, n int) error {
-	p.changes, p.order, p.bytes = p.changes[:0], p.order[:0], p.bytes[:0]
-	for ; events.Valid() && len(p.changes) < n && len(p.bytes) < changesBytesMax/2; events.Next() {
-		m, err := parseEvent(events.Key())
+	p.reset()
+	for ; events.Valid() && !p.full(n); events.Next() {
+		m, c, err := readEvent(events)
 		if err != nil {
 			return err
 		}
-		b, err := events.ValueAndErr()
-		if err != nil {
-			return err
-		}
-		c, err := parseChange(b)
-		if err != nil {
-			return err
-		}
-		p.order = append(p.order, len(p.changes))
-		p.changes = append(p.changes, changeRead{position: m, key: p.copy(c.key), before: c.before})
+		p.add(m, c.key)
 	}
 	return nil
+}
+
+// readEvent decodes the event at the iterator's position. The key aliases the iterator.
+func readEvent(events *pebble.Iterator) (m position, c change, err error) {
+	m, err = parseEvent(events.Key())
+	if err != nil {
+		return m, c, err
+	}
+	b, err := events.ValueAndErr()
+	if err != nil {
+		return m, c, err
+	}
+	c, err = parseChange(b)
+	return m, c, err
+}
+
+func (p *changeChunk) reset() { p.changes, p.order, p.bytes = p.changes[:0], p.order[:0], p.bytes[:0] }
+
+func (p *changeChunk) full(n int) bool {
+	return len(p.changes) >= n || len(p.bytes) >= changesBytesMax/2
+}
+
+// add appends a change, with a copy of its key.
+func (p *changeChunk) add(m position, key []byte) *changeRead {
+	p.order = append(p.order, len(p.changes))
+	p.changes = append(p.changes, changeRead{position: m, key: p.copy(key)})
+	return &p.changes[len(p.changes)-1]
 }
 
 // copy copies bytes that belong to an iterator.
@@ -237,7 +230,9 @@ func (r *reader) readChange(c *changeRead, seek func([]byte) bool, p *changeChun
 
 // readVersion reads the version of a key at a position into r.v. The version must exist.
 func (r *reader) readVersion(key []byte, m position, value bool, seek func([]byte) bool) error {
-	if r.buf = appendPosition(r.buf[:0], key, m); !seek(r.buf) {
+	r.buf = appendPosition(r.buf[:0], key, m)
+	positioned := r.it.Valid() && compare(r.it.Key(), r.buf) == 0 // it was the previous version of the last change
+	if !positioned && !seek(r.buf) {
 		return cmp.Or(r.it.Error(), errKey(r.buf))
 	}
 	found, err := r.read(r.it, value)

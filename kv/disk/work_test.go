@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -47,12 +46,16 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, visited := opened.(*reader), 0
-		wanted := func(key string) bool { return strings.HasSuffix(key, "0") }
-		err = r.Events(2+keys, 1<<40, func(key string) (bool, bool) { return wanted(key), wanted(key) },
+		wanted := func(key string) bool { return key < "0200" }
+		err = r.Events("", "0200", 2+keys, 1<<40, -1, wanted,
 			func(key string, now, before *kv.Stored) bool {
-				if visited++; wanted(key) && (before.ModRevision != now.ModRevision-keys ||
+				if !wanted(key) {
+					return true
+				}
+				visited++
+				if before.ModRevision != now.ModRevision-keys ||
 					bytes.Count(now.Value, []byte{byte(now.ModRevision)}) != valueBytes ||
-					bytes.Count(before.Value, []byte{byte(before.ModRevision)}) != valueBytes) {
+					bytes.Count(before.Value, []byte{byte(before.ModRevision)}) != valueBytes {
 					t.Fatalf("the versions of %s at revision %d are wrong", key, now.ModRevision)
 				}
 				return true
@@ -60,7 +63,7 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 		stats := r.it.Stats()
 		seeks := stats.ForwardSeekCount[pebble.InterfaceCall]
 		values := int(stats.InternalStats.SeparatedPointValue.ValueBytesFetched) / valueBytes
-		if err := errors.Join(err, r.Close()); err != nil || visited != keys || seeks != keys/10 ||
+		if err := errors.Join(err, r.Close()); err != nil || visited != keys/10 || seeks != keys/10 ||
 			values != 2*keys/10 {
 			t.Errorf("%d events take %d seeks and %d values of %d bytes: %v", visited, seeks, values, valueBytes, err)
 		}
