@@ -10,12 +10,12 @@ type batch struct {
 // span is the part [from, to) of a batch.
 type span struct{ from, to int }
 
-// assign makes the events the stream's batch, and queues the watchers of the group that want some of them.
-func (s *Stream) assign(g *group, events []Event) {
-	s.batch = batch{events: events}
-	for i := range events {
-		e := &events[i]
-		g.eachMatching(e.Key, e.Revision, e.Deleted, func(w *watcher) { s.include(w, i) })
+// assign makes the events the stream's batch, and queues the watchers that want some of them.
+func (r *windowRead) assign() {
+	r.batch = batch{events: r.events}
+	for i := range r.events {
+		e := &r.events[i]
+		r.eachMatching(e.Key, e.Revision, e.Deleted, func(w *watcher) { r.include(w, i) })
 	}
 }
 

@@ -8,8 +8,11 @@
 // Each stream then reads from its own cursor, as fast as its client consumes the responses. So a client that stops
 // reading needs no memory for its backlog, and blocks no other client.
 //
-// The hub keeps one shared copy of the newest watched events. A stream that lags further reads the store, unless
-// another stream has just read the same events. The watchers of a stream share the events that it has read.
+// The hub keeps one shared copy of the newest watched events, the tail. The synced watchers of a stream read it
+// together. When the hub evicts an event that a watcher has not read, that watcher alone becomes unsynced, at that
+// event's revision. The unsynced watchers of a stream take turns to read a window of their own keys' history from the
+// store, unless another watcher has just read the same events. A watcher is synced again once the tail has all that it
+// still needs.
 //
 // # Guarantees
 //

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -41,13 +40,14 @@ type Hub struct {
 	mu         sync.Mutex
 	follower   kv.Follower
 	notified   int64 // the streams are marked for all events up to this revision
-	interests  ranges[*Stream]
+	interests  ranges[*interest]
 	streams    map[*Stream]int // streams with watchers, and how many each has
-	previous   int             // how many watchers want previous values
+	watchers   int
+	previous   int // how many watchers want previous values
 	tail       tail
 	shared     sharedWindows
 	fresh      []kv.Event // the watched events that the current Advance has found
-	freshBytes int        // their size; beyond tail.max they are dropped, and streams read them from the store
+	freshBytes int        // their size; beyond tail.max they are evicted, and watchers read them from the store
 
 	counters counters
 }
@@ -59,7 +59,7 @@ func NewHub(h History) *Hub {
 	return &Hub{
 		history: h, window: windowDefault, floors: floorsDefault, follower: f, notified: notified,
 		streams: map[*Stream]int{}, readers: make(chan struct{}, readersMax),
-		tail: tail{from: notified + 1, max: tailBytesMax},
+		tail: tail{max: tailBytesMax},
 	}
 }
 
@@ -85,19 +85,20 @@ func (h *Hub) advance() {
 	h.notified = notified
 	switch {
 	case notified == before:
-	case err != nil: // the store was restored: each stream has to find out what its watchers have missed
-		for s := range h.streams {
-			s.mark(before + 1)
-		}
-		h.tail.clear(notified + 1)
-	case h.interests.len == 0 || h.freshBytes > h.tail.max:
-		h.tail.clear(notified + 1)
+	case err != nil: // the store was restored: each watcher has to find out what it has missed
+		h.evictAll()
+		h.interests.each(func(i *interest) {
+			i.stream.mark(before + 1)
+			i.evict(before+1, notified)
+		})
+	case h.interests.len == 0:
+		h.tail.clear()
 	default:
 		for i := range h.fresh {
 			h.tail.add(newEvent(&h.fresh[i], h.previous > 0))
 		}
 		if h.tail.needsTrim(len(h.streams)) {
-			h.tail.trim(h.firstUnread())
+			h.evict(h.tail.trim(h.firstUnread()))
 		}
 	}
 	clear(h.fresh) // otherwise it would keep values alive
@@ -110,8 +111,8 @@ func (h *Hub) advance() {
 func (h *Hub) firstUnread() int64 {
 	first := h.notified + 1
 	for s := range h.streams {
-		if unread := cmp.Or(s.reading, s.marked); unread != 0 {
-			first = min(first, unread)
+		if s.unread != 0 {
+			first = min(first, s.unread)
 		}
 	}
 	return first
@@ -119,7 +120,7 @@ func (h *Hub) firstUnread() int64 {
 
 func (h *Hub) wantsPrevious(key string) (wanted bool) {
 	if h.previous > 0 && h.freshBytes <= h.tail.max {
-		h.interests.visit(key, func(*Stream) { wanted = true })
+		h.interests.visit(key, func(i *interest) { wanted = wanted || i.previous })
 	}
 	return wanted
 }
@@ -127,39 +128,50 @@ func (h *Hub) wantsPrevious(key string) (wanted bool) {
 // dispatch marks the streams that watch an event's key, and keeps the event if there are any. It runs with the store's
 // lock held.
 func (h *Hub) dispatch(e *kv.Event) {
-	wanted := false
-	h.interests.visit(e.Key, func(s *Stream) {
-		s.mark(e.Now.ModRevision)
-		wanted = true
+	revision, deleted, wanted := e.Now.ModRevision, e.Now.Version == 0, false
+	h.interests.visit(e.Key, func(i *interest) {
+		if i.accepts(deleted) {
+			i.stream.mark(revision)
+			wanted = true
+		}
 	})
-	if wanted && h.freshBytes <= h.tail.max {
+	switch {
+	case !wanted:
+	case h.freshBytes > h.tail.max:
+		h.evictEvent(e.Key, revision, deleted)
+	default:
 		h.fresh = append(h.fresh, *e)
 		h.freshBytes += eventBytes + len(e.Key) + encodedBytes(e, true)
+		if h.freshBytes > h.tail.max {
+			h.evictAll()
+		}
 	}
 }
 
-// register adds a watcher to the hub. It returns the revision after which the hub marks the stream for the watcher's
-// events.
-func (h *Hub) register(s *Stream, w *watcher) (notified int64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.advance()
-	h.interests.add(w.key, w.end, w.single, s)
-	h.streams[s]++
-	if w.previous {
-		h.previous++
+// evictAll evicts the tail and the fresh events. Events must be evicted oldest first, because a watcher resumes at the
+// first that it loses.
+func (h *Hub) evictAll() {
+	h.evict(h.tail.since(h.firstUnread()))
+	h.tail.clear()
+	for i := range h.fresh {
+		e := &h.fresh[i]
+		h.evictEvent(e.Key, e.Now.ModRevision, e.Now.Version == 0)
 	}
-	return h.notified
+	h.fresh = nil
 }
 
-func (h *Hub) unregister(s *Stream, w *watcher) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.interests.remove(w.key, w.end, w.single, s)
-	if h.streams[s]--; h.streams[s] == 0 {
-		delete(h.streams, s)
+// evict makes the watchers unsynced that have not read one of these events, which the hub no longer keeps.
+func (h *Hub) evict(events []Event) {
+	for i := range events {
+		//mutant:skip watch-misses-trimmed-events
+		h.evictEvent(events[i].Key, events[i].Revision, events[i].Deleted)
 	}
-	if w.previous {
-		h.previous--
-	}
+}
+
+func (h *Hub) evictEvent(key string, revision int64, deleted bool) {
+	h.interests.visit(key, func(i *interest) {
+		if revision > i.stream.cursor && i.accepts(deleted) {
+			i.evict(revision, revision)
+		}
+	})
 }

@@ -1,18 +1,9 @@
 package watch
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-
-	"github.com/balsa-raft/balsa/kv"
-)
-
 // A stream charges a memory budget for the events that it has read and not sent. If the budget is low, it reads fewer
-// revisions at a time. A revision is sent whole, so the stream waits until at least one fits. If a revision exceeds the
-// whole budget, the stream reads it for a subset of its watchers at a time. A watcher whose own events can never fit is
-// cancelled as if the revision were compacted: its client then knows that it has missed events, and reads its keys
-// again.
+// revisions at a time. A revision is sent whole, so the stream waits until at least one fits. A watcher whose own
+// events can never fit is cancelled as if the revision were compacted: its client then knows that it has missed events,
+// and reads its keys again.
 
 // Budget is a memory budget that streams share with other users. It is safe for concurrent use, and never blocks.
 type Budget interface {
@@ -107,73 +98,18 @@ func (s *Stream) Holds() bool { return s.claimed > 0 }
 
 // Stalled reports whether the last Next found no memory for the pending events. Wake may then not be signaled, so the
 // caller must retry after a delay.
-func (s *Stream) Stalled() bool { return s.unreadable || s.synced.needs > 0 || s.unsynced.needs > 0 }
+func (s *Stream) Stalled() bool { return s.unreadable || s.needs > 0 || s.waiting > 0 }
 
-// plan prepares the next read of a group whose next revision, read from the store, did not fit in the budget. It
-// computes how much memory to wait for, so that a waiting stream does not read the revision repeatedly.
-func (s *Stream) plan(g *group) error {
-	g.resume()
-	limit := int(max(s.hub.budget.Room(), s.hub.floors.shed))
-	total, each, err := s.measure(g, limit)
-	if err != nil {
-		return err
+// setNeeds records how much memory an unsynced watcher waits for; 0 ends the wait.
+func (s *Stream) setNeeds(w *watcher, bytes int) {
+	if w.needs > 0 {
+		s.waiting--
 	}
-	if total <= limit {
-		g.needs = total
-		return nil
+	if bytes > 0 {
+		s.waiting++
 	}
-	all := slices.SortedFunc(maps.Keys(each), func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
-	if slices.ContainsFunc(all, func(w *watcher) bool { return each[w] > limit }) {
-		for _, w := range all {
-			if each[w] > limit {
-				s.cancelAt(w, g.at+1)
-			}
-		}
-		return nil // the revision may fit for the others
-	}
-	for _, w := range all {
-		if g.needs > 0 && g.needs+each[w] > limit/2 {
-			g.skip(w)
-		} else {
-			g.needs += each[w]
-		}
-	}
-	return nil
+	w.needs = bytes
 }
 
-// measure returns how much memory a group's next revision needs, for all watchers together and for each alone. It stops
-// counting for a watcher that exceeds limit.
-func (s *Stream) measure(g *group, limit int) (total int, each map[*watcher]int, err error) {
-	defer g.resume()
-	each = map[*watcher]int{}
-	err = s.events(g, g.at, func(e *kv.Event) bool {
-		plain, full, largest := memoryOf(e.Key, encodedBytes(e, false)), memoryOf(e.Key, encodedBytes(e, true)), 0
-		g.eachMatching(e.Key, g.at, e.Now.Version == 0, func(w *watcher) {
-			bytes := plain
-			if w.previous {
-				bytes = full
-			}
-			if each[w] += bytes; each[w] > limit {
-				g.skip(w) // or the store would read all its previous values
-			}
-			largest = max(largest, bytes)
-		})
-		total += largest
-		return len(g.deferred) < g.ranges.len
-	})
-	return total, each, err
-}
-
-// skip leaves a watcher out of the group's reads, until resume.
-func (g *group) skip(w *watcher) {
-	w.deferred = true
-	g.deferred = append(g.deferred, w)
-}
-
-// resume includes all deferred watchers in the next read again, and clears the group's wait for memory.
-func (g *group) resume() {
-	for _, w := range g.deferred {
-		w.deferred = false
-	}
-	g.deferred, g.needs = nil, 0
-}
+// neverFits reports whether one watcher's events of a revision take too much memory to wait for.
+func (h *Hub) neverFits(bytes int) bool { return int64(bytes) > max(h.budget.Room(), h.floors.shed) }

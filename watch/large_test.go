@@ -242,7 +242,7 @@ func TestTailKeepsWhatIsUnread(t *testing.T) {
 	}
 	unread := hub.notified + 1
 	write(false)
-	if events, ok := hub.tail.since(unread); !ok || len(events) != 300 {
+	if events := hub.tail.since(unread); len(events) != 300 {
 		t.Errorf("the tail has %d of 300 unread events", len(events))
 	}
 }

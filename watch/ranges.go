@@ -9,41 +9,21 @@ import (
 const unbounded = ""
 
 // ranges maps a key to its subscribers: a hash map for single keys, and an interval tree for ranges. In this package T
-// is a stream or a watcher.
+// is an interest or a watcher.
 type ranges[T comparable] struct {
-	keys map[string]subscribers[T]
+	keys map[string][]T
 	root *node[T]
 	len  int // number of subscriptions
 }
 
-// subscribers is a multiset of the subscribers to one range.
-type subscribers[T comparable] []subscription[T]
-
-type subscription[T comparable] struct {
-	subscriber T
-	count      int
-}
-
-func (s subscribers[T]) add(sub T) subscribers[T] {
-	for i := range s {
-		if s[i].subscriber == sub {
-			s[i].count++
-			return s
-		}
-	}
-	return append(s, subscription[T]{sub, 1})
-}
-
-func (s subscribers[T]) remove(sub T) subscribers[T] {
-	i := slices.IndexFunc(s, func(i subscription[T]) bool { return i.subscriber == sub })
+// without removes an element from a slice, if it is there. The last element takes its index.
+func without[T comparable](s []T, element T) []T {
+	i, last := slices.Index(s, element), len(s)-1
 	if i < 0 {
 		return s
 	}
-	if s[i].count--; s[i].count > 0 {
-		return s
-	}
-	last := len(s) - 1
-	s[i], s[last] = s[last], subscription[T]{}
+	s[i] = s[last]
+	clear(s[last:])
 	return s[:last]
 }
 
@@ -55,9 +35,9 @@ func (r *ranges[T]) add(key, end string, single bool, sub T) {
 		return
 	}
 	if r.keys == nil {
-		r.keys = map[string]subscribers[T]{}
+		r.keys = map[string][]T{}
 	}
-	r.keys[key] = r.keys[key].add(sub)
+	r.keys[key] = append(r.keys[key], sub)
 }
 
 // remove undoes one add.
@@ -67,7 +47,7 @@ func (r *ranges[T]) remove(key, end string, single bool, sub T) {
 		r.root = r.root.remove(key, end, sub)
 		return
 	}
-	if rest := r.keys[key].remove(sub); len(rest) > 0 {
+	if rest := without(r.keys[key], sub); len(rest) > 0 {
 		r.keys[key] = rest
 	} else {
 		delete(r.keys, key)
@@ -76,10 +56,20 @@ func (r *ranges[T]) remove(key, end string, single bool, sub T) {
 
 // visit calls f with each subscriber to the key, once for each of its matching ranges.
 func (r *ranges[T]) visit(key string, f func(T)) {
-	for _, i := range r.keys[key] {
-		f(i.subscriber)
+	for _, sub := range r.keys[key] {
+		f(sub)
 	}
 	r.root.visit(key, f)
+}
+
+// each calls f with each subscriber, once for each of its ranges.
+func (r *ranges[T]) each(f func(T)) {
+	for _, subs := range r.keys {
+		for _, sub := range subs {
+			f(sub)
+		}
+	}
+	r.root.each(f)
 }
 
 // node is a node of an interval tree, implemented as a treap. It is a search tree by start and then end, and a heap by
@@ -88,7 +78,7 @@ type node[T comparable] struct {
 	start, end  string
 	maxEnd      string // the greatest end in this subtree
 	hash        uint64
-	subs        subscribers[T]
+	subs        []T
 	left, right *node[T]
 }
 
@@ -104,11 +94,20 @@ func (n *node[T]) visit(key string, f func(T)) {
 			return
 		}
 		if before(key, n.end) {
-			for _, i := range n.subs {
-				f(i.subscriber)
+			for _, sub := range n.subs {
+				f(sub)
 			}
 		}
 		n = n.right
+	}
+}
+
+func (n *node[T]) each(f func(T)) {
+	for ; n != nil; n = n.right {
+		n.left.each(f)
+		for _, sub := range n.subs {
+			f(sub)
+		}
 	}
 }
 
@@ -126,11 +125,11 @@ func (n *node[T]) order(start, end string) int {
 func (n *node[T]) add(start, end string, sub T) *node[T] {
 	if n == nil {
 		hash := maphash.Comparable(seed, [2]string{start, end})
-		return &node[T]{start: start, end: end, maxEnd: end, hash: hash, subs: subscribers[T]{{sub, 1}}}
+		return &node[T]{start: start, end: end, maxEnd: end, hash: hash, subs: []T{sub}}
 	}
 	switch order := n.order(start, end); {
 	case order == 0:
-		n.subs = n.subs.add(sub)
+		n.subs = append(n.subs, sub)
 	case order < 0:
 		n.left = n.left.add(start, end, sub)
 		if n.left.hash > n.hash {
@@ -156,7 +155,7 @@ func (n *node[T]) remove(start, end string, sub T) *node[T] {
 	case order > 0:
 		n.right = n.right.remove(start, end, sub)
 	default:
-		if n.subs = n.subs.remove(sub); len(n.subs) == 0 {
+		if n.subs = without(n.subs, sub); len(n.subs) == 0 {
 			return join(n.left, n.right)
 		}
 	}

@@ -19,7 +19,8 @@ func TestRanges(t *testing.T) {
 				list = slices.Delete(list, i, i+1)
 			} else {
 				start := random.Intn(len(letters))
-				w := &watcher{id: random.Int63n(3), key: letters[start : start+1], single: random.Intn(5) == 0}
+				w := &watcher{id: random.Int63n(3), interest: new(interest)}
+				w.key, w.single = letters[start:start+1], random.Intn(5) == 0
 				if end := start + 1 + random.Intn(1+random.Intn(12)); end < len(letters) && !w.single {
 					w.end = letters[end : end+1]
 				}
@@ -29,11 +30,8 @@ func TestRanges(t *testing.T) {
 			for _, letter := range letters {
 				var got, want [3]int
 				tree.visit(string(letter), func(id int64) { got[id]++ })
-				for i, w := range list {
-					same := func(o *watcher) bool {
-						return o.id == w.id && o.key == w.key && o.end == w.end && o.single == w.single
-					}
-					if w.covers(string(letter)) && !slices.ContainsFunc(list[:i], same) {
+				for _, w := range list {
+					if w.covers(string(letter)) {
 						want[w.id]++
 					}
 				}

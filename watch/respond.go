@@ -10,7 +10,8 @@ func (s *Stream) respond(w *watcher) Response {
 		s.unpack(w)
 	}
 	n, bytes := w.revisionEnd(0)
-	for n < len(w.events) {
+	// etcd's Go client gives merged fragments the first one's header, which no event may be newer than.
+	for n < len(w.events) && !w.inFragments {
 		end, more := w.revisionEnd(n)
 		if bytes+more > responseBytesMax {
 			break
@@ -25,7 +26,7 @@ func (s *Stream) respond(w *watcher) Response {
 		ID: w.id, Revision: w.events[n-1].Revision, Events: w.events[:n:n], Bytes: bytes, Previous: w.previous,
 		Fragment: fragment,
 	}
-	w.responded = true
+	w.responded, w.inFragments = true, fragment
 	w.pending -= n
 	s.pending -= n
 	s.hub.counters.events.Add(uint64(n))

@@ -1,8 +1,8 @@
 package watch
 
 import (
+	"hash/maphash"
 	"slices"
-	"sort"
 	"sync"
 )
 
@@ -10,16 +10,11 @@ import (
 // windows that their streams have read last. The first stream reads the store, and the others catch up with it from the
 // cache, which is faster.
 
-// selection is the cache key of a window: the watched range, and whether events have previous values.
-type selection struct {
-	key, end         string
-	single, previous bool
-}
-
 // sharedWindow is all events of a selection in the revisions [from, to].
 type sharedWindow struct {
 	selection
 	from, to int64
+	full     bool // the window ends because of its size, and not at what was the newest revision
 	events   []Event
 	bytes    int
 }
@@ -31,7 +26,7 @@ const sharedWindowsMax = 64
 type sharedWindows struct {
 	all   []sharedWindow // the oldest first
 	bytes int
-	// fillLocks are striped by revision. Of the streams at one revision, they let only one read the store.
+	// fillLocks are striped. Of the watchers that need the same window, they let only one read the store.
 	fillLocks [16]sync.Mutex
 }
 
@@ -46,53 +41,50 @@ func (s *sharedWindows) add(w sharedWindow, bytesMax int) {
 	}
 }
 
-// since returns the events from a revision to the end of its window, or false if no window has it.
-func (s *sharedWindows) since(sel selection, revision int64) (events []Event, to int64, ok bool) {
-	for _, w := range s.all {
-		if w.selection == sel && w.from <= revision && revision <= w.to {
-			i := sort.Search(len(w.events), func(i int) bool { return w.events[i].Revision >= revision })
-			return w.events[i:], w.to, true
+// find returns a window that has a revision, if there is one.
+func (s *sharedWindows) find(sel selection, revision int64) (sharedWindow, bool) {
+	for i := range s.all {
+		if w := &s.all[i]; w.from <= revision && revision <= w.to && w.selection == sel {
+			return *w, true
 		}
 	}
-	return nil, 0, false
+	return sharedWindow{}, false
 }
 
-// unsyncedSelection returns the selection of the unsynced watchers, if they all have the same one and no filters.
-func (s *Stream) unsyncedSelection() (sel selection, ok bool) {
-	for i, w := range s.catchingUp {
-		own := selection{w.key, w.end, w.single, w.previous}
-		if i > 0 && own != sel || w.noPuts || w.noDeletes || w.deferred {
-			return sel, false
-		}
-		sel, ok = own, ok || w.next <= s.unsynced.at
+// readShared is readStore through the cache of windows.
+func (r *windowRead) readShared(from int64) error {
+	h, sel := r.hub, r.only.selection
+	if _, compacted := h.history.Revision(); from <= compacted {
+		return r.readStore(from)
 	}
-	return sel, ok
-}
-
-// readShared is readStore for the unsynced watchers, through the cache of windows.
-func (s *Stream) readShared(to int64) {
-	h, from := s.hub, s.unsynced.at
-	sel, ok := s.unsyncedSelection()
-	// Bypass the cache where only readStore can cope: at a compacted revision, or one that is too large.
-	if _, compacted := h.history.Revision(); !ok || from <= compacted || s.unsynced.needs > 0 {
-		s.readStore(&s.unsynced, to)
-		return
-	}
-	fill := &h.shared.fillLocks[uint64(from)%uint64(len(h.shared.fillLocks))]
+	fill := &h.shared.fillLocks[(maphash.String(seed, sel.key)+uint64(from))%uint64(len(h.shared.fillLocks))]
 	fill.Lock()
 	h.mu.Lock()
-	events, end, ok := h.shared.since(sel, from)
+	cached, ok := h.shared.find(sel, from)
 	h.mu.Unlock()
 	if ok {
 		fill.Unlock()
-		s.readEvents(&s.unsynced, events, min(to, end))
-		return
+		return r.readCached(cached, from)
 	}
 	defer fill.Unlock()
-	if s.readStore(&s.unsynced, to) && s.unsynced.at > from {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.shared.add(sharedWindow{selection: sel, from: from, to: s.unsynced.at - 1, events: s.batch.events},
-			h.tail.max)
+	newest := r.to
+	if err := r.readStore(from); err != nil || r.overBudget {
+		return err
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.shared.add(sharedWindow{selection: sel, from: from, to: r.to, full: r.to < newest, events: r.events}, h.tail.max)
+	return nil
+}
+
+func (r *windowRead) readCached(cached sharedWindow, from int64) error {
+	if cached.full {
+		r.to = min(r.to, cached.to)
+	}
+	r.readEvents(eventsSince(cached.events, from))
+	if r.to <= cached.to {
+		return nil
+	}
+	// Without the rest the watcher would stay unsynced, and a compaction could cancel it although it has all events.
+	return r.readStore(cached.to + 1)
 }

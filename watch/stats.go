@@ -26,7 +26,7 @@ func (h *Hub) Stats() Stats {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.Watchers = h.interests.len
+	s.Watchers = h.watchers
 	return s
 }
 
@@ -35,7 +35,7 @@ type load struct{ slow, pending int }
 
 // report updates the hub's counters. Each method that changes the stream's load calls it before it returns.
 func (s *Stream) report() {
-	now := load{len(s.catchingUp) + len(s.waiting), s.pending}
+	now := load{s.unsynced.Len(), s.pending}
 	if now != s.reported {
 		s.hub.counters.slow.Add(int64(now.slow - s.reported.slow))
 		s.hub.counters.pending.Add(int64(now.pending - s.reported.pending))

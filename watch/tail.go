@@ -8,7 +8,6 @@ import (
 // tail buffers the newest watched events, in order. A slice that was read from it stays valid: events are only
 // appended, and trim copies the remaining ones.
 type tail struct {
-	from   int64 // the tail has every event from this revision on that was watched when it happened
 	events []Event
 	bytes  int // of the events
 	max    int
@@ -35,25 +34,23 @@ func (t *tail) needsTrim(streams int) bool {
 }
 
 // trim drops the events before a revision, and more if the tail is over half of its limit. It never splits a revision.
-func (t *tail) trim(needed int64) {
-	t.from = max(t.from, needed)
+// It returns the additional events, which a stream may not have read.
+func (t *tail) trim(needed int64) (evicted []Event) {
+	read := len(t.events) - len(t.since(needed))
 	i := 0
-	for ; i < len(t.events) && (t.bytes > t.max/2 || t.events[i].Revision < t.from); i++ {
+	for ; i < len(t.events) && (t.bytes > t.max/2 || t.events[i].Revision < needed); i++ {
 		t.bytes -= t.events[i].heldBytes()
-		//mutant:skip watch-misses-trimmed-events
-		t.from = max(t.from, t.events[i].Revision+1)
+		needed = max(needed, t.events[i].Revision+1)
 	}
-	t.events, t.kept = slices.Clone(t.events[i:]), t.bytes
+	evicted, t.events, t.kept = t.events[read:i], slices.Clone(t.events[i:]), t.bytes
+	return evicted
 }
 
-// clear drops all events. New ones start at revision from.
-func (t *tail) clear(from int64) { *t = tail{from: from, max: t.max} }
+func (t *tail) clear() { *t = tail{max: t.max} }
 
-// since returns the events of a revision and later ones, or false if some of them are gone.
-func (t *tail) since(revision int64) ([]Event, bool) {
-	if revision < t.from {
-		return nil, false
-	}
-	i := sort.Search(len(t.events), func(i int) bool { return t.events[i].Revision >= revision })
-	return t.events[i:len(t.events):len(t.events)], true
+// since returns the events that the tail has of a revision and later ones.
+func (t *tail) since(revision int64) []Event { return eventsSince(t.events, revision) }
+
+func eventsSince(events []Event, revision int64) []Event {
+	return events[sort.Search(len(events), func(i int) bool { return events[i].Revision >= revision }):]
 }

@@ -248,12 +248,13 @@ func TestRandomWatches(t *testing.T) {
 type world struct {
 	*testing.T
 	*rand.Rand
-	store   *kv.Store
-	hub     *Hub
-	history []pastEvent // all events so far
-	clients []*client
-	budget  *fakeBudget // nil: there is none
-	others  int64       // how much of it other users hold
+	store    *kv.Store
+	hub      *Hub
+	history  []pastEvent // all events so far
+	clients  []*client
+	restored int64       // the revision of the last restore
+	budget   *fakeBudget // nil: there is none
+	others   int64       // how much of it other users hold
 }
 
 // pastEvent is an event, and the text that a client receives for it, without and with the previous value.
@@ -275,6 +276,8 @@ type watched struct {
 	at       int64 // it has received everything up to here
 	partial  bool  // the last response was a fragment
 	previous int64 // the revision of the last response
+	// located is set if the stream can know its next event: it was synced, or has read the store.
+	located bool
 }
 
 func newWorld(t *testing.T, seed int64) *world {
@@ -390,6 +393,7 @@ func (w *world) restore() {
 		ahead.write()
 	}
 	w.history = append(w.history, ahead.history...)
+	w.restored, _ = ahead.store.Revision()
 	if err := w.store.Restore(bytes.NewReader(snapshot(w.T, ahead.store))); err != nil {
 		w.Fatal(err)
 	}
@@ -455,7 +459,7 @@ func (w *world) watch(c *client) {
 	if from == 0 {
 		from = current + 1
 	}
-	c.watches[id] = &watched{Request: r, from: from, at: from - 1}
+	c.watches[id] = &watched{Request: r, from: from, at: from - 1, located: from > current}
 }
 
 // receive has a client receive n responses.
@@ -464,6 +468,14 @@ func (w *world) receive(c *client, n int) {
 		r, ok := c.Next()
 		if !ok {
 			return
+		}
+		for id, x := range c.watches {
+			if x.partial && (id != r.ID || r.Revision != x.previous || len(r.Events) == 0) {
+				w.Errorf("the fragments of watcher %d are interrupted by %+v", id, r)
+			}
+			if (r.ID == id || r.ID == AllWatchers) && r.Compacted == 0 && r.Revision < x.at {
+				w.Errorf("watcher %d goes back from revision %d to %d", id, x.at, r.Revision)
+			}
 		}
 		if r.ID == AllWatchers {
 			for id, x := range c.watches {
@@ -480,7 +492,7 @@ func (w *world) receive(c *client, n int) {
 			delete(c.watches, r.ID)
 			continue
 		case r.Compacted != 0:
-			if _, compacted := w.store.Revision(); r.Compacted > compacted || x.at+1 >= r.Compacted {
+			if _, compacted := w.store.Revision(); r.Compacted > compacted || !w.mayHaveMissed(x, r.Compacted) {
 				w.Errorf("watcher %d, at %d, is cancelled by the compaction at %d of %d",
 					r.ID, x.at, r.Compacted, compacted)
 			}
@@ -491,7 +503,7 @@ func (w *world) receive(c *client, n int) {
 		}
 		x.received = append(x.received, decoded(w.T, r)...)
 		if len(r.Events) > 0 {
-			x.previous = r.Revision
+			x.previous, x.located = r.Revision, true
 		}
 		if x.partial = r.Fragment; !r.Fragment {
 			w.compare(r.ID, x, r.Revision)
@@ -506,6 +518,18 @@ func (x *watched) wants(e *kv.Event) bool {
 	deleted := e.Now.Version == 0
 	return e.Now.ModRevision >= x.from && !(deleted && x.NoDeletes) && !(!deleted && x.NoPuts) &&
 		(e.Key == key || end != "" && e.Key > key && (end == "\x00" || e.Key < end))
+}
+
+// mayHaveMissed reports whether a compaction has discarded an event that a watcher has not received, or whether the
+// stream cannot know. A read of the store may stop at an event that a filter rejects, so these count too.
+func (w *world) mayHaveMissed(x *watched, compacted int64) bool {
+	if !x.located || x.at < w.restored {
+		return x.at+1 < compacted
+	}
+	unread := watched{Request: Request{Key: x.Key, RangeEnd: x.RangeEnd}, from: x.at + 1}
+	return slices.ContainsFunc(w.history, func(e pastEvent) bool {
+		return e.Now.ModRevision < compacted && unread.wants(&e.Event)
+	})
 }
 
 // neverFits reports whether a watcher's own events of a revision take more than the whole budget.

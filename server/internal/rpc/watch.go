@@ -87,6 +87,11 @@ func (w *watchStream) serve(failed <-chan error) error {
 	progress := time.NewTicker(interval + rand.N(interval/10))
 	defer progress.Stop()
 	for {
+		select {
+		case <-progress.C: // also here, or a busy watcher would delay the progress notifications of a quiet one
+			w.events.Tick()
+		default:
+		}
 		var err error
 		select {
 		case r := <-w.requests:

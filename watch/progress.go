@@ -1,0 +1,86 @@
+package watch
+
+import (
+	"maps"
+	"slices"
+)
+
+// etcd's Go client resumes a watcher after the revision of its last progress notification. If that revision were too
+// new, the watcher would lose events. If it were older than the watcher's start or its last event, the watcher would
+// get events from before its start, or get them twice.
+
+// progressRequestsMax bounds the pending progress requests. Further ones are merged into the last.
+const progressRequestsMax = 64
+
+// AskProgress requests a progress notification for AllWatchers. Next returns it as soon as all watchers have received
+// everything up to the store's current revision. As in etcd, there is no response if the stream has no watcher, or if
+// one starts at a future revision.
+func (s *Stream) AskProgress() {
+	revision, _ := s.hub.history.Revision()
+	s.hub.Advance() // the stream is not woken when the hub reaches a revision without events for it
+	if len(s.progressRequests) == progressRequestsMax {
+		s.progressRequests = s.progressRequests[:progressRequestsMax-1]
+	}
+	s.progressRequests = append(s.progressRequests, revision)
+}
+
+// Tick has Next send a progress notification to the synced watchers that want it and have received nothing since the
+// last Tick.
+func (s *Stream) Tick() { s.ticked = true }
+
+// queueProgress serves a Tick or a progress request, and reports whether it did. All events that the stream has read
+// must be sent.
+func (s *Stream) queueProgress() bool {
+	requested := len(s.progressRequests) > 0 && s.unsynced.Len() == 0
+	if !s.ticked && !requested {
+		return false
+	}
+	revision, known := s.syncedRevision()
+	switch {
+	case !known:
+		return false
+	case s.ticked:
+		s.ticked = false
+		s.notifyIdle(revision)
+	case revision < max(s.progressRequests[0], s.newest):
+		return false
+	default:
+		s.progressRequests = s.progressRequests[1:]
+		s.notifyAll(revision)
+	}
+	return true
+}
+
+// syncedRevision returns the revision up to which the synced watchers have read everything. It is unknown while evicted
+// watchers are among them.
+func (s *Stream) syncedRevision() (revision int64, known bool) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	revision = s.hub.notified
+	if s.unread != 0 {
+		revision = s.unread - 1
+	}
+	return revision, len(s.evicted) == 0
+}
+
+func (s *Stream) notifyIdle(revision int64) {
+	for _, id := range slices.Sorted(maps.Keys(s.watchers)) { // sorted for determinism
+		w := s.watchers[id]
+		reached := w.queued == nil && revision >= max(w.start, w.next-1)
+		if w.progress && !w.responded && reached {
+			s.notices = append(s.notices, notice{Response{ID: id, Revision: revision}, w})
+		}
+		w.responded = false
+	}
+}
+
+func (s *Stream) notifyAll(revision int64) {
+	for _, w := range s.watchers {
+		if w.start > revision {
+			return
+		}
+	}
+	if len(s.watchers) > 0 {
+		s.notices = append(s.notices, notice{Response: Response{ID: AllWatchers, Revision: revision}})
+	}
+}
