@@ -100,15 +100,15 @@ func (t *report) writeJSON(path string) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
-// readReport reads a file written by -json. Without a path, the report is empty.
+// readReport reads a file written by -json, of any release. Without a path, the report is empty.
 func readReport(path string) (*report, error) {
 	t := &report{}
 	if path == "" {
 		return t, nil
 	}
 	b, err := os.ReadFile(path)
-	if err == nil && (json.Unmarshal(b, t) != nil || len(t.Rows) == 0) {
-		err = fmt.Errorf("%s is not a -json report of this version: measure again", path)
+	if err == nil && (json.Unmarshal(b, t) != nil || t.addLegacy(b) != nil || len(t.Rows) == 0) {
+		err = fmt.Errorf("%s is not a -json report: pass a file that bench has written", path)
 	}
 	return t, err
 }
