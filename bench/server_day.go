@@ -28,7 +28,7 @@ const (
 	steadyInterval = 5 * time.Millisecond
 )
 
-// dayLoad simulates a day of a Kubernetes cluster's requests, one phase at a time.
+// dayLoad simulates a day of a Kubernetes cluster's requests, one phase at a time, on an aged store.
 type dayLoad struct {
 	*loadRun
 	kube    *kubeLoad
@@ -48,6 +48,8 @@ func (r *loadRun) day(ctx context.Context) (err error) {
 		name string
 		run  func(context.Context) error
 	}{
+		{"idle and empty", d.idle},
+		{"aging", d.age},
 		{"idle", d.idle},
 		{"create", d.create},
 		{"watched updates", d.update},
@@ -95,12 +97,12 @@ func (d *dayLoad) idle(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (d *dayLoad) writeAll(ctx context.Context) error {
-	return forEach(d.keys, dayWriters, func(i int) error { return d.kube.update(ctx, d.order[i]) })
+func (d *dayLoad) write(ctx context.Context, objects []int) error {
+	return forEach(len(objects), dayWriters, func(i int) error { return d.kube.update(ctx, objects[i]) })
 }
 
 func (d *dayLoad) create(ctx context.Context) (err error) {
-	if err = d.writeAll(ctx); err == nil {
+	if err = d.write(ctx, d.newObjects()); err == nil {
 		d.created, err = d.revision(ctx)
 	}
 	return err
@@ -112,7 +114,7 @@ func (d *dayLoad) revision(ctx context.Context) (int64, error) {
 }
 
 func (d *dayLoad) update(ctx context.Context) error {
-	return d.watched(ctx, d.created, d.keys, func() error { return d.writeAll(ctx) })
+	return d.watched(ctx, d.created, d.keys, func() error { return d.write(ctx, d.order) })
 }
 
 func watchPrefix(prefix string, after int64) *pb.WatchCreateRequest {
@@ -244,14 +246,18 @@ func (d *dayLoad) snapshot(ctx context.Context) error {
 
 // compact measures steady updates while the members remove the history.
 func (d *dayLoad) compact(ctx context.Context) error {
+	if err := d.compactHistory(ctx); err != nil {
+		return err
+	}
+	return d.steady(ctx)
+}
+
+func (d *dayLoad) compactHistory(ctx context.Context) error {
 	revision, err := d.revision(ctx)
 	if err == nil {
 		_, err = d.admin.kv().Compact(ctx, &pb.CompactionRequest{Revision: revision})
 	}
-	if err != nil {
-		return err
-	}
-	return d.steady(ctx)
+	return err
 }
 
 func (d *dayLoad) delete(ctx context.Context) error {

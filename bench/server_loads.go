@@ -31,7 +31,7 @@ var serverLoads = []serverLoad{
 	{"watch", "put, with 50 watchers of all keys", (*loadRun).watchAll, true, false},
 	{"kubernetes", "compare-and-swap of 2 to 20 KiB, leases, lists, watches, compaction",
 		(*loadRun).kubernetes, false, false},
-	{"day", "the phases of a Kubernetes day, one at a time: idle, lists, watches that resume, snapshot and more",
+	{"day", "the phases of a Kubernetes day on an aged store: idle, lists, watches that resume, snapshot and more",
 		(*loadRun).day, false, false},
 	{"watch-keys", "put, with 10,000 watchers of one key each", (*loadRun).watchKeys, false, false},
 	{"watch-idle", "memory of 100,000 idle watchers", (*loadRun).watchIdle, false, false},
