@@ -6,7 +6,7 @@ import (
 )
 
 // DevVersion is the version of a build from a checkout.
-const DevVersion = "0.4.0-dev"
+const DevVersion = "0.5.0-dev"
 
 // buildVersion returns Balsa's version, given the one that the linker has set.
 func buildVersion(linked string) string {
