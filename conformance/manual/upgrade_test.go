@@ -12,7 +12,7 @@ import (
 )
 
 func upgrade(c *cluster) {
-	old := released.Named(c.t, "0.3.0").Build(c.t, "./cmd/balsa")
+	old := released.Latest(c.t).Build(c.t, "./cmd/balsa")
 	for _, h := range c.initial {
 		h.link(old, "old/balsa")
 		h.link(proctest.Balsa(c.t), "balsa")

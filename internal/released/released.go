@@ -47,7 +47,7 @@ func All(t testing.TB) (all []Release) {
 	return all
 }
 
-// Latest returns the newest release. The script "add" compiles the tests of 0.2.0, which call it, with this package.
+// Latest returns the newest release.
 func Latest(t testing.TB) Release {
 	t.Helper()
 	all := All(t)

@@ -89,7 +89,17 @@ func recordBankArchive(t *testing.T, name string, encrypted bool) {
 	last := b.Status().LastIndex
 	proctest.Await(t, "the log to be archived", func() bool { return b.Status().Archive.Index >= last })
 	recordJSON(t, name+".json", want)
-	released.RecordFolder(t, name, dir)
+	recordLiveArchive(t, name, dir)
+}
+
+// recordLiveArchive records an archive that a leader is writing. A copy fails if a file is renamed meanwhile.
+func recordLiveArchive(t *testing.T, name, dir string) {
+	var copied string
+	proctest.Await(t, "a copy of the archive", func() bool {
+		copied = t.TempDir()
+		return os.CopyFS(copied, os.DirFS(dir)) == nil
+	})
+	released.RecordFolder(t, name, copied)
 }
 
 // TestReleasedBankArchive: a continuous backup, plain or encrypted, restores the newest state with its sessions, and an

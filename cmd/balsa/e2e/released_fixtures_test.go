@@ -7,22 +7,24 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that a release has left.
-// It must serve the same keys as the release did, or exit with the same code.
+// TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that the newest release
+// has left. It must serve the same keys as the release did, or exit with the same code.
 func TestReleasedFixtures(t *testing.T) {
 	if released.Recording() != "" {
 		t.Skip("internal/released/recorder records the fixtures")
 	}
 	long.Test(t)
 	t.Parallel()
-	for _, r := range released.Since(t, "0.3.0") {
-		for _, f := range r.Fixtures(t) {
-			for _, s := range f.Starts {
-				t.Run(r.Name+"/"+f.Name+"/"+s.Name, func(t *testing.T) {
-					t.Parallel()
-					f.Check(t, binary(t), s)
-				})
-			}
+	checkFixtures(t, released.Latest(t))
+}
+
+func checkFixtures(t *testing.T, r released.Release) {
+	for _, f := range r.Fixtures(t) {
+		for _, s := range f.Starts {
+			t.Run(r.Name+"/"+f.Name+"/"+s.Name, func(t *testing.T) {
+				t.Parallel()
+				f.Check(t, binary(t), s)
+			})
 		}
 	}
 }

@@ -98,6 +98,21 @@ func TestOrdinaryFiles(t *testing.T) {
 		})
 }
 
+func TestStoreOwner(t *testing.T) {
+	skipIn(t, "0.3.0")
+	t.Parallel()
+	const owner = "store/owner"
+	record(t, "store-foreign", "The member was given the store of another cluster, which has the same entries.",
+		markers{owner}, starts{restartTo(owner)}, func(s *scene) {
+			s.bootstrap("", m1)
+			s.stop(m1)
+			s.bootstrap("", m0)
+			s.stop(m0)
+			s.wipe("m0/store")
+			s.copy(s.path("m1/store"), s.path("m0/store"))
+		})
+}
+
 func TestForcedNewCluster(t *testing.T) {
 	t.Parallel()
 	survive := func(s *scene) {
@@ -143,7 +158,7 @@ func (s *scene) restoreCluster(flags string, names ...string) {
 func (s *scene) archive() {
 	s.bootstrap("", m0)
 	s.stop(m0)
-	s.fixture.Flags[m0] += " --backup-url=archive"
+	s.fixture.Flags[m0] += " --backup-url=./archive"
 	s.start(m0)
 	proctest.Await(s.t, "a full backup", func() bool {
 		manifests, _ := filepath.Glob(s.path("archive/full/*"))
@@ -156,9 +171,13 @@ func (s *scene) archive() {
 
 func TestRestore(t *testing.T) {
 	t.Parallel()
+	staging := released.Marker("auto-restore/manual/new/")
+	if *release == "0.3.0" { // it restores in place
+		staging = ""
+	}
 	fromFile := "snapshot restore backup.db " + identityFlags(m0, m0)
-	record(t, "identity-restoring", "balsa snapshot restore was killed.", markers{restoring},
-		starts{restartTo(restoring), {Name: "restore-again", Command: fromFile}}, func(s *scene) {
+	record(t, "identity-restoring", "balsa snapshot restore was killed.", markers{staging + restoring},
+		starts{restartTo(staging + restoring), {Name: "restore-again", Command: fromFile}}, func(s *scene) {
 			s.backUp()
 			s.interrupt(fromFile)
 		})
@@ -170,9 +189,10 @@ func TestRestore(t *testing.T) {
 			s.wipe("backup.db")
 		})
 	fromDir := "snapshot restore source " + identityFlags(m0, m0)
+	scratch := staging + "restore.tmp"
 	record(t, "restore-tmp", "balsa snapshot restore was killed while it read the data directory source.",
-		markers{"restore.tmp"},
-		starts{restart, {Name: "restore-again", Command: fromDir, After: markers{"!restore.tmp"}}}, func(s *scene) {
+		markers{scratch},
+		starts{restart, {Name: "restore-again", Command: fromDir, After: markers{"!" + scratch}}}, func(s *scene) {
 			s.restoreCluster("", m1)
 			s.defineJoiner(m0, m1)
 			s.start(m0) // from a checkpoint, so that its keys are only in its store

@@ -19,6 +19,7 @@ import (
 )
 
 var (
+	release = flag.String("release", "", "the name of the release")
 	binary  = flag.String("binary", "", "the absolute path of the release's binary")
 	etcdDir = flag.String("etcd", "", "the directory that conformance/build.sh prints")
 )
@@ -69,6 +70,13 @@ func record(t *testing.T, name, about string, m markers, all starts, play func(*
 			s.fixture.Record(t, s.Dir)
 		}
 	})
+}
+
+// skipIn skips the scenarios of files that a release does not write.
+func skipIn(t *testing.T, name string) {
+	if *release == name {
+		t.Skipf("%s does not write these files", name)
+	}
 }
 
 // recordStages records a fixture for each stage of an operation, which play must interrupt.

@@ -53,14 +53,20 @@ func TestRecovery(t *testing.T) {
 	// Without the fence, the member is still one of the old cluster.
 	record(t, "recovery-0-building", about, markers{"recovery.tmp/identity", "!fenced"},
 		starts{rejoinTo(), again}, play)
+	movingOut := markers{ready, "before-*/wal/wal-*", "store"}
+	cleaningUp := stage{"installed", markers{"before-*", "!recovery*", "fenced"}}
+	if *release == "0.3.0" { // it takes these steps in the opposite order
+		movingOut = markers{ready, "before-*/store", "wal/wal-*"}
+		cleaningUp = stage{"unfenced", markers{install, "!fenced"}}
+	}
 	recordStages(t, "recovery", about, []stage{
 		{"fenced", markers{"recovery.tmp/plan.json", "fenced"}},
 		{"ready", markers{ready, "fenced", "!before-*"}},
-		{"moving-out", markers{ready, "before-*/store", "wal/wal-*"}},
+		{"moving-out", movingOut},
 		{"install", markers{install, "fenced", "!store", "!founders"}},
 		{"moving-in", markers{install + "/identity", "founders"}},
 		{"identity-moved", markers{install, "!" + install + "/identity", "fenced"}},
-		{"unfenced", markers{install, "!fenced"}},
+		cleaningUp,
 		{"complete", markers{"before-*", "!recovery*", "!fenced"}},
 	}, starts{restart, again}, play)
 }
@@ -147,4 +153,27 @@ func TestMigration(t *testing.T) {
 			s.wipe("backup.db")
 			s.interrupt(s.server(m0))
 		})
+}
+
+// TestRollback interrupts migration.RollBack. After it is complete, a start migrates again.
+func TestRollback(t *testing.T) {
+	skipIn(t, "0.3.0")
+	t.Parallel()
+	const ready = "rollback.ready"
+	command := "migrate rollback --data-dir=m0"
+	recordStages(t, "rollback", "balsa migrate rollback was killed.", []stage{
+		{"committed", markers{ready, "identity"}},
+		{"cleared", markers{ready + "/cleared", "!identity"}},
+	}, starts{
+		restartTo(ready),
+		{Name: "roll-back-again", Command: command, After: markers{"!" + ready, "before-rollback-*/identity"}},
+	}, func(s *scene) {
+		s.runEtcd()
+		s.stop(m0)
+		s.start(m0)
+		s.put(m0, "third")
+		s.stop(m0)
+		// Only the first run needs etcdutl, so the fixture does not depend on its path.
+		s.interrupt(command + " --etcdutl=" + s.etcd("etcdutl").Binary + " -- " + identityFlags(m0, m0))
+	})
 }

@@ -1,0 +1,45 @@
+package datadir
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// A start ignores an origin or a store owner that it cannot read, so the fixtures' starts would not notice that.
+
+func inspectFixture(t *testing.T, r released.Release, name string) State {
+	t.Helper()
+	s, err := Inspect(vfs.OS(), filepath.Join(r.Fixture(t, name).Unpack(t), released.Subject))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestReleasedStoreOwner(t *testing.T) {
+	for _, r := range released.Since(t, "0.4.0") {
+		for name, isOwn := range map[string]bool{"sole-member": true, "store-foreign": false} {
+			s := inspectFixture(t, r, name)
+			if s.StoreOwner == (Identity{}) || (s.StoreOwner == s.Identity) != isOwn {
+				t.Errorf("%s, %s: the store's owner is %+v, and the member %+v", r.Name, name, s.StoreOwner, s.Identity)
+			}
+		}
+	}
+}
+
+func TestReleasedOrigin(t *testing.T) {
+	for name, want := range map[string]Origin{
+		"sole-member":         {},
+		"migrated":            {Kind: Migrated, Index: 6, Term: 2, Revision: 3},
+		"restored":            {Kind: FromBackup, Revision: 3},
+		"archive-origin":      {Kind: FromBackup, History: 0x5ce4a9a34cd98c3a, Index: 7, Term: 2, Revision: 4},
+		"recovery-8-complete": {Kind: Recovered, Revision: 3},
+	} {
+		if got := inspectFixture(t, released.Named(t, "0.4.0"), name).Origin; got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
