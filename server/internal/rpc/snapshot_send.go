@@ -41,13 +41,14 @@ type blobWriter struct {
 	sum       hash.Hash
 	hashing   sync.WaitGroup // SHA-256 can take as long as reading the store, so it runs concurrently
 	blob      []byte
+	previous  []byte        // the last blob, which send has encoded; it is reused once it is hashed
 	behind    time.Duration // how far the client lags behind urgentBlobTime
 }
 
 func (w *blobWriter) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		if w.blob == nil {
-			w.blob = make([]byte, 0, SnapshotBlobBytes) // gRPC may keep the last one
+			w.blob = make([]byte, 0, SnapshotBlobBytes)
 		}
 		n := min(len(p)-written, SnapshotBlobBytes-len(w.blob))
 		w.blob = append(w.blob, p[written:written+n]...)
@@ -56,7 +57,8 @@ func (w *blobWriter) Write(p []byte) (written int, err error) {
 			blob := w.blob
 			w.hashing.Wait()
 			w.hashing.Go(func() { w.sum.Write(blob) })
-			err, w.blob = w.sendBlob(blob), nil
+			w.blob, w.previous = w.previous[:0], blob
+			err = w.sendBlob(blob)
 		}
 	}
 	return written, err
