@@ -2,6 +2,7 @@ package kv
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/storage/keyorder"
@@ -13,7 +14,8 @@ import (
 type records struct {
 	entries []keyorder.Entry // the position of each record, and its chunk and offset
 	chunks  [][]byte
-	used    int // chunks
+	used    int  // chunks
+	loaded  byte // keeps the compiler from removing the loads of prefetch
 }
 
 const (
@@ -53,9 +55,38 @@ func (a *records) chunkFor(n int) int {
 	return a.used - 1
 }
 
+// all decodes the records of the entries, in their order.
+func (a *records) all(entries []keyorder.Entry) iter.Seq2[int, *survivor] {
+	const group = 32
+	return func(yield func(int, *survivor) bool) {
+		s := survivor{Stored: new(Stored)}
+		for i, e := range entries {
+			if i%group == 0 {
+				a.prefetch(entries[i:min(i+group, len(entries))])
+			}
+			a.get(e, &s)
+			if !yield(i, &s) {
+				return
+			}
+		}
+	}
+}
+
+// prefetch lets the CPU's cache misses overlap. One after the other, they take longer than the sort.
+func (a *records) prefetch(entries []keyorder.Entry) {
+	for _, e := range entries {
+		b := a.at(e)
+		a.loaded += b[0] + b[min(len(b)-1, recordBytes)]
+	}
+}
+
+func (a *records) at(e keyorder.Entry) []byte {
+	return a.chunks[e.Ref/recordChunkBytes][e.Ref%recordChunkBytes:]
+}
+
 // get decodes a record into s, whose key and value then alias the arena.
 func (a *records) get(e keyorder.Entry, s *survivor) {
-	b := a.chunks[e.Ref/recordChunkBytes][e.Ref%recordChunkBytes:]
+	b := a.at(e)
 	next := func() uint64 {
 		x, n := binary.Uvarint(b)
 		b = b[n:]

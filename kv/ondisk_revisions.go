@@ -69,10 +69,8 @@ func (w *versionWindow) reset() {
 func (w *versionWindow) emit(r keyOrderReader) (err error) {
 	entries := w.records.entries
 	keyorder.Sort(entries)
-	s := survivor{Stored: new(Stored)}
 	var values []byte // the rest of the batch
-	for i, e := range entries {
-		w.records.get(e, &s)
+	for i, s := range w.records.all(entries) {
 		switch {
 		case s.batched():
 			if len(values) == 0 {
@@ -86,7 +84,7 @@ func (w *versionWindow) emit(r keyOrderReader) (err error) {
 		if err != nil || !w.scan.running() {
 			return err
 		}
-		w.visit(&s)
+		w.visit(s)
 	}
 	return nil
 }
@@ -95,10 +93,8 @@ func (w *versionWindow) emit(r keyOrderReader) (err error) {
 // files: a file that two batches share is read twice.
 func (w *versionWindow) planBatch(entries []keyorder.Entry, bytesMax int) {
 	w.blocks, w.slots = w.blocks[:0], w.slots[:0]
-	s := survivor{Stored: new(Stored)}
 	bytes, end := 0, position{}
-	for _, e := range entries {
-		w.records.get(e, &s)
+	for _, s := range w.records.all(entries) {
 		if !s.batched() {
 			continue
 		}
@@ -122,7 +118,8 @@ func (w *versionWindow) readBatch(r keyOrderReader) error {
 	keyorder.Sort(w.blocks)
 	for _, e := range w.blocks {
 		slot := w.slots[e.Ref]
-		value, err := r.Fetch(keyorder.Handle{File: e.Major, Block: e.Minor, Index: slot.index}, int(slot.end-slot.start))
+		handle := keyorder.Handle{File: e.Major, Block: e.Minor, Index: slot.index}
+		value, err := r.Fetch(handle, int(slot.end-slot.start))
 		if err != nil || !w.scan.running() {
 			return err
 		}

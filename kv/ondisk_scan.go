@@ -12,13 +12,13 @@ import (
 )
 
 // Snapshots and hashes need versions in revision order, and the disk has them in key order. A seek costs as much as
-// hundreds of steps, and an external sort needs disk space. So the history is split into windows: ranges of positions
+// a hundred steps, and an external sort needs disk space. So the history is split into windows: ranges of positions
 // whose versions fit a sort buffer. Each window takes one pass over the keys. Values in blob files take no space in a
 // window, and are not read by the passes for other windows, so most stores need few passes.
 
 const (
 	// windowsMax is the number of passes above which versions are read with a seek each instead.
-	windowsMax = 256
+	windowsMax = 128
 	// samplesPerWindow makes the size of a window deviate by about 3%.
 	samplesPerWindow = 1024
 )

@@ -18,7 +18,9 @@ func (h *historyScan) bySeeks(visit func(*survivor)) error {
 }
 
 // seekFrom visits one or more revisions, and returns the next.
-func (h *historyScan) seekFrom(changes, versions DiskReader, from int64, visit func(*survivor)) (next int64, err error) {
+func (h *historyScan) seekFrom(
+	changes, versions DiskReader, from int64, visit func(*survivor),
+) (next int64, err error) {
 	next = h.revision + 1
 	n, last := 0, int64(-1)
 	changesErr := changes.Changes(from, h.revision, h.values, func(key []byte, v *Stored) bool {

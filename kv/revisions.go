@@ -74,7 +74,9 @@ func (r *Revisions) each(values bool, visit func(*Change) error) error {
 	if r.view.disk != nil {
 		r.view.s.mu.RLock()
 		defer r.view.s.mu.RUnlock()
-		scan := historyScan{ctx: r.ctx, view: &r.view, revision: r.view.current, values: values}
+		ctx, cancel := context.WithCancel(r.ctx) // or each step of the scan would walk a chain of parents
+		defer cancel()
+		scan := historyScan{ctx: ctx, view: &r.view, revision: r.view.current, values: values}
 		return scan.each(visit)
 	}
 	r.batch = make([]Change, 0, versionsPerSlice)
