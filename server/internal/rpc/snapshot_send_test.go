@@ -1,6 +1,8 @@
 package rpc
 
 import (
+	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"sync"
 	"testing"
@@ -38,5 +40,28 @@ func TestSlowSnapshotClients(t *testing.T) {
 				t.Errorf("%+v: got %v", test, err)
 			}
 		})
+	}
+}
+
+// TestSnapshotBuffersAreReused: no buffer is overwritten before it has been sent and hashed.
+func TestSnapshotBuffersAreReused(t *testing.T) {
+	file := make([]byte, 8*SnapshotBlobBytes+1)
+	rand.Read(file)
+	var got []byte
+	buffers := map[*byte]bool{}
+	w := blobWriter{
+		ctx: t.Context(), start: func(send func()) { send() }, sum: sha256.New(), remaining: int64(len(file)),
+		send: func(r *pb.SnapshotResponse) error {
+			got, buffers[&r.Blob[0]] = append(got, r.Blob...), true
+			return nil
+		},
+		urgent: func() bool { return false },
+	}
+	if _, err := w.Write(file); err != nil || len(buffers) != 2 {
+		t.Fatalf("%d buffers were used: %v", len(buffers), err)
+	}
+	sum := sha256.Sum256(file)
+	if err := w.finish(); err != nil || !bytes.Equal(got, append(file, sum[:]...)) {
+		t.Errorf("the stream is not the file and its checksum: %v", err)
 	}
 }
