@@ -35,10 +35,8 @@ func (s *Stream) queueProgress() bool {
 	if !s.ticked && !requested {
 		return false
 	}
-	revision, known := s.syncedRevision()
+	revision := s.syncedRevision()
 	switch {
-	case !known:
-		return false
 	case s.ticked:
 		s.ticked = false
 		s.notifyIdle(revision)
@@ -51,16 +49,15 @@ func (s *Stream) queueProgress() bool {
 	return true
 }
 
-// syncedRevision returns the revision up to which the synced watchers have read everything. It is unknown while evicted
-// watchers are among them.
-func (s *Stream) syncedRevision() (revision int64, known bool) {
+// syncedRevision returns the revision up to which the synced watchers have read everything. It also holds for those in
+// s.evicted, because the cursor does not move while there are any.
+func (s *Stream) syncedRevision() int64 {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	revision = s.hub.notified
 	if s.unread != 0 {
-		revision = s.unread - 1
+		return s.unread - 1
 	}
-	return revision, len(s.evicted) == 0
+	return s.hub.notified
 }
 
 func (s *Stream) notifyIdle(revision int64) {

@@ -52,3 +52,20 @@ func TestStreamsShareWindows(t *testing.T) {
 		t.Errorf("the hub caches %d bytes without an unsynced watcher", hub.shared.bytes)
 	}
 }
+
+// TestOldSharedWindow: a watcher that finds all its events in a cached window is synced, although the store has newer
+// revisions. So a compaction of those does not cancel it.
+func TestOldSharedWindow(t *testing.T) {
+	store, s := smallHub()
+	apply(store, put("quiet", ""))
+	quiet := Request{Key: []byte("quiet"), Start: 1}
+	create(t, s.hub.NewStream(1<<20), quiet) // the hub caches windows only while a watcher is unsynced
+	first := s.hub.NewStream(1 << 20)
+	create(t, first, quiet)
+	drain(t, first)
+	revision := writeBusy(store, s.hub, 10)
+	create(t, s, quiet)
+	s.Next()
+	apply(store, compact(revision))
+	expect(t, "after the compaction", drain(t, s))
+}
