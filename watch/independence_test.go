@@ -133,3 +133,35 @@ func TestEvictionDuringARead(t *testing.T) {
 	}
 	expect(t, "events", got, want...)
 }
+
+// TestTicksDoNotStarveEvents: a Tick arrives after each response, so before its round of notifications is sent. New
+// events, a replay and a progress request are still served.
+func TestTicksDoNotStarveEvents(t *testing.T) {
+	store, s := smallHub()
+	apply(store, put("old", ""))
+	create(t, s, Request{Key: []byte("old"), Start: 1})
+	create(t, s, Request{Key: []byte("busy")})
+	create(t, s, Request{Key: []byte("a"), Progress: true})
+	create(t, s, Request{Key: []byte("b"), Progress: true})
+	writeBusy(store, s.hub, 1)
+	s.AskProgress()
+	served := map[int64]bool{}
+	for range 12 {
+		s.Tick()
+		r, _ := s.Next()
+		served[r.ID] = true
+	}
+	if len(served) != 5 {
+		t.Errorf("the responses are for %v", served)
+	}
+}
+
+// TestTickDuringNotifications: a Tick that waits for a read is served even if there is nothing to read.
+func TestTickDuringNotifications(t *testing.T) {
+	_, s := smallHub()
+	create(t, s, Request{Key: []byte("a"), Progress: true})
+	s.Tick()
+	s.Next()
+	s.Tick()
+	expect(t, "the second Tick", drain(t, s), "0 @1")
+}

@@ -32,13 +32,14 @@ func (s *Stream) Tick() { s.ticked = true }
 // must be sent.
 func (s *Stream) queueProgress() bool {
 	requested := len(s.progressRequests) > 0 && s.unsynced.Len() == 0
-	if !s.ticked && !requested {
+	ticked := s.ticked && !s.notifying
+	if !ticked && !requested {
 		return false
 	}
 	revision := s.syncedRevision()
 	switch {
-	case s.ticked:
-		s.ticked = false
+	case ticked:
+		s.ticked, s.notifying = false, true
 		s.notifyIdle(revision)
 	case revision < max(s.progressRequests[0], s.newest):
 		return false

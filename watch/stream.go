@@ -94,6 +94,7 @@ type Stream struct {
 	batch   batch
 
 	ticked           bool
+	notifying        bool    // a Tick was served since the last read; without a read in between, ticks starve events
 	progressRequests []int64 // each is served when everything up to its revision is delivered
 	newest           int64   // the newest revision at which a watcher became synced
 
@@ -248,6 +249,9 @@ func (s *Stream) Next() (Response, bool) {
 		case s.skipped >= skippedMax:
 			s.signal()
 			return Response{}, false
+		case s.notifying && !s.unreadable:
+			s.notifying = false
+			s.read() // even if it finds nothing, another Tick may be pending
 		case s.unreadable || !s.read():
 			return Response{}, false
 		}
