@@ -70,7 +70,7 @@ func (s *store) EndSorted(check func(revision int64, sub int32) error) error {
 		return l.err
 	}
 	err := s.readCounts()
-	s.counts.recent.newest, s.counts.recent.since = newest, newest // or a count at an older revision would be wrong
+	s.counts.startAt(newest)
 	return wrap(err)
 }
 

@@ -87,9 +87,13 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	w.key = append(w.key[:0], stateKey...)
 	//mutant:skip disk-applied-index-not-in-batch
 	w.set(appendState(w.val[:0], &batch.State))
-	if s.commitCounted(&w, batch.Changes) == nil {
-		s.written.Store(lastRevision(batch))
+	sparse, err := s.commitCounted(&w, batch.Changes)
+	if err != nil {
+		return
 	}
+	s.written.Store(lastRevision(batch))
+	s.complete.Store(batch.State.Current)
+	s.listBlocks(sparse)
 }
 
 // lastRevision returns the revision at which a read sees all of a batch. If the batch ends with a part of a command,
@@ -111,18 +115,19 @@ func byKey(changes []kv.DiskChange) []*kv.DiskChange {
 	return sorted
 }
 
-// commitCounted commits a batch that may create and delete keys, and updates the key counts.
-func (s *store) commitCounted(w *writer, changes []kv.DiskChange) error {
+// commitCounted commits a batch that may create and delete keys, and updates the key counts. It returns a key of each
+// block that now needs a list.
+func (s *store) commitCounted(w *writer, changes []kv.DiskChange) (sparse []string, err error) {
 	s.counts.mu.Lock()
 	defer s.counts.mu.Unlock()
-	tooLarge := s.counts.add(w, changes)
+	sparse, tooLarge := s.counts.add(w, changes)
 	if err := s.commit(w); err != nil || !tooLarge {
-		return err
+		return sparse, err
 	}
 	if err := s.split(changes); err != nil {
 		s.fail(err)
 	}
-	return s.stopped()
+	return sparse, s.stopped()
 }
 
 // commit applies the writer's batch atomically.

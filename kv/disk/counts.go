@@ -2,8 +2,6 @@ package disk
 
 import (
 	"encoding/binary"
-	"fmt"
-	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -22,18 +20,24 @@ import (
 //
 // A block is stored in the same batch that changes it, so the counts always match the state.
 type counts struct {
-	mu        sync.RWMutex // held while a batch is committed, so that the blocks match the state
-	blocks    []block      // in order; the first starts with the empty key
-	keys      int64        // of all blocks
-	recent    recent
-	targetMin int64 // minimum target size of a block, in keys
+	mu          sync.RWMutex // held while a batch is committed, so that the blocks match the state
+	blocks      []block      // in order; the first starts with the empty key
+	keys        int64        // of all blocks
+	recent      recent
+	targetMin   int64 // minimum target size of a block, in keys
+	listedBytes int64 // of the blocks' lists
 }
 
 // block covers the keys from first up to, but excluding, the next block's first.
 type block struct {
 	first   string
 	keys    int64
-	changed int64 // the last revision in which a key was created or deleted
+	changed int64 // no key was created or deleted after this revision
+
+	// These are not stored: see livekeys.go.
+	live             keyList // all keys, or none
+	garbage          int64   // estimated iterator steps over deleted keys
+	garbageAtAttempt int64   // at the start of an attempt to list the keys that has not succeeded
 }
 
 const (
@@ -52,60 +56,12 @@ func (c *counts) find(key string) int {
 	return sort.Search(len(c.blocks), func(i int) bool { return c.blocks[i].first > key }) - 1
 }
 
-// recent logs the latest key creations and deletions, in revision order. It has two halves: when the newer one is full,
-// it replaces the older.
-type recent struct {
-	halves   [2]deltas
-	bytesMax int64 // of a half
-	newest   int64 // the last revision that was added
-	since    int64 // the log is complete after this revision
-}
-
-// deltas stores the keys in one separate buffer, so that the garbage collector has no pointers to scan.
-type deltas struct {
-	all  []delta
-	keys []byte // concatenated
-}
-
-type delta struct {
-	revision int64
-	key      int32 // its length
-	by       int32 // 1: created, -1: deleted
-}
-
-func (c *deltas) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)) }
-
-// recentBytesMax bounds each half of recent.
-const recentBytesMax = 8 << 20
-
-func (r *recent) add(key string, revision, by int64) {
-	if revision < r.newest { // a successor is filled in key order, and Undo runs backwards
-		r.halves, r.since = [2]deltas{}, r.newest
-		return
+// span returns the keys that a block covers.
+func (c *counts) span(at int) span {
+	if at+1 == len(c.blocks) {
+		return span{from: c.blocks[at].first}
 	}
-	if r.halves[0].bytes() > r.bytesMax {
-		if old := r.halves[1].all; len(old) > 0 {
-			r.since = old[len(old)-1].revision
-		}
-		r.halves[0], r.halves[1] = deltas{}, r.halves[0]
-	}
-	half := &r.halves[0]
-	half.all, half.keys = append(half.all, delta{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
-	r.newest = revision
-}
-
-// between returns by how much the number of keys in [from, end) has grown since a revision.
-func (r *recent) between(from, end string, revision int64) (n int64) {
-	for _, half := range r.halves {
-		for i := len(half.all) - 1; i >= 0 && half.all[i].revision > revision; i-- {
-			c, rest := &half.all[i], len(half.keys)-int(half.all[i].key)
-			if key := half.keys[rest:]; string(key) >= from && (end == "" || string(key) < end) {
-				n += int64(c.by)
-			}
-			half.keys = half.keys[:rest]
-		}
-	}
-	return n
+	return span{c.blocks[at].first, c.blocks[at+1].first}
 }
 
 // countDelta returns 1 if a key is created, -1 if it is deleted, and otherwise 0.
@@ -119,9 +75,9 @@ func countDelta(was, is bool) int64 {
 	return 0
 }
 
-// add counts the changes of a batch, and adds the blocks that it has changed to the batch. It reports whether one of
-// them has become too large. The caller holds the lock.
-func (c *counts) add(w *writer, changes []kv.DiskChange) (tooLarge bool) {
+// add counts the changes of a batch, and adds the blocks that it has changed to the batch. It returns a key of each that
+// needs a list, and whether one has become too large. The caller holds the lock.
+func (c *counts) add(w *writer, changes []kv.DiskChange) (sparse []string, tooLarge bool) {
 	var touched []int
 	for i := range changes {
 		change := &changes[i]
@@ -130,17 +86,35 @@ func (c *counts) add(w *writer, changes []kv.DiskChange) (tooLarge bool) {
 			continue
 		}
 		at := c.find(change.Key)
-		b := &c.blocks[at]
-		b.keys, b.changed, c.keys = b.keys+by, max(b.changed, change.Now.ModRevision), c.keys+by
-		c.recent.add(change.Key, change.Now.ModRevision, by)
+		c.count(&c.blocks[at], change, by)
 		touched = append(touched, at)
 	}
 	slices.Sort(touched)
 	for _, at := range slices.Compact(touched) {
 		w.block(&c.blocks[at])
 		tooLarge = tooLarge || c.tooLarge(at)
+		if c.blocks[at].needsList() {
+			sparse = append(sparse, c.blocks[at].first)
+		}
 	}
-	return tooLarge
+	return sparse, tooLarge
+}
+
+// count records that a key of a block is created or deleted.
+func (c *counts) count(b *block, change *kv.DiskChange, by int64) {
+	listed := b.isListed()
+	b.keys += by
+	c.keys += by
+	b.changed = max(b.changed, change.Now.ModRevision)
+	c.recent.add(change.Key, change.Now.ModRevision, by)
+	if by < 0 {
+		b.garbage += 1 + min(change.Before.Version.Version, garbagePerDeleteMax)
+	}
+	if listed {
+		live := b.live
+		live.set(change.Key, by > 0)
+		c.setList(b, live)
+	}
 }
 
 func (c *counts) tooLarge(at int) bool { return c.blocks[at].keys > 2*c.target() }
@@ -163,7 +137,7 @@ func (s *store) readCounts() error {
 	if err != nil {
 		return err
 	}
-	c.recent = recent{newest: newest, since: newest, bytesMax: s.dataDir.recentBytesMax}
+	c.recent = recent{bytesMax: s.dataDir.recentBytesMax}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindBlock, 0}, UpperBound: []byte{kindBlock + 1, 0}})
 	if err != nil {
 		return err
@@ -186,187 +160,16 @@ func (s *store) readCounts() error {
 		}
 		c.keys += int64(keys)
 	}
+	c.startAt(newest)
 	return it.Error()
 }
 
-// split divides the blocks that a batch has made too large. The caller holds the lock.
-func (s *store) split(changes []kv.DiskChange) error {
-	c := &s.counts
-	for i := range changes {
-		if at := c.find(changes[i].Key); c.tooLarge(at) {
-			if err := s.splitBlock(at); err != nil {
-				return err
-			}
-		}
+// startAt records that the changes up to a revision are unknown. Otherwise a read of an older revision would take the
+// current keys for its own.
+func (c *counts) startAt(revision int64) {
+	c.recent.newest, c.recent.since = revision, revision
+	for i := range c.blocks {
+		//mutant:skip disk-blocks-unchanged-after-restart
+		c.blocks[i].changed = revision
 	}
-	return nil
-}
-
-// splitBlock scans a block, and splits it into blocks of about the target size.
-func (s *store) splitBlock(at int) error {
-	c := &s.counts
-	whole, end := c.blocks[at], ""
-	if at+1 < len(c.blocks) {
-		end = c.blocks[at+1].first
-	}
-	r, err := s.Read()
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	parts := []block{{first: whole.first, changed: whole.changed}}
-	n, target, last := int64(0), c.target(), []byte(nil)
-	if err := r.Scan(whole.first, end, math.MaxInt64, false, func(key []byte, _ *kv.Stored) bool {
-		if parts[len(parts)-1].keys >= target && whole.keys-n >= target {
-			parts = append(parts, block{first: between(last, key), changed: whole.changed})
-		}
-		parts[len(parts)-1].keys++
-		last = append(last[:0], key...)
-		n++
-		return true
-	}); err != nil {
-		return err
-	}
-	if n != whole.keys {
-		return fmt.Errorf("key count mismatch: found %d keys from %.100q on, expected %d", n, whole.first, whole.keys)
-	}
-	c.blocks = slices.Replace(c.blocks, at, at+1, parts...)
-	w := writer{b: s.db.NewBatch()}
-	defer w.b.Close()
-	for i := range parts {
-		w.block(&parts[i])
-	}
-	return s.commit(&w)
-}
-
-// between returns the shortest key that is greater than a, and not greater than b.
-func between(a, b []byte) string {
-	n := 0
-	for n < len(a) && n < len(b) && a[n] == b[n] {
-		n++
-	}
-	return string(b[:n+1])
-}
-
-// merge joins adjacent blocks that have few keys. It waits until a trim has removed their deleted keys: otherwise
-// counting a part of the merged block would scan a great many tombstones.
-func (s *store) merge(floor int64) error {
-	c := &s.counts
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	w := writer{b: s.db.NewBatch()}
-	defer w.b.Close()
-	kept, few := c.blocks[:1], c.target()/2
-	joined := false // the last block in kept has absorbed others
-	for _, b := range c.blocks[1:] {
-		last := &kept[len(kept)-1]
-		if last.keys+b.keys <= few && max(last.changed, b.changed) <= floor {
-			last.keys += b.keys
-			last.changed = max(last.changed, b.changed)
-			w.key = appendBlock(w.key[:0], b.first)
-			w.delete()
-			joined = true
-			continue
-		}
-		if joined {
-			w.block(last)
-			joined = false
-		}
-		kept = append(kept, b)
-	}
-	if joined {
-		w.block(&kept[len(kept)-1])
-	}
-	clear(c.blocks[len(kept):])
-	c.blocks = kept
-	if w.b.Empty() {
-		return nil
-	}
-	return s.commit(&w)
-}
-
-// inner describes the blocks that lie entirely within a range: they cover [from, end), and have that many keys.
-type inner struct {
-	from, end string
-	keys      int64
-	events    *pebble.Iterator // if not nil, the later creations and deletions must still be subtracted
-}
-
-// inside returns the blocks that lie entirely within a range, as of a revision. ok is false if there are none.
-func (s *store) inside(from, end string, revision int64) (in inner, ok bool, err error) {
-	c := &s.counts
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	first := sort.Search(len(c.blocks), func(i int) bool { return c.blocks[i].first >= from })
-	last := len(c.blocks)
-	if end != "" {
-		if last = c.find(end); last <= first {
-			return in, false, nil
-		}
-		in.end = c.blocks[last].first
-	}
-	if first == last {
-		return in, false, nil
-	}
-	in.from = c.blocks[first].first
-	for i := first; i < last; i++ {
-		in.keys += c.blocks[i].keys
-	}
-	if revision >= c.recent.since {
-		in.keys -= c.recent.between(in.from, in.end, revision)
-		return in, true, nil
-	}
-	in.events, err = s.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendEvent(nil, position{mod: revision + 1}), UpperBound: []byte{kindEvent + 1, 0},
-	})
-	return in, true, err
-}
-
-// rewind subtracts the creations and deletions since the revision. It reports false if scanning the keys would be
-// cheaper.
-func (in *inner) rewind() (ok bool, err error) {
-	defer in.events.Close()
-	left := in.keys
-	for valid := in.events.First(); valid; valid = in.events.Next() {
-		if left--; left < 0 {
-			return false, nil
-		}
-		value, err := in.events.ValueAndErr()
-		if err != nil {
-			return false, err
-		}
-		c, err := parseChange(value)
-		if err != nil {
-			return false, err
-		}
-		if string(c.key) >= in.from && (in.end == "" || string(c.key) < in.end) {
-			in.keys -= countDelta(c.existed, !c.deletes)
-		}
-	}
-	return true, in.events.Error()
-}
-
-// Count implements kv.DiskReader.
-func (r *reader) Count(from, end string, revision int64) (int64, error) {
-	revision = min(revision, r.current)
-	in, ok, err := r.s.inside(from, end, revision)
-	if err == nil && in.events != nil {
-		ok, err = in.rewind()
-	}
-	if err != nil {
-		return 0, wrap(err)
-	}
-	n := int64(0)
-	count := func([]byte, *kv.Stored) bool { n++; return true }
-	if !ok {
-		err := r.Scan(from, end, revision, false, count)
-		return n, err
-	}
-	if from < in.from {
-		err = r.Scan(from, in.from, revision, false, count)
-	}
-	if err == nil && in.end < end {
-		err = r.Scan(in.end, end, revision, false, count)
-	}
-	return in.keys + n, err
 }

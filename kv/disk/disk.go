@@ -77,8 +77,11 @@ type store struct {
 
 	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
 
-	written atomic.Int64 // the revision up to which Pebble has all changes
-	steps   atomic.Int64 // of all finished reads: see stepsOf
+	written  atomic.Int64 // the revision up to which Pebble has all changes
+	complete atomic.Int64 // likewise, but without a command of which only some parts are written
+
+	steps          atomic.Int64 // of all finished reads: see stepsOf
+	tombstoneSteps atomic.Int64 // those spent on Pebble's tombstones, since the last full compaction
 
 	cacheBytes        atomic.Int64 // see resizeCache
 	valuesExceedCache atomic.Bool
@@ -92,6 +95,7 @@ type store struct {
 	trimmedAtCompaction atomic.Int64 // Trimmed at the time of the last full compaction
 	// Only Trim uses these.
 	trimmedAtCheck int64    // Trimmed when reclaim last checked the size of the files
+	stepsAtCheck   int64    // likewise, tombstoneSteps
 	trimmer        *trimmer // nil: the last trim has reached its floor
 
 	lifecycle              // its mutex guards these, too:
@@ -233,7 +237,7 @@ func (s *store) awaitWriting() error {
 func (s *store) options() *pebble.Options {
 	o := &s.dataDir.Options
 	files := checkingFS{s.dataDir.pebbleFS(), s.report}
-	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced, o.SortDir != ""}
+	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
 	p := &pebble.Options{
 		FS:                          guarded,
 		Cache:                       s.dataDir.cache,
@@ -296,6 +300,7 @@ func (s *store) readState() error {
 		return err
 	}
 	s.written.Store(s.state.Current)
+	s.complete.Store(s.state.Current)
 	s.resizeCache(s.db.Metrics())
 	return s.readCounts()
 }

@@ -17,8 +17,6 @@ const (
 	keyScanBytes = 320 << 10
 	// A change counts as its key, foundBytes, and up to foundValueBytes of its value.
 	foundBytes, foundValueBytes = 48, 32 << 10
-	// stepsPerSeek is the cost of a seek, in iterator steps.
-	stepsPerSeek = 8
 	// newestVersions is how many versions of a key are read newest first, which needs no seek.
 	newestVersions = 4
 )
@@ -32,7 +30,8 @@ type keyScan struct {
 	found    []foundChange // all changes before stop of the keys scanned so far
 	bytes    int           // of found
 
-	keys     *pebble.Iterator // over the range; nil until it is needed
+	segment  *segment         // the one being scanned; nil before the first
+	keys     *pebble.Iterator // over a segment that is not listed; nil until it is needed
 	versions *pebble.Iterator // over some versions of one key; likewise
 }
 
@@ -49,24 +48,44 @@ func (s *keyScan) step(from position) (steps int, more bool, err error) {
 	case isSingleKey(s.key, s.end):
 		steps, err = s.collectOldest([]byte(s.key), from, s.stop)
 		return steps, false, err
-	case s.keys != nil:
-		more = s.keys.NextPrefix()
-	default:
-		upper := []byte{kindVersion + 1, 0}
-		if s.end != "" {
-			upper = appendKey(nil, s.end)
-		}
-		s.keys, err = s.r.newIter(appendKey(nil, s.key), upper)
-		if err != nil {
-			return 0, false, err
-		}
-		more = s.keys.First()
+	case s.segment == nil:
+		return s.startSegment(s.key, from)
+	case len(s.segment.keys) > 0:
+		steps, err = s.collectOldest([]byte(s.segment.keys[0]), from, s.stop)
+		s.segment.keys = s.segment.keys[1:]
+		return steps, true, err
+	case s.keys != nil && s.keys.Valid() && s.keys.NextPrefix():
+		steps, err = s.collect(from)
+		return steps, true, err
+	case s.keys != nil && s.keys.Error() != nil:
+		return 0, false, s.keys.Error()
+	case s.segment.end == s.end:
+		return 1, false, nil
 	}
-	if !more {
-		return 1, false, s.keys.Error()
+	return s.startSegment(s.segment.end, from)
+}
+
+// startSegment is step for the first segment from a key on.
+func (s *keyScan) startSegment(key string, from position) (steps int, more bool, err error) {
+	rest := span{key, s.end}
+	if rest.isEmpty() {
+		return 1, false, nil
 	}
-	steps, err = s.collect(from)
-	return steps, true, err
+	// A key that changes at a revision exists either then or just before.
+	first := s.r.firstSegment(rest, from.mod-1, math.MaxInt64)
+	s.segment = &first
+	if first.listed {
+		return 1, true, nil
+	}
+	if s.keys == nil {
+		s.keys, err = s.r.newIter(first.bounds())
+	} else {
+		s.keys.SetBounds(first.bounds())
+	}
+	if err == nil && s.keys.First() {
+		steps, err = s.collect(from)
+	}
+	return stepsPerSeek + steps, true, err
 }
 
 // collect collects the changes of the key whose newest version s.keys is on.

@@ -16,17 +16,32 @@ import (
 // watchedStore is a store on disk whose events a test reads.
 type watchedStore struct {
 	kv.DurableStore
-	t    *testing.T
-	disk kv.Disk
+	t       *testing.T
+	disk    kv.Disk
+	options Options
 }
 
 func newWatchedStore(t *testing.T) *watchedStore {
-	d, err := Open(Options{Dir: t.TempDir(), UnsafeNoFsync: true, Deterministic: true})
-	noError(t, err)
-	s := &watchedStore{t: t, disk: d}
-	s.reopen()
+	return openWatchedStore(t, Options{Dir: t.TempDir(), UnsafeNoFsync: true, Deterministic: true})
+}
+
+func openWatchedStore(t *testing.T, o Options) *watchedStore {
+	s := &watchedStore{t: t, options: o}
+	s.restart()
 	t.Cleanup(func() { s.Close() })
 	return s
+}
+
+// restart opens the disk and the store anew.
+func (s *watchedStore) restart() {
+	if s.Store != nil {
+		noError(s.t, s.Sync())
+		noError(s.t, s.Close())
+	}
+	d, err := Open(s.options)
+	noError(s.t, err)
+	s.DurableStore, s.disk = kv.DurableStore{}, d
+	s.reopen()
 }
 
 // reopen drops the changes that the store has in memory, as a restart does.
@@ -87,6 +102,7 @@ func TestResumeCost(t *testing.T) {
 	nothing := func(*watchedStore, int) {}
 	busy := func(s *watchedStore, n int) { s.put("busy/", n, 500) }
 	versions := func(s *watchedStore, n int) { s.put("w/", n, 3) }
+	deleted := func(s *watchedStore, n int) { s.churn("w/x", n) }
 	for name, shape := range map[string]struct {
 		before, after write
 		compact       bool
@@ -102,6 +118,8 @@ func TestResumeCost(t *testing.T) {
 			s.put("x/", n/2, n)
 			s.delete("v/", "y")
 		}, busy, true},
+		"deleted keys":   {deleted, busy, false},
+		"compacted keys": {deleted, busy, true},
 		"one large revision": {
 			func(s *watchedStore, n int) { s.put("x/", n, n) },
 			func(s *watchedStore, _ int) { s.delete("x/", "y") }, false},

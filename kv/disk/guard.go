@@ -21,7 +21,6 @@ type guard struct {
 	await    func() error // see store.awaitWriting
 	throttle *throttle
 	synced   *atomic.Pointer[manifestEnd]
-	bulk     bool // see Options.SortDir
 }
 
 // do runs an operation that changes files, unless the store has stopped.
@@ -149,10 +148,9 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 	} else {
 		f.buffer = append(f.buffer, b...)
 	}
-	if f.written += int64(len(b)); !f.g.bulk {
-		runtime.Gosched()
-		f.g.throttle.afterWrite(f.category, len(b))
-	}
+	f.written += int64(len(b))
+	runtime.Gosched()
+	f.g.throttle.afterWrite(f.category, len(b))
 	return len(b), nil
 }
 

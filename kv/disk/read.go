@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -12,6 +13,7 @@ import (
 type reader struct {
 	s        *store
 	current  int64            // revision
+	complete int64            // the reader sees all changes up to this revision; of current it may see only a part
 	it       *pebble.Iterator // over the versions
 	others   []*pebble.Iterator
 	buf      []byte
@@ -22,18 +24,24 @@ type reader struct {
 
 // Read implements kv.Disk.
 func (s *store) Read() (kv.DiskReader, error) {
+	r, err := s.newReader()
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (s *store) newReader() (*reader, error) {
 	if err := s.acquire(); err != nil {
 		return nil, err
 	}
-	current := s.written.Load()
-	it, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: []byte{kindVersion, 0}, UpperBound: []byte{kindVersion + 1, 0},
-	})
+	complete, current := s.complete.Load(), s.written.Load()
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: firstVersion, UpperBound: endOfVersions})
 	if err != nil {
 		s.release()
 		return nil, wrap(err)
 	}
-	return &reader{s: s, current: current, it: it}, nil
+	return &reader{s: s, current: current, complete: complete, it: it}, nil
 }
 
 // Close implements kv.DiskReader.
@@ -56,9 +64,9 @@ func (r *reader) newIter(lower, upper []byte) (*pebble.Iterator, error) {
 	return it, nil
 }
 
-// closeIter closes the iterator that newIter returned last, before the reader is closed.
+// closeIter closes an iterator from newIter before the reader is closed.
 func (r *reader) closeIter(it *pebble.Iterator) {
-	r.others = r.others[:len(r.others)-1]
+	r.others = slices.DeleteFunc(r.others, func(other *pebble.Iterator) bool { return other == it })
 	_ = r.s.closeCounted(it) // the caller has checked it.Error
 }
 
@@ -103,48 +111,6 @@ func (r *reader) Find(key string, revision int64, value bool) (kv.Stored, bool, 
 		err = r.value(r.it)
 	}
 	return r.v, err == nil, err
-}
-
-// Scan implements kv.DiskReader.
-func (r *reader) Scan(
-	from, end string, revision int64, value bool, visit func(key []byte, v *kv.Stored) bool,
-) error {
-	const stepsMax = 4 // steps over newer versions before seeking; a seek costs about as much as a few steps
-	steps := 0
-	r.buf = appendKey(r.buf[:0], from)
-	valid := r.it.SeekGE(r.buf)
-	for valid {
-		key, err := parseVersion(r.it.Key(), &r.v)
-		switch {
-		case err != nil:
-			return err
-		case end != "" && string(key) >= end:
-			return nil
-		//mutant:false disk-scan-sees-later-writes
-		case r.v.ModRevision > revision: // continue with an older version of the key, or with the next key
-			if steps++; steps < stepsMax {
-				valid = r.it.Next()
-				continue
-			}
-			r.buf = appendAt(r.buf[:0], key, revision)
-			valid, steps = r.it.SeekGE(r.buf), 0
-			continue
-		}
-		steps = 0
-		//mutant:true disk-scan-returns-tombstones
-		if r.v.Version.Version > 0 {
-			if value {
-				if err := r.value(r.it); err != nil {
-					return err
-				}
-			}
-			if !visit(key, &r.v) {
-				return nil
-			}
-		}
-		valid = r.it.NextPrefix()
-	}
-	return wrap(r.it.Error())
 }
 
 // Leased implements kv.DiskReader.

@@ -11,6 +11,9 @@ import (
 // Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
 // full, and clients wait for free space. So a trim is followed by a full compaction if most of the files' content is
 // garbage, or much less on a nearly full disk. That costs a rewrite of the live data.
+//
+// Pebble's tombstones stay just as long, and slow down the reads that no list of live keys helps: a get of a deleted
+// key, the keys of a lease, a snapshot. So a full compaction also starts once reads have wasted as much as it costs.
 const (
 	// reclaimShare is the space amplification that triggers a full compaction. Without deletes it stays below 2.
 	reclaimShare = 2
@@ -23,6 +26,10 @@ const (
 	compactStepBytes = 256 << 20
 	// Blob files are rewritten while this fraction of all values is garbage. A compaction only discovers that garbage.
 	garbageShare, garbageShareLowSpace = 0.3, 0.03
+	// tableBytesPerStep is about how much of a table is compacted in the time of an iterator step.
+	tableBytesPerStep = 8
+	// tombstoneStepsMin is the least waste that is worth a full compaction.
+	tombstoneStepsMin = 32 << 10
 )
 
 // garbageAllowed returns the fraction of garbage that blob files may contain.
@@ -33,7 +40,7 @@ func (s *store) garbageAllowed() float64 {
 	return garbageShare
 }
 
-// reclaim starts a full compaction in the background, if that would free much space. It is called repeatedly while
+// reclaim starts a full compaction in the background, if that would pay off. It is called repeatedly while
 // there is nothing to trim: the disk may fill up later, or may have had no space for the compaction.
 func (s *store) reclaim() {
 	if s.dataDir.Deterministic {
@@ -42,7 +49,11 @@ func (s *store) reclaim() {
 	trimmed, free := s.Trimmed(), s.freeBytes()
 	live := s.State().Bytes - trimmed
 	s.lowSpace.Store(free < lowSpaceBytes)
-	if s.reclaiming.Load() || !compactionFits(free, live) || !s.shouldCompact(trimmed, live) || s.acquire() != nil {
+	if s.reclaiming.Load() || !compactionFits(free, live) {
+		return
+	}
+	paysOff := s.shouldCompact(trimmed, live) || s.tombstonesSlowReads()
+	if !paysOff || s.acquire() != nil {
 		return
 	}
 	s.reclaiming.Store(true)
@@ -53,7 +64,9 @@ func (s *store) reclaim() {
 		if errors.Is(err, errNoSpaceToCompact) {
 			return
 		}
-		if s.trimmedAtCompaction.Store(trimmed); err != nil && s.stopped() == nil {
+		s.trimmedAtCompaction.Store(trimmed)
+		s.tombstoneSteps.Store(0)
+		if err != nil && s.stopped() == nil {
 			s.logger.Warn("failed to compact the store's files; disk space was not reclaimed", "error", err)
 		}
 	}()
@@ -71,6 +84,16 @@ func (s *store) shouldCompact(trimmed, live int64) bool {
 	}
 	s.trimmedAtCheck = trimmed
 	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimMin
+}
+
+// tombstonesSlowReads reports whether reads have spent as much on Pebble's tombstones as removing those would cost.
+func (s *store) tombstonesSlowReads() bool {
+	steps := s.tombstoneSteps.Load()
+	if steps < tombstoneStepsMin || steps == s.stepsAtCheck || s.lowSpace.Load() {
+		return false
+	}
+	s.stepsAtCheck = steps
+	return steps*tableBytesPerStep >= s.db.Metrics().Total().TablesSize
 }
 
 // compactionFits reports whether the disk has enough free space for one step of a full compaction.

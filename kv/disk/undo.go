@@ -84,7 +84,8 @@ func (s *store) undo(changes []kv.DiskChange) error {
 		w.lease(&inverse[i])
 	}
 	s.awaitCapacity(w.bytes())
-	return s.commitCounted(&w, inverse)
+	_, err := s.commitCounted(&w, inverse)
+	return err
 }
 
 // newestRevision returns the current revision, or the next one if the store has a part of it.

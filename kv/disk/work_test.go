@@ -91,10 +91,17 @@ func TestChangesSeekInKeyOrder(t *testing.T) {
 
 func TestScanDoesNotFillTheCache(t *testing.T) {
 	for valueBytes, cachedMax := range map[int]int64{
-		uncachedBytesMin - 1: cacheBytesMin + 4<<20, // the cache is limited
+		uncachedBytesMin - 1: cacheBytesMin + 3<<20, // the cache is limited, with space for three memtables
 		8 << 10:              1 << 20,               // and large values bypass it
 	} {
 		s := openWritten(t, valueBytes, 32<<20/valueBytes/2)
+		// The limit follows the size of the tables, which depends on the compactions that have finished.
+		noError(t, s.compactAll(0))
+		metrics := s.db.Metrics()
+		s.resizeCache(metrics)
+		if valueBytes < uncachedBytesMin {
+			cachedMax += tableExpansion * metrics.Total().TablesSize
+		}
 		r, err := s.Read()
 		if err != nil {
 			t.Fatal(err)

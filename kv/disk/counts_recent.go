@@ -1,0 +1,78 @@
+package disk
+
+import (
+	"iter"
+	"sort"
+)
+
+// recent logs the latest key creations and deletions, in revision order. It has two halves: when the newer one is full,
+// it replaces the older.
+type recent struct {
+	halves   deltaLog
+	bytesMax int64 // of a half
+	newest   int64 // the last revision that was added
+	since    int64 // the log is complete after this revision
+}
+
+// deltaLog is the two halves, the newer first. They are append-only, so a copy can be read without the lock.
+type deltaLog [2]deltas
+
+// deltas stores the keys in one separate buffer, so that the garbage collector has no pointers to scan.
+type deltas struct {
+	all  []delta
+	keys []byte // concatenated
+}
+
+type delta struct {
+	revision int64
+	key      int32 // its length
+	by       int32 // 1: created, -1: deleted
+}
+
+func (c *deltas) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)) }
+
+// recentBytesMax bounds each half of recent.
+const recentBytesMax = 8 << 20
+
+func (r *recent) add(key string, revision, by int64) {
+	if revision < r.newest { // a successor is filled in key order, and Undo runs backwards
+		r.halves, r.since = deltaLog{}, r.newest
+		return
+	}
+	if r.halves[0].bytes() > r.bytesMax {
+		if old := r.halves[1].all; len(old) > 0 {
+			r.since = old[len(old)-1].revision
+		}
+		r.halves[0], r.halves[1] = deltas{}, r.halves[0]
+	}
+	half := &r.halves[0]
+	half.all, half.keys = append(half.all, delta{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
+	r.newest = revision
+}
+
+// after returns the part of the log after a revision.
+func (r *recent) after(revision int64) deltaLog {
+	later := r.halves
+	for i, half := range later {
+		first := sort.Search(len(half.all), func(at int) bool { return half.all[at].revision > revision })
+		later[i].all = half.all[first:]
+	}
+	return later
+}
+
+func (l *deltaLog) len() int64 { return int64(len(l[0].all) + len(l[1].all)) }
+
+// newestFirst iterates over the creations and deletions in a span.
+func (l *deltaLog) newestFirst(keys span) iter.Seq2[[]byte, delta] {
+	return func(yield func([]byte, delta) bool) {
+		for _, half := range l {
+			for i := len(half.all) - 1; i >= 0; i-- {
+				rest := len(half.keys) - int(half.all[i].key)
+				if key := half.keys[rest:]; keys.contains(key) && !yield(key, half.all[i]) {
+					return
+				}
+				half.keys = half.keys[:rest]
+			}
+		}
+	}
+}

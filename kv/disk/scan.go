@@ -1,0 +1,99 @@
+package disk
+
+import "github.com/balsa-raft/balsa/kv"
+
+// visitor is called with a version of a key, and reports whether to continue.
+type visitor = func(key []byte, v *kv.Stored) bool
+
+// Scan implements kv.DiskReader.
+func (r *reader) Scan(from, end string, revision int64, value bool, visit visitor) error {
+	for rest := (span{from, end}); !rest.isEmpty(); {
+		s := r.firstSegment(rest, revision, revision)
+		stopped, err := r.scanSegment(&s, revision, value, visit)
+		if stopped || err != nil || s.end == end {
+			return err
+		}
+		rest.from = s.end
+	}
+	return nil
+}
+
+func (r *reader) scanSegment(s *segment, revision int64, value bool, visit visitor) (stopped bool, err error) {
+	if s.listed {
+		return r.seekEach(s.keys, revision, value, visit)
+	}
+	before := stepsOf(r.it)
+	walked, err := r.walk(s.span, revision, value, visit)
+	garbage := stepsOf(r.it) - before - stepsPerSeek*walked.versions
+	if err == nil && garbage >= s.sparseAt {
+		err = r.listIfSparse(s.from, garbage)
+	}
+	return walked.stopped, err
+}
+
+// seekEach visits those of the keys that exist at the revision.
+func (r *reader) seekEach(keys []string, revision int64, value bool, visit visitor) (stopped bool, err error) {
+	for _, key := range keys {
+		v, found, err := r.Find(key, revision, value)
+		if err != nil {
+			return false, err
+		}
+		if found && v.Version.Version > 0 && !visit(r.it.Key()[1:1+len(key)], &r.v) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// walkResult describes a walk.
+type walkResult struct {
+	stopped  bool  // by the visitor
+	versions int64 // at which the iterator has stopped, except tombstones
+}
+
+// walk steps through all keys of a span, and visits those that exist at the revision.
+func (r *reader) walk(keys span, revision int64, value bool, visit visitor) (w walkResult, err error) {
+	// Without an upper bound, Pebble would skip its tombstones up to the next live key, wherever that is.
+	lower, upper := keys.bounds()
+	r.it.SetBounds(lower, upper)
+	defer r.it.SetBounds(firstVersion, endOfVersions)
+	newer := 0
+	for valid := r.it.SeekGE(lower); valid; {
+		key, err := parseVersion(r.it.Key(), &r.v)
+		if err != nil {
+			return w, err
+		}
+		exists := r.v.Version.Version > 0
+		if exists {
+			w.versions++
+		}
+		//mutant:false disk-scan-sees-later-writes
+		if r.v.ModRevision > revision {
+			newer++
+			valid = r.skipNewer(key, revision, newer)
+			continue
+		}
+		//mutant:true disk-scan-returns-tombstones
+		if exists {
+			if value {
+				err = r.value(r.it)
+			}
+			if err != nil || !visit(key, &r.v) {
+				w.stopped = true
+				return w, err
+			}
+		}
+		valid, newer = r.it.NextPrefix(), 0
+	}
+	return w, wrap(r.it.Error())
+}
+
+// skipNewer leaves the nth version in a row that is newer than the revision, for an older one or for the next key.
+func (r *reader) skipNewer(key []byte, revision int64, n int) (valid bool) {
+	const stepsMax = 4 // a seek costs about as much as a few steps
+	if n%stepsMax != 0 {
+		return r.it.Next()
+	}
+	r.buf = appendAt(r.buf[:0], key, revision)
+	return r.it.SeekGE(r.buf)
+}

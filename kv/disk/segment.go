@@ -1,0 +1,70 @@
+package disk
+
+import (
+	"maps"
+	"slices"
+)
+
+// segment is the part of a key range that lies in one block.
+type segment struct {
+	span
+	listed   bool     // the read needs no keys but these:
+	keys     []string // in order
+	sparseAt int64    // see block.sparseAt
+}
+
+// A block's list is rewound to an older revision only if that is cheaper than walking its garbage.
+const deltasFree, deltasPerStep, deltasMax = 64, 8, 1 << 14
+
+// firstSegment returns the first segment of a range that may have keys at one of the revisions [oldest, newest]. It is
+// the last one if it ends where the range does.
+func (r *reader) firstSegment(keys span, oldest, newest int64) segment {
+	// The blocks can be ahead of the reader, which still sees the keys that were deleted since it was opened.
+	//mutant:skip disk-list-is-ahead-of-reader
+	oldest = min(oldest, r.complete)
+	first, later := r.s.counts.currentSegment(keys, oldest)
+	if later.len() > 0 {
+		//mutant:skip disk-list-ignores-later-deletes
+		first.rewind(&later, newest)
+	}
+	return first
+}
+
+// currentSegment returns the first segment with its current keys, and the creations and deletions after the revision.
+func (c *counts) currentSegment(keys span, revision int64) (first segment, later deltaLog) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	at := c.find(keys.from)
+	for c.blocks[at].isEmptySince(revision) && c.span(at).intersect(keys).end != keys.end {
+		at++
+	}
+	b := &c.blocks[at]
+	first = segment{span: c.span(at).intersect(keys), sparseAt: b.sparseAt()}
+	if !b.isListed() {
+		return first, deltaLog{}
+	}
+	if b.changed > revision {
+		later = c.recent.after(revision)
+		if revision < c.recent.since || later.len() > min(deltasFree+deltasPerStep*b.garbage, deltasMax) {
+			return first, deltaLog{}
+		}
+	}
+	first.listed, first.keys = true, slices.Clone(b.live.in(first.span))
+	return first, later
+}
+
+// rewind adds the keys that were deleted later, and removes those that exist only after revision newest.
+func (s *segment) rewind(later *deltaLog, newest int64) {
+	keys := make(map[string]bool, len(s.keys))
+	for _, key := range s.keys {
+		keys[key] = true
+	}
+	for key, d := range later.newestFirst(s.span) {
+		if d.by < 0 {
+			keys[string(key)] = true
+		} else if d.revision > newest {
+			delete(keys, string(key))
+		}
+	}
+	s.keys = slices.Sorted(maps.Keys(keys))
+}
