@@ -163,16 +163,10 @@ func (j *job) readBack(w io.Writer) error {
 	if j.store.Store == nil { // RestoreFolder also calls it after an error
 		return nil
 	}
-	synced := make(chan error, 1)
-	if j.soleCopy {
-		go func() { synced <- j.syncStore() }() // concurrently, to shorten the final sync
-	} else {
-		close(synced)
-	}
 	r := j.snapshot(j.store.Store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
-	if err = errors.Join(err, <-synced, j.store.Close()); err != nil || !j.soleCopy {
+	if err = errors.Join(err, j.store.Close()); err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
 	return j.syncStore()
