@@ -89,6 +89,19 @@ func (s *Store) Trim() (more bool) {
 	return s.trim(trimPerBatch)
 }
 
+// TrimTo is Trim for a caller that waits: it reports whether all versions that a compaction at the revision has made
+// obsolete are freed. A read in progress that needs some of them delays that.
+func (s *Store) TrimTo(revision int64) (done bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.disk != nil {
+		s.trimDisk(trimOwedMax)
+		return s.disk.debt.reached >= revision
+	}
+	floor := s.pins.floor(s.compacted) // before the trim, during which a read may end
+	return !s.trim(trimPerBatch) && floor >= revision
+}
+
 // trim frees, in about n steps, versions that the last compaction made obsolete and that no read in progress still
 // needs. It reports whether more remain.
 //

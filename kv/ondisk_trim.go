@@ -1,8 +1,8 @@
 package kv
 
 const (
-	// trimPerStep is how many versions Trim removes from an idle disk: about a millisecond of work.
-	trimPerStep = 64
+	// trimPerStep is how many versions Trim removes from an idle disk: a few milliseconds of work.
+	trimPerStep = 2048
 	// trimPerBusyStep replaces it during writes. The disk counts as idle after trimIdleSteps steps without a write.
 	trimPerBusyStep, trimIdleSteps = 8, 20
 	// trimPercent is how many more versions Trim removes per 100 written. At 100 it would never catch up with a
@@ -31,7 +31,10 @@ func (s *Store) trimOwed() (more bool) {
 	t := &s.disk.debt
 	if t.idle++; t.idle > trimIdleSteps || !t.more {
 		t.owed += trimPerStep
-	} else if t.owed += trimPerBusyStep; t.owed < trimOwedMin {
+	} else {
+		t.owed += trimPerBusyStep
+	}
+	if t.owed < trimOwedMin {
 		return true
 	}
 	n := min(t.owed, trimOwedMax)
@@ -47,6 +50,8 @@ type trimDebt struct {
 	owed int  // versions
 	idle int  // steps since the last write
 	more bool // obsolete versions remained after the last step
+
+	reached int64 // the floor of the last trim that has finished
 }
 
 func (t *trimDebt) wrote(versions int) { t.owed, t.idle = t.owed+(versions*trimPercent+99)/100, 0 }
@@ -68,6 +73,9 @@ func (s *Store) trimDisk(n int) (more bool) {
 	if err != nil {
 		d.fail(err)
 		return false
+	}
+	if !more {
+		d.debt.reached = floor
 	}
 	s.gauges.update(&s.state)
 	return more

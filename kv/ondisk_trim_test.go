@@ -13,12 +13,12 @@ func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {
 	s := openStore(t, newDisk, snapshotOf(t, New()))
 	defer s.Close()
 	var all TxnRequest
-	for i := range 4 * trimPerStep {
+	for i := range 2 * trimPerStep {
 		all.Success = append(all.Success, putOp(fmt.Sprint(i), "value"))
 	}
 	var sizes []int64 // before each compaction
 	for range 6 {
-		for range 8 {
+		for range 2 {
 			applyOne(s.Store, txn(all))
 			s.Trim()
 		}
@@ -28,5 +28,43 @@ func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {
 	}
 	if sizes[5] > sizes[1] {
 		t.Errorf("the store grows: %v", sizes)
+	}
+}
+
+// TestTrimTo: it is done only when the space is free, which a pinned read delays.
+func TestTrimTo(t *testing.T) {
+	trimTo(t, New())
+	eachDisk(t, func(t *testing.T, newDisk func() testDisk) {
+		s := openStore(t, newDisk, snapshotOf(t, New()))
+		defer s.Close()
+		trimTo(t, s.Store)
+	})
+}
+
+func trimTo(t *testing.T, s *Store) {
+	var all TxnRequest
+	for i := range 100 {
+		all.Success = append(all.Success, putOp(fmt.Sprint(i), "value"))
+	}
+	for range 2 * trimOwedMax / 100 {
+		applyOne(s, txn(all))
+	}
+	pinned, err := s.Pin(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pinned.Close()
+	before := s.Size()
+	applyOne(s, compact(pinned.Current))
+	for range 100 {
+		if s.TrimTo(pinned.Current) {
+			t.Fatal("done during a read of a compacted revision")
+		}
+	}
+	pinned.Close()
+	for !s.TrimTo(pinned.Current) {
+	}
+	if after := s.Size(); after > before/20 {
+		t.Errorf("%d of %d bytes are left", after, before)
 	}
 }

@@ -152,3 +152,14 @@ func (s *Member) trimStore(ctx context.Context) {
 		}
 	}
 }
+
+// AwaitTrimmed waits until this member has freed what a compaction at the revision has made obsolete. A large one takes
+// longer than the request timeout, so only the client's deadline applies.
+func (s *Member) AwaitTrimmed(ctx context.Context, revision int64) error {
+	for !s.Store.TrimTo(revision) {
+		if err := s.backOff(ctx, ctx, trimPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}

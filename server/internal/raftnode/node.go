@@ -75,5 +75,6 @@ type Store interface {
 	Refuses(c kv.Command) error
 	// Trim frees a batch of compacted data, and reports whether more remains.
 	Trim() bool
+	TrimTo(revision int64) (done bool)
 	Counts() kv.Counts
 }

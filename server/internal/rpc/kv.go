@@ -130,9 +130,12 @@ func serializable(r *pb.TxnRequest) bool {
 	return reads > 0
 }
 
-// Compact ignores Physical, because memory is freed anyway: see trimStore.
+// Compact compacts the history. The space is freed in any case; with Physical, the response waits for that.
 func (s *KVService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	got, err := s.Propose(ctx, r, kv.Command{Compact: &kv.CompactRequest{Revision: r.Revision}})
+	if err == nil && r.Physical {
+		err = s.AwaitTrimmed(ctx, r.Revision)
+	}
 	if err != nil {
 		return nil, err
 	}
