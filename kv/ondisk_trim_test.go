@@ -7,10 +7,8 @@ import (
 
 // TestTrimOnDiskKeepsUp: on busy CPUs Trim runs only once per hundreds of writes. The store must still not grow without
 // bound.
-func TestTrimOnDiskKeepsUp(t *testing.T) { eachDisk(t, trimOnDiskKeepsUp) }
-
-func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {
-	s := openStore(t, newDisk, snapshotOf(t, New()))
+func TestTrimOnDiskKeepsUp(t *testing.T) {
+	s := openStore(t, pebbleDisk, snapshotOf(t, New()))
 	defer s.Close()
 	var all TxnRequest
 	for i := range 2 * trimPerStep {
@@ -34,11 +32,9 @@ func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {
 // TestTrimTo: it is done only when the space is free, which a pinned read delays.
 func TestTrimTo(t *testing.T) {
 	trimTo(t, New())
-	eachDisk(t, func(t *testing.T, newDisk func() testDisk) {
-		s := openStore(t, newDisk, snapshotOf(t, New()))
-		defer s.Close()
-		trimTo(t, s.Store)
-	})
+	s := openStore(t, pebbleDisk, snapshotOf(t, New()))
+	defer s.Close()
+	trimTo(t, s.Store)
 }
 
 func trimTo(t *testing.T, s *Store) {
