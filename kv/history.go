@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"strings"
 )
 
 // Event is one change of a key, as watchers receive it. Its values belong to the store and must not be
@@ -78,6 +79,11 @@ type eventQuery struct {
 }
 
 func (q *eventQuery) covers(key string) bool { return key >= q.key && (q.end == "" || key < q.end) }
+
+func (q *eventQuery) isSingleKey() bool {
+	key, ok := strings.CutSuffix(q.end, "\x00")
+	return ok && key == q.key
+}
 
 // events calls visit with the changes that a query selects.
 func (v *view) events(q eventQuery, previous Previous, visit func(*Event) bool) {

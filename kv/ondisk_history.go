@@ -7,6 +7,9 @@ const changesPerReader = 4000
 
 // events implements view.events.
 func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit func(*Event) bool) {
+	if q.isSingleKey() { // otherwise each resumed watcher of an unchanged key would scan the tail
+		q.to = min(q.to, d.recent.lastChange(q.key))
+	}
 	for more := true; more && q.from <= q.to && v.err == nil; {
 		var few [4][]keyChange
 		blocks, inTail := d.recent.changes(few[:0], position{mod: q.from}, position{mod: q.to + 1})

@@ -17,6 +17,7 @@ type recent struct {
 	filter keyFilter  // the keys that exist and are not in the index
 
 	unwritten position // the disk has all changes before this one
+	opened    int64    // the store's revision when the index was created, empty
 	evicted   int64    // no version after this revision has been evicted from the index
 	deleted   int64    // the same, for tombstones
 }
@@ -36,7 +37,7 @@ func newRecent(stored DiskState, bytesMax int64) *recent {
 	return &recent{
 		bytesMax: bytesMax, tail: tail{from: stored.Current + 1}, index: newKeyIndex(bytesMax),
 		filter:    keyFilter{complete: stored.Keys == 0, wordsMax: bytesMax / 8 * filterEighths / 8},
-		unwritten: position{mod: stored.Current + 1}, deleted: stored.Current,
+		unwritten: position{mod: stored.Current + 1}, opened: stored.Current, deleted: stored.Current,
 	}
 }
 
@@ -65,6 +66,16 @@ func (r *recent) find(key string, revision int64, value bool) (v version, known 
 		r.tail.loadValue(&v)
 	}
 	return v, true
+}
+
+// lastChange returns a revision after which a key has not changed.
+func (r *recent) lastChange(key string) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.index.find(key); e != nil {
+		return e.moment().mod
+	}
+	return max(r.evicted, r.opened)
 }
 
 // add adds the next change.

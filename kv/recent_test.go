@@ -475,3 +475,51 @@ func TestIndexOfALargeCommand(t *testing.T) {
 		}
 	}
 }
+
+// expectEvents checks the revisions of the events of [key, end), from a revision on.
+func expectEvents(t *testing.T, s DurableStore, key, end string, from int64, want ...int64) {
+	t.Helper()
+	var got []int64
+	err := s.EventsIn(key, end, from, s.current, nil, func(e *Event) bool {
+		if e.Key >= key && e.Key < end {
+			got = append(got, e.Now.ModRevision)
+		}
+		return true
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("[%q, %q) from revision %d: events at %v, want %v: %v", key, end, from, got, want, err)
+	}
+}
+
+// TestEventsOfOneKeyEndAtItsLastChange renames changes in the tail, which only a scan can notice.
+func TestEventsOfOneKeyEndAtItsLastChange(t *testing.T) {
+	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, 1<<20)
+	mustApply(s.Store, put("quiet", "v"))
+	putKeys(s, "k", 2, 1)
+	s.disk.recent.tail.at(position{mod: 3}).key = "quiet"
+	s.disk.recent.tail.at(position{mod: 4}).key = "absent"
+	expectEvents(t, s, "quiet", "quiet\x00", 2, 2)
+	expectEvents(t, s, "quiet", "quiet\x00", 3)
+	expectEvents(t, s, "absent", "absent\x00", 2)
+	expectEvents(t, s, "absent", "quiet\x00", 2, 2, 3, 4)
+}
+
+// TestEventsOfAKeyOutsideTheIndex: the key was evicted, deleted, or last changed before a restart.
+func TestEventsOfAKeyOutsideTheIndex(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
+	s, err := Open(d, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []Command{put("k", "v"), del("k")} {
+		mustApply(s.Store, c)
+		if err := s.disk.writeBacklog(); err != nil || s.disk.recent.index.find("k") != nil {
+			t.Fatalf("the key is not evicted: %v", err)
+		}
+		expectEvents(t, s, "k", "k\x00", s.current, s.current)
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	expectEvents(t, openBulk(t, d, 0), "k", "k\x00", 2, 2, 3)
+}
