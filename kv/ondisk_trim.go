@@ -20,8 +20,8 @@ const trimAtOnceMax = 512
 // trimAtOnce trims after a compaction, unless a trim is in progress: the next step of that one may delete everything it
 // has collected, which is slow.
 func (s *Store) trimAtOnce() {
-	if t := &s.disk.debt; !t.more {
-		t.more = s.trimDisk(trimAtOnceMax)
+	if !s.disk.debt.more {
+		s.trimDisk(trimAtOnceMax)
 	}
 }
 
@@ -39,10 +39,11 @@ func (s *Store) trimOwed() (more bool) {
 	}
 	n := min(t.owed, trimOwedMax)
 	t.owed -= n
-	if t.more = s.trimDisk(n); !t.more {
+	more = s.trimDisk(n)
+	if !more {
 		t.owed = 0
 	}
-	return t.more
+	return more
 }
 
 // trimDebt tracks how many versions Trim must remove to keep up with writes.
@@ -51,7 +52,8 @@ type trimDebt struct {
 	idle int  // steps since the last write
 	more bool // obsolete versions remained after the last step
 
-	reached int64 // the floor of the last trim that has finished
+	// The floor is fixed until a pass has reached it. With frequent compactions, none would otherwise be known to end.
+	floor, reached int64
 }
 
 func (t *trimDebt) wrote(versions int) { t.owed, t.idle = t.owed+(versions*trimPercent+99)/100, 0 }
@@ -66,17 +68,24 @@ func (s *Store) trimDisk(n int) (more bool) {
 	if !d.acquire() {
 		return false
 	}
+	t := &d.debt
+	if t.reached == t.floor {
+		t.floor = floor
+	}
+	pass := t.floor
 	s.mu.Unlock()
-	more, err := d.disk.Trim(floor, n)
+	more, err := d.disk.Trim(pass, n)
 	s.mu.Lock()
 	d.release()
 	if err != nil {
 		d.fail(err)
+		t.more = false
 		return false
 	}
 	if !more {
-		d.debt.reached = floor
+		t.reached = pass
 	}
+	t.more = more || pass < floor
 	s.gauges.update(&s.state)
-	return more
+	return t.more
 }

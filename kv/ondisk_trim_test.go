@@ -64,3 +64,22 @@ func trimTo(t *testing.T, s *Store) {
 		t.Errorf("%d of %d bytes are left", after, before)
 	}
 }
+
+// TestLaterCompactionsDoNotStarveTrimTo: the floor rises between any two steps.
+func TestLaterCompactionsDoNotStarveTrimTo(t *testing.T) {
+	s := openStore(t, pebbleDisk, snapshotOf(t, New()))
+	defer s.Close()
+	var all TxnRequest
+	for i := range trimOwedMax + 2*trimAtOnceMax {
+		all.Success = append(all.Success, putOp(fmt.Sprint(i), "value"))
+	}
+	applyOne(s.Store, txn(all))
+	const first = 3
+	for revision := int64(first); !s.TrimTo(first); revision++ {
+		if revision == first+5 {
+			t.Fatal("the first compaction is never done")
+		}
+		applyOne(s.Store, txn(all))
+		applyOne(s.Store, compact(revision))
+	}
+}

@@ -93,7 +93,7 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	}
 	s.written.Store(lastRevision(batch))
 	s.complete.Store(batch.State.Current)
-	s.listBlocks(sparse)
+	s.startListing(sparse)
 }
 
 // lastRevision returns the revision at which a read sees all of a batch. If the batch ends with a part of a command,

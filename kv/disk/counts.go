@@ -75,13 +75,17 @@ func countDelta(was, is bool) int64 {
 	return 0
 }
 
-// add counts the changes of a batch, and adds the blocks that it has changed to the batch. It returns a key of each that
-// needs a list, and whether one has become too large. The caller holds the lock.
+// add counts the changes of a batch, and adds the blocks that it has changed to the batch. It returns a key of each
+// that needs a list, and whether one has become too large. The caller holds the lock.
 func (c *counts) add(w *writer, changes []kv.DiskChange) (sparse []string, tooLarge bool) {
 	var touched []int
 	for i := range changes {
 		change := &changes[i]
 		by := countDelta(change.Before.Version.Version > 0, change.Now.Version.Version > 0)
+		if by == 0 && change.Now.Version.Version == 0 {
+			//mutant:skip disk-restored-delete-is-no-event
+			c.noteLoneTombstone(change)
+		}
 		if by == 0 {
 			continue
 		}
@@ -98,6 +102,14 @@ func (c *counts) add(w *writer, changes []kv.DiskChange) (sparse []string, tooLa
 		}
 	}
 	return sparse, tooLarge
+}
+
+// noteLoneTombstone records a restored tombstone, whose previous version is compacted. It changes no count, but a watch
+// from its revision would miss it if the block seemed unchanged.
+func (c *counts) noteLoneTombstone(change *kv.DiskChange) {
+	b := &c.blocks[c.find(change.Key)]
+	b.changed = max(b.changed, change.Now.ModRevision)
+	c.recent.restart(change.Now.ModRevision)
 }
 
 // count records that a key of a block is created or deleted.
@@ -164,10 +176,10 @@ func (s *store) readCounts() error {
 	return it.Error()
 }
 
-// startAt records that the changes up to a revision are unknown. Otherwise a read of an older revision would take the
-// current keys for its own.
+// startAt records that the changes up to a revision are unknown. Otherwise a read of an older revision would count
+// and list the current keys.
 func (c *counts) startAt(revision int64) {
-	c.recent.newest, c.recent.since = revision, revision
+	c.recent.restart(revision)
 	for i := range c.blocks {
 		//mutant:skip disk-blocks-unchanged-after-restart
 		c.blocks[i].changed = revision

@@ -36,7 +36,7 @@ const recentBytesMax = 8 << 20
 
 func (r *recent) add(key string, revision, by int64) {
 	if revision < r.newest { // a successor is filled in key order, and Undo runs backwards
-		r.halves, r.since = deltaLog{}, r.newest
+		r.restart(revision)
 		return
 	}
 	if r.halves[0].bytes() > r.bytesMax {
@@ -48,6 +48,12 @@ func (r *recent) add(key string, revision, by int64) {
 	half := &r.halves[0]
 	half.all, half.keys = append(half.all, delta{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
 	r.newest = revision
+}
+
+// restart empties the log, because it is missing a change of the revision.
+func (r *recent) restart(revision int64) {
+	r.newest = max(r.newest, revision)
+	r.halves, r.since = deltaLog{}, r.newest
 }
 
 // after returns the part of the log after a revision.

@@ -129,7 +129,7 @@ func (s *store) merge(floor int64) error {
 	return s.commit(&w)
 }
 
-// mayJoin reports whether two adjacent blocks are small, and joining them puts no garbage into a scan's way.
+// mayJoin reports whether two adjacent blocks are small, and joining them makes no scan slower.
 func (c *counts) mayJoin(a, b *block, floor int64) bool {
 	if a.keys+b.keys > c.target()/2 || max(a.changed, b.changed) > floor {
 		return false

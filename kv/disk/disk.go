@@ -86,9 +86,10 @@ type store struct {
 	cacheBytes        atomic.Int64 // see resizeCache
 	valuesExceedCache atomic.Bool
 
-	pace   pace
-	counts counts
-	bulk   *bulkLoader // between AddSorted and EndSorted
+	pace    pace
+	counts  counts
+	listing atomic.Bool // listBlocks is running
+	bulk    *bulkLoader // between AddSorted and EndSorted
 
 	reclaiming          atomic.Bool
 	lowSpace            atomic.Bool  // the disk has little free space

@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// A deleted key stays in a scan's way: as a tombstone until it is compacted, and then as Pebble's tombstones of all its
+// A scan steps over a deleted key: over its tombstone until it is compacted, and then over Pebble's tombstones of its
 // versions. Queues, locks and elections leave any number of them between a few live keys. So a sparse block, which is
 // mostly such garbage, lists its live keys in memory, and a scan seeks to each. The lists are not stored: after a
 // restart, the first scan of a sparse block finds the garbage.
@@ -101,7 +101,8 @@ func (c *counts) startList(key string, garbage, revision int64) (keys span, ok b
 	at := c.find(key)
 	b := &c.blocks[at]
 	b.garbage = max(b.garbage, garbage)
-	if !b.needsList() || revision < c.recent.since {
+	later := c.recent.after(revision) // finishList reads these under the lock
+	if !b.needsList() || revision < c.recent.since || later.len() > deltasMax {
 		return span{}, false
 	}
 	b.garbageAtAttempt = b.garbage
@@ -130,12 +131,22 @@ func (c *counts) finishList(keys span, live keyList, revision int64) {
 	}
 }
 
-// listBlocks lists the blocks of some keys, which a commit has made sparse. Left to the next scan, their garbage could
-// grow without bound first. An error stops the store.
-func (s *store) listBlocks(keys []string) {
-	if len(keys) == 0 {
+// startListing lists the blocks of some keys, which a commit has made sparse. Left to the next scan, their garbage
+// could grow without bound first. The commit does not wait: after a restart, a block can have far more than is known.
+func (s *store) startListing(keys []string) {
+	if len(keys) == 0 || s.listing.Swap(true) {
 		return
 	}
+	if s.dataDir.Deterministic {
+		s.listBlocks(keys)
+	} else {
+		go s.listBlocks(keys)
+	}
+}
+
+// listBlocks does the work of startListing. An error stops the store.
+func (s *store) listBlocks(keys []string) {
+	defer s.listing.Store(false)
 	r, err := s.newReader()
 	if err != nil {
 		s.fail(err)

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/kv"
 )
 
 // checkLists checks that each list is complete or empty, and that their memory is accounted for. It counts their keys.
@@ -37,8 +39,10 @@ func TestListCatchesUp(t *testing.T) {
 	s.put("b", 1, 1)
 	r := s.reader()
 	defer r.Close()
+	c := &r.s.counts
+	c.setList(&c.blocks[0], keyList{})
 	noError(t, old.listIfSparse("a", 1000))
-	if keys := checkLists(t, &r.s.counts); keys != 2 {
+	if keys := checkLists(t, c); keys != 2 {
 		t.Errorf("%d keys are listed", keys)
 	}
 	checkScan(t, r, span{}, math.MaxInt64, []string{"a00000", "b00000"})
@@ -56,4 +60,18 @@ func TestListsAreBounded(t *testing.T) {
 		t.Errorf("found %d keys", got)
 	}
 	checkLists(t, &r.s.counts)
+}
+
+// TestRestoredTombstoneIsFound: a snapshot has the tombstones of its compacted revision, but not the versions before
+// them. They change no count, and are still events.
+func TestRestoredTombstoneIsFound(t *testing.T) {
+	s := newWatchedStore(t)
+	deleted := kv.Version{ModRevision: 4}
+	noError(t, s.disk.Commit(&kv.DiskBatch{
+		Changes: []kv.DiskChange{{Key: "b", Now: kv.Stored{Version: deleted}}},
+		State:   kv.DiskState{Current: 4, Compacted: 4},
+	}))
+	r := s.reader()
+	defer r.Close()
+	checkKeyScan(t, r, span{"a", "c"}, 4, []kv.Event{{Key: "b", Now: deleted}})
 }

@@ -88,7 +88,7 @@ func (r *reader) walk(keys span, revision int64, value bool, visit visitor) (w w
 	return w, wrap(r.it.Error())
 }
 
-// skipNewer leaves the nth version in a row that is newer than the revision, for an older one or for the next key.
+// skipNewer moves past a version that is newer than the revision. n counts consecutive calls.
 func (r *reader) skipNewer(key []byte, revision int64, n int) (valid bool) {
 	const stepsMax = 4 // a seek costs about as much as a few steps
 	if n%stepsMax != 0 {

@@ -75,6 +75,7 @@ type Store interface {
 	Refuses(c kv.Command) error
 	// Trim frees a batch of compacted data, and reports whether more remains.
 	Trim() bool
+	// TrimTo is Trim for a physical compaction, and reports whether that is complete.
 	TrimTo(revision int64) (done bool)
 	Counts() kv.Counts
 }
