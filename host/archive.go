@@ -10,19 +10,11 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
 )
-
-// archived is a Machine whose group may be archived.
-type archived interface {
-	// Timeline returns nil if the group is not archived.
-	Timeline() archive.Recorder
-	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
-	// other snapshots can be taken before write returns.
-	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
-}
 
 // markApplied records a batch in the timeline. It must come before the batch is visible to reads: the uploader compares
 // the timeline with the archive after a read barrier.
@@ -162,7 +154,7 @@ func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {
 
 // pinStream pins the state at m for a caller that writes it on its own goroutine.
 func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
-	write, concurrent, err := g.machine.(archived).SnapshotForArchive()
+	write, concurrent, err := g.machine.(capability.Archived).SnapshotForArchive()
 	if err != nil {
 		t.settle(m, nil, err)
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
@@ -27,12 +28,12 @@ type Group struct {
 	id            raft.GroupID
 	host          *Host
 	machine       Machine
-	durable       Durable       // machine, if it stores its state on disk
-	sole          SoleKeeper    // machine, if metadata-only snapshots may suffice for it
-	leveled       leveled       // machine, if it records the version of commands itself
-	origin        uint64        // random; identifies the proposals made since this Join
-	initialMember bool          // this member is one of the cluster's initial members
-	resumed       snapshot.Meta // the snapshot from which Join restored the state machine; zero if none
+	durable       Durable            // machine, if it stores its state on disk
+	sole          SoleKeeper         // machine, if metadata-only snapshots may suffice for it
+	leveled       capability.Leveled // machine, if it records the version of commands itself
+	origin        uint64             // random; identifies the proposals made since this Join
+	initialMember bool               // this member is one of the cluster's initial members
+	resumed       snapshot.Meta      // the snapshot from which Join restored the state machine; zero if none
 
 	checkpoints checkpoint.Store // machine's checkpoint store, if it has one
 	timeline    archive.Recorder // nil unless the group is archived

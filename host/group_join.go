@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -64,7 +65,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	g.onShard = shardSide{Group: g, readers: readers{requests: map[raft.ReadID]readRequest{}}}
 	g.onApplier = applierSide{Group: g, sessions: session.NewTable()}
 	g.onApplier.compaction.options = h.config.Compaction
-	if m, ok := machine.(archived); ok {
+	if m, ok := machine.(capability.Archived); ok {
 		g.timeline = m.Timeline()
 	}
 	config.Incarnation, g.rejoin.enabled = h.Identity().Incarnation, config.UnsafeRejoin

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -151,7 +152,7 @@ func (g *Group) interrupted() error {
 	if !g.recovering {
 		return g.Err()
 	}
-	if m, ok := g.machine.(interface{ JoinErr() error }); ok { // package balsa passes on its caller's context
+	if m, ok := g.machine.(capability.JoinCanceler); ok { // package balsa passes on its caller's context
 		if err := m.JoinErr(); err != nil {
 			return err
 		}

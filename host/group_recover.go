@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -23,7 +24,7 @@ import (
 func (g *Group) recover(tombstone directory.Tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
-	if c, ok := g.machine.(checkpointer); ok {
+	if c, ok := g.machine.(capability.Checkpointer); ok {
 		g.checkpoints = c.Checkpoints()
 	}
 	state := directory.LogState(g.host.log.Group(g.id))

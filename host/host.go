@@ -13,7 +13,9 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -110,6 +112,8 @@ func (c Config) withDefaults() Config {
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
+	stamps
+
 	config         Config
 	logger         *slog.Logger
 	identity       atomic.Pointer[Identity] // replaced by Bind
@@ -165,6 +169,11 @@ type Host struct {
 	mu  sync.Mutex
 	err error // why the host has stopped
 }
+
+// stamps is what stamp.TrackerOf finds in a Host.
+type stamps = private.Capability[stamp.Tracker]
+
+var _ private.Provider[stamp.Tracker] = (*Host)(nil)
 
 // Open opens a member's data directory and recovers its log. Call Connect and then Start next. Groups can be joined
 // before and after that. On error, nothing is left open.
@@ -309,6 +318,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 }
 
 func (h *Host) makeParts() {
+	h.stamps = private.Offer[stamp.Tracker](h, &h.history)
 	h.registry = newRegistry()
 	h.repairs.pending, h.scrubber.host = map[raft.GroupID]bool{}, h
 	h.joins.writing = make(chan struct{}, 1)

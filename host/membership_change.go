@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -261,24 +262,10 @@ func (c *MembersChange) abandon(g *Group) {
 // The core gets reports about state machines, so that it promotes no learner that is too old, and transfers leadership
 // to no member without state: see raft.MachineReport.
 
-// leveled is a Machine that records the command version in its own state, and not in the session table. The server's
-// store does, as its feature level.
-type leveled interface {
-	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
-	// Both are zero if it has no levels.
-	FeatureLevels() (known, inUse uint32)
-}
-
-// versionAsker is a Machine that can ask a member of 0.1.0 or 0.2.0, which does not report it, for its command version.
-type versionAsker interface {
-	// AskVersion does not block. It calls respond at most once, with zero if the member did not respond.
-	AskVersion(member raft.NodeID, respond func(version uint32))
-}
-
 // startReports makes the first report. Called by Join, once the state machine is restored.
 func (g *shardSide) startReports() {
 	known := supportedVersion(g.machine)
-	if l, ok := g.machine.(leveled); ok {
+	if l, ok := g.machine.(capability.Leveled); ok {
 		if level, _ := l.FeatureLevels(); level > 0 {
 			g.leveled, known = l, level
 		}
@@ -311,7 +298,7 @@ func (g *shardSide) askVersion(peer raft.NodeID) {
 	respond := func(version uint32) {
 		g.host.shard.inbox.Put(input{kind: inputVersion, group: g.Group, from: peer, version: version}, 0, 0)
 	}
-	if asker, ok := g.machine.(versionAsker); ok {
+	if asker, ok := g.machine.(capability.VersionAsker); ok {
 		asker.AskVersion(peer, respond)
 		return
 	}

@@ -3,6 +3,7 @@ package host
 import (
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/trace"
@@ -31,7 +32,7 @@ func (h *Host) tookSince(part trace.Part, peer raft.NodeID, start time.Duration)
 // observeTransfer notifies the server's Meter that a leadership transfer starts a term. Its history would otherwise
 // count a rolling restart as a series of leader failures.
 func (h *Host) observeTransfer(term raft.Term) {
-	if meter, ok := h.config.Meter.(interface{ ObserveTransfer(raft.Term) }); ok {
+	if meter, ok := h.config.Meter.(capability.TransferObserver); ok {
 		meter.ObserveTransfer(term)
 	}
 }

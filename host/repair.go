@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
@@ -92,7 +93,7 @@ func errLastCopy(cause error) error {
 // startRepair commits the changes staged during startup (package stagefs), which would otherwise hold a whole WAL in
 // memory. It is called once it is certain that the repair goes ahead.
 func (h *Host) startRepair() error {
-	if staged, ok := h.config.FS.(interface{ Commit() error }); ok {
+	if staged, ok := h.config.FS.(capability.StagingFS); ok {
 		return staged.Commit()
 	}
 	return nil

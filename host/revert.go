@@ -53,14 +53,7 @@ type history struct {
 	failing bool
 }
 
-func init() {
-	stamp.TrackerOf = func(host any) stamp.Tracker {
-		if h, ok := host.(*Host); ok {
-			return &h.history
-		}
-		return nil
-	}
-}
+var _ stamp.Directories = (*history)(nil)
 
 // open fails if the directory is marked as reverted. Otherwise it durably records this start, whose stamps the next
 // start would not recognize without that.

@@ -23,12 +23,6 @@ import (
 // Together they stand in for a full snapshot, also after a crash. The files are removed once the state machine and the
 // log have both reached the snapshot durably. From then on the member is like one that wrote the snapshot itself.
 
-// checkpointer is a SoleKeeper that may have such files.
-type checkpointer interface {
-	// Checkpoints returns nil if it has none.
-	Checkpoints() checkpoint.Store
-}
-
 func (h *Host) checkpoints() checkpoint.Dir {
 	return directory.Stored{Fsys: h.config.FS, Dir: h.config.Dir}.Checkpoints()
 }

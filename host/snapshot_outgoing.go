@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
@@ -235,7 +236,7 @@ func (g *Group) checkRecoverable(s *raft.LogState) error {
 		members = s.Configurations[n-1].Configuration.Members
 	}
 	lost := ErrStateLost
-	if d, ok := g.machine.(interface{ Diagnosis() string }); ok && d.Diagnosis() != "" { // it names a file
+	if d, ok := g.machine.(capability.Diagnoser); ok && d.Diagnosis() != "" { // it names a file
 		lost = errorf("%w (%s)", lost, d.Diagnosis())
 	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {

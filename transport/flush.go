@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -13,14 +14,12 @@ import (
 // waking it costs more than a small write, and it may be scheduled late, because a goroutine in fsync holds on to its
 // CPU. So while the writer is idle, flush writes small batches itself, without blocking.
 
-func init() {
-	batchsend.Of = func(transport any) batchsend.Sender {
-		if t, ok := transport.(*Transport); ok {
-			return batchSender{t}
-		}
-		return nil
-	}
-}
+// batching is what batchsend.Of finds in a Transport.
+type batching = private.Capability[batchsend.Sender]
+
+var _ private.Provider[batchsend.Sender] = (*Transport)(nil)
+
+func (t *Transport) offerBatching() { t.batching = private.Offer[batchsend.Sender](t, batchSender{t}) }
 
 // batchSender implements batchsend.Sender.
 type batchSender struct{ t *Transport }

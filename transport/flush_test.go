@@ -44,9 +44,12 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 
 // TestEmbeddedTransport: a type that embeds the transport may have its own Send, which a host must not bypass.
 func TestEmbeddedTransport(t *testing.T) {
-	var embedding any = struct{ *Transport }{}
-	if _, inherits := embedding.(batchsend.Sender); inherits || batchsend.Of(embedding) != nil {
-		t.Error("a host would not call its Send")
+	inner := &Transport{}
+	inner.offerBatching()
+	for _, embedding := range []any{struct{ *Transport }{}, struct{ *Transport }{inner}} {
+		if _, inherits := embedding.(batchsend.Sender); inherits || batchsend.Of(embedding) != nil {
+			t.Error("a host would not call its Send")
+		}
 	}
 }
 

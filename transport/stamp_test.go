@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -25,23 +26,26 @@ func (tracking) Fingerprints() []stamp.Fingerprint        { return nil }
 func (tracking) Compare(raft.NodeID, []stamp.Fingerprint) {}
 func (h tracking) Verify(raft.NodeID, stamp.Stamp) error  { return h.verdict }
 
-func init() {
-	stamp.TrackerOf = func(h any) stamp.Tracker {
-		t, _ := h.(stamp.Tracker)
-		return t
-	}
+// withTracker returns a handler that offers a tracker, as a host does.
+func withTracker(t tracking) Handler {
+	h := &struct {
+		handler
+		private.Capability[stamp.Tracker]
+	}{handler: t.handler}
+	h.Capability = private.Offer[stamp.Tracker](h, t)
+	return h
 }
 
 // TestStamps: no packet passes to or from a reverted member, and a member without stamps is sent none.
 func TestStamps(t *testing.T) {
-	current := func(h handler) Handler { return tracking{handler: h} }
+	current := func(h handler) Handler { return withTracker(tracking{handler: h}) }
 	for name, c := range map[string]struct {
 		peer    func(handler) Handler
 		packets int
 	}{
 		"current":  {current, 1},
 		"0.2.0":    {func(h handler) Handler { return h }, 1},
-		"reverted": {func(h handler) Handler { return tracking{h, errors.New("reverted")} }, 0},
+		"reverted": {func(h handler) Handler { return withTracker(tracking{h, errors.New("reverted")}) }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			network, peers := memnet.New().Host("a"), map[raft.NodeID]string{1: "a:1", 2: "a:2"}

@@ -127,6 +127,8 @@ var ErrClosed = errors.New("transport: closed")
 
 // Transport is one member's connections to its peers. It is safe for concurrent use.
 type Transport struct {
+	batching
+
 	config    Config
 	boot      uint64 // random boot ID, from which peers detect a restart
 	started   time.Time
@@ -290,6 +292,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*receiveLocks{},
 	}
+	t.offerBatching()
 	t.cluster.Store(c.ClusterID)
 	if t.tracker = stamp.TrackerOf(h); t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32

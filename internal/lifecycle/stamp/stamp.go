@@ -2,7 +2,10 @@
 // simulator, without exported methods on the host.
 package stamp
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/raft"
+)
 
 // Stamp identifies a durable WAL batch of one data directory. The zero Stamp identifies none.
 type Stamp struct {
@@ -46,5 +49,5 @@ type Directories interface {
 	HasDiverged(peer raft.NodeID, incarnation uint64) bool
 }
 
-// TrackerOf returns the Tracker of a *host.Host, and nil for any other value. Package host sets it in its init.
-var TrackerOf = func(host any) Tracker { return nil }
+// TrackerOf returns the Tracker of a *host.Host, and nil for any other value.
+func TrackerOf(host any) Tracker { return private.Of[Tracker](host) }

@@ -4,6 +4,7 @@
 package batchsend
 
 import (
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -16,5 +17,5 @@ type Sender interface {
 	Flush(to raft.NodeID, mayWait bool)
 }
 
-// Of returns the Sender of a *transport.Transport, and nil for any other value. Package transport sets it in its init.
-var Of = func(transport any) Sender { return nil }
+// Of returns the Sender of a *transport.Transport, and nil for any other value.
+func Of(transport any) Sender { return private.Of[Sender](transport) }

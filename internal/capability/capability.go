@@ -1,0 +1,65 @@
+// Package capability names the optional interfaces that Balsa's own packages find by type assertions. A wrapper that
+// omits one silently disables its feature, so each implementation has a compile-time assertion.
+package capability
+
+import (
+	"io"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Archived is a state machine whose group may be archived.
+type Archived interface {
+	// Timeline returns nil if the group is not archived.
+	Timeline() archive.Recorder
+	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
+	// other snapshots can be taken before write returns.
+	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
+}
+
+// Checkpointer is a state machine whose state may be in immutable files, which it can send instead of a snapshot.
+type Checkpointer interface {
+	// Checkpoints returns nil if it has none.
+	Checkpoints() checkpoint.Store
+}
+
+// Leveled is a state machine that records the command version in its own state, and not in the session table. The
+// server's store does, as its feature level.
+type Leveled interface {
+	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
+	// Both are zero if it has no levels.
+	FeatureLevels() (known, inUse uint32)
+}
+
+// VersionAsker is a state machine that can ask a member of 0.1.0 or 0.2.0, which does not report it, for its command
+// version.
+type VersionAsker interface {
+	// AskVersion does not block. It calls respond at most once, with zero if the member did not respond.
+	AskVersion(member raft.NodeID, respond func(version uint32))
+}
+
+// JoinCanceler is a state machine that passes on the context of the call that joins its group.
+type JoinCanceler interface {
+	// JoinErr returns an error once the group's recovery must stop.
+	JoinErr() error
+}
+
+// Diagnoser is a state machine or a disk that can say why it has lost its state.
+type Diagnoser interface {
+	// Diagnosis names the file that is corrupt or missing, or is empty.
+	Diagnosis() string
+}
+
+// StagingFS is a file system that holds its changes in memory until they are committed.
+type StagingFS interface {
+	// Commit applies the staged changes, and passes all later ones through.
+	Commit() error
+}
+
+// TransferObserver is a trace.Meter that distinguishes leadership transfers from leader failures.
+type TransferObserver interface {
+	// ObserveTransfer is called when a transfer starts a term.
+	ObserveTransfer(raft.Term)
+}
