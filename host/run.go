@@ -79,6 +79,7 @@ func (s *Shard) run(start time.Time) {
 		t := time.Now()
 		now, wall := t.Sub(start), t.Round(0).Sub(start) // Round(0) strips the monotonic reading
 		s.suspended = w.suspended(now, wall) || s.suspended
+		s.idle.wallAhead = time.Duration(t.UnixNano()) - now
 		return now
 	}
 	s.allowInline(clock)

@@ -10,11 +10,13 @@ import (
 // A host with one group that only exchanges heartbeats does not wake for each tick. It sleeps until its next heartbeat,
 // and then delivers the skipped ticks at once. The core gets the same ticks, some of them up to a heartbeat late.
 
-// idleState is owned by the shard. Times are in ticks, except for until.
+// idleState is owned by the shard. busy and heartbeat are in ticks.
 type idleState struct {
 	busy      uint64        // the last work other than a heartbeat
 	heartbeat uint64        // the last one that was sent or received
 	until     time.Duration // ticks are skipped on purpose until this time; zero if none are
+	// wallAhead is the wall clock minus the shard's. It aligns a follower's wake-ups with the process's other timers.
+	wallAhead time.Duration
 }
 
 // idleHeartbeats is how many heartbeat intervals without work make a host idle.
@@ -28,7 +30,7 @@ func (s *Shard) nextStep() time.Duration {
 		if r.Leader() == s.host.config.ID {
 			s.idle.until = s.ticked + interval - s.elapsed(s.idle.heartbeat)
 		} else {
-			s.idle.until = s.now + wakeup.Until(interval)
+			s.idle.until = s.now + wakeup.After(s.idle.wallAhead+s.now, interval)
 		}
 	}
 	return max(s.idle.until, s.ticked+s.tick)

@@ -2,7 +2,6 @@ package host
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -16,7 +15,7 @@ func (c *cluster) passIdle(ticks int) (wakeups [3]int) {
 			if m.host == nil {
 				continue
 			}
-			due := m.host.shard.nextStep()
+			due := m.host.NextStep()
 			if m.now += testTick; m.now >= due {
 				m.step(PartShard)
 				wakeups[i]++
@@ -36,22 +35,20 @@ func newIdleCluster(t *testing.T) *cluster {
 }
 
 func TestIdleHostWakesOncePerHeartbeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // the wall clock is at a multiple of the heartbeat interval
-		c := newIdleCluster(t)
-		leader := c.member(1)
-		term, ticks := leader.term(), leader.host.shard.ticks
-		if wakeups := c.passIdle(1000); wakeups != [3]int{100, 100, 100} {
-			t.Errorf("in 100 heartbeat intervals the members wake %v times", wakeups)
-		}
-		if got := leader.host.shard.ticks - ticks; got != 1000 || leader.term() != term {
-			t.Errorf("the leader has got %d of 1,000 ticks, and went from term %d to %d", got, term, leader.term())
-		}
-		leader.propose("b")
-		c.settle()
-		if wakeups := c.passIdle(10); wakeups != [3]int{10, 10, 10} {
-			t.Errorf("in 10 ticks after a write the members wake %v times", wakeups)
-		}
-	})
+	c := newIdleCluster(t)
+	leader := c.member(1)
+	term, ticks := leader.term(), leader.host.shard.ticks
+	if wakeups := c.passIdle(1000); wakeups != [3]int{100, 100, 100} {
+		t.Errorf("in 100 heartbeat intervals the members wake %v times", wakeups)
+	}
+	if got := leader.host.shard.ticks - ticks; got != 1000 || leader.term() != term {
+		t.Errorf("the leader has got %d of 1,000 ticks, and went from term %d to %d", got, term, leader.term())
+	}
+	leader.propose("b")
+	c.settle()
+	if wakeups := c.passIdle(10); wakeups != [3]int{10, 10, 10} {
+		t.Errorf("in 10 ticks after a write the members wake %v times", wakeups)
+	}
 }
 
 func TestIdleFollowersTickAfterMissedHeartbeats(t *testing.T) {
@@ -71,7 +68,7 @@ func TestIdleFollowersTickAfterMissedHeartbeats(t *testing.T) {
 func TestPauseOfIdleHostIsOneTick(t *testing.T) {
 	m := newIdleCluster(t).member(2)
 	ticks := m.host.shard.ticks
-	m.host.shard.nextStep()
+	m.host.NextStep()
 	m.now += time.Hour
 	if m.step(PartShard); m.host.shard.ticks-ticks > 2*uint64(m.c.raft.HeartbeatTicks) {
 		t.Errorf("the pause counts as %d ticks", m.host.shard.ticks-ticks)

@@ -57,6 +57,10 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 	return false
 }
 
+// NextStep returns when the shard must be stepped if it gets no input. Call it after each step of the shard. An idle
+// host then skips ticks, and delivers them later, as it does after Start.
+func (h *Host) NextStep() time.Duration { return h.shard.nextStep() }
+
 // Slept reports a suspend. Call it before a step of the shard if the clock may have stopped since the last one.
 func (h *Host) Slept() { h.shard.suspended = true }
 

@@ -9,7 +9,12 @@ import (
 
 // Until returns the time until the next multiple of period on the wall clock.
 func Until(period time.Duration) time.Duration {
-	wait := period - time.Duration(time.Now().UnixNano())%period
+	return After(time.Duration(time.Now().UnixNano()), period)
+}
+
+// After is Until for a clock that shows now.
+func After(now, period time.Duration) time.Duration {
+	wait := period - now%period
 	if wait < period/100 { // otherwise a timer that fires early by the wall clock would fire twice
 		wait += period
 	}
