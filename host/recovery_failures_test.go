@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -253,6 +254,7 @@ var furtherFailures = []struct {
 
 // sweepCrashes checks the victim's votes after every power cut. Of the slower checks it runs one in stride.
 func sweepCrashes(t *testing.T, stride int, stalls ...Part) {
+	defer debug.SetGCPercent(debug.SetGCPercent(500)) // the heap is small, and collections would take half of the time
 	for _, c := range recoveryCases {
 		t.Run(c.name, func(t *testing.T) {
 			candidates := 0

@@ -1,0 +1,114 @@
+package host
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+func (m *member) stampTracker() stamp.Tracker { return stamp.TrackerOf(m.host) }
+
+// expectStoppedForGood checks that the victim has stopped with an error, and does not start after a power cut.
+func (r *recoveryRun) expectStoppedForGood(want error) {
+	r.t.Helper()
+	r.victim.work()
+	running := r.victim.group.Err()
+	r.victim.cutPower()
+	if restarted := r.tryStart(); !errors.Is(running, want) || !errors.Is(restarted, want) {
+		r.t.Errorf("n3 has stopped with %v, and its start returns %v; want %v", running, restarted, want)
+	}
+}
+
+// TestRevertIsDetectedAfterSecondFailure: whatever happens to a reverted directory before the first handshake, a peer's
+// stamp stops the member.
+func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
+	for name, then := range map[string]func(*recoveryRun){
+		"nothing":         func(r *recoveryRun) { r.victim.start() },
+		"hole in the WAL": func(r *recoveryRun) { r.restartAfter(func() { r.corruptEntry("penultimate") }) },
+		"other batches and a power cut": func(r *recoveryRun) {
+			r.victim.start()
+			for term := range raft.Term(5) {
+				r.grantsVote(2+term, 99, 1)
+			}
+			r.powerCycle()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newBareQuorum(t)
+			copied, kept := r.victim.fs.KillClone(), r.victim.stampTracker().Latest()
+			r.write("after the copy")
+			r.leader.stampTracker().Record(3, 1, r.victim.stampTracker().Latest())
+			r.leader.step(PartRest)
+			r.leader.step(PartRest)
+			r.leader.cutPower()
+			r.leader.start()
+			r.victim.kill()
+			r.victim.fs = copied
+			then(r)
+			r.must(r.victim.stampTracker().Verify(1, kept))
+			if r.victim.stampTracker().Verify(1, r.leader.stampTracker().Recorded(3, 1)) == nil {
+				t.Error("the handshake succeeds")
+			}
+			r.expectStoppedForGood(ErrReplaced)
+		})
+	}
+}
+
+func TestSupersededDirectoryDoesNotRestart(t *testing.T) {
+	r := newBareQuorum(t)
+	r.victim.stampTracker().(stamp.Directories).Supersede(1)
+	r.expectStoppedForGood(ErrReplaced)
+}
+
+// TestCommittedEntryIsNotOverwritten: a leader that a reverted member has helped to elect is missing the last entry.
+func TestCommittedEntryIsNotOverwritten(t *testing.T) {
+	for name, before := range map[string]func(*recoveryRun){
+		"running": func(*recoveryRun) {},
+		"after a clean stop": func(r *recoveryRun) {
+			r.victim.close()
+			r.victim.start()
+		},
+		"after a power cut": func(r *recoveryRun) {
+			r.victim.tick()
+			r.victim.step(PartRest)
+			r.victim.step(PartRest)
+			r.powerCycle()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newBareQuorum(t)
+			last := r.victim.group.Status().CommitIndex
+			before(r)
+			r.appendCommands(2, last-1, 1, "conflicting")
+			r.expectStoppedForGood(ErrLostWrite)
+		})
+	}
+}
+
+// TestForkedLeaderIsNotFollowed: a term was repeated, so the leader has another command with the same index and term.
+func TestForkedLeaderIsNotFollowed(t *testing.T) {
+	for name, meet := range map[string]func(*recoveryRun){
+		"in its entries": func(r *recoveryRun) { r.appendCommands(1, 1, 1, "another first") },
+		"in the handshake": func(r *recoveryRun) {
+			other := newCluster(r.t, 3).startAll()
+			other.fill(other.elect(1), 0, 1)
+			r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+			r.victim.tick()
+			r.appendCommands(1, r.victim.group.Status().LastIndex, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, restart := range []bool{false, true} {
+				r := newBareQuorum(t)
+				if restart {
+					r.victim.close()
+					r.victim.start()
+				}
+				meet(r)
+				r.expectStoppedForGood(ErrLostWrite)
+			}
+		})
+	}
+}
