@@ -135,7 +135,9 @@ func (k *checks) appended(s *server, es []Entry) {
 	if len(es) == 0 {
 		return
 	}
-	if l := k.leaders[k.termOf(s)]; l != nil && l.server == s.id && int(es[0].Index) <= len(l.chain) {
+	l := k.leaders[k.termOf(s)]
+	led := l != nil && l.server == s.id && l.start == s.starts // after a restart it may repair its log
+	if led && int(es[0].Index) <= len(l.chain) {
 		violate("Leader Append-Only", "n%d, leader of term %d, replaces its entry %d", s.id, k.termOf(s), es[0].Index)
 	}
 	keep := es[0].Index - 1

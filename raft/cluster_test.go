@@ -23,6 +23,7 @@ type cluster struct {
 	clock      func(*server) Nanos  // if nil, each server's clock advances with its ticks
 	observe    func(*server, Event) // may be nil
 	sleep      uint64               // idle ticks before the group quiesces; zero disables that
+	confirms   bool                 // hosts confirm the incarnation of a leader: see isConfirmed
 	busy       func() bool          // may be nil; if true, a host batches more inputs before Effects
 }
 
@@ -48,6 +49,7 @@ type server struct {
 	disk        disk
 	incarnation uint64 // Config.Incarnation; zero if it has none
 	joins       bool   // it starts with the empty configuration, and waits for a leader
+	replacing   bool   // its host calls AwaitReplacement at each start
 	old         bool   // like 0.2.0, it does not report on its state machine
 
 	// log is the core's view of the log: the one on disk, with all in-flight saves applied.
@@ -94,7 +96,7 @@ type disk struct {
 	snapshot  []Entry         // the newest snapshot, as the entries that it covers
 	base      ConfigurationAt // in the snapshot
 	former    Former          // kept by the host when it has removed the group
-	lives     uint64          // how often the host has removed the group
+	lives     uint64          // how often the server has lost entries
 	saves     []*Save         // in flight, oldest first
 }
 
@@ -156,10 +158,42 @@ func (d *disk) removeGroup() {
 	if !d.isBehindFormer() && len(log) > 0 {
 		former.LastIndex, former.LastTerm = Index(len(log)), log[len(log)-1].Term
 	}
-	if at := configurationsOf(log); len(at) > 0 {
+	if at := configurationsOf(log); len(at) > 0 && !d.isBehindFormer() {
 		former.Members = at[len(at)-1].Configuration
 	}
 	*d = disk{hardState: d.state().HardState, former: former, lives: d.lives + 1}
+}
+
+// corrupt cuts the log after keep entries, which must include those of the snapshot, and records the lost log position.
+// With unknownEnd the host knows only its term, not where its log ended.
+func (d *disk) corrupt(keep int, unknownEnd bool) {
+	d.recover()
+	was := *d
+	d.removeGroup()
+	d.log, d.first, d.snapshot, d.base = was.log[:keep:keep], max(1, was.first), was.snapshot, was.base
+	if unknownEnd {
+		d.former.LastIndex, d.former.LastTerm = UnknownIndex, d.hardState.CurrentTerm
+	}
+}
+
+// repair returns the response of r's host to a server that asks for the entries after an index.
+func (d *disk) repair(r *Raft, after Index, epoch uint64) Repair {
+	m := Repair{Epoch: epoch}
+	m.LedTerm, m.LedIndex = r.Led()
+	if int(after) < len(d.log) && after+1 >= d.first {
+		m.PrevLogIndex, m.Entries = after, d.log[after:]
+		if after > 0 {
+			m.PrevLogTerm = d.log[after-1].Term
+		}
+	}
+	return m
+}
+
+// endRepair drops the tombstone as a host does: when the core has caught up, and that is durable.
+func (d *disk) endRepair(r *Raft) {
+	if d.former.LastIndex == UnknownIndex && !r.LacksFormer() && len(d.saves) == 0 {
+		d.former = Former{}
+	}
 }
 
 // fixedRand is the Rand of transcripts: it always returns the same number, capped at the largest allowed.
@@ -250,6 +284,9 @@ func (c *cluster) start(s *server) {
 		panic(fmt.Sprintf("n%d does not start: %v", s.id, err))
 	}
 	s.raft = r
+	if s.replacing {
+		r.AwaitReplacement()
+	}
 	c.reportClock(s)
 	s.log = slices.Clone(s.disk.log)
 	s.chain = c.checks.chainOf(s.log)
@@ -286,6 +323,7 @@ func (c *cluster) settle(s *server) {
 	for s.raft != nil {
 		c.carryOut(s, s.raft.Effects())
 		c.checks.step(c, s)
+		s.disk.endRepair(s.raft)
 		if !c.stepHost(s) {
 			return
 		}
@@ -349,7 +387,7 @@ func (c *cluster) carryOut(s *server, e Effects) {
 		if f, ok := m.Message.(ForwardProposals); ok {
 			c.checks.forwarded(c, f)
 		}
-		if c.showSends {
+		if c.showSends && c.transcript != nil {
 			c.logf("n%d sends n%d %s", s.id, m.To, describe(m.Message))
 		}
 		c.post(s, m)
@@ -402,6 +440,10 @@ func (c *cluster) count(e Event) {
 		c.seen["transfers that ended"]++
 	case EventStalled:
 		c.seen["stuck disks"]++
+	case EventAsleep:
+		c.seen["quiesced servers"]++
+	case EventAwake:
+		c.seen["woken servers"]++
 	case EventLostLog:
 		c.seen["logs found to be lost"]++
 	}
@@ -493,7 +535,9 @@ func (c *cluster) applied(s *server, es []Entry) {
 	}
 	c.checks.applied(s, es)
 	s.applied = es[len(es)-1].Index
-	c.logf("n%d applies %s", s.id, describeEntries(es))
+	if c.transcript != nil {
+		c.logf("n%d applies %s", s.id, describeEntries(es))
+	}
 	c.serveReads(s)
 	s.raft.Applied(s.applied)
 }
@@ -542,7 +586,9 @@ func (c *cluster) receive(p *packet) {
 		c.logf("n%d -x n%d %s", p.from, p.To, describe(p.Message))
 		return
 	}
-	c.logf("n%d -> n%d %s", p.from, p.To, describe(p.Message))
+	if c.transcript != nil { // formatting would dominate the random tests
+		c.logf("n%d -> n%d %s", p.from, p.To, describe(p.Message))
+	}
 	c.checks.received(p)
 	c.reportClock(s)
 	c.countLease(s, p)
@@ -553,7 +599,11 @@ func (c *cluster) receive(p *packet) {
 		return
 	}
 	s.raft.Wake(c.silence(s))
+	last := s.raft.log.last
 	err := s.receive(p)
+	if _, repair := p.Message.(Repair); repair && s.raft.log.last > last {
+		c.seen["logs extended by a repair"]++
+	}
 	c.indented(func() {
 		if err != nil {
 			c.logf("n%d: %v", s.id, err)

@@ -27,6 +27,9 @@ func describe(m Message) string {
 
 func describeFields(m Message) string {
 	switch m := m.(type) {
+	case Repair:
+		return fmt.Sprintf("led up to %s, %d entries after %s",
+			at(m.LedIndex, m.LedTerm), len(m.Entries), at(m.PrevLogIndex, m.PrevLogTerm))
 	case RequestVote:
 		s := fmt.Sprintf("t%d, log ends in %s", m.Term, at(m.LastLogIndex, m.LastLogTerm))
 		if m.Transfer {

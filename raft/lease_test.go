@@ -10,6 +10,7 @@ type clocks struct {
 	now    uint64 // true time, in thousandths of Nanos
 	speeds map[NodeID]uint64
 	ticked map[NodeID]Nanos
+	paused map[NodeID]uint64 // the true time that each clock has missed
 }
 
 const trueTick = 1000 * tickNanos
@@ -18,7 +19,7 @@ const trueTick = 1000 * tickNanos
 // fields of config accordingly.
 func newClocks(r *rand.Rand, config *Config) *clocks {
 	drift := []uint64{0, 50, 300}[r.IntN(3)]
-	c := &clocks{speeds: map[NodeID]uint64{}, ticked: map[NodeID]Nanos{}}
+	c := &clocks{speeds: map[NodeID]uint64{}, ticked: map[NodeID]Nanos{}, paused: map[NodeID]uint64{}}
 	const servers = 32 // or fewer
 	for id := NodeID(1); id <= servers; id++ {
 		c.speeds[id] = 1000 - drift + min(2*drift, []uint64{0, r.Uint64N(2*drift + 1), 2 * drift}[r.IntN(3)])
@@ -30,7 +31,9 @@ func newClocks(r *rand.Rand, config *Config) *clocks {
 	return c
 }
 
-func (c *clocks) read(s *server) Nanos { return Nanos(c.now * c.speeds[s.id] / 1_000_000) }
+func (c *clocks) read(s *server) Nanos {
+	return Nanos((c.now - c.paused[s.id]) * c.speeds[s.id] / 1_000_000)
+}
 
 // pass advances the true time.
 func (c *clocks) pass(thousandths uint64) {

@@ -111,14 +111,38 @@ func (c *cluster) isRejected(p *packet) bool {
 	if p.incarnations != [2]uint64{from.incarnation, to.incarnation} {
 		return true
 	}
-	return to.rejectsIncarnation(from) || from.raft != nil && from.rejectsIncarnation(to)
+	if to.rejectsIncarnation(from) && !c.isConfirmed(to, from, p.Message) {
+		return true
+	}
+	return from.raft != nil && from.rejectsIncarnation(to) && !c.isConfirmed(from, to, p.Message)
+}
+
+// isConfirmed reports whether the host of s exchanges m with other all the same, because the committed configuration
+// records the incarnation of other (incarnation_confirm.go). That never covers votes.
+func (c *cluster) isConfirmed(s, other *server, m Message) bool {
+	switch m.(type) {
+	case RequestVote, RequestVoteReply:
+		return false
+	}
+	recorded, _ := c.members().Member(other.id)
+	return c.confirms && s.raft.role != Leader && recorded.Incarnation == other.incarnation
+}
+
+// members returns the latest configuration that is committed.
+func (c *cluster) members() ConfigurationAt {
+	for _, committed := range slices.Backward(c.checks.committed) {
+		if committed.entry.Type == EntryConfiguration {
+			return decoded(committed.entry)
+		}
+	}
+	return c.configurationOf(nil)
 }
 
 // rejectsIncarnation reports whether the host of s rejects other because of its incarnation. A server that is not a
 // member with its own incarnation has nothing to protect, and accepts the other. It may need that connection to learn
 // that the other has rejoined.
 func (s *server) rejectsIncarnation(other *server) bool {
-	c := s.raft.Configuration()
+	c := s.raft.lastKnownConfiguration()
 	me, member := c.Member(s.id)
 	m, _ := c.Member(other.id)
 	takesPart := member && (me.Incarnation == 0 || me.Incarnation == s.incarnation)
@@ -127,7 +151,7 @@ func (s *server) rejectsIncarnation(other *server) bool {
 
 // wipe erases the disk of a stopped server. It then joins as a new server.
 func (c *cluster) wipe(s *server) {
-	s.disk, s.joins = disk{}, true
+	s.disk, s.joins = disk{lives: s.disk.lives + 1}, true
 	s.incarnation = nthIncarnation(s.id, max(s.incarnation, nthIncarnation(s.id, 0))%100+1)
 	c.checks.wiped(s)
 }

@@ -164,7 +164,7 @@ func (x *explorer) run(until time.Time) {
 	first := state{}
 	for id := NodeID(1); int(id) <= x.servers; id++ {
 		r := &replica{id: id, disk: disk{first: 1}, memory: x.root, durable: x.root}
-		r.raft = x.start(id, &r.disk, 0)
+		r.raft = x.start(r, 0)
 		first.replicas[id-1] = x.replica(r)
 	}
 	first.ghost = x.ghost(ghost{committed: x.root})
@@ -192,6 +192,7 @@ func (x *explorer) replica(r *replica) uint32 {
 	for k, names := range x.namings {
 		e := encoder{names: names}
 		e.id(r.id)
+		e.flags(r.wiped)
 		e.core(r.raft, r.log)
 		e.disk(&r.disk)
 		keys[k] = e.hash()
@@ -206,6 +207,7 @@ func (x *explorer) post(m *mail) uint32 {
 	write := func(names naming) *encoder {
 		e := &encoder{names: names}
 		e.id(m.from)
+		e.flags(m.fromWiped, m.toWiped)
 		e.envelope(m.Envelope)
 		e.entries(m.snapshot)
 		return e
@@ -305,7 +307,7 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 			can(inputCrash, uint32(left+1))
 		}
 	}
-	if !leads && r.raft.currentTerm < x.terms && (r.disk.former.LastIndex == 0 || r.raft.mayStand()) {
+	if !leads && r.raft.currentTerm < x.terms && (r.disk.former.LastIndex == 0 && !r.wiped || r.raft.mayStand()) {
 		can(inputCampaign, 0)
 		can(inputTimeout, 0)
 	}
@@ -313,10 +315,15 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 		can(inputRemove, 0)
 	}
 	x.expandRepair(s, r, can)
+	if !r.wiped {
+		can(inputWipe, 0)
+	}
+	can(inputLoseState, 0)
 	if !leads {
 		can(inputStickinessEnd, 0)
 	}
 	if r.raft.role == Follower && r.raft.leader != 0 {
+		can(inputUnreachable, uint32(r.raft.leader))
 		can(inputRead, uint32(s.spent[inputRead])+1)
 	}
 	if !leads {
@@ -324,11 +331,14 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 	}
 	can(inputRead, uint32(s.spent[inputRead])+1)
 	can(inputPropose, 0)
+	can(inputLimit, 0)
 	can(inputHeartbeat, 0)
 	can(inputQuorumLost, 0)
 	can(inputTransferEnd, 0)
 	for to := 1; to <= x.servers; to++ {
 		can(inputTransfer, uint32(to))
+		can(inputReplace, uint32(to))
+		can(inputUnreachable, uint32(to))
 	}
 	for change := range x.changes {
 		can(inputChange, uint32(change+1))
@@ -424,6 +434,9 @@ func (x *explorer) inFlight(s, next *state, h action, sends []uint32) []uint32 {
 // leader whose later term is on disk. Dead messages are removed, or one state would count as many. checkDead verifies
 // that they have no effect.
 func isDead(r *replica, m *mail) bool {
+	if m.toWiped != r.wiped {
+		return r.wiped // the first directory never comes back
+	}
 	t, stored := termOf(m.Message), r.disk.hardState.CurrentTerm
 	switch v := m.Message.(type) {
 	case RequestVoteReply:

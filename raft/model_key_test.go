@@ -131,7 +131,8 @@ func (e *encoder) configuration(c Configuration) {
 	e.inOrder(func(id NodeID) {
 		m, _ := c.Member(id)
 		e.b = append(e.b, byte(m.Suffrage)|byte(m.Old)<<2|byte(m.Target)<<4, m.Priority)
-		e.id(NodeID(m.Incarnation)) // an incarnation equals its member's ID: see config
+		e.id(NodeID(m.Incarnation % secondDirectory))
+		e.flags(m.Incarnation > secondDirectory)
 	})
 }
 
@@ -220,7 +221,8 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.set(r.votesGranted)
 	e.set(r.votesRefused)
 	e.number(uint64(r.heartbeatElapsed))
-	e.flags(r.founded)
+	e.flags(r.founded, r.machine.lost, r.config.UncommittedBytesMax == 1)
+	e.id(r.machine.triedPeer)
 	e.former(&r.former)
 	e.term(r.ledTerm)
 	e.flags(r.votesGranted != nil, r.votesRefused != nil, r.leaderUnreachable, r.applyLoading,
@@ -358,7 +360,7 @@ var notInKey = map[string]string{
 	".peers[].asleep": "no model sleeps", ".members.steady": "of the configuration: asserted",
 	".peers[].entriesAt": "with a heartbeat in each tick none is left out",
 	".refusals":          "nobody passes a change on", ".preference.last": "without priorities nobody asks",
-	".machine":                 "no model loses state, takes time to restore or has versions",
+	".machine":                 "but for lost state: no model takes time to restore or has versions",
 	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",

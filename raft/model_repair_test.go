@@ -1,6 +1,6 @@
 package raft
 
-// Corruption and repair in a model: see repair.go.
+// Corruption, repair and replacement in a model: see repair.go and replace.go.
 
 // expandRepair lets a server lose any suffix of its log, and lets any other respond to its request for entries. The
 // request arrives at once, because all that matters is when the response is made and when it arrives.
@@ -25,33 +25,35 @@ func (x *explorer) expandRepair(s *state, r *replica, can func(inputKind, ...uin
 func (s *step) corrupt(keep int, unknownEnd bool) {
 	s.logf("n%d finds its log corrupt after entry %d; the end is unknown: %v", s.id, keep, unknownEnd)
 	s.disk.saves = nil
-	kept := s.disk.log[:keep:keep]
-	s.disk.removeGroup()
-	s.disk.log, s.disk.first = kept, 1
-	if f := &s.disk.former; unknownEnd {
-		f.LastIndex, f.LastTerm = UnknownIndex, s.disk.hardState.CurrentTerm
-	}
+	s.disk.corrupt(keep, unknownEnd)
 	s.crash(0)
 }
 
 func (s *step) serveFetch(arg uint32) {
-	to, after := NodeID(arg&0xff), int(arg>>8&0xff)
-	m := Repair{Epoch: uint64(arg >> 16)}
-	m.LedTerm, m.LedIndex = s.raft.Led()
-	if log := s.disk.log; after < len(log) {
-		if m.PrevLogIndex, m.Entries = Index(after), log[after:]; after > 0 {
-			m.PrevLogTerm = log[after-1].Term
-		}
-	}
-	if m.LedTerm > 0 || len(m.Entries) > 0 {
+	to := NodeID(arg & 0xff)
+	if m := s.disk.repair(s.raft, Index(arg>>8&0xff), uint64(arg>>16)); m.LedTerm > 0 || len(m.Entries) > 0 {
 		s.logf("n%d responds to n%d: %+v", s.id, to, m)
-		s.out.sends = append(s.out.sends, mail{from: s.id, Envelope: Envelope{to, m}})
+		s.post(Envelope{to, m}, nil)
 	}
 }
 
-// endRepair drops the tombstone as a host does: when the core has caught up, and that is durable.
-func (s *step) endRepair() {
-	if s.disk.former.LastIndex == UnknownIndex && !s.raft.isBehindFormer() && len(s.disk.saves) == 0 {
-		s.disk.former = Former{}
-	}
+// secondDirectory is added to the incarnation of a member's first data directory, which is its ID.
+const secondDirectory = 16
+
+// wipe restarts a server on its second data directory, which is empty.
+func (s *step) wipe() {
+	s.logf("n%d loses its disk", s.id)
+	s.disk, s.wiped = disk{first: 1}, true
+	s.crash(0)
+}
+
+// knowsAsWiped reports whether the configuration in force records the second data directory of id.
+func (r *replica) knowsAsWiped(id NodeID) bool {
+	m, _ := r.raft.Configuration().Member(id)
+	return m.Incarnation > secondDirectory
+}
+
+// admits reports whether the hosts pass m on. They cannot recall what a replaced directory has sent.
+func (r *replica) admits(m *mail) bool {
+	return m.toWiped == r.wiped && (!m.fromWiped || r.knowsAsWiped(m.from))
 }

@@ -13,6 +13,8 @@ type replica struct {
 	disk disk    // its saves are in flight, and a crash loses them
 	log  []Entry // the core's view: the log on disk, with the in-flight saves applied
 
+	wiped bool // it runs on its second data directory
+
 	memory, durable *chain // log, and what a restart would find
 }
 
@@ -71,6 +73,11 @@ const (
 	inputHole                           // a restart with the first arg entries, knowing where the log ended
 	inputLoseTail                       // the same without that knowledge
 	inputFetch                          // it responds to a request for entries
+	inputWipe                           // a restart on an empty data directory
+	inputReplace                        // a leader replaces the data directory of member arg
+	inputUnreachable                    // its connection to member arg breaks
+	inputLoseState                      // its state machine loses its state, or has it back
+	inputLimit                          // a leader is limited to one uncommitted command
 
 	inputKinds = iota // the number of kinds
 )
@@ -85,6 +92,8 @@ type mail struct {
 	from NodeID
 	Envelope
 	snapshot []Entry // with InstallSnapshot: the entries that the snapshot covers
+
+	fromWiped, toWiped bool // it is from, or for, a second data directory
 }
 
 // outcome is the result of an input. It depends only on the replica and the input.
@@ -127,7 +136,7 @@ func (m *model) act(from *replica, in input, message *mail, printf func(string, 
 	}()
 	s.input(in, message)
 	s.settle()
-	s.endRepair()
+	s.disk.endRepair(s.raft)
 	s.check()
 	next.memory, next.durable = m.chain(next.log), m.chain(next.disk.recovered())
 	return out
@@ -144,6 +153,9 @@ func (s *step) input(in input, message *mail) {
 	err := error(nil)
 	switch in.kind {
 	case inputDeliver:
+		if !s.admits(message) {
+			return
+		}
 		s.logf("n%d -> n%d %s", message.from, s.id, describe(message.Message))
 		s.storeSnapshot(message)
 		if err := r.Receive(message.from, message.Message); err != nil {
@@ -164,12 +176,26 @@ func (s *step) input(in input, message *mail) {
 		s.corrupt(int(in.arg), in.kind == inputLoseTail)
 	case inputFetch:
 		s.serveFetch(in.arg)
+	case inputWipe:
+		s.wipe()
+	case inputReplace:
+		s.logf("n%d is asked to replace the data directory of n%d", s.id, in.arg)
+		_ = r.Replace(NodeID(in.arg), uint64(in.arg)+secondDirectory, true) // a rejection changes nothing
+	case inputUnreachable:
+		s.logf("n%d loses its connection to n%d", s.id, in.arg)
+		r.Unreachable(NodeID(in.arg))
+	case inputLoseState:
+		s.logf("n%d: its state machine has state: %v", s.id, r.machine.lost)
+		r.ReportMachine(MachineReport{ID: s.id, LacksState: !r.machine.lost})
+	case inputLimit:
+		s.logf("n%d is limited to one uncommitted command", s.id)
+		r.LimitUncommitted(1)
 	case inputCampaign:
 		s.logf("n%d stands for election", s.id)
 		r.startElection(true)
 	case inputTimeout:
 		s.logf("n%d: its election timer runs out", s.id)
-		r.electionElapsed = r.electionTimeout
+		r.electionElapsed = r.electionTimeout + r.campaignDelay()
 		r.Tick()
 	case inputStickinessEnd:
 		s.logf("n%d has not heard its leader for the minimum election timeout", s.id)
@@ -288,7 +314,7 @@ func (s *step) sendSnapshot(to NodeID) {
 		Configuration: AppendConfiguration(nil, s.disk.base.Configuration),
 	}
 	s.logf("         n%d sends n%d %s", s.id, to, describe(m))
-	s.out.sends = append(s.out.sends, mail{s.id, Envelope{to, m}, s.disk.snapshot})
+	s.post(Envelope{to, m}, s.disk.snapshot)
 	s.raft.SnapshotSent(to)
 }
 
@@ -350,17 +376,21 @@ func (s *step) crash(left int) {
 		s.logf("n%d crashes and starts again; what was not durable, of %d saves, is lost", s.id, len(s.disk.saves))
 	}
 	s.disk.saves = nil
-	s.raft = s.model.start(s.id, &s.disk, max(was.reads.lastSeq, was.forwards.lastStream)+1)
+	s.raft = s.model.start(s.replica, max(was.reads.lastSeq, was.forwards.lastStream)+1)
 	s.log = s.disk.log
 	s.out.crashed = true
 	s.logf("         n%d has %v, log %s", s.id, describeHardState(s.disk.hardState), describeLog(s.disk.log, 1))
 }
 
 // start creates a core from the state on disk.
-func (m *model) start(id NodeID, d *disk, epoch uint64) *Raft {
+func (m *model) start(of *replica, epoch uint64) *Raft {
+	id, d := of.id, &of.disk
 	config := Config{ID: id, Configuration: m.configuration, Rand: &fixedRand{}, HeartbeatTicks: 1, ElectionTicks: 1000}
 	if m.incarnations {
 		config.Incarnation = uint64(id)
+	}
+	if of.wiped {
+		config.Incarnation += secondDirectory
 	}
 	if m.reads > 0 || m.max[inputLoseTail] > 0 {
 		config.Epoch = epoch
@@ -370,6 +400,9 @@ func (m *model) start(id NodeID, d *disk, epoch uint64) *Raft {
 	r, err := New(config, state)
 	if err != nil {
 		violate("model", "n%d does not start: %v", id, err)
+	}
+	if of.wiped {
+		r.AwaitReplacement()
 	}
 	return r
 }
@@ -415,7 +448,11 @@ func (s *step) send(e Envelope) {
 		}
 		s.out.acks = append(s.out.acks, ack{m.Term, match})
 	}
-	s.out.sends = append(s.out.sends, mail{from: s.id, Envelope: e})
+	s.post(e, nil)
+}
+
+func (s *step) post(e Envelope, snapshot []Entry) {
+	s.out.sends = append(s.out.sends, mail{s.id, e, snapshot, s.wiped, s.knowsAsWiped(e.To)})
 }
 
 func (s *step) checkDurable(e Envelope) {

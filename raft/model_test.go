@@ -20,6 +20,8 @@ var inputNames = map[string]inputKind{
 	"heartbeat": inputHeartbeat, "quorumlost": inputQuorumLost, "propose": inputPropose, "read": inputRead,
 	"transfer": inputTransfer, "transferend": inputTransferEnd, "change": inputChange, "compact": inputCompact,
 	"remove": inputRemove, "hole": inputHole, "tail": inputLoseTail, "fetch": inputFetch,
+	"wipe": inputWipe, "replace": inputReplace, "unreachable": inputUnreachable, "losestate": inputLoseState,
+	"limit": inputLimit,
 }
 
 // bounded returns m with other bounds.
@@ -120,6 +122,14 @@ var models = []struct {
 	{model: removal, name: "removal", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
 	{model: replaced, name: "replaced", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
 	{model: replacement, name: "replacement", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
+	{model: three, name: "slow-repair", bounds: "disk=0,terms=2,campaign=1,tail=1,fetch=1,crash=1,depth=10",
+		prelude: elected},
+	{model: removal, name: "wiped", bounds: "disk=1,terms=2,campaign=1,wipe=1,replace=2,change=1,depth=9",
+		prelude: elected},
+	{model: removal, name: "slow-replace", bounds: "disk=0,terms=2,campaign=1,wipe=1,replace=1,crash=1,depth=10",
+		prelude: elected},
+	{model: three, name: "reports", bounds: "disk=1,propose=2,transfer=1,unreachable=1,losestate=1,limit=1,depth=6",
+		prelude: elected},
 }
 
 // elected: n1 has become leader of term 1.
@@ -161,6 +171,9 @@ func TestModel(t *testing.T) {
 			t.Logf("%s\n%v, in %v", bounds, x, time.Since(start).Round(time.Millisecond))
 			if x.broken != "" {
 				t.Fatalf("the shortest schedule:\n%s", x.counterexample())
+			}
+			if unused := x.unusedInputs(); len(unused) > 0 && *exploreBound == "" {
+				t.Errorf("the steps %q never have an effect: widen the bounds", unused)
 			}
 			if why := x.checkDead(); why != "" {
 				t.Error(why)

@@ -98,7 +98,7 @@ func (w *world) proposeChange() {
 func (w *world) wipeOne() {
 	s := w.servers[w.rand.IntN(len(w.servers))]
 	at := w.members()
-	if _, ok := at.Member(s.id); ok || !at.AtRest() {
+	if _, ok := at.Member(s.id); ok || !at.AtRest() || w.config.UnsafeRejoin {
 		return
 	}
 	for _, other := range w.survivors() {
@@ -121,20 +121,27 @@ func (w *world) wipeOne() {
 	w.seen["disks lost"]++
 }
 
-// removeGroupOne makes a host remove the group and rejoin it, whether or not its server is a member. Such servers
-// cannot be elected until they have caught up, so the others must be a quorum in any configuration that may be in
-// force.
-func (w *world) removeGroupOne() {
-	s := w.servers[w.rand.IntN(len(w.servers))]
+// mayLoseEntries reports whether the cluster can recover if s loses entries. It cannot be elected until it has caught
+// up, so the others must be a quorum in any configuration that may be in force.
+func (w *world) mayLoseEntries(s *server) bool {
 	for _, other := range w.servers {
 		if other != s && other.disk.isBehindFormer() {
-			return
+			return false
 		}
-		for _, at := range append(configurationsOf(other.log), w.configurationOf(nil), w.configurationOf(other.log)) {
+		for _, at := range append(configurationsOf(other.log), w.configurationOf(nil)) {
 			if !isQuorum(at.Configuration, func(id NodeID) bool { return id != s.id }) {
-				return
+				return false
 			}
 		}
+	}
+	return true
+}
+
+// removeGroupOne makes a host remove the group and rejoin it, whether or not its server is a member.
+func (w *world) removeGroupOne() {
+	s := w.servers[w.rand.IntN(len(w.servers))]
+	if !w.mayLoseEntries(s) {
+		return
 	}
 	if s.raft != nil {
 		w.crashServer(s)
@@ -143,21 +150,14 @@ func (w *world) removeGroupOne() {
 		return
 	}
 	s.disk.removeGroup()
-	s.joins = s.joins || w.rand.IntN(2) == 0
+	if len(s.disk.former.Members.Members) > 0 { // otherwise only its settings say that it may vote
+		s.joins = s.joins || w.rand.IntN(2) == 0
+	}
 	w.logf("n%d has no log any more, and is in %s", s.id, describeHardState(s.disk.hardState))
 	w.seen["logs removed"]++
 	if w.rand.IntN(2) == 0 {
 		w.start(s)
 	}
-}
-
-// members returns the latest configuration that is committed.
-func (w *world) members() ConfigurationAt {
-	es := make([]Entry, len(w.checks.committed))
-	for i, c := range w.checks.committed {
-		es[i] = c.entry
-	}
-	return w.configurationOf(es)
 }
 
 // survivors returns the servers that must converge on the same log.

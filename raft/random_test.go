@@ -53,6 +53,8 @@ func TestRandom(t *testing.T) {
 		"changes refused", "joint configurations", "changes made", "configurations undone", "leaders removed",
 		"joint configurations cancelled", "disks lost", "voters that had lost their disk",
 		"logs removed", "logs found to be lost",
+		"corrupt logs", "logs extended by a repair", "replacements", "replacements rejected", "directories replaced",
+		"quiesced servers", "woken servers", "paused clocks", "states lost", "limits changed",
 	} {
 		if seen[what] < *runsFlag/30 {
 			t.Errorf("in %d runs there were %d %s: they show little", *runsFlag, seen[what], what)
@@ -88,6 +90,8 @@ type world struct {
 	speed   int // of 10 messages in flight, how many arrive before the next tick
 
 	lastChange uint64
+	replaced   []*server // their old directories run until the replacement is committed
+	lost       *server   // its directory is gone, and every leader is asked to replace it
 
 	late     []*packet // duplicates of messages that were delivered long ago
 	commands int
@@ -145,7 +149,8 @@ func newWorld(r *rand.Rand) *world {
 	if c != nil {
 		w.clock = c.read
 	}
-	w.epochStep = 1 << 32
+	w.epochStep, w.confirms, w.sleep = 1<<32, true, pick(0, 1)
+	w.config.UnsafeRejoin = r.IntN(8) == 0 // it must be safe as long as no disk is lost
 	w.addServers()
 	if ms := w.config.Configuration.Members; r.IntN(2) == 0 {
 		ms[r.IntN(n)].Priority, ms[r.IntN(n)].Priority = 1, 2
@@ -182,6 +187,12 @@ func newWorld(r *rand.Rand) *world {
 		{8 * r.IntN(4), (*world).changeSome},
 		{4 * r.IntN(3), (*world).wipeOne},
 		{4 * r.IntN(3), (*world).removeGroupOne},
+		{4 * r.IntN(3), (*world).corruptOne},
+		{4 * r.IntN(3), (*world).replaceSome},
+		{3 * r.IntN(2), (*world).reportMachine},
+		{3, (*world).pauseLeader},
+		{2, (*world).limitUncommitted},
+		{2 * int(w.sleep), (*world).idle},
 	}
 	for i := range w.weights {
 		w.weights[i].of = w.weights[i].of * (4 + r.IntN(16)) / 10 // vary the mix from run to run
@@ -269,6 +280,7 @@ func (w *world) tickAll() {
 	for range len(w.network) * w.speed / 10 {
 		w.deliverOne()
 	}
+	w.tendRecoveries()
 	w.clocks.pass(trueTick)
 	for _, s := range w.servers {
 		w.tick(s)
@@ -287,7 +299,7 @@ func (w *world) tick(s *server) {
 		if w.clocks.due(s) {
 			w.cluster.tick(s)
 		}
-		w.settle(s)
+		w.checkQuiescence(s)
 	}
 }
 
@@ -497,7 +509,7 @@ func (w *world) changeHost() {
 // read finished.
 func (w *world) checkLiveness() {
 	w.logf("all faults cease")
-	w.busy = nil
+	w.busy, w.sleep = nil, 0
 	clear(w.cut)
 	for _, s := range w.servers {
 		s.manualPersist, s.manualApply, s.manualLoad, s.manualSend = false, false, false, false
@@ -505,6 +517,8 @@ func (w *world) checkLiveness() {
 		if s.raft == nil {
 			w.start(s)
 		}
+		s.raft.Wake(w.silence(s))
+		s.raft.ReportMachine(MachineReport{ID: s.id})
 		w.settle(s)
 	}
 	last, given := "", Term(0)
@@ -597,7 +611,7 @@ func (w *world) converged() bool {
 		return false
 	}
 	for _, s := range w.survivors() {
-		if int(s.applied) != end || len(s.log) != end || len(s.waiting) > 0 {
+		if int(s.applied) != end || len(s.log) != end || len(s.waiting) > 0 || s.raft.LacksFormer() {
 			return false
 		}
 	}
