@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // messagesFromN2 has a message for each route by which a peer reaches a group.
@@ -121,4 +122,56 @@ func TestUnsafeRejoinNeedsLostQuorum(t *testing.T) {
 		r.advance(2 * timeout)
 		expect(t, "admits with a leader", m.host.Admit(2, 22) == nil, false)
 	}
+}
+
+// TestRejectedMemberDoesNotVoteAsInitialMember: with AutoReplace, a wiped member keeps running once a peer has rejected
+// it.
+func TestRejectedMemberDoesNotVoteAsInitialMember(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines)
+	r.raft.Configuration = raft.NewConfiguration(1, 2, 3)
+	m, config := r.victim, r.victim.config()
+	config.AutoReplace = true
+	h, err := Open(config)
+	r.must(err)
+	m.host = h
+	m.group = m.joinGroup(testGroup).group
+	h.Connect(testTransport{m})
+	h.Refused(1, wire.WrongIncarnation, "")
+	m.work()
+	expect(t, "replacing", h.Replacing(), true)
+	expect(t, "votes", r.grantsVote(1, 0, 0), false)
+}
+
+// TestOutdatedHostListReplacesNobody: without a leader, the group of all hosts may list an older directory than another
+// group knows.
+func TestOutdatedHostListReplacesNobody(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines).bootstrap()
+	m, hosts := r.leader, r.raft
+	hosts.Configuration.Members = slices.Clone(hosts.Configuration.Members)
+	hosts.Configuration.Members[1].Incarnation = 22
+	_, err := m.host.Join(math.MaxUint64, hosts, &recorder{})
+	r.must(err)
+	r.must(m.host.Admit(2, 22))
+	r.partitioned = r.lagging
+	r.advance(2 * r.raft.ElectionTicks)
+	expect(t, "replaced without a leader", m.group.Configuration().Members[1].Incarnation == 22, false)
+	_, err = r.victim.host.Join(math.MaxUint64, hosts, &recorder{})
+	r.must(err)
+	r.lagging.kill()
+	r.pass(6 * r.raft.ElectionTicks)
+	expect(t, "replaced with a leader", m.group.Configuration().Members[1].Incarnation == 22, true)
+}
+
+// TestMemberBeingRemovedRejectsWipedPeer: it counts votes until it knows that its removal is committed.
+func TestMemberBeingRemovedRejectsWipedPeer(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines).bootstrap()
+	m, last := r.victim, r.victim.group.Status().LastIndex
+	others := raft.AppendConfiguration(nil, raft.Configuration{Members: r.raft.Configuration.Members[:2]})
+	m.receive(1, raft.AppendEntries{
+		Term: 1, LeaderID: 1, PrevLogIndex: last, PrevLogTerm: 1,
+		Entries: []raft.Entry{{Term: 1, Index: last + 1, Type: raft.EntryConfiguration, Data: others}},
+	})
+	m.work()
+	expect(t, "members", len(m.group.Configuration().Members), 2)
+	expect(t, "admits another directory of n2", m.host.Admit(2, 22) == nil, false)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -57,6 +58,10 @@ var recoveryCases = []recoveryCase{
 		r.victim.cutPower()
 		r.deleteWAL()
 	}},
+	{name: "lost snapshot and snapshot install", fail: afterSnapshot(func(r *recoveryRun) {
+		r.compactLog(r.leader)
+		r.deleteSnapshots()
+	})},
 	{name: "replaced directory", fail: whileDown(func(r *recoveryRun) {
 		id := Identity{ClusterID: r.victim.cluster, Member: r.victim.id, Incarnation: 33}
 		r.must(Discard(r.victim.fs, "data", id, func() error { return nil }))
@@ -203,7 +208,7 @@ func (c recoveryCase) crashPoints(t *testing.T, stalls []Part) (points []crashPo
 		}
 		disk.SetHook(func(op memfs.Op, name string) error {
 			if op != memfs.OpOpen && op != memfs.OpList && op != memfs.OpReadAt {
-				crash(fmt.Sprintf("before %v %s", op, name))
+				crash(fmt.Sprintf("before %v %s", op, path.Base(name)))
 				written = true
 			}
 			return nil
@@ -239,7 +244,14 @@ var furtherFailures = []struct {
 		r.victim.cutPower()
 	}},
 	{"hole in the WAL", func(r *recoveryRun) { r.corruptEntry("second") }},
-	{"lost snapshots", (*recoveryRun).deleteSnapshots},
+	{"corrupt snapshots", (*recoveryRun).corruptSnapshots},
+	// Until the log is reset to a received snapshot, only its file records that it was acknowledged. Its entries were
+	// committed without that acknowledgement.
+	{"start and lost snapshots", func(r *recoveryRun) {
+		r.victim.start()
+		r.victim.kill()
+		r.deleteSnapshots()
+	}},
 	{"start and corrupt tombstone", func(r *recoveryRun) {
 		r.victim.start()
 		r.victim.kill()
@@ -316,10 +328,10 @@ func sweepElections(t *testing.T, stride int) {
 
 // TestCrashDuringRecovery: a member crashes at any point of a recovery, and then the leader is lost. No acknowledged
 // write is lost, no member votes twice or lowers its term, and all converge.
-func TestCrashDuringRecovery(t *testing.T) { sweepCrashes(t, 29, PartRest, PartWriter) }
+func TestCrashDuringRecovery(t *testing.T) { sweepCrashes(t, 41, PartRest, PartWriter) }
 
 // TestElectionDuringRecovery is TestCrashDuringRecovery without the crash.
-func TestElectionDuringRecovery(t *testing.T) { sweepElections(t, 7) }
+func TestElectionDuringRecovery(t *testing.T) { sweepElections(t, 11) }
 
 // TestEveryFailureDuringRecovery runs the combinations that the two tests above only sample.
 func TestEveryFailureDuringRecovery(t *testing.T) {

@@ -21,6 +21,10 @@ var logLosses = []struct {
 }{
 	{"hole in the WAL", func(r *recoveryRun) { r.restartAfter(func() { r.corruptEntry("penultimate") }) }},
 	{"deleted WAL", func(r *recoveryRun) { r.restartAfter(r.deleteWAL) }},
+	{"power cut and deleted WAL", func(r *recoveryRun) { // the summary loses its last records
+		r.victim.cutPower()
+		r.restartAfter(r.deleteWAL)
+	}},
 	{"corrupt snapshot", func(r *recoveryRun) { r.restartAfter(r.corruptSnapshots) }},
 	{"removal", (*recoveryRun).removeAndRejoin},
 }
@@ -247,8 +251,8 @@ func TestRepairFromOwnOldLog(t *testing.T) {
 			r := newRecoveryRun(t, memoryMachines).bootstrap()
 			lose(r)
 			r.victim.start()
-			r.restartAfter(func() { r.corruptFiles("data", datadir.IdentityName) })
 			r.powerCycle()
+			r.restartAfter(func() { r.corruptFiles("data", datadir.IdentityName) })
 			r.partitioned = r.leader
 			r.write("repaired")
 			r.expectSurvivesLossOfLeader()

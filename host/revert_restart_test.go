@@ -112,3 +112,14 @@ func TestForkedLeaderIsNotFollowed(t *testing.T) {
 		})
 	}
 }
+
+// TestForkIsFoundInRecoveredLog: a power cut has lost the fingerprints, so the handshake had none to compare.
+func TestForkIsFoundInRecoveredLog(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines).bootstrap()
+	r.powerCycle()
+	other := newCluster(t, 3).startAll()
+	other.fill(other.elect(1), 0, 1)
+	r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+	r.advance(3 * r.raft.HeartbeatTicks)
+	r.expectStoppedForGood(ErrLostWrite)
+}
