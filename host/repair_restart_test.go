@@ -222,3 +222,37 @@ func TestMembersOfSnapshotOutliveRebuild(t *testing.T) {
 		expect(t, "admits another directory of n2", r.victim.host.Admit(2, 22) == nil, false)
 	}
 }
+
+// TestOldWALsStayForOtherGroups: the repair of one group ends, while another has its last copy in an old WAL.
+func TestOldWALsStayForOtherGroups(t *testing.T) {
+	const other = testGroup + 1
+	r := newRecoveryRun(t, memoryMachines).bootstrap()
+	do(r.cluster, []*replica{r.leader.joinGroup(other), r.victim.joinGroup(other)}, "of the other group")
+	r.writeOnBareQuorum()
+	r.restartAfter(func() {
+		r.corruptEntry("third")
+		r.corruptEntry("of the other group")
+	})
+	r.restartAfter(func() { r.corruptEntry("first") })
+	r.must(r.victim.host.Remove(other))
+	r.partitioned = r.leader
+	r.write("repaired")
+	r.expectSurvivesLossOfLeader()
+}
+
+// TestWALOlderThanOwnSnapshotIsRejected: the WAL was reverted, so it may also be missing votes and later entries.
+func TestWALOlderThanOwnSnapshotIsRejected(t *testing.T) {
+	r := newRecoveryRun(t, soleMachines).bootstrap()
+	old := r.victim.fs.KillClone()
+	names := append(r.victimFiles(testWALDir, "wal-"), path.Join("data", datadir.SummaryName))
+	r.writeOnBareQuorum()
+	r.compactLog(r.victim)
+	r.victim.kill()
+	r.deleteWAL()
+	for _, name := range names {
+		r.must(datadir.WriteFile(r.victim.fs, name, strings.NewReader(string(contents(t, old, name)))))
+	}
+	if err := r.victim.startError(); !errors.Is(err, ErrReplaced) {
+		t.Errorf("the start returns %v", err)
+	}
+}
