@@ -45,12 +45,23 @@ func (r *Raft) voteRejection(from NodeID, m RequestVote) RequestVoteReply {
 func (r *Raft) removalIndex(id NodeID, lastTerm Term, last Index) Index {
 	configs := r.members.mayBeInForce(r.commitIndex)
 	member := slices.ContainsFunc(configs, func(c ConfigurationAt) bool { _, ok := c.Member(id); return ok })
-	committed, _ := r.log.term(r.commitIndex)
-	prefix := r.log.has(lastTerm, last) || last <= r.commitIndex && lastTerm <= committed // the entry may be compacted
-	if member || !prefix && !r.isOutdated(configs[0].Index, lastTerm, last) || last > 0 && !r.hearsLeader() {
+	if member {
+		return 0
+	}
+	if !r.isPrefix(lastTerm, last) && !r.isOutdated(configs[0].Index, lastTerm, last) {
+		return 0
+	}
+	if last > 0 && !r.hearsLeader() {
 		return 0
 	}
 	return configs[0].Index
+}
+
+// isPrefix reports whether a log that ends at (lastTerm, last) has nothing that is newer than this server's log.
+func (r *Raft) isPrefix(lastTerm Term, last Index) bool {
+	committed, _ := r.log.term(r.commitIndex)
+	withinCommitted := last <= r.commitIndex && lastTerm <= committed // the entry may be compacted
+	return withinCommitted || r.log.has(lastTerm, last)
 }
 
 // queryMembership requests pre-votes, but never campaigns, whatever the responses. It is for a server that has no
@@ -67,7 +78,8 @@ func (r *Raft) queryMembership() {
 	r.requestVotes(RequestVote{Term: r.currentTerm + 1, PreVote: true})
 }
 
-// acceptsRemoval reports whether this server accepts a report that the configuration at index since excludes it.
+// acceptsRemoval counts a report that the configuration at index since excludes this server, and reports whether the
+// server now accepts its removal.
 //
 // A server that is not a member according to its own log has been removed, or has not yet received the entry that adds
 // it. A voter may be missing that entry too, so a quorum must confirm the removal. The same holds if the server has
@@ -75,10 +87,12 @@ func (r *Raft) queryMembership() {
 func (r *Raft) acceptsRemoval(from NodeID, since Index) bool {
 	member := r.isListedAs(func(Member) bool { return true })
 	_, committed := r.members.mayBeInForce(r.commitIndex)[0].Member(r.config.ID)
+	lacksLog := r.log.last == 0 || r.isBehindFormer()
+	knowsItsAddition := member && (committed || since > r.commitIndex)
 	switch {
 	case since == 0:
 		return false
-	case r.log.last == 0 || r.isBehindFormer() || member && (committed || since > r.commitIndex):
+	case lacksLog || knowsItsAddition:
 		return since > r.commitIndex // otherwise this server knows of a later configuration
 	case r.role != Follower || r.votesRefused == nil: // a leader has contacted it since it asked
 		return false
@@ -96,7 +110,8 @@ func (r *Raft) onMembershipHints(from NodeID, m RequestVoteReply) {
 	if r.wasMember() && m.Stranger <= r.former.LastIndex {
 		m.Stranger = 0 // the previous log had a later configuration
 	}
-	if r.acceptsRemoval(from, m.Stranger) {
+	removed := r.acceptsRemoval(from, m.Stranger)
+	if removed {
 		r.effects.Stranger = from
 	}
 	if !m.Founded || r.log.last > 0 {

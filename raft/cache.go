@@ -71,7 +71,8 @@ func (c *cache) slice(from, to Index, bytesMax uint64) []Entry {
 		es = es[from-es[0].Index : min(to+1-es[0].Index, Index(len(es)))]
 		n := 0
 		for n < len(es) {
-			if size += es[n].Size(); size > bytesMax && (n > 0 || joined != nil) {
+			size += es[n].Size()
+			if size > bytesMax && (n > 0 || joined != nil) {
 				break
 			}
 			n++

@@ -22,6 +22,12 @@ func (r *Raft) advanceCommitIndex() {
 	r.proposals.release(&r.log, min(r.commitIndex, r.disk.index))
 }
 
+// hasCommittedInTerm reports whether this leader has committed an entry of its own term. Until then it does not know
+// what earlier leaders have committed.
+func (r *Raft) hasCommittedInTerm() bool {
+	return r.commitIndex >= r.proposals.termFirst
+}
+
 // reached returns matchIndex[id]. For the leader itself that is its last durable index, because it writes to disk in
 // parallel with the followers (§10.2.1).
 func (r *Raft) reached(id NodeID) Index {

@@ -170,7 +170,6 @@ func (c Configuration) validate() error {
 	}
 	joint, newVoters := c.Joint(), 0
 	for i, m := range c.Members {
-		mayStayPending := c.Apart && m.isPromoting() && m.Old == Learner
 		switch {
 		case m.ID == 0:
 			return errors.New("a member has id zero")
@@ -181,8 +180,7 @@ func (c Configuration) validate() error {
 				m.ID, len(m.Address), AddressBytesMax)
 		case m.Suffrage > Voter || m.Old > Voter || m.Target > Voter:
 			return fmt.Errorf("member %x has suffrage %d, %d, %d", m.ID, m.Suffrage, m.Old, m.Target)
-		case joint && (m.Old == NonMember || m.Target != m.Suffrage && !mayStayPending),
-			!joint && (m.Old != NonMember || m.Suffrage == NonMember):
+		case !m.hasValidRoles(joint, c.Apart):
 			return fmt.Errorf("member %x cannot be %v (was %v, will be %v)", m.ID, m.Suffrage, m.Old, m.Target)
 		}
 		if m.Suffrage == Voter {
@@ -193,6 +191,15 @@ func (c Configuration) validate() error {
 		return errors.New("no voters")
 	}
 	return c.checkLabelSizes()
+}
+
+// hasValidRoles reports whether m's old, current and target roles can occur together in such a configuration.
+func (m Member) hasValidRoles(joint, apart bool) bool {
+	if !joint {
+		return m.Old == NonMember && m.Suffrage != NonMember
+	}
+	mayStayPending := apart && m.isPromoting() && m.Old == Learner
+	return m.Old != NonMember && (m.Target == m.Suffrage || mayStayPending)
 }
 
 // The encoding of a configuration:
@@ -262,9 +269,11 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 		b = b[member+len(m.Address):]
 	}
 	if labeled {
-		if b, labeled = decodeLabels(b, c.Members); !labeled {
+		rest, ok := decodeLabels(b, c.Members)
+		if !ok {
 			return c, errors.New("raft: a configuration of version 2 is missing its names and data")
 		}
+		b = rest
 	}
 	if len(b) > 0 {
 		return c, fmt.Errorf("raft: %d trailing bytes after a configuration", len(b))

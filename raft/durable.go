@@ -47,8 +47,9 @@ func (r *Raft) hardState() HardState {
 // save issues a Save with the changes since the last one.
 func (r *Raft) save() {
 	d := &r.disk
+	sameLog := d.lastHanded == r.log.last && d.first == r.log.first && !d.reset
 	//mutant:true 2 hard-state-not-saved
-	if d.lastHanded == r.log.last && d.handedState == r.hardState() && d.first == r.log.first && !d.reset {
+	if sameLog && d.handedState == r.hardState() {
 		return
 	}
 	s := &Save{HardState: r.hardState(), First: r.log.first, BaseTerm: r.log.baseTerm, Reset: d.reset}

@@ -37,16 +37,18 @@ func (r *Raft) hearsLeader() bool {
 // from a leader or granting a vote, start an election (§3.4).
 func (r *Raft) onElectionTimeout() {
 	switch {
-	case r.missedBootstrap(r.log.last), !r.mayStand() && (r.mayVote() || r.log.last > 0):
+	case r.missedBootstrap(r.log.last):
 		r.queryMembership()
-	case !r.mayStand() && r.wasMember():
-		r.queryMembership() // a quiesced group does not know that this server has lost its log
-	case !r.mayStand():
-		if r.leader != 0 {
-			r.becomeFollower(0) // otherwise pending requests would wait for the leader forever
+	case r.mayStand():
+		if !r.stalled() { // a stalled disk cannot persist our vote, so each attempt would waste a term
+			r.startPreVote()
 		}
-	case !r.stalled(): // a stalled disk cannot persist our vote, so each attempt would waste a term
-		r.startPreVote()
+	case r.mayVote() || r.log.last > 0:
+		r.queryMembership()
+	case r.wasMember():
+		r.queryMembership() // a quiesced group does not know that this server has lost its log
+	case r.leader != 0:
+		r.becomeFollower(0) // otherwise pending requests would wait for the leader forever
 	}
 }
 
@@ -104,8 +106,7 @@ func (r *Raft) requestVotes(m RequestVote) {
 
 // onRequestVote is the receiver of Figure 3.1's RequestVote RPC. The numbers are the figure's steps.
 func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
-	//mutant:false 5 vote-during-a-lease
-	if !m.Transfer && (m.Term > r.currentTerm && r.hearsLeader() || m.Term >= r.currentTerm && r.hasPromised()) {
+	if r.isBoundToLeader(m) {
 		// Not in the figure: a server that hears a current leader, or has made it a promise, neither votes nor
 		// adopts the term (§4.2.3, §6.4.1).
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
@@ -123,17 +124,10 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	// 1. Reply false if term < currentTerm (§3.3).
 	// 2. If votedFor is null or candidateId, and the candidate's log is at least as up-to-date as the receiver's log,
 	//    grant the vote (§3.4, §3.6).
+	//mutant:true vote-twice-in-a-term
+	voteIsFree := r.votedFor == 0 || r.votedFor == from
 	//mutant:true 1 vote-in-a-stale-term
-	//mutant:true 2 vote-twice-in-a-term
-	//mutant:true 4 vote-ignores-the-lost-log
-	//mutant:true 5 vote-for-a-stale-log
-	//mutant:true 7 vote-by-a-non-member
-	grant := m.Term == r.currentTerm &&
-		(r.votedFor == 0 || r.votedFor == from) &&
-		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) &&
-		r.log.upToDate(m.LastLogTerm, m.LastLogIndex) &&
-		!r.missedBootstrap(m.LastLogIndex) &&
-		r.mayVote()
+	grant := m.Term == r.currentTerm && voteIsFree && r.maySupport(m)
 	if !grant {
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
 		r.sendWhenTermDurable(from, r.voteRejection(from, m))
@@ -146,13 +140,41 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	r.sendWhenTermDurable(from, RequestVoteReply{Term: r.currentTerm, VoteGranted: true})
 }
 
+// isBoundToLeader reports whether leader stickiness or a promise rules out m. A transfer overrides both.
+func (r *Raft) isBoundToLeader(m RequestVote) bool {
+	if m.Transfer {
+		return false
+	}
+	if m.Term > r.currentTerm && r.hearsLeader() {
+		return true
+	}
+	//mutant:false 2 vote-during-a-lease
+	return m.Term >= r.currentTerm && r.hasPromised()
+}
+
+// maySupport is the part of the decision that votes and pre-votes share: this server may vote, and the candidate has
+// every entry that it may have acknowledged (§3.6.1).
+func (r *Raft) maySupport(m RequestVote) bool {
+	switch {
+	//mutant:false vote-for-a-stale-log
+	case !r.log.upToDate(m.LastLogTerm, m.LastLogIndex):
+		return false
+	//mutant:false vote-ignores-the-lost-log
+	case r.former.isAhead(m.LastLogTerm, m.LastLogIndex):
+		return false
+	case r.missedBootstrap(m.LastLogIndex):
+		return false
+	}
+	//mutant:true vote-by-a-non-member
+	return r.mayVote()
+}
+
 // onPreVote responds whether the sender of m would get our vote in m.Term. It changes no state: a pre-vote is not
 // binding, and must not delay our own election.
 func (r *Raft) onPreVote(from NodeID, m RequestVote) {
 	// While the disk is stalled our vote could not be persisted and sent, so a candidate that relied on it would
 	// increment the term for nothing.
-	if m.Term > r.currentTerm && r.log.upToDate(m.LastLogTerm, m.LastLogIndex) && !r.missedBootstrap(m.LastLogIndex) &&
-		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) && r.mayVote() && !r.stalled() {
+	if m.Term > r.currentTerm && r.maySupport(m) && !r.stalled() {
 		// The response carries the requested term. Ours may be older, and a response with an older term is dropped as
 		// stale.
 		r.send(from, RequestVoteReply{Term: m.Term, VoteGranted: true, PreVote: true})
@@ -173,11 +195,14 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 	}
 	r.onMembershipHints(from, m)
 	r.onVouch(from, m.Leader)
-	expected := r.role == Candidate && !m.PreVote || r.role == PreCandidate && m.PreVote
+	requester := Candidate
+	if m.PreVote {
+		requester = PreCandidate
+	}
 	// A rejected pre-vote carries the voter's own term, which does not identify the campaign that it belongs to.
 	stale := m.Term != requestedTerm && (m.VoteGranted || !m.PreVote)
 	//mutant:false 2 stale-vote-counted
-	if !expected || stale {
+	if r.role != requester || stale {
 		return
 	}
 	if m.VoteGranted {
@@ -254,7 +279,8 @@ func (r *Raft) tickLeader() {
 	r.tickStateless()
 	r.tickPreference()
 	r.askVersions()
-	if r.heartbeatElapsed++; r.heartbeatElapsed >= r.config.HeartbeatTicks {
+	r.heartbeatElapsed++
+	if r.heartbeatElapsed >= r.config.HeartbeatTicks {
 		r.heartbeatElapsed = 0
 		r.startLeaseRound()
 		for _, p := range r.peers {

@@ -17,8 +17,11 @@ func (r *Raft) startFirstElection() {
 	}
 	r.begun = true
 	first := r.config.FirstLeader
+	if first == 0 || !r.isNew() {
+		return
+	}
 	switch {
-	case first == 0 || !r.isNew() || !r.mayStand() || !r.members.inForce().IsVoter(first):
+	case !r.mayStand() || !r.members.inForce().IsVoter(first):
 	case r.leadsFirst():
 		r.startPreVote()
 	default:

@@ -105,7 +105,8 @@ func (r *Raft) tickForwards() {
 
 func (r *Raft) onForwardReply(m ForwardReply) {
 	f := &r.forwards
-	if f.stream == 0 || m.Stream != f.stream || m.Term != f.term || m.Seq > f.lastSeq {
+	isOpen := f.stream != 0 && m.Stream == f.stream && m.Term == f.term
+	if !isOpen || m.Seq > f.lastSeq {
 		return // a response to an earlier stream
 	}
 	n := 0
@@ -167,7 +168,8 @@ func (f *inflow) startTerm(t Term) { *f = inflow{forgotten: t - 1} }
 func (f *inflow) find(from NodeID, incarnation uint64) (last *inStream) {
 	for i := range f.streams {
 		s := &f.streams[i]
-		if s.from == from && (s.incarnation == incarnation || s.incarnation == 0 || incarnation == 0) {
+		unknown := s.incarnation == 0 || incarnation == 0
+		if s.from == from && (unknown || s.incarnation == incarnation) {
 			last = s
 		}
 	}
@@ -189,7 +191,8 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		r.inflow.streams = append(r.inflow.streams, inStream{from: from, incarnation: sender.Incarnation})
 		s = &r.inflow.streams[len(r.inflow.streams)-1]
 	}
-	if s.incarnation != 0 && sender.Incarnation == 0 && (member || m.Stream != s.stream) {
+	noLongerRecorded := s.incarnation != 0 && sender.Incarnation == 0
+	if noLongerRecorded && (member || m.Stream != s.stream) {
 		// The sender was removed or re-added, and its current incarnation is not recorded yet. Once it is, that
 		// incarnation's stream starts from scratch. A message accepted now would then be accepted a second time, and
 		// the messages after it never.
@@ -238,16 +241,17 @@ func (s *inStream) accept(r *Raft, commands [][]byte) {
 	for i := range es {
 		es[i].Data = commands[i]
 	}
-	switch {
-	case r.transfer.to != 0:
+	if r.transfer.to != 0 {
 		s.refusal = RefusedTransferring
-	case r.appendProposed(es) != nil:
+		return
+	}
+	if err := r.appendProposed(es); err != nil {
 		s.refusal = RefusedOverloaded
-	default:
-		s.takenSeq++
-		if p := r.peer(s.from); p != nil {
-			p.awaited = r.log.last
-		}
+		return
+	}
+	s.takenSeq++
+	if p := r.peer(s.from); p != nil {
+		p.awaited = r.log.last
 	}
 }
 

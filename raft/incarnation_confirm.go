@@ -26,7 +26,10 @@ type Vouch struct {
 func (r *Raft) vouch(lastTerm Term, last Index) Vouch {
 	c := r.members.mayBeInForce(r.commitIndex)[0]
 	leader, _ := c.Member(r.leader)
-	if leader.Incarnation == 0 || r.leader == r.config.ID || c.Index == 0 || !r.isOutdated(c.Index, lastTerm, last) {
+	if leader.Incarnation == 0 || r.leader == r.config.ID {
+		return Vouch{}
+	}
+	if c.Index == 0 || !r.isOutdated(c.Index, lastTerm, last) {
 		return Vouch{}
 	}
 	return Vouch{ID: r.leader, Incarnation: leader.Incarnation, Index: c.Index}

@@ -40,7 +40,8 @@ func (c Configuration) WithLabels(defaults []Member) Configuration {
 func (c Configuration) checkNames() error {
 	for i, m := range c.Members {
 		for _, o := range c.Members[:i] {
-			if m.Name != "" && m.Name == o.Name && m.Target != NonMember && o.Target != NonMember {
+			bothStay := m.Target != NonMember && o.Target != NonMember
+			if bothStay && m.Name != "" && m.Name == o.Name {
 				return fmt.Errorf("members %x and %x would both be named %q: rename or remove one", o.ID, m.ID, m.Name)
 			}
 		}
@@ -96,10 +97,13 @@ func (r *Raft) mayNotReadLabels() []NodeID {
 	}
 	return c.ids(func(m Member) bool {
 		p := r.peer(m.ID)
+		if p == nil || p.machine.reports {
+			return false
+		}
 		// An initial voter may be running, and only slower than the quorum.
 		awaited := m.Suffrage == Voter && r.ticks-r.ledSince < uint64(r.config.ElectionTicks)
 		hasData := m.Incarnation != 0 || r.incarnationOf(m.ID) != 0
-		return p != nil && !p.machine.reports && (p.heard || hasData || awaited)
+		return p.heard || hasData || awaited
 	})
 }
 
@@ -138,7 +142,7 @@ func (r *Raft) hasUnrecordedLabels() bool {
 // responded.
 func (r *Raft) recordLabels() {
 	c := r.members.inForce()
-	if len(r.config.Labels) == 0 || c.Joint() || r.commitIndex < r.proposals.termFirst {
+	if len(r.config.Labels) == 0 || c.Joint() || !r.hasCommittedInTerm() {
 		return
 	}
 	if len(r.mayNotReadLabels()) == 0 && r.hasUnrecordedLabels() {

@@ -58,14 +58,10 @@ func (r *Raft) promise() {
 	}
 }
 
-// awaitPromise postpones this server's election while a promise binds it, and reports whether it did. The delay is
-// short and randomized, so that servers do not all campaign at once when their promises expire.
-func (r *Raft) awaitPromise() bool {
-	if !r.hasPromised() {
-		return false
-	}
+// awaitPromise postpones the election of a server that a promise binds. The delay is short and randomized, so that
+// servers do not all campaign at once when their promises expire.
+func (r *Raft) awaitPromise() {
 	r.electionTimeout = r.electionElapsed + 1 + r.config.Rand.IntN(r.config.HeartbeatTicks)
-	return true
 }
 
 // holdsLease reports whether two things are certain: no other server was elected before the time that Clock reported
@@ -75,7 +71,7 @@ func (r *Raft) holdsLease() bool {
 	switch {
 	case r.config.Lease == 0 || r.transfer.to != 0:
 		return false
-	case r.commitIndex < r.proposals.termFirst:
+	case !r.hasCommittedInTerm():
 		return false // earlier leaders may have committed more than this one knows
 	//mutant:boundary lease-survives-a-transfer
 	case r.commitIndex <= l.timeoutNowAt:

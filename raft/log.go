@@ -99,7 +99,8 @@ func (l *log) compact(i Index) {
 	term, ok := l.term(i)
 	must.Be1(ok && i >= l.first, "entry %d to be compacted is in the log", i)
 	l.runs = l.runs[l.run(i):]
-	if l.runs[0].First = i + 1; i == l.last || len(l.runs) > 1 && l.runs[1].First == i+1 {
+	l.runs[0].First = i + 1
+	if i == l.last || len(l.runs) > 1 && l.runs[1].First == i+1 {
 		l.runs = l.runs[1:]
 	}
 	l.runs = append([]TermRun(nil), l.runs...) // otherwise the backing array would keep the discarded runs alive

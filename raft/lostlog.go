@@ -19,18 +19,17 @@ type doubt struct {
 	match Index  // the peer's matchIndex then
 }
 
-// hasLostLog reports whether p has certainly lost acknowledged entries. m is a rejection whose PrevLogIndex is one of
-// them.
-func (r *Raft) hasLostLog(p *peer, m AppendEntriesReply) bool {
+// suspectLostLog handles a rejection whose PrevLogIndex p has acknowledged. It resets p once the loss is certain.
+func (r *Raft) suspectLostLog(p *peer, m AppendEntriesReply) {
 	switch {
 	case m.PrevLogIndex == 0 || p.doubt.round > m.ReadSeq:
-		return false // the rejection is for an earlier term's request, or predates the round
+	// The rejection is for an earlier term's request, or predates the round.
 	case p.doubt.round > 0 && m.PrevLogIndex <= p.doubt.match:
-		return true
+		r.resetPeer(p)
+	default:
+		r.reads.round++ // the next Effects sends it to all
+		p.doubt = doubt{round: r.reads.round, match: p.matchIndex}
 	}
-	r.reads.round++ // the next Effects sends it to all
-	p.doubt = doubt{round: r.reads.round, match: p.matchIndex}
-	return false
 }
 
 // resetPeer discards the progress of a peer that has lost its log.

@@ -94,7 +94,9 @@ func (r *Raft) promotionIndex() Index {
 // announceApplied makes a learner acknowledge as soon as it has applied enough for its promotion, instead of at the
 // next heartbeat. before is the previous lastApplied.
 func (r *Raft) announceApplied(before Index) {
-	if mark := max(r.promotionIndex(), r.machine.restoring); before < mark && mark <= r.lastApplied && r.ack.match > 0 {
+	mark := max(r.promotionIndex(), r.machine.restoring)
+	justReached := before < mark && mark <= r.lastApplied
+	if justReached && r.ack.match > 0 {
 		if m, _ := r.members.inForce().Member(r.config.ID); m.Suffrage == Learner {
 			r.sendAcknowledgement()
 		}
@@ -104,11 +106,13 @@ func (r *Raft) announceApplied(before Index) {
 // versionProblem returns a reason if a learner is too old for the entries in the log, or has stopped responding without
 // confirming its version. Otherwise it returns "".
 func (r *Raft) versionProblem(m Member, p *peer) string {
-	switch known, inUse := p.machine.version, r.machine.versionInUse; {
+	known, inUse := p.machine.version, r.machine.versionInUse
+	unconfirmed := known == 0 && inUse > 1
+	switch {
 	case known != 0 && known < inUse:
 		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
 			known, inUse)
-	case known == 0 && inUse > 1 && m.Incarnation != 0 && !r.isActive(p):
+	case unconfirmed && m.Incarnation != 0 && !r.isActive(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
 			inUse)
 	case !p.machine.reports && m.Incarnation != 0 && r.members.inForce().labeled():
@@ -150,7 +154,10 @@ func (r *Raft) probationReason(p *peer) string {
 func (r *Raft) askVersions() {
 	for _, p := range r.peers {
 		s := &p.machine
-		if s.reports || r.machine.versionInUse <= 1 || r.ticks < s.askAt || p.matchIndex == 0 || !r.isActive(p) {
+		if s.reports || r.machine.versionInUse <= 1 {
+			continue // its version is known, or does not matter
+		}
+		if r.ticks < s.askAt || p.matchIndex == 0 || !r.isActive(p) {
 			continue
 		}
 		if m, _ := r.members.inForce().Member(p.id); m.isPromoting() {
@@ -169,10 +176,13 @@ func (r *Raft) dropsLastState(c Configuration) (drops bool) {
 			p := r.peer(m.ID)
 			stateless, confirmed = p.machine.lacksState, r.isActive(p) && p.matchIndex >= r.members.inForce().Index
 		}
-		if !stateless && m.Target == Voter && (confirmed || c.Forced) {
+		if stateless {
+			continue
+		}
+		if m.Target == Voter && (confirmed || c.Forced) {
 			return false
 		}
-		drops = drops || !stateless && m.Target < m.Suffrage
+		drops = drops || m.Target < m.Suffrage
 	}
 	return drops
 }
@@ -197,7 +207,8 @@ func (r *Raft) tickStateless() {
 	// Voters that do not report are tried in turn: one without state would transfer leadership back, every time.
 	for i := 0; p == nil && i < 2*len(r.peers); i++ {
 		q := r.peers[i%len(r.peers)]
-		if (q.id > s.triedPeer || i >= len(r.peers)) && r.mayLead(q) && ready(q) {
+		itsTurn := q.id > s.triedPeer || i >= len(r.peers)
+		if itsTurn && r.mayLead(q) && ready(q) {
 			p = q
 		}
 	}

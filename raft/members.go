@@ -231,6 +231,11 @@ func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 func (r *Raft) isSteady() bool {
 	c := r.members.inForce()
 	me, _ := c.Member(r.config.ID)
-	return c.AtRest() && c.IsVoter(r.config.ID) && r.isSelf(me) && !r.hasUnrecordedLabels() &&
-		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 || r.isUnrecorded(m) })
+	if !c.IsVoter(r.config.ID) || !r.isSelf(me) {
+		return false
+	}
+	if !c.AtRest() || r.hasUnrecordedLabels() {
+		return false
+	}
+	return !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 || r.isUnrecorded(m) })
 }

@@ -139,7 +139,7 @@ func (r *Raft) startChange(c Change) *ChangeError {
 	case c.Base != now.Change:
 		return reject(ChangeStale, "the membership has changed since this change was planned; read the members again")
 	//mutant:false change-before-first-commit
-	case r.commitIndex < r.proposals.termFirst:
+	case !r.hasCommittedInTerm():
 		// Until the term's first commit, this change could race with an uncommitted change of an earlier term, whose
 		// leader may yet commit it. Neither leader would know of the other's change.
 		return reject(ChangeBusy, "the leader has just been elected")
@@ -309,7 +309,7 @@ func (r *Raft) tendMembers() {
 	// an earlier leader appended a joint configuration. If this leader advanced from it sooner, the new voters alone
 	// would commit it, and the old ones might never learn of it.
 	//mutant:false 1 joint-left-before-commit
-	if c.Index > r.commitIndex || r.commitIndex < r.proposals.termFirst {
+	if c.Index > r.commitIndex || !r.hasCommittedInTerm() {
 		return
 	}
 	switch {
@@ -332,7 +332,10 @@ func (r *Raft) leavePending(c Configuration) (Configuration, bool) {
 	}
 	now := c.retarget(lagging, Learner) // a lagging server stays a learner for now
 	anyVoter := slices.ContainsFunc(now.Members, func(m Member) bool { return m.Target == Voter })
-	if !now.Pending() || !anyVoter || !r.hasNewQuorum(now) || r.dropsLastState(now) {
+	if !now.Pending() || !anyVoter {
+		return c, false
+	}
+	if !r.hasNewQuorum(now) || r.dropsLastState(now) {
 		return c, false
 	}
 	return now.afterPending().retarget(lagging, Voter), true
@@ -416,7 +419,10 @@ func (r *Raft) recordIncarnations() {
 
 func (r *Raft) isUnrecorded(m Member) bool {
 	reported := r.incarnationOf(m.ID)
-	return reported != 0 && (m.Incarnation == 0 || r.config.UnsafeRejoin && m.Incarnation != reported)
+	if reported == 0 || reported == m.Incarnation {
+		return false
+	}
+	return m.Incarnation == 0 || r.config.UnsafeRejoin
 }
 
 // isCaughtUp reports whether p's last catch-up round and the current one have each taken less than an election timeout.

@@ -24,7 +24,11 @@ func (r *Raft) tickPreference() {
 	if r.ticks-max(r.preference.last, r.ledSince) < pause || r.transfer.to != 0 {
 		return
 	}
-	if p := r.preferred(); p != nil && r.TransferLeadership(p.id) == nil {
+	p := r.preferred()
+	if p == nil {
+		return
+	}
+	if err := r.TransferLeadership(p.id); err == nil {
 		r.preference.record(r.ticks)
 	}
 }
@@ -36,7 +40,8 @@ func (r *Raft) preferred() (best *peer) {
 		steady := r.ticks-p.steadySince >= uint64(preferTimeouts*r.config.ElectionTicks)
 		// It has all committed entries, so it is not the server that the others are waiting for, and the transfer does
 		// not wait for it to catch up.
-		if steady && r.mayLead(p) && p.matchIndex >= r.commitIndex && !r.hasApplyLag(p) && r.priority(p.id) > highest {
+		keepsUp := steady && p.matchIndex >= r.commitIndex && !r.hasApplyLag(p)
+		if keepsUp && r.mayLead(p) && r.priority(p.id) > highest {
 			best, highest = p, r.priority(p.id)
 		}
 	}

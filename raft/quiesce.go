@@ -45,7 +45,17 @@ func (r *Raft) MaySleep(after uint64, silence Silence) {
 	case !r.isQuiet():
 		s.quietSince, s.round = r.ticks, 0
 	case r.ticks-s.quietSince < after:
-	case !r.updatePeerReadiness(silence):
+	default:
+		r.advanceQuiescence(silence)
+	}
+}
+
+// advanceQuiescence takes an idle leader's next step: it lets its peers quiesce, and quiesces once they have.
+func (r *Raft) advanceQuiescence(silence Silence) {
+	s := &r.sleep
+	ready := r.updatePeerReadiness(silence)
+	switch {
+	case !ready:
 		s.round = 0
 	case s.round == 0:
 		r.reads.round++ // the next Effects sends it to all
@@ -59,7 +69,9 @@ func (r *Raft) MaySleep(after uint64, silence Silence) {
 func (r *Raft) isQuiet() bool {
 	c, s := r.members.inForce(), &r.reads
 	switch {
-	case !r.isSettled() || !c.AtRest() || !c.IsVoter(r.config.ID) || r.transfer.to != 0:
+	case !r.isSettled() || r.transfer.to != 0:
+		return false
+	case !c.AtRest() || !c.IsVoter(r.config.ID):
 		return false
 	case len(s.early)+len(s.next)+len(s.current) > 0:
 		return false
@@ -67,7 +79,8 @@ func (r *Raft) isQuiet() bool {
 	// A voter with a higher priority can receive leadership only while the group is awake.
 	own := r.priority(r.config.ID)
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool {
-		return p.removedBy != 0 || r.isActive(p) && r.isNewVoter(p.id) && r.priority(p.id) > own
+		preferred := r.isActive(p) && r.isNewVoter(p.id) && r.priority(p.id) > own
+		return preferred || p.removedBy != 0
 	})
 }
 
@@ -75,8 +88,8 @@ func (r *Raft) isQuiet() bool {
 // durable, too.
 func (r *Raft) isSettled() bool {
 	last := r.log.last
-	return r.commitIndex == last && r.disk.index == last && r.lastApplied == last && len(r.disk.saves) == 0 &&
-		r.termIsDurable()
+	durable := r.disk.index == last && len(r.disk.saves) == 0 && r.termIsDurable()
+	return durable && r.commitIndex == last && r.lastApplied == last
 }
 
 // updatePeerReadiness sets peer.watched and peer.gone, and reports whether every peer has the whole log and a host that
@@ -86,7 +99,8 @@ func (r *Raft) updatePeerReadiness(silence Silence) bool {
 	for _, p := range r.peers {
 		p.watched = silence(p.id) < uint64(r.config.ElectionTicks)
 		p.gone = !p.watched && !p.heardWithin(r.ticks, downTimeouts*r.config.ElectionTicks) && !r.waitsForLeader(p.id)
-		ready = ready && (p.gone || p.watched && r.isActive(p) && p.matchIndex == r.log.last)
+		mayQuiesce := p.watched && r.isActive(p) && p.matchIndex == r.log.last
+		ready = ready && (p.gone || mayQuiesce)
 	}
 	return ready
 }
@@ -101,7 +115,10 @@ func (r *Raft) waitsForLeader(id NodeID) bool {
 // mayQuiescePeer reports whether a heartbeat to p may let it quiesce. Only a server whose host monitors this one gets
 // such a heartbeat: others might not support it.
 func (r *Raft) mayQuiescePeer(p *peer) bool {
-	return r.sleep.round != 0 && r.sleep.allowed && p.watched && p.matchIndex == r.log.last && r.isQuiet()
+	if r.sleep.round == 0 || !r.sleep.allowed {
+		return false
+	}
+	return p.watched && p.matchIndex == r.log.last && r.isQuiet()
 }
 
 // quiesce stops this server's ticks. From now on only an input, or failure detection between hosts, wakes it.
@@ -117,7 +134,10 @@ func (r *Raft) maybeQuiesceFollower(last Index) {
 	// Proposals forwarded in an earlier term are not retransmitted, and may never get a response.
 	forwards := len(r.forwards.unanswered) > 0 && r.forwards.term == r.currentTerm
 	pending := len(r.reads.waiting)+len(r.reads.asked) > 0 || forwards
-	if r.sleep.allowed && !pending && last == r.log.last && r.isSettled() {
+	if pending || !r.sleep.allowed {
+		return
+	}
+	if last == r.log.last && r.isSettled() {
 		r.quiesce()
 	}
 }
@@ -125,8 +145,11 @@ func (r *Raft) maybeQuiesceFollower(last Index) {
 // SleepsThrough reports whether m leaves the server quiesced: it is a late duplicate of a follower's report that it has
 // quiesced. The host drops it.
 func (r *Raft) SleepsThrough(m Message) bool {
+	if !r.sleep.asleep || r.role != Leader {
+		return false
+	}
 	reply, ok := m.(AppendEntriesReply)
-	return ok && reply.Asleep && reply.Term <= r.currentTerm && r.sleep.asleep && r.role == Leader
+	return ok && reply.Asleep && reply.Term <= r.currentTerm
 }
 
 // SleepsWell reports whether the server may stay quiesced. A follower may while its leader's host is reachable. A
@@ -178,7 +201,9 @@ func (r *Raft) ensureAwake() {
 // notifyAwake notifies the leader that this server is awake, unless the leader has woken it. Otherwise the leader might
 // stay quiesced, and this server would miss its heartbeats and campaign.
 func (r *Raft) notifyAwake() {
-	if s := &r.sleep; s.woken && r.role == Follower && r.leader != 0 && r.ticks >= s.tellAt {
+	s := &r.sleep
+	hasLeader := r.role == Follower && r.leader != 0
+	if s.woken && hasLeader && r.ticks >= s.tellAt {
 		s.tellAt = r.ticks + uint64(r.config.HeartbeatTicks)
 		r.send(r.leader, Awake{Term: r.currentTerm})
 	}

@@ -244,10 +244,15 @@ func (r *Raft) Tick() {
 		r.tickLeader()
 		return
 	}
-	//mutant:true 2 campaign-during-a-lease
-	if r.electionElapsed >= r.electionTimeout+r.campaignDelay() && !r.awaitPromise() {
-		r.onElectionTimeout()
+	if r.electionElapsed < r.electionTimeout+r.campaignDelay() {
+		return
 	}
+	//mutant:false campaign-during-a-lease
+	if r.hasPromised() {
+		r.awaitPromise()
+		return
+	}
+	r.onElectionTimeout()
 }
 
 // Applied reports that the state machine has applied the entries from Effects.Apply up to index i.

@@ -94,7 +94,7 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 func (r *Raft) isConfirmedBy(from NodeID) bool {
 	//mutant:true 1 follower-read-before-first-commit
 	//mutant:true 2 follower-read-without-a-quorum
-	return r.commitIndex >= r.proposals.termFirst &&
+	return r.hasCommittedInTerm() &&
 		r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || id == from })
 }
 
@@ -108,7 +108,7 @@ func (r *Raft) enqueueRead(rd read) {
 		return
 	}
 	//mutant:false read-before-first-commit
-	if r.commitIndex < r.proposals.termFirst {
+	if !r.hasCommittedInTerm() {
 		s.early = append(s.early, rd)
 		return
 	}

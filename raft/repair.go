@@ -49,18 +49,34 @@ func (r *Raft) Led() (Term, Index) {
 func (r *Raft) LacksFormer() bool { return r.isBehindFormer() }
 
 func (r *Raft) onRepair(m Repair) {
-	// A response to a request from before a restart may predate entries that this server has acknowledged since.
-	if r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm && m.Epoch == r.config.Epoch {
+	if r.boundsLostLog(m) {
 		r.former.LastIndex = m.LedIndex
 		r.clearFormerIfReached()
 	}
-	n := len(m.Entries)
-	follows := n > 0 && m.PrevLogIndex == r.log.last && m.PrevLogTerm == r.log.lastTerm()
 	// A candidate's votes are for the configuration that it had when it asked for them.
-	if follows && r.leader == 0 && r.role != Candidate && m.Entries[n-1].Term <= r.currentTerm {
-		if r.role == PreCandidate {
-			r.becomeFollower(0)
-		}
-		r.append(m.Entries...)
+	if r.leader != 0 || r.role == Candidate || !r.continuesLog(m) {
+		return
 	}
+	if r.role == PreCandidate {
+		r.becomeFollower(0)
+	}
+	r.append(m.Entries...)
+}
+
+// boundsLostLog reports whether m says where a lost log with an unknown end has ended at the latest.
+func (r *Raft) boundsLostLog(m Repair) bool {
+	// A response to a request from before a restart may predate entries that this server has acknowledged since.
+	if m.Epoch != r.config.Epoch {
+		return false
+	}
+	return r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm
+}
+
+// continuesLog reports whether m has entries that follow the log's last one, and none beyond the current term.
+func (r *Raft) continuesLog(m Repair) bool {
+	n := len(m.Entries)
+	if n == 0 || m.Entries[n-1].Term > r.currentTerm {
+		return false
+	}
+	return m.PrevLogIndex == r.log.last && m.PrevLogTerm == r.log.lastTerm()
 }

@@ -35,8 +35,7 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 		return reject(ChangeInvalid, "member %x cannot be replaced", id)
 	case c.Members[i].Incarnation == incarnation:
 		return nil
-	case c.Joint() || r.commitIndex < max(c.Index, r.proposals.termFirst) || r.transfer.to != 0:
-		// Two uncommitted changes of the voters, of this term or an earlier one, could have disjoint quorums.
+	case r.mayBeChanging() || r.transfer.to != 0:
 		return reject(ChangeBusy, "an election or another change is in progress")
 	case !lost && r.peer(id).heardWithin(r.ticks, lostTimeouts*r.config.ElectionTicks):
 		return reject(ChangeBusy, "member %x may still be running", id)
@@ -55,6 +54,13 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 	p.since = r.reads.round
 	r.appendConfiguration(c.Configuration)
 	return nil
+}
+
+// mayBeChanging reports whether another change of the voters, of this term or an earlier one, may be incomplete. Two
+// such changes could have disjoint quorums.
+func (r *Raft) mayBeChanging() bool {
+	c := r.members.inForce()
+	return c.Joint() || c.Index > r.commitIndex || !r.hasCommittedInTerm()
 }
 
 // AwaitReplacement reports that the cluster knows this server with another data directory, so it is not the initial

@@ -23,17 +23,21 @@ func (r *Raft) replicate(p *peer) {
 		}
 	} else {
 		for p.nextIndex <= r.log.last && p.inflightBytes < r.config.InflightBytesMax && !p.loading {
-			if !r.sendNext(p) {
+			inMemory := r.sendNext(p)
+			if !inMemory {
 				break
 			}
 			sent = true
 		}
 	}
-	if !sent && (p.heartbeatDue || p.readSeqSent < r.reads.round || r.owesCommit(p)) {
+	if !sent && (r.owesHeartbeat(p) || r.owesCommit(p)) {
 		r.sendAppendEntries(p, nil)
 	}
 	p.heartbeatDue = false
 }
+
+// owesHeartbeat reports whether p is due for a heartbeat, or has not been sent the latest round.
+func (r *Raft) owesHeartbeat(p *peer) bool { return p.heartbeatDue || p.readSeqSent < r.reads.round }
 
 // owesCommit reports whether p needs an empty request to learn the commit index. Normally the next entries carry it. If
 // there are none, a follower with waiting callers is notified immediately, and the others once this server has applied
@@ -60,9 +64,12 @@ func (r *Raft) sendNext(p *peer) bool {
 // sendLoaded sends entries that were read from the log on disk.
 func (r *Raft) sendLoaded(p *peer, es []Entry) {
 	p.loading = false
-	//mutant:false 4 stale-loaded-entries-sent
-	if len(es) == 0 || es[0].Index != p.nextIndex || p.nextIndex < r.log.first || !r.log.matches(es) {
-		return // nextIndex has moved, the log was compacted, or the read failed: replicate tries again
+	if len(es) == 0 || es[0].Index != p.nextIndex {
+		return // the read failed, or nextIndex has moved: replicate tries again
+	}
+	//mutant:false 2 stale-loaded-entries-sent
+	if p.nextIndex < r.log.first || !r.log.matches(es) {
+		return // the log was compacted or truncated during the read
 	}
 	r.sendAppendEntries(p, es)
 }
@@ -152,12 +159,15 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	if m.Sleep {
 		r.maybeQuiesceFollower(match) // before the response, which reports it
 	}
+	announcesCommit := len(m.Entries) == 0 && r.commitIndex > before
+	nothingToReport := matched && !newRound && !r.ack.pending
+	checksLiveness := len(m.Entries) == 0 || newRound || repeated
 	switch {
-	case len(m.Entries) == 0 && r.commitIndex > before && matched && !newRound && !r.ack.pending && !r.ack.silent:
+	case announcesCommit && nothingToReport && !r.ack.silent:
 		// The request only announces a commit, and the leader already knows that we have all its entries. So it gets no
 		// response, even if it is a heartbeat. The next request always gets one, or the leader would consider us dead.
 		r.ack.silent = true
-	case !r.ack.pending || len(m.Entries) == 0 || newRound || repeated:
+	case !r.ack.pending || checksLiveness:
 		// Heartbeats and read rounds are acknowledged without waiting for the disk: the response shows that this server
 		// is alive, and reports what is durable so far. So is a repeated probe. A new leader sends nothing else, so
 		// without that response it would hear from no peer until its first entry is on our disk, and might step down.
@@ -194,7 +204,8 @@ func (r *Raft) incomplete(i Index, t Term) error {
 func (r *Raft) appendMissing(es []Entry) error {
 	for i := range es {
 		e := &es[i]
-		if e.Index < r.log.first && !r.contradictsCompacted(e.Index, e.Term) || r.log.has(e.Term, e.Index) {
+		compacted := e.Index < r.log.first && !r.contradictsCompacted(e.Index, e.Term)
+		if compacted || r.log.has(e.Term, e.Index) {
 			continue
 		}
 		if e.Index <= r.commitIndex {
@@ -283,12 +294,12 @@ func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
 // onConflict is the figure's rule for leaders: if AppendEntries fails because of log inconsistency, decrement
 // nextIndex and retry (§3.5). The conflict hint lets it back up a term at a time.
 func (r *Raft) onConflict(p *peer, m AppendEntriesReply) {
-	if m.PrevLogIndex <= p.matchIndex && r.hasLostLog(p, m) {
-		r.resetPeer(p)
+	if m.PrevLogIndex <= p.matchIndex {
+		r.suspectLostLog(p, m)
 		return
 	}
-	stale := p.snapshot || m.PrevLogIndex <= p.matchIndex || p.probing && m.PrevLogIndex != p.nextIndex-1
-	if stale {
+	earlierProbe := p.probing && m.PrevLogIndex != p.nextIndex-1
+	if p.snapshot || earlierProbe {
 		return
 	}
 	next := m.ConflictIndex

@@ -35,7 +35,7 @@ func (r *Raft) requestSnapshot(p *peer) {
 		r.effects.Send = append(r.effects.Send, p.id)
 		r.event(EventSnapshotNeeded, p.id, p.nextIndex)
 	}
-	if p.heartbeatDue || p.readSeqSent < r.reads.round {
+	if r.owesHeartbeat(p) {
 		// PrevLogIndex is 0, which every log has, so the request passes the consistency check and says nothing about
 		// entries.
 		r.send(p.id, AppendEntries{

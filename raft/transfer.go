@@ -105,7 +105,10 @@ func (r *Raft) isNewVoter(id NodeID) bool {
 // successor returns the best transfer target among the live, eligible peers, or nil.
 func (r *Raft) successor(eligible func(*peer) bool) (best *peer) {
 	for _, p := range r.peers {
-		if r.mayLead(p) && eligible(p) && (best == nil || r.isBetterTarget(p, best)) {
+		if !r.mayLead(p) || !eligible(p) {
+			continue
+		}
+		if best == nil || r.isBetterTarget(p, best) {
 			best = p
 		}
 	}
@@ -115,7 +118,8 @@ func (r *Raft) successor(eligible func(*peer) bool) (best *peer) {
 // mayLead reports whether p is a live voter that needs no snapshot, and is not known to have lost its state.
 func (r *Raft) mayLead(p *peer) bool {
 	alive := p.heardWithin(r.ticks, r.config.ElectionTicks) && !p.unreachable
-	return alive && r.isNewVoter(p.id) && p.nextIndex >= r.log.first && !p.machine.lacksState
+	needsSnapshot := p.nextIndex < r.log.first || p.machine.lacksState
+	return alive && !needsSnapshot && r.isNewVoter(p.id)
 }
 
 func anyPeer(*peer) bool { return true }
@@ -219,8 +223,11 @@ func (r *Raft) abortTransfer() {
 // has changed.
 func (r *Raft) onTimeoutNow(from NodeID, m TimeoutNow) {
 	r.updateTerm(m.Term)
-	if m.Term == r.currentTerm && r.role == Follower && r.leader == from && r.log.last == m.LastLogIndex &&
-		r.mayStand() && !r.stalled() && !r.lacksState() {
+	fromLeader := m.Term == r.currentTerm && r.role == Follower && r.leader == from
+	if !fromLeader || r.log.last != m.LastLogIndex {
+		return
+	}
+	if r.mayStand() && !r.stalled() && !r.lacksState() {
 		r.startElection(true)
 	}
 }

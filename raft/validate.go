@@ -191,7 +191,8 @@ func (m AppendEntries) validate(from NodeID) string {
 	index, term := m.PrevLogIndex, m.PrevLogTerm
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		if e.Index != index+1 || e.Term < term || e.Term == 0 || !e.Type.Valid() {
+		follows := e.Index == index+1 && e.Term >= term
+		if !follows || e.Term == 0 || !e.Type.Valid() {
 			return fmt.Sprintf("entry %d of term %d, type %d, follows entry %d of term %d",
 				e.Index, e.Term, e.Type, index, term)
 		}
@@ -239,12 +240,15 @@ func (s LogState) validate() error {
 		term = s.BaseTerm - 1 // the first run may continue BaseTerm
 	}
 	for i, run := range s.Runs {
-		if i == 0 && run.First != s.First || i > 0 && run.First < next || run.First > s.Last || run.Term <= term {
+		leavesGap := i == 0 && run.First != s.First
+		outOfRange := run.First < next || run.First > s.Last
+		if leavesGap || outOfRange || run.Term <= term {
 			return fmt.Errorf("raft: the log's run of term %d cannot start at entry %d", run.Term, run.First)
 		}
 		next, term = run.First+1, run.Term
 	}
-	if term = max(term, s.BaseTerm, s.Former.LastTerm); term > s.HardState.CurrentTerm {
+	term = max(term, s.BaseTerm, s.Former.LastTerm)
+	if term > s.HardState.CurrentTerm {
 		return fmt.Errorf("raft: the log ends in term %d, the stored current term is %d: the term was lost",
 			term, s.HardState.CurrentTerm)
 	}
