@@ -5,45 +5,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
-
-// NodeID identifies a member. It must not change, and no other server may ever use it in the same cluster. Zero means
-// no member.
-//
-// Errors, events and logs show member and cluster IDs in hexadecimal, as etcd does: ID 10 is "member a". Print an ID
-// with NodeID.Hex or %x to match them. fmt.Sprint prints it in decimal, like any integer.
-//
-// Definition:
-//
-//	type NodeID uint64
-//
-//	func (NodeID) Hex() string
-type NodeID = raft.NodeID
-
-// Index is the position of an entry in the Raft log, from 1.
-//
-// Definition:
-//
-//	type Index uint64
-type Index = raft.Index
-
-// Term is a Raft election term. Each term has at most one leader.
-//
-// Definition:
-//
-//	type Term uint64
-type Term = raft.Term
 
 // Config sets a member's identity, data directory and peers. Dir and ID are required, and Members or Listen. All other
 // fields have useful defaults. OpenHost takes a Config too: its members are then hosts.
@@ -229,115 +198,6 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate returns an error for the first invalid field.
-func (c Config) validate() error {
-	switch {
-	case c.Dir == "":
-		return errors.New("balsa: Config.Dir is empty: set it to this member's data directory")
-	case c.ID == 0:
-		return errors.New("balsa: Config.ID is zero: set it to this member's ID in Config.Members")
-	case c.Join != 0 && len(c.Members) > 0:
-		return errors.New("balsa: Config.Members and Config.Join exclude each other: set Members to bootstrap a " +
-			"cluster, or Join to join one")
-	case c.Join != 0 && c.Listen == "":
-		return errors.New("balsa: Config.Listen is empty: Config.Join requires a listen address")
-	case len(c.Members) == 0 && c.Listen == "":
-		return errors.New("balsa: Config.Members and Config.Listen are empty: set Members to bootstrap a cluster, or " +
-			"Listen to be added to one")
-	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
-		return fmt.Errorf("balsa: Config.Members does not include this member, ID %x", c.ID)
-	case c.HeartbeatInterval < time.Millisecond:
-		return fmt.Errorf("balsa: Config.HeartbeatInterval %v is less than 1ms", c.HeartbeatInterval)
-	case c.ElectionTimeout/3 < c.HeartbeatInterval: // the product could overflow
-		return fmt.Errorf("balsa: Config.ElectionTimeout %v is less than three heartbeats of %v",
-			c.ElectionTimeout, c.HeartbeatInterval)
-	case c.StepDownTimeout != 0 && c.StepDownTimeout/3 < c.HeartbeatInterval,
-		c.StepDownTimeout > c.ElectionTimeout-c.HeartbeatInterval:
-		return fmt.Errorf("balsa: Config.StepDownTimeout %v is not within %v..%v",
-			c.StepDownTimeout, 3*c.HeartbeatInterval, c.ElectionTimeout-c.HeartbeatInterval)
-	case c.manyGroups && (c.UnsafeRejoin || c.StepDownTimeout != 0 || c.LogTailEntries != 0):
-		return errors.New("balsa: unset Config.UnsafeRejoin, StepDownTimeout and LogTailEntries for a Host")
-	case c.ClockDrift != 0 && !(c.ClockDrift >= clockDriftMin && c.ClockDrift <= 1):
-		return fmt.Errorf("balsa: Config.ClockDrift %v is neither 0 nor within %v..1", c.ClockDrift, clockDriftMin)
-	case c.CommandBytesMax < 0 || c.CommandBytesMax > commandBytesLimit:
-		return fmt.Errorf("balsa: Config.CommandBytesMax %d is not within 1..%d", c.CommandBytesMax, commandBytesLimit)
-	case c.ElectionTimeout > electionTimeoutLimit:
-		return fmt.Errorf("balsa: Config.ElectionTimeout %v is more than %v", c.ElectionTimeout, electionTimeoutLimit)
-	case c.PendingBytesMax < 0 || c.PendingBytesMax > pendingBytesLimit:
-		return fmt.Errorf("balsa: Config.PendingBytesMax %d is not within 1..%d", c.PendingBytesMax, pendingBytesLimit)
-	case c.SnapshotInterval < 0:
-		return errors.New("balsa: Config.SnapshotInterval is negative: set it to zero to disable snapshots by time")
-	case c.SnapshotLogBytes < 0 || c.LogTailBytes < 0:
-		return errors.New("balsa: Config.SnapshotLogBytes and Config.LogTailBytes cannot be negative")
-	}
-	if err := c.TLS.transport().Check(); err != nil {
-		return errorf("balsa: Config.%w", err)
-	}
-	if err := validateMembers("Config.Members", c.Members, false); err != nil {
-		return err
-	}
-	if err := transport.CheckAdvertise(c.Advertise); c.Advertise != "" && err != nil {
-		return errorf("balsa: this member's address is not reachable by peers: set Config.Advertise, or its "+
-			"address in Config.Members: %w", err)
-	}
-	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }) {
-		return errors.New("balsa: Config.Members are all learners: at least one must be a voter")
-	}
-	return cmp.Or(c.validateLabelBytes(), c.Archive.validate())
-}
-
-// commandBytesLimit is the largest command that fits in a transport frame.
-const commandBytesLimit = 48 << 20
-
-// pendingBytesLimit is half of the largest WAL write: a newly elected leader may receive all waiting proposals in one
-// step.
-const pendingBytesLimit = 512 << 20
-
-// electionTimeoutLimit keeps the tick count from overflowing a 32-bit int.
-const electionTimeoutLimit = time.Hour
-
-// clockDriftMin is twice the maximum rate at which the operating system slews a clock.
-const clockDriftMin = 0.001
-
-// ticksPerHeartbeat is the resolution of the Raft clock. Randomized election timeouts differ by whole ticks.
-const ticksPerHeartbeat = 10
-
-// hostTicksPerHeartbeat replaces ticksPerHeartbeat on a Host, where each tick costs CPU time for every group that is
-// not quiesced.
-const hostTicksPerHeartbeat = 4
-
-func (c Config) tick() time.Duration {
-	n := time.Duration(ticksPerHeartbeat)
-	if c.manyGroups {
-		n = hostTicksPerHeartbeat
-	}
-	return max(c.HeartbeatInterval/n, time.Millisecond)
-}
-
-// memberIDs returns the IDs of Members, including learners, in ascending order.
-func (c Config) memberIDs() []NodeID {
-	var ids []NodeID
-	for _, m := range c.Members {
-		ids = append(ids, m.ID)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-// configuration returns the cluster's initial Raft configuration.
-func (c Config) configuration() raft.Configuration {
-	initial := raft.NewConfiguration(c.memberIDs()...)
-	for i := range initial.Members {
-		m := &initial.Members[i]
-		given := c.Members[slices.IndexFunc(c.Members, func(o Member) bool { return o.ID == m.ID })]
-		m.Address, m.Priority = c.addressOf(given), given.Priority
-		if given.Learner {
-			m.Suffrage, m.Target = raft.Learner, raft.Learner
-		}
-	}
-	return initial
-}
-
 // Cluster returns the cluster's ID, as in Status.Cluster. If FolderOwner returns the same ID for a data directory, that
 // directory was created with this configuration.
 //
@@ -357,77 +217,3 @@ func (c Config) Cluster() uint64 {
 	sum := sha256.Sum256(b)
 	return binary.LittleEndian.Uint64(sum[:])
 }
-
-func (c Config) host() host.Config {
-	var promise, lease time.Duration
-	if c.ClockDrift > 0 || c.StepDownTimeout > 0 {
-		promise = c.ElectionTimeout
-	}
-	if c.ClockDrift > 0 {
-		lease = time.Duration(float64(promise) / (1 + c.ClockDrift))
-	}
-	h := host.Config{
-		Promise: promise, Lease: lease, AutoReplace: c.AutoReplace, AnyCluster: c.anyCluster(),
-		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
-		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
-		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
-		Compaction: host.CompactionOptions{
-			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes, TailEntries: c.LogTailEntries,
-			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
-		},
-	}
-	if c.manyGroups {
-		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
-		h.KeepFounders = true
-		h.Compaction.SharedTimes = sharedLogFactor
-		h.Logger = slog.New(groupLog{c.Logger.Handler()})
-	}
-	return h
-}
-
-// sharedLogFactor is the size of a Host's WAL on disk, as a multiple of SnapshotLogBytes.
-const sharedLogFactor = 16
-
-func (c Config) raft() raft.Config {
-	return raft.Config{
-		Configuration:       c.configuration(),
-		HeartbeatTicks:      int(c.HeartbeatInterval / c.tick()),
-		ElectionTicks:       int(c.ElectionTimeout / c.tick()),
-		StepDownTicks:       int(c.StepDownTimeout / c.tick()),
-		UnsafeRejoin:        c.UnsafeRejoin,
-		UncommittedBytesMax: uint64(c.PendingBytesMax),
-	}
-}
-
-// transport returns a configuration without peers: the host sets them later.
-func (c Config) transport(h *host.Host) transport.Config {
-	id := h.Identity()
-	t := transport.Config{
-		ID: c.ID, ClusterID: id.ClusterID, Former: h.Former(), Incarnation: id.Incarnation, Logger: c.Logger,
-		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS.transport(), Places: c.peerAddresses(), Seek: c.Seek,
-	}
-	if c.Tracer != nil {
-		t.Track = h.Track
-	}
-	if c.Meter != nil {
-		t.RoundTrip = func(peer NodeID, took time.Duration) { c.Meter.Took(trace.Ping, peer, took) }
-	}
-	return t
-}
-
-// Network is how members reach each other: see Config.Network. A net.ListenConfig and a net.Dialer together implement
-// it, which gives access to their options:
-//
-//	config.Network = &struct {
-//		net.ListenConfig
-//		net.Dialer
-//	}{}
-//
-// Definition:
-//
-//	type Network interface {
-//		Listen(ctx context.Context, network, address string) (net.Listener, error)
-//		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-//	}
-type Network = transport.Network

@@ -99,3 +99,19 @@ func withLeadershipLoss(ctx context.Context, err error) error {
 	}
 	return err
 }
+
+// Transfer transfers leadership to the member to, which must be a live voter with an almost complete log. Its state
+// machine must not have lost its state, or be restoring a snapshot. If to is zero, this member picks a voter, and tries
+// another if the first does not take over. Call it on the leader.
+//
+// Transfer returns nil once another member is the leader. If the transfer is impossible, or does not complete within
+// two election timeouts, it returns an error, and this member remains the leader. Proposals wait during a transfer.
+func (n *Node[C, R]) Transfer(ctx context.Context, to NodeID) error {
+	t := n.group.Transfer(to)
+	select {
+	case <-t.Done():
+		return t.Err()
+	case <-ctx.Done():
+		return errorf("balsa: the leadership transfer is still in progress: %w", ctx.Err())
+	}
+}

@@ -5,17 +5,14 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -168,123 +165,3 @@ func newRand() *rand.Rand {
 // epoch returns a number that is larger at every start, unless the wall clock is set back between two starts. It
 // is zero before 1970 and after 2262.
 func epoch() uint64 { return uint64(max(0, time.Now().UnixNano())) }
-
-// prebound is a Network whose listeners were opened ahead of the transport.
-type prebound struct {
-	Network
-	listeners map[string]net.Listener // by address; those that the transport has not taken
-}
-
-// bind fails if the member cannot listen for peers. The transport would find that out only after the start has
-// changed the data directory, and perhaps restored the state machine.
-//
-// The listeners of Config.Network are kept for the transport, because such a network may hand out a listener only once.
-// Sockets are closed again: peers then get an error instead of a timeout while the state machine is restored.
-func (c Config) bind() (*prebound, error) {
-	b := &prebound{Network: c.Network, listeners: map[string]net.Listener{}}
-	var sockets []net.Listener
-	defer func() {
-		for _, l := range sockets {
-			l.Close()
-		}
-	}()
-	for _, address := range append([]string{c.Listen}, c.ListenAlso...) {
-		var l net.Listener
-		var err error
-		if c.Network == nil {
-			if l, err = endpoint.FreeOnClose(transport.ListenAt(transport.SplitAddress(address))); err == nil {
-				sockets = append(sockets, l)
-			}
-		} else if l, err = c.Network.Listen(context.Background(), "tcp", address); err == nil {
-			b.listeners[address] = l
-		}
-		if op := (*net.OpError)(nil); errors.As(err, &op) {
-			err = op.Err // the wrapper repeats the address
-		}
-		if err != nil {
-			b.close()
-			return b, errorf("transport: cannot listen on %s for peers: %w", address, err)
-		}
-	}
-	return b, nil
-}
-
-// Listen implements Network.
-func (b *prebound) Listen(ctx context.Context, network, address string) (net.Listener, error) {
-	l, ok := b.listeners[address]
-	if !ok {
-		return b.Network.Listen(ctx, network, address)
-	}
-	delete(b.listeners, address)
-	return l, nil
-}
-
-// close closes the listeners that the transport has not taken.
-func (b *prebound) close() {
-	for _, l := range b.listeners {
-		l.Close()
-	}
-	clear(b.listeners)
-}
-
-// A server that waits to be added runs like one with Config.Join, except that its files stay staged in memory and it
-// accepts no peer. The first handshake for its member ID supplies the cluster ID, and commits the files.
-
-// anyCluster reports whether the cluster ID comes from the data directory, or else from the first peer.
-func (c Config) anyCluster() bool { return c.Join == 0 && len(c.Members) == 0 && c.Listen != "" }
-
-// isWaiting reports whether this server has no cluster yet.
-func (p *process) isWaiting() bool {
-	select {
-	case <-p.host.Bound():
-		return false
-	default:
-		return true
-	}
-}
-
-func (p *process) logWaiting() {
-	if p.isWaiting() {
-		p.config.Logger.Info("waiting to be added to a cluster", "member-id", p.config.ID.Hex(),
-			"address", p.transport.Addr(), "advice", "to bootstrap a new cluster instead, set Config.Members")
-	}
-}
-
-// bindCluster implements transport.Config.Bind.
-func (p *process) bindCluster(cluster uint64, peer NodeID) error {
-	err := p.host.Bind(cluster, p.config.FS, p.stage.Commit)
-	if err == nil {
-		p.config.Logger.Info("joined a cluster", "cluster-id", fmt.Sprintf("%x", cluster), "dialed-by", peer.Hex())
-	}
-	return err
-}
-
-// onceAdded calls start as soon as the cluster ID is known: synchronously if it is known already.
-func (p *process) onceAdded(start func()) {
-	if !p.isWaiting() {
-		start()
-		return
-	}
-	p.running.Go(func() {
-		if awaitDone(p.ctx, p.host.Bound()) == nil {
-			start()
-		}
-	})
-}
-
-var errNotAdded = errors.New("balsa: this host is in no cluster yet: add it with Host.ChangeHosts on another host")
-
-// awaitAdded keeps groups from starting on staged files, where their writes would not be durable.
-func (h *Host) awaitAdded(ctx context.Context) error {
-	if !h.hosts.isWaiting() {
-		return nil
-	}
-	select {
-	case <-h.hosts.host.Bound():
-		return nil
-	case <-h.Done():
-		return h.Err()
-	case <-ctx.Done():
-		return errorf("%w: %w", errNotAdded, ctx.Err())
-	}
-}

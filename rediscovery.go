@@ -4,15 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
-	"io/fs"
 	"net"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
@@ -225,65 +220,4 @@ func withNewAddress(members []Member, id NodeID, address string, reached map[Nod
 		}
 	}
 	return members
-}
-
-// proxiedName is a file that records a listed address which is not the member's own, but that of a load balancer, a NAT
-// or a DNS alias. Without it, a start during which that address lags could not be distinguished from a move.
-const proxiedName = datadir.ProxiedName
-
-// listensAt reports whether address leads to one of this member's listeners directly.
-func (p *process) listensAt(address string) bool {
-	host, port, _ := net.SplitHostPort(address)
-	listeners := append([]string{p.config.Listen, p.transport.Addr()}, p.config.ListenAlso...)
-	if host == "localhost" || slices.Contains(listeners, address) {
-		return true
-	}
-	isWildcard := func(l string) bool { return strings.HasSuffix(l, ":"+port) && transport.CheckAdvertise(l) != nil }
-	if !slices.ContainsFunc(listeners, isWildcard) {
-		return false
-	}
-	ip := net.ParseIP(host)
-	interfaces, _ := net.InterfaceAddrs()
-	return ip.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
-		own, ok := a.(*net.IPNet)
-		return ok && own.IP.Equal(ip)
-	})
-}
-
-// recordProxy records that listed routes to this member while it advertises actual, unless listed is the member's own
-// address. It reports whether listed is a proxy address.
-func (p *process) recordProxy(listed, actual string) bool {
-	if transport.CheckAdvertise(listed) != nil || p.listensAt(listed) {
-		return false
-	}
-	record := listed + "\n" + actual + "\n"
-	if stored, _ := p.readProxy(); stored == record {
-		return true
-	}
-	name := path.Join(p.config.Dir, proxiedName)
-	if err := datadir.WriteFile(p.config.FS, name, strings.NewReader(record)); err != nil {
-		p.config.Logger.Warn("failed to record this member's proxy address", "file", name, "error", err)
-	}
-	return true
-}
-
-// keepsProxy reports whether listed is a proxy address that actual must not replace. If the member used to advertise
-// listed itself, and now advertises another proxy, the user has moved it.
-func (p *process) keepsProxy(listed, actual string) bool {
-	stored, err := p.readProxy()
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	advertised, found := strings.CutPrefix(stored, listed+"\n")
-	return found && (advertised != listed+"\n" || p.listensAt(actual))
-}
-
-func (p *process) readProxy() (string, error) {
-	file, err := p.config.FS.Open(path.Join(p.config.Dir, proxiedName))
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	stored, err := io.ReadAll(io.NewSectionReader(file, 0, 2*(raft.AddressBytesMax+1)))
-	return string(stored), err
 }

@@ -169,3 +169,23 @@ func (n *Node[C, R]) Connections() []Connection {
 	}
 	return all
 }
+
+// cluster returns Status.Cluster.
+func (n *Node[C, R]) cluster() uint64 {
+	if n.owner != nil {
+		return uint64(n.number)
+	}
+	return n.host.Identity().ClusterID
+}
+
+// withHostAddresses fills in each member's address, name and data from its host.
+func (n *Node[C, R]) withHostAddresses(members []Member) []Member {
+	if n.owner != nil {
+		hosts := n.members.Configuration().WithLabels(n.config.labels())
+		for i := range members {
+			hostMember, _ := hosts.Member(members[i].ID)
+			members[i].Address, members[i].Name, members[i].Data = hostMember.Address, hostMember.Name, hostMember.Data
+		}
+	}
+	return members
+}

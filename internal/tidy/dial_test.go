@@ -31,7 +31,7 @@ var (
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
-		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "process.go:bind",
+		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "network.go:bind",
 		"transport/ask.go:Ask", "lookup.go:FindPlace", "lookup.go:FindMember",
 		"internal/network/endpoint/dial.go:Dialer",
 	}

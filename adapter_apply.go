@@ -1,95 +1,18 @@
 package balsa
 
 import (
-	"cmp"
-	"context"
 	"fmt"
-	"io"
-	"iter"
-	"log/slog"
 	"reflect"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/encoding/codec"
 )
-
-// machine adapts the user's StateMachine to host.Machine. It decodes entries into typed commands.
-type machine[C, R any] struct {
-	user      StateMachine[C, R]
-	codec     Codec[C]
-	results   Codec[R]
-	replies   []sessionReply[R] // scratch space for the current batch
-	versioned Versioned[C]      // user, if it implements Versioned
-
-	call     applyCall
-	iterator iter.Seq[Entry[C, R]] // the entries method, cached so that apply does not allocate
-
-	maySnapshot func(int64) error // Config.MaySnapshot
-	node        *Node[C, R]       // for AskVersion
-	timeline    *archive.Timeline // nil without an Archive
-
-	joinErr  func() error               // Err of the context passed to Open or Join
-	group    atomic.Pointer[host.Group] // nil until Open or Join sets it, and in LoadFolder
-	batchMax int                        // adaptive limit on commands per user.Apply; at least batchMin is used
-
-	strict     bool   // reject types that lose data when encoded: see checkTypes
-	resultLoss string // describes the data that results lose when encoded
-
-	logger       *slog.Logger
-	lastStoreErr atomic.Pointer[error] // why the latest result could not be stored
-}
-
-// newMachine returns the host's adapter for the user's state machine. It fails if the state machine has the methods of
-// an optional interface with the wrong type arguments, because they would never be called.
-func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
-	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
-	m.codec, m.results = CodecsFor(user)
-	m.versioned, _ = user.(Versioned[C])
-	if user == nil {
-		return m, nil
-	}
-	t := reflect.TypeOf(user)
-	_, hasVersion := t.MethodByName("CommandVersion")
-	_, hasVersionOf := t.MethodByName("VersionOf")
-	if hasVersion && hasVersionOf && m.versioned == nil {
-		return nil, fmt.Errorf("balsa: %v does not implement Versioned[%v]: its methods have the wrong signatures",
-			t, reflect.TypeFor[C]())
-	}
-	codecs, hasCodecs := t.MethodByName("Codecs")
-	if _, ok := user.(Coded[C, R]); hasCodecs && !ok && codecs.Type.NumOut() == 2 {
-		return nil, fmt.Errorf("balsa: %v does not implement Coded[%v, %v]: its method Codecs has the wrong signature",
-			t, reflect.TypeFor[C](), reflect.TypeFor[R]())
-	}
-	return m, nil
-}
 
 // sessionReply pairs a session command's result slot with the waiter that receives the state machine's reply.
 type sessionReply[R any] struct {
 	slot   *host.Answer
 	waiter *waiter[R]
-}
-
-// waiter is a caller of Propose on this member.
-type waiter[R any] struct {
-	host.Proposal
-	value   R
-	replied bool
-	reply   func(R)         // the callback passed to NewEntry
-	ctx     context.Context // from Node.Propose; nil in a session, whose replies must be equal on all members
-}
-
-// JoinErr interrupts host.Join once the caller's context has ended.
-func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
-
-// stopErr returns the error with which the group stopped, or nil.
-func (m *machine[C, R]) stopErr() error {
-	if g := m.group.Load(); g != nil {
-		return g.Err()
-	}
-	return nil
 }
 
 // A state machine that buffers its whole batch before it applies it can be interrupted only between batches. So large
@@ -215,28 +138,6 @@ func isNil[R any](result R) bool {
 	return (k == reflect.Pointer || k == reflect.Slice) && reflect.ValueOf(result).IsNil()
 }
 
-// Snapshot implements host.Machine.
-func (m *machine[C, R]) Snapshot() (func(io.Writer) error, error) {
-	if m.maySnapshot == nil {
-		return m.user.Snapshot()
-	}
-	if err := m.maySnapshot(0); err != nil {
-		return nil, err
-	}
-	write, err := m.user.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	return func(w io.Writer) error {
-		guarded := &guardedWriter{w: w, check: m.maySnapshot}
-		err := write(guarded)
-		return cmp.Or(err, guarded.err) // if write ignores the writer's error, the snapshot is truncated
-	}, nil
-}
-
-// Restore implements host.Machine.
-func (m *machine[C, R]) Restore(r io.Reader) error { return m.user.Restore(r) }
-
 func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 	c, err := m.codec.Decode(e.Command)
 	if err != nil {
@@ -254,27 +155,4 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 		m.replies = append(m.replies, sessionReply[R]{slot: e.Answer, waiter: entry.waiter})
 	}
 	return entry, nil
-}
-
-// snapshotCheckBytes is how much of a snapshot is written between two calls of Config.MaySnapshot.
-const snapshotCheckBytes = 1 << 20
-
-// guardedWriter fails as soon as Config.MaySnapshot rejects the snapshot.
-type guardedWriter struct {
-	w                  io.Writer
-	check              func(written int64) error
-	written, checkedAt int64
-	err                error // from check; all further writes fail with it
-}
-
-func (w *guardedWriter) Write(b []byte) (int, error) {
-	if w.err == nil && w.written-w.checkedAt >= snapshotCheckBytes {
-		w.err, w.checkedAt = w.check(w.written), w.written
-	}
-	if w.err != nil {
-		return 0, w.err
-	}
-	n, err := w.w.Write(b)
-	w.written += int64(n)
-	return n, err
 }

@@ -1,0 +1,86 @@
+package balsa
+
+import (
+	"fmt"
+	"iter"
+	"log/slog"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
+)
+
+// machine adapts the user's StateMachine to host.Machine. It decodes entries into typed commands.
+type machine[C, R any] struct {
+	user      StateMachine[C, R]
+	codec     Codec[C]
+	results   Codec[R]
+	replies   []sessionReply[R] // scratch space for the current batch
+	versioned Versioned[C]      // user, if it implements Versioned
+
+	call     applyCall
+	iterator iter.Seq[Entry[C, R]] // the entries method, cached so that apply does not allocate
+
+	maySnapshot func(int64) error // Config.MaySnapshot
+	node        *Node[C, R]       // for AskVersion
+	timeline    *archive.Timeline // nil without an Archive
+
+	joinErr  func() error               // Err of the context passed to Open or Join
+	group    atomic.Pointer[host.Group] // nil until Open or Join sets it, and in LoadFolder
+	batchMax int                        // adaptive limit on commands per user.Apply; at least batchMin is used
+
+	strict     bool   // reject types that lose data when encoded: see checkTypes
+	resultLoss string // describes the data that results lose when encoded
+
+	logger       *slog.Logger
+	lastStoreErr atomic.Pointer[error] // why the latest result could not be stored
+}
+
+// newMachine returns the host's adapter for the user's state machine. It fails if the state machine has the methods of
+// an optional interface with the wrong type arguments, because they would never be called.
+func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
+	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
+	m.codec, m.results = CodecsFor(user)
+	m.versioned, _ = user.(Versioned[C])
+	if user == nil {
+		return m, nil
+	}
+	t := reflect.TypeOf(user)
+	_, hasVersion := t.MethodByName("CommandVersion")
+	_, hasVersionOf := t.MethodByName("VersionOf")
+	if hasVersion && hasVersionOf && m.versioned == nil {
+		return nil, fmt.Errorf("balsa: %v does not implement Versioned[%v]: its methods have the wrong signatures",
+			t, reflect.TypeFor[C]())
+	}
+	codecs, hasCodecs := t.MethodByName("Codecs")
+	if _, ok := user.(Coded[C, R]); hasCodecs && !ok && codecs.Type.NumOut() == 2 {
+		return nil, fmt.Errorf("balsa: %v does not implement Coded[%v, %v]: its method Codecs has the wrong signature",
+			t, reflect.TypeFor[C](), reflect.TypeFor[R]())
+	}
+	return m, nil
+}
+
+// JoinErr interrupts host.Join once the caller's context has ended.
+func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
+
+// stopErr returns the error with which the group stopped, or nil.
+func (m *machine[C, R]) stopErr() error {
+	if g := m.group.Load(); g != nil {
+		return g.Err()
+	}
+	return nil
+}
+
+// forHost returns the host.Machine adapter, with the optional interfaces that the user's state machine implements.
+func (m *machine[C, R]) forHost() host.Machine {
+	d, ok := m.user.(Durable)
+	if !ok {
+		return m
+	}
+	durable := durableMachine[C, R]{machine: m, durable: d}
+	if s, ok := d.(SoleKeeper); ok {
+		return soleKeeper[C, R]{durableMachine: durable, sole: s}
+	}
+	return durable
+}

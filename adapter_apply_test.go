@@ -1,0 +1,99 @@
+package balsa
+
+import (
+	"errors"
+	"io"
+	"iter"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/host"
+)
+
+// earlyExit returns from each batch after a number of entries.
+type earlyExit struct {
+	echoMachine
+	after, seen int
+}
+
+func (h *earlyExit) Apply(batch iter.Seq[Entry[int, string]]) error {
+	for range batch {
+		if h.seen++; h.seen == h.after {
+			break
+		}
+	}
+	return nil
+}
+
+func (*earlyExit) Snapshot() (func(io.Writer) error, error) { return nil, nil }
+
+func entriesOf(commands ...string) (batch []host.Entry) {
+	for i, c := range commands {
+		batch = append(batch, host.Entry{Index: Index(i + 7), Term: 1, Command: []byte(c)})
+	}
+	return batch
+}
+
+// TestNoEntryIsLeftOut: a member that skipped a command would diverge permanently. So a command that cannot be decoded,
+// or that the state machine does not consume, is an error that stops the member.
+func TestNoEntryIsLeftOut(t *testing.T) {
+	for _, test := range []struct {
+		batch []host.Entry
+		after int
+		want  string // a substring of the error; empty if none is expected
+	}{
+		{entriesOf("1", "2", "3"), 0, ""},
+		{entriesOf("1", "two", "3"), 0, "entry 8"},
+		{entriesOf("1", "2", "3"), 2, "entry 8"},
+	} {
+		m := &machine[int, string]{user: &earlyExit{after: test.after},
+			codec: CodecFor[int](), results: CodecFor[string]()}
+		err := m.Apply(test.batch)
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s, left after %d: %v; want %q", test.batch[1].Command, test.after, err, test.want)
+		}
+	}
+}
+
+// TestRepliesAreNotRetained: the adapter does not retain the session replies of a batch after Apply.
+func TestRepliesAreNotRetained(t *testing.T) {
+	m := &machine[int, string]{user: &earlyExit{}, codec: CodecFor[int](), results: CodecFor[string]()}
+	for range 3 {
+		batch := entriesOf("1")
+		batch[0].Answer = &host.Answer{}
+		if err := m.Apply(batch); err != nil || len(m.replies) != 0 {
+			t.Errorf("%v, %d replies were retained", err, len(m.replies))
+		}
+	}
+}
+
+// failingMachine fails at the second entry, or after the last one.
+type failingMachine struct {
+	earlyExit
+	atEnd bool
+}
+
+func (u *failingMachine) Apply(batch iter.Seq[Entry[int, string]]) error {
+	n := 0
+	for range batch {
+		if n++; n == 2 && !u.atEnd {
+			return errors.New("unlucky")
+		}
+	}
+	return errors.New("unlucky")
+}
+
+// TestErrorNamesEntry: a state machine's error is reported with the log index.
+func TestErrorNamesEntry(t *testing.T) {
+	for atEnd, want := range map[bool]string{
+		false: "apply entry 8: unlucky", true: "apply entries 7 to 9: unlucky",
+	} {
+		m, err := newMachine(&failingMachine{atEnd: atEnd})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := m.Apply(entriesOf("1", "2", "3")); err == nil || err.Error() != want {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package balsa
+
+import (
+	"io"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+)
+
+// durableMachine is the host's view of a StateMachine that is Durable.
+type durableMachine[C, R any] struct {
+	*machine[C, R]
+	durable Durable
+}
+
+var _ host.Durable = durableMachine[int, int]{}
+
+// Applied implements host.Durable.
+func (m durableMachine[C, R]) Applied() (Index, Term, error) {
+	return m.durable.Applied()
+}
+
+// Sync implements host.Durable.
+func (m durableMachine[C, R]) Sync() error { return m.durable.Sync() }
+
+var _ host.RestorerAt = durableMachine[int, int]{}
+
+// RestoreAt implements host.RestorerAt.
+func (m durableMachine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
+	if at, ok := m.user.(RestorerAt); ok {
+		return at.RestoreAt(r, i, t)
+	}
+	return m.Restore(r)
+}
+
+// soleKeeper is the host's view of a StateMachine that is a SoleKeeper.
+type soleKeeper[C, R any] struct {
+	durableMachine[C, R]
+	sole SoleKeeper
+}
+
+var _ host.SoleKeeper = soleKeeper[int, int]{}
+
+// KeepsAlone implements host.SoleKeeper.
+func (m soleKeeper[C, R]) KeepsAlone() (stateBytes int64, yes bool) { return m.sole.KeepsAlone() }
+
+// Diagnosis returns the state machine's explanation for a loss of its state, if it has one.
+func (m soleKeeper[C, R]) Diagnosis() string {
+	if d, ok := m.sole.(interface{ Diagnosis() string }); ok {
+		return d.Diagnosis()
+	}
+	return ""
+}
+
+// Checkpoints returns the checkpoint store of the server's state machine, whose files are sent instead of full
+// snapshots.
+func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
+	if c, ok := m.sole.(interface{ Checkpoints() checkpoint.Store }); ok {
+		return c.Checkpoints()
+	}
+	return nil
+}

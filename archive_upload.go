@@ -1,0 +1,110 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// revision returns a function that reads the current revision of the server's state machine. It returns nil for any
+// other state machine.
+func (m *machine[C, R]) revision() func() int64 {
+	store, ok := m.user.(interface {
+		Revision() (current, compacted int64)
+	})
+	if !ok {
+		return nil
+	}
+	return func() int64 {
+		current, _ := store.Revision()
+		return current
+	}
+}
+
+// prepareArchive must run before the group is joined, or entries could be applied or compacted without being archived.
+// a may be nil.
+func (m *machine[C, R]) prepareArchive(a *Archive) {
+	if a != nil {
+		bytesMax := cmp.Or(a.LogBytesMax, 256<<20)
+		m.timeline = &archive.Timeline{Now: time.Now, Revision: m.revision(), LogBytesMax: bytesMax}
+	}
+}
+
+// Timeline returns the recorder of applied entries for the host, or nil if the group is not archived.
+func (m *machine[C, R]) Timeline() archive.Recorder {
+	if m.timeline == nil {
+		return nil
+	}
+	return m.timeline
+}
+
+// SnapshotForArchive bypasses Config.MaySnapshot: a full disk must not prevent a backup.
+func (m *machine[C, R]) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
+	_, concurrent = m.user.(interface{ ConcurrentSnapshots() })
+	write, err = m.user.Snapshot()
+	return write, concurrent, err
+}
+
+// fullBackupsMax bounds the concurrent full backups of a Host's groups. Others wait.
+const fullBackupsMax = 4
+
+// startArchive starts the uploader of a joined group. a must be nil or already validated.
+func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
+	if a == nil {
+		return
+	}
+	objects, _ := a.open(group)
+	cluster := n.host.Identity().ClusterID
+	o := archive.Options{
+		Cluster: cluster, Member: n.config.ID, Former: n.host.Former(),
+		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
+		Advertise:    n.config.Advertise,
+		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
+		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
+		Logger: n.config.Logger,
+	}
+	if group != 0 {
+		o.Logger = o.Logger.With("group", uint64(group))
+	}
+	u := archive.NewUploader(objects, n.group.ArchiveSource(awaitDone), n.machine.timeline, o)
+	r := archive.Start(n.ctx, u, n.fullBackups)
+	n.uploader.Store(r)
+	n.uploaders.Store(n.number, r)
+	r.Wake() // an election may have finished before the uploader was registered
+}
+
+// ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other
+// member fails with ErrNotLeader. It also fails if a restore would not take this cluster's history by default.
+func (n *Node[C, R]) ArchiveNow(ctx context.Context) error {
+	u := n.uploader.Load()
+	if u == nil {
+		return errors.New("balsa: this member has no archive: set Config.Archive")
+	}
+	err := u.FullNow(ctx)
+	if errors.Is(err, archive.ErrNotLeader) {
+		return ErrNotLeader
+	}
+	return archiveError(err)
+}
+
+func awaitDone(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// stopArchive must run before the member leaves the group, because a full backup reads the state machine.
+func (p *process) stopArchive(r *replica) {
+	if u := r.uploader.Load(); u != nil {
+		u.Stop()
+		p.uploaders.CompareAndDelete(r.number, u)
+	}
+}

@@ -1,0 +1,109 @@
+package balsa
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// ticksPerHeartbeat is the resolution of the Raft clock. Randomized election timeouts differ by whole ticks.
+const ticksPerHeartbeat = 10
+
+// hostTicksPerHeartbeat replaces ticksPerHeartbeat on a Host, where each tick costs CPU time for every group that is
+// not quiesced.
+const hostTicksPerHeartbeat = 4
+
+func (c Config) tick() time.Duration {
+	n := time.Duration(ticksPerHeartbeat)
+	if c.manyGroups {
+		n = hostTicksPerHeartbeat
+	}
+	return max(c.HeartbeatInterval/n, time.Millisecond)
+}
+
+// memberIDs returns the IDs of Members, including learners, in ascending order.
+func (c Config) memberIDs() []NodeID {
+	var ids []NodeID
+	for _, m := range c.Members {
+		ids = append(ids, m.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// configuration returns the cluster's initial Raft configuration.
+func (c Config) configuration() raft.Configuration {
+	initial := raft.NewConfiguration(c.memberIDs()...)
+	for i := range initial.Members {
+		m := &initial.Members[i]
+		given := c.Members[slices.IndexFunc(c.Members, func(o Member) bool { return o.ID == m.ID })]
+		m.Address, m.Priority = c.addressOf(given), given.Priority
+		if given.Learner {
+			m.Suffrage, m.Target = raft.Learner, raft.Learner
+		}
+	}
+	return initial
+}
+
+func (c Config) host() host.Config {
+	var promise, lease time.Duration
+	if c.ClockDrift > 0 || c.StepDownTimeout > 0 {
+		promise = c.ElectionTimeout
+	}
+	if c.ClockDrift > 0 {
+		lease = time.Duration(float64(promise) / (1 + c.ClockDrift))
+	}
+	h := host.Config{
+		Promise: promise, Lease: lease, AutoReplace: c.AutoReplace, AnyCluster: c.anyCluster(),
+		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
+		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
+		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
+		Compaction: host.CompactionOptions{
+			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes, TailEntries: c.LogTailEntries,
+			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
+		},
+	}
+	if c.manyGroups {
+		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
+		h.KeepFounders = true
+		h.Compaction.SharedTimes = sharedLogFactor
+		h.Logger = slog.New(groupLog{c.Logger.Handler()})
+	}
+	return h
+}
+
+// sharedLogFactor is the size of a Host's WAL on disk, as a multiple of SnapshotLogBytes.
+const sharedLogFactor = 16
+
+func (c Config) raft() raft.Config {
+	return raft.Config{
+		Configuration:       c.configuration(),
+		HeartbeatTicks:      int(c.HeartbeatInterval / c.tick()),
+		ElectionTicks:       int(c.ElectionTimeout / c.tick()),
+		StepDownTicks:       int(c.StepDownTimeout / c.tick()),
+		UnsafeRejoin:        c.UnsafeRejoin,
+		UncommittedBytesMax: uint64(c.PendingBytesMax),
+	}
+}
+
+// transport returns a configuration without peers: the host sets them later.
+func (c Config) transport(h *host.Host) transport.Config {
+	id := h.Identity()
+	t := transport.Config{
+		ID: c.ID, ClusterID: id.ClusterID, Former: h.Former(), Incarnation: id.Incarnation, Logger: c.Logger,
+		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
+		Network: c.Network, TLS: c.TLS.transport(), Places: c.peerAddresses(), Seek: c.Seek,
+	}
+	if c.Tracer != nil {
+		t.Track = h.Track
+	}
+	if c.Meter != nil {
+		t.RoundTrip = func(peer NodeID, took time.Duration) { c.Meter.Took(trace.Ping, peer, took) }
+	}
+	return t
+}

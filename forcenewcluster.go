@@ -1,0 +1,144 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
+)
+
+// ForceNewCluster is disaster recovery after a permanent loss of quorum. It turns a survivor's data directory into a
+// new cluster with that survivor as its only member. Others then join it with Config.Join.
+//
+// Call it before each Open, with asked set if the operator requests a new cluster, for example by a flag. Such a flag
+// may stay in a unit file while the cluster grows again, so it acts only once: if the previous call was asked too, it
+// only logs a warning. A call that is not asked re-arms it.
+//
+// All entries in the directory are kept, including uncommitted ones. Writes that other members acknowledged after its
+// last entry are lost, so compare the survivors with ReadFolder first. ForceNewCluster logs the same description before
+// it changes anything.
+//
+// On the data directory of a Host it does this for the list of hosts and for every group, and fails if any of them
+// still has a quorum. Stop all other hosts first.
+//
+// The new cluster has a new ID (Status.Cluster), so members of the old one that come back are rejected, with the
+// reason. Open takes the directory with the same Config as before.
+//
+// The call fails if this member and the reachable ones are a quorum of the old cluster, which then needs no recovery.
+// It fails with ErrCorrupt while the member is repairing its log, and lacks entries that it had.
+//
+// It reads only Dir, FS, Logger, Network, TLS and, unless it is zero, ID of config. done reports whether the directory
+// has become a new cluster.
+func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool, err error) {
+	dir := config.Dir
+	defaults := config.withDefaults()
+	fsys, log := defaults.FS, defaults.Logger
+	if !asked {
+		if err := host.ForgetNewCluster(fsys, dir); !errors.Is(err, fs.ErrNotExist) {
+			return false, err
+		}
+		return false, nil
+	}
+	id, err := host.ReadIdentity(fsys, dir)
+	if err != nil {
+		return false, noDataDir(dir, err)
+	}
+	if config.ID != 0 && config.ID != id.Member {
+		return false, fmt.Errorf("balsa: %s belongs to member %x, not to %x", dir, uint64(id.Member), uint64(config.ID))
+	}
+	files := cancelfs.New(ctx, fsys)
+	done, err = host.ForceNewCluster(files, dir, newRand().Uint64()|1, func(data host.Folder) error {
+		if err := files.Detach(); err != nil { // once the directory is modified, the call must not be canceled
+			return err
+		}
+		f, err := config.folder(data)
+		for _, g := range data.Groups {
+			err = cmp.Or(err, g.Incomplete())
+		}
+		if err != nil {
+			return err
+		}
+		for _, line := range f.lines() {
+			log.Warn(line)
+		}
+		return f.checkQuorumLost(ctx, config)
+	})
+	if err == nil {
+		id, err = host.ReadIdentity(fsys, dir)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case done:
+		log.Warn("forced a new cluster with this member as its only member",
+			"cluster-id", fmt.Sprintf("%x", id.ClusterID))
+	default:
+		log.Warn("ignored the request to force a new cluster, because the last start had it too; remove the option: " +
+			"it works again after one start without it")
+	}
+	return done, nil
+}
+
+// checkQuorumLost returns an error if a quorum of the voters is running with its data. These voters can elect a leader,
+// so forcing a new cluster would cause a split brain.
+func (f Folder) checkQuorumLost(ctx context.Context, config Config) error {
+	var others []Member
+	for _, m := range f.Members {
+		if m.ID != f.Member && (!m.Learner || f.Groups != nil) { // a learner among the hosts may vote in a group
+			others = append(others, m)
+		}
+	}
+	responses := make(chan NodeID, len(others))
+	for _, m := range others {
+		go func() {
+			info, err := config.FindPlace(ctx, m.Address, m.Address)
+			if err != nil || info.Cluster != f.Cluster || info.Version == 0 { // zero: its log is empty
+				responses <- 0
+				return
+			}
+			responses <- m.ID
+		}()
+	}
+	running := map[NodeID]bool{}
+	for range others {
+		running[<-responses] = true
+	}
+	err := f.checkQuorum(running, "")
+	for _, id := range slices.Sorted(maps.Keys(f.Groups)) {
+		if err == nil {
+			err = f.Groups[id].checkQuorum(running, fmt.Sprintf(" of group %d", id))
+		}
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// checkQuorum returns an error if this member and others that are running are a majority of the voters.
+func (f Folder) checkQuorum(running map[NodeID]bool, groupSuffix string) error {
+	var reachable []string
+	voters, selfVotes := 0, 0
+	for _, m := range f.Members {
+		switch {
+		case m.Learner:
+			continue
+		case m.ID == f.Member:
+			selfVotes++
+		case running[m.ID]:
+			reachable = append(reachable, fmt.Sprintf("%x (%s)", uint64(m.ID), m.Address))
+		}
+		voters++
+	}
+	if len(reachable) == 0 || selfVotes+len(reachable) <= voters/2 { // forcing a single-member cluster loses nothing
+		return nil
+	}
+	slices.Sort(reachable)
+	return fmt.Errorf("balsa: cannot force a new cluster in %s: members %s respond, and with this one they are a "+
+		"quorum%s: start this member normally, or stop them first",
+		f.Dir, strings.Join(reachable, ", "), groupSuffix)
+}

@@ -1,0 +1,148 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Join makes this host a member of a group, with its own state machine, while the other groups keep running. It
+// restores the state machine from the data directory, and returns as soon as this member is running, which may be
+// before there is a leader. If ctx ends or the host is closed earlier, Join interrupts the restore and fails; it can be
+// retried. Once Join has returned, the member runs until its Node or the host is closed, regardless of ctx.
+//
+// A successful Join is durable: Host.Groups lists the group after a restart or a power failure. The first Join of a
+// group costs one fsync, which concurrent calls share. A closed Node's data is kept for the next Join; Host.Remove
+// deletes it. While a group has no entries here, a Join with another GroupConfig corrects the previous one.
+//
+// Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed. On a host
+// that waits to be added to a cluster (see Config), Join blocks until then.
+func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
+	config.Members = withoutAddresses(config.Members)
+	if err := errors.Join(ctx.Err(), config.validate(), config.Archive.validate()); err != nil {
+		return nil, err
+	}
+	if err := h.awaitAdded(ctx); err != nil {
+		return nil, err
+	}
+	if err := h.awaitReplaced(ctx); err != nil {
+		return nil, err
+	}
+	release, err := h.claim(config.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	number, mistaken, err := h.numberOf(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	m, err := newMachine(user)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkLoss(h.hosts.config.Logger, config.Join == 0 && !h.isStored(number)); err != nil {
+		return nil, err
+	}
+	if mistaken != 0 {
+		if err := h.delete(mistaken); err != nil {
+			return nil, err
+		}
+	}
+	n := newNode(ctx, h.hosts.process, number, m)
+	n.owner = h
+	config.Archive = cmp.Or(config.Archive, n.config.Archive)
+	m.prepareArchive(config.Archive)
+	raftConfig := n.config.raft()
+	raftConfig.Configuration = config.configuration()
+	raftConfig.FirstLeader = preferredLeader(raftConfig.Configuration)
+	if n.group, err = n.host.Join(number, raftConfig, n.machine.forHost()); err != nil {
+		if !h.isStored(number) {
+			n.supportedVersions.Delete(number)
+		}
+		return nil, err
+	}
+	m.group.Store(n.group)
+	n.startArchive(config.Archive, config.ID)
+	if err := h.register(&n.replica); err != nil {
+		n.stopArchive(&n.replica)
+		n.group.Leave()
+		return nil, err
+	}
+	n.group.OnStop(n.markStopped)
+	n.startEvents()
+	return n, nil
+}
+
+// The functions below validate a GroupConfig against the host's data directory and the other hosts, for Join.
+
+// claim reserves the ID of a group that is not joined, until release. Otherwise one call could delete a group as empty
+// while another one joins it.
+func (h *Host) claim(id GroupID) (release func(), _ error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.claimed[id] || h.joined[h.numbers[id]] != nil {
+		return nil, errorf("%w: group %d; close its Node first", host.ErrJoined, id)
+	}
+	h.claimed[id] = true
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.claimed, id)
+	}, nil
+}
+
+// storedNumber returns the group number under which this host stores a group, or zero.
+func (h *Host) storedNumber(id GroupID) raft.GroupID {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.numbers[id]
+}
+
+// numberOf returns the group number that config selects. mistaken, if not zero, is the number from an earlier Join that
+// config corrects: that group has no entries, and must be deleted first. The caller must have claimed the ID.
+func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistaken raft.GroupID, _ error) {
+	stored := h.storedNumber(config.ID)
+	if config.Join == 0 && len(config.Members) == 0 {
+		if stored == 0 {
+			return 0, 0, fmt.Errorf("balsa: this host has no data for group %d: set GroupConfig.Members or "+
+				"GroupConfig.Join", config.ID)
+		}
+		return stored, 0, nil
+	}
+	number = raft.GroupID(config.Cluster())
+	if stored == 0 {
+		return number, 0, h.checkViable(ctx, config)
+	}
+	switch entries, hasInitialMembers, _, err := h.hosts.host.Inspect(stored); {
+	case err != nil:
+		return 0, 0, err
+	case stored != number && entries:
+		return 0, 0, fmt.Errorf("balsa: this host has a group %d that started with other members, as cluster %x: "+
+			"GroupConfig.Members are the initial members, even if others were added since", config.ID, stored)
+	case stored != number:
+		return number, stored, h.checkViable(ctx, config)
+	case !entries && hasInitialMembers && config.Join != 0: // as an initial member it could bootstrap the group again
+		return number, stored, nil
+	}
+	return number, 0, nil
+}
+
+// deleteEmpty deletes a group without entries, and fails if it has any. The caller must have claimed the ID.
+func (h *Host) deleteEmpty(id GroupID) error {
+	number := h.storedNumber(id)
+	if number == 0 {
+		return nil
+	}
+	switch entries, _, _, err := h.hosts.host.Inspect(number); {
+	case err != nil:
+		return err
+	case entries:
+		return errorf("%w: group %d", ErrGroupExists, id)
+	}
+	return h.delete(number)
+}

@@ -1,0 +1,118 @@
+package balsa
+
+import (
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// markStopped marks the replica as stopped. Only the first error is kept.
+func (r *replica) markStopped(err error) {
+	r.once.Do(func() {
+		r.err = err
+		close(r.done)
+		if r.source != nil {
+			r.source.feed.stop(r.source, err)
+		}
+	})
+}
+
+// Done returns a channel that is closed when the node stops after a failure, or when Close starts. Call Close after a
+// failure too: the node still holds its data directory and its address.
+func (n *Node[C, R]) Done() <-chan struct{} { return n.done }
+
+// Err returns why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs.
+func (n *Node[C, R]) Err() error {
+	select {
+	case <-n.done:
+		return n.err
+	default:
+		return nil
+	}
+}
+
+// Close shuts the member down gracefully, and waits for its goroutines. Blocked calls return, and the state machine is
+// not called again. Acknowledged commands are durable.
+//
+// A leader first transfers leadership, so that the others need no election timeout and pending proposals get their
+// outcome. That takes a few round trips, or up to three election timeouts if it fails. A second Close waits for the
+// first, and returns the same error. With Config.Archive, the member then archives what it has applied. That takes up
+// to 30 seconds, or 2 if the store is unreachable.
+//
+// Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
+// state machine get half a second, and then fail with ErrUnknownOutcome.
+//
+// If the member was started by Join, its host and the other groups keep running.
+func (n *Node[C, R]) Close() error {
+	n.drain()
+	return n.release()
+}
+
+// release stops the group, which interrupts a leadership transfer or a drain, and frees the member's resources.
+func (n *Node[C, R]) release() error {
+	if n.owner != nil {
+		return n.owner.leave(&n.replica)
+	}
+	return n.close()
+}
+
+// drain starts a graceful shutdown: it transfers leadership, drains pending proposals, flushes the archive, and marks
+// the replica as stopped.
+func (r *replica) drain() {
+	r.shutdown.do(func() {
+		u := r.uploader.Load()
+		if u != nil {
+			u.Settle()
+		}
+		wasLeader := r.transferLeadership()
+		r.group.Drain()
+		if !wasLeader {
+			r.transferLeadership() // a leader that stops at the same time may just have chosen this member
+		}
+		if u != nil {
+			//mutant:skip stop-skips-the-archive
+			u.Flush()
+		}
+	})
+	r.markStopped(ErrClosed)
+}
+
+// transferLeadership transfers leadership if this member is the leader, and reports whether it was. If the transfer
+// fails, the other members hold an election.
+func (r *replica) transferLeadership() (wasLeader bool) {
+	if wasLeader = r.group.Err() == nil && r.group.Status().Role == raft.Leader; wasLeader {
+		<-r.group.Transfer(0).Done()
+	}
+	return wasLeader
+}
+
+// chanOnce is a sync.Once whose later callers block on a channel. In a testing/synctest bubble the clock does not
+// advance while a goroutine waits for a mutex, so slow work under a sync.Once would never finish.
+type chanOnce struct{ done atomic.Pointer[chan struct{}] }
+
+func (o *chanOnce) do(work func()) {
+	done := make(chan struct{})
+	if !o.done.CompareAndSwap(nil, &done) {
+		<-*o.done.Load()
+		return
+	}
+	defer close(done)
+	work()
+}
+
+// skip turns later calls of do into no-ops. It does not wait for a call in progress.
+func (o *chanOnce) skip() {
+	done := make(chan struct{})
+	close(done)
+	o.done.CompareAndSwap(nil, &done)
+}
+
+// Abort is Close without a leadership transfer, for an application that cannot wait, or a test that kills a member. The
+// peers have to detect the failure. Blocked calls return at once, those of Propose usually with ErrUnknownOutcome.
+// Acknowledged commands are still durable. Like Close, it interrupts a restore, a replay and a snapshot, and waits for
+// the state machine to return. It also cuts short a Close that is in progress.
+func (n *Node[C, R]) Abort() error {
+	n.shutdown.skip()
+	n.markStopped(ErrClosed)
+	return n.release()
+}

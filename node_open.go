@@ -1,0 +1,125 @@
+package balsa
+
+import (
+	"context"
+	"errors"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// soleGroup is the only group in a process started with Open.
+const soleGroup = 1
+
+// Open starts this member. It recovers the WAL in config.Dir or creates one, replays it into the state machine, and
+// connects to the peers. It returns as soon as the member is running, which may be before there is a leader. If ctx
+// ends earlier, Open interrupts the recovery or restore, and returns an error that wraps that of ctx. Once Open has
+// returned, the member runs until Close, regardless of ctx.
+//
+// If Open is interrupted, or rejects the directory, the state machine or the configuration, it has changed no file in
+// config.Dir.
+//
+// The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
+// a host's data directory.
+func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
+	n, err := openOrReplace(ctx, config, soleGroup, user)
+	if err == nil {
+		n.running.Go(func() { n.replaceSelf(func() error { return nil }) })
+	}
+	return n, err
+}
+
+// open starts a process and its first group, whose configuration is the cluster's membership.
+func open[C, R any](
+	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
+) (*Node[C, R], error) {
+	config = config.withDefaults()
+	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
+		return nil, err
+	}
+	m, err := newMachine(user)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkTypes(config); err != nil {
+		return nil, err
+	}
+	p, err := openProcess(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	n := newNode(ctx, p, id, m)
+	if id == hostsGroup {
+		config.Archive = nil
+	}
+	if config.Archive != nil && lineage.IsDrill(p.host.Identity().ClusterID) {
+		config.Logger.Info("disabled continuous backup: this cluster was restored for a drill")
+		config.Archive = nil
+	}
+	m.prepareArchive(config.Archive)
+	if err := n.start(ctx, id); err != nil {
+		return nil, p.abandon(err)
+	}
+	p.onceAdded(func() { n.startArchive(config.Archive, 0) })
+	n.startEvents()
+	return n, nil
+}
+
+func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R] {
+	m.maySnapshot, m.joinErr = p.config.MaySnapshot, ctx.Err
+	p.supportedVersions.Store(id, m.CommandVersion())
+	n := &Node[C, R]{
+		process: p, replica: replica{number: id, versions: newVersionCheck(), done: make(chan struct{})}, machine: m,
+	}
+	listening, stop := context.WithCancel(context.Background())
+	n.listening, n.stopListening = listening, &stop
+	m.node = n
+	if id != hostsGroup {
+		n.source = &source{feed: p.feed, group: id, status: n.Status}
+	}
+	return n
+}
+
+// startEvents starts publishing the node's events.
+func (n *Node[C, R]) startEvents() {
+	if n.source != nil {
+		n.feed.addSource(n.source)
+	}
+}
+
+// start joins the process's first group, and starts the process.
+func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
+	if err := n.checkKind(); err != nil {
+		return err
+	}
+	if err := n.checkDataLost(ctx); err != nil {
+		return err
+	}
+	config := n.config.raft()
+	config.Labels = n.config.labels()
+	if config.Configuration, err = n.initialConfiguration(config.Configuration); err != nil {
+		return err
+	}
+	alone, err := n.host.BeganAlone(config.Configuration)
+	if err != nil {
+		return err
+	}
+	n.solo.active.Store(alone)
+	if n.group, err = n.host.Join(id, config, n.machine.forHost()); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil { // the last point at which no file has changed
+		return err
+	}
+	n.machine.group.Store(n.group)
+	n.group.OnStop(n.markStopped)
+	n.initUnverified(n.group.Configuration().Configuration)
+	if err := n.connect(n.group); err != nil {
+		return err
+	}
+	n.running.Go(func() { n.publishAddress(n.ctx) })
+	if alone {
+		n.running.Go(n.awaitVoter)
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// replacer asks the peers to replace this member's previous data directory with the one that has the identity self.
+type replacer struct {
+	config Config
+	self   host.Identity
+	done   chan struct{} // closed when process.replaceSelf returns
+	lost   atomic.Bool   // this process is or was replacing a lost data directory
+
+	waitsFor string // why the last request failed
+	loggedAt time.Time
+
+	mu      sync.Mutex
+	inbound map[NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
+}
+
+func newReplacer(config Config, self host.Identity) *replacer {
+	return &replacer{config: config, self: self, done: make(chan struct{}), inbound: map[NodeID]string{}}
+}
+
+func (r *replacer) recordInbound(m transport.Meeting) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if m.Called && m.Address != "" && (len(r.inbound) < raft.MembersMax || r.inbound[m.Peer] != "") {
+		r.inbound[m.Peer] = m.Address
+	}
+}
+
+// seekTimeout bounds a call of Config.Seek.
+const seekTimeout = 2 * time.Second
+
+// peers returns the addresses at which other members may be.
+func (r *replacer) peers(ctx context.Context) []string {
+	r.mu.Lock()
+	all := slices.Collect(maps.Values(r.inbound))
+	r.mu.Unlock()
+	all = slices.AppendSeq(all, maps.Values(r.config.Addresses))
+	for _, addresses := range r.config.peerAddresses() {
+		all = append(all, addresses...)
+	}
+	if r.config.Seek != nil {
+		ctx, cancel := context.WithTimeout(ctx, seekTimeout)
+		defer cancel()
+		found := r.config.Seek(ctx)
+		all = append(all, found[:min(len(found), raft.MembersMax)]...)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(address string) bool {
+		return address == r.config.Advertise || address == r.config.Listen || transport.AnyPort(address)
+	})
+}
+
+// ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
+func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]Place {
+	responses := map[string]Place{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, peer := range peers {
+		asking.Go(func() {
+			a, err := r.config.FindPlace(ctx, peer, query)
+			if err == nil && a.Cluster == r.self.ClusterID && a.Member == r.self.Member {
+				mu.Lock()
+				defer mu.Unlock()
+				responses[peer] = a
+			}
+		})
+	}
+	asking.Wait()
+	return responses
+}
+
+func (r *replacer) isOtherDir(incarnation uint64) bool {
+	return incarnation != 0 && incarnation != r.self.Incarnation
+}
+
+// isLost reports whether a peer lists this member with a different data directory.
+func (r *replacer) isLost(ctx context.Context) bool {
+	for _, a := range r.ask(ctx, r.peers(ctx), byID+r.self.Member.Hex()) {
+		if r.isOtherDir(a.Incarnation) {
+			return true
+		}
+	}
+	return false
+}
+
+// Reasons for which a replacement is blocked.
+const (
+	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
+		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\""
+	waitsForExit = "another server runs as this member, with its data directory. Stop that server, or give this one " +
+		"its own ID and address"
+	waitsForLeader = "the leader has not committed the replacement yet. It waits three election timeouts for the old " +
+		"data directory, and must run a release after 0.2.0"
+)
+
+// request makes one attempt, and reports whether the replacement is committed.
+func (r *replacer) request(ctx context.Context, peers []string) bool {
+	query, waits := replaceQuery{member: r.self.Member, cluster: r.self.ClusterID}, waitsForQuorum
+	responses := r.ask(ctx, peers, query.String())
+	for _, a := range responses {
+		switch {
+		case a.Version == replaceConnected && r.isOtherDir(a.Incarnation): // it may be partitioned only from the leader
+			waits = waitsForExit
+		case a.Version != replaceNoLeader && waits == waitsForQuorum:
+			waits = waitsForLeader
+		}
+	}
+	if query.incarnation = r.self.Incarnation; waits == waitsForLeader {
+		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(responses)), query.String()) {
+			if a.Version == replaceCommitted {
+				return true
+			}
+		}
+	}
+	if ctx.Err() == nil && (waits != r.waitsFor || time.Since(r.loggedAt) >= time.Minute) {
+		r.waitsFor, r.loggedAt = waits, time.Now()
+		r.config.Logger.Warn("waiting to replace this member's lost data directory", "cause", waits)
+	}
+	return false
+}
+
+// pause waits until the next attempt. It returns false if ctx ends first.
+func (r *replacer) pause(ctx context.Context) bool {
+	return wakeup.Sleep(ctx, min(r.config.ElectionTimeout/2, time.Second))
+}
+
+// inboundTimeout is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.
+const inboundTimeout = 5 * time.Second
+
+// awaitQuorum requests the replacement while the member is not running, and waits until it is committed. It listens
+// only to learn its peers' addresses.
+func (r *replacer) awaitQuorum(ctx context.Context) error {
+	c := r.config
+	t, err := transport.Listen(transport.Config{
+		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
+		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS.transport(),
+		Vet: func(m transport.Meeting) error {
+			r.recordInbound(m)
+			return errors.New("it has lost its data directory, and waits to be replaced")
+		},
+	}, noHandler{})
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	for start := time.Now(); ; {
+		switch peers := r.peers(ctx); {
+		case len(peers) == 0 && time.Since(start) > inboundTimeout:
+			return errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
+		case len(peers) > 0 && r.request(ctx, peers):
+			return nil
+		case !r.pause(ctx):
+			return errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
+				cmp.Or(r.waitsFor, waitsForQuorum))
+		}
+	}
+}
+
+// noHandler is the transport.Handler of a transport that accepts no peer.
+type noHandler struct{}
+
+func (noHandler) Receive(NodeID, []wire.Packet)        {}
+func (noHandler) Unreachable(NodeID)                   {}
+func (noHandler) Refused(NodeID, wire.Verdict, string) {}
