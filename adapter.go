@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // machine adapts the user's StateMachine to host.Machine. It decodes entries into typed commands.
@@ -36,6 +37,18 @@ type machine[C, R any] struct {
 	logger       *slog.Logger
 	lastStoreErr atomic.Pointer[error] // why the latest result could not be stored
 }
+
+// adapter is what the host must find in every result of forHost.
+type adapter interface {
+	host.Machine
+	host.Versioned
+	capability.Archived
+	capability.JoinCanceler
+	capability.Leveled
+	capability.VersionAsker
+}
+
+var _ adapter = (*machine[int, int])(nil)
 
 // newMachine returns the host's adapter for the user's state machine. It fails if the state machine has the methods of
 // an optional interface with the wrong type arguments, because they would never be called.

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
@@ -13,7 +14,11 @@ type durableMachine[C, R any] struct {
 	durable Durable
 }
 
-var _ host.Durable = durableMachine[int, int]{}
+var (
+	_ adapter         = durableMachine[int, int]{}
+	_ host.Durable    = durableMachine[int, int]{}
+	_ host.RestorerAt = durableMachine[int, int]{}
+)
 
 // Applied implements host.Durable.
 func (m durableMachine[C, R]) Applied() (Index, Term, error) {
@@ -22,8 +27,6 @@ func (m durableMachine[C, R]) Applied() (Index, Term, error) {
 
 // Sync implements host.Durable.
 func (m durableMachine[C, R]) Sync() error { return m.durable.Sync() }
-
-var _ host.RestorerAt = durableMachine[int, int]{}
 
 // RestoreAt implements host.RestorerAt.
 func (m durableMachine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
@@ -39,14 +42,20 @@ type soleKeeper[C, R any] struct {
 	sole SoleKeeper
 }
 
-var _ host.SoleKeeper = soleKeeper[int, int]{}
+var (
+	_ adapter                 = soleKeeper[int, int]{}
+	_ host.SoleKeeper         = soleKeeper[int, int]{}
+	_ host.RestorerAt         = soleKeeper[int, int]{}
+	_ capability.Diagnoser    = soleKeeper[int, int]{}
+	_ capability.Checkpointer = soleKeeper[int, int]{}
+)
 
 // KeepsAlone implements host.SoleKeeper.
 func (m soleKeeper[C, R]) KeepsAlone() (stateBytes int64, yes bool) { return m.sole.KeepsAlone() }
 
 // Diagnosis returns the state machine's explanation for a loss of its state, if it has one.
 func (m soleKeeper[C, R]) Diagnosis() string {
-	if d, ok := m.sole.(interface{ Diagnosis() string }); ok {
+	if d, ok := m.sole.(capability.Diagnoser); ok {
 		return d.Diagnosis()
 	}
 	return ""
@@ -55,7 +64,7 @@ func (m soleKeeper[C, R]) Diagnosis() string {
 // Checkpoints returns the checkpoint store of the server's state machine, whose files are sent instead of full
 // snapshots.
 func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
-	if c, ok := m.sole.(interface{ Checkpoints() checkpoint.Store }); ok {
+	if c, ok := m.sole.(capability.Checkpointer); ok {
 		return c.Checkpoints()
 	}
 	return nil

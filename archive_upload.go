@@ -8,15 +8,14 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // revision returns a function that reads the current revision of the server's state machine. It returns nil for any
 // other state machine.
 func (m *machine[C, R]) revision() func() int64 {
-	store, ok := m.user.(interface {
-		Revision() (current, compacted int64)
-	})
+	store, ok := m.user.(capability.Revisioned)
 	if !ok {
 		return nil
 	}
@@ -45,7 +44,7 @@ func (m *machine[C, R]) Timeline() archive.Recorder {
 
 // SnapshotForArchive bypasses Config.MaySnapshot: a full disk must not prevent a backup.
 func (m *machine[C, R]) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
-	_, concurrent = m.user.(interface{ ConcurrentSnapshots() })
+	_, concurrent = m.user.(capability.ConcurrentSnapshotter)
 	write, err = m.user.Snapshot()
 	return write, concurrent, err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 
@@ -165,16 +166,9 @@ func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) s
 // A leader does not promote a learner whose command version is too old. Members report their version with each
 // acknowledgement. The code below covers the two cases in which that is not enough: see host/membership_change.go.
 
-// featureLeveled is implemented by the server's state machine, which has feature levels instead of command versions.
-type featureLeveled[C, R any] interface {
-	FeatureLevels() (known, inUse uint32)
-	// FeatureLevelOf returns the highest level that another member supports, or zero if that is unknown.
-	FeatureLevelOf(ctx context.Context, n *Node[C, R], member NodeID) uint32
-}
-
 // FeatureLevels returns the state machine's feature levels, or zeros if it has none.
 func (m *machine[C, R]) FeatureLevels() (known, inUse uint32) {
-	if l, ok := m.user.(featureLeveled[C, R]); ok {
+	if l, ok := m.user.(capability.LevelAsker[*Node[C, R]]); ok {
 		return l.FeatureLevels()
 	}
 	return 0, 0
@@ -187,7 +181,7 @@ func (m *machine[C, R]) AskVersion(member NodeID, respond func(uint32)) {
 
 // askLearner returns the command version that a connected member supports, or zero if it does not respond.
 func (n *Node[C, R]) askLearner(member NodeID) uint32 {
-	if l, ok := n.machine.user.(featureLeveled[C, R]); ok {
+	if l, ok := n.machine.user.(capability.LevelAsker[*Node[C, R]]); ok {
 		return l.FeatureLevelOf(n.ctx, n, member)
 	}
 	query := versionOf + strconv.FormatUint(uint64(n.number), 16)

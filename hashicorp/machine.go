@@ -49,6 +49,11 @@ type machine struct {
 	configuration atomic.Pointer[raft.Log] // the last one that was applied; nil after a restore
 }
 
+var (
+	_ balsa.Coded[*raft.Log, any] = (*machine)(nil)
+	_ balsa.Versioned[*raft.Log]  = (*machine)(nil)
+)
+
 func newMachine(fsm raft.FSM, conf *raft.Config, o Options) *machine {
 	m := &machine{
 		fsm: fsm, batchMax: conf.MaxAppendEntries, calling: make(chan struct{}, 1), persisting: make(chan struct{}, 1),

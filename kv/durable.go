@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // DurableStore is a Store that keeps its state on disk, and only a part of it in memory. After a restart it resumes
@@ -16,6 +17,8 @@ var (
 	_ balsa.Durable                         = DurableStore{}
 	_ balsa.SoleKeeper                      = DurableStore{}
 	_ balsa.RestorerAt                      = DurableStore{}
+	_ capability.Revisioned                 = DurableStore{}
+	_ io.Closer                             = DurableStore{}
 )
 
 // Open opens the store on a disk, and takes ownership of the disk. The store caches the metadata of recently used keys,
@@ -86,7 +89,7 @@ func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(
 // finished. Hashes and Revisions.Each in progress fail at once. Nothing may use the store afterwards.
 func (s DurableStore) Close() error {
 	s.disk.closing.Store(true)
-	d, ok := s.disk.disk.(interface{ Untouched() bool })
+	d, ok := s.disk.disk.(capability.StagingDisk)
 	if untouched := ok && d.Untouched(); !untouched && s.disk.failed() == nil { // a rejected start changes no file
 		_ = s.Sync() // the store records the error
 	}

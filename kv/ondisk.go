@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // onDisk is the key storage of an on-disk store: the Disk, and the caches and write buffers in front of it.
@@ -47,7 +49,7 @@ type onDisk struct {
 
 func newOnDisk(disk Disk, cacheBytes int64) *onDisk {
 	d := &onDisk{disk: disk, done: make(chan struct{}), partBytes: math.MaxInt}
-	if _, ok := disk.(undoer); ok {
+	if _, ok := disk.(capability.Undoer); ok {
 		d.partBytes = partBytesMax
 	}
 	d.backlog.open(disk)

@@ -4,18 +4,11 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
-// bulkDisk is a Disk that is much faster with large batches. Any other Disk gets the changes of each Apply at once.
-type bulkDisk interface {
-	// Bulk returns the preferred batch size in bytes, and whether the store may use the disk from a background
-	// goroutine. If it may not, the store's calls to the disk are deterministic.
-	Bulk() (bytes int, background bool)
-	// AwaitRoom and CommitNow split Commit into backpressure and the write itself. Only Apply waits for a slow disk: a
-	// range read that writes the backlog must not.
-	AwaitRoom(bytes int) error
-	CommitNow(b *DiskBatch) error
-}
+type bulkDisk = capability.BulkDisk[DiskBatch]
 
 // backlog is a write-behind buffer: the commands that are visible to readers but not yet written to the disk. Their
 // changes are in recent. A crash loses the backlog like any unsynced data: whole commands, the newest first.

@@ -1,6 +1,10 @@
 package kv
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/balsa-raft/balsa/internal/capability"
+)
 
 // changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision.
 const changesPerReader = 4000
@@ -88,14 +92,7 @@ func storedEvent(key string, now, before *Stored) Event {
 	return e
 }
 
-// eventReader is a DiskReader that finds the changes of a key range, each with the version before it.
-type eventReader interface {
-	// Events is Changes for the keys [key, end). before is the version that the key had at the revision before, with
-	// its value if previous selects the key. Its Version is 0 if there is none, and at revision compacted. Some changes
-	// of other keys may be visited too, with only now.ModRevision and now.Sub.
-	Events(key, end string, from, to, compacted int64, previous func(key string) bool,
-		visit func(key string, now, before *Stored) bool) error
-}
+type eventReader = capability.EventReader[Stored]
 
 // readEvents is eventReader.Events for any reader.
 func readEvents(

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
@@ -41,11 +42,7 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	return nil
 }
 
-// checkpointDisk is a Disk that can be restored from a checkpoint of another member's files.
-type checkpointDisk interface {
-	// SuccessorFrom is Successor for a disk that has the files of a checkpoint.
-	SuccessorFrom(*checkpoint.Received) (Disk, error)
-}
+type checkpointDisk = capability.CheckpointDisk[Disk]
 
 // successorFor returns the disk that r is restored to: an empty one, unless r is a checkpoint.
 func successorFor(old Disk, r io.Reader) (Disk, error) {

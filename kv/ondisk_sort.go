@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/extsort"
 )
 
-// sortedDisk is a Disk that loads faster in key order: see kv/disk/bulkload.go.
-type sortedDisk interface {
-	SortDir() string
-	AddSorted(DiskChange) error
-	EndSorted(check func(revision int64, sub int32) error) error
-}
+type sortedDisk = capability.SortedDisk[DiskChange]
 
 // bulkOf returns nil unless the disk was opened for a bulk load.
 func bulkOf(disk Disk) sortedDisk {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // A small command can change more data than fits into memory: a delete of millions of keys, the revocation of their
@@ -15,13 +16,6 @@ import (
 //   - After a crash the disk may have some of the parts. Readers still ignore them, and the first change removes them.
 //     So the state does not depend on whether the log still has the command, and opening writes nothing.
 //   - Meanwhile the disk has the note noteUnfinished. Balsa 0.2.0 rejects a store with a note that it does not know.
-
-// undoer is a Disk that accepts commands in parts. Any other Disk gets each command in one batch.
-type undoer interface {
-	// Undo removes the versions of the revision after State().Current, as if they had never been committed. It has the
-	// same concurrency rules as Commit. If a crash interrupts it, it is called again.
-	Undo() error
-}
 
 const (
 	// noteUnfinished says that the disk may have versions of the revision after its current one.
@@ -59,7 +53,7 @@ func (s *Store) commitPart() error {
 
 // undoUnfinished removes the parts that a crash has left. The caller holds the lock, or is the store's only user.
 func (d *onDisk) undoUnfinished() error {
-	disk, ok := d.disk.(undoer)
+	disk, ok := d.disk.(capability.Undoer)
 	if !ok {
 		return d.fail(errors.New("kv: the disk has an incomplete revision and cannot roll it back: open it " +
 			"with kv/disk"))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // hookedDisk calls a function after each commit. The store's lock is not held then, so the function can read.
@@ -24,7 +25,7 @@ func (d *hookedDisk) Commit(b *DiskBatch) error {
 	return err
 }
 
-func (d *hookedDisk) Undo() error { return d.Disk.(undoer).Undo() }
+func (d *hookedDisk) Undo() error { return d.Disk.(capability.Undoer).Undo() }
 
 func openHooked(t *testing.T, disk testDisk, cacheBytes int64) (DurableStore, *hookedDisk) {
 	t.Helper()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys are in
@@ -39,6 +40,8 @@ type Store struct {
 	counters counters
 	observer func(c Command, rejection error, took time.Duration) // see Observe
 }
+
+var _ capability.Revisioned = (*Store)(nil)
 
 var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -17,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/vfs"
@@ -67,7 +69,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		return nil, nil, err
 	}
 	if d, ok := sm.(diagnosedStore); ok {
-		config.repair.disk, _ = d.disk.(repairableDisk)
+		config.repair.disk, _ = d.disk.(capability.RepairableDisk)
 	}
 	st.Observe(config.metrics.ObserveApply)
 	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshotBytes(sm) }
@@ -135,17 +137,26 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 	if err != nil {
 		return nil, nil, errors.Join(err, disk.Close())
 	}
-	if d, ok := disk.(interface{ KeyMemory() int64 }); ok {
+	if d, ok := disk.(capability.KeyMemoryReporter); ok {
 		config.disk.KeyMemory = d.KeyMemory
 	}
 	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, disk}, nil
 }
+
+type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
 
 // memoryStore is a store that keeps its keys in memory.
 type memoryStore struct {
 	*kv.Store
 	raftnode.LevelReporter
 }
+
+var (
+	_ sizer                            = memoryStore{}
+	_ capability.Revisioned            = memoryStore{}
+	_ capability.ConcurrentSnapshotter = memoryStore{}
+	_ levelAsker                       = memoryStore{}
+)
 
 // diagnosedStore is an on-disk store that can report which file caused it to fall behind the log.
 type diagnosedStore struct {
@@ -154,9 +165,21 @@ type diagnosedStore struct {
 	disk kv.Disk
 }
 
+var (
+	_ sizer                            = diagnosedStore{}
+	_ capability.Revisioned            = diagnosedStore{}
+	_ capability.ConcurrentSnapshotter = diagnosedStore{}
+	_ levelAsker                       = diagnosedStore{}
+	_ capability.Diagnoser             = diagnosedStore{}
+	_ capability.Checkpointer          = diagnosedStore{}
+	_ balsa.SoleKeeper                 = diagnosedStore{}
+	_ balsa.RestorerAt                 = diagnosedStore{}
+	_ io.Closer                        = diagnosedStore{}
+)
+
 // Diagnosis is reported by the node if the store has lost its state.
 func (s diagnosedStore) Diagnosis() string {
-	if d, ok := s.disk.(interface{ Diagnosis() string }); ok {
+	if d, ok := s.disk.(capability.Diagnoser); ok {
 		return d.Diagnosis()
 	}
 	return ""
@@ -186,6 +209,9 @@ func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 	return f.Store.Checkpoint()
 }
 
+// sizer is a state machine that knows the size of its state.
+type sizer interface{ Size() int64 }
+
 // nextSnapshotBytes estimates the size of the next snapshot.
 func nextSnapshotBytes(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
 	if m, ok := sm.(balsa.SoleKeeper); ok {
@@ -193,7 +219,7 @@ func nextSnapshotBytes(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
 			return 0
 		}
 	}
-	return sm.(interface{ Size() int64 }).Size()
+	return sm.(sizer).Size()
 }
 
 // storedNode is a node whose Close also closes its store.
@@ -202,6 +228,8 @@ type storedNode struct {
 	sm     balsa.StateMachine[kv.Command, kv.Response]
 	repair *storeRepair
 }
+
+var _ member.EventSource = storedNode{}
 
 func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.sm)) }
 

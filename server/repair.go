@@ -13,25 +13,15 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
-// repairableDisk has the methods of kv/disk that detect and repair corruption (ADR 27).
-type repairableDisk interface {
-	Corruption() (count uint64, err error)
-	CorruptionFound() <-chan struct{}
-	Stopped() bool
-	Scrub(ctx context.Context, interval time.Duration)
-	ScrubStatus() (bytes int64, completed time.Time)
-	ReadCorrupt(request []byte) ([]byte, error)
-	Rebuild(ctx context.Context, peers []func(request []byte) ([]byte, error)) error
-}
-
 // storeRepair is shared by a server and its node.
 type storeRepair struct {
-	disk    repairableDisk        // nil for any other store
-	stopped atomic.Pointer[error] // why the server has closed the node
+	disk    capability.RepairableDisk // nil for any other store
+	stopped atomic.Pointer[error]     // why the server has closed the node
 }
 
 // foundSinceOpen reports whether the store was found to be corrupt after it was opened.
@@ -90,7 +80,7 @@ func (s *Server) startRepair(ctx context.Context) {
 
 // stopWhenCorrupt stops the member, so that the next Open replaces the store. If this is the only copy of the keys,
 // that Open would fail, so the member keeps running for as long as it can.
-func (s *Server) stopWhenCorrupt(ctx context.Context, disk repairableDisk) {
+func (s *Server) stopWhenCorrupt(ctx context.Context, disk capability.RepairableDisk) {
 	select {
 	case <-disk.CorruptionFound():
 	case <-ctx.Done():
@@ -142,7 +132,7 @@ const (
 )
 
 // rebuildStore rebuilds a corrupt store from those of the other members, if none of them can send a snapshot.
-func (s *Server) rebuildStore(ctx context.Context, disk repairableDisk) {
+func (s *Server) rebuildStore(ctx context.Context, disk capability.RepairableDisk) {
 	backoff := s.config.ElectionTimeout
 	for pause := backoff; s.pause(ctx, pause); {
 		_, cause := disk.Corruption()

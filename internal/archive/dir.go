@@ -21,6 +21,8 @@ type Dir struct {
 	logs  sync.Map      // the set of directories that have received segments
 }
 
+var _ VersionLister = (*Dir)(nil)
+
 // errVanished makes an uploader check the archive at once. Otherwise it would recreate the directory after an unmount,
 // and report segments without a full backup as restorable.
 var errVanished = errors.New("the archive's directory has disappeared: check its mount")

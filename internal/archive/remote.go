@@ -29,6 +29,8 @@ type remote struct {
 	responses    *atomic.Uint64 // counts successes and ErrBusy responses
 }
 
+var _ VersionLister = (*remote)(nil)
+
 const (
 	requestTimeMax = 10 * time.Second // timeout of a Put or Delete
 	transferRate   = 128 << 10        // an upload gets one more second for every transferRate bytes

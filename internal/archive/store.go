@@ -19,12 +19,15 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// VersionLister is a Store that can list the versions of its objects: see ListVersions.
+type VersionLister interface {
+	ListVersions(ctx context.Context, prefix, after string) (map[string]string, error)
+}
+
 // ListVersions is Store.List, with a version for each name that changes whenever its object does, such as an ETag. The
-// versions are empty unless the store has a ListVersions method.
+// versions are empty unless the store is a VersionLister.
 func ListVersions(ctx context.Context, s Store, prefix, after string) (map[string]string, error) {
-	if v, ok := s.(interface {
-		ListVersions(ctx context.Context, prefix, after string) (map[string]string, error)
-	}); ok {
+	if v, ok := s.(VersionLister); ok {
 		return v.ListVersions(ctx, prefix, after)
 	}
 	names, err := s.List(ctx, prefix, after)
@@ -62,9 +65,12 @@ type Settings struct {
 	Listed  []string
 }
 
+// SettingsProvider is a Store that carries Settings.
+type SettingsProvider interface{ ArchiveSettings() Settings }
+
 // SettingsOf returns zero for an application's store.
 func SettingsOf(s Store) Settings {
-	if with, ok := s.(interface{ ArchiveSettings() Settings }); ok {
+	if with, ok := s.(SettingsProvider); ok {
 		return with.ArchiveSettings()
 	}
 	return Settings{}

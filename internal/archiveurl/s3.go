@@ -34,6 +34,8 @@ type s3Store struct {
 	failed         func(error) // see Options.Failed
 }
 
+var _ archive.VersionLister = (*s3Store)(nil)
+
 func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	// Buckets with Object Lock require Content-MD5. DisableContentSha256 only turns off aws-chunked bodies, which
 	// several providers reject: the payload is still signed.

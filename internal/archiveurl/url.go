@@ -38,6 +38,12 @@ type store struct {
 	archive.Settings
 }
 
+var (
+	_ archive.SettingsProvider = store{}
+	_ archive.VersionLister    = store{}
+	_ archive.Zstd             = store{}
+)
+
 func (s store) ArchiveSettings() archive.Settings { return s.Settings }
 
 func (s store) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {

@@ -3,6 +3,7 @@
 package capability
 
 import (
+	"context"
 	"io"
 
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -19,6 +20,18 @@ type Archived interface {
 	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
 }
 
+// ConcurrentSnapshotter is a state machine that can have several snapshots open at once. With any other, a slow upload
+// to the archive blocks log compaction.
+type ConcurrentSnapshotter interface {
+	// ConcurrentSnapshots is a marker, and is never called.
+	ConcurrentSnapshots()
+}
+
+// Revisioned is a state machine with revisions, by which a restore from the archive can select its target.
+type Revisioned interface {
+	Revision() (current, compacted int64)
+}
+
 // Checkpointer is a state machine whose state may be in immutable files, which it can send instead of a snapshot.
 type Checkpointer interface {
 	// Checkpoints returns nil if it has none.
@@ -31,6 +44,13 @@ type Leveled interface {
 	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
 	// Both are zero if it has no levels.
 	FeatureLevels() (known, inUse uint32)
+}
+
+// LevelAsker is a Leveled state machine that can ask other members for their levels. Node is its *balsa.Node.
+type LevelAsker[Node any] interface {
+	Leveled
+	// FeatureLevelOf returns the highest level that another member supports, or zero if that is unknown.
+	FeatureLevelOf(ctx context.Context, n Node, member raft.NodeID) uint32
 }
 
 // VersionAsker is a state machine that can ask a member of 0.1.0 or 0.2.0, which does not report it, for its command
@@ -56,6 +76,12 @@ type Diagnoser interface {
 type StagingFS interface {
 	// Commit applies the staged changes, and passes all later ones through.
 	Commit() error
+}
+
+// GetHandler is a listener for peer streams whose port can also serve HTTP GET requests.
+type GetHandler interface {
+	// HandleGet sets the function that returns the response body for a path.
+	HandleGet(get func(path string) []byte)
 }
 
 // TransferObserver is a trace.Meter that distinguishes leadership transfers from leader failures.

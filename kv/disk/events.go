@@ -22,7 +22,7 @@ const (
 	readAheadBytes = 48 << 10
 )
 
-// Events implements the eventReader of package kv.
+// Events implements capability.EventReader.
 func (r *reader) Events(
 	key, end string, from, to, compacted int64, previous func(key string) bool,
 	visit func(key string, now, before *kv.Stored) bool,

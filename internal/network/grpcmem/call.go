@@ -207,7 +207,10 @@ func (c *Call) checkWaiting() (held, moved int64) {
 	return held, moved
 }
 
+// compressingStream is grpc-go's server stream. Its type is internal to grpc-go, so the compiler cannot check this.
+type compressingStream interface{ SendCompress() string }
+
 func compresses(stream grpc.ServerStream) bool {
-	s, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(interface{ SendCompress() string })
+	s, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(compressingStream)
 	return ok && s.SendCompress() != ""
 }

@@ -40,6 +40,8 @@ type lock struct {
 	name string // absolute
 }
 
+var _ Pinned = (*lock)(nil)
+
 var (
 	mu   sync.Mutex
 	pins = map[string]pin{} // by directory

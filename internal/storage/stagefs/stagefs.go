@@ -20,6 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -36,6 +37,8 @@ type FS struct {
 	lists   map[string][]string // directories of the base; without them removing n files would list n times
 	closing []*file             // closed by the caller, and still needed by the journal
 }
+
+var _ capability.StagingFS = (*FS)(nil)
 
 var errDiscarded = errors.New("the staged changes were discarded")
 

@@ -104,6 +104,9 @@ func NewSigner(option string) (s Signer, err error) {
 	return s, s.readKeys(given["priv-key"], given["pub-key"])
 }
 
+// publicKey is implemented by all public keys of the standard library: see crypto.PublicKey.
+type publicKey interface{ Equal(crypto.PublicKey) bool }
+
 // readKeys reads the key files. One is enough: a member without the private key verifies tokens but cannot issue them.
 func (s *Signer) readKeys(privateFile, publicFile string) error {
 	var private, public []byte
@@ -140,7 +143,7 @@ func (s *Signer) readKeys(privateFile, publicFile string) error {
 		if err != nil {
 			return fmt.Errorf("pub-key %s: %w", publicFile, err)
 		}
-		if s.verify != nil && !key.(interface{ Equal(crypto.PublicKey) bool }).Equal(s.verify) {
+		if s.verify != nil && !key.(publicKey).Equal(s.verify) {
 			return fmt.Errorf("%s and %s are not a key pair", privateFile, publicFile)
 		}
 		s.verify = key

@@ -159,11 +159,14 @@ func EndCall(c *Client) {
 	}
 }
 
+// Addr is the remote address of a connection to a client listener.
+type Addr interface{ Client() *Client }
+
 // Enter returns the client of a call, and counts the call as in flight.
 func (s *Tracker) Enter(ctx context.Context) *Client {
 	user := authn.UserOf(ctx)
 	if p, ok := peer.FromContext(ctx); ok && user == "" {
-		if at, ok := p.Addr.(interface{ Client() *Client }); ok { // an address from a client listener
+		if at, ok := p.Addr.(Addr); ok {
 			c := at.Client()
 			c.Held[Streams].Add(1) // its connection keeps it from being swept
 			return c

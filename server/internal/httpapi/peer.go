@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
@@ -20,7 +21,7 @@ type peerMember struct {
 // /members omits etcd's header X-Etcd-Cluster-ID. With it, an etcd that is set to join this cluster would start, and
 // wait forever instead of failing.
 func ServePeerPort(m *member.Member) {
-	port, ok := m.Node.Listener().(interface{ HandleGet(func(string) []byte) })
+	port, ok := m.Node.Listener().(capability.GetHandler)
 	if !ok {
 		return
 	}

@@ -98,6 +98,8 @@ type clientAddr struct {
 	conn *clientConn
 }
 
+var _ clientlimit.Addr = clientAddr{}
+
 // Client lets the client tracker find the connection's client without a map lookup under its mutex.
 func (a clientAddr) Client() *clientlimit.Client { return a.conn.client }
 

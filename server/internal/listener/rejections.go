@@ -77,9 +77,18 @@ func linger(c net.Conn) {
 	}
 }
 
+// halfCloser is a connection that can close its sending side alone.
+type halfCloser interface{ CloseWrite() error }
+
+var (
+	_ halfCloser = (*clientConn)(nil)
+	_ halfCloser = (*replayConn)(nil)
+	_ halfCloser = (*sniffedConn)(nil)
+)
+
 // closeWrite half-closes a connection. Every type that wraps a connection needs a CloseWrite method for this.
 func closeWrite(c net.Conn) error {
-	if half, ok := c.(interface{ CloseWrite() error }); ok {
+	if half, ok := c.(halfCloser); ok {
 		return half.CloseWrite()
 	}
 	return errors.ErrUnsupported

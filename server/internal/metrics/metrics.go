@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/usagepb"
@@ -72,6 +73,8 @@ type Metrics struct {
 	Healthy, Unhealthy prometheus.Counter
 	RejectedConns      prometheus.Counter
 }
+
+var _ capability.TransferObserver = (*Metrics)(nil)
 
 // These are histogram buckets, named after their lowest bound.
 var (

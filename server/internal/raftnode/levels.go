@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/kv"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -25,6 +26,8 @@ func IsPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
 
 // LevelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
 type LevelReporter struct{ Store *kv.Store }
+
+var _ capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]] = LevelReporter{}
 
 // FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
 func (r LevelReporter) FeatureLevels() (known, inUse uint32) {

@@ -117,9 +117,12 @@ func runTop(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) erro
 // topRowsOnce is the number of prefixes shown when no screen limits it.
 const topRowsOnce = 40
 
+// multiError is an error from errors.Join.
+type multiError interface{ Unwrap() []error }
+
 // firstOf returns the first of several joined errors. The others repeat it for the same servers.
 func firstOf(err error) error {
-	if all, ok := err.(interface{ Unwrap() []error }); ok {
+	if all, ok := err.(multiError); ok {
 		return all.Unwrap()[0]
 	}
 	return err

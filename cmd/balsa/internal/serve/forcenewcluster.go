@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -129,6 +130,12 @@ type nopDurableStateMachine struct {
 	disk kv.Disk
 }
 
+var (
+	_ host.Durable            = nopDurableStateMachine{}
+	_ capability.Checkpointer = nopDurableStateMachine{}
+	_ capability.Diagnoser    = nopDurableStateMachine{}
+)
+
 func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
 	state := s.disk.State()
 	return raft.Index(state.Index), raft.Term(state.Term), nil
@@ -144,5 +151,5 @@ func (s nopDurableStateMachine) Checkpoints() checkpoint.Store {
 }
 
 func (s nopDurableStateMachine) Diagnosis() string {
-	return s.disk.(interface{ Diagnosis() string }).Diagnosis()
+	return s.disk.(capability.Diagnoser).Diagnosis()
 }
