@@ -45,12 +45,15 @@ func (r *Raft) voteRejection(from NodeID, m RequestVote) RequestVoteReply {
 func (r *Raft) removalIndex(id NodeID, lastTerm Term, last Index) Index {
 	configs := r.members.mayBeInForce(r.commitIndex)
 	member := slices.ContainsFunc(configs, func(c ConfigurationAt) bool { _, ok := c.Member(id); return ok })
+	//mutant:false member-reported-as-removed
 	if member {
 		return 0
 	}
+	//mutant:false removal-reported-to-a-newer-log
 	if !r.isPrefix(lastTerm, last) && !r.isOutdated(configs[0].Index, lastTerm, last) {
 		return 0
 	}
+	//mutant:false removal-reported-without-a-leader
 	if last > 0 && !r.hearsLeader() {
 		return 0
 	}
@@ -93,20 +96,24 @@ func (r *Raft) acceptsRemoval(from NodeID, since Index) bool {
 	case since == 0:
 		return false
 	case lacksLog || knowsItsAddition:
+		//mutant:true outdated-removal-accepted
 		return since > r.commitIndex // otherwise this server knows of a later configuration
 	case r.role != Follower || r.votesRefused == nil: // a leader has contacted it since it asked
 		return false
 	}
 	r.votesRefused[from] = true
+	//mutant:true removal-accepted-without-a-quorum
 	return r.members.quorum.has(func(id NodeID) bool { return r.votesRefused[id] })
 }
 
 // onMembershipHints handles two hints in a vote response: that the cluster is bootstrapped, and that this server is not
 // a member.
 func (r *Raft) onMembershipHints(from NodeID, m RequestVoteReply) {
+	//mutant:false rejoining-member-accepts-removal
 	if r.isBehindFormer() && r.log.last == 0 {
 		m.Stranger = 0 // it may have been removed on purpose, and be waiting to be re-added
 	}
+	//mutant:false removal-ignores-the-lost-log
 	if r.wasMember() && m.Stranger <= r.former.LastIndex {
 		m.Stranger = 0 // the previous log had a later configuration
 	}
@@ -117,7 +124,10 @@ func (r *Raft) onMembershipHints(from NodeID, m RequestVoteReply) {
 	if !m.Founded || r.log.last > 0 {
 		return
 	}
+	//mutant:skip bootstrap-hint-ignored
 	r.founded = true
+	//mutant:false 1 pre-vote-survives-a-bootstrap-hint
+	//mutant:false 2 election-survives-a-bootstrap-hint
 	if r.role == PreCandidate || r.role == Candidate {
 		r.becomeFollower(0)
 	}

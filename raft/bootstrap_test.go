@@ -50,3 +50,25 @@ func TestFoundedEndsACandidacy(t *testing.T) {
 		}
 	}
 }
+
+// TestBootstrapIsNotForgotten: a leader that knows of no commit yet does not undo what an earlier one has reported.
+func TestBootstrapIsNotForgotten(t *testing.T) {
+	f := newFixture(t, emptyLog)
+	f.receive(2, AppendEntries{Term: 3, LeaderID: 2, LeaderCommit: 4})
+	f.receive(2, AppendEntries{Term: 4, LeaderID: 2})
+	f.receive(3, RequestVote{Term: 5, CandidateID: 3, Transfer: true})
+	f.want(f.votedFor == 0, "no vote for an empty log")
+}
+
+// TestMemberIsNotReportedAsRemoved: not even if its addition or its removal is still uncommitted.
+func TestMemberIsNotReportedAsRemoved(t *testing.T) {
+	f := newFixture(t)
+	f.receive(2, AppendEntries{Term: 3, LeaderID: 2, PrevLogIndex: 4, PrevLogTerm: 2, LeaderCommit: 5, Entries: []Entry{
+		configurationEntry(5, 3, withIncarnations(NewConfiguration(1, 2, 3), 4)),
+		configurationEntry(6, 3, withIncarnations(NewConfiguration(1, 2, 3), 5)),
+	}})
+	for id, want := range map[NodeID]Index{3: 0, 4: 0, 5: 0, 6: 5} {
+		f.receive(id, RequestVote{Term: 4, CandidateID: id, PreVote: true})
+		f.want(lastSent[RequestVoteReply](f).Stranger == want, "Stranger %d for n%d", want, id)
+	}
+}

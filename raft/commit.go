@@ -12,6 +12,7 @@ func (r *Raft) advanceCommitIndex() {
 	var n Index
 	n, r.scratch = r.members.quorum.index(r.scratch, r.reached)
 	//mutant:true 2 commit-old-term-by-counting
+	//mutant:true 1 commit-index-regresses
 	if n > r.commitIndex && r.log.has(r.currentTerm, n) {
 		if c := r.members.inForce(); c.Index > r.commitIndex && c.Index <= n {
 			r.commitDue = n // announce it now: a departing server may never learn of a later commit
@@ -25,6 +26,7 @@ func (r *Raft) advanceCommitIndex() {
 // hasCommittedInTerm reports whether this leader has committed an entry of its own term. Until then it does not know
 // what earlier leaders have committed.
 func (r *Raft) hasCommittedInTerm() bool {
+	//mutant:true first-commit-assumed
 	return r.commitIndex >= r.proposals.termFirst
 }
 

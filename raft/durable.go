@@ -47,6 +47,8 @@ func (r *Raft) hardState() HardState {
 // save issues a Save with the changes since the last one.
 func (r *Raft) save() {
 	d := &r.disk
+	//mutant:true 1 new-entries-not-saved
+	//mutant:true 2 compaction-not-saved
 	sameLog := d.lastHanded == r.log.last && d.first == r.log.first && !d.reset
 	//mutant:true 2 hard-state-not-saved
 	if sameLog && d.handedState == r.hardState() {
@@ -71,16 +73,20 @@ func (r *Raft) save() {
 func (r *Raft) truncate(i Index) {
 	must.Be2(i > r.commitIndex, "truncation at %d keeps the committed entries up to %d", i, r.commitIndex)
 	r.log.truncateFrom(i)
+	//mutant:skip led-survives-a-truncation
 	r.ledTerm = 0
 	//mutant:skip truncated-configuration-stays
 	r.undoConfigurations(i)
 	d := &r.disk
 	//mutant:skip replaced-entries-not-saved
+	//mutant:min 2 truncation-skips-unsaved-entries
 	d.lastHanded = min(d.lastHanded, i-1)
 	//mutant:skip replaced-entries-count-as-durable
+	//mutant:min 2 truncation-makes-entries-durable
 	d.index = min(d.index, i-1)
 	for k := range d.saves {
 		//mutant:skip stale-save-counts-as-durable
+		//mutant:min 2 truncation-extends-a-pending-save
 		d.saves[k].last = min(d.saves[k].last, i-1)
 	}
 	r.event(EventTruncated, 0, i)
@@ -135,6 +141,7 @@ func (r *Raft) sendWhenTermDurable(to NodeID, m Message) {
 	}
 	seq := d.seq
 	if d.handedState != r.hardState() {
+		//mutant:skip response-waits-for-an-earlier-save
 		seq++ // the save that the next Effects will issue
 	}
 	if len(d.withheld) == withheldMax {

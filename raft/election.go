@@ -37,8 +37,10 @@ func (r *Raft) hearsLeader() bool {
 // from a leader or granting a vote, start an election (§3.4).
 func (r *Raft) onElectionTimeout() {
 	switch {
+	//mutant:false campaign-after-a-missed-bootstrap
 	case r.missedBootstrap(r.log.last):
 		r.queryMembership()
+	//mutant:true timeout-makes-anyone-campaign
 	case r.mayStand():
 		if !r.stalled() { // a stalled disk cannot persist our vote, so each attempt would waste a term
 			r.startPreVote()
@@ -74,6 +76,7 @@ func (r *Raft) startElection(transfer bool) {
 	must.Be1(transfer || !r.hasPromised(),
 		"no vote breaks a promise, not even one for itself in term %d", r.currentTerm+1)
 	r.currentTerm++
+	//mutant:skip own-vote-not-recorded
 	r.votedFor = r.config.ID
 	r.becomeCandidate(Candidate)
 	r.event(EventCandidate, 0, 0)
@@ -96,6 +99,7 @@ func (r *Raft) requestVotes(m RequestVote) {
 	for _, id := range c.ids(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter }) {
 		switch {
 		case id == r.config.ID:
+		//mutant:true vote-requested-before-sync
 		case m.PreVote:
 			r.send(id, m)
 		default:
@@ -127,6 +131,7 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	//mutant:true vote-twice-in-a-term
 	voteIsFree := r.votedFor == 0 || r.votedFor == from
 	//mutant:true 1 vote-in-a-stale-term
+	//mutant:true 3 vote-without-restrictions
 	grant := m.Term == r.currentTerm && voteIsFree && r.maySupport(m)
 	if !grant {
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
@@ -145,6 +150,7 @@ func (r *Raft) isBoundToLeader(m RequestVote) bool {
 	if m.Transfer {
 		return false
 	}
+	//mutant:false vote-despite-a-leader
 	if m.Term > r.currentTerm && r.hearsLeader() {
 		return true
 	}
@@ -162,6 +168,7 @@ func (r *Raft) maySupport(m RequestVote) bool {
 	//mutant:false vote-ignores-the-lost-log
 	case r.former.isAhead(m.LastLogTerm, m.LastLogIndex):
 		return false
+	//mutant:false vote-for-a-second-bootstrap
 	case r.missedBootstrap(m.LastLogIndex):
 		return false
 	}
@@ -174,6 +181,8 @@ func (r *Raft) maySupport(m RequestVote) bool {
 func (r *Raft) onPreVote(from NodeID, m RequestVote) {
 	// While the disk is stalled our vote could not be persisted and sent, so a candidate that relied on it would
 	// increment the term for nothing.
+	//mutant:true 1 pre-vote-in-a-stale-term
+	//mutant:true 2 pre-vote-without-restrictions
 	if m.Term > r.currentTerm && r.maySupport(m) && !r.stalled() {
 		// The response carries the requested term. Ours may be older, and a response with an older term is dropped as
 		// stale.
@@ -202,6 +211,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 	// A rejected pre-vote carries the voter's own term, which does not identify the campaign that it belongs to.
 	stale := m.Term != requestedTerm && (m.VoteGranted || !m.PreVote)
 	//mutant:false 2 stale-vote-counted
+	//mutant:false 1 pre-vote-counted-as-a-vote
 	if r.role != requester || stale {
 		return
 	}
@@ -252,7 +262,9 @@ func (r *Raft) becomeLeader() {
 	r.heartbeatElapsed, r.ledSince, r.ledTerm = 0, r.ticks, r.currentTerm
 	r.syncPeers()
 	r.event(EventLeader, r.config.ID, 0)
+	//mutant:skip first-entry-of-the-term-unknown
 	r.proposals.startTerm(r.log.last + 1)
+	//mutant:skip streams-survive-an-election
 	r.inflow.startTerm(r.currentTerm)
 	r.forwards = forwards{lastStream: r.forwards.lastStream} // drops the stream of an earlier term
 	r.append(Entry{Term: r.currentTerm, Index: r.log.last + 1, Type: EntryNoop})
@@ -265,6 +277,7 @@ func (r *Raft) tickLeader() {
 		p := r.peer(id)
 		return id == r.config.ID || p.heardWithin(r.ticks, cmp.Or(r.config.StepDownTicks, r.config.ElectionTicks))
 	}
+	//mutant:false leader-stays-without-a-quorum
 	if !r.members.quorum.has(heard) {
 		r.event(EventQuorumLost, 0, 0)
 		r.becomeFollower(0)

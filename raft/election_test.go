@@ -140,3 +140,30 @@ func TestNoResponseBeforeTheTermIsDurable(t *testing.T) {
 		f.want(len(f.out.Messages) == 1, "a response to %s after the save", describe(m))
 	}
 }
+
+// TestStaleMessagesOfTheSameLeader: a follower ignores what its leader has sent in an earlier term.
+func TestStaleMessagesOfTheSameLeader(t *testing.T) {
+	f := newFixture(t)
+	f.follow()
+	f.ok(f.ReadIndex(1))
+	_, err := f.Propose(Proposal{ID: 1})
+	f.ok(err)
+	f.drain()
+	for _, m := range []Message{
+		ReadIndexReply{Term: 2, Seq: f.reads.lastSeq, Index: 1}, TimeoutNow{Term: 2, LastLogIndex: 4},
+		ForwardReply{Term: 2, Stream: f.forwards.stream, Reason: RefusedNotLeader},
+		ForwardReply{Term: 3, Stream: f.forwards.stream - 1, Reason: RefusedOverloaded},
+	} {
+		f.receive(2, m)
+		f.want(f.role == Follower && len(f.out.Reads)+len(f.out.Refused) == 0, "no effect of %s", describe(m))
+	}
+}
+
+// TestFirstLeaderOnlyAtBootstrap: after a restart it waits like the others, because it may have made a promise.
+func TestFirstLeaderOnlyAtBootstrap(t *testing.T) {
+	for _, first := range []NodeID{1, 2} {
+		f := newFixture(t, func(c *Config, _ *LogState) { c.FirstLeader = first })
+		f.drain()
+		f.want(len(f.out.Messages) == 0, "no message with n%d as the first leader", first)
+	}
+}

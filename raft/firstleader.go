@@ -17,10 +17,12 @@ func (r *Raft) startFirstElection() {
 	}
 	r.begun = true
 	first := r.config.FirstLeader
+	//mutant:false 2 first-election-repeated
 	if first == 0 || !r.isNew() {
 		return
 	}
 	switch {
+	//mutant:false 1 first-election-by-a-replacement
 	case !r.mayStand() || !r.members.inForce().IsVoter(first):
 	case r.leadsFirst():
 		r.startPreVote()

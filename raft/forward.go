@@ -43,6 +43,7 @@ type forward struct {
 // forward sends proposals to the leader.
 func (r *Raft) forward(ps []Proposal) error {
 	f := &r.forwards
+	//mutant:false 2 stream-spans-terms
 	if f.stream == 0 || f.term != r.currentTerm {
 		*f = forwards{lastStream: f.lastStream + 1, term: r.currentTerm, stream: f.lastStream + 1}
 	}
@@ -105,6 +106,8 @@ func (r *Raft) tickForwards() {
 
 func (r *Raft) onForwardReply(m ForwardReply) {
 	f := &r.forwards
+	//mutant:true 2 response-to-another-stream
+	//mutant:true 3 response-to-a-stream-of-another-term
 	isOpen := f.stream != 0 && m.Stream == f.stream && m.Term == f.term
 	if !isOpen || m.Seq > f.lastSeq {
 		return // a response to an earlier stream
@@ -192,6 +195,7 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		s = &r.inflow.streams[len(r.inflow.streams)-1]
 	}
 	noLongerRecorded := s.incarnation != 0 && sender.Incarnation == 0
+	//mutant:false stream-of-an-unrecorded-directory
 	if noLongerRecorded && (member || m.Stream != s.stream) {
 		// The sender was removed or re-added, and its current incarnation is not recorded yet. Once it is, that
 		// incarnation's stream starts from scratch. A message accepted now would then be accepted a second time, and
@@ -199,15 +203,19 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		return
 	}
 	switch {
+	//mutant:false 1 stream-of-an-earlier-term-reopened
+	//mutant:false 3 closed-stream-reopened
 	case m.Term < s.term || m.Term == s.term && m.Stream < s.stream:
 		return // the stream is closed
 	case m.Term > s.term || m.Stream > s.stream:
 		*s = inStream{from: from, incarnation: s.incarnation, term: m.Term, stream: m.Stream}
 	}
+	//mutant:false 1 forwarded-proposal-on-a-follower
 	if r.role != Leader || m.Term != r.currentTerm {
 		s.refusal = RefusedNotLeader // this server is not the leader of that term, and never will be
 	}
 	switch {
+	//mutant:false rejected-proposal-accepted-later
 	case s.refusal != 0:
 	//mutant:boundary forwarded-proposal-duplicated
 	case m.Seq <= s.takenSeq: // a duplicate: the response may have been lost
@@ -241,6 +249,7 @@ func (s *inStream) accept(r *Raft, commands [][]byte) {
 	for i := range es {
 		es[i].Data = commands[i]
 	}
+	//mutant:false forwarded-proposal-during-a-transfer
 	if r.transfer.to != 0 {
 		s.refusal = RefusedTransferring
 		return

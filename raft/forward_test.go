@@ -228,3 +228,39 @@ func TestForwardsWaitForAcks(t *testing.T) {
 	received(t, r, 2, ForwardReply{Term: 1, Stream: r.forwards.stream, Seq: 1})
 	propose("when the first is acknowledged", nil)
 }
+
+// TestStreamEndsWithItsTerm: a follower retransmits nothing to the next leader, and opens a new stream.
+func TestStreamEndsWithItsTerm(t *testing.T) {
+	f := newFixture(t)
+	for term := Term(3); term <= 4; term++ {
+		f.receive(2, AppendEntries{Term: term, LeaderID: 2})
+		f.tick(3)
+		f.want(lastSent[ForwardProposals](f).Term == 0, "no retransmission")
+		_, err := f.Propose(Proposal{})
+		f.ok(err)
+		f.drain()
+		m := lastSent[ForwardProposals](f)
+		f.want(m.Term == term && m.Seq == 1, "a new stream in term %d, not %s", term, describe(m))
+	}
+}
+
+// TestStreamsAreKeptApart: a message counts only in the latest stream of its own sender.
+func TestStreamsAreKeptApart(t *testing.T) {
+	f := newFixture(t, unrecorded)
+	f.lead()
+	forward := func(from NodeID, term Term, stream, seq uint64, appended Index) {
+		t.Helper()
+		last := f.log.last
+		f.receive(from, ForwardProposals{Term: term, Stream: stream, Seq: seq, Commands: [][]byte{nil}})
+		f.want(f.log.last == last+appended, "%d new entries", appended)
+	}
+	forward(2, 4, 2, 1, 1)
+	forward(2, 4, 1, 2, 0)
+	forward(3, 4, 2, 1, 1)
+	f.Introduce(2, 2)
+	f.drain()
+	forward(2, 4, 2, 1, 0)
+	forward(2, 5, 1, 1, 0)
+	forward(2, 4, 2, 1, 0)
+	f.want(len(f.out.Messages) == 0, "no rejection of a command that is in the log")
+}

@@ -29,6 +29,7 @@ func (r *Raft) vouch(lastTerm Term, last Index) Vouch {
 	if leader.Incarnation == 0 || r.leader == r.config.ID {
 		return Vouch{}
 	}
+	//mutant:false 2 incarnation-confirmed-to-a-newer-log
 	if c.Index == 0 || !r.isOutdated(c.Index, lastTerm, last) {
 		return Vouch{}
 	}
@@ -45,6 +46,8 @@ func (r *Raft) isOutdated(i Index, lastTerm Term, last Index) bool {
 // onVouch records a voter's report of the leader's incarnation. Reports of non-voters are ignored: they may know no
 // more than this server.
 func (r *Raft) onVouch(from NodeID, v Vouch) {
+	//mutant:true 1 outdated-confirmation-accepted
+	//mutant:true 2 confirmation-by-a-non-voter
 	if v.Index > max(r.commitIndex, r.effects.Vouch.Index) && r.members.inForce().IsVoter(from) {
 		r.effects.Vouch = v
 	}

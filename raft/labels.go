@@ -142,6 +142,8 @@ func (r *Raft) hasUnrecordedLabels() bool {
 // responded.
 func (r *Raft) recordLabels() {
 	c := r.members.inForce()
+	//mutant:false 2 labels-recorded-while-joint
+	//mutant:false 3 labels-recorded-before-first-commit
 	if len(r.config.Labels) == 0 || c.Joint() || !r.hasCommittedInTerm() {
 		return
 	}

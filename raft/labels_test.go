@@ -55,3 +55,21 @@ func TestLabelsFitASnapshotHeader(t *testing.T) {
 		t.Errorf("the smallest rejected configuration has %d bytes", n)
 	}
 }
+
+// TestLabelsWaitLikeAChange: they are recorded after the first commit of the term, and not in a joint configuration.
+func TestLabelsWaitLikeAChange(t *testing.T) {
+	labels := []Member{{ID: 1, Name: "a"}}
+	f := newFixture(t, func(c *Config, _ *LogState) { c.Labels = labels })
+	f.elect()
+	f.want(!f.Configuration().labeled(), "no labels before the first commit")
+	f.ackAll(5)
+	f.want(f.Configuration().labeled(), "labels after the first commit")
+
+	f = newFixture(t)
+	f.lead()
+	f.changeTo(1, 2)
+	f.ackAll(f.log.last)
+	f.config.Labels = labels
+	f.drain()
+	f.want(f.Configuration().Joint() && !f.Configuration().labeled(), "a joint configuration without labels")
+}

@@ -47,6 +47,7 @@ func (r *Raft) Slept() { r.revokeLease() }
 // hasPromised reports whether an unexpired promise forbids this server to vote, even for itself.
 func (r *Raft) hasPromised() bool {
 	l := &r.lease
+	//mutant:false 2 promise-ignored-without-a-clock
 	return l.now < l.promised || !l.clockKnown && r.config.Promised > 0
 }
 
@@ -69,8 +70,10 @@ func (r *Raft) awaitPromise() {
 func (r *Raft) holdsLease() bool {
 	l := &r.lease
 	switch {
+	//mutant:false 2 lease-during-a-transfer
 	case r.config.Lease == 0 || r.transfer.to != 0:
 		return false
+	//mutant:false lease-before-first-commit
 	case !r.hasCommittedInTerm():
 		return false // earlier leaders may have committed more than this one knows
 	//mutant:boundary lease-survives-a-transfer
@@ -79,6 +82,7 @@ func (r *Raft) holdsLease() bool {
 		// entry is committed that was not in the log when TimeoutNow was sent.
 		return false
 	}
+	//mutant:true lease-without-a-quorum
 	return r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || l.now < r.peer(id).promised })
 }
 
@@ -92,6 +96,7 @@ func (r *Raft) startLeaseRound() {
 	for old < len(l.rounds) && l.rounds[old].at+r.config.Lease <= l.now {
 		old++
 	}
+	//mutant:skip lease-round-reuses-a-number
 	r.reads.round++
 	l.rounds = append(l.rounds[:copy(l.rounds, l.rounds[old:])], roundBegun{r.reads.round, l.now})
 }
@@ -99,6 +104,7 @@ func (r *Raft) startLeaseRound() {
 // countPromise records p's promise, which started when p received the round that its response echoes. The leader
 // measures it from the start of the round, the only earlier moment that its own clock knows.
 func (r *Raft) countPromise(p *peer, m AppendEntriesReply) {
+	//mutant:false 2 shorter-promise-counted
 	if r.config.Lease == 0 || m.Promise < r.config.Promise {
 		return
 	}
@@ -112,8 +118,10 @@ func (r *Raft) countPromise(p *peer, m AppendEntriesReply) {
 
 // revokeLease discards all promises that this leader has received so far.
 func (r *Raft) revokeLease() {
+	//mutant:skip revoked-lease-keeps-its-rounds
 	r.lease.rounds = nil
 	for _, p := range r.peers {
+		//mutant:skip revoked-lease-keeps-its-promises
 		p.promised = 0
 	}
 }

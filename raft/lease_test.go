@@ -145,3 +145,10 @@ func TestLeaseRoundsAreFew(t *testing.T) {
 		}
 	}
 }
+
+// TestPromiseBindsBeforeTheFirstClock: a restarted server cannot know that its promise has expired.
+func TestPromiseBindsBeforeTheFirstClock(t *testing.T) {
+	f := newFixture(t, func(c *Config, _ *LogState) { c.Promised = 100 })
+	f.receive(2, RequestVote{Term: 4, CandidateID: 2, LastLogIndex: 4, LastLogTerm: 2})
+	f.want(f.votedFor == 0, "no vote")
+}

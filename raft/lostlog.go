@@ -22,9 +22,11 @@ type doubt struct {
 // suspectLostLog handles a rejection whose PrevLogIndex p has acknowledged. It resets p once the loss is certain.
 func (r *Raft) suspectLostLog(p *peer, m AppendEntriesReply) {
 	switch {
+	//mutant:false 2 loss-confirmed-by-an-earlier-round
 	case m.PrevLogIndex == 0 || p.doubt.round > m.ReadSeq:
 	// The rejection is for an earlier term's request, or predates the round.
 	case p.doubt.round > 0 && m.PrevLogIndex <= p.doubt.match:
+		//mutant:skip lost-log-keeps-its-progress
 		r.resetPeer(p)
 	default:
 		r.reads.round++ // the next Effects sends it to all
@@ -40,6 +42,7 @@ func (r *Raft) resetPeer(p *peer) {
 		return
 	}
 	fresh := newPeer(p.id, r.log.last+1, r.ticks)
+	//mutant:skip acknowledgement-outlives-its-log
 	fresh.heard, fresh.since = true, p.doubt.round
 	*p = *fresh
 }
@@ -47,6 +50,8 @@ func (r *Raft) resetPeer(p *peer) {
 // DurableCommit returns the last entry that is both committed and locally durable. A host can store it, to detect after
 // a restart that a leader is missing it.
 func (r *Raft) DurableCommit() (Index, Term) {
+	//mutant:min 1 durable-commit-not-durable
+	//mutant:min 2 durable-commit-not-committed
 	i := min(r.commitIndex, r.disk.index)
 	if t, ok := r.log.term(i); ok {
 		return i, t

@@ -109,6 +109,7 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 	known, inUse := p.machine.version, r.machine.versionInUse
 	unconfirmed := known == 0 && inUse > 1
 	switch {
+	//mutant:false promotion-of-an-old-version
 	case known != 0 && known < inUse:
 		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
 			known, inUse)
@@ -125,8 +126,10 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 func (r *Raft) machineLacks(p *peer) string {
 	s, mark := &p.machine, r.promotionIndex()
 	switch {
+	//mutant:false promotion-without-state
 	case s.lacksState:
 		return "has not restored its state yet"
+	//mutant:false promotion-before-apply
 	case s.reports && s.applied < mark:
 		return fmt.Sprintf("has applied entry %d and needs entry %d", s.applied, mark)
 	}

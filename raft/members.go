@@ -35,6 +35,7 @@ func newMembers(history []ConfigurationAt) members {
 // committed, and those after it.
 func (m *members) mayBeInForce(commit Index) []ConfigurationAt {
 	i := len(m.history) - 1
+	//mutant:false 2 uncommitted-configuration-is-final
 	for i > 0 && m.history[i].Index > commit {
 		i--
 	}
@@ -64,6 +65,7 @@ func (r *Raft) append(es ...Entry) {
 func (r *Raft) undoConfigurations(i Index) {
 	h := r.members.history
 	n := len(h)
+	//mutant:boundary 2 first-truncated-configuration-stays
 	for n > 1 && h[n-1].Index >= i {
 		n--
 	}
@@ -77,6 +79,7 @@ func (r *Raft) undoConfigurations(i Index) {
 // below index i. They are committed.
 func (r *Raft) compactConfigurations(i Index) {
 	h := r.members.history
+	//mutant:true 2 compaction-drops-a-needed-configuration
 	for len(h) > 1 && h[1].Index <= i {
 		h = h[1:]
 	}
@@ -88,6 +91,7 @@ func (r *Raft) resetConfigurations(c ConfigurationAt) {
 	r.members.history = []ConfigurationAt{c.orFirst(r.config.Configuration)}
 	// The incarnations known here may be older than the snapshot: a member may since have left and rejoined with an
 	// empty disk. A leader that recorded the old incarnation would lock the member out.
+	//mutant:skip incarnations-survive-a-snapshot
 	r.members.incarnations = nil
 	r.configurationChanged()
 }
@@ -98,11 +102,13 @@ func (r *Raft) configurationChanged() {
 	known := map[NodeID]uint64{}
 	for _, m := range c.Members {
 		// With UnsafeRejoin an outdated incarnation would overwrite the recorded one.
+		//mutant:true outdated-incarnation-recorded
 		if !r.config.UnsafeRejoin || m.Incarnation == 0 {
 			known[m.ID] = r.members.incarnations[m.ID]
 		}
 	}
 	r.members.incarnations = known
+	//mutant:skip quorum-of-the-previous-configuration
 	r.members.quorum, r.members.steady = c.quorum(), r.isSteady()
 	r.effects.Configuration = &c
 	r.inflow.learnIncarnations(c.Configuration)
@@ -123,6 +129,7 @@ func (r *Raft) syncPeers() {
 		if !member && p.removedBy == 0 {
 			p.removedBy, p.removedSince = c.Index, r.ticks
 		}
+		//mutant:false re-added-member-keeps-its-progress
 		return member && p.removedBy != 0 // re-added, perhaps with an empty disk: its old progress is invalid
 	})
 	for _, m := range c.Members {
@@ -153,6 +160,7 @@ const removedPeerTimeouts = 5
 // own (rejoin.go).
 func (r *Raft) mayStand() bool {
 	//mutant:true 1 campaign-with-a-lost-log
+	//mutant:true 2 campaign-by-a-non-voter
 	return !r.isBehindFormer() && r.isListedAs(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
 }
 
@@ -169,6 +177,8 @@ func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
 func (r *Raft) isMember() bool {
 	if c := r.former.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
+		//mutant:true 1 lost-log-of-a-non-member-votes
+		//mutant:true 2 lost-log-of-another-directory-votes
 		return ok && r.isSelf(m) // according to the previous log
 	}
 	return r.members.steady || r.isListedAs(func(Member) bool { return true })
@@ -178,6 +188,7 @@ func (r *Raft) isMember() bool {
 func (r *Raft) isListedAs(as func(Member) bool) bool {
 	return slices.ContainsFunc(r.members.mayBeInForce(r.commitIndex), func(c ConfigurationAt) bool {
 		m, ok := c.Member(r.config.ID)
+		//mutant:true 2 another-directory-takes-part
 		return ok && r.isSelf(m) && as(m)
 	})
 }
@@ -189,6 +200,8 @@ func (r *Raft) isSelf(m Member) bool {
 		return true
 	}
 	_, initial := r.config.Configuration.Member(r.config.ID)
+	//mutant:true 1 initial-member-with-any-directory
+	//mutant:true 2 joiner-acts-as-initial-member
 	return m.Incarnation == 0 && initial
 }
 
@@ -231,6 +244,8 @@ func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 func (r *Raft) isSteady() bool {
 	c := r.members.inForce()
 	me, _ := c.Member(r.config.ID)
+	//mutant:false 1 non-voter-is-steady
+	//mutant:false 2 another-directory-is-steady
 	if !c.IsVoter(r.config.ID) || !r.isSelf(me) {
 		return false
 	}

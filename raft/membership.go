@@ -83,6 +83,8 @@ func (r *Raft) ChangeMembers(c Change) error {
 func (r *Raft) onForwardChange(from NodeID, m ForwardChange) {
 	r.updateTerm(m.Term)
 	e := &ChangeError{ID: m.Change.ID, Reason: ChangeNotLeader, Detail: "the server that was asked is not the leader"}
+	//mutant:true 1 forwarded-change-on-a-follower
+	//mutant:true 2 forwarded-change-of-a-stale-term
 	if r.role == Leader && m.Term == r.currentTerm {
 		e = r.startForwardedChange(m.Change)
 	}
@@ -104,6 +106,7 @@ const rejectedChangesMax = 64
 // has become reachable since.
 func (r *Raft) startForwardedChange(c Change) *ChangeError {
 	for i := range r.refusals {
+		//mutant:false rejected-change-starts-later
 		if r.refusals[i].ID == c.ID {
 			return &r.refusals[i]
 		}
@@ -143,16 +146,19 @@ func (r *Raft) startChange(c Change) *ChangeError {
 		// Until the term's first commit, this change could race with an uncommitted change of an earlier term, whose
 		// leader may yet commit it. Neither leader would know of the other's change.
 		return reject(ChangeBusy, "the leader has just been elected")
+	//mutant:false change-during-a-transfer
 	case r.transfer.to != 0:
 		return reject(ChangeBusy, "leadership is being transferred")
 	}
 	if now.Joint() {
+		//mutant:false committed-joint-rolled-back
 		if now.Index <= r.commitIndex {
 			return reject(ChangeBusy, "a change is in progress, to %s", idList(now.Voters()))
 		}
 		// The joint configuration is not committed, but an entry of this term is. So the configuration is from this
 		// term, and no other leader has advanced from it. It can be rolled back: see "Rolling back a joint
 		// configuration" in the package documentation.
+		//mutant:skip change-on-top-of-a-joint
 		now.Configuration = now.oldHalf()
 	}
 	if slices.ContainsFunc(c.Members, Member.Labeled) {
@@ -168,6 +174,7 @@ func (r *Raft) startChange(c Change) *ChangeError {
 			return e
 		}
 	}
+	//mutant:false change-to-unreachable-voters
 	if silent := r.silentVoters(next); len(silent) > 0 && !c.Force {
 		if r.ticks-r.ledSince < uint64(r.config.ElectionTicks) {
 			return reject(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", idList(silent))
@@ -223,6 +230,7 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 // oldHalf returns the old half of a joint configuration, as a configuration at rest.
 func (c Configuration) oldHalf() Configuration {
 	old := c
+	//mutant:skip rollback-alters-the-joint-configuration
 	old.Members = slices.Clone(c.Members)
 	for i := range old.Members {
 		m := &old.Members[i]
@@ -299,6 +307,7 @@ func (r *Raft) tendMembers() {
 	if r.members.steady {
 		return
 	}
+	//mutant:false change-advances-during-a-transfer
 	if r.transfer.to != 0 {
 		return // nothing is appended during a transfer
 	}
@@ -309,6 +318,7 @@ func (r *Raft) tendMembers() {
 	// an earlier leader appended a joint configuration. If this leader advanced from it sooner, the new voters alone
 	// would commit it, and the old ones might never learn of it.
 	//mutant:false 1 joint-left-before-commit
+	//mutant:false 2 change-advances-before-first-commit
 	if c.Index > r.commitIndex || !r.hasCommittedInTerm() {
 		return
 	}
@@ -327,14 +337,18 @@ func (r *Raft) tendMembers() {
 // leavePending returns the successor of a pending configuration, or false while the new voters are not ready.
 func (r *Raft) leavePending(c Configuration) (Configuration, bool) {
 	lagging := c.ids(func(m Member) bool { return r.lacks(m) != "" })
+	//mutant:false atomic-change-split
 	if len(lagging) > 0 && !c.Apart {
 		return c, false
 	}
 	now := c.retarget(lagging, Learner) // a lagging server stays a learner for now
 	anyVoter := slices.ContainsFunc(now.Members, func(m Member) bool { return m.Target == Voter })
+	//mutant:false 2 change-leaves-no-voter
 	if !now.Pending() || !anyVoter {
 		return c, false
 	}
+	//mutant:false 1 joint-with-unreachable-voters
+	//mutant:false 2 change-drops-the-last-state
 	if !r.hasNewQuorum(now) || r.dropsLastState(now) {
 		return c, false
 	}
@@ -393,6 +407,7 @@ func (r *Raft) lagReason(m Member) string {
 		return r.versionProblem(m, p)
 	case !r.isActive(p):
 		return "is not responding"
+	//mutant:false promotion-without-an-incarnation
 	case m.Incarnation == 0:
 		return "has not identified its data directory" // a lost disk would go undetected
 	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // it needs that entry to vote: see mayVote
@@ -405,6 +420,7 @@ func (r *Raft) lagReason(m Member) string {
 // A joint configuration is left alone, because its log index determines whether it can be rolled back.
 func (r *Raft) recordIncarnations() {
 	c := r.members.inForce()
+	//mutant:false 1 incarnation-recorded-while-joint
 	if c.Joint() || !slices.ContainsFunc(c.Members, r.isUnrecorded) {
 		return
 	}
@@ -422,6 +438,7 @@ func (r *Raft) isUnrecorded(m Member) bool {
 	if reported == 0 || reported == m.Incarnation {
 		return false
 	}
+	//mutant:true 2 recorded-incarnation-overwritten
 	return m.Incarnation == 0 || r.config.UnsafeRejoin
 }
 

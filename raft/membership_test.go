@@ -148,3 +148,24 @@ func TestRejectedChangeStaysRejected(t *testing.T) {
 		t.Error("the rejections were kept after the leader stepped down")
 	}
 }
+
+// TestRollbackKeepsTheJointConfiguration: a truncation of the rollback puts it back in force.
+func TestRollbackKeepsTheJointConfiguration(t *testing.T) {
+	f := newFixture(t)
+	f.lead()
+	f.changeTo(1, 2)
+	f.ackAll(f.log.last)
+	joint := f.Configuration()
+	f.changeTo(1, 2, 3)
+	f.want(joint.Joint() && !f.Configuration().Joint(), "a rollback that leaves the earlier configuration joint")
+}
+
+// TestLastVotersWaitForTheirSuccessor: with Apart, removals wait for an addition if no voter would be left.
+func TestLastVotersWaitForTheirSuccessor(t *testing.T) {
+	f := newFixture(t, func(c *Config, _ *LogState) { c.Configuration = withIncarnations(NewConfiguration(1)) })
+	f.lead()
+	f.ReportMachine(MachineReport{ID: 1, LacksState: true}) // otherwise it stays because it has the last state
+	f.ok(f.ChangeMembers(Change{ID: 1, Members: voters(4), Apart: true, Force: true}))
+	f.drain()
+	f.want(f.Configuration().Index == 6, "the change to stay pending")
+}

@@ -51,6 +51,7 @@ func (r *Raft) LimitUncommitted(bytesMax uint64) { r.config.UncommittedBytesMax 
 func (r *Raft) Propose(ps ...Proposal) (Term, error) {
 	r.ensureAwake()
 	switch {
+	//mutant:false proposal-during-a-transfer
 	case r.transfer.to != 0:
 		return 0, ErrTransferring
 	case r.role == Leader:

@@ -142,11 +142,15 @@ func New(config Config, s LogState) (*Raft, error) {
 	r.members.steady = r.isSteady()
 	r.clearFormerIfReached()
 	r.disk = durability{term: s.HardState, handedState: s.HardState, lastHanded: s.Last, index: s.Last, first: s.First}
+	//mutant:skip read-numbers-repeat-after-restart
 	r.reads.lastSeq = config.Epoch
+	//mutant:true promise-forgotten-at-restart
 	if s.HardState.CurrentTerm == 0 {
 		r.config.Promised = 0 // it has never heard from a leader, so it has made no promise
 	}
+	//mutant:skip stream-numbers-repeat-after-restart
 	r.forwards = forwards{lastStream: config.Epoch}
+	//mutant:skip stream-accepted-again-after-restart
 	r.inflow = inflow{forgotten: s.HardState.CurrentTerm}
 	r.electionTimeout = r.firstElectionTimeout()
 	r.previous = r.state()
@@ -197,6 +201,7 @@ func (r *Raft) Receive(from NodeID, m Message) error {
 // updateTerm applies the rule for all servers: if an RPC contains a term T > currentTerm, set currentTerm = T and
 // convert to follower (§3.3). Every handler calls it first, except for the messages of a pre-vote.
 func (r *Raft) updateTerm(term Term) {
+	//mutant:boundary vote-cleared-within-its-term
 	if term <= r.currentTerm {
 		return
 	}
@@ -224,7 +229,9 @@ func (r *Raft) leaveRole() {
 	r.transfer = transfer{}
 	r.refusals = nil
 	r.lease.rounds, r.lease.timeoutNowAt = nil, 0
+	//mutant:skip withheld-response-outlives-its-term
 	r.disk.dropWithheld()
+	//mutant:skip reads-survive-a-leader-change
 	r.abortReads()
 	r.sleep = sleep{quietSince: r.ticks}
 }
@@ -278,6 +285,8 @@ func (r *Raft) Loaded(l Load, es []Entry) {
 	}
 	if l.For == 0 {
 		r.applyLoading = false
+		//mutant:true 2 loaded-entries-applied-twice
+		//mutant:true 3 stale-loaded-entries-applied
 		if len(es) > 0 && es[0].Index == r.applying+1 && r.log.matches(es) {
 			r.queueApply(es)
 		}
@@ -367,6 +376,7 @@ const idleCacheShare = 8
 
 // evict drops durable entries from the cache, starting with those that no peer or state machine still needs.
 func (r *Raft) evict() {
+	//mutant:min 1 unsaved-entries-evicted
 	evictable := min(r.commitIndex, r.disk.index)
 	consumed := r.applying
 	for _, p := range r.peers {

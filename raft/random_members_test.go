@@ -125,7 +125,9 @@ func (w *world) wipeOne() {
 // up, so the others must be a quorum in any configuration that may be in force.
 func (w *world) mayLoseEntries(s *server) bool {
 	for _, other := range w.servers {
-		if other != s && other.disk.isBehindFormer() {
+		// A server that has rejoined without the initial members votes only once its log has a configuration.
+		unconfigured := other.joins && other.disk.lives > 0 && len(configurationsOf(other.disk.recovered())) == 0
+		if other != s && (other.disk.isBehindFormer() || unconfigured) {
 			return false
 		}
 		for _, at := range append(configurationsOf(other.log), w.configurationOf(nil)) {

@@ -70,6 +70,7 @@ func (r *Raft) startRead(id ReadID, lease bool) error {
 		return ErrNoLeader
 	default:
 		s.waiting = append(s.waiting, id)
+		//mutant:false 1 strict-read-batched-under-a-lease
 		s.strict = s.strict || !lease
 	}
 	return nil
@@ -78,7 +79,10 @@ func (r *Raft) startRead(id ReadID, lease bool) error {
 func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 	r.updateTerm(m.Term)
 	switch {
+	//mutant:false 2 read-request-of-a-stale-term
 	case r.role != Leader || m.Term != r.currentTerm || r.peer(from) == nil:
+	//mutant:true 1 follower-read-served-from-lease
+	//mutant:true 2 follower-read-without-a-lease
 	case m.Lease && r.holdsLease() || r.isConfirmedBy(from):
 		p := r.peer(from)
 		p.awaited = max(p.awaited, r.commitIndex) // its commands may wait for a later entry
@@ -169,6 +173,7 @@ func (r *Raft) forwardReads() {
 	}
 	s.asked, s.waiting = s.waiting, nil
 	s.lease, s.strict = !s.strict, false
+	//mutant:skip read-request-reuses-a-number
 	s.lastSeq++
 	r.sendReadIndex()
 }
@@ -194,6 +199,8 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 	if len(s.asked) == 0 || m.Seq != s.lastSeq {
 		return // the response is to an older request
 	}
+	//mutant:false 1 read-index-of-a-stale-term
+	//mutant:false 2 read-index-from-a-non-leader
 	if m.Term != r.currentTerm || from != r.leader {
 		// The response is from another leader or term. Its index may never be committed, and the read would wait
 		// forever.

@@ -27,6 +27,8 @@ type Former struct {
 
 // isAhead reports whether the previous log is more up-to-date (§3.6.1) than one that ends at (lastTerm, last).
 func (f *Former) isAhead(lastTerm Term, last Index) bool {
+	//mutant:false 1 lost-log-term-ignored
+	//mutant:false 3 lost-log-length-ignored
 	return f.LastTerm > lastTerm || f.LastTerm == lastTerm && f.LastIndex > last
 }
 
@@ -38,6 +40,7 @@ func (r *Raft) isBehindFormer() bool { return r.former.LastIndex > 0 }
 
 // clearFormerIfReached drops the lost log position once the log has caught up with it. Call it when the log has grown.
 func (r *Raft) clearFormerIfReached() {
+	//mutant:true 2 lost-position-cleared-early
 	if r.isBehindFormer() && !r.former.isAhead(r.log.lastTerm(), r.log.last) {
 		r.former = Former{}
 	}

@@ -100,3 +100,11 @@ func TestDurableCommit(t *testing.T) {
 		f.want(i == min(commit, 4) && term == 2, "entry %d, not %s", min(commit, 4), at(i, term))
 	}
 }
+
+// TestStartWithALostTerm: the stored term cannot be older than the lost log.
+func TestStartWithALostTerm(t *testing.T) {
+	state := LogState{First: 1, HardState: HardState{CurrentTerm: 1}, Former: Former{LastIndex: 4, LastTerm: 2}}
+	if state.validate() == nil {
+		t.Error("the state is accepted")
+	}
+}

@@ -39,6 +39,7 @@ func (m Repair) validate() string {
 // Led returns the term and index of the last log entry if this server appended it as leader since it started. No log
 // has a later entry of that term. Otherwise it returns zeros.
 func (r *Raft) Led() (Term, Index) {
+	//mutant:false 2 led-reports-a-later-entry
 	if r.ledTerm == 0 || r.ledTerm != r.log.lastTerm() {
 		return 0, 0
 	}
@@ -54,10 +55,13 @@ func (r *Raft) onRepair(m Repair) {
 		r.clearFormerIfReached()
 	}
 	// A candidate's votes are for the configuration that it had when it asked for them.
+	//mutant:false 1 repair-under-a-leader
+	//mutant:false 2 repair-of-a-candidate
 	if r.leader != 0 || r.role == Candidate || !r.continuesLog(m) {
 		return
 	}
 	if r.role == PreCandidate {
+		//mutant:skip pre-votes-survive-a-repair
 		r.becomeFollower(0)
 	}
 	r.append(m.Entries...)
@@ -66,17 +70,23 @@ func (r *Raft) onRepair(m Repair) {
 // boundsLostLog reports whether m says where a lost log with an unknown end has ended at the latest.
 func (r *Raft) boundsLostLog(m Repair) bool {
 	// A response to a request from before a restart may predate entries that this server has acknowledged since.
+	//mutant:false repair-for-an-earlier-run
 	if m.Epoch != r.config.Epoch {
 		return false
 	}
+	//mutant:true 1 known-lost-position-overwritten
+	//mutant:true 2 lost-log-bounded-by-another-term
 	return r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm
 }
 
 // continuesLog reports whether m has entries that follow the log's last one, and none beyond the current term.
 func (r *Raft) continuesLog(m Repair) bool {
 	n := len(m.Entries)
+	//mutant:false 2 repair-beyond-the-current-term
 	if n == 0 || m.Entries[n-1].Term > r.currentTerm {
 		return false
 	}
+	//mutant:true 1 repair-at-another-index
+	//mutant:true 2 repair-after-another-term
 	return m.PrevLogIndex == r.log.last && m.PrevLogTerm == r.log.lastTerm()
 }

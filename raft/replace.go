@@ -29,28 +29,39 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 	c := r.members.inForce()
 	i, member := slices.BinarySearchFunc(c.Members, Member{ID: id}, byID)
 	switch {
+	//mutant:false replace-on-a-follower
 	case r.role != Leader:
 		return reject(ChangeNotLeader, "the server that was asked is not the leader")
+	//mutant:false 1 replace-a-non-member
+	//mutant:false 2 replace-the-leader
+	//mutant:false 3 replace-without-an-incarnation
 	case !member || id == r.config.ID || incarnation == 0:
 		return reject(ChangeInvalid, "member %x cannot be replaced", id)
 	case c.Members[i].Incarnation == incarnation:
 		return nil
+	//mutant:false 2 replace-during-a-transfer
 	case r.mayBeChanging() || r.transfer.to != 0:
 		return reject(ChangeBusy, "an election or another change is in progress")
+	//mutant:false replace-a-running-member
 	case !lost && r.peer(id).heardWithin(r.ticks, lostTimeouts*r.config.ElectionTicks):
 		return reject(ChangeBusy, "member %x may still be running", id)
+	//mutant:false replace-without-a-quorum
 	case !r.members.quorum.has(healthy):
 		return reject(ChangeUnreachable, "the other voters have no quorum")
 	}
 	if c.AtRest() {
 		c.Apart, c.Forced = true, false // one replacement that never starts must not block another
 	}
+	//mutant:skip replace-alters-the-previous-configuration
 	c.Members = slices.Clone(c.Members)
 	c.Members[i].Suffrage, c.Members[i].Incarnation = Learner, incarnation
 	// Responses from the old incarnation may still be queued. Only those that echo the new round count.
+	//mutant:skip replace-starts-no-round
 	r.reads.round++
 	p := r.peer(id)
+	//mutant:skip replacement-inherits-progress
 	*p = *newPeer(id, r.log.last+1, r.ticks)
+	//mutant:skip replaced-directory-counted
 	p.since = r.reads.round
 	r.appendConfiguration(c.Configuration)
 	return nil
@@ -60,6 +71,9 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 // such changes could have disjoint quorums.
 func (r *Raft) mayBeChanging() bool {
 	c := r.members.inForce()
+	//mutant:false 1 replace-while-joint
+	//mutant:false 2 replace-during-a-change
+	//mutant:false 3 replace-before-first-commit
 	return c.Joint() || c.Index > r.commitIndex || !r.hasCommittedInTerm()
 }
 
@@ -71,8 +85,10 @@ func (r *Raft) AwaitReplacement() {
 	if r.role == Leader {
 		return
 	}
+	//mutant:skip replacement-acts-as-initial-member
 	r.config.Configuration = Configuration{} // see isSelf
 	if r.role != Follower {
+		//mutant:skip replacement-stays-a-candidate
 		r.becomeFollower(0)
 	}
 }

@@ -112,6 +112,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	if err := r.acceptLeader(from); err != nil {
 		return err
 	}
+	//mutant:false 1 bootstrap-forgotten
 	r.founded = r.founded || m.LeaderCommit > 0
 	newRound := m.ReadSeq > r.ack.readSeq
 	r.ack.readSeq = max(r.ack.readSeq, m.ReadSeq)
@@ -120,11 +121,13 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	// 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§3.5). What is
 	//    committed is in every later leader's log (Leader Completeness), so there the logs agree even where the entry
 	//    has been compacted away.
+	//mutant:false leader-contradicts-the-snapshot
 	if r.contradictsCompacted(m.PrevLogIndex, m.PrevLogTerm) {
 		return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
 	}
 	//mutant:false append-without-a-match
 	if m.PrevLogIndex >= r.log.first && !r.log.has(m.PrevLogTerm, m.PrevLogIndex) {
+		//mutant:boundary leader-contradicts-the-commit
 		if m.PrevLogIndex <= r.commitIndex {
 			return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
 		}
@@ -178,6 +181,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 
 // acceptLeader records that from is the leader of currentTerm, and resets the election timer.
 func (r *Raft) acceptLeader(from NodeID) error {
+	//mutant:false second-leader-accepted
 	if r.role == Leader || r.leader != 0 && r.leader != from {
 		detail := fmt.Sprintf("member %x and member %x both lead term %d", from, r.leader, r.currentTerm)
 		return &SafetyError{"Election Safety", detail}
@@ -204,10 +208,13 @@ func (r *Raft) incomplete(i Index, t Term) error {
 func (r *Raft) appendMissing(es []Entry) error {
 	for i := range es {
 		e := &es[i]
+		//mutant:true 2 entry-contradicts-the-snapshot
 		compacted := e.Index < r.log.first && !r.contradictsCompacted(e.Index, e.Term)
+		//mutant:false 2 matching-entries-truncated
 		if compacted || r.log.has(e.Term, e.Index) {
 			continue
 		}
+		//mutant:boundary committed-entry-truncated
 		if e.Index <= r.commitIndex {
 			return r.incomplete(e.Index, e.Term)
 		}

@@ -74,6 +74,7 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 	case index <= r.commitIndex:
 		// The snapshot is stale: our state is at least as new.
 	//mutant:false snapshot-drops-acknowledged-entries
+	//mutant:true snapshot-commits-conflicting-entries
 	case r.log.has(term, index):
 		// 6. If existing log entry has same index and term as lastIndex and lastTerm, discard log up through lastIndex
 		//    (but retain any following entries) and reply. This differs: the entries are committed, so they are applied
@@ -102,11 +103,14 @@ func (r *Raft) install(index Index, term Term, configuration []byte) {
 	//mutant:skip snapshot-configuration-ignored
 	r.resetConfigurations(ConfigurationAt{Index: index, Configuration: c})
 	d := &r.disk
+	//mutant:skip installed-snapshot-not-saved
 	d.index, d.lastHanded, d.reset = index, index, true
 	for k := range d.saves {
+		//mutant:skip save-before-a-snapshot-counts
 		d.saves[k].last = min(d.saves[k].last, index)
 	}
 	r.commitIndex, r.applying, r.applyingBytes = index, index, 0
+	//mutant:skip entries-applied-after-their-snapshot
 	r.effects.Apply = nil // not applied yet, and covered by the snapshot
 	r.machine.restoring = index
 	r.effects.Restore = &Restore{Index: index, Term: term}

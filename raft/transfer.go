@@ -167,8 +167,10 @@ func (r *Raft) maybeSendTimeoutNow() {
 	if t.to == 0 || t.timeoutNowSent {
 		return
 	}
+	//mutant:true 2 transfer-before-catch-up
 	if p := r.peer(t.to); p != nil && p.matchIndex == r.log.last {
 		t.timeoutNowSent = true
+		//mutant:skip transfer-not-noted-for-the-lease
 		r.lease.timeoutNowAt = r.log.last
 		r.send(t.to, TimeoutNow{Term: r.currentTerm, LastLogIndex: r.log.last})
 		if t.stepsDown {
@@ -223,10 +225,15 @@ func (r *Raft) abortTransfer() {
 // has changed.
 func (r *Raft) onTimeoutNow(from NodeID, m TimeoutNow) {
 	r.updateTerm(m.Term)
+	//mutant:true 1 timeout-now-of-a-stale-term
+	//mutant:true 3 timeout-now-from-a-non-leader
 	fromLeader := m.Term == r.currentTerm && r.role == Follower && r.leader == from
+	//mutant:false 2 delayed-timeout-now-obeyed
 	if !fromLeader || r.log.last != m.LastLogIndex {
 		return
 	}
+	//mutant:true 1 transfer-makes-anyone-campaign
+	//mutant:true 3 transfer-to-a-member-without-state
 	if r.mayStand() && !r.stalled() && !r.lacksState() {
 		r.startElection(true)
 	}

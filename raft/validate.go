@@ -56,11 +56,13 @@ func (r *Raft) validateReply(m AppendEntriesReply) string {
 		return "term zero"
 	case r.role != Leader || m.Term != r.currentTerm:
 		return ""
+	//mutant:false acknowledgement-beyond-the-log
 	case m.Success && m.MatchIndex > r.log.last:
 		return fmt.Sprintf("it acknowledges entry %d where the leader's log ends in %d", m.MatchIndex, r.log.last)
 	case m.PrevLogIndex > r.log.last:
 		return fmt.Sprintf("it answers a request after entry %d where the leader's log ends in %d",
 			m.PrevLogIndex, r.log.last)
+	//mutant:false acknowledgement-of-a-future-round
 	case m.ReadSeq > r.reads.round:
 		return fmt.Sprintf("it returns round %d of reads where the last was %d", m.ReadSeq, r.reads.round)
 	}
@@ -248,6 +250,7 @@ func (s LogState) validate() error {
 		next, term = run.First+1, run.Term
 	}
 	term = max(term, s.BaseTerm, s.Former.LastTerm)
+	//mutant:false start-with-a-lost-term
 	if term > s.HardState.CurrentTerm {
 		return fmt.Errorf("raft: the log ends in term %d, the stored current term is %d: the term was lost",
 			term, s.HardState.CurrentTerm)
