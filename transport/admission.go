@@ -32,13 +32,25 @@ func classify(err error) error {
 	} else if rejected && r.verdict == wire.WrongMember {
 		err = condition.New(condition.OtherMember, err, "")
 	}
-	// A proxy aborts the handshake while its server is down.
-	badTLS := errors.Is(err, errTLSHandshake) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)
-	if rejected || badTLS || errors.Is(err, errWrongCertificate) ||
-		errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion) {
+	if rejected || isTLSMismatch(err) || isProtocolMismatch(err) {
 		return rejection{err}
 	}
 	return err
+}
+
+// isTLSMismatch reports whether err is caused by the certificates or TLS settings of either side.
+func isTLSMismatch(err error) bool {
+	if errors.Is(err, errWrongCertificate) {
+		return true
+	}
+	// A proxy aborts the handshake while its server is down.
+	transient := errors.Is(err, errTLSTimeout) || errors.Is(err, errTLSAborted)
+	return errors.Is(err, errTLSHandshake) && !transient
+}
+
+// isProtocolMismatch reports whether the other side speaks another protocol, or an unsupported version.
+func isProtocolMismatch(err error) bool {
+	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion)
 }
 
 // rejectedError is the error when a peer has rejected our connection.

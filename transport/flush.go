@@ -74,13 +74,28 @@ func (d *direct) hasBacklog() bool { return d.socket != nil && d.socket.hasBackl
 func (o *outbox) flush(mayWait bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	switch {
-	case len(o.buf) == 0:
-	case !o.direct.idle || len(o.buf) > directBytesMax || o.ping || o.broken != nil:
-		o.cond.Signal()
-	case !mayWait || !o.cork.hold(o):
-		o.writeDirect()
+	if len(o.buf) == 0 {
+		return
 	}
+	if !o.canWriteDirect() {
+		o.cond.Signal()
+		return
+	}
+	if mayWait {
+		held := o.cork.hold(o)
+		if held {
+			return
+		}
+	}
+	o.writeDirect()
+}
+
+// canWriteDirect reports whether the caller may write the queued packets in place of the lane's writer.
+func (o *outbox) canWriteDirect() bool {
+	if o.ping || o.broken != nil { // only the writer sends pings, and ends a broken connection
+		return false
+	}
+	return o.direct.idle && len(o.buf) <= directBytesMax
 }
 
 // writeDirect writes the queued packets. The write does not block, so the mutex stays held.
@@ -110,7 +125,8 @@ func (o *outbox) writeDirect() {
 func (o *outbox) uncork() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.cork.expire() {
+	held := o.cork.expire()
+	if held {
 		o.cond.Signal()
 	}
 }

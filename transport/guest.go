@@ -122,7 +122,8 @@ func (t *Transport) releaseSender(id raft.NodeID) {
 // The caller holds the mutex.
 func (t *Transport) unrefReceiveLocks(id raft.NodeID) {
 	r := t.receiving[id]
-	if r.users--; r.users == 0 {
+	r.users--
+	if r.users == 0 {
 		delete(t.receiving, id)
 	}
 }

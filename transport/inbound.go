@@ -61,7 +61,8 @@ func (in *inbound) Read(b []byte) (int, error) {
 		if !isTimeout(err) {
 			return 0, err
 		}
-		if in.silent++; in.silent >= idleChecks {
+		in.silent++
+		if in.silent >= idleChecks {
 			return 0, errIdleTimeout
 		}
 		in.deadlineSet = time.Time{}
@@ -114,7 +115,8 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 	l := &p.lanes[h.Class]
 	in := newInbound(conn, h.Incarnation, t.config.IdleTimeout, &l.receivedBytes)
 	defer in.close()
-	if !l.accept(in) {
+	registered := l.accept(in)
+	if !registered {
 		return
 	}
 	defer l.releaseInbound(in)
@@ -125,7 +127,8 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 	if err := t.sendAccepted(conn); err != nil {
 		return // the dialer sees the error and retries
 	}
-	if err = p.acceptStamps(in, h); err == nil {
+	err = p.acceptStamps(in, h)
+	if err == nil {
 		err = l.receive(in)
 	}
 	if errors.Is(err, wire.ErrMalformed) {
@@ -162,7 +165,8 @@ func (t *Transport) recordRejection(conn net.Conn, cause error) {
 
 // handshake returns the connection to use and the dialer's hello, if it is admitted.
 func (t *Transport) handshake(accepted *unidentifiedConn) (conn net.Conn, h wire.Hello, err error) {
-	if conn = accepted.Conn; t.net.handshake != nil {
+	conn = accepted.Conn
+	if t.net.handshake != nil {
 		conn, err = t.net.handshake(accepted)
 	}
 	if err == errTLSRequired {
@@ -219,8 +223,8 @@ func (t *Transport) admitHello(conn net.Conn, h wire.Hello) error {
 	}
 	if err == nil {
 		//mutant:skip peer-certificate-not-verified
-		if err = t.verify(conn, h.From); err != nil {
-			verdict = wire.UnknownSender
+		if failure := t.verify(conn, h.From); failure != nil {
+			verdict, err = wire.UnknownSender, failure
 		}
 	}
 	if err != nil {
@@ -297,7 +301,7 @@ func (l *lane) receive(in *inbound) error {
 	frames := newFrameReader(in, t.config.FrameBytesMax)
 	frames.onStamp = in.onStamp
 	frames.onPing = func() {
-		if in.writePong(time.Now(), pongResponse) != nil {
+		if err := in.writePong(time.Now(), pongResponse); err != nil {
 			in.conn.Close() // the next read reports the failure
 		}
 	}

@@ -158,7 +158,8 @@ func (l *lane) session() (lifetime time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// Under the mutex, so that a disconnect meant for this connection cannot hit the next one.
-	if broken := l.out.reset(); broken != nil {
+	broken := l.out.reset()
+	if broken != nil {
 		err = broken
 	}
 	l.conn, l.connected, l.address = nil, false, ""
@@ -167,7 +168,8 @@ func (l *lane) session() (lifetime time.Duration, err error) {
 		if lifetime > 0 {
 			l.lost++
 		}
-		if l.lastErr = err; lifetime == 0 {
+		l.lastErr = err
+		if lifetime == 0 {
 			l.lastErr = classify(err)
 		}
 	}
@@ -287,7 +289,8 @@ func (l *lane) write(conn net.Conn) {
 	var batch []byte
 	for {
 		var ok bool
-		if batch, ok = l.out.take(batch); !ok {
+		batch, ok = l.out.take(batch)
+		if !ok {
 			return
 		}
 		seal(batch)
@@ -321,18 +324,21 @@ func (l *lane) watch(conn net.Conn) {
 		if n > 0 {
 			silent = 0
 			l.peer.noteContact()
-			if l.handlePongs(b[:n]) && time.Since(lastPing) >= roundTripInterval {
+			measuring := l.handlePongs(b[:n])
+			if measuring && time.Since(lastPing) >= roundTripInterval {
 				lastPing = time.Now()
 				l.out.wantPing()
 			}
 			continue
 		}
 		if isTimeout(err) {
-			if l.out.abortIfIdle(timeoutIntervals) {
+			aborted := l.out.abortIfIdle(timeoutIntervals)
+			if aborted {
 				break
 			}
 			l.out.wantPing()
-			if silent++; silent < timeoutIntervals {
+			silent++
+			if silent < timeoutIntervals {
 				continue
 			}
 			err = errIdleTimeout

@@ -60,7 +60,8 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 	if q.byGroup == nil {
 		q.byGroup = map[raft.GroupID]*listener{}
 	}
-	if q.open++; q.shared == nil {
+	q.open++
+	if q.shared == nil {
 		q.shared = t.newListener(context.Background())
 	}
 	l := t.newListener(ctx)
@@ -92,7 +93,8 @@ func (q *acceptQueues) remove(l *listener) (last bool) {
 	if q.byGroup[l.group] == l {
 		q.byGroup[l.group] = nil
 	}
-	if q.open--; q.open == 0 {
+	q.open--
+	if q.open == 0 {
 		q.shared = nil
 	}
 	return q.open == 0
@@ -119,7 +121,11 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.cancel()
 	l.once.Do(func() {
-		if l.shared != nil && l.t.queues.remove(l) {
+		if l.shared == nil {
+			return
+		}
+		last := l.t.queues.remove(l)
+		if last {
 			l.shared.Close()
 		}
 	})

@@ -82,10 +82,22 @@ func adaptNetwork(n Network) network {
 	}
 }
 
+// halfCloser is a connection whose write side can be shut down alone. A wrapper of a dialed connection must implement
+// it, or the last packets to a peer can be lost.
+type halfCloser interface {
+	CloseWrite() error
+}
+
+var (
+	_ halfCloser = (*net.TCPConn)(nil)
+	_ halfCloser = (*net.UnixConn)(nil)
+	_ halfCloser = (*secureConn)(nil)
+)
+
 // halfClose shuts down only the write side of conn. A full close with an unread keepalive would make TCP discard the
 // data that the peer has not read yet. It returns false if conn cannot be half-closed.
 func halfClose(conn net.Conn) bool {
-	c, ok := conn.(interface{ CloseWrite() error })
+	c, ok := conn.(halfCloser)
 	return ok && c.CloseWrite() == nil
 }
 
@@ -99,15 +111,20 @@ func isClosedByPeer(err error) bool {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return true
 	}
-	op := (*net.OpError)(nil)
-	return errors.As(err, &op) && (op.Op == "read" || op.Op == "write") && !op.Timeout() &&
-		!errors.Is(err, net.ErrClosed)
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok {
+		return false
+	}
+	if op.Timeout() || errors.Is(err, net.ErrClosed) { // this side gave up
+		return false
+	}
+	return op.Op == "read" || op.Op == "write"
 }
 
 // unwrapOpError strips the net.OpError from err, so that the same cause always has the same text. The wrapper adds only
 // addresses, which the caller logs anyway, and ports that differ between attempts.
 func unwrapOpError(err error) error {
-	if op := (*net.OpError)(nil); errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

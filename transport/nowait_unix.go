@@ -25,6 +25,11 @@ type noWaitConn struct {
 	try     func(uintptr) bool // held here so that Write allocates nothing
 }
 
+var (
+	_ halfCloser        = (*noWaitConn)(nil)
+	_ nonblockingWriter = (*noWaitConn)(nil)
+)
+
 // withNoWait wraps conn in a nonblockingWriter if it is a socket.
 func withNoWait(conn net.Conn) net.Conn {
 	s, ok := conn.(syscall.Conn)
@@ -45,12 +50,15 @@ func withNoWait(conn net.Conn) net.Conn {
 
 func (c *noWaitConn) setNoWait(on bool) bool {
 	c.noWait.Store(on)
-	// TLS also writes from Read: alerts and key updates. If such a write is blocked, the next one would wait for it.
-	if !on || !c.mu.TryLock() {
+	if !on {
 		return false
 	}
-	c.mu.Unlock()
-	return true
+	// TLS also writes from Read: alerts and key updates. If such a write is blocked, the next one would wait for it.
+	free := c.mu.TryLock()
+	if free {
+		c.mu.Unlock()
+	}
+	return free
 }
 
 func (c *noWaitConn) hasBacklog() bool { return c.backlogged.Load() }
@@ -73,7 +81,8 @@ func (c *noWaitConn) Write(b []byte) (int, error) {
 }
 
 func (c *noWaitConn) writeNoWait(b []byte) (err error) {
-	if c.unsent = b; c.backlog == nil && len(b) > 0 {
+	c.unsent = b
+	if c.backlog == nil && len(b) > 0 {
 		err = c.raw.Write(c.try)
 	}
 	c.backlog, c.unsent = append(c.backlog, c.unsent...), nil
@@ -83,5 +92,5 @@ func (c *noWaitConn) writeNoWait(b []byte) (err error) {
 
 // CloseWrite is for halfClose. TCP and Unix sockets both have it.
 func (c *noWaitConn) CloseWrite() error {
-	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+	return c.Conn.(halfCloser).CloseWrite()
 }

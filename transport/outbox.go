@@ -155,7 +155,8 @@ func (o *outbox) queue(p wire.Packet) putResult {
 	binary.LittleEndian.PutUint32(o.buf[head:], uint32(n-packetHeadBytes))
 	o.packets++
 	if o.track != nil {
-		if sending := o.track(p); sending != nil {
+		sending := o.track(p)
+		if sending != nil {
 			o.waiting = append(o.waiting, sending)
 		}
 	}
@@ -171,6 +172,18 @@ func (o *outbox) closeFrame() {
 	}
 }
 
+// hasOutput reports whether there are packets or a ping to write.
+func (o *outbox) hasOutput() bool { return len(o.buf) > 0 || o.ping }
+
+// needsConnection is false for an on-demand lane with no packets queued.
+func (o *outbox) needsConnection() bool { return !o.lazy || len(o.buf) > 0 }
+
+// isClosing reports whether the connection ends, now or after the queued packets. The writer must not wait for more.
+func (o *outbox) isClosing() bool { return o.draining || o.broken != nil }
+
+// isDrained reports whether a draining outbox has no packets left.
+func (o *outbox) isDrained() bool { return o.draining && len(o.buf) == 0 }
+
 // take waits for something to write and returns all of it, as frames without checksums. The caller passes back its
 // previous batch, which then counts as written. It returns false if the connection is broken.
 func (o *outbox) take(written []byte) (batch []byte, ok bool) {
@@ -181,12 +194,12 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 	}
 	o.writingBytes, o.writingPackets, o.spare = 0, 0, written
 	o.direct.setIdle(true)
-	for len(o.buf) == 0 && !o.ping && !o.draining && o.broken == nil {
+	for !o.hasOutput() && !o.isClosing() {
 		o.cond.Wait()
 	}
 	o.direct.setIdle(false)
 	o.cork.release()
-	if o.draining && len(o.buf) == 0 && !o.direct.hasBacklog() && o.broken == nil {
+	if o.isDrained() && !o.direct.hasBacklog() && o.broken == nil {
 		o.broken = errFlushed
 	}
 	if o.broken != nil {
@@ -199,7 +212,8 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 	} else {
 		o.pings++
 	}
-	if o.pinging = o.ping; o.ping {
+	o.pinging = o.ping
+	if o.ping {
 		batch = append(batch, make([]byte, frameHeadBytes)...)
 	}
 	o.writingBytes, o.writingPackets = len(batch), o.packets
@@ -212,14 +226,16 @@ func (o *outbox) countWrite(bytes, packets int) {
 	o.count.writes++
 	o.count.sentBytes += uint64(bytes)
 	o.count.sentPackets += uint64(packets)
-	if o.smallWrites++; bytes > keepIdleBytes {
+	o.smallWrites++
+	if bytes > keepIdleBytes {
 		o.smallWrites = 0
 	}
 }
 
 // reusable returns b emptied for reuse, or nil if it is too large to keep.
 func (o *outbox) reusable(b []byte) []byte {
-	if cap(b) > keepBytes || cap(b) > 2*keepIdleBytes && o.smallWrites >= idleWrites {
+	underused := cap(b) > 2*keepIdleBytes && o.smallWrites >= idleWrites
+	if cap(b) > keepBytes || underused {
 		return nil
 	}
 	return b[:0]
@@ -237,10 +253,10 @@ func (o *outbox) wantPing() {
 func (o *outbox) awaitDemand() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.broken == nil && !o.draining && o.lazy && len(o.buf) == 0 {
+	for !o.needsConnection() && !o.isClosing() {
 		o.cond.Wait()
 	}
-	return o.broken == nil && !(o.draining && len(o.buf) == 0)
+	return o.broken == nil && !o.isDrained()
 }
 
 // abortIfIdle ends an on-demand connection with errIdle if at least the given number of pings was written since the
@@ -248,7 +264,7 @@ func (o *outbox) awaitDemand() bool {
 func (o *outbox) abortIfIdle(pings int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.lazy || o.pings < pings || len(o.buf) > 0 || o.broken != nil {
+	if o.needsConnection() || o.pings < pings || o.broken != nil {
 		return false
 	}
 	o.broken = errIdle

@@ -34,7 +34,10 @@ func (l *lane) redialer(err error) func() bool {
 	p := l.peer
 	addresses, _ := p.dialAddresses()
 	noListener := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrNotExist) // the latter for a Unix socket
-	if l.class != wire.Main || !noListener || len(addresses) == 0 || !endpoint.IsLocal(addresses[0]) {
+	if l.class != wire.Main || !noListener {
+		return nil
+	}
+	if len(addresses) == 0 || !endpoint.IsLocal(addresses[0]) {
 		return nil
 	}
 	return func() bool {

@@ -19,7 +19,8 @@ func (t *Transport) accept(l net.Listener) {
 		conn, err := l.Accept()
 		if err == nil {
 			retry.reset()
-			if s := t.trackUnidentified(rawsock.Wrap(conn)); s != nil {
+			s := t.trackUnidentified(rawsock.Wrap(conn))
+			if s != nil {
 				t.running.Go(func() { t.serve(s) })
 			} else {
 				conn.Close()
@@ -32,7 +33,8 @@ func (t *Transport) accept(l net.Listener) {
 		// Most likely the process is out of file descriptors. Connected peers are unaffected, and the others must be
 		// able to connect once a descriptor is free again.
 		t.log.Warn("failed to accept peer connection; retrying", "cause", unwrapOpError(err))
-		if !retry.wait(t.ctx.Done(), nil) {
+		again := retry.wait(t.ctx.Done(), nil)
+		if !again {
 			return
 		}
 	}
@@ -57,7 +59,8 @@ func (l *lane) run() {
 			retry.reset()
 			continue
 		}
-		if !retry.poll(p.ctx.Done(), l.wake, l.redialer(err)) {
+		again := retry.poll(p.ctx.Done(), l.wake, l.redialer(err))
+		if !again {
 			return
 		}
 	}
@@ -71,7 +74,11 @@ func (l *lane) pump(conn net.Conn) {
 		l.watch(conn)
 	}()
 	l.write(conn)
-	if !l.out.flushed() || !halfClose(conn) {
+	halfClosed := false
+	if l.out.flushed() {
+		halfClosed = halfClose(conn)
+	}
+	if !halfClosed {
 		conn.Close() // after a half-close, watch or stop closes it instead
 	}
 	<-watched

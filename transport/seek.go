@@ -117,7 +117,7 @@ func (t *Transport) memberAt(address string) raft.NodeID {
 
 // handshakeOnce sends a member a hello, only so that it learns this member's address.
 func (t *Transport) handshakeOnce(id raft.NodeID, address string) {
-	if t.vet(t.ctx, id, address, false) != nil {
+	if err := t.vet(t.ctx, id, address, false); err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)

@@ -41,8 +41,11 @@ func appendStamp(b []byte, s stamp.Stamp) []byte {
 // decodeStamp reports whether frame is an intact stamp frame.
 func decodeStamp(frame []byte) (stamp.Stamp, bool) {
 	le := binary.LittleEndian
-	if len(frame) != stampFrameBytes || le.Uint32(frame) != stampFrameBytes-frameHeadBytes ||
-		le.Uint32(frame[frameHeadBytes:]) != 0 || le.Uint32(frame[4:]) != frameSum(frame) {
+	if len(frame) != stampFrameBytes || le.Uint32(frame) != stampFrameBytes-frameHeadBytes {
+		return stamp.Stamp{}, false
+	}
+	hasPacket := le.Uint32(frame[frameHeadBytes:]) != 0
+	if hasPacket || le.Uint32(frame[4:]) != frameSum(frame) {
 		return stamp.Stamp{}, false
 	}
 	fields := frame[frameHeadBytes+packetHeadBytes:]

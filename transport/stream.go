@@ -208,7 +208,8 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {
 		return nil, err
 	}
-	if a, err = wire.ReadAnswer(conn); err != nil {
+	a, err = wire.ReadAnswer(conn)
+	if err != nil {
 		return nil, err
 	}
 	if a.Verdict != wire.Accepted {
@@ -246,7 +247,8 @@ func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, er
 	var group uint64
 	h, err := wire.ReadHello(conn)
 	if hex, ok := strings.CutPrefix(h.Address, forGroup); ok && h.Question() {
-		if group, err = strconv.ParseUint(hex, 16, 64); err == nil {
+		group, err = strconv.ParseUint(hex, 16, 64)
+		if err == nil {
 			h, err = wire.ReadHello(conn)
 		}
 	}
@@ -263,7 +265,8 @@ func (t *Transport) serveStream(conn net.Conn, h wire.Hello, group raft.GroupID)
 		t.rejectStream(conn, err)
 		return
 	}
-	if c := t.acceptStream(conn, h); c != nil {
+	c := t.acceptStream(conn, h)
+	if c != nil {
 		l.deliver(c)
 		return
 	}

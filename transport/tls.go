@@ -125,7 +125,7 @@ func (n network) secured(c *TLS, onPlaintext func(address string, cause error)) 
 	dialPlain := n.dial
 	n.dial = func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := c.dial(ctx, dialPlain, address)
-		if err == nil || !errors.Is(err, errTLSHandshake) || !c.OrClear || ctx.Err() != nil {
+		if !c.allowsPlaintextAfter(err) || ctx.Err() != nil {
 			return conn, err
 		}
 		onPlaintext(address, err)
@@ -133,6 +133,11 @@ func (n network) secured(c *TLS, onPlaintext func(address string, cause error)) 
 	}
 	n.handshake = c.Greet
 	return n
+}
+
+// allowsPlaintextAfter reports whether a dial that returned err may be repeated without TLS.
+func (c *TLS) allowsPlaintextAfter(err error) bool {
+	return c.OrClear && errors.Is(err, errTLSHandshake)
 }
 
 // dial returns a connection whose two ends have accepted each other's certificates.

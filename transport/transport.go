@@ -294,7 +294,8 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 	}
 	t.offerBatching()
 	t.cluster.Store(c.ClusterID)
-	if t.tracker = stamp.TrackerOf(h); t.tracker != nil {
+	t.tracker = stamp.TrackerOf(h)
+	if t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32
 	}
 	t.net = n.secured(c.TLS, func(address string, cause error) {

@@ -55,7 +55,8 @@ func oldestOfLargestGroup(all []*unidentifiedConn) int {
 	sizes, oldest := map[group]int{}, 0
 	for i, largest := len(all)-1, 0; i >= 0; i-- {
 		g := group{all[i].host, all[i].sentData.Load()}
-		if sizes[g]++; sizes[g] >= largest {
+		sizes[g]++
+		if sizes[g] >= largest {
 			largest, oldest = sizes[g], i
 		}
 	}

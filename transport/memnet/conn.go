@@ -44,7 +44,8 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, nil
 		case len(s.unread) > 0:
 			read := copy(b, s.unread)
-			if s.unread = s.unread[read:]; len(s.unread) == 0 {
+			s.unread = s.unread[read:]
+			if len(s.unread) == 0 {
 				s.unread = nil
 			}
 			s.held -= read
@@ -70,14 +71,15 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			return written, c.fail("write", net.ErrClosed)
 		case c.write.passed():
 			return written, c.fail("write", os.ErrDeadlineExceeded)
-		case s.finished || c.in.end != nil && c.in.end != io.EOF:
+		case s.finished || c.in.isAborted():
 			return written, c.fail("write", os.NewSyscallError("write", syscall.EPIPE))
 		case written == len(b):
 			return written, nil
 		case s.held < windowBytes:
 			size := min(windowBytes-s.held, len(b)-written)
 			s.send(packet{data: append([]byte(nil), b[written:written+size]...)})
-			if written += size; written == len(b) {
+			written += size
+			if written == len(b) {
 				return written, nil
 			}
 			continue

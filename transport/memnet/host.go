@@ -36,12 +36,14 @@ func (h *Host) resolve(text string) (a address, err error) {
 	if err != nil {
 		return a, err
 	}
-	if a.port, err = strconv.Atoi(port); err != nil || a.port < 0 || a.port > 1<<16-1 {
+	a.port, err = strconv.Atoi(port)
+	if err != nil || a.port < 0 || a.port > 1<<16-1 {
 		return a, &net.AddrError{Err: "invalid port", Addr: text}
 	}
 	ip, _ := netip.ParseAddr(name)
 	isOwn := name == "" || name == "localhost" || ip.IsUnspecified() || ip.IsLoopback() && h.net.hosts[name] == nil
-	if a.host = name; isOwn {
+	a.host = name
+	if isOwn {
 		a.host = h.name
 	}
 	return a, nil
@@ -50,7 +52,8 @@ func (h *Host) resolve(text string) (a address, err error) {
 // freePort returns a port on which nothing listens.
 func (h *Host) freePort() int {
 	for {
-		if h.net.port++; h.net.port >= 1<<16 {
+		h.net.port++
+		if h.net.port >= 1<<16 {
 			h.net.port = firstPort
 		}
 		if h.listeners[h.net.port] == nil {

@@ -84,10 +84,13 @@ func (s *stream) deliver(p packet) {
 		s.abort(p.end)
 		s.back.changed.Broadcast() // wake its writer too
 	}
-	if s.end != nil && s.readClosed || s.end != nil && s.end != io.EOF {
+	if s.isAborted() || s.end == io.EOF && s.readClosed {
 		delete(s.net.streams, s)
 	}
 }
+
+// isAborted reports whether the stream has ended with an error.
+func (s *stream) isAborted() bool { return s.end != nil && s.end != io.EOF }
 
 // abort ends the stream with an error, and drops unread data.
 func (s *stream) abort(err error) {
