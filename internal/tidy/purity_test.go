@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/importer"
 	"go/token"
 	"go/types"
@@ -20,11 +19,21 @@ import (
 	"testing"
 )
 
-// pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run.
-var pure = []string{
-	"raft", "host", "internal/lifecycle/datadir",
-	"host/internal/digest", "host/internal/directory", "host/internal/queue", "host/internal/session",
-	"internal/encoding/uvarint",
+// pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run. So must every
+// package below pureTree.
+var pure = []string{"raft", "host", "internal/lifecycle/datadir", "internal/encoding/uvarint"}
+
+const pureTree = "host/internal"
+
+// withPureTree returns dirs and the packages below pureTree.
+func withPureTree(src *source, dirs ...string) []string {
+	dirs = slices.Clone(dirs)
+	for _, p := range src.packages(notTest) {
+		if isOrIsBelow(p.dir, pureTree) {
+			dirs = append(dirs, p.dir)
+		}
+	}
+	return dirs
 }
 
 // bannedImports are trees of the standard library that a pure package may not import. raft does no I/O; host reaches
@@ -44,17 +53,12 @@ var seededFuncs = []string{"New", "NewSource", "NewZipf", "NewPCG", "NewChaCha8"
 var sorters = []string{"slices.Sorted", "slices.SortedFunc", "maps.Collect"}
 
 func TestPurity(t *testing.T) {
-	src := loadModule(t)
-	for _, dir := range pure {
-		expectNone(t, checkPurity(t, src, dir))
-	}
+	expectNone(t, checkPurity(t, loadModule(t), pure...))
 }
 
 func TestPurityPlanted(t *testing.T) {
 	src := loadPlanted(t, "purity")
-	for dir := range bannedImports {
-		expectPlanted(t, &source{root: dir, files: filesOf(src, dir)}, checkPurity(t, src, dir))
-	}
+	expectPlanted(t, src, checkPurity(t, src, "raft", "host"))
 }
 
 func filesOf(src *source, dir string) (files []*file) {
@@ -66,31 +70,21 @@ func filesOf(src *source, dir string) (files []*file) {
 	return files
 }
 
-func checkPurity(t *testing.T, src *source, dir string) (found []finding) {
+func checkPurity(t *testing.T, src *source, dirs ...string) (found []finding) {
 	t.Helper()
-	var trees []*ast.File
-	for _, f := range filesOf(src, dir) {
-		found = append(found, checkImports(src, f)...)
-		// This check skips the files that the build constraints exclude.
-		if ok, err := build.Default.MatchFile(filepath.Join(src.root, dir), path.Base(f.path)); err != nil || !ok {
-			found = append(found, src.at(f.ast.Package, "%s may not depend on the platform or a build tag", dir))
-			continue
+	graph := newCallGraph(t, src)
+	for _, dir := range withPureTree(src, dirs...) {
+		p := graph.load(dir)
+		for _, f := range filesOf(src, dir) {
+			found = append(found, checkImports(src, f)...)
+			if !isBuilt(src, f) { // it has no type information
+				found = append(found, src.at(f.ast.Package, "%s may not depend on the platform or a build tag", dir))
+				continue
+			}
+			v := &purityVisitor{callGraph: graph, pkg: p, name: path.Base(f.path)}
+			ast.Walk(v, f.ast)
+			found = append(found, v.found...)
 		}
-		trees = append(trees, f.ast)
-	}
-	if len(trees) == 0 {
-		t.Errorf("%s has no Go files: is it still there?", dir)
-		return found
-	}
-	info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}}
-	config := types.Config{Importer: exports(t, src.fset)}
-	if _, err := config.Check(dir, src.fset, trees, info); err != nil {
-		t.Fatalf("%s does not compile: %v", dir, err)
-	}
-	for _, tree := range trees {
-		v := &purityVisitor{src: src, info: info, name: path.Base(src.fset.Position(tree.Package).Filename)}
-		ast.Walk(v, tree)
-		found = append(found, v.found...)
 	}
 	return found
 }
@@ -109,8 +103,8 @@ func checkImports(src *source, f *file) (found []finding) {
 
 // purityVisitor checks one file.
 type purityVisitor struct {
-	src    *source
-	info   *types.Info
+	*callGraph
+	pkg    *types.Package
 	name   string // of the file
 	sorted map[ast.Node]bool
 	found  []finding
@@ -130,6 +124,7 @@ func (v *purityVisitor) Visit(n ast.Node) ast.Visitor {
 		v.visitCall(n)
 	case *ast.Ident:
 		v.visitUse(n)
+		v.visitIndirectUse(n)
 	}
 	return v
 }
@@ -151,10 +146,9 @@ func (v *purityVisitor) visitCall(n *ast.CallExpr) {
 
 func (v *purityVisitor) visitUse(n *ast.Ident) {
 	pkg, fun := v.used(n)
-	inShell := v.name == "run.go" || v.name == "env.go"
 	switch pkg {
 	case "time":
-		if slices.Contains(clockFuncs, fun) && !inShell {
+		if slices.Contains(clockFuncs, fun) && !v.inShell() {
 			v.add(n, "time.%s is the real clock: take the time as an argument", fun)
 		}
 	case "math/rand", "math/rand/v2":
@@ -162,7 +156,7 @@ func (v *purityVisitor) visitUse(n *ast.Ident) {
 			v.add(n, "rand.%s draws from the global generator: use one with a seed", fun)
 		}
 	case "crypto/rand", "hash/maphash":
-		if !inShell {
+		if !v.inShell() {
 			v.add(n, "%s.%s differs from run to run", pkg, fun)
 		}
 	case "maps":
@@ -171,6 +165,21 @@ func (v *purityVisitor) visitUse(n *ast.Ident) {
 		}
 	}
 }
+
+// visitIndirectUse checks what n reaches, if it names something in another package of this module.
+func (v *purityVisitor) visitIndirectUse(n *ast.Ident) {
+	o := v.info.Uses[n]
+	if o == nil || o.Pkg() == v.pkg || v.inShell() {
+		return
+	}
+	if chain := v.impureChain(o, map[types.Object]bool{}); len(chain) > 1 { // visitUse checks direct uses
+		v.add(n, "%s differs from run to run: take the time or a seeded generator as an argument",
+			strings.Join(chain, " -> "))
+	}
+}
+
+// inShell reports whether the file connects its package to the real environment, which the simulator replaces.
+func (v *purityVisitor) inShell() bool { return v.name == "run.go" || v.name == "env.go" }
 
 func (v *purityVisitor) add(n ast.Node, format string, args ...any) {
 	v.found = append(v.found, v.src.at(n.Pos(), format, args...))
@@ -251,13 +260,16 @@ var exportFiles = sync.OnceValues(func() (map[string]string, error) {
 	needed := map[string]bool{}
 	for _, f := range planted.files {
 		for _, spec := range f.ast.Imports {
-			needed[importPath(spec)] = true
+			if p := importPath(spec); !isOrIsBelow(p, modulePath) {
+				needed[p] = true
+			}
 		}
 	}
 	args = append(args, slices.Sorted(maps.Keys(needed))...)
 	for _, dir := range pure {
 		args = append(args, "./"+dir)
 	}
+	args = append(args, "./"+pureTree+"/...")
 	list := exec.Command("go", args...)
 	list.Dir = "../.."
 	out, err := list.Output()

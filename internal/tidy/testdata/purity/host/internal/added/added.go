@@ -1,0 +1,5 @@
+package added
+
+import "time"
+
+var started = time.Now() // want "time.Now is the real clock"

@@ -1,0 +1,5 @@
+package wall
+
+import "time"
+
+var Now = time.Now
