@@ -1,0 +1,3 @@
+package store
+
+func findInTest(v any) { _ = v.(interface{ Sync() error }) }
