@@ -177,6 +177,8 @@ func (r *Raft) dropsLastState(c Configuration) (drops bool) {
 		stateless, confirmed := r.lacksState(), true
 		if m.ID != r.config.ID {
 			p := r.peer(m.ID)
+			//mutant:true 1 state-assumed-on-a-silent-voter
+			//mutant:true 2 state-assumed-on-a-lagging-voter
 			stateless, confirmed = p.machine.lacksState, r.isActive(p) && p.matchIndex >= r.members.inForce().Index
 		}
 		if stateless {
