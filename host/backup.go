@@ -255,9 +255,9 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
 	initial := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
-	startFrom(&initial, r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
+	startFrom(&initial, r.Backup, &directory.InterruptibleReader{From: r, Interrupted: h.registry.err})
 	initial.Check = func(written io.Reader) error {
-		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.registry.err})
+		_, err := io.Copy(io.Discard, &directory.InterruptibleReader{From: written, Interrupted: h.registry.err})
 		return err
 	}
 	if _, err := directory.WriteSnapshot(&initial, h.snapshots); err != nil {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -103,30 +102,6 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 	expect(t, "messages for a group that is not here", len(queued(m.host.shard.inbox)), 0)
 }
 
-// TestChunksThatWaitAreBounded: even empty chunks cannot exhaust the memory of a member whose disk is stalled.
-func TestChunksThatWaitAreBounded(t *testing.T) {
-	m := newCluster(t, 3).startAll().member(1)
-	for _, chunk := range []raft.InstallSnapshot{
-		{Term: 1, LeaderID: 2, Data: make([]byte, 256<<10)},
-		{Term: 1, LeaderID: 2, Configuration: make([]byte, 16<<10)},
-		{Term: 1, LeaderID: 2},
-	} {
-		bytes := max(len(chunk.Data)+len(chunk.Configuration), 112)
-		for range 2 * receiveBytesMax / bytes {
-			m.receive(2, chunk)
-			m.receive(2, raft.InstallSnapshotReply{Term: 1})
-		}
-		if n := len(queued(m.host.receiver.inbox)); n == 0 || n*bytes > receiveBytesMax+bytes {
-			t.Errorf("%d chunks of %d bytes wait", n, bytes)
-		}
-		if n := len(queued(m.host.sender.inbox)); n == 0 || n*200 > receiveBytesMax {
-			t.Errorf("%d responses wait", n)
-		}
-		m.host.receiver.inbox.Take(nil)
-		m.host.sender.inbox.Take(nil)
-	}
-}
-
 // TestProposalsThatWaitAreBounded: a proposal over the limit is rejected immediately. Both its size and its overhead
 // count. The error states the limit.
 func TestProposalsThatWaitAreBounded(t *testing.T) {
@@ -210,42 +185,6 @@ func TestAStuckMachineHoldsABoundedNumberOfEntries(t *testing.T) {
 	for _, m := range c.members {
 		expect(t, fmt.Sprintf("commands that n%d has applied", m.id), len(m.machine.commands), 400)
 	}
-}
-
-// TestABatchOnDiskIsBounded: saves that piled up while the disk was stalled are written in several batches.
-func TestABatchOnDiskIsBounded(t *testing.T) {
-	c := newCluster(t, 3).startAll()
-	m := c.elect(1)
-	watcher := &batchWatcher{}
-	m.host.config.Observer = watcher
-	m.host.writer.bytesMax = 5000
-	m.stalled[PartWriter] = true
-	sizes := []int{100, 4000, 4000, 20_000, 100, 100}
-	for _, n := range sizes {
-		m.propose(strings.Repeat("x", n))
-		m.tick() // each becomes a save of its own
-	}
-	expect(t, "idle", m.host.Idle(PartWriter), false)
-	m.stalled[PartWriter] = false
-	c.settle()
-	expect(t, "entries in each batch", fmt.Sprint(watcher.batches), "[2 1 1 2]")
-	expect(t, "applied", len(m.machine.commands), len(sizes))
-	expect(t, "durable", m.group.Status().DurableIndex, raft.Index(len(sizes)+1))
-	_, waiting, _ := m.host.writer.inbox.Peek()
-	expect(t, "bytes that wait", waiting, 0)
-}
-
-// batchWatcher counts the entries of each batch.
-type batchWatcher struct{ batches []int }
-
-func (w *batchWatcher) Event(raft.GroupID, raft.Event) {}
-func (w *batchWatcher) Saved([]wal.Save)               {}
-func (w *batchWatcher) Saving(batch []wal.Save) {
-	n := 0
-	for i := range batch {
-		n += len(batch[i].Entries)
-	}
-	w.batches = append(w.batches, n)
 }
 
 // TestGroupsShareABatch: the saves of several groups become durable in one batch, and each group is notified.

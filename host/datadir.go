@@ -196,7 +196,7 @@ func (l *loader) resume() error {
 	}
 	if m := l.group.Snapshot; p.Index < required.Index {
 		// The member stopped after receiving a checkpoint, and before restoring it.
-		if files, err := l.Checkpoints().Open(entryOf(m)); err != nil {
+		if files, err := l.Checkpoints().Open(directory.EntryOf(m)); err != nil {
 			return err
 		} else if files != nil {
 			l.resumeIndex = m.Index

@@ -182,7 +182,7 @@ func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
 func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
 	d := &g.digests
 	r, ok := digest.DecodeReport(m.Report)
-	if _, member := g.configuration.Load().Member(from); !ok || !member || g.isForkedFrom(from) {
+	if _, member := g.configuration.Load().Member(from); !ok || !member || g.history.IsForkedFrom(from) {
 		return
 	}
 	if wrong := g.compareDigests(from, &r); wrong != nil {
@@ -193,15 +193,6 @@ func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
 	} else if r.Kind == digest.Request {
 		g.sendDigests(digest.Response, r.Last(), from)
 	}
-}
-
-// isForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state
-// machine is faulty, and ErrDiverged would cause the only copy of a lost write to be replaced.
-func (g *shardSide) isForkedFrom(peer raft.NodeID) bool {
-	y := &g.host.history
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	return slices.Contains(y.forks, fork{peer, g.id})
 }
 
 // compareDigests compares a report with the local history. If this member differs from a majority, it returns where.
@@ -286,7 +277,7 @@ func (g *shardSide) outvote(p *digestPeer) {
 	if !p.outvoted {
 		p.outvoted = true
 		m, _ := g.configuration.Load().Member(p.id)
-		g.host.history.diverged.Store(p.id, m.Incarnation)
+		g.host.history.NotePeerDiverged(p.id, m.Incarnation)
 		g.host.logger.Error("another member has diverged from the majority: replace it",
 			"group", uint64(g.id), "member-id", p.id.Hex())
 	}
@@ -313,46 +304,7 @@ type Digest struct {
 	Sum     uint64
 }
 
-// stopDiverged stops the group, now and at all later starts. Digests are not stored, so without the marker a restart
-// would serve the wrong state again.
+// stopDiverged stops the group, now and at all later starts.
 func (g *shardSide) stopDiverged(r digest.Range) {
-	y, d := &g.host.history, datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}
-	y.markerMu.Lock()
-	if len(y.stopped.Divergences) < commitsMax {
-		y.stopped.Divergences = append(y.stopped.Divergences, d)
-		y.writeMarker() // before fail, after which the process may exit
-	}
-	y.markerMu.Unlock()
-	g.fail(d.Err(g.host.config.Dir))
-}
-
-// findDiverged returns the group's position in the marker, or -1. The caller holds y.marking.
-func (y *history) findDiverged(id raft.GroupID) int {
-	return slices.IndexFunc(y.stopped.Divergences, func(d datadir.Divergence) bool { return d.Group == id })
-}
-
-// checkDiverged fails for a group that stopDiverged has stopped.
-func (y *history) checkDiverged(id raft.GroupID) error {
-	y.markerMu.Lock()
-	defer y.markerMu.Unlock()
-	if i := y.findDiverged(id); i >= 0 {
-		return errorf("%w: %w", ErrFailed, y.stopped.Divergences[i].Err(y.host.config.Dir))
-	}
-	return nil
-}
-
-// forgetDiverged clears the marker of a deleted group, so that it can be joined again.
-func (y *history) forgetDiverged(id raft.GroupID) {
-	y.markerMu.Lock()
-	defer y.markerMu.Unlock()
-	if i := y.findDiverged(id); i >= 0 {
-		y.stopped.Divergences = slices.Delete(y.stopped.Divergences, i, i+1)
-		y.writeMarker()
-	}
-}
-
-// HasDiverged implements stamp.Directories.
-func (y *history) HasDiverged(peer raft.NodeID, incarnation uint64) bool {
-	diverged, _ := y.diverged.Load(peer)
-	return diverged == incarnation
+	g.fail(g.host.history.MarkDiverged(datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}))
 }

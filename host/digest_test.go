@@ -5,10 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/digest"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -151,11 +153,12 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 	for _, h := range c.hosts {
 		report(h.groups[0], 6, min(2, uint64(h.id)))
 	}
-	for _, forks := range [][]fork{{{2, 1}, {3, 1}}, nil} {
+	for _, prints := range [][]stamp.Fingerprint{{{Group: 1, Term: 99}}, nil} {
 		if odd.groups[0].Err() != nil {
 			t.Fatal("compared with members that have another log")
 		}
-		odd.host.history.forks = forks
+		odd.host.history.Compare(2, slices.Clone(prints))
+		odd.host.history.Compare(3, slices.Clone(prints))
 		c.pass(minute/6, never)
 	}
 	c.pass(minute, never)

@@ -75,3 +75,6 @@ var (
 
 // errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
 func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }
+
+// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader is missing.
+var ErrLostWrite = datadir.ErrLostWrite

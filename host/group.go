@@ -5,10 +5,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/history"
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/receiver"
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/capability"
@@ -48,15 +50,12 @@ type Group struct {
 	onApplier   applierSide
 	toApply     queue.FIFO[applyWork]
 	toSnapshot  queue.FIFO[snapshotWork]
-	incoming    incoming      // owned by the receiver
-	snapshotErr error         // owned by the snapshotter: why the last local snapshot was not written
-	nextRepair  time.Duration // owned by the sender: earliest time of the next attempt to replace a corrupt snapshot
+	sending     *sender.Group
+	receiving   *receiver.Group
+	snapshotErr error // owned by the snapshotter: why the last local snapshot was not written
 
-	checkpointing bool // owned by the sender: a checkpoint request is in flight
-
-	schedule         snapshotSchedule
-	sendUncompressed atomic.Bool // set by the sender: see snapshot_outgoing.go
-	rejoin           unsafeRejoin
+	schedule snapshotSchedule
+	rejoin   unsafeRejoin
 
 	shared
 	guarded
@@ -96,8 +95,7 @@ type shardSide struct {
 	report raft.MachineReport // the last report to the core about the state machine
 
 	savedFirst raft.Index // First of the last Save
-	known      knownCommit
-	prints     fingerprinter
+	history    history.Group
 
 	applied      raft.Index
 	tracedCommit raft.Index    // the last commit index reported to the Tracer
@@ -229,7 +227,7 @@ func (g *Group) Status() Status {
 		Divergence:    valueOf(g.digests.unresolved.Load()),
 		SnapshotBytes: g.onApplier.compaction.snapshotSize.Load(), Outcomes: outcomes,
 		Disk: valueOf(g.diskError()), Lag: g.lagError(),
-		Repair: g.repairError(), Corruptions: g.host.repairs.found.Load(),
+		Repair: g.repairError(), Corruptions: g.host.repairs.Found(),
 	}
 }
 

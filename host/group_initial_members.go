@@ -85,10 +85,3 @@ func (q *joinQueue) take(b *joinBatch) bool {
 	}
 	return isNext
 }
-
-func (h *Host) removeInitialMembers(id raft.GroupID) error {
-	if _, found, err := directory.KeptFounders(h.log, id); !found {
-		return err
-	}
-	return h.log.Remove(directory.FoundersID(id))
-}

@@ -5,6 +5,9 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/receiver"
+	"github.com/balsa-raft/balsa/host/internal/repair"
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
@@ -69,20 +72,21 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		g.timeline = m.Timeline()
 	}
 	config.Incarnation, g.rejoin.enabled = h.Identity().Incarnation, config.UnsafeRejoin
-	if err := h.history.checkLostWrite(id); err != nil {
+	if err := h.history.CheckLostWrite(id); err != nil {
+		return nil, errorf("%w: %w", ErrFailed, err)
+	}
+	_, metadataOnly := machine.(SoleKeeper)
+	if err := h.repairs.RepairSnapshots(repair.Group{
+		ID: id, Initial: config.Configuration, MetadataOnly: metadataOnly, Interrupted: g.joinErr,
+	}); err != nil {
 		return nil, err
 	}
-	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed {
-		if err := g.repairSnapshots(config.Configuration); err != nil {
-			return nil, err
-		}
-	}
-	tombstone, err := h.prepareRejoin(id)
+	tombstone, err := h.repairs.PrepareRejoin(id)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.history.checkDiverged(id); err != nil {
-		return nil, err
+	if err := h.history.CheckDiverged(id); err != nil {
+		return nil, errorf("%w: %w", ErrFailed, err)
 	}
 	var record []byte
 	if config.Configuration, record, err = h.joinMembers(id, config.Configuration); err != nil {
@@ -94,12 +98,13 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		return nil, err
 	}
-	if err := h.noteMembers(id); err != nil {
+	if err := h.repairs.NoteMembers(id); err != nil {
 		return nil, err
 	}
+	g.sending = sender.NewGroup(id, senderGroupLink{g}, g.sole != nil, g.checkpoints)
+	g.receiving = receiver.NewGroup(id, receiverGroupLink{g}, g.checkpoints)
 	g.rejoined = !tombstone.IsEmpty()
-	g.onShard.loadCommit(state)
-	g.onShard.loadFingerprint(state.Last)
+	g.onShard.history = h.history.Join(id, state, &g.onShard.raft)
 	if err := g.onShard.raft.Init(config, state); err != nil {
 		return nil, err
 	}
@@ -117,9 +122,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		g.appliedIndex.Store(uint64(max(state.Applied, g.onApplier.resumeIndex)))
 	}
 	if !tombstone.IsEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
-		h.repairs.files.RLock()
-		h.dropTombstone(id)
-		h.repairs.files.RUnlock()
+		h.repairs.Files.RLock()
+		h.repairs.DropTombstone(id)
+		h.repairs.Files.RUnlock()
 	} else if tombstone.Repair {
 		if err := g.startFetch(state, config.Epoch); err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -68,13 +69,7 @@ func (s *Shard) leave(g *Group) {
 	s.stopped(g)
 	s.groups = slices.DeleteFunc(s.groups, func(o *Group) bool { return o == g })
 	s.host.followMembers(g, nil)
-	s.host.receiver.inbox.Put(receiveWork{group: g, barrier: true}, 0, 0)
-}
-
-// barrier releases the receiver's resources for a group.
-func (r *Receiver) barrier(g *Group) {
-	g.incoming.drop()
-	r.host.applier.put(applyWork{group: g, barrier: true})
+	s.host.receiver.Barrier(g.receiving)
 }
 
 // barrier is called once the state machine has finished applying.
@@ -86,20 +81,7 @@ func (a *Applier) barrier(g *Group) {
 
 // barrier is called once the state machine has finished writing snapshots.
 func (s *Snapshotter) barrier(g *Group) {
-	s.host.sender.inbox.Put(sendWork{group: g, barrier: true}, 0, 0)
-}
-
-// barrier releases the sender's resources for a group.
-func (s *Sender) barrier(g *Group) {
-	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool {
-		if st.group == g {
-			st.file.Close()
-		}
-		return st.group == g
-	})
-	s.loads = slices.DeleteFunc(s.loads, func(w loadWork) bool { return w.group == g })
-	s.forgetOutgoing(g)
-	s.host.writer.inbox.Put(saveWork{group: g, barrier: true}, 0, 0)
+	s.host.sender.Barrier(g.sending)
 }
 
 // leave hides a group from lookups. Its ID stays reserved until it has left.
@@ -152,6 +134,11 @@ func (g *Group) interrupted() error {
 	if !g.recovering {
 		return g.Err()
 	}
+	return g.joinErr()
+}
+
+// joinErr returns an error if Join must stop.
+func (g *Group) joinErr() error {
 	if m, ok := g.machine.(capability.JoinCanceler); ok { // package balsa passes on its caller's context
 		if err := m.JoinErr(); err != nil {
 			return err
@@ -178,44 +165,19 @@ func (h *Host) stopGroups() {
 	}
 }
 
-// interruptibleReader reads until interrupted returns an error.
-type interruptibleReader struct {
-	from        io.Reader
-	interrupted func() error
-	err         error // the error from interrupted, once a Read has returned it
-}
-
-// Read implements io.Reader.
-func (r *interruptibleReader) Read(b []byte) (int, error) {
-	if r.err = cmp.Or(r.err, r.interrupted()); r.err != nil {
-		return 0, r.err
-	}
-	return r.from.Read(b)
-}
-
-// verify is Store.Verify, but can be interrupted.
-func (g *Group) verify(in *snapshot.Store, m snapshot.Meta) error {
-	r, err := in.Read(m)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, &interruptibleReader{from: r, interrupted: g.interrupted})
-	return errors.Join(err, r.Close())
-}
-
 // restoreState restores the state machine from its part of the snapshot m. If that is interrupted, it returns the
 // interruption, whatever the state machine has returned.
 func (g *applierSide) restoreState(state io.Reader, m snapshot.Meta) error {
 	g.hasPosition = false
-	r := &interruptibleReader{from: state, interrupted: g.interrupted}
+	r := &directory.InterruptibleReader{From: state, Interrupted: g.interrupted}
 	err := restoreMachine(g.machine, r, m.Index, m.Term)
-	if r.err != nil && err == nil && g.durable != nil {
+	if r.Err != nil && err == nil && g.durable != nil {
 		// It may have stored a partial state under the snapshot's index, and the next start would resume from that.
 		g.host.logger.Warn("the state machine ignored a read error in Restore; restoring it again without interruption",
 			"group", uint64(g.id), "index", uint64(m.Index))
-		return errors.Join(r.err, g.restoreAgain(m))
+		return errors.Join(r.Err, g.restoreAgain(m))
 	}
-	return cmp.Or(r.err, err)
+	return cmp.Or(r.Err, err)
 }
 
 func (g *applierSide) restoreAgain(m snapshot.Meta) error {

@@ -412,7 +412,7 @@ func (r *churn) remove(i int) {
 	if r.replicas[i] != nil || r.leaving[i] == nil || !isClosed(r.leaving[i].Done()) {
 		return
 	}
-	had, err := r.c.members[i].host.tombstoneOf(churnGroup)
+	had, err := r.c.members[i].host.repairs.TombstoneOf(churnGroup)
 	if err != nil {
 		r.c.t.Error(err)
 	}

@@ -22,8 +22,7 @@ type registry struct {
 	closed bool
 
 	leaving []*Leaving
-	epoch   uint64                // greater than the request IDs of all groups that have left
-	removed map[raft.GroupID]bool // groups that were removed from this host; true if joined again since
+	epoch   uint64 // greater than the request IDs of all groups that have left
 
 	// running is set once the shard may be stepped. New groups then reach it through its inbox.
 	running bool
@@ -31,7 +30,7 @@ type registry struct {
 }
 
 func newRegistry() *registry {
-	return &registry{byID: map[raft.GroupID]*Group{}, removed: map[raft.GroupID]bool{}}
+	return &registry{byID: map[raft.GroupID]*Group{}}
 }
 
 // claim reserves an ID for a group that is about to be joined or removed. The caller must then call add or release.
@@ -142,7 +141,7 @@ func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
 func (h *Host) Stored() []raft.GroupID {
 	ids, err := directory.StoredGroups(h.log, h.snapshots)
 	h.checkLog(err)
-	ids = append(ids, h.repairs.pendingGroups()...)
+	ids = append(ids, h.repairs.PendingGroups()...)
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
@@ -152,12 +151,8 @@ func (h *Host) Stored() []raft.GroupID {
 func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
 	stored, _, err := directory.KeptFounders(h.log, id)
 	var r directory.Tombstone
-	if rejoined, was := h.registry.wasRemoved(id); was && err == nil {
-		name := directory.RemovedName(id)
-		if rejoined {
-			name = directory.RejoinedName(id)
-		}
-		r, err = directory.ReadTombstone(h.config.FS, h.removedDir(), name)
+	if err == nil {
+		r, err = h.repairs.Tombstone(id)
 	}
 	h.checkLog(err)
 	return h.hasEntries(id), len(stored.Members) > 0, r.LastIndex > 0 && !r.Repair, err
@@ -166,5 +161,5 @@ func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err er
 // hasEntries reports whether the data directory has entries or a snapshot of a group.
 func (h *Host) hasEntries(id raft.GroupID) bool {
 	last, _ := h.snapshots.End(id)
-	return last > 0 || h.log.Group(id).LastIndex > 0 || h.repairs.isPending(id)
+	return last > 0 || h.log.Group(id).LastIndex > 0 || h.repairs.IsPending(id)
 }

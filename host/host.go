@@ -12,7 +12,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/history"
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/receiver"
+	"github.com/balsa-raft/balsa/host/internal/repair"
+	"github.com/balsa-raft/balsa/host/internal/sender"
+	"github.com/balsa-raft/balsa/host/internal/walwriter"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
@@ -101,7 +106,7 @@ func (c Config) withDefaults() Config {
 		c.PendingBytesMax = 64 << 20
 	}
 	if c.ScrubInterval == 0 {
-		c.ScrubInterval = scrubIntervalDefault
+		c.ScrubInterval = 24 * time.Hour
 	}
 	c.Compaction = c.Compaction.withDefaults()
 	if c.Logger == nil {
@@ -126,32 +131,35 @@ type Host struct {
 	transport      Transport
 
 	outgoing   atomic.Pointer[snapshot.Store] // outgoing snapshots; nil until openOutgoing
-	mirror     *snapshot.Store                // see snapshotMirror
-	opening    sync.Mutex                     // held to open these two
+	opening    sync.Mutex                     // held to open it
 	progressMu sync.Mutex                     // held while Config.Progress is called
 
 	registry  *registry
 	joins     joinQueue
 	presented presented
-	history   history
-	repairs   repairs
-	scrubber  scrubber
+	history   *history.History
+
+	repairs      *repair.Dir
+	repairSource *repair.Source // only for sender.Run
+	scrubber     *repair.Scrubber
+	corruption   atomic.Pointer[error] // what is being repaired from memory
 
 	replacing atomic.Bool
 	replaced  replacedHosts
 
 	shard    *Shard
-	writer   *Writer
+	writer   *walwriter.Writer[*Group]
 	applier  *Applier
 	reader   *Reader
 	preparer *Preparer
 
 	snapshotter *Snapshotter
-	sender      *Sender
-	receiver    *Receiver
+	sender      *sender.Sender
+	receiver    *receiver.Receiver
 
-	pending     budget // pending proposals of all groups
-	uncommitted budget // uncommitted entries of all leaders on this host
+	appended    atomic.Uint64 // bytes of all entries that were passed to the writer
+	pending     budget        // pending proposals of all groups
+	uncommitted budget        // uncommitted entries of all leaders on this host
 
 	runner runner
 	clock  func() time.Duration // the shard's; nil without a Meter, and before Start
@@ -209,20 +217,20 @@ func Open(config Config) (_ *Host, err error) {
 	if err := h.openSnapshots(); err != nil {
 		return nil, err
 	}
-	if h.log, err = h.openLog(state.LacksWAL); err != nil {
+	h.sender, h.receiver = newSender(h), newReceiver(h)
+	h.log, err = h.repairs.OpenLog(config.logOptions(h.Identity().Incarnation), state.LacksWAL, h.snapshots,
+		h.previousIDs)
+	if err != nil {
 		return nil, err
 	}
 	h.pin()
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
-	if err := h.history.open(h, random^h.config.Epoch); err != nil {
+	if err := h.openHistory(random ^ h.config.Epoch); err != nil {
 		return nil, errors.Join(err, h.log.Close())
 	}
-	if err := h.finishRemovals(); err != nil {
+	if err := h.repairs.FinishRemovals(); err != nil {
 		return nil, errors.Join(err, h.log.Close())
-	}
-	if len(h.repairs.pendingGroups()) == 0 && h.repairs.found.Load() > 0 {
-		h.pruneOldWALs()
 	}
 	return h, nil
 }
@@ -245,10 +253,7 @@ func checkComplete(s datadir.State) error {
 // openMetadata repairs, checks and updates the metadata files. A new data directory gets the given incarnation.
 func (h *Host) openMetadata(incarnation uint64) error {
 	config, fsys, dir := &h.config, h.config.FS, h.config.Dir
-	if err := h.dropStaleCopies(); err != nil {
-		return err
-	}
-	if err := h.healMetadata(true, h.reportCorruption); err != nil {
+	if err := h.repairs.RepairMetadata(); err != nil {
 		return err
 	}
 	identity, err := h.openIdentity(incarnation)
@@ -283,7 +288,7 @@ func (h *Host) openSnapshots() (err error) {
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, datadir.SnapshotsDir), snapshot.Options{
 		ClusterID: h.Identity().ClusterID, Former: h.previousIDs,
-		Corrupt: h.repairCorruptSnapshot, Evidence: h.snapshotEvidence(),
+		Corrupt: h.repairCorruptSnapshot, Evidence: h.repairs.SnapshotEvidence(),
 	})
 	if err == nil {
 		h.snapshots.InterruptReceivers(h.interrupted)
@@ -318,18 +323,17 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 }
 
 func (h *Host) makeParts() {
-	h.stamps = private.Offer[stamp.Tracker](h, &h.history)
 	h.registry = newRegistry()
-	h.repairs.pending, h.scrubber.host = map[raft.GroupID]bool{}, h
+	c := &h.config
+	h.repairs = repair.New(repair.Config{FS: c.FS, Dir: c.Dir, ID: c.ID, Logger: c.Logger}, repairLink{h})
+	h.repairSource, h.scrubber = h.repairs.NewSource(), h.repairs.NewScrubber(repairLink{h}, c.ScrubInterval)
 	h.joins.writing = make(chan struct{}, 1)
 	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
-	h.writer = &Writer{host: h, inbox: queue.NewInbox[saveWork](), bytesMax: writeBytesMax}
+	h.writer = newWriter(h)
 	h.applier = newApplier(h)
 	h.reader = &Reader{host: h, inbox: queue.NewInbox[loadWork]()}
-	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[struct{}]()}
+	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[*Group]()}
 	h.snapshotter = newSnapshotter(h)
-	h.sender = &Sender{host: h, inbox: queue.NewInbox[sendWork]()}
-	h.receiver = &Receiver{host: h, inbox: queue.NewInbox[receiveWork]()}
 }
 
 // Connect sets the host's transport. Call it once, before Start or the first Step.
@@ -394,16 +398,16 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	switch m := m.(type) {
 	case raft.InstallSnapshot:
 		// The receiver passes the message to the core once the snapshot is complete.
-		h.receiver.inbox.Put(receiveWork{group: g, from: from, chunk: m}, messageBytes(m), receiveBytesMax)
+		h.receiver.Receive(g.receiving, from, m)
 	case raft.Repair:
-		h.sender.inbox.Put(sendWork{group: g, peer: from, fetched: &m}, messageBytes(m), inboxBytesMax)
+		h.sender.Run(func() { g.filterFetched(from, m) }, messageBytes(m), inboxBytesMax)
 	case raft.InstallSnapshotReply:
 		if isFetch(m) {
 			in := input{kind: inputMessage, group: g, from: from, message: m}
 			h.shard.inbox.Put(in, messageBytes(m), inboxBytesMax)
 			break
 		}
-		h.sender.inbox.Put(sendWork{group: g, peer: from, reply: &m}, messageBytes(m), receiveBytesMax)
+		h.sender.Receive(g.sending, from, m)
 	default:
 		in := input{kind: inputMessage, group: g, from: from, message: m}
 		idle, _ = h.shard.inbox.Add(in, messageBytes(m), inboxBytesMax)
@@ -435,8 +439,6 @@ func messageBytes(m raft.Message) int {
 		size += uint64(len(m.Report))
 	case raft.ForwardChangeReply:
 		size += uint64(len(m.Detail) + 8*len(m.Unreachable))
-	case raft.InstallSnapshot:
-		size += uint64(len(m.Data) + len(m.Configuration))
 	}
 	return int(size)
 }
@@ -498,7 +500,25 @@ func (h *Host) shutdown() error {
 	h.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
-	h.history.close()
+	h.closeHistory()
 	h.registry.failLeaving(ErrClosed)
 	return errors.Join(h.log.Close(), h.lock.Close())
+}
+
+// openOutgoing creates the directory for outgoing snapshots, and removes those of an earlier start.
+func (h *Host) openOutgoing() error {
+	h.opening.Lock()
+	defer h.opening.Unlock()
+	if h.outgoing.Load() != nil {
+		return nil
+	}
+	dir := path.Join(h.config.Dir, datadir.OutgoingDir)
+	if err := directory.RemoveFiles(h.config.FS, dir); err != nil {
+		return err
+	}
+	store, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.Identity().ClusterID})
+	if err == nil {
+		h.outgoing.Store(store)
+	}
+	return err
 }

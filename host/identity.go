@@ -49,7 +49,7 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 		err = commit()
 	}
 	if err == nil { // the staged history has no cluster ID, so the next start would ignore it
-		err = datadir.History{Starts: h.history.starts}.Write(disk, h.config.Dir, datadir.Identity(id))
+		err = h.history.WriteStarts(disk, datadir.Identity(id))
 	}
 	if err != nil {
 		h.halt("failed to join the cluster; stopped this member", errorf("write to the data directory: %w", err))
@@ -57,12 +57,13 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 	}
 	h.opening.Lock()
 	defer h.opening.Unlock()
-	for _, store := range []*snapshot.Store{h.snapshots, h.mirror, h.outgoing.Load()} {
+	for _, store := range []*snapshot.Store{h.snapshots, h.outgoing.Load()} {
 		if store != nil {
 			store.SetClusterID(cluster)
 		}
 	}
 	h.identity.Store(&id)
+	h.repairs.SetClusterID(cluster)
 	close(h.bound)
 	return nil
 }
@@ -121,8 +122,8 @@ func (h *Host) BeganAlone(initial raft.Configuration) (bool, error) {
 
 // NotAlone records that the cluster has gained a second voter.
 func (h *Host) NotAlone() error {
-	h.repairs.files.RLock()
-	defer h.repairs.files.RUnlock()
+	h.repairs.Files.RLock()
+	defer h.repairs.Files.RUnlock()
 	return datadir.AloneFile.Remove(h.config.FS, h.config.Dir)
 }
 
@@ -138,8 +139,8 @@ func (h *Host) BegunTwice(witness raft.NodeID) {
 }
 
 func (h *Host) writeAlone(witness raft.NodeID) error {
-	h.repairs.files.RLock()
-	defer h.repairs.files.RUnlock()
+	h.repairs.Files.RLock()
+	defer h.repairs.Files.RUnlock()
 	return datadir.AloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
 }
 

@@ -84,7 +84,7 @@ func (g *Group) Propose(p *Proposal) error {
 	}
 	g.host.shard.inbox.EnqueueNoWake(input{group: g, kind: inputProposed})
 	switch {
-	case g.host.writer.busy.Load(): // the command would wait for the disk anyway, and the writer will wake the shard
+	case g.host.writer.Busy(): // the command would wait for the disk anyway, and the writer will wake the shard
 	case g.host.applier.completing.Load(): // the applier will wake the shard
 	default:
 		g.host.shard.wake(alone)

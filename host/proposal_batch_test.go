@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wal"
 )
 
 // inFlight returns a leader whose state machine has not applied the commands a and b yet.
@@ -108,4 +109,17 @@ func TestANewLeaderGathersNothingBehindOldCommands(t *testing.T) {
 	m.propose("c")
 	m.work()
 	expect(t, "last index", m.group.Status().LastIndex, raft.Index(5))
+}
+
+// batchWatcher counts the entries of each batch.
+type batchWatcher struct{ batches []int }
+
+func (w *batchWatcher) Event(raft.GroupID, raft.Event) {}
+func (w *batchWatcher) Saved([]wal.Save)               {}
+func (w *batchWatcher) Saving(batch []wal.Save) {
+	n := 0
+	for i := range batch {
+		n += len(batch[i].Entries)
+	}
+	w.batches = append(w.batches, n)
 }

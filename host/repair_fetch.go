@@ -2,15 +2,10 @@ package host
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/host/internal/directory"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own old WALs, for
@@ -23,8 +18,8 @@ const (
 	fetchIndex raft.Index = 1 << 63
 	// fetchNothing is the index in a request that needs only the leader's last entry.
 	fetchNothing = raft.UnknownIndex - 1
-	// fetchBytes is the approximate size of a response.
-	fetchBytes = 1 << 20
+	// requestsBytesMax bounds the requests that wait for the sender. Further ones are dropped, and repeated.
+	requestsBytesMax = 8 << 20
 	// stuckTimeouts is the number of election timeouts between two warnings that a repair has not completed.
 	stuckTimeouts = 30
 )
@@ -51,21 +46,16 @@ type fetch struct {
 
 // startFetch starts the repair of a group that is being joined.
 func (g *Group) startFetch(s raft.LogState, epoch uint64) error {
-	lost := fmt.Errorf("the log of group %d ends with entry %d, but had entries up to %d",
-		datadir.PublicID(g.id), s.Last, s.Former.LastIndex)
-	if s.Former.LastIndex == raft.UnknownIndex {
-		lost = fmt.Errorf("the log of group %d may have lost entries after %d", datadir.PublicID(g.id), s.Last)
+	lost, err := g.host.repairs.StartFetch(g.id, s)
+	if err != nil {
+		return err
 	}
-	if !s.IsOutgrown() && len(s.Former.Members.Members) > 0 && g.host.isAlone(s.Former.Members) {
-		return errLastCopy(lost)
-	}
-	err := errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
+	err = errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
 	g.fetch.err.Store(&err)
 	g.fetch.active, g.fetch.lost, g.fetch.epoch, g.fetch.applied = true, s.Former, epoch, g.onApplier.resumeIndex
 	if len(s.Former.Members.Members) > 0 {
 		g.fetch.members.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
 	}
-	g.host.repairs.setPending(g.id, true)
 	return nil
 }
 
@@ -120,8 +110,7 @@ func (g *shardSide) tickFetch() {
 	}
 	f.active = false
 	h.followMembers(g.Group, s.Configuration.Members)
-	h.repairs.addCaughtUp(g.Group)
-	h.preparer.wake()
+	h.preparer.finishFetch(g.Group)
 }
 
 // tickAhead makes a repaired leader transfer leadership if it cannot commit. Its state machine is ahead of its commit
@@ -182,7 +171,7 @@ func (g *shardSide) askForEntries(peer raft.NodeID) {
 func (g *shardSide) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
 	r.LedTerm, r.LedIndex = g.raft.Led()
-	g.host.sender.inbox.Put(sendWork{group: g.Group, peer: peer, respond: &r}, messageBytes(m), receiveBytesMax)
+	g.host.sender.Run(func() { g.respondToFetch(peer, r) }, messageBytes(m), requestsBytesMax)
 	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.status.LastIndex > 0 {
 		g.askForEntries(peer)
 	}
@@ -197,120 +186,21 @@ func (s *Shard) handleFetched(g *Group, peer raft.NodeID, m raft.Repair) {
 	}
 }
 
-// respond completes a response with the entries that this member can read, and sends it.
-func (s *Sender) respond(g *Group, peer raft.NodeID, r raft.Repair) {
-	h := s.host
-	if h.Err() != nil || g.Err() != nil {
-		return
-	}
-	r.Entries = entriesAfter(h.log, h.log.Group(g.id), r)
-	for _, old := range s.oldLogs(g) {
-		if len(r.Entries) == 0 {
-			r.Entries = entriesAfter(old, old.Group(g.id).Recovered, r)
-		}
-	}
-	switch {
-	case len(r.Entries) == 0 && r.LedTerm == 0:
-	case peer == h.config.ID:
-		s.filterFetched(g, peer, r)
-	default:
-		h.transport.Send(peer, wire.Packet{Group: g.id, Message: r})
-	}
-}
-
-// entriesAfter returns the entries after r.PrevLogIndex, if the log has that entry with term r.PrevLogTerm.
-func entriesAfter(source directory.EntrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
-	if term, ok := log.Term(r.PrevLogIndex); !ok || term != r.PrevLogTerm || r.PrevLogIndex == log.LastIndex {
-		return nil
-	}
-	r.Entries, _ = source.Entries(log.Group, r.PrevLogIndex+1, log.LastIndex, fetchBytes)
-	return matchingPrefix(log, r) // the writer may have superseded them, and their predecessor, meanwhile
-}
-
-// matchingPrefix returns the entries of r before the first one whose term conflicts with log.
-func matchingPrefix(log wal.Recovered, r raft.Repair) []raft.Entry {
-	for i, e := range r.Entries {
-		if term, ok := log.Term(e.Index); ok && term != e.Term {
-			return r.Entries[:i]
-		}
-	}
-	return r.Entries
-}
-
-// filterFetched passes a response to the shard, without entries that the lost log had superseded. Only a leader could
-// truncate those again.
-func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
-	var best wal.Recovered
-	for _, old := range s.oldLogs(g) {
-		log := old.Group(g.id).Recovered
-		is, was := directory.LogState(log).LastTerm(), directory.LogState(best).LastTerm()
-		if is > was || is == was && log.LastIndex > best.LastIndex {
-			best = log
-		}
-	}
-	r.Entries = matchingPrefix(best, r)
-	s.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: peer, message: r}, messageBytes(r), inboxBytesMax)
-}
-
-// oldLogs returns the old WALs, the newest first, while a group is being repaired.
-func (s *Sender) oldLogs(g *Group) (logs []*wal.Salvaged) {
-	h := s.host
-	if g.fetch.err.Load() == nil || g.leader.Load() != 0 {
-		return nil
-	}
-	if s.salvaged == nil {
-		s.salvaged = map[[2]string]*wal.Salvaged{}
-	}
-	dirs, _, _ := directory.OldWALs(h.config.FS, h.config.Dir)
-	for _, dir := range slices.Backward(append(dirs, h.asideDir(g.id))) {
-		sources := []string{dir}
-		// If the WAL's disk was mounted late, only the summary is here, and a later repair has found the segments.
-		if names, _ := h.config.FS.List(dir); len(names) == 1 {
-			sources = dirs
-		}
-		for _, from := range sources {
-			key := [2]string{dir, from}
-			if s.salvaged[key] == nil { // after an error it is retried with the next request
-				s.salvaged[key], _ = wal.Salvage(h.config.FS, from, h.oldWALOptions(dir))
-			}
-			if old := s.salvaged[key]; old != nil && old.Summarized {
-				logs = append(logs, old)
-			}
-		}
-	}
-	return logs
-}
-
-// finishFetches drops the tombstones of groups that have caught up. Called by the preparer.
-func (h *Host) finishFetches() {
-	h.repairs.mu.Lock()
-	groups := h.repairs.caughtUp
-	h.repairs.caughtUp = nil
-	h.repairs.mu.Unlock()
-	for _, g := range groups {
-		h.repairs.files.Lock()
+// finishFetches drops the tombstones of groups that have caught up.
+func (p *Preparer) finishFetches() {
+	h := p.host
+	for _, g := range p.inbox.Take(nil) {
+		h.repairs.Files.Lock()
 		if g.Err() == nil { // otherwise Remove may have written another tombstone
-			h.dropTombstone(g.id)
+			h.repairs.DropTombstone(g.id)
 		}
-		h.repairs.files.Unlock()
-		if g.Err() == nil && h.repairs.isPending(g.id) { // the disk has failed; Rest retries
-			h.repairs.addCaughtUp(g)
+		h.repairs.Files.Unlock()
+		if g.Err() == nil && h.repairs.IsPending(g.id) { // the disk has failed; Rest retries
+			p.inbox.EnqueueNoWake(g)
 			continue
 		}
 		g.fetch.err.Store(nil)
 		h.logger.Info("repaired the log from the other members", "group", uint64(g.id))
 		g.notify(NoticeRepair, 0, g.repairError())
-	}
-}
-
-// endRepair removes what was kept for the repair of a group.
-func (h *Host) endRepair(id raft.GroupID) {
-	if !h.repairs.isPending(id) {
-		return
-	}
-	h.dropAside(id)
-	if h.repairs.setPending(id, false) == 0 {
-		h.pruneOldWALs()
-		h.sender.inbox.Put(sendWork{repaired: true}, 0, 0)
 	}
 }

@@ -84,8 +84,8 @@ func TestN8_ChunksOfADeposedLeader(t *testing.T) {
 	}
 	p := m.propose("behind them")
 	m.work()
-	if n := len(take[raft.InstallSnapshotReply](c, 1)); n != 0 || m.group.incoming.receiver != nil {
-		t.Errorf("%d responses, and a part on disk: %v", n, m.group.incoming.receiver != nil)
+	if n := len(take[raft.InstallSnapshotReply](c, 1)); n != 0 || m.group.receiving.Progress() >= 0 {
+		t.Errorf("%d responses, and a part on disk: %v", n, m.group.receiving.Progress() >= 0)
 	}
 	c.pass(3)
 	expect(t, "what came behind them", m.outcome(p), "applied at 3")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/repair"
 )
 
 // runner controls the goroutines that run the parts of a host. They hold no state and make no decisions: all logic is
@@ -27,15 +28,15 @@ func (h *Host) Start() {
 		h.clock = func() time.Duration { return time.Since(start) }
 	}
 	h.runner.stopped.Go(func() { h.shard.run(start) })
-	h.runner.stopped.Go(func() { h.loop(h.writer.inbox.Woken(), h.writer.Step) })
+	h.runner.stopped.Go(func() { h.loop(h.writer.Woken(), h.writer.Step) })
 	runPool(h, h.applier.pool)
 	h.runner.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
 	h.runner.stopped.Go(func() { h.onceBound(h.preparer.run) })
-	h.runner.stopped.Go(func() { h.onceBound(func() { h.scrubber.run(start) }) })
+	h.runner.stopped.Go(func() { h.onceBound(func() { h.runScrubber(start) }) })
 	h.snapshotter.throttle = func(g *Group) func() error { return (&throttle{group: g, since: time.Now()}).pause }
 	runPool(h, h.snapshotter.pool)
-	h.runner.stopped.Go(h.sender.run)
-	h.runner.stopped.Go(func() { h.loop(h.receiver.inbox.Woken(), h.receiver.Step) })
+	h.runner.stopped.Go(h.runSender)
+	h.runner.stopped.Go(func() { h.loop(h.receiver.Woken(), h.receiver.Step) })
 }
 
 // onceBound delays a part that writes on its own until Bind. Before that, its writes would accumulate in memory.
@@ -194,16 +195,16 @@ func (p *Preparer) run() {
 	}
 }
 
-func (s *scrubber) run(start time.Time) {
-	defer s.close()
-	ticker := time.NewTicker(scrubPause)
+func (h *Host) runScrubber(start time.Time) {
+	defer h.scrubber.Close()
+	ticker := time.NewTicker(repair.ScrubPause)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-s.host.runner.stop:
+		case <-h.runner.stop:
 			return
 		case <-ticker.C:
-			s.step(time.Since(start))
+			h.scrubber.Step(time.Since(start))
 		}
 	}
 }
@@ -211,8 +212,8 @@ func (s *scrubber) run(start time.Time) {
 // sendInterval is how often the sender is stepped while it has something to send, even without new input.
 const sendInterval = 20 * time.Millisecond
 
-func (s *Sender) run() {
-	start := time.Now()
+func (h *Host) runSender() {
+	s, start := h.sender, time.Now()
 	ticker := time.NewTicker(sendInterval)
 	defer ticker.Stop()
 	for {
@@ -221,10 +222,10 @@ func (s *Sender) run() {
 			tick = ticker.C
 		}
 		select {
-		case <-s.host.runner.stop:
-			s.close()
+		case <-h.runner.stop:
+			s.Close()
 			return
-		case <-s.inbox.Woken():
+		case <-s.Woken():
 		case <-tick:
 		}
 		s.Step(time.Since(start))

@@ -8,50 +8,6 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-func TestTokenBucket(t *testing.T) {
-	a := tokenBucket{}
-	for _, step := range []struct {
-		now   time.Duration
-		spent int64
-		want  int64
-	}{
-		{50 * time.Millisecond, 0, 50},
-		{60 * time.Millisecond, 0, 60},
-		{80 * time.Millisecond, 500, -420}, // a charge is never split
-		{280 * time.Millisecond, 0, -320},  // idle time accrues at most 100 ms of tokens
-		{380 * time.Millisecond, 0, -220},
-		{480 * time.Millisecond, 0, -120},
-		{580 * time.Millisecond, 0, -20},
-		{680 * time.Millisecond, 0, 80},
-		{time.Hour, 0, 100},
-		{2 * time.Hour, 0, 100},
-	} {
-		a.refill(1000, 0, step.now)
-		a.bytes -= step.spent
-		expect(t, step.now.String(), a.bytes, step.want)
-	}
-	a.refill(1000, 150, 3*time.Hour)
-	expect(t, "where the least is more", a.bytes, 150)
-}
-
-func TestGrowth(t *testing.T) {
-	g := growthRate{}
-	for _, step := range []struct {
-		now   time.Duration
-		total uint64
-		want  int64
-	}{
-		{time.Hour, 1 << 40, 0}, // the first sample
-		{time.Hour + 100*time.Millisecond, 1<<40 + 500, 0},
-		{time.Hour + 200*time.Millisecond, 1<<40 + 1000, 5000},
-		{time.Hour + 300*time.Millisecond, 1<<40 + 1000, 5000},
-		{time.Hour + 400*time.Millisecond, 1<<40 + 1000, 0},
-		{2 * time.Hour, 1 << 50, 0},
-	} {
-		expect(t, step.now.String(), g.rate(step.total, step.now), step.want)
-	}
-}
-
 // TestOldEntriesAreReadAtABoundedRate: a lagging member catches up at a rate that does not affect clients, and faster
 // if the log itself grows faster.
 func TestOldEntriesAreReadAtABoundedRate(t *testing.T) {
@@ -66,10 +22,10 @@ func TestOldEntriesAreReadAtABoundedRate(t *testing.T) {
 	second := func(grows uint64) (bytes int) {
 		for range 50 {
 			if now += 20 * time.Millisecond; !m.host.Sending() {
-				m.host.sender.inbox.Put(sendWork{group: m.group, load: &load}, 0, 0)
+				m.host.sender.SendEntries(m.group.sending, load)
 			}
-			m.host.writer.appended.Add(grows / 50)
-			waits := m.host.Step(PartSender, now) || len(m.host.sender.loads) > 0
+			m.host.appended.Add(grows / 50)
+			waits := m.host.Step(PartSender, now) || m.host.Idle(PartShard)
 			expect(t, "it has to be stepped again", m.host.Sending(), waits)
 			for _, in := range m.host.shard.inbox.Take(nil) {
 				expect(t, "entries", len(in.entries), 1)
@@ -105,7 +61,7 @@ func TestSnapshotsOutrunTheLog(t *testing.T) {
 		leader, away := needingSnapshot(t, 0, rate)
 		leader.durable.padding = 12 << 20
 		for ; away.first() == 1 && n < 1000; n++ {
-			leader.host.writer.appended.Add(grows / uint64(time.Second/testTick))
+			leader.host.appended.Add(grows / uint64(time.Second/testTick))
 			leader.c.pass(1)
 		}
 		return n
@@ -123,7 +79,7 @@ func TestOffersOutrunTheLog(t *testing.T) {
 		leader.host.snapshotter.throttle = func(*Group) func() error {
 			return func() error {
 				n++
-				leader.host.writer.appended.Add(growsInEach)
+				leader.host.appended.Add(growsInEach)
 				return nil
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
@@ -193,8 +194,8 @@ func (s *Shard) tickGroup(g *Group) {
 	g.onShard.dropFinished()
 	g.onShard.tickWaiters()
 	g.onShard.followCommitted()
-	g.onShard.dropForks()
-	g.onShard.recordCommit()
+	g.onShard.history.DropForks()
+	g.onShard.history.RecordCommit()
 	g.onShard.checkRemoval()
 	g.onShard.tickRejoin()
 	g.onShard.requestState()
@@ -261,7 +262,7 @@ func (s *Shard) handleInput(in *input) {
 		s.handleHostInput(in)
 		return
 	case in.kind == inputLeave: // also if the group has stopped by itself
-		g.onShard.recordCommit()
+		g.onShard.history.RecordCommit()
 		s.leave(g)
 		return
 	case g.Err() != nil:
@@ -378,7 +379,7 @@ func (s *Shard) receive(g *Group, in *input) {
 }
 
 func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
-	if g.onShard.known.contradicts(m) || g.onShard.isFromForkedLeader(from, m) {
+	if g.onShard.history.RevealsLostWrite(from, m) {
 		g.onShard.stopOnLostWrite(from)
 		return
 	}
@@ -453,20 +454,20 @@ func (s *Shard) carryOut(g *Group) {
 		s.host.applier.put(applyWork{group: g, restore: e.Restore})
 	}
 	for _, peer := range e.Send {
-		s.host.sender.inbox.Put(sendWork{group: g, peer: peer}, 0, 0)
+		s.host.sender.SendSnapshot(g.sending, peer)
 	}
 	if len(e.Apply) > 0 {
-		g.onShard.fingerprint(e.Apply)
+		g.onShard.history.Fingerprint(e.Apply)
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
 	}
 	if e.Save != nil { // after the applier: Go runs the most recently woken goroutine first
-		s.host.writer.put(g, e.Save)
+		g.onShard.save(e.Save)
 	}
 	for _, l := range e.Load {
 		if l.For == 0 {
 			s.host.reader.inbox.Put(loadWork{group: g, load: l}, 0, 0)
 		} else {
-			s.host.sender.inbox.Put(sendWork{group: g, load: &l}, 0, 0)
+			s.host.sender.SendEntries(g.sending, l)
 		}
 	}
 	for _, r := range e.Reads {
@@ -530,4 +531,41 @@ func (s *Shard) flush() {
 		s.flusher.Flush(u.peer, u.mayWait)
 	}
 	s.unflushed = s.unflushed[:0]
+}
+
+// warnOfLostLog handles raft.EventLostLog. On a multi-group host, a peer that checks its own directory has removed the
+// group and joined it again, which is routine.
+func (g *shardSide) warnOfLostLog(e raft.Event) {
+	h := g.host
+	m, _ := g.raft.Configuration().Member(e.Node)
+	if h.config.KeepFounders && h.history.Recorded(m.ID, m.Incarnation).Position > 0 {
+		return
+	}
+	h.logger.Warn("peer has lost entries that it acknowledged; unless it is repairing its WAL or has rejoined the "+
+		"group, its data directory was reverted: replace that member",
+		"group", uint64(g.id), "member-id", e.Node.Hex(), "acknowledged-index", uint64(e.Index))
+}
+
+func isIncompleteLeader(err error) bool {
+	var violation *raft.SafetyError
+	return errors.As(err, &violation) && violation.Property == "Leader Completeness"
+}
+
+// stopOnLostWrite stops the group, now and at all later starts, because leader is missing committed entries.
+func (g *shardSide) stopOnLostWrite(leader raft.NodeID) {
+	committed := max(g.history.Committed(), g.raft.Status().CommitIndex)
+	g.fail(g.host.history.MarkLostWrite(datadir.LostWrite{Group: g.id, Leader: leader, Committed: committed}))
+}
+
+func (s *Shard) recordCommits() {
+	for _, g := range s.groups {
+		g.onShard.history.RecordCommit()
+	}
+}
+
+// save passes a save to the writer.
+func (g *shardSide) save(s *raft.Save) {
+	bytes := g.host.writer.Put(g.Group, g.id, s, g.savedFirst)
+	g.savedFirst = s.First
+	g.host.appended.Add(uint64(bytes))
 }

@@ -17,7 +17,7 @@ import (
 func TestStepInline(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	s := m.host.shard
-	stepped := func() bool { return !m.host.writer.inbox.Empty() }
+	stepped := func() bool { return !m.host.writer.Idle() }
 	woken := func() bool {
 		defer m.work()
 		return len(s.inbox.Woken()) > 0

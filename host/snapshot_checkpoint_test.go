@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -331,7 +332,7 @@ func TestCheckpointOfNextLeader(t *testing.T) {
 	c.stepUntil(func() bool { return !slices.Contains(away.receivedFiles(), first) }, nil)
 	expect(t, "restores before the old files were removed", away.files.restored, 0)
 	c.expectCheckpointed(away)
-	c.member(1).now += outgoingTimeout
+	c.member(1).now += sender.OutgoingTimeout
 	c.pass(1)
 	expect(t, "checkpoints that the old leader keeps", len(c.member(1).files.open), 0)
 }
@@ -363,7 +364,7 @@ func TestCheckpointIsReplaced(t *testing.T) {
 			away.start()
 			c.stepUntil(away.hasFiles(1), nil)
 			harm(leader.files.open[0])
-			leader.now += paceInterval
+			leader.now += sender.PaceInterval
 			c.expectCheckpointed(away)
 			expect(t, "checkpoints taken", leader.files.taken, 2)
 			expect(t, "checkpoints still open", len(leader.files.open), 0)
@@ -416,25 +417,5 @@ func TestLoadFolderWithCheckpoint(t *testing.T) {
 	k := &filesMachine{soleMachine: soleMachine{&diskMachine{disk: away.fs}}}
 	if _, err := LoadFolder(away.fs, "data", testGroup, k, nil); err != nil || len(k.commands) != checkpointCommands {
 		t.Errorf("loaded %d commands: %v", len(k.commands), err)
-	}
-}
-
-// TestCommitPace: the rate doubles while commits are fast or absent, and halves after a slow one.
-func TestCommitPace(t *testing.T) {
-	for _, tc := range []struct {
-		name    string
-		latency time.Duration
-		want    int64
-	}{
-		{"fast commits", time.Millisecond, paceMax},
-		{"no quorum", time.Hour, paceMax},
-		{"slow commits", 2 * slowCommit, snapshotBytesPerSecond},
-	} {
-		p := commitPace{rate: paceStart}
-		for now := time.Millisecond; now < 2*time.Second; now += time.Millisecond {
-			p.bytes += p.rate / 1000
-			p.observe(raft.Index(now/time.Millisecond), raft.Index(max(now-tc.latency, 0)/time.Millisecond), now)
-		}
-		expect(t, tc.name, p.rate, tc.want)
 	}
 }

@@ -29,7 +29,7 @@ func TestCompressedCatchUp(t *testing.T) {
 			expect(t, "same state", slices.Equal(away.machine.commands, leader.machine.commands), true)
 			received, _, _ := away.host.snapshots.Latest(testGroup)
 			expect(t, "compressed", received.Compressed, !rejects)
-			expect(t, "the fallback outlasts the transfer", leader.group.sendUncompressed.Load(), false)
+			expect(t, "the fallback outlasts the transfer", leader.group.sending.NeedsUncompressed(), false)
 		}
 	}
 }

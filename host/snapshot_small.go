@@ -3,12 +3,9 @@ package host
 import (
 	"cmp"
 	"errors"
-	"io"
-	"path"
 	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -89,7 +86,7 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
-		if g.onApplier.compaction.quota == 1 && g.host.repairs.online.Load() != nil { // the repair would wait too
+		if g.onApplier.compaction.quota == 1 && g.host.corruption.Load() != nil { // the repair would wait too
 			return false
 		}
 		g.onApplier.compaction.postpone()
@@ -154,87 +151,4 @@ func (g *Group) compact(i raft.Index, s retention) {
 		i = min(i, s.after[1])
 	}
 	g.onShard.raft.Compact(g.holdForArchive(i, s))
-}
-
-// The newest metadata-only snapshot of each group has a mirror copy. Without that small file, an intact log and an
-// intact state machine are useless.
-
-// snapshotMirror returns the store of the copies, and opens it at the first call.
-func (h *Host) snapshotMirror() (_ *snapshot.Store, err error) {
-	h.opening.Lock()
-	defer h.opening.Unlock()
-	if h.mirror == nil {
-		options := snapshot.Options{ClusterID: h.Identity().ClusterID, Former: h.previousIDs}
-		h.mirror, err = snapshot.Open(h.config.FS, h.snapshotMirrorDir(), options)
-	}
-	return h.mirror, err
-}
-
-func (h *Host) snapshotMirrorDir() string {
-	return path.Join(h.config.Dir, datadir.MirrorDir, datadir.SnapshotsDir)
-}
-
-// mirrorSnapshot copies a group's newest snapshot if it has only metadata. An intact copy is kept.
-func (h *Host) mirrorSnapshot(id raft.GroupID) {
-	m, _, _ := h.snapshots.Latest(id)
-	if !m.Small {
-		return
-	}
-	mirror, err := h.snapshotMirror()
-	if err == nil && mirror.Verify(m) != nil {
-		err = errors.Join(h.config.FS.MkdirAll(h.snapshotMirrorDir()), copySnapshot(mirror, h.snapshots, m),
-			mirror.Prune(id, m.Index))
-	}
-	// The snapshotter and the scrubber may run this concurrently.
-	if err != nil && !errors.Is(err, snapshot.ErrBusy) && !errors.Is(err, snapshot.ErrExists) {
-		h.logger.Warn("failed to copy the snapshot", "group", uint64(id), "error", err)
-	}
-}
-
-// restoreFromMirror restores a snapshot from its copy, and reports whether the log continues from that.
-func (g *Group) restoreFromMirror(log raft.LogState) (bool, error) {
-	if _, ok := g.machine.(SoleKeeper); !ok {
-		return false, nil
-	}
-	mirror, err := g.host.snapshotMirror()
-	if err != nil {
-		return false, err
-	}
-	m, ok, _ := mirror.Latest(g.id)
-	if !ok || m.Index+1 < log.First || !directory.Holds(log, m) {
-		return false, nil
-	}
-	if err = copySnapshot(g.host.snapshots, mirror, m); errors.Is(err, snapshot.ErrCorrupt) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// removeMirrored removes the copy of a group's snapshot, if there is one.
-func (h *Host) removeMirrored(id raft.GroupID) error {
-	if names, err := datadir.List(h.config.FS, h.snapshotMirrorDir()); len(names) == 0 {
-		return err
-	}
-	mirror, err := h.snapshotMirror()
-	if err != nil {
-		return err
-	}
-	return mirror.RemoveGroup(id)
-}
-
-func copySnapshot(to, from *snapshot.Store, m snapshot.Meta) error {
-	r, err := from.Read(m)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	w, err := to.Create(r.Meta())
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	if _, err := io.Copy(w, r); err != nil {
-		return err
-	}
-	return w.Commit()
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -124,12 +125,7 @@ func TestOfferIsShared(t *testing.T) {
 	c.fill(leader, 0, 200)
 	c.member(3).start()
 	c.member(4).start()
-	has := func() int64 {
-		if in := c.member(3).group.incoming.receiver; in != nil {
-			return in.Offset()
-		}
-		return 0
-	}
+	has := func() int64 { return c.member(3).group.receiving.Progress() }
 	for range 200 {
 		if c.pass(1); has() > 1000 {
 			break
@@ -139,7 +135,7 @@ func TestOfferIsShared(t *testing.T) {
 	leader.expectOutgoing(1)
 	c.without(c.member(3), func() {
 		c.fill(leader, 200, 5)
-		c.pass(int(streamTimeout/testTick) + 10)
+		c.pass(int(sender.StreamTimeout/testTick) + 10)
 	})
 	outgoing, err := leader.host.outgoing.Load().Stream(leader.host.outgoing.Load().List(testGroup)[0])
 	if err != nil {
@@ -181,10 +177,10 @@ func TestOfferEnds(t *testing.T) {
 	away.kill()
 	c.pass(30) // until the leader considers it down
 	leader.expectOutgoing(1)
-	leader.now += streamTimeout
+	leader.now += sender.StreamTimeout
 	c.pass(2)
 	leader.expectOutgoing(1)
-	leader.now += outgoingTimeout
+	leader.now += sender.OutgoingTimeout
 	c.pass(2)
 	leader.expectOutgoing(0)
 

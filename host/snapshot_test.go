@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -93,12 +94,12 @@ func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
 		}
 		leader.host.Unreachable(3)
 		c.pass(2 * c.raft.ElectionTicks)
-		chunks := leader.host.sender.served
-		c.pass(int(2 * streamRetry / testTick))
-		expect(t, "chunks sent to a silent member", leader.host.sender.served-chunks, 0)
+		chunks := leader.host.sender.Stats().Chunks
+		c.pass(int(2 * sender.StreamRetry / testTick))
+		expect(t, "chunks sent to a silent member", leader.host.sender.Stats().Chunks-chunks, 0)
 		expect(t, "a stream was started", strings.Contains(leader.log.String(), "sending snapshot"), !silentFirst)
 		c.member(3).start()
-		c.pass(int(2 * streamRetry / testTick))
+		c.pass(int(2 * sender.StreamRetry / testTick))
 		c.sameState()
 	}
 }
@@ -248,7 +249,7 @@ func TestCorruptSnapshotOnAFullDisk(t *testing.T) {
 	c.member(3).start()
 	minute := int(time.Minute / testTick)
 	c.pass(minute)
-	if bound := int(time.Minute/repairPause) + 2; attempts < 2 || attempts > bound {
+	if bound := int(time.Minute/sender.RepairPause) + 2; attempts < 2 || attempts > bound {
 		t.Errorf("%d attempts in a minute, and not 2 to %d", attempts, bound)
 	}
 	leader.fs.SetHook(nil)
@@ -263,10 +264,10 @@ func (c *cluster) streamToTwo(leader *member) {
 		m.start()
 		m.stalled[PartReceiver] = true
 	}
-	for i := 0; i < 1000 && len(leader.host.sender.streams) < 2; i++ {
+	for i := 0; i < 1000 && len(leader.host.sender.Stats().Streams) < 2; i++ {
 		c.pass(1)
 	}
-	if len(leader.host.sender.streams) < 2 {
+	if len(leader.host.sender.Stats().Streams) < 2 {
 		c.t.Fatal("no two streams")
 	}
 }
@@ -431,7 +432,7 @@ func testFairShare(t *testing.T, responder raft.NodeID) {
 	}
 	c.streamToTwo(leader)
 	c.member(responder).stalled[PartReceiver] = false
-	size := leader.host.sender.streams[0].size()
+	size := leader.host.sender.Stats().Streams[0].Size
 	fair := time.Duration(2*size+8*chunk) * time.Second / rate
 	c.pass(int(fair / testTick))
 	if at := c.member(responder).group.Executed(); at < newest.Index {

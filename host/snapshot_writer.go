@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -90,7 +91,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		return
 	}
 	if work.write == nil {
-		s.host.mirrorSnapshot(g.id)
+		s.host.repairs.MirrorSnapshot(g.id)
 		s.host.pruneSnapshots(g, s.pruneBefore(m))
 		if hasState {
 			s.releaseCheckpoints(g, m, true)
@@ -120,7 +121,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		return
 	}
 	s.host.logger.Debug("wrote snapshot", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
-	s.host.mirrorSnapshot(g.id)
+	s.host.repairs.MirrorSnapshot(g.id)
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, retention: work.retention}
 	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
@@ -143,7 +144,7 @@ func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 		s.host.logger.Warn("failed to write a full snapshot for lagging members; will retry",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 	default:
-		s.host.sender.inbox.Put(sendWork{group: g, outgoing: &m}, 0, 0)
+		s.host.sender.AddOutgoing(g.sending, m)
 	}
 }
 
@@ -201,13 +202,13 @@ func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotW
 	return counted.n, w.Commit()
 }
 
-// whileAhead skips the pause after a piece unless the snapshot is written snapshotRateFactor times as fast as the log
+// whileAhead skips the pause after a piece unless the snapshot is written SnapshotRateFactor times as fast as the log
 // grows.
 func (s *Snapshotter) whileAhead(pause func() error) func() error {
-	appended := &s.host.writer.appended
+	appended := &s.host.appended
 	allowed := appended.Load()
 	return func() error {
-		if allowed += pieceBytes / snapshotRateFactor; appended.Load() > allowed {
+		if allowed += pieceBytes / sender.SnapshotRateFactor; appended.Load() > allowed {
 			return nil
 		}
 		return pause()

@@ -46,7 +46,7 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 		h.preparer.Step()
 	case PartRest:
 		h.preparer.Rest()
-		h.scrubber.step(now)
+		h.scrubber.Step(now)
 	case PartSnapshotter:
 		return h.snapshotter.Step()
 	case PartSender:
@@ -71,7 +71,7 @@ func (h *Host) Idle(p Part) bool {
 	case PartShard:
 		return h.shard.inbox.Empty()
 	case PartWriter:
-		return h.writer.inbox.Empty() && !h.writer.saved
+		return h.writer.Idle()
 	case PartApplier:
 		return h.applier.pool.Idle()
 	case PartReader:
@@ -79,9 +79,9 @@ func (h *Host) Idle(p Part) bool {
 	case PartSnapshotter:
 		return h.snapshotter.pool.Idle()
 	case PartSender:
-		return h.sender.inbox.Empty()
+		return h.sender.Idle()
 	case PartReceiver:
-		return h.receiver.inbox.Empty()
+		return h.receiver.Idle()
 	}
 	return p == PartRest || len(h.preparer.inbox.Woken()) == 0
 }

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
-	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -18,9 +16,11 @@ import (
 // durable.
 type Preparer struct {
 	host    *Host
-	inbox   *queue.Inbox[struct{}] // only its wake-up is used
-	appends uint64                 // the WAL's append count at the last Rest
-	failing bool                   // the last attempt failed, and that was logged
+	inbox   *queue.Inbox[*Group] // groups whose repaired logs have caught up
+	appends uint64               // the WAL's append count at the last Rest
+	failing bool                 // the last attempt failed, and that was logged
+
+	snapshotting map[raft.GroupID]bool // see maySnapshot
 
 	// See enforceLimit.
 	nextCheck   int64
@@ -54,22 +54,22 @@ func (p *Preparer) Step() {
 	}
 	p.enforceLimit()
 	p.repairOnline()
-	p.host.finishFetches()
+	p.finishFetches()
 }
 
 // Rest does the periodic maintenance. If nothing was appended since the last call, the WAL records that its last batch
 // is durable. Until then corruption in that batch is indistinguishable from a torn write.
 func (p *Preparer) Rest() {
-	if p.host.hasLostDir() {
+	if p.host.stopIfDirLost() {
 		return
 	}
 	appends := p.host.log.Stats().Appends
 	idle := appends == p.appends
 	p.appends = appends
 	p.recheckLimit(idle)
-	defer p.host.history.maybeFlush(idle)
-	p.host.repairs.snapshotting = nil
-	if p.host.repairs.online.Load() != nil || len(p.host.repairs.pendingGroups()) > 0 {
+	defer p.flushHistory(idle)
+	p.snapshotting = nil
+	if p.host.corruption.Load() != nil || len(p.host.repairs.PendingGroups()) > 0 {
 		p.wake()
 	}
 	if !idle || p.host.Err() != nil {
@@ -123,157 +123,6 @@ func (h *Host) load(w loadWork) (bytes int64) {
 	return bytes
 }
 
-// Writer owns the log.
-type Writer struct {
-	host     *Host
-	inbox    *queue.Inbox[saveWork]
-	bytesMax int           // bounds a batch, unless a single save is larger
-	appended atomic.Uint64 // total bytes ever queued
-	busy     atomic.Bool   // a batch is being made durable; cleared before the shard is notified
-
-	batch []saveWork // being made durable, or durable and to be reported
-	saves []wal.Save // scratch
-	saved bool       // batch is durable
-
-	sinceWake int64 // approximate WAL bytes written since the preparer was last woken
-}
-
-type saveWork struct {
-	group *Group
-	seq   uint64
-	save  wal.Save
-	bytes int
-
-	onlyAppends bool // it compacts nothing
-	barrier     bool // see group_leave.go; there is nothing to save
-}
-
-// writeBytesMax bounds a batch. More than that may pile up while the disk is stalled, and a batch that does not fit
-// into the next WAL segment has to wait until a larger one is created.
-const writeBytesMax = 8 << 20
-
-func (w *Writer) put(g *Group, s *raft.Save) {
-	work := saveWork{group: g, seq: s.Seq, save: walSave(g.id, s)}
-	work.onlyAppends = s.First == g.onShard.savedFirst && !s.Reset
-	g.onShard.savedFirst = s.First
-	for i := range s.Entries {
-		work.bytes += int(s.Entries[i].Size())
-	}
-	w.appended.Add(uint64(work.bytes))
-	w.inbox.Put(work, work.bytes, 0)
-}
-
-func walSave(g raft.GroupID, s *raft.Save) wal.Save {
-	return wal.Save{
-		Group: g, HardState: s.HardState, Entries: s.Entries, First: s.First, BaseTerm: s.BaseTerm, Reset: s.Reset,
-	}
-}
-
-// Step makes the queued saves of all groups durable, with one write and one fsync. The next Step reports them. These
-// are two steps because time passes between them, in which the shard may queue saves that supersede the batch. Step
-// reports whether there is more to do.
-func (w *Writer) Step() (more bool) {
-	if w.saved {
-		w.report()
-		return !w.inbox.Empty()
-	}
-	w.batch = w.inbox.TakeUpTo(w.bytesMax, func(work *saveWork) int { return work.bytes }, w.batch)
-	if len(w.batch) == 0 || w.host.Err() != nil {
-		return false
-	}
-	w.busy.Store(true)
-	//mutant:false failed-save-acknowledged
-	if err := w.save(); err != nil {
-		w.busy.Store(false)
-		w.host.fail(err) // the disk's state is unknown: this batch must never count as durable
-		return false
-	}
-	w.saved = true
-	return true
-}
-
-func (w *Writer) save() error {
-	w.saves = w.saves[:0]
-	for i := range w.batch {
-		if !w.batch[i].barrier {
-			w.saves = append(w.saves, w.batch[i].save)
-		}
-	}
-	if len(w.saves) == 0 {
-		return nil
-	}
-	defer clear(w.saves)
-	observer := w.host.config.Observer
-	if observer != nil {
-		observer.Saving(w.saves)
-	}
-	if w.host.config.Tracer != nil {
-		w.host.hopSaves(trace.Begun, w.saves)
-	}
-	err := w.host.log.Append(w.saves)
-	if err == nil {
-		w.host.history.position.Store(w.host.log.Position())
-	}
-	if err == nil && w.host.config.Tracer != nil {
-		w.host.hopSaves(trace.Synced, w.saves)
-	}
-	if err == nil && observer != nil {
-		observer.Saved(w.saves)
-	}
-	for i := range w.batch {
-		if work := &w.batch[i]; err == nil && !work.barrier && !work.onlyAppends {
-			err = w.host.noteMembers(work.group.id)
-		}
-	}
-	return err
-}
-
-// report notifies the cores of what is durable.
-func (w *Writer) report() {
-	w.saved = false
-	w.busy.Store(false)
-	idle := false
-	for i := range w.batch {
-		if w.batch[i].barrier {
-			w.host.registry.left(w.batch[i].group)
-			continue
-		}
-		// A group's later save covers its earlier ones.
-		if work := &w.batch[i]; i+1 == len(w.batch) || w.batch[i+1].group != work.group {
-			first, _ := w.host.shard.inbox.Add(input{kind: inputPersisted, group: work.group, seq: work.seq}, 0, 0)
-			idle = idle || first
-		}
-	}
-	switch {
-	case !idle:
-	case w.inbox.Empty():
-		w.host.shard.stepInline()
-	default: // the next batch has priority: the disk would be idle while this goroutine steps the shard
-		w.host.shard.inbox.Wake()
-	}
-	w.wakePreparer()
-}
-
-// preparerWakeBytes is how much of the WAL is written between two steps of the preparer, unless its segments are tiny.
-// Waking it for each batch would add 5% to the CPU time of a single caller.
-const preparerWakeBytes = 32 << 10
-
-// wakePreparer wakes the preparer if the batch may have created work for it.
-func (w *Writer) wakePreparer() {
-	const blockBytes = 4 << 10 // the minimum size of a batch on disk
-	w.sinceWake += blockBytes
-	urgent := false
-	for i := range w.batch {
-		w.sinceWake += int64(w.batch[i].bytes)
-		urgent = urgent || !w.batch[i].onlyAppends
-	}
-	segment := w.host.config.Log.SegmentBytes
-	if urgent || w.sinceWake >= preparerWakeBytes || segment > 0 && 8*w.sinceWake >= segment {
-		w.sinceWake = 0
-		w.host.preparer.wake()
-	}
-}
-
 // A group takes a snapshot when its own log is long enough. With thousands of groups the logs would fill the disk
 // before that. So the WAL has a bound too (CompactionOptions.SharedTimes). Half of it is the limit for live entries.
 // The rest is for dead entries and spare segments, and the WAL enforces that itself (wal.Options.BytesMax).
@@ -292,7 +141,7 @@ const (
 // that would bring it within its bound.
 func (p *Preparer) prepare() error {
 	log := p.host.log
-	if p.host.config.Compaction.SharedTimes == 0 && p.host.repairs.online.Load() == nil {
+	if p.host.config.Compaction.SharedTimes == 0 && p.host.corruption.Load() == nil {
 		return log.Prepare()
 	}
 	before := log.Stats()
@@ -328,7 +177,7 @@ type compactable struct {
 // enforceLimit compacts the largest logs if the live entries exceed their limit. It is called after writes.
 func (p *Preparer) enforceLimit() {
 	h := p.host
-	limit, written := h.config.Compaction.sharedBytes()/2, int64(h.writer.appended.Load())
+	limit, written := h.config.Compaction.sharedBytes()/2, int64(h.appended.Load())
 	if limit == 0 || written < p.nextCheck {
 		return
 	}
@@ -436,4 +285,16 @@ func (a *Applier) compactToQuota(g *Group, quota int64) {
 		g.onApplier.compaction.setQuota(g.onApplier.processed, quota)
 		a.snapshotNow(g, 1)
 	}
+}
+
+func (p *Preparer) flushHistory(idle bool) {
+	if p.host.Err() == nil {
+		p.host.history.MaybeFlush(idle)
+	}
+}
+
+// finishFetch has the preparer drop the tombstone of a group whose lost entries are durable again.
+func (p *Preparer) finishFetch(g *Group) {
+	p.inbox.EnqueueNoWake(g)
+	p.wake()
 }

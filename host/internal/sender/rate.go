@@ -1,4 +1,4 @@
-package host
+package sender
 
 import (
 	"time"
@@ -31,9 +31,9 @@ const (
 	// entryRateFactor is the minimum rate of old entries, as a multiple of the log's growth. Without it a lagging
 	// member could never catch up.
 	entryRateFactor = 2
-	// snapshotRateFactor is the same for writing and sending a snapshot that a member needs. The log after it is kept
+	// SnapshotRateFactor is the same for writing and sending a snapshot that a member needs. The log after it is kept
 	// until it is as large as the state. A snapshot that arrives later is useless, and so is the next one.
-	snapshotRateFactor = 8
+	SnapshotRateFactor = 8
 	// snapshotBytesPerSecond is how fast snapshots are sent while the log grows slowly.
 	snapshotBytesPerSecond = 16 << 20
 )
@@ -71,14 +71,15 @@ type commitPace struct {
 }
 
 const (
-	paceInterval = 100 * time.Millisecond
+	// PaceInterval is how often the rate is adjusted, and checkpoints are checked.
+	PaceInterval = 100 * time.Millisecond
 	// slowCommit is the commit latency at which the rate is halved.
 	slowCommit = 25 * time.Millisecond
 	// paceIdle is the idle time, after the last checkpoint or entry, at which pacing stops.
 	paceIdle = 2 * time.Second
 	// paceStart is the initial rate. paceMax keeps the token bucket from overflowing.
 	paceStart, paceMax = 128 << 20, 16 << 30
-	// chunkBytesMax bounds a checkpoint's chunks. A window of larger ones would exceed receiveBytesMax.
+	// chunkBytesMax bounds a checkpoint's chunks. A window of larger ones would exceed the receiver's inbox.
 	chunkBytesMax = 1 << 20
 )
 
@@ -102,10 +103,8 @@ func (p *commitPace) update(now time.Duration) int64 {
 		*p = commitPace{}
 		return 0
 	}
-	p.group.statusMu.Lock()
-	last, committed := p.group.status.LastIndex, p.group.status.CommitIndex
-	p.group.statusMu.Unlock()
-	p.observe(last, committed, now)
+	status := p.group.replica.Status()
+	p.observe(status.LastIndex, status.CommitIndex, now)
 	return p.rate
 }
 
@@ -119,7 +118,7 @@ func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
 		p.overdue = true
 	}
 	elapsed := now - p.began
-	if elapsed < paceInterval {
+	if elapsed < PaceInterval {
 		return
 	}
 	// Derive the next rate from the measured one. Halving a limit that is far above it would have no effect.

@@ -1,10 +1,9 @@
-package host
+package receiver
 
 import (
 	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -12,54 +11,17 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Receiver writes the snapshot chunks that leaders send. It passes a snapshot to the core once it is complete and
-// durable.
-type Receiver struct {
-	host  *Host
-	inbox *queue.Inbox[receiveWork]
-	batch []receiveWork // scratch
-}
-
-type receiveWork struct {
-	group *Group
-	from  raft.NodeID
-	chunk raft.InstallSnapshot
-
-	release raft.Index // instead of a chunk: the checkpoints up to this entry are obsolete
-
-	barrier bool // see group_leave.go
-}
-
-// receiveBytesMax bounds the queued chunks. Further chunks are dropped, and the sender retransmits them.
-const receiveBytesMax = 8 << 20
-
-// incoming is a snapshot that a group is receiving. Owned by the receiver.
+// incoming is a snapshot that a group is receiving.
 type incoming struct {
 	meta     snapshot.Meta
 	receiver *snapshot.Receiver // this and files are nil once it is complete
 	files    *checkpoint.Receiver
-	started  time.Duration // by Host.clock
-}
-
-// Step writes the queued chunks. It reports whether there is more to do.
-func (r *Receiver) Step() (more bool) {
-	r.batch = r.inbox.Take(r.batch)
-	for i := range r.batch {
-		switch work := &r.batch[i]; {
-		case work.barrier:
-			r.barrier(work.group)
-		case work.release > 0:
-			r.release(work.group, work.release)
-		default:
-			r.handleChunk(work)
-		}
-	}
-	return !r.inbox.Empty()
+	started  time.Duration // by Host.Now
 }
 
 func (r *Receiver) handleChunk(work *receiveWork) {
 	g, c := work.group, &work.chunk
-	if g.Err() != nil || r.host.Err() != nil || c.Term < raft.Term(g.term.Load()) {
+	if g.replica.Err() != nil || r.host.Err() != nil || c.Term < g.replica.Term() {
 		return // this member has stopped, or the leader was deposed
 	}
 	if c.LastIncludedIndex == checkpoint.ProbeIndex {
@@ -71,31 +33,31 @@ func (r *Receiver) handleChunk(work *receiveWork) {
 	}
 	wasComplete := g.incoming.isComplete(meta)
 	offset, err := r.write(g, meta, c)
-	if err != nil && r.host.interrupted(g.id) != nil {
+	if err != nil && g.replica.Interrupted() != nil {
 		g.incoming.drop()
 		return
 	}
 	if err != nil {
-		r.host.logger.Warn("failed to receive snapshot; the leader will retry",
+		r.logger.Warn("failed to receive snapshot; the leader will retry",
 			"group", uint64(g.id), "index", uint64(meta.Index), "error", err)
-		r.host.tookSince(trace.ReceivingFailed, work.from, g.incoming.started)
+		r.host.TookSince(trace.ReceivingFailed, work.from, g.incoming.started)
 		g.incoming.drop()
 		offset = 0
 	}
-	r.host.transport.Send(work.from, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
+	r.host.Send(work.from, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 		Term: c.Term, LastIncludedIndex: meta.Index, Offset: offset,
 	}})
 	if err == nil && g.incoming.isComplete(meta) {
 		if !wasComplete {
-			r.host.tookSince(trace.Receiving, work.from, g.incoming.started)
+			r.host.TookSince(trace.Receiving, work.from, g.incoming.started)
 		}
-		g.noteReceived(meta)
-		if c.LeaderID == r.host.config.ID {
+		g.replica.Received(meta)
+		if c.LeaderID == r.host.Identity().Member {
 			return // this member asked for it as the leader, and only its state machine needs it
 		}
 		final := *c
 		final.Data = nil
-		r.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: work.from, message: final}, 0, 0)
+		g.replica.Install(work.from, final)
 	}
 }
 
@@ -110,8 +72,12 @@ func (in *incoming) drop() {
 	*in = incoming{}
 }
 
+func (in *incoming) isOf(meta snapshot.Meta) bool {
+	return in.meta.Index == meta.Index && in.meta.Term == meta.Term
+}
+
 func (in *incoming) isComplete(meta snapshot.Meta) bool {
-	return in.meta.Index == meta.Index && in.meta.Term == meta.Term && in.receiver == nil && in.files == nil
+	return in.isOf(meta) && in.receiver == nil && in.files == nil
 }
 
 // write appends a chunk, and returns how many bytes of the snapshot have been received.
@@ -123,13 +89,13 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 	if c.Size&checkpoint.SizeFlag != 0 && g.checkpoints != nil {
 		return r.writeCheckpoint(g, meta, c)
 	}
-	if in.meta.Index != meta.Index || in.meta.Term != meta.Term || in.files != nil {
+	if !in.isOf(meta) || in.files != nil {
 		in.drop()
 		if err := r.removeUnfinished(g, checkpoint.Key{}); err != nil {
 			return 0, err
 		}
-		in.meta, in.started = meta, r.host.now()
-		in.receiver, err = r.host.snapshots.Receive(meta, int64(c.Size))
+		in.meta, in.started = meta, r.host.Now()
+		in.receiver, err = r.snapshots.Receive(meta, int64(c.Size))
 		if errors.Is(err, snapshot.ErrExists) {
 			return c.Size, nil // it was received before a restart, or this member wrote it itself
 		}
@@ -159,9 +125,24 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 // newer one of entries that it has applied itself. Otherwise it would keep both until it wrote the next. If the newer
 // one's entries are not applied yet, the received one may still be needed.
 func (r *Receiver) removeIfSuperseded(g *Group, meta snapshot.Meta) {
-	newest, ok, err := r.host.snapshots.Latest(g.id)
-	if err == nil && ok && newest.Index > meta.Index && newest.Index <= g.Executed() {
-		r.host.pruneSnapshots(g, newest.Index)
-		r.release(g, meta.Index)
+	newest, ok, err := r.snapshots.Latest(g.id)
+	if err != nil || !ok {
+		return
 	}
+	if newest.Index <= meta.Index || newest.Index > g.replica.Applied() {
+		return
+	}
+	if err := r.snapshots.Prune(g.id, newest.Index); err != nil {
+		r.logger.Warn("failed to remove old snapshots", "group", uint64(g.id), "error", err)
+	}
+	r.release(g, meta.Index)
+}
+
+// Progress returns how many bytes of an incomplete snapshot have arrived, or -1 if there is none. Only the caller of
+// Step may call it.
+func (g *Group) Progress() int64 {
+	if g.incoming.receiver == nil {
+		return -1
+	}
+	return g.incoming.receiver.Offset()
 }

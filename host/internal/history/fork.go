@@ -1,0 +1,191 @@
+package history
+
+import (
+	"cmp"
+	"hash/crc32"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// A reverted member forgets its vote, so the next election often repeats a term. Both histories then have entries with
+// the same index and term, which Raft assumes to be equal. Nor does Raft notice if a snapshot of one replaces the
+// other. So each handshake compares some committed entries: the last one, and the no-op and the first command of recent
+// terms. A command's header has a random number, so it differs between two elections.
+
+// The kinds of fingerprints, in the upper half of Sum.
+const (
+	printCommit  = 0
+	printNoop    = 1 << 32
+	printCommand = 2 << 32 // with the CRC of its data
+)
+
+// fingerprinter finds the first entries of each term.
+type fingerprinter struct {
+	latest    stamp.Fingerprint // the latest fingerprint of a command
+	next      raft.Index        // if a command has this index, it is the first of its term
+	recovered raft.Index        // the end of the log at Join
+}
+
+// fork records that a peer has committed different entries in a group than this member.
+type fork struct {
+	peer  raft.NodeID
+	group raft.GroupID
+}
+
+// peerPrints are the fingerprints of a peer's last handshake.
+type peerPrints struct {
+	peer   raft.NodeID
+	prints []stamp.Fingerprint
+}
+
+func fingerprintOf(group raft.GroupID, e *raft.Entry) stamp.Fingerprint {
+	f := stamp.Fingerprint{Group: group, Term: e.Term, Index: e.Index, Sum: printNoop}
+	if e.Type != raft.EntryNoop {
+		f.Sum = printCommand | uint64(crc32.ChecksumIEEE(e.Data))
+	}
+	return f
+}
+
+// conflicts reports whether no log can have both entries.
+func conflicts(a, b stamp.Fingerprint) bool {
+	switch {
+	case a.Group != b.Group:
+		return false
+	case a.Term != b.Term:
+		return cmp.Compare(a.Term, b.Term) != cmp.Compare(a.Index, b.Index)
+	}
+	return a.Sum != printCommit && a.Sum>>32 == b.Sum>>32 && a != b
+}
+
+// loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
+func (g *Group) loadFingerprint(last raft.Index) {
+	y := g.history
+	g.prints.recovered = last
+	if last == 0 {
+		y.Forget(g.id) // a crash after Remove may have left some
+	}
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	for _, f := range y.prints {
+		if f.Group == g.id && f.Sum >= printCommand {
+			g.prints.latest = f
+		}
+	}
+}
+
+// Fingerprint is called with committed entries, before they are applied.
+func (g *Group) Fingerprint(entries []raft.Entry) {
+	p := &g.prints
+	for i := 0; i < len(entries) && entries[len(entries)-1].Term > p.latest.Term; i++ {
+		switch e := &entries[i]; {
+		case e.Term <= p.latest.Term:
+		case e.Type == raft.EntryNoop:
+			p.next = e.Index + 1
+			g.recordFingerprint(fingerprintOf(g.id, e))
+		case e.Index == p.next && e.Type != raft.EntryCommand:
+			p.next++
+		case e.Index == p.next:
+			p.latest = fingerprintOf(g.id, e)
+			g.recordFingerprint(p.latest)
+		}
+	}
+}
+
+func (g *Group) recordFingerprint(f stamp.Fingerprint) {
+	if len(g.raft.Configuration().Members) > 1 {
+		g.history.storeFingerprint(f, f.Index <= g.prints.recovered)
+	}
+}
+
+// storeFingerprint adds f. If its entry was recovered from the WAL, earlier handshakes missed it, so it is compared
+// now.
+func (y *History) storeFingerprint(f stamp.Fingerprint, recovered bool) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	if slices.Contains(y.prints, f) {
+		return
+	}
+	y.prints, y.dirty = append(y.prints[max(0, len(y.prints)+1-stamp.FingerprintsMax/2):], f), true
+	for i := 0; recovered && i < len(y.peerPrints); i++ {
+		y.compare(f, &y.peerPrints[i])
+	}
+}
+
+// Fingerprints implements stamp.Tracker.
+func (y *History) Fingerprints() []stamp.Fingerprint {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	all := slices.Clone(y.prints)
+	for _, c := range y.commits[:min(len(y.commits), stamp.FingerprintsMax/2)] {
+		all = append(all, stamp.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: printCommit})
+	}
+	return all
+}
+
+// Compare implements stamp.Tracker.
+func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
+	own, theirs := y.Fingerprints(), peerPrints{peer, prints}
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.peer == peer }) // it may have been replaced
+	for _, f := range own {
+		y.compare(f, &theirs)
+	}
+	y.peerPrints = slices.DeleteFunc(y.peerPrints, func(p peerPrints) bool { return p.peer == peer })
+	y.peerPrints = append(y.peerPrints[max(0, len(y.peerPrints)+1-peerStampsMax):], theirs)
+}
+
+// compare records a fork if own conflicts with one of theirs. The caller holds mu.
+func (y *History) compare(own stamp.Fingerprint, theirs *peerPrints) {
+	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return conflicts(own, f) }) {
+		theirs.prints = withoutGroup(theirs.prints, own.Group)
+		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group})
+		y.forked.Store(true)
+	}
+}
+
+func withoutGroup(prints []stamp.Fingerprint, id raft.GroupID) []stamp.Fingerprint {
+	return slices.DeleteFunc(prints, func(f stamp.Fingerprint) bool { return f.Group == id })
+}
+
+// DropForks forgets the forks of other members once the group has a leader, which stops them. They may then remove the
+// group, join it again and lead it, all without a new handshake.
+func (g *Group) DropForks() {
+	y, leader := g.history, g.raft.Leader()
+	if !y.forked.Load() || leader == 0 {
+		return
+	}
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == g.id && f.peer != leader })
+	y.forked.Store(len(y.forks) > 0)
+}
+
+// isFromForkedLeader reports whether m is from the leader of another history. Only the member that would follow stops,
+// so one of the two histories stays available.
+func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
+	request, ok := m.(raft.AppendEntries)
+	if !ok {
+		return false
+	}
+	// The leader's first command may be later than the handshake.
+	own := g.prints.latest
+	i := own.Index - request.PrevLogIndex
+	if own.Index > request.PrevLogIndex && i <= raft.Index(len(request.Entries)) {
+		if e := &request.Entries[i-1]; e.Term == own.Term && fingerprintOf(g.id, e) != own {
+			return true
+		}
+	}
+	return g.history.forked.Load() && request.Term >= g.raft.Term() && g.IsForkedFrom(from)
+}
+
+// IsForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state
+// machine is faulty, and ErrDiverged would cause the only copy of a lost write to be replaced.
+func (g *Group) IsForkedFrom(peer raft.NodeID) bool {
+	y := g.history
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	return slices.Contains(y.forks, fork{peer, g.id})
+}

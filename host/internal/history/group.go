@@ -1,0 +1,36 @@
+package history
+
+import "github.com/balsa-raft/balsa/raft"
+
+// Core is what a Group reads of its Raft core.
+type Core interface {
+	Term() raft.Term
+	Leader() raft.NodeID
+	Configuration() raft.ConfigurationAt
+	DurableCommit() (raft.Index, raft.Term)
+}
+
+// Group records what one group has committed, and checks its leaders against that.
+type Group struct {
+	history *History
+	id      raft.GroupID
+	raft    Core
+	known   knownCommit
+	prints  fingerprinter
+}
+
+// Join returns the Group of a log that was just recovered.
+func (y *History) Join(id raft.GroupID, log raft.LogState, core Core) Group {
+	g := Group{history: y, id: id, raft: core}
+	g.loadCommit(log)
+	g.loadFingerprint(log.Last)
+	return g
+}
+
+// RevealsLostWrite reports whether m is from a leader that is missing an entry which this member has committed.
+func (g *Group) RevealsLostWrite(from raft.NodeID, m raft.Message) bool {
+	return g.known.contradicts(m) || g.isFromForkedLeader(from, m)
+}
+
+// Committed returns the last commit index that was recorded.
+func (g *Group) Committed() raft.Index { return g.known.Index }

@@ -1,0 +1,245 @@
+package sender
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// stream is a snapshot transfer to a member.
+type stream struct {
+	group    *Group
+	peer     raft.NodeID
+	term     raft.Term   // the stream is aborted when the term changes
+	leader   raft.NodeID // the leader of term: this member, or a peer that has lost its state
+	file     streamFile
+	sent     uint64
+	served   uint64 // Sender.served at its last chunk
+	acked    uint64 // bytes that the member has acknowledged
+	repeats  int    // consecutive responses without progress
+	started  time.Duration
+	ackedAt  time.Duration // time of the last progress
+	retried  time.Duration // time of the last retransmission
+	resent   uint64        // one more than the offset that had been sent by then
+	verified bool          // the file was checked for corruption
+	paused   time.Duration // until then no chunk is sent
+	outgoing *outgoing     // nil unless the file is an outgoing snapshot or checkpoint
+}
+
+// streamFile is a *snapshot.Stream or a checkpointFile.
+type streamFile interface {
+	Meta() snapshot.Meta
+	Size() int64
+	Close() error
+}
+
+const (
+	// StreamWindow is how many chunks are in flight to one member.
+	StreamWindow = 4
+	// StreamRetry is the time without a response after which chunks are retransmitted, and StreamTimeout the time after
+	// which the stream is aborted. A stream that makes progress has no deadline.
+	StreamRetry   = time.Second
+	StreamTimeout = 30 * time.Second
+	// RepairPause is how long a leader waits before it tries again to replace a corrupt snapshot. On a full disk
+	// each attempt writes until no free space is left.
+	RepairPause = 5 * time.Second
+)
+
+func (s *Sender) find(g *Group, peer raft.NodeID) *stream {
+	for _, st := range s.streams {
+		if st.group == g && st.peer == peer {
+			return st
+		}
+	}
+	return nil
+}
+
+// startStream starts a stream of the newest snapshot, which must be at minIndex or later.
+func (s *Sender) startStream(g *Group, peer raft.NodeID, minIndex raft.Index, now time.Duration) {
+	if s.find(g, peer) != nil || g.replica.IsLeaving() {
+		return
+	}
+	term, _ := g.replica.Leadership()
+	leader := s.leaderFor(g, peer, term)
+	// The core also requests snapshots for members that are down, and repeats that with a later heartbeat.
+	if leader == 0 || !g.isPeerActive(peer) {
+		g.replica.SnapshotSent(peer)
+		return
+	}
+	st := &stream{group: g, peer: peer, term: term, leader: leader, started: now, ackedAt: now}
+	file, err := s.newest(g, minIndex)
+	if st.file = file; errors.Is(err, errSmall) {
+		err = s.openOutgoing(st, minIndex, now)
+	}
+	if err != nil {
+		s.handleOpenError(g, peer, err, now)
+		g.replica.SnapshotSent(peer)
+		return
+	}
+	s.streams = append(s.streams, st)
+	s.config.Logger.Info("sending snapshot", "group", uint64(g.id), "member-id", peer.Hex(),
+		"index", uint64(st.file.Meta().Index), "bytes", st.file.Size(), "checkpoint", st.isCheckpoint())
+}
+
+// handleOpenError has a snapshot replaced that cannot be sent. The member asks again with each heartbeat.
+func (s *Sender) handleOpenError(g *Group, peer raft.NodeID, err error, now time.Duration) {
+	switch {
+	case errors.Is(err, errNoOutgoing): // one is being taken
+	case errors.Is(err, errPreviousCluster):
+		g.replica.ReplaceSnapshot(g.replica.Applied())
+	case now >= g.nextRepair:
+		g.nextRepair = now + RepairPause
+		s.config.Logger.Error("failed to open snapshot for a lagging member",
+			"group", uint64(g.id), "member-id", peer.Hex(), "error", err)
+		if errors.Is(err, snapshot.ErrCorrupt) { // the corruption was found earlier, and could not be repaired then
+			g.replica.ReplaceSnapshot(g.replica.Applied())
+		}
+	}
+}
+
+// errPreviousCluster means that the newest snapshot was written under a previous cluster ID. Other members would reject
+// it, so a new one must be written.
+var errPreviousCluster = errors.New("the newest snapshot has a previous cluster ID")
+
+func (s *Sender) newest(g *Group, minIndex raft.Index) (*snapshot.Stream, error) {
+	meta, ok, err := s.config.Snapshots.Latest(g.id)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok && minIndex == 1:
+		return nil, errors.New("there is no snapshot")
+	case !ok || meta.Small || meta.Index < minIndex:
+		return nil, errSmall
+	case g.wouldBeRejected(meta):
+		return nil, errSmall
+	}
+	file, err := s.config.Snapshots.Stream(meta)
+	if err == nil && file.Former() {
+		if g.metadataOnly {
+			return nil, errors.Join(errSmall, file.Close())
+		}
+		return nil, errors.Join(errPreviousCluster, file.Close())
+	}
+	return file, err
+}
+
+func (st *stream) size() uint64 { return uint64(st.file.Size()) }
+
+func (st *stream) isCheckpoint() bool { return st.outgoing != nil && st.outgoing.source != nil }
+
+// isRevoked reports whether the stream's checkpoint was closed. Unlike a snapshot's file, it cannot be read any more.
+func (st *stream) isRevoked() bool { return st.isCheckpoint() && st.outgoing.removed }
+
+// retransmit sends the chunks in flight again.
+func (st *stream) retransmit() { st.sent, st.resent = st.acked, max(st.resent, st.sent+1) }
+
+// abort makes the next call of advance close the stream.
+func (st *stream) abort(now time.Duration) { st.ackedAt = now - StreamTimeout - 1 }
+
+// advance sends chunks, within the window and the rate limit. It reports false when the stream has ended.
+func (s *Sender) advance(st *stream, now time.Duration) bool {
+	g := st.group
+	if s.hasEnded(st, now) {
+		return s.closeStream(st, now)
+	}
+	s.retransmitIfDue(st, now)
+	tokens, chunkBytes := &s.chunks, uint64(s.config.ChunkBytes)
+	if st.isCheckpoint() {
+		s.pace.use(g, now)
+		tokens, chunkBytes = &s.paced, s.pace.chunkBytes(chunkBytes)
+	}
+	for tokens.bytes > 0 && st.maySend(StreamWindow*chunkBytes, now) {
+		n := min(chunkBytes, st.size()-st.sent)
+		if st.isRevoked() || !s.sendChunk(st, int(n)) {
+			return s.closeStream(st, now)
+		}
+		tokens.bytes -= int64(n)
+	}
+	return true
+}
+
+// hasEnded reports whether a stream is complete, or cannot continue.
+func (s *Sender) hasEnded(st *stream, now time.Duration) bool {
+	leaderChanged := s.leaderFor(st.group, st.peer, st.term) != st.leader
+	if leaderChanged || s.isStopped(st.group) || st.isRevoked() {
+		return true
+	}
+	complete, timedOut := st.acked >= st.size(), now-st.ackedAt > StreamTimeout
+	return complete || timedOut
+}
+
+// retransmitIfDue retransmits once per StreamRetry, not whenever there are tokens, or an unresponsive member would
+// starve the others.
+func (s *Sender) retransmitIfDue(st *stream, now time.Duration) {
+	if st.sent <= st.acked || now-max(st.ackedAt, st.retried) <= StreamRetry {
+		return
+	}
+	st.retried = now
+	if !st.group.isPeerActive(st.peer) {
+		return
+	}
+	if st.isCheckpoint() {
+		s.verifyInFlight(st)
+	}
+	st.retransmit()
+}
+
+// maySend reports whether there is another chunk, and the window has space for it.
+func (st *stream) maySend(window uint64, now time.Duration) bool {
+	return st.sent < st.size() && st.sent-st.acked < window && now >= st.paused
+}
+
+// sendChunk sends the next n bytes.
+func (s *Sender) sendChunk(st *stream, n int) bool {
+	meta, size := st.file.Meta(), st.size()
+	var err error
+	switch file := st.file.(type) {
+	case checkpointFile:
+		size, s.pace.bytes = size|checkpoint.SizeFlag, s.pace.bytes+int64(n)
+		if s.chunk, err = file.AppendChunk(s.chunk[:0], int64(st.sent), n); err != nil {
+			s.removeOutgoing(st.outgoing)
+		}
+	case *snapshot.Stream:
+		s.chunk = slices.Grow(s.chunk[:0], n)[:n]
+		_, err = file.ReadAt(s.chunk, int64(st.sent))
+	}
+	if err != nil {
+		s.config.Logger.Error("failed to read outgoing snapshot",
+			"group", uint64(st.group.id), "index", uint64(meta.Index), "error", err)
+		return false
+	}
+	s.host.Send(st.peer, wire.Packet{Group: st.group.id, Message: raft.InstallSnapshot{
+		Term: st.term, LeaderID: st.leader,
+		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
+		Size: size, Offset: st.sent, Data: s.chunk,
+	}})
+	st.sent += uint64(n)
+	s.served++
+	st.served = s.served
+	return true
+}
+
+// closeStream closes a stream and notifies the core, which learns from the member's responses whether it still needs a
+// snapshot. It always returns false.
+func (s *Sender) closeStream(st *stream, now time.Duration) bool {
+	st.file.Close()
+	s.outgoingSent(st, now)
+	if st.acked >= st.size() && !st.file.Meta().Compressed {
+		st.group.sendUncompressed.Store(false)
+	}
+	if meter := s.config.Meter; meter != nil {
+		part := trace.Sending
+		if st.acked < st.size() {
+			part = trace.SendingFailed
+		}
+		meter.Took(part, st.peer, now-st.started)
+	}
+	st.group.replica.SnapshotSent(st.peer)
+	return false
+}
