@@ -16,9 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// Applier owns the state machines.
+// Applier is the pool of workers that call the state machines.
 type Applier struct {
-	host *Host
 	pool *queue.Pool[applyWork]
 
 	// completing is true while callers are notified of their outcomes, and is cleared before the applier wakes the
@@ -49,10 +48,8 @@ type applyWork struct {
 // appliersMax bounds the state machines that run or block concurrently. Others wait for a free worker.
 const appliersMax = 1 << 10
 
-func newApplier(h *Host) *Applier {
-	a := &Applier{host: h}
-	a.pool = queue.NewPool(a.do, appliersMax)
-	return a
+func newApplier() *Applier {
+	return &Applier{pool: queue.NewPool(func(w *applyWork) { w.group.applier.do(w) }, appliersMax)}
 }
 
 func (a *Applier) put(work applyWork) { a.pool.Put(&work.group.toApply, work) }
@@ -60,208 +57,223 @@ func (a *Applier) put(work applyWork) { a.pool.Put(&work.group.toApply, work) }
 // Step applies all queued work. It reports whether there is more to do.
 func (a *Applier) Step() (more bool) { return a.pool.Step() }
 
-func (a *Applier) do(work *applyWork) {
+// do implements worker.
+func (g *applierGroup) do(work *applyWork) {
 	switch {
 	case work.barrier:
-		a.barrier(work.group)
-	case work.group.onApplier.broken || work.group.Err() != nil:
+		g.barrier()
+	case g.broken || g.shared.Err() != nil:
 	case work.restore != nil:
-		a.restore(work.group, *work.restore)
+		g.install(*work.restore)
 	case work.corrupt > 0:
-		a.snapshotNow(work.group, work.corrupt)
+		g.snapshotNow(work.corrupt)
 	case work.compact:
-		a.snapshotNow(work.group, 1)
+		g.snapshotNow(1)
 	case work.scheduled:
-		a.takeScheduled(work.group)
+		g.takeScheduled()
 	case work.quota > 0:
-		a.compactToQuota(work.group, work.quota)
+		g.compactToQuota(work.quota)
 	case work.outgoing > 0:
-		a.takeOutgoing(work.group, work.outgoing)
+		g.takeOutgoing(work.outgoing)
 	case work.checkpoint != nil:
-		a.checkpoint(work.group, work.checkpoint)
+		g.checkpoint(work.checkpoint)
 	case work.recovery != nil:
-		a.recoverState(work.group, *work.recovery)
+		g.recoverState(*work.recovery)
 	case work.request != nil:
-		a.handleRequest(work.group, work.request)
-	case work.group.recovery.stateLost.Load():
-		work.group.onApplier.unapplied = append(work.group.onApplier.unapplied, *work)
+		g.handleRequest(work.request)
+	case g.shared.recovery.stateLost.Load():
+		g.unapplied = append(g.unapplied, *work)
 	default:
-		a.apply(work.group, work.entries, work.since)
+		g.apply(work.entries, work.since)
 	}
 }
 
-func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
-	if a.host.config.Tracer != nil {
-		a.host.hopEntries(g.id, trace.Applying, es)
+// apply applies a batch, which this member has known to be committed since the given time.
+func (g *applierGroup) apply(es []raft.Entry, since time.Duration) {
+	if g.host.config.Tracer != nil {
+		g.host.hopEntries(g.id, trace.Applying, es)
 	}
-	g.onApplier.reportReplayed(es[0].Index-1, 0)
-	retries, err := g.onApplier.prepare(es)
-	if fresh := g.onApplier.entriesToApply(); err == nil && len(fresh) > 0 {
+	g.reportReplayed(es[0].Index-1, 0)
+	retries, err := g.prepare(es)
+	if fresh := g.entriesToApply(); err == nil && len(fresh) > 0 {
 		if err = g.machine.Apply(fresh); err == nil {
-			g.digests.add(fresh)
+			g.shared.digests.add(fresh)
 		}
 		last := &fresh[len(fresh)-1]
-		g.onApplier.position, g.onApplier.hasPosition = directory.Position{Index: last.Index, Term: last.Term}, true
+		g.position, g.hasPosition = directory.Position{Index: last.Index, Term: last.Term}, true
 	}
 	if err != nil {
-		g.onApplier.broken = true // set now: more batches may be queued before the shard learns of the failure
-		// The commands are committed, but some or all were not applied here.
-		if stopped := g.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
-			g.onApplier.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
-			return
-		}
-		g.onApplier.endApplied(errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
-		a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+		g.failBatch(err)
 		return
 	}
-	if a.host.config.Tracer != nil {
-		a.host.hopEntries(g.id, trace.Applied, es)
+	if g.host.config.Tracer != nil {
+		g.host.hopEntries(g.id, trace.Applied, es)
 	}
-	a.host.tookSince(trace.Executing, 0, since)
+	g.host.tookSince(trace.Executing, 0, since)
 	last := &es[len(es)-1]
-	g.onApplier.markApplied(es)
-	g.onApplier.processed = last.Index
-	g.onApplier.reportReplayed(last.Index, last.Term)
-	g.appliedIndex.Store(uint64(max(last.Index, g.onApplier.resumeIndex)))
+	g.markApplied(es)
+	g.processed = last.Index
+	g.reportReplayed(last.Index, last.Term)
+	g.shared.appliedIndex.Store(uint64(max(last.Index, g.resumeIndex)))
 	g.noteFeatureLevel()
+	g.reportApplied(last.Index)
+	g.retry(retries)
+	g.shared.snapshots.noteApplied(es)
+	g.compaction.count(es)
+	// Until replay reaches the index that a durable state machine had applied before the start, its state is ahead of
+	// the last entry, so no snapshot can be taken.
+	if last.Index >= g.resumeIndex && g.shared.Err() == nil {
+		g.compact(last.Index, last.Term)
+	}
+}
+
+// failBatch stops the group. The batch is committed, but some or all of its commands were not applied here.
+func (g *applierGroup) failBatch(err error) {
+	g.broken = true                                                           // set now: more batches may be queued before the shard learns of the failure
+	if stopped := g.shared.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
+		g.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
+		return
+	}
+	g.endApplied(errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
+	g.shared.Fail(err)
+}
+
+// reportApplied notifies the callers of a batch, and then the shard.
+func (g *applierGroup) reportApplied(last raft.Index) {
+	a := g.host.applier
 	a.completing.Store(true)
+	completed := g.endApplied(nil)
 	// Do not yield for a few callers while other groups wait: with a thousand groups the pauses would add up.
-	if completed := g.onApplier.endApplied(nil); a.yield != nil && (completed >= yieldEvery || a.pool.Idle()) {
+	if a.yield != nil && (completed >= yieldEvery || a.pool.Idle()) {
 		a.yieldToCallers(completed)
 	}
 	a.completing.Store(false)
-	a.host.shard.inbox.EnqueueNoWake(input{kind: inputApplied, group: g, applied: last.Index})
-	a.host.shard.wake(a.pool.Idle())
-	a.retry(g, retries)
-	g.schedule.noteApplied(es)
-	g.onApplier.compaction.count(es)
-	// Until replay reaches the index that a durable state machine had applied before the start, its state is ahead of
-	// the last entry, so no snapshot can be taken.
-	if last.Index >= g.onApplier.resumeIndex && g.Err() == nil {
-		a.compact(g, last.Index, last.Term)
-	}
+	g.host.shard.inbox.EnqueueNoWake(input{kind: inputApplied, group: g.shared, applied: last})
+	g.host.shard.wake(a.pool.Idle())
 }
 
 // compact takes a snapshot if one is due. i and t are the index and term of the last applied entry.
-func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
-	if g.sole != nil && g.onApplier.compaction.dueSmall() && a.pinSmall(g, i, t) || !g.onApplier.compaction.due() {
+func (g *applierGroup) compact(i raft.Index, t raft.Term) {
+	if g.sole != nil && g.compaction.dueSmall() && g.pinSmall(i, t) {
 		return
 	}
-	a.pin(g, i, t, false)
+	if g.compaction.due() {
+		g.pin(i, t, false)
+	}
 }
 
 // pin captures the current state, at index i and term t, and has the snapshotter write it. An outgoing snapshot is for
 // other members.
-func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error {
+func (g *applierGroup) pin(i raft.Index, t raft.Term, outgoing bool) error {
 	write, err := g.machine.Snapshot()
 	if err != nil {
-		a.host.logger.Warn("failed to take snapshot; the log is not compacted",
+		g.host.logger.Warn("failed to take snapshot; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(i), "error", err)
-		g.notify(NoticeSnapshotTaken, i, err)
+		g.shared.notify(NoticeSnapshotTaken, i, err)
 		if !outgoing { // outgoing snapshots are requested repeatedly, and would postpone compaction forever
-			g.onApplier.compaction.postpone()
+			g.compaction.postpone()
 		}
 		return err
 	}
-	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
-	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.appliedConfig}
+	write = directory.WithSessions(g.sessions.Pin(), write)
+	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.appliedConfig}
 	meta.Compressed = g.compresses(outgoing)
-	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
+	work := snapshotWork{group: g.shared, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
-		g.onApplier.noteOutgoing(i)
-		g.onApplier.compaction.busy.Store(true)
+		g.noteOutgoing(i)
+		g.shared.snapshots.busy.Store(true)
 	} else {
-		work.retention.upTo = g.onApplier.compaction.quota
-		work.compact = g.onApplier.compaction.start()
+		work.retention.upTo = g.compaction.quota
+		work.compact = g.compaction.start()
 	}
-	a.host.snapshotter.put(work)
+	g.host.snapshotter.put(work)
 	return nil
 }
 
 // canPin reports whether a snapshot can be taken: the state machine is at the last processed entry, and no other
 // snapshot is being written.
-func (g *applierSide) canPin() bool {
+func (g *applierGroup) canPin() bool {
 	//mutant:true 2 snapshot-of-lost-state
-	return g.processed >= g.resumeIndex && !g.recovery.stateLost.Load() && !g.compaction.busy.Load()
+	return g.processed >= g.resumeIndex && !g.shared.recovery.stateLost.Load() && !g.shared.snapshots.busy.Load()
 }
 
 // takeOutgoing takes a full snapshot for other members, at minIndex or later.
-func (a *Applier) takeOutgoing(g *Group, minIndex raft.Index) {
-	if g.schedule.outgoing = 0; g.schedule.writing && g.onApplier.compaction.busy.Load() {
-		g.schedule.outgoing = minIndex
+func (g *applierGroup) takeOutgoing(minIndex raft.Index) {
+	if g.deferredOutgoing = 0; g.wroteScheduled && g.shared.snapshots.busy.Load() {
+		g.deferredOutgoing = minIndex
 		return
 	}
-	g.schedule.writing = false
-	if g.onApplier.canPin() && g.onApplier.processed >= minIndex {
-		a.pin(g, g.onApplier.processed, g.onApplier.lastTerm(), true)
+	g.wroteScheduled = false
+	if g.canPin() && g.processed >= minIndex {
+		g.pin(g.processed, g.lastTerm(), true)
 	}
 }
 
 // lastTerm returns the term of the last processed entry.
-func (g *applierSide) lastTerm() raft.Term {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (g *applierGroup) lastTerm() raft.Term {
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
 	return g.appliedTerm
 }
 
 // snapshotNow takes a snapshot immediately, if minIndex is applied. If nothing was applied since the last snapshot, the
 // new one has the same index. Replacing a corrupt snapshot depends on that: the group may be unable to commit until a
 // lagging member has received it.
-func (a *Applier) snapshotNow(g *Group, minIndex raft.Index) {
-	if !g.onApplier.canPin() || g.onApplier.processed < minIndex {
+func (g *applierGroup) snapshotNow(minIndex raft.Index) {
+	if !g.canPin() || g.processed < minIndex {
 		return
 	}
-	if i, t := g.onApplier.processed, g.onApplier.lastTerm(); g.sole == nil || !a.pinSmall(g, i, t) {
-		a.pin(g, i, t, false)
+	if i, t := g.processed, g.lastTerm(); g.sole == nil || !g.pinSmall(i, t) {
+		g.pin(i, t, false)
 	}
 }
 
-// restore restores the state machine from a snapshot on disk.
-func (a *Applier) restore(g *Group, s raft.Restore) {
-	g.digests.reset()
+// install restores the state machine from a snapshot on disk.
+func (g *applierGroup) install(s raft.Restore) {
+	g.shared.digests.reset()
 	m := snapshot.Meta{Group: g.id, Index: s.Index, Term: s.Term}
-	if err := g.onApplier.restore(m); err != nil {
-		a.fail(g, err)
+	if err := g.restore(m); err != nil {
+		g.fail(err)
 		return
 	}
 	g.markRecovered() // first, or the snapshotter would not sync the state machine
-	g.noteResumed(m)
-	g.onApplier.unapplied = nil // covered by the snapshot
-	g.onApplier.markRestored(s.Index, s.Term)
-	g.onApplier.processed = s.Index
-	g.onApplier.reportReplayed(s.Index, s.Term)
-	g.appliedIndex.Store(uint64(max(s.Index, g.onApplier.resumeIndex)))
-	g.onApplier.reportConfiguration(s.Index)
-	retries := g.onApplier.resolveSkipped(s.Term)
-	g.onApplier.compaction.restart()
-	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
-	a.retry(g, retries)
+	g.shared.noteResumed(m)
+	g.unapplied = nil // covered by the snapshot
+	g.markRestored(s.Index, s.Term)
+	g.processed = s.Index
+	g.reportReplayed(s.Index, s.Term)
+	g.shared.appliedIndex.Store(uint64(max(s.Index, g.resumeIndex)))
+	g.reportConfiguration(s.Index)
+	retries := g.resolveSkipped(s.Term)
+	g.compaction.restart()
+	g.host.shard.inbox.Put(input{kind: inputApplied, group: g.shared, applied: s.Index}, 0, 0)
+	g.retry(retries)
 }
 
 // fail stops a group whose state machine is only partially restored.
-func (a *Applier) fail(g *Group, err error) {
+func (g *applierGroup) fail(err error) {
 	// Set now, or queued entries would be applied to the partial state and callers would get wrong results.
-	g.onApplier.broken = true
-	a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+	g.broken = true
+	g.host.shard.inbox.Put(input{kind: inputFailed, group: g.shared, err: err}, 0, 0)
 }
 
 // retry has the shard resubmit proposals that certainly had no effect.
-func (a *Applier) retry(g *Group, ps []*Proposal) {
+func (g *applierGroup) retry(ps []*Proposal) {
 	for _, p := range ps {
-		a.host.shard.inbox.Put(input{kind: inputRetry, group: g, proposal: p}, 0, 0)
+		g.host.shard.inbox.Put(input{kind: inputRetry, group: g.shared, proposal: p}, 0, 0)
 	}
 }
 
 // reportConfiguration notifies the shard that appliedConfig, the configuration at index i, is committed and applied.
-func (g *applierSide) reportConfiguration(i raft.Index) {
+func (g *applierGroup) reportConfiguration(i raft.Index) {
 	c, err := raft.DecodeConfiguration(g.appliedConfig)
 	must.Be1(err == nil, "the configuration at %d must decode, as it did before", i)
 	at := &raft.ConfigurationAt{Index: i, Configuration: c}
-	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g.Group, configuration: at}, 0, 0)
+	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g.shared, configuration: at}, 0, 0)
 }
 
 // restore restores the state machine from a snapshot, unless its durable state already covers the snapshot.
-func (g *applierSide) restore(m snapshot.Meta) error {
+func (g *applierGroup) restore(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
@@ -269,7 +281,7 @@ func (g *applierSide) restore(m snapshot.Meta) error {
 	g.appliedConfig = r.Meta().Configuration
 	if !r.Meta().Small {
 		// Otherwise a large state would be written again soon after every start.
-		g.compaction.snapshotSize.Store(r.Size())
+		g.shared.snapshots.size.Store(r.Size())
 	}
 	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
 	state := &progressReader{Reader: r, report: g.host.reportProgress, total: r.Size()}
@@ -279,14 +291,14 @@ func (g *applierSide) restore(m snapshot.Meta) error {
 	case err != nil || m.Index <= g.resumeIndex:
 	case !r.Meta().Small:
 		err = g.restoreState(state, m)
-	case !g.recovering || !g.recovery.stateLost.Load():
+	case !g.recovering || !g.shared.recovery.stateLost.Load():
 		err = g.restoreCheckpoint(m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	if r.Meta().Compressed { // the cost of a snapshot depends on its size before compression
-		g.compaction.snapshotSize.Store(max(r.Size(), state.done))
+		g.shared.snapshots.size.Store(max(r.Size(), state.done))
 	}
 	g.host.reportProgress(RestoringSnapshot, state.total, state.total)
 	return nil
@@ -301,10 +313,10 @@ func (g *Group) noteResumed(m snapshot.Meta) {
 
 // prepare fills g.entries with the commands of es, each with its local proposal, if any. It returns the proposals of
 // earlier terms, which can no longer commit and must be retried.
-func (g *applierSide) prepare(es []raft.Entry) (retries []*Proposal, err error) {
+func (g *applierGroup) prepare(es []raft.Entry) (retries []*Proposal, err error) {
 	g.entries = g.entries[:0]
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
 	for i := range es {
 		e := &es[i]
 		if e.Term > g.appliedTerm {
@@ -358,19 +370,19 @@ func (e *Entry) skippedError(resumeIndex raft.Index) error {
 }
 
 // endApplied completes the proposals of g.entries, and returns the number of callers that it notified.
-func (g *applierSide) endApplied(err error) (completed int) {
-	g.mu.Lock()
+func (g *applierGroup) endApplied(err error) (completed int) {
+	g.shared.mu.Lock()
 	for i := range g.entries {
 		e := &g.entries[i]
 		if e.Answer != nil && err == nil {
 			g.storeResponse(e)
 		}
-		if e.Proposal != nil && !g.setOutcome(e.Proposal, e.Index, cmp.Or(err, e.skippedError(g.resumeIndex))) {
+		if e.Proposal != nil && !g.shared.setOutcome(e.Proposal, e.Index, cmp.Or(err, e.skippedError(g.resumeIndex))) {
 			e.Proposal = nil // its caller has stopped waiting
 		}
 	}
 	g.completeSettled(err)
-	g.mu.Unlock()
+	g.shared.mu.Unlock()
 	// Not under the mutex: the first callers would block on it with their next commands until the last is woken.
 	for i := range g.entries {
 		if p := g.entries[i].Proposal; p != nil {

@@ -101,7 +101,7 @@ func TestABlockedMachineStopsNoOtherGroup(t *testing.T) {
 	if _, err := first.Do(ctx, newProposal("x")); err != nil {
 		t.Fatal(err)
 	}
-	await(first.onApplier.compaction.snapshotSize.Load, 0)
+	await(first.snapshots.size.Load, 0)
 	wait(first.Leave().Done())
 
 	var blocked []*blocker
@@ -125,11 +125,11 @@ func TestABlockedMachineStopsNoOtherGroup(t *testing.T) {
 
 	other := join(2, &recorder{})
 	for i := range 5 {
-		before := other.onApplier.compaction.snapshotSize.Load()
+		before := other.snapshots.size.Load()
 		if _, err := other.Do(ctx, newProposal(fmt.Sprint("command ", i))); err != nil {
 			t.Fatalf("another group: %v", err)
 		}
-		await(other.onApplier.compaction.snapshotSize.Load, before)
+		await(other.snapshots.size.Load, before)
 	}
 	leaving := groups[0].Leave()
 	wait(other.Leave().Done())

@@ -18,27 +18,27 @@ import (
 
 // markApplied records a batch in the timeline. It must come before the batch is visible to reads: the uploader compares
 // the timeline with the archive after a read barrier.
-func (g *applierSide) markApplied(es []raft.Entry) {
+func (g *applierGroup) markApplied(es []raft.Entry) {
 	switch last := &es[len(es)-1]; {
-	case g.timeline == nil || last.Index < g.resumeIndex: // the state is that of a later entry
+	case g.shared.timeline == nil || last.Index < g.resumeIndex: // the state is that of a later entry
 	case es[0].Index <= g.resumeIndex:
-		g.timeline.Skipped(last.Index, last.Term)
+		g.shared.timeline.Skipped(last.Index, last.Term)
 	default:
-		g.timeline.Applied(es[0].Index, last.Index, last.Term, sumDigests(g.entries))
+		g.shared.timeline.Applied(es[0].Index, last.Index, last.Term, sumDigests(g.entries))
 	}
 }
 
 // markRestored is markApplied for a snapshot.
-func (g *applierSide) markRestored(i raft.Index, t raft.Term) {
-	if g.timeline != nil && i >= g.resumeIndex {
-		g.timeline.Skipped(i, t)
+func (g *applierGroup) markRestored(i raft.Index, t raft.Term) {
+	if g.shared.timeline != nil && i >= g.resumeIndex {
+		g.shared.timeline.Skipped(i, t)
 	}
 }
 
 // markCommit records in the timeline when the leader commits. It must come before any message says so.
-func (g *shardSide) markCommit() {
-	if g.timeline != nil && g.raft.Leader() == g.host.config.ID {
-		g.timeline.Leads(g.raft.Term(), g.raft.Status().CommitIndex)
+func (g *shardGroup) markCommit() {
+	if g.shared.timeline != nil && g.raft.Leader() == g.host.config.ID {
+		g.shared.timeline.Leads(g.raft.Term(), g.raft.Status().CommitIndex)
 	}
 }
 
@@ -55,17 +55,17 @@ func sumDigests(batch []Entry) (sum archive.Digest) {
 
 // holdForArchive lowers a compaction index to retain unarchived entries, while the log is within its bound. A repair,
 // or a shared WAL over its bound, sets a quota of one byte, and must not wait for the archive.
-func (g *Group) holdForArchive(i raft.Index, s retention) raft.Index {
-	if g.timeline == nil || s.upTo == 1 {
+func (g *shardGroup) holdForArchive(i raft.Index, s retention) raft.Index {
+	if g.shared.timeline == nil || s.upTo == 1 {
 		return i
 	}
-	c := &g.onApplier.compaction
-	trigger := c.options.LogBytes
+	o := &g.host.config.Compaction
+	trigger := o.LogBytes
 	if trigger > 1<<50 { // the application triggers snapshots itself, and the log would have no bound
 		trigger = 0
 	}
-	usual := max(trigger, c.snapshotSize.Load(), s.upTo) + c.options.TailBytes
-	if from, ok := g.timeline.Needed(g.host.log.GroupBytes(g.id) - usual); ok {
+	usual := max(trigger, g.shared.snapshots.size.Load(), s.upTo) + o.TailBytes
+	if from, ok := g.shared.timeline.Needed(g.host.log.GroupBytes(g.id) - usual); ok {
 		return min(i, max(from, 1)-1)
 	}
 	return i
@@ -153,18 +153,18 @@ func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {
 }
 
 // pinStream pins the state at m for a caller that writes it on its own goroutine.
-func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
+func (g *applierGroup) pinStream(t *Taking, m snapshot.Meta) {
 	write, concurrent, err := g.machine.(capability.Archived).SnapshotForArchive()
 	if err != nil {
 		t.settle(m, nil, err)
 		return
 	}
-	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
-	p := &archive.Pinned{Point: g.timeline.PointAt(m.Index, m.Term), Configuration: m.Configuration, Write: write}
+	write = directory.WithSessions(g.sessions.Pin(), write)
+	p := &archive.Pinned{Point: g.shared.timeline.PointAt(m.Index, m.Term), Configuration: m.Configuration, Write: write}
 	if !concurrent {
-		g.onApplier.compaction.busy.Store(true)
+		g.shared.snapshots.busy.Store(true)
 		p.Write = func(w io.Writer) error {
-			defer g.onApplier.compaction.done(0)
+			defer g.shared.snapshots.done(0)
 			return write(w)
 		}
 	}

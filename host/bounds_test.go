@@ -21,7 +21,7 @@ func TestAbandonedProposalsAreForgotten(t *testing.T) {
 		if k%10 == 9 {
 			m.tick()
 			c.network = nil
-			if n := len(m.group.onShard.held); n > 2 {
+			if n := len(m.group.onShard().held); n > 2 {
 				t.Fatalf("after %d proposals of callers that left, %d are held", k+1, n)
 			}
 		}
@@ -29,8 +29,8 @@ func TestAbandonedProposalsAreForgotten(t *testing.T) {
 	c.join(m)
 	c.settle()
 	expect(t, "the one that stayed", m.outcome(stays), "applied at 2")
-	expect(t, "proposals held", len(m.group.onShard.held), 0)
-	expect(t, "bytes held", m.group.onShard.heldBytes, 0)
+	expect(t, "proposals held", len(m.group.onShard().held), 0)
+	expect(t, "bytes held", m.group.onShard().heldBytes, 0)
 	c.expectApplied("stays")
 }
 
@@ -96,7 +96,7 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 		expect(t, test.name+": the proposal", queued(m.host.shard.inbox)[n-1].kind, inputProposed)
 		m.group.Abandon(p)
 		m.host.shard.inbox.Take(nil)
-		m.group.onShard.holdProposed()
+		m.group.onShard().holdProposed()
 	}
 	m.host.Receive(2, []wire.Packet{{Group: testGroup + 1, Message: raft.ReadIndex{Term: 1}}})
 	expect(t, "messages for a group that is not here", len(queued(m.host.shard.inbox)), 0)

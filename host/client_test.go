@@ -43,7 +43,7 @@ func TestK2_AnotherCommandAtItsIndex(t *testing.T) {
 	m := c.elect(1)
 	first, second := m.propose("first"), m.propose("second")
 	m.work()
-	expect(t, "the last entry of n1", m.group.onShard.raft.Status().LastIndex, 3)
+	expect(t, "the last entry of n1", m.group.onShard().raft.Status().LastIndex, 3)
 	c.network = nil
 	c.depose(1, 2)
 	other := c.member(2).propose("another")

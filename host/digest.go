@@ -31,14 +31,17 @@ const (
 	digestGrace = 30 * time.Second
 )
 
-// digests is a group's state of divergence detection.
+// digests is the part of a group's divergence detection that the applier and the shard share: see shard_digest.go.
 type digests struct {
 	mu      sync.Mutex
 	history digest.History // written by the applier
 
 	unresolved atomic.Pointer[error] // see Status.Divergence
+}
 
-	// Owned by the shard.
+// digestCheck is the comparison of a group's digests with those of its peers.
+type digestCheck struct {
+	*digests
 	peers    []digestPeer
 	compared uint64 // the id of the history that peers refers to
 }
@@ -61,7 +64,7 @@ type digestPeer struct {
 func (p *digestPeer) mismatch() bool { return len(p.differing) > 0 && !p.outvoted }
 
 // firstMismatch returns a member with an undecided mismatch, or nil.
-func (d *digests) firstMismatch() *digestPeer {
+func (d *digestCheck) firstMismatch() *digestPeer {
 	for i := range d.peers {
 		if d.peers[i].mismatch() {
 			return &d.peers[i]
@@ -70,7 +73,7 @@ func (d *digests) firstMismatch() *digestPeer {
 	return nil
 }
 
-func (d *digests) peer(id raft.NodeID) *digestPeer {
+func (d *digestCheck) peer(id raft.NodeID) *digestPeer {
 	for i := range d.peers {
 		if d.peers[i].id == id {
 			return &d.peers[i]
@@ -116,9 +119,9 @@ func (s *Shard) checkDigests() {
 func (s *Shard) elapsed(tick uint64) time.Duration { return time.Duration(s.ticks-tick) * s.tick }
 
 // checkDigests sends the history to the members that have not acknowledged all of it, and to all during a mismatch.
-func (g *Group) checkDigests() {
-	d, s := &g.digests, g.host.shard
-	if g.Err() != nil {
+func (g *shardGroup) checkDigests() {
+	d, s := &g.digests, g.shard
+	if g.shared.Err() != nil {
 		return
 	}
 	var due []raft.NodeID
@@ -139,8 +142,8 @@ func (g *Group) checkDigests() {
 }
 
 // updateDigestPeers updates the peers after a membership change or a history reset. The caller holds digests.mu.
-func (g *Group) updateDigestPeers() {
-	d, c := &g.digests, g.configuration.Load()
+func (g *shardGroup) updateDigestPeers() {
+	d, c := &g.digests, g.shared.configuration.Load()
 	if d.compared != d.history.ID {
 		d.compared, d.peers = d.history.ID, nil
 	}
@@ -155,7 +158,7 @@ func (g *Group) updateDigestPeers() {
 	}
 }
 
-func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
+func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
 	if len(to) == 0 {
 		return
 	}
@@ -163,7 +166,7 @@ func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
 	d.mu.Lock()
 	d.history.Thin()
 	r := digest.Report{Kind: kind, Acked: acked, History: d.history}
-	r.ID += g.origin // or peers could not tell the histories of two starts apart
+	r.ID += g.shared.origin // or peers could not tell the histories of two starts apart
 	m := raft.Digests{Group: g.id, Report: r.Encode()}
 	d.mu.Unlock()
 	for _, id := range to {
@@ -179,10 +182,10 @@ func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
 }
 
 // receiveDigests handles another member's report. Called by the shard.
-func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
+func (g *shardGroup) receiveDigests(from raft.NodeID, m raft.Digests) {
 	d := &g.digests
 	r, ok := digest.DecodeReport(m.Report)
-	if _, member := g.configuration.Load().Member(from); !ok || !member || g.history.IsForkedFrom(from) {
+	if _, member := g.shared.configuration.Load().Member(from); !ok || !member || g.history.IsForkedFrom(from) {
 		return
 	}
 	if wrong := g.compareDigests(from, &r); wrong != nil {
@@ -196,7 +199,7 @@ func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
 }
 
 // compareDigests compares a report with the local history. If this member differs from a majority, it returns where.
-func (g *shardSide) compareDigests(from raft.NodeID, r *digest.Report) (wrong *digest.Range) {
+func (g *shardGroup) compareDigests(from raft.NodeID, r *digest.Report) (wrong *digest.Range) {
 	d := &g.digests
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -214,7 +217,7 @@ func (g *shardSide) compareDigests(from raft.NodeID, r *digest.Report) (wrong *d
 	}
 	if _, differing := d.history.Compare(&p.history); len(differing) > 0 {
 		if len(p.differing) == 0 {
-			p.since = g.host.shard.ticks
+			p.since = g.shard.ticks
 		}
 		p.differing = differing
 	}
@@ -230,7 +233,7 @@ func (g *shardSide) compareDigests(from raft.NodeID, r *digest.Report) (wrong *d
 }
 
 // decideMismatches looks for a majority on either side of each mismatch. The caller holds digests.mu.
-func (g *shardSide) decideMismatches() (wrong *digest.Range) {
+func (g *shardGroup) decideMismatches() (wrong *digest.Range) {
 	d := &g.digests
 	for i := range d.peers {
 		p := &d.peers[i]
@@ -251,10 +254,10 @@ func (g *shardSide) decideMismatches() (wrong *digest.Range) {
 
 // majorityAgrees reports whether the members that agree with h in r include a quorum. They must be at least two: a
 // single voter is no more likely to be right than its learner.
-func (g *shardSide) majorityAgrees(h *digest.History, r digest.Range) bool {
+func (g *shardGroup) majorityAgrees(h *digest.History, r digest.Range) bool {
 	members := 0
 	var margin, oldMargin int // agreeing voters minus disagreeing voters
-	c := g.configuration.Load()
+	c := g.shared.configuration.Load()
 	for _, m := range c.Members {
 		other, vote := &g.digests.history, -1
 		if p := g.digests.peer(m.ID); p != nil {
@@ -273,10 +276,10 @@ func (g *shardSide) majorityAgrees(h *digest.History, r digest.Range) bool {
 	return members >= 2 && margin > 0 && (!c.Joint() || oldMargin > 0)
 }
 
-func (g *shardSide) outvote(p *digestPeer) {
+func (g *shardGroup) outvote(p *digestPeer) {
 	if !p.outvoted {
 		p.outvoted = true
-		m, _ := g.configuration.Load().Member(p.id)
+		m, _ := g.shared.configuration.Load().Member(p.id)
 		g.host.history.NotePeerDiverged(p.id, m.Incarnation)
 		g.host.logger.Error("another member has diverged from the majority: replace it",
 			"group", uint64(g.id), "member-id", p.id.Hex())
@@ -284,11 +287,11 @@ func (g *shardSide) outvote(p *digestPeer) {
 }
 
 // reportUnresolved publishes a mismatch that no majority has decided in time. p is nil if there is no mismatch.
-func (g *Group) reportUnresolved(p *digestPeer) {
+func (g *shardGroup) reportUnresolved(p *digestPeer) {
 	switch unresolved := &g.digests.unresolved; {
 	case p == nil:
 		unresolved.Store(nil)
-	case unresolved.Load() == nil && g.host.shard.elapsed(p.since) >= digestGrace:
+	case unresolved.Load() == nil && g.shard.elapsed(p.since) >= digestGrace:
 		err := fmt.Errorf("this member and member %s applied %v differently, and no majority agrees with either: "+
 			"stop all writers, start the members that are down, and see docs/operate/divergence.md",
 			p.id.Hex(), p.differing[0])
@@ -305,6 +308,6 @@ type Digest struct {
 }
 
 // stopDiverged stops the group, now and at all later starts.
-func (g *shardSide) stopDiverged(r digest.Range) {
+func (g *shardGroup) stopDiverged(r digest.Range) {
 	g.fail(g.host.history.MarkDiverged(datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}))
 }

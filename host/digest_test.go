@@ -116,7 +116,7 @@ func TestDigestMajority(t *testing.T) {
 		"one half of a joint": {roles{v, v, v}, roles{v, l, l}, []*digest.History{right, right}, false},
 	} {
 		g, at := &Group{}, &raft.ConfigurationAt{}
-		g.onShard.Group = g
+		shard := &shardGroup{shared: g, digests: digestCheck{digests: &g.digests}}
 		g.digests.history = *historyOf(1, 10, 5)
 		for i, s := range c.now {
 			m := raft.Member{ID: raft.NodeID(i + 1), Suffrage: s}
@@ -124,11 +124,11 @@ func TestDigestMajority(t *testing.T) {
 				m.Old = c.old[i]
 			}
 			if at.Members = append(at.Members, m); i > 0 {
-				g.digests.peers = append(g.digests.peers, digestPeer{id: m.ID, history: *c.others[i-1]})
+				shard.digests.peers = append(shard.digests.peers, digestPeer{id: m.ID, history: *c.others[i-1]})
 			}
 		}
 		g.configuration.Store(at)
-		if got := g.onShard.majorityAgrees(right, digest.Range{After: 4, Last: 5}); got != c.want {
+		if got := shard.majorityAgrees(right, digest.Range{After: 4, Last: 5}); got != c.want {
 			t.Errorf("%s: majority %v", name, got)
 		}
 	}

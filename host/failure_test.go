@@ -195,7 +195,7 @@ func TestAStoppedGroupAppliesNothing(t *testing.T) {
 	m.stalled[PartApplier] = true
 	p := m.propose("a")
 	m.work()
-	m.group.onShard.fail(errors.New("out of luck"))
+	m.group.onShard().fail(errors.New("out of luck"))
 	m.stalled[PartApplier] = false
 	m.work()
 	expect(t, "calls of the state machine", m.machine.calls, 0)
@@ -301,8 +301,8 @@ func TestStopFailsPendingCalls(t *testing.T) {
 
 // failTwice fails a group from two parts. It stops only once.
 func failTwice(m *member) {
-	m.group.onShard.fail(errors.New("out of luck"))
-	m.group.onShard.fail(errors.New("out of luck again"))
+	m.group.onShard().fail(errors.New("out of luck"))
+	m.group.onShard().fail(errors.New("out of luck again"))
 	m.work()
 	expect(m.c.t, "calls of OnStop", len(m.stopErrs), 1)
 }
@@ -311,7 +311,7 @@ func failTwice(m *member) {
 // They fail when the member stops.
 func TestReadsEndWithTheirMember(t *testing.T) {
 	for _, led := range []bool{false, true} {
-		for _, stop := range []func(*member){func(m *member) { m.group.onShard.fail(ErrClosed) }, (*member).close} {
+		for _, stop := range []func(*member){func(m *member) { m.group.onShard().fail(ErrClosed) }, (*member).close} {
 			c := newCluster(t, 3).startAll()
 			m := c.elect(1)
 			if !led {

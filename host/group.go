@@ -22,48 +22,37 @@ import (
 
 // Group is one replicated state machine on this host.
 //
-// Several parts of the host work on a group. Each part has its own fields (its "side"), which no other part touches.
-// Fields that several parts need are in shared and guarded. Only the shard calls the methods of shardSide, and only the
-// applier those of applierSide, except while Join recovers the group.
+// It has only what callers and the host's parts share. Each field is constant, atomic, or guarded by a mutex. The Raft
+// core is in a shardGroup and the state machine in an applierGroup, to which no field here leads.
 type Group struct {
-	// Set before the first step.
+	// Constant after Join.
 	id            raft.GroupID
 	host          *Host
-	machine       Machine
-	durable       Durable            // machine, if it stores its state on disk
-	sole          SoleKeeper         // machine, if metadata-only snapshots may suffice for it
-	leveled       capability.Leveled // machine, if it records the version of commands itself
-	origin        uint64             // random; identifies the proposals made since this Join
-	initialMember bool               // this member is one of the cluster's initial members
-	resumed       snapshot.Meta      // the snapshot from which Join restored the state machine; zero if none
+	origin        uint64           // random; identifies the proposals made since this Join
+	initialMember bool             // this member is one of the cluster's initial members
+	rejoined      bool             // joined again after Remove: the log may be far behind what this directory once had
+	timeline      archive.Recorder // nil unless the group is archived
+	halted        chan struct{}    // closed when the group stops
 
-	checkpoints checkpoint.Store // machine's checkpoint store, if it has one
-	timeline    archive.Recorder // nil unless the group is archived
-
-	rejoined   bool // joined again after Remove: the log may be far behind what this directory once had
-	mayBeAhead bool // the log is being repaired, and may be missing entries that the state machine has applied
-
-	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
-	halted     chan struct{} // closed when the group stops
-
-	onShard     shardSide
-	onApplier   applierSide
+	// The group's queues, and its handles in the other parts.
 	toApply     queue.FIFO[applyWork]
 	toSnapshot  queue.FIFO[snapshotWork]
+	applier     worker[applyWork]
+	snapshotter worker[snapshotWork]
 	sending     *sender.Group
 	receiving   *receiver.Group
-	snapshotErr error // owned by the snapshotter: why the last local snapshot was not written
 
-	schedule snapshotSchedule
-	rejoin   unsafeRejoin
-
-	shared
+	published
 	guarded
 }
 
-// shardSide is the part of a group that the shard owns.
-type shardSide struct {
-	*Group
+// shardGroup owns a group's Raft core. Only the shard calls its methods, once Join has passed it on.
+type shardGroup struct {
+	id     raft.GroupID
+	host   *Host
+	shard  *Shard // nil during Join
+	shared *Group
+
 	raft       recording.Core
 	quiescence quiescence
 	active     bool // has had input since its effects were last dispatched
@@ -92,10 +81,17 @@ type shardSide struct {
 	silentTicks     int                  // ticks since a leader was last heard from, or since removalReporter was set
 	removalReporter raft.NodeID          // a member that has since reported that this server is not a member; or zero
 
-	report raft.MachineReport // the last report to the core about the state machine
+	report       raft.MachineReport      // the last report to the core about the state machine
+	versionAsker capability.VersionAsker // the state machine, if it can ask; the shard must call no other method
+	stateTicks   int                     // since the last request for lost state
 
 	savedFirst raft.Index // First of the last Save
 	history    history.Group
+	fetch      fetch
+	rejoin     unsafeRejoin
+	digests    digestCheck
+	schedule   snapshotSchedule
+	lag        lag
 
 	applied      raft.Index
 	tracedCommit raft.Index    // the last commit index reported to the Tracer
@@ -103,9 +99,26 @@ type shardSide struct {
 	notified     notifiedState // the state last reported to Config.Notify
 }
 
-// applierSide is the part of a group that the applier owns.
-type applierSide struct {
-	*Group
+// applierGroup owns a group's state machine and session table. One of the applier's workers at a time calls its methods.
+// Before that, Join calls them to recover the group.
+type applierGroup struct {
+	id     raft.GroupID
+	host   *Host
+	shared *Group
+
+	machine     Machine
+	durable     Durable            // machine, if it stores its state on disk
+	sole        SoleKeeper         // machine, if metadata-only snapshots may suffice for it
+	leveled     capability.Leveled // machine, if it records the version of commands itself
+	checkpoints checkpoint.Store   // machine's checkpoint store, if it has one
+
+	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
+	mayBeAhead bool          // the log is being repaired, and may be missing entries that the state machine has applied
+	resumed    snapshot.Meta // the snapshot from which Join restored the state machine; zero if none
+
+	wroteScheduled   bool       // a scheduled snapshot was started after the last outgoing one
+	deferredOutgoing raft.Index // minIndex of a takeOutgoing call that waits for that snapshot
+
 	// processed is the last index that the applier has taken from the log or a snapshot. resumeIndex is the index that
 	// a durable state machine had applied before this start: entries up to it are not passed to it again.
 	processed, resumeIndex raft.Index
@@ -123,8 +136,8 @@ type applierSide struct {
 	replay                 replayProgress // progress of the log replay after a start
 }
 
-// shared holds the fields that several parts and callers use. Each is atomic, or names its owner.
-type shared struct {
+// published holds the fields through which the parts and callers see each other's progress.
+type published struct {
 	// Stored by the shard.
 	leader        atomic.Uint64
 	term          atomic.Uint64
@@ -135,12 +148,17 @@ type shared struct {
 	replacement   atomic.Bool  // see awaitReplacement
 	rounds        atomic.Int32 // read rounds in flight
 	catchUp       catchUp
-	lag           lag
+	lagging       atomic.Bool // see lag
+	admitsAny     atomic.Bool // Admit accepts any incarnation: see unsafeRejoin
 	diskStuck     atomic.Bool
-	recovery      stateRecovery
-	fetch         fetch
 
-	digests digests
+	// The repair of a log: see shard_fetch.go.
+	repairErr   atomic.Pointer[error]                // describes it, until the tombstone is removed
+	lostMembers atomic.Pointer[raft.ConfigurationAt] // the lost log's configuration, until the log has caught up
+
+	recovery  stateRecovery
+	snapshots snapshotStatus
+	digests   digests
 
 	copies atomic.Int32 // open copies: see snapshot_request.go
 
@@ -152,7 +170,7 @@ type shared struct {
 	appliedIndex   atomic.Uint64 // the last entry that the state machine has applied
 	sessionCount   atomic.Int64  // size of the session table
 	commandVersion atomic.Uint32 // from the session table
-	featureLevel   atomic.Uint32 // see leveled
+	featureLevel   atomic.Uint32 // see capability.Leveled
 
 	statusMu      sync.Mutex
 	status        raft.Status // written by the shard
@@ -225,7 +243,7 @@ func (g *Group) Status() Status {
 		Status: core, LeaderChanges: g.leaderChanges, Pending: pending, Reads: int(g.readsWaiting.Load()),
 		Sessions: int(g.sessionCount.Load()), LacksState: g.recovery.stateLost.Load(),
 		Divergence:    valueOf(g.digests.unresolved.Load()),
-		SnapshotBytes: g.onApplier.compaction.snapshotSize.Load(), Outcomes: outcomes,
+		SnapshotBytes: g.snapshots.size.Load(), Outcomes: outcomes,
 		Disk: valueOf(g.diskError()), Lag: g.lagError(),
 		Repair: g.repairError(), Corruptions: g.host.repairs.Found(),
 	}
@@ -235,20 +253,20 @@ func (g *Group) Status() Status {
 func (g *Group) Configuration() raft.ConfigurationAt { return *g.configuration.Load() }
 
 // publish makes the core's state visible to others. Called by the shard.
-func (g *shardSide) publish() {
+func (g *shardGroup) publish() {
 	g.countUncommitted()
-	g.rounds.Store(int32(len(g.readers.requests)))
-	g.takesPart.Store(g.raft.TakesPart())
-	g.statusMu.Lock()
-	defer g.statusMu.Unlock()
-	s, leader := &g.status, g.status.Leader
+	g.shared.rounds.Store(int32(len(g.readers.requests)))
+	g.shared.takesPart.Store(g.raft.TakesPart())
+	g.shared.statusMu.Lock()
+	defer g.shared.statusMu.Unlock()
+	s, leader := &g.shared.status, g.shared.status.Leader
 	g.raft.Renew(s)
 	if s.Leader != leader && s.Leader != 0 {
-		g.leaderChanges++
+		g.shared.leaderChanges++
 	}
-	g.leader.Store(uint64(s.Leader))
-	g.term.Store(uint64(s.Term))
-	if g.host.config.Meter != nil {
+	g.shared.leader.Store(uint64(s.Leader))
+	g.shared.term.Store(uint64(s.Term))
+	if g.host.config.Meter != nil && g.shard != nil {
 		g.measure(s)
 	}
 }
@@ -287,26 +305,26 @@ func (g *Group) Fail(err error) {
 }
 
 // fail stops the group because of err. Called by the shard.
-func (g *shardSide) fail(err error) {
-	if g.Err() != nil {
+func (g *shardGroup) fail(err error) {
+	if g.shared.Err() != nil {
 		return
 	}
 	err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
 	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
-	g.stop(err)
+	g.shared.stop(err)
 	g.failCalls(err)
-	g.host.shard.stopped(g.Group)
-	g.mu.Lock()
-	g.failed = true
-	f := g.onStop
-	g.mu.Unlock()
+	g.shard.stopped(g)
+	g.shared.mu.Lock()
+	g.shared.failed = true
+	f := g.shared.onStop
+	g.shared.mu.Unlock()
 	if f != nil {
 		f(err)
 	}
 }
 
 // failCalls fails all pending calls, except proposals, which stop has failed already. Called by the shard.
-func (g *shardSide) failCalls(err error) {
+func (g *shardGroup) failCalls(err error) {
 	g.failReads(err)
 	g.failWaiters(err)
 	g.raft.EndTapes(err)
@@ -340,14 +358,14 @@ func (b *budget) add(bytes int) {
 func (b *budget) left() int64 { return max(0, b.max-b.used.Load()) }
 
 // limitUncommitted bounds the uncommitted bytes that the core may hold as leader. Called by the shard.
-func (g *shardSide) limitUncommitted() {
+func (g *shardGroup) limitUncommitted() {
 	if b := &g.host.uncommitted; b.max != 0 {
 		g.raft.LimitUncommitted(uint64(b.left()))
 	}
 }
 
 // countUncommitted updates the budget with what the core holds now. Called by the shard.
-func (g *shardSide) countUncommitted() {
+func (g *shardGroup) countUncommitted() {
 	if b := &g.host.uncommitted; b.max != 0 {
 		now := int64(g.raft.Uncommitted())
 		b.used.Add(now - g.uncommitted)

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -39,117 +40,185 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err := h.registry.claim(id); err != nil {
 		return nil, err
 	}
-	g, err := h.open(id, config, machine)
-	if err != nil {
+	j := h.newJoining(id, config, machine)
+	if err := j.open(); err != nil {
 		h.registry.release(id)
 		h.checkLog(err)
 		return nil, directory.MarkCorrupt(err)
 	}
-	h.registry.add(g, h.shard)
-	if g.resumed.Index > 0 {
-		g.noteResumed(g.resumed) // not earlier: a failure stops the group, and the shard must know the group by then
+	g, resumed := j.group, j.applier.resumed
+	h.registry.add(j.shard, h.shard)
+	if resumed.Index > 0 {
+		g.noteResumed(resumed) // not earlier: a failure stops the group, and the shard must know the group by then
 	}
 	return g, nil
 }
 
-// open creates a group from its data in the directory.
-func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Group, error) {
+// joining is a group that Join recovers. This is the only place with the state of several parts, none of which knows the
+// group yet.
+type joining struct {
+	host    *Host
+	config  raft.Config
+	group   *Group
+	shard   *shardGroup
+	applier *applierGroup
+}
+
+func (h *Host) newJoining(id raft.GroupID, config raft.Config, machine Machine) *joining {
 	config.ID, config.Epoch, config.Rand = h.config.ID, h.registry.epochAfter(h.config.Epoch), h.config.Rand
 	config.Promise, config.Promised = raft.Nanos(h.config.Promise), raft.Nanos(h.longestPromise)
-	config.Lease = raft.Nanos(h.config.Lease)
-	origin := h.config.Rand.Uint64()
-	for origin == 0 { // zero marks session entries
-		origin = h.config.Rand.Uint64()
+	config.Lease, config.Incarnation = raft.Nanos(h.config.Lease), h.Identity().Incarnation
+
+	g := &Group{id: id, host: h, halted: make(chan struct{}), guarded: guarded{waiting: map[uint64]*Proposal{}}}
+	for g.origin == 0 { // zero marks session entries
+		g.origin = h.config.Rand.Uint64()
 	}
-	g := &Group{
-		id: id, host: h, machine: machine, origin: origin, halted: make(chan struct{}),
-		guarded: guarded{waiting: map[uint64]*Proposal{}},
-	}
-	g.onShard = shardSide{Group: g, readers: readers{requests: map[raft.ReadID]readRequest{}}}
-	g.onApplier = applierSide{Group: g, sessions: session.NewTable()}
-	g.onApplier.compaction.options = h.config.Compaction
 	if m, ok := machine.(capability.Archived); ok {
 		g.timeline = m.Timeline()
 	}
-	config.Incarnation, g.rejoin.enabled = h.Identity().Incarnation, config.UnsafeRejoin
-	if err := h.history.CheckLostWrite(id); err != nil {
-		return nil, errorf("%w: %w", ErrFailed, err)
+	shard := &shardGroup{
+		id: id, host: h, shared: g, readers: readers{requests: map[raft.ReadID]readRequest{}},
+		digests: digestCheck{digests: &g.digests}, rejoin: unsafeRejoin{enabled: config.UnsafeRejoin},
 	}
-	_, metadataOnly := machine.(SoleKeeper)
-	if err := h.repairs.RepairSnapshots(repair.Group{
-		ID: id, Initial: config.Configuration, MetadataOnly: metadataOnly, Interrupted: g.joinErr,
-	}); err != nil {
-		return nil, err
+	shard.versionAsker, _ = machine.(capability.VersionAsker)
+	applier := &applierGroup{
+		id: id, host: h, shared: g, machine: machine, sessions: session.NewTable(),
+		compaction: compaction{options: &h.config.Compaction, status: &g.snapshots},
 	}
-	tombstone, err := h.repairs.PrepareRejoin(id)
-	if err != nil {
-		return nil, err
-	}
-	if err := h.history.CheckDiverged(id); err != nil {
-		return nil, errorf("%w: %w", ErrFailed, err)
-	}
-	var record []byte
-	if config.Configuration, record, err = h.joinMembers(id, config.Configuration); err != nil {
-		return nil, err
-	}
-	_, g.initialMember = config.Configuration.Member(h.config.ID)
-	g.onApplier.appliedConfig = raft.AppendConfiguration(nil, config.Configuration)
-	state, err := g.recover(tombstone)
-	if err != nil {
-		return nil, err
-	}
-	if err := h.repairs.NoteMembers(id); err != nil {
-		return nil, err
-	}
-	g.sending = sender.NewGroup(id, senderGroupLink{g}, g.sole != nil, g.checkpoints)
-	g.receiving = receiver.NewGroup(id, receiverGroupLink{g}, g.checkpoints)
-	g.rejoined = !tombstone.IsEmpty()
-	g.onShard.history = h.history.Join(id, state, &g.onShard.raft)
-	if err := g.onShard.raft.Init(config, state); err != nil {
-		return nil, err
-	}
-	if err := h.saveInitialMembers(id, record); err != nil { // last, so that a failed Join leaves no group behind
-		return nil, err
-	}
-	if h.Replacing() {
-		g.onShard.awaitReplacement()
-	}
-	g.onShard.startReports()
-	g.onApplier.processed = state.Applied
-	g.onApplier.startReplay(state)
-	if !g.recovery.stateLost.Load() { // otherwise a read would be served from an empty state machine
-		g.onShard.applied = state.Applied
-		g.appliedIndex.Store(uint64(max(state.Applied, g.onApplier.resumeIndex)))
-	}
-	if !tombstone.IsEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
-		h.repairs.Files.RLock()
-		h.repairs.DropTombstone(id)
-		h.repairs.Files.RUnlock()
-	} else if tombstone.Repair {
-		if err := g.startFetch(state, config.Epoch); err != nil {
-			return nil, err
-		}
-	}
-	inForce := g.onShard.raft.Configuration()
-	g.configuration.Store(&inForce)
-	first := state.Base
-	if first.Index == 0 {
-		first.Configuration = config.Configuration
-	}
-	g.onShard.configured(first)
-	g.onShard.publish()
-	g.onShard.notified = notifiedStateOf(&g.status)
-	return g, nil
+	return &joining{host: h, config: config, group: g, shard: shard, applier: applier}
 }
 
-// joined adds a group that was joined while the host is running. Called by the shard.
-func (s *Shard) joined(g *Group) {
+// open recovers the group from its data in the directory.
+func (j *joining) open() error {
+	h, g := j.host, j.group
+	tombstone, err := j.prepareFiles()
+	if err != nil {
+		return err
+	}
+	initial, record, err := h.joinMembers(g.id, j.config.Configuration)
+	if err != nil {
+		return err
+	}
+	j.config.Configuration, j.applier.appliedConfig = initial, raft.AppendConfiguration(nil, initial)
+	_, g.initialMember = initial.Member(h.config.ID)
+	g.rejoined = !tombstone.IsEmpty()
+
+	state, err := j.applier.recover(tombstone)
+	if err != nil {
+		return err
+	}
+	if err := h.repairs.NoteMembers(g.id); err != nil {
+		return err
+	}
+	j.shard.history = h.history.Join(g.id, state, &j.shard.raft)
+	if err := j.shard.raft.Init(j.config, state); err != nil {
+		return err
+	}
+	if err := h.saveInitialMembers(g.id, record); err != nil { // last, so that a failed Join leaves no group behind
+		return err
+	}
+	if h.Replacing() {
+		j.shard.awaitReplacement()
+	}
+	j.startParts(state)
+	if err := j.continueRepair(tombstone, state); err != nil {
+		return err
+	}
+	j.publish(state)
+	return nil
+}
+
+// prepareFiles repairs the group's snapshots, and returns its tombstone. It fails if the group must not run again.
+func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
+	h, id := j.host, j.group.id
+	if err := h.history.CheckLostWrite(id); err != nil {
+		return tombstone, errorf("%w: %w", ErrFailed, err)
+	}
+	group := repair.Group{ID: id, Initial: j.config.Configuration, Interrupted: j.applier.joinErr}
+	_, group.MetadataOnly = j.applier.machine.(SoleKeeper)
+	if err := h.repairs.RepairSnapshots(group); err != nil {
+		return tombstone, err
+	}
+	tombstone, err = h.repairs.PrepareRejoin(id)
+	if err != nil {
+		return tombstone, err
+	}
+	if err := h.history.CheckDiverged(id); err != nil {
+		return tombstone, errorf("%w: %w", ErrFailed, err)
+	}
+	return tombstone, nil
+}
+
+// startParts gives each part its state, once the state machine is restored.
+func (j *joining) startParts(state raft.LogState) {
+	h, g, a := j.host, j.group, j.applier
+	g.applier = a
+	g.snapshotter = &snapshotterGroup{host: h, durable: a.durable, hasCheckpoints: a.checkpoints != nil}
+	g.sending = sender.NewGroup(g.id, senderGroupLink{g}, a.sole != nil, a.checkpoints)
+	g.receiving = receiver.NewGroup(g.id, receiverGroupLink{g}, a.checkpoints)
+
+	j.shard.report = raft.MachineReport{ID: h.config.ID, CommandVersion: a.startVersions()}
+	j.shard.reportMachine()
+	a.processed = state.Applied
+	a.startReplay(state)
+	if !g.recovery.stateLost.Load() { // otherwise a read would be served from an empty state machine
+		j.shard.applied = state.Applied
+		g.appliedIndex.Store(uint64(max(state.Applied, a.resumeIndex)))
+	}
+}
+
+// continueRepair drops a tombstone that the WAL has made obsolete, or starts to fetch the entries that a repair has lost.
+func (j *joining) continueRepair(tombstone directory.Tombstone, state raft.LogState) error {
+	h, id := j.host, j.group.id
+	walHasVote := h.log.Group(id).HardState != (raft.HardState{})
+	if j.group.rejoined && state.IsOutgrown() && walHasVote {
+		h.repairs.Files.RLock()
+		defer h.repairs.Files.RUnlock()
+		h.repairs.DropTombstone(id)
+		return nil
+	}
+	if tombstone.Repair {
+		return j.shard.startFetch(state, j.config.Epoch, j.applier.resumeIndex)
+	}
+	return nil
+}
+
+// publish makes the recovered configuration and status visible.
+func (j *joining) publish(state raft.LogState) {
+	inForce := j.shard.raft.Configuration()
+	j.group.configuration.Store(&inForce)
+	first := state.Base
+	if first.Index == 0 {
+		first.Configuration = j.config.Configuration
+	}
+	j.shard.configured(first)
+	j.shard.publish()
+	j.shard.notified = notifiedStateOf(&j.group.status)
+}
+
+// connect gives the transport the peers of the groups that were joined before it existed.
+func (s *Shard) connect(t Transport) {
+	s.flusher = batchsend.Of(t)
+	for _, g := range s.groups {
+		g.peers = nil
+		s.followMembers(g, g.shared.configuration.Load().Members)
+	}
+}
+
+// adopt takes over a group from Join.
+func (s *Shard) adopt(g *shardGroup) {
+	g.shard = s
 	s.groups = append(s.groups, g)
+	s.byHandle[g.shared] = g
+}
+
+// joined starts a group that was joined while the host is running. Called by the shard.
+func (s *Shard) joined(g *shardGroup) {
 	if err := s.host.Err(); err != nil { // the other groups were notified already
-		g.onShard.fail(err)
+		g.fail(err)
 		return
 	}
-	s.host.followMembers(g, g.configuration.Load().Members)
+	s.followMembers(g, g.shared.configuration.Load().Members)
 	g.recheck() // the group may know another incarnation of a peer, or none
 }
 

@@ -29,7 +29,8 @@ var ErrLeft = errors.New("balsa: this host has left the group; its data is kept"
 // Leaving is a call of Group.Leave.
 type Leaving struct {
 	future
-	group *Group
+	group     *Group
+	nextEpoch uint64 // of its core; the shard sets it before the barrier starts
 }
 
 // Leave stops the group on this host. Its calls fail with ErrLeft, and its data is kept. It is still a member: to
@@ -62,26 +63,23 @@ func (l *Leaving) Done() <-chan struct{} { return l.done }
 func (l *Leaving) Err() error { return l.err }
 
 // leave stops a group. Called by the shard, which does nothing for the group from then on.
-func (s *Shard) leave(g *Group) {
-	g.stop(ErrLeft)
-	g.onShard.failCalls(ErrLeft)
-	s.host.uncommitted.used.Add(-g.onShard.uncommitted)
+func (s *Shard) leave(g *shardGroup) {
+	g.shared.stop(ErrLeft)
+	g.failCalls(ErrLeft)
+	s.host.uncommitted.used.Add(-g.uncommitted)
 	s.stopped(g)
-	s.groups = slices.DeleteFunc(s.groups, func(o *Group) bool { return o == g })
-	s.host.followMembers(g, nil)
-	s.host.receiver.Barrier(g.receiving)
+	s.groups = slices.DeleteFunc(s.groups, func(o *shardGroup) bool { return o == g })
+	delete(s.byHandle, g.shared)
+	s.followMembers(g, nil)
+	g.shared.leaving.Load().nextEpoch = g.raft.NextEpoch()
+	s.host.receiver.Barrier(g.shared.receiving)
 }
 
 // barrier is called once the state machine has finished applying.
-func (a *Applier) barrier(g *Group) {
-	g.onApplier.unapplied = nil
+func (g *applierGroup) barrier() {
+	g.unapplied = nil
 	// Finish instead of put: all workers may be busy with long snapshots of other groups.
-	a.host.snapshotter.pool.Finish(&g.toSnapshot, snapshotWork{group: g, barrier: true})
-}
-
-// barrier is called once the state machine has finished writing snapshots.
-func (s *Snapshotter) barrier(g *Group) {
-	s.host.sender.Barrier(g.sending)
+	g.host.snapshotter.pool.Finish(&g.shared.toSnapshot, snapshotWork{group: g.shared, barrier: true})
 }
 
 // leave hides a group from lookups. Its ID stays reserved until it has left.
@@ -104,7 +102,7 @@ func (d *registry) left(g *Group) {
 	}
 	d.leaving = slices.Delete(d.leaving, i, i+1)
 	delete(d.byID, g.id)
-	d.epoch = max(d.epoch, g.onShard.raft.NextEpoch())
+	d.epoch = max(d.epoch, l.nextEpoch)
 	l.complete(nil)
 }
 
@@ -130,15 +128,15 @@ func (d *registry) epochAfter(epoch uint64) uint64 {
 // snapshot of one, and reports no failure. On disk, an interruption looks like a crash at the same point.
 
 // interrupted returns an error if long-running work for the group must stop.
-func (g *Group) interrupted() error {
+func (g *applierGroup) interrupted() error {
 	if !g.recovering {
-		return g.Err()
+		return g.shared.Err()
 	}
 	return g.joinErr()
 }
 
 // joinErr returns an error if Join must stop.
-func (g *Group) joinErr() error {
+func (g *applierGroup) joinErr() error {
 	if m, ok := g.machine.(capability.JoinCanceler); ok { // package balsa passes on its caller's context
 		if err := m.JoinErr(); err != nil {
 			return err
@@ -156,18 +154,19 @@ func (h *Host) interrupted(id raft.GroupID) error {
 }
 
 // stopGroups stops all groups. It is called after the shard's last step.
-func (h *Host) stopGroups() {
+func (s *Shard) stopGroups() {
 	// The shard's list may still include a group that is leaving, and miss one that was just joined.
-	for _, groups := range [][]*Group{h.shard.groups, h.registry.all()} {
-		for _, g := range groups {
-			g.stop(ErrClosed)
-		}
+	for _, g := range s.groups {
+		g.shared.stop(ErrClosed)
+	}
+	for _, g := range s.host.registry.all() {
+		g.stop(ErrClosed)
 	}
 }
 
 // restoreState restores the state machine from its part of the snapshot m. If that is interrupted, it returns the
 // interruption, whatever the state machine has returned.
-func (g *applierSide) restoreState(state io.Reader, m snapshot.Meta) error {
+func (g *applierGroup) restoreState(state io.Reader, m snapshot.Meta) error {
 	g.hasPosition = false
 	r := &directory.InterruptibleReader{From: state, Interrupted: g.interrupted}
 	err := restoreMachine(g.machine, r, m.Index, m.Term)
@@ -180,7 +179,7 @@ func (g *applierSide) restoreState(state io.Reader, m snapshot.Meta) error {
 	return cmp.Or(r.Err, err)
 }
 
-func (g *applierSide) restoreAgain(m snapshot.Meta) error {
+func (g *applierGroup) restoreAgain(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
 		return err

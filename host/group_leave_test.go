@@ -56,9 +56,9 @@ func TestLeave(t *testing.T) {
 	c.settle()
 	expect(t, "the other group", leader.outcome(q), "applied at 2")
 
-	numbered := s.group.onShard.raft.NextEpoch()
+	numbered := s.group.onShard().raft.NextEpoch()
 	replicas[2] = s.m.joinGroup(5)
-	if replicas[2].group.onShard.raft.NextEpoch() <= numbered {
+	if replicas[2].group.onShard().raft.NextEpoch() <= numbered {
 		t.Error("it numbers its requests as before: leaders would take them for copies")
 	}
 	expect(t, "a command of all", do(c, replicas, "e"), describeNext(replicas[0]))
@@ -103,7 +103,7 @@ func TestLeaveWaitsForItsOwnSnapshot(t *testing.T) {
 	m.stalled[PartSnapshotter] = true
 	released := 0
 	put := func(g *Group, write func(io.Writer) error) {
-		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.onApplier.appliedConfig}
+		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.onApplier().appliedConfig}
 		m.host.snapshotter.put(snapshotWork{group: g, meta: meta, write: write})
 	}
 	put(writing, func(io.Writer) error {

@@ -21,7 +21,7 @@ import (
 // snapshot. repairSnapshots has dealt with one that was lost.
 //
 // If the group was removed from this host before, tombstone has its lost log position.
-func (g *Group) recover(tombstone directory.Tombstone) (raft.LogState, error) {
+func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
 	if c, ok := g.machine.(capability.Checkpointer); ok {
@@ -44,52 +44,49 @@ func (g *Group) recover(tombstone directory.Tombstone) (raft.LogState, error) {
 	if ok && !directory.Holds(state, newest) {
 		if newest.Small && received == nil { // it was taken from this log, so the log was changed or lost since
 			return state, datadir.PromisesLost(fmt.Errorf("%s: the log does not have entry %d, term %d, with which "+
-				"the "+
-				"newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term))
+				"the newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term))
 		}
 		reset := directory.ResetTo(state, newest)
-		if err := g.onApplier.readApplied(&reset, newest); err != nil { // first, so that a failed Join changes nothing
+		if err := g.readApplied(&reset, newest); err != nil { // first, so that a failed Join changes nothing
 			return state, err
 		}
 		if state, err = g.resetLog(state, newest); err != nil {
 			return state, err
 		}
 	}
-	if err := g.onApplier.readApplied(&state, newest); err != nil {
+	if err := g.readApplied(&state, newest); err != nil {
 		return state, err
 	}
-	switch needs, err := g.onApplier.needsCheckpoint(newest, received); {
+	switch needs, err := g.needsCheckpoint(newest, received); {
 	case err != nil:
 		return state, adviseOn(err)
 	case needs:
 		err = g.resume(&state, newest)
 		return state, err
 	case newest.Small:
-		if newest, ok, err = g.onApplier.chooseSnapshot(&state, newest); err != nil {
+		if newest, ok, err = g.chooseSnapshot(&state, newest); err != nil {
 			return state, adviseOn(err)
 		}
 	}
-	if !ok {
-		if err := g.onApplier.chooseResumeIndex(&state, newest); err != nil {
-			return state, err
-		}
-		return state, g.findConfigurations(&state)
-	}
-	if err := g.onApplier.chooseResumeIndex(&state, newest); err != nil {
+	if err := g.chooseResumeIndex(&state, newest); err != nil {
 		return state, err
 	}
-	err = g.resume(&state, newest)
+	if ok {
+		err = g.resume(&state, newest)
+	} else {
+		err = g.findConfigurations(&state)
+	}
 	return state, err
 }
 
 // resume restores the state machine and the host's own state from a snapshot, as far as needed, and completes s.
-func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
-	s.Applied, g.onApplier.appliedTerm = m.Index, m.Term
-	if err := g.onApplier.restore(m); err != nil {
+func (g *applierGroup) resume(s *raft.LogState, m snapshot.Meta) error {
+	s.Applied, g.appliedTerm = m.Index, m.Term
+	if err := g.restore(m); err != nil {
 		return adviseOn(err)
 	}
 	g.resumed = m
-	base, err := raft.DecodeConfiguration(g.onApplier.appliedConfig)
+	base, err := raft.DecodeConfiguration(g.appliedConfig)
 	if err != nil {
 		return errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, m.Index, err)
 	}
@@ -102,7 +99,7 @@ func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 
 // findConfigurations looks for configurations in the log after the snapshot. The last one is in force, committed
 // or not.
-func (g *Group) findConfigurations(s *raft.LogState) error {
+func (g *applierGroup) findConfigurations(s *raft.LogState) error {
 	total := int64(s.Last - s.Applied)
 	if total > 0 {
 		g.host.reportProgress(ReadingEntries, 0, total)
@@ -117,12 +114,12 @@ func (g *Group) findConfigurations(s *raft.LogState) error {
 }
 
 // eachEntry calls visit for each log entry in the inclusive range [from, to].
-func (g *Group) eachEntry(from, to raft.Index, visit func(*raft.Entry) error) error {
+func (g *applierGroup) eachEntry(from, to raft.Index, visit func(*raft.Entry) error) error {
 	return directory.EachEntry(g.host.log, g.id, from, to, visit)
 }
 
 // resetLog replaces the log with an empty one that starts after the snapshot.
-func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error) {
+func (g *applierGroup) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error) {
 	reset := directory.ResetTo(s, m)
 	err := g.host.log.Append([]wal.Save{{
 		Group: g.id, HardState: reset.HardState, First: reset.First, BaseTerm: reset.BaseTerm, Reset: true,

@@ -50,16 +50,17 @@ func (d *registry) claim(id raft.GroupID) error {
 	return nil
 }
 
-// add registers a group under its claimed ID.
-func (d *registry) add(g *Group, s *Shard) {
+// add registers a group under its claimed ID, and passes it to the shard.
+func (d *registry) add(joined *shardGroup, s shardHandle) {
+	g := joined.shared
 	defer d.joining.Done()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.running {
 		// Before any lookup can find the group, so that this is the shard's first input for it.
-		s.inbox.Put(input{kind: inputJoined, group: g}, 0, 0)
+		s.inbox.Put(input{kind: inputJoined, group: g, joined: joined}, 0, 0)
 	} else {
-		s.groups = append(s.groups, g)
+		s.adopt(joined)
 	}
 	d.byID[g.id] = g
 	d.order = append(d.order, g)

@@ -33,7 +33,7 @@ func (h *Host) checkLog(err error) {
 
 // errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
 func (g *Group) errNoLeader() error {
-	if err := g.fetch.err.Load(); err != nil {
+	if err := g.repairErr.Load(); err != nil {
 		return errorf("%w: %v", ErrNoLeader, *err)
 	}
 	if !g.rejoined || g.Executed() > 0 {

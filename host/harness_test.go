@@ -517,3 +517,9 @@ func queued[T any](q *queue.Inbox[T]) []T {
 	items, _, _ := q.Peek()
 	return items
 }
+
+// Tests step all parts in one goroutine, so they may look behind the interfaces.
+func (h *Host) shardState() *Shard                { return h.shard.shardDriver.(*Shard) }
+func (g *Group) onShard() *shardGroup             { return g.host.shardState().byHandle[g] }
+func (g *Group) onApplier() *applierGroup         { return g.applier.(*applierGroup) }
+func (g *Group) onSnapshotter() *snapshotterGroup { return g.snapshotter.(*snapshotterGroup) }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/history"
-	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/receiver"
 	"github.com/balsa-raft/balsa/host/internal/repair"
 	"github.com/balsa-raft/balsa/host/internal/sender"
@@ -21,7 +20,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -147,11 +145,12 @@ type Host struct {
 	replacing atomic.Bool
 	replaced  replacedHosts
 
-	shard    *Shard
+	// The parts. No field here leads to the state that one of them owns.
+	shard    shardHandle
 	writer   *walwriter.Writer[*Group]
 	applier  *Applier
 	reader   *Reader
-	preparer *Preparer
+	preparer preparerHandle
 
 	snapshotter *Snapshotter
 	sender      *sender.Sender
@@ -163,9 +162,6 @@ type Host struct {
 
 	runner runner
 	clock  func() time.Duration // the shard's; nil without a Meter, and before Start
-	peers  []peerAddress        // as reported to the transport; owned by the shard
-
-	recheckSoon bool // call Transport.Recheck at the next tick; owned by the shard
 
 	pools pools
 
@@ -322,28 +318,10 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 	return o
 }
 
-func (h *Host) makeParts() {
-	h.registry = newRegistry()
-	c := &h.config
-	h.repairs = repair.New(repair.Config{FS: c.FS, Dir: c.Dir, ID: c.ID, Logger: c.Logger}, repairLink{h})
-	h.repairSource, h.scrubber = h.repairs.NewSource(), h.repairs.NewScrubber(repairLink{h}, c.ScrubInterval)
-	h.joins.writing = make(chan struct{}, 1)
-	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
-	h.writer = newWriter(h)
-	h.applier = newApplier(h)
-	h.reader = &Reader{host: h, inbox: queue.NewInbox[loadWork]()}
-	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[*Group]()}
-	h.snapshotter = newSnapshotter(h)
-}
-
 // Connect sets the host's transport. Call it once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
 	h.transport = t
-	h.shard.flusher = batchsend.Of(t)
-	for _, g := range h.shard.groups {
-		g.onShard.peers = nil
-		h.followMembers(g, g.configuration.Load().Members)
-	}
+	h.shard.connect(t)
 	t.Recheck()
 	h.registry.run()
 }
@@ -449,21 +427,21 @@ func (h *Host) Unreachable(peer raft.NodeID) {
 }
 
 // observe reports an event to the Logger and the Observer.
-func (h *Host) observe(g *Group, e raft.Event) {
+func (s *Shard) observe(g *shardGroup, e raft.Event) {
 	level := slog.LevelDebug
 	switch e.Kind {
 	case raft.EventLeader, raft.EventQuorumLost, raft.EventCandidate, raft.EventTruncated:
 		level = slog.LevelInfo
 	case raft.EventLostLog:
-		g.onShard.warnOfLostLog(e)
+		g.warnOfLostLog(e)
 	case raft.EventFollower:
 		if e.Node != 0 {
 			level = slog.LevelInfo
 		}
 	}
-	h.logger.Log(context.Background(), level, e.Text(), "group", uint64(g.id))
-	if h.config.Observer != nil {
-		h.config.Observer.Event(g.id, e)
+	s.host.logger.Log(context.Background(), level, e.Text(), "group", uint64(g.id))
+	if s.host.config.Observer != nil {
+		s.host.config.Observer.Event(g.id, e)
 	}
 }
 
@@ -497,7 +475,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 
 // shutdown fails all pending calls, and closes the data directory. It is called after the last step of every part.
 func (h *Host) shutdown() error {
-	h.stopGroups()
+	h.shard.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
 	h.closeHistory()

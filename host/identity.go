@@ -146,13 +146,13 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 
 // checkDuplicateBootstrap stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that
 // has never had another member cannot have another leader. Called by the shard, before the core sees m.
-func (g *shardSide) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) bool {
-	c := g.configuration.Load()
-	if len(c.Members) != 1 || c.Change != 0 || g.rejoined || !isReplication(m) {
+func (g *shardGroup) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) bool {
+	c := g.shared.configuration.Load()
+	if len(c.Members) != 1 || c.Change != 0 || g.shared.rejoined || !isReplication(m) {
 		return false
 	}
 	self, id := c.Members[0], g.host.Identity()
-	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isInitialMember()) {
+	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.shared.isInitialMember()) {
 		return false // this member is catching up with a log that another incarnation started
 	}
 	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+

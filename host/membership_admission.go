@@ -39,7 +39,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		if !ok {
 			continue
 		}
-		readmitted := g.rejoin.open.Load() && m.Incarnation != 0 && m.Incarnation != incarnation
+		readmitted := g.admitsAny.Load() && m.Incarnation != 0 && m.Incarnation != incarnation
 		//mutant:false wiped-member-admitted
 		if !readmitted && g.rejects(c, peer, incarnation) {
 			if g.id == allHosts || !current && !added {
@@ -93,17 +93,26 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 // rejectedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
 // because it would wait for its peers forever, unless the member is to be replaced. One with a log keeps running:
 // only a query can tell whether it is superseded, or the peer is outdated or of a second cluster.
-func (g *shardSide) rejectedByPeer(err error) {
+func (g *shardGroup) rejectedByPeer(err error) {
 	h := g.host
-	switch hosts := h.Group(allHosts); {
+	switch {
 	case g.raft.Status().LastIndex > 0:
-	case h.Replacing() || h.config.AutoReplace && g.Group == h.registry.first():
+	case h.Replacing() || h.config.AutoReplace && g.shared == h.registry.first():
 		g.awaitReplacement()
 		h.replacing.Store(true)
 	// Otherwise the peer has missed this host's replacement.
-	case hosts == nil || hosts.onShard.raft.Status().LastIndex == 0:
+	case !g.shard.hasHostsLog():
 		g.fail(err)
 	}
+}
+
+// hasHostsLog reports whether the group of all hosts is joined, and has entries here.
+func (s *Shard) hasHostsLog() bool {
+	hosts := s.host.Group(allHosts)
+	if g := s.byHandle[hosts]; g != nil {
+		return g.raft.Status().LastIndex > 0
+	}
+	return hosts != nil && hosts.Status().LastIndex > 0 // its inputJoined is still queued
 }
 
 // reportedRemoved is called when another member reports that this server is not in the cluster.
@@ -112,7 +121,7 @@ func (g *shardSide) rejectedByPeer(err error) {
 // other server may have been added again without the other member's knowledge, or have a leader already. It stops only
 // if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
 // configuration says so, and confirms the leader's incarnation.
-func (g *shardSide) reportedRemoved(member raft.NodeID) {
+func (g *shardGroup) reportedRemoved(member raft.NodeID) {
 	if g.removalReporter == 0 {
 		g.silentTicks = 0
 	}
@@ -126,7 +135,7 @@ func (g *shardSide) reportedRemoved(member raft.NodeID) {
 }
 
 // introduced passes a member's incarnation to the core.
-func (g *shardSide) introduced(peer raft.NodeID, incarnation uint64) {
+func (g *shardGroup) introduced(peer raft.NodeID, incarnation uint64) {
 	g.raft.Introduce(peer, incarnation)
 }
 
@@ -179,17 +188,17 @@ func (v *confirmations) expire(commit raft.Index) (expired bool) {
 
 // confirmLeader records the incarnation under which a voter knows its leader. Of two confirmations for one member, the
 // one with the higher index wins.
-func (g *Group) confirmLeader(confirmed raft.Vouch) {
-	m, _ := g.knownMembers().Member(confirmed.ID)
+func (g *shardGroup) confirmLeader(confirmed raft.Vouch) {
+	m, _ := g.shared.knownMembers().Member(confirmed.ID)
 	if m.Incarnation == 0 || m.Incarnation == confirmed.Incarnation {
 		return // Admit accepts this incarnation already
 	}
-	for _, entry := range g.confirmations.load() {
+	for _, entry := range g.shared.confirmations.load() {
 		if entry.ID == confirmed.ID && entry.Index >= confirmed.Index {
 			return
 		}
 	}
-	g.confirmations.set(confirmed)
+	g.shared.confirmations.set(confirmed)
 	g.host.transport.Recheck() // the previous incarnation may be connected, and must be rejected now
 }
 
@@ -219,26 +228,25 @@ func isReplication(m raft.Message) bool {
 // rejected as usual while a quorum of the others can replace it. It is admitted only once there is no leader for
 // rejoinTimeouts. The next leader then records its incarnation.
 type unsafeRejoin struct {
-	enabled     bool        // constant
-	open        atomic.Bool // Admit accepts any incarnation
-	leaderTicks int         // owned by the shard: ticks with a leader since open was set
+	enabled     bool // constant
+	leaderTicks int  // ticks with a leader since Group.admitsAny was set
 }
 
 // rejoinTimeouts, in election timeouts, is longer than an ordinary election takes.
 const rejoinTimeouts = 3
 
 // tickRejoin is called by the shard, after checkRemoval has updated g.silentTicks.
-func (g *shardSide) tickRejoin() {
+func (g *shardGroup) tickRejoin() {
 	r, timeout := &g.rejoin, g.raft.ElectionTicks()
 	switch {
 	case !r.enabled:
 	case g.silentTicks > rejoinTimeouts*timeout:
-		r.open.Store(true)
+		g.shared.admitsAny.Store(true)
 		r.leaderTicks = 0
-	case g.silentTicks == 0 && r.open.Load():
+	case g.silentTicks == 0 && g.shared.admitsAny.Load():
 		// A member that the leader has not admitted must lose this connection, or it would never be replaced.
 		if r.leaderTicks++; r.leaderTicks > timeout {
-			r.open.Store(false)
+			g.shared.admitsAny.Store(false)
 			g.host.transport.Recheck()
 		}
 	}
@@ -305,18 +313,18 @@ func (s *presented) isOnly(peer raft.NodeID, incarnation uint64) bool {
 // learnIncarnation gives the core a member's missing incarnation, if the host's first group knows it. That group
 // rejects all other incarnations of the member, so the core could not learn another one. What the member has presented
 // is not enough: it may have been added again since, with another data directory.
-func (g *Group) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (learned bool) {
+func (g *shardGroup) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (learned bool) {
 	h := g.host
 	first := h.registry.first()
-	if first == nil || first == g {
+	if first == nil || first == g.shared {
 		return false
 	}
 	m, _ := first.configuration.Load().Member(member)
 	if m.Incarnation == 0 || !h.presented.isOnly(member, m.Incarnation) {
 		return false
 	}
-	if g.introductions.isNew(c, member, m.Incarnation) {
-		h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: member, incarnation: m.Incarnation}, 0, 0)
+	if g.shared.introductions.isNew(c, member, m.Incarnation) {
+		h.shard.inbox.Put(input{kind: inputIntroduced, group: g.shared, from: member, incarnation: m.Incarnation}, 0, 0)
 	}
 	return true
 }
@@ -324,20 +332,20 @@ func (g *Group) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (l
 // recheck has the transport recheck its connections if the group may reject one, or does not know the incarnation of a
 // member that may be connected. The latter waits for the next tick, which covers all groups at once. Called by the
 // shard.
-func (g *Group) recheck() {
+func (g *shardGroup) recheck() {
 	h := g.host
-	now := g.confirmations.list.Load() != nil
-	c := g.configuration.Load()
+	now := g.shared.confirmations.list.Load() != nil
+	c := g.shared.configuration.Load()
 	for _, m := range c.Members {
 		if m.ID != h.config.ID {
 			now = now || h.presented.mayDiffer(m)
 			if m.Incarnation == 0 && !g.learnIncarnation(c, m.ID) {
-				h.recheckSoon = true
+				g.shard.recheckSoon = true
 			}
 		}
 	}
 	if now {
-		h.recheckSoon = false
+		g.shard.recheckSoon = false
 		h.transport.Recheck()
 	}
 }

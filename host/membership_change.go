@@ -82,7 +82,7 @@ func (c *MembersChange) markStarted() {
 }
 
 // start fills in the change, and sends it to the leader. Called by the shard, like the functions below.
-func (c *MembersChange) start(g *Group) {
+func (c *MembersChange) start(g *shardGroup) {
 	waiting := 0
 	for range waitersOf[*MembersChange](g) {
 		waiting++
@@ -93,7 +93,7 @@ func (c *MembersChange) start(g *Group) {
 	}
 	if c.waitOnly = c.change.ID != 0 && c.change.ID == c.change.Base; c.waitOnly {
 		c.everAccepted = true
-		c.observe(g.onShard.committed)
+		c.observe(g.committed)
 		return
 	}
 	for c.change.ID == 0 || c.change.ID == FirstBase {
@@ -101,7 +101,7 @@ func (c *MembersChange) start(g *Group) {
 	}
 	switch c.change.Base {
 	case 0:
-		c.change.Base = g.onShard.raft.Configuration().Change
+		c.change.Base = g.raft.Configuration().Change
 	case FirstBase:
 		c.change.Base = 0
 	}
@@ -110,30 +110,30 @@ func (c *MembersChange) start(g *Group) {
 
 // request passes the change to the core, which forwards it to the leader. It is idempotent, because the change has an
 // ID.
-func (c *MembersChange) request(g *Group) {
-	c.term, c.ticks, c.accepted = g.onShard.raft.Term(), 0, false
+func (c *MembersChange) request(g *shardGroup) {
+	c.term, c.ticks, c.accepted = g.raft.Term(), 0, false
 	c.requests++
-	if err := g.onShard.raft.ChangeMembers(c.change); err != nil {
+	if err := g.raft.ChangeMembers(c.change); err != nil {
 		c.handleResponse(g, err)
 	}
 }
 
 // tick resends the request if there was no response, or the leader has changed.
-func (c *MembersChange) tick(g *Group) {
+func (c *MembersChange) tick(g *shardGroup) {
 	if c.waitOnly {
 		// A configuration that is not committed can be truncated, and the log would then never report it.
-		if !c.committed && g.onShard.raft.Configuration().Change != c.change.ID {
+		if !c.committed && g.raft.Configuration().Change != c.change.ID {
 			c.complete(&raft.ChangeError{ID: c.change.ID, Reason: raft.ChangeStale,
 				Detail: "the change in progress was replaced; read the members again"})
 		}
 		return
 	}
 	c.ticks++
-	resend := c.ticks >= g.onShard.raft.HeartbeatTicks()
+	resend := c.ticks >= g.raft.HeartbeatTicks()
 	if c.accepted {
 		// The log will show the outcome of the change, unless a snapshot replaces that part of it. Then only a leader
 		// knows.
-		resend = !c.committed && (c.term != g.onShard.raft.Term() || c.ticks >= g.onShard.raft.ElectionTicks())
+		resend = !c.committed && (c.term != g.raft.Term() || c.ticks >= g.raft.ElectionTicks())
 	}
 	if c.stale == nil && resend {
 		c.request(g)
@@ -141,7 +141,7 @@ func (c *MembersChange) tick(g *Group) {
 }
 
 // handleChangeResponse handles the leader's response to a change.
-func (g *Group) handleChangeResponse(a raft.ChangeAnswer) {
+func (g *shardGroup) handleChangeResponse(a raft.ChangeAnswer) {
 	for c := range waitersOf[*MembersChange](g) {
 		if c.change.ID == a.ID && !c.waitOnly {
 			c.handleResponse(g, a.Err)
@@ -150,7 +150,7 @@ func (g *Group) handleChangeResponse(a raft.ChangeAnswer) {
 }
 
 // handleResponse handles the leader's response to this change: err is nil if the leader has accepted it.
-func (c *MembersChange) handleResponse(g *Group, err error) {
+func (c *MembersChange) handleResponse(g *shardGroup, err error) {
 	var e *raft.ChangeError
 	switch {
 	case err == nil:
@@ -161,7 +161,7 @@ func (c *MembersChange) handleResponse(g *Group, err error) {
 		// and then another one. The log will show that, unless a snapshot replaces that part of it.
 		c.stale = errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
-		if g.onShard.committed.Change != c.change.Base {
+		if g.committed.Change != c.change.Base {
 			c.complete(c.stale) // a later configuration is already applied, so the log may never show the outcome
 		}
 	case errors.As(err, &e) && e.Reason != raft.ChangeBusy && e.Reason != raft.ChangeNotLeader:
@@ -173,7 +173,7 @@ func (c *MembersChange) handleResponse(g *Group, err error) {
 
 // configured handles a configuration that is committed and applied. It is called with all of them in order, except
 // those that a snapshot has replaced.
-func (g *shardSide) configured(at raft.ConfigurationAt) {
+func (g *shardGroup) configured(at raft.ConfigurationAt) {
 	if at.Index < g.committed.Index {
 		return // followCommitted was ahead of the applier
 	}
@@ -181,7 +181,7 @@ func (g *shardSide) configured(at raft.ConfigurationAt) {
 	if _, ok := at.Member(g.host.config.ID); ok {
 		g.wasMember = true
 	}
-	for c := range waitersOf[*MembersChange](g.Group) {
+	for c := range waitersOf[*MembersChange](g) {
 		c.observe(at)
 	}
 }
@@ -202,9 +202,9 @@ func (c *MembersChange) observe(at raft.ConfigurationAt) {
 
 // followCommitted stands in for the applier while the state machine has lost its state. Otherwise no change requested
 // on this member would complete, not even one that is needed to restore the state.
-func (g *shardSide) followCommitted() {
-	c := &g.status.Configuration // only the shard writes status
-	if g.recovery.stateLost.Load() && g.committed.Index < c.Index && c.Index <= g.status.CommitIndex {
+func (g *shardGroup) followCommitted() {
+	c := &g.shared.status.Configuration // only the shard writes status
+	if g.shared.recovery.stateLost.Load() && g.committed.Index < c.Index && c.Index <= g.shared.status.CommitIndex {
 		g.configured(*c)
 	}
 }
@@ -221,7 +221,7 @@ const joinWarnTimeouts = 10
 // Either counts only after two election timeouts without contact from a leader. A member that was removed and added
 // again replays its own removal as it catches up, and must not stop there. And a leader that was removed transfers
 // leadership first.
-func (g *shardSide) checkRemoval() {
+func (g *shardGroup) checkRemoval() {
 	g.silentTicks++
 	if g.raft.HearsLeader() {
 		g.silentTicks, g.removalReporter = 0, 0
@@ -245,12 +245,12 @@ func (g *shardSide) checkRemoval() {
 }
 
 // abandon stops waiting, with an error that describes the progress of the change.
-func (c *MembersChange) abandon(g *Group) {
+func (c *MembersChange) abandon(g *shardGroup) {
 	switch {
 	case c.isDone():
 	case c.committed:
 		c.complete(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s",
-			g.onShard.raft.ChangeWaits()))
+			g.raft.ChangeWaits()))
 	case c.everAccepted:
 		c.complete(errorf("%w: the leader has accepted the membership change, but it is not committed yet",
 			ErrUnknownOutcome))
@@ -262,31 +262,30 @@ func (c *MembersChange) abandon(g *Group) {
 // The core gets reports about state machines, so that it promotes no learner that is too old, and transfers leadership
 // to no member without state: see raft.MachineReport.
 
-// startReports makes the first report. Called by Join, once the state machine is restored.
-func (g *shardSide) startReports() {
-	known := supportedVersion(g.machine)
+// startVersions returns the newest command version or feature level that the state machine supports.
+func (g *applierGroup) startVersions() (known uint32) {
+	known = supportedVersion(g.machine)
 	if l, ok := g.machine.(capability.Leveled); ok {
 		if level, _ := l.FeatureLevels(); level > 0 {
 			g.leveled, known = l, level
 		}
 	}
-	g.report = raft.MachineReport{ID: g.host.config.ID, CommandVersion: known}
 	g.noteFeatureLevel()
-	g.reportMachine()
+	return known
 }
 
-// noteFeatureLevel is called by the applier. The shard must not call the state machine, which may block.
-func (g *Group) noteFeatureLevel() {
+// noteFeatureLevel publishes the level in use. The shard must not call the state machine, which may block.
+func (g *applierGroup) noteFeatureLevel() {
 	if g.leveled != nil {
 		_, inUse := g.leveled.FeatureLevels()
-		g.featureLevel.Store(inUse)
+		g.shared.featureLevel.Store(inUse)
 	}
 }
 
 // reportMachine reports changes to the core. Called by the shard, as is askVersion.
-func (g *shardSide) reportMachine() {
+func (g *shardGroup) reportMachine() {
 	now := g.report
-	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.recovery.stateLost.Load()
+	now.VersionInUse, now.LacksState = max(g.shared.CommandVersion(), g.shared.featureLevel.Load()), g.shared.recovery.stateLost.Load()
 	now.LacksState = now.LacksState || g.fetch.stalled > 2*g.raft.ElectionTicks() // see tickAhead
 	if now != g.report {
 		g.report = now
@@ -294,12 +293,12 @@ func (g *shardSide) reportMachine() {
 	}
 }
 
-func (g *shardSide) askVersion(peer raft.NodeID) {
+func (g *shardGroup) askVersion(peer raft.NodeID) {
 	respond := func(version uint32) {
-		g.host.shard.inbox.Put(input{kind: inputVersion, group: g.Group, from: peer, version: version}, 0, 0)
+		g.host.shard.inbox.Put(input{kind: inputVersion, group: g.shared, from: peer, version: version}, 0, 0)
 	}
-	if asker, ok := g.machine.(capability.VersionAsker); ok {
-		asker.AskVersion(peer, respond)
+	if g.versionAsker != nil {
+		g.versionAsker.AskVersion(peer, respond)
 		return
 	}
 	respond(g.report.VersionInUse) // there is no way to ask: rely on its probation, or it stays a learner

@@ -35,13 +35,13 @@ func without3(c *cluster, stop func() bool) *MembersChange {
 func TestChangeEndsWhenItIsMade(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
-	ch := without3(c, func() bool { return m.group.onShard.committed.Change != 0 })
+	ch := without3(c, func() bool { return m.group.onShard().committed.Change != 0 })
 	expect(t, "started", isClosed(ch.Begun()), true)
-	expect(t, "at its end while "+m.group.onShard.committed.String(), isClosed(ch.Done()), false)
+	expect(t, "at its end while "+m.group.onShard().committed.String(), isClosed(ch.Done()), false)
 	c.settle()
 	expect(t, "at its end", isClosed(ch.Done()), true)
 	expect(t, "its outcome", ch.Err(), nil)
-	expect(t, "the members", m.group.onShard.committed.String(), "(1 2)")
+	expect(t, "the members", m.group.onShard().committed.String(), "(1 2)")
 }
 
 // TestRemovalThatMayBeUndone: a member does not stop before its removal is committed. Until then it may be needed
@@ -50,13 +50,13 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
 	without3(c, func() bool {
-		_, in := m.group.onShard.raft.Configuration().Member(3)
+		_, in := m.group.onShard().raft.Configuration().Member(3)
 		return !in
 	})
-	if m.group.onShard.committed.Index == m.group.onShard.raft.Configuration().Index {
+	if m.group.onShard().committed.Index == m.group.onShard().raft.Configuration().Index {
 		t.Fatal("its removal is committed already")
 	}
-	for range 4 * m.group.onShard.raft.ElectionTicks() {
+	for range 4 * m.group.onShard().raft.ElectionTicks() {
 		c.network = nil
 		m.tick()
 	}
@@ -68,11 +68,11 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 // TestRestartKnowsTheMembers: a restart takes the configuration from the log after the snapshot.
 func TestRestartKnowsTheMembers(t *testing.T) {
 	c := newCluster(t, 3).startAll()
-	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
+	without3(c, func() bool { return c.member(2).group.onShard().committed.String() == "(1 2)" })
 	m := c.member(2)
 	m.kill()
 	m.start()
-	if got := m.group.onShard.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
+	if got := m.group.onShard().raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
 		t.Errorf("after a restart the voters are %v, want 1 and 2", got)
 	}
 }
@@ -81,17 +81,17 @@ func TestRestartKnowsTheMembers(t *testing.T) {
 // The member's initial configuration is ignored.
 func TestRestartKnowsTheMembersOfItsSnapshot(t *testing.T) {
 	c := compacting(t, 3)
-	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
+	without3(c, func() bool { return c.member(2).group.onShard().committed.String() == "(1 2)" })
 	c.settle()
 	c.fill(c.member(1), 0, 60)
 	m := c.member(2)
-	at := m.group.onShard.raft.Configuration().Index
+	at := m.group.onShard().raft.Configuration().Index
 	m.kill()
 	m.start()
 	if m.first() <= at {
 		t.Fatalf("the log still has the configuration at %d: %v", at, m.group.Status())
 	}
-	if got := m.group.onShard.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
+	if got := m.group.onShard().raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
 		t.Errorf("after a restart the voters are %v, want 1 and 2", got)
 	}
 }
@@ -118,7 +118,7 @@ func TestAdmit(t *testing.T) {
 	// Now the configuration has this member without an incarnation. If it is an initial member, it takes part, and
 	// rejects another incarnation. If not, it was removed and added again. Then it is catching up, and the
 	// configuration may be an old one, with a previous incarnation of the leader.
-	g := m.host.shard.groups[0]
+	g := m.group
 	g.takesPart.Store(false)
 	old := *g.configuration.Load()
 	old.Members = slices.Clone(old.Members)
@@ -181,7 +181,7 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m, known := c.member(3), c.member(2).host.Identity().Incarnation
 	without3(c, func() bool {
-		_, in := m.group.onShard.raft.Configuration().Member(3)
+		_, in := m.group.onShard().raft.Configuration().Member(3)
 		return !in
 	})
 	if err := m.host.Admit(2, known); err != nil {
@@ -224,11 +224,11 @@ func TestRemovalReportIsRechecked(t *testing.T) {
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
-	m.tickIsolated(4 * m.group.onShard.raft.ElectionTicks())
-	s := m.group.onShard.raft.Status()
+	m.tickIsolated(4 * m.group.onShard().raft.ElectionTicks())
+	s := m.group.onShard().raft.Status()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	if asked := m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
+	if asked := m.tickIsolated(2 * m.group.onShard().raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
 		t.Errorf("it asks %d more times, and its error is %v", asked, m.group.Err())
 	}
 	if m.tickIsolated(1); !errors.Is(m.group.Err(), ErrRemoved) {
@@ -251,14 +251,14 @@ func TestRemovedMemberAddedAgain(t *testing.T) {
 			c.settle()
 			m := c.member(3)
 			g := m.group
-			m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
-			s, is := g.onShard.raft.Status(), g.Configuration().Configuration
+			m.tickIsolated(4 * g.onShard().raft.ElectionTicks())
+			s, is := g.onShard().raft.Status(), g.Configuration().Configuration
 			without := is
 			without.Members = is.Members[:2]
 			m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 			m.work()
 			// It will stop at the next tick, unless a leader contacts it first.
-			m.tickIsolated(2 * g.onShard.raft.ElectionTicks())
+			m.tickIsolated(2 * g.onShard().raft.ElectionTicks())
 			m.stalled[PartApplier] = !test.applied
 			change := func(i raft.Index, c raft.Configuration) raft.Entry {
 				return raft.Entry{
@@ -273,7 +273,7 @@ func TestRemovedMemberAddedAgain(t *testing.T) {
 			m.work()
 			m.host.Unreachable(1)
 			m.work()
-			if got := g.onShard.raft.Status().CommitIndex; got != s.LastIndex+test.committed {
+			if got := g.onShard().raft.Status().CommitIndex; got != s.LastIndex+test.committed {
 				t.Fatalf("it is told that %d entries are committed, and knows of %d", s.LastIndex+test.committed, got)
 			}
 			m.tick()
@@ -291,7 +291,7 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
-	s, without := m.group.onShard.raft.Status(), m.group.Configuration().Configuration
+	s, without := m.group.onShard().raft.Status(), m.group.Configuration().Configuration
 	without.Members = without.Members[:2]
 	removal := raft.Entry{Term: s.Term, Index: s.LastIndex + 1, Type: raft.EntryConfiguration}
 	removal.Data = raft.AppendConfiguration(nil, without)
@@ -302,7 +302,7 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 		Entries: []raft.Entry{removal, next},
 	})
 	m.work()
-	if m.tickIsolated(4 * m.group.onShard.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
+	if m.tickIsolated(4 * m.group.onShard().raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
 		t.Errorf("the error is %v", m.group.Err())
 	}
 }
@@ -315,14 +315,14 @@ func TestRemovalReportWithLiveLeader(t *testing.T) {
 	c.settle()
 	m := c.member(3)
 	g := m.group
-	m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
-	s := g.onShard.raft.Status()
+	m.tickIsolated(4 * g.onShard().raft.ElectionTicks())
+	s := g.onShard().raft.Status()
 	m.receive(1, raft.AppendEntries{Term: s.Term, LeaderID: 1, PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm})
 	m.work()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	reporter := g.onShard.removalReporter
-	m.tickIsolated(4 * g.onShard.raft.ElectionTicks())
+	reporter := g.onShard().removalReporter
+	m.tickIsolated(4 * g.onShard().raft.ElectionTicks())
 	expect(t, "the member that reported the removal", reporter, 2)
 	if err := g.Err(); err != nil {
 		t.Errorf("it stops: %v", err)
@@ -337,8 +337,8 @@ func TestStaleInDoubt(t *testing.T) {
 	ask := func(asks int, base uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: 7, Base: base})
 		ch.requests = asks
-		m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
-		m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
+		m.group.onShard().waiters = append(m.group.onShard().waiters, ch)
+		m.group.onShard().handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
 		return ch
 	}
 	ch := ask(1, 0)
@@ -348,7 +348,7 @@ func TestStaleInDoubt(t *testing.T) {
 	expect(t, "asked twice, it has completed before the log shows the outcome", isClosed(ch.Done()), false)
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2)}
 	later.Change = 8
-	m.group.onShard.configured(later)
+	m.group.onShard().configured(later)
 	expect(t, "it has completed when a later one is committed", isClosed(ch.Done()), true)
 	expect(t, "its outcome is unknown", errors.Is(ch.Err(), ErrUnknownOutcome) && errors.Is(ch.Err(), stale), true)
 	ch = ask(2, 0)
@@ -359,9 +359,9 @@ func TestStaleInDoubt(t *testing.T) {
 	// arrives after another change.
 	ch = newMembersChange(raft.Change{ID: 7, Base: 8})
 	ch.requests = 1
-	m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
-	m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7})
-	m.group.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
+	m.group.onShard().waiters = append(m.group.onShard().waiters, ch)
+	m.group.onShard().handleChangeResponse(raft.ChangeAnswer{ID: 7})
+	m.group.onShard().handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: stale})
 	expect(t, "accepted, it has completed before the log shows the outcome", isClosed(ch.Done()), false)
 }
 
@@ -398,18 +398,18 @@ func TestChangesEndOnce(t *testing.T) {
 	ask := func(id uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: id})
 		ch.requests = 1
-		g.onShard.waiters = append(g.onShard.waiters, ch)
+		g.onShard().waiters = append(g.onShard().waiters, ch)
 		return ch
 	}
 	committed := func(i raft.Index, id uint64, wanted raft.Suffrage) {
 		c := raft.NewConfiguration(1, 2, 3)
 		c.Change, c.Members[2].Target = id, wanted
-		g.onShard.configured(raft.ConfigurationAt{Index: i, Configuration: c})
+		g.onShard().configured(raft.ConfigurationAt{Index: i, Configuration: c})
 	}
 	first, second, other := ask(7), ask(8), ask(9)
 	committed(5, 7, raft.Learner)
 	expect(t, "the first has started", isClosed(first.Begun()), true)
-	g.handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: &raft.ChangeError{ID: 7, Reason: raft.ChangeUnreachable}})
+	g.onShard().handleChangeResponse(raft.ChangeAnswer{ID: 7, Err: &raft.ChangeError{ID: 7, Reason: raft.ChangeUnreachable}})
 	expect(t, "a rejection that comes late has completed it", isClosed(first.Done()), false)
 	committed(6, 8, raft.Voter)
 	expect(t, "the second has completed", isClosed(second.Done()), true)
@@ -472,17 +472,17 @@ func TestChangeIsAskedForAgain(t *testing.T) {
 func TestRemovedStops(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
-	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
-	m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks())
+	without3(c, func() bool { return m.group.onShard().committed.String() == "(1 2)" })
+	m.tickIsolated(2 * m.group.onShard().raft.ElectionTicks())
 	expect(t, "why it has stopped within two election timeouts", m.group.Err(), nil)
-	m.tickIsolated(2 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(2 * m.group.onShard().raft.ElectionTicks())
 	expect(t, "stopped because it was removed", errors.Is(m.group.Err(), ErrRemoved), true)
 
 	c = newCluster(t, 3)
 	c.raft.Configuration.Members = c.raft.Configuration.Members[:2]
 	m = c.member(3)
 	m.start()
-	m.tickIsolated(10 * m.group.onShard.raft.ElectionTicks())
+	m.tickIsolated(10 * m.group.onShard().raft.ElectionTicks())
 	expect(t, "why a new one has stopped", m.group.Err(), nil)
 }
 
@@ -520,7 +520,7 @@ func TestChangeThatASnapshotPassesOver(t *testing.T) {
 	m.work()
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2, 3)}
 	later.Change = ch.change.ID + 1
-	m.group.onShard.configured(later)
+	m.group.onShard().configured(later)
 	expect(t, "it has completed before the leader was asked again", isClosed(ch.Done()), false)
 	for range c.raft.ElectionTicks {
 		m.receive(1, raft.AppendEntries{Term: m.term()})
@@ -548,7 +548,7 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 	} {
 		ch := &test.change
 		ch.future = newFuture()
-		ch.abandon(g)
+		ch.abandon(g.onShard())
 		err := ch.Err()
 		if !strings.Contains(err.Error(), test.want) || errors.Is(err, ErrUnknownOutcome) != test.unknown {
 			t.Errorf("%v, want %q, an unknown outcome: %v", err, test.want, test.unknown)
@@ -560,15 +560,15 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 func TestFollowChange(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	g := c.member(1).group
-	without3(c, func() bool { return g.onShard.raft.Configuration().Change != 0 })
-	id := g.onShard.raft.Configuration().Change
+	without3(c, func() bool { return g.onShard().raft.Configuration().Change != 0 })
+	id := g.onShard().raft.Configuration().Change
 	follower, truncated := g.ChangeMembers(raft.Change{ID: id, Base: id}), g.ChangeMembers(raft.Change{ID: 9, Base: 9})
 	c.member(1).work()
-	g.onShard.tickWaiters()
+	g.onShard().tickWaiters()
 	expect(t, "started before its commit", isClosed(follower.Begun()), false)
 	expect(t, "a change that is not in force is stale", errors.As(truncated.Err(), new(*raft.ChangeError)), true)
 	c.settle()
 	expect(t, "at its end", isClosed(follower.Done()), true)
 	expect(t, "its outcome", follower.Err(), nil)
-	expect(t, "the last change", g.onShard.committed.Change, id)
+	expect(t, "the last change", g.onShard().committed.Change, id)
 }

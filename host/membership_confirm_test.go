@@ -20,8 +20,8 @@ func TestConfirmIncarnation(t *testing.T) {
 	}
 	c.settle()
 	old := g.Configuration().Members[1].Incarnation
-	term := g.onShard.raft.Status().Term
-	index := g.onShard.raft.Status().CommitIndex + 7
+	term := g.onShard().raft.Status().Term
+	index := g.onShard().raft.Status().CommitIndex + 7
 	if m.host.Admit(2, old) != nil || m.host.Admit(2, old+1) == nil {
 		t.Fatal("without a confirmation, another incarnation is admitted")
 	}
@@ -50,12 +50,12 @@ func TestConfirmIncarnation(t *testing.T) {
 		Term: term + 9, CandidateID: 2, LastLogIndex: 99, LastLogTerm: term + 8, Transfer: true,
 	})
 	m.work()
-	if got := g.onShard.raft.Status().Term; got != term {
+	if got := g.onShard().raft.Status().Term; got != term {
 		t.Errorf("a peer admitted only as leader asks for a vote, and the term is %d, want %d", got, term)
 	}
 	m.receive(2, raft.AppendEntries{Term: term + 1, LeaderID: 2, PrevLogIndex: 99, PrevLogTerm: term})
 	m.work()
-	if got := g.onShard.raft.Status(); got.Term != term+1 || got.Leader != 2 {
+	if got := g.onShard().raft.Status(); got.Term != term+1 || got.Leader != 2 {
 		t.Errorf("a peer admitted as leader does not lead: %+v", got)
 	}
 
@@ -76,7 +76,7 @@ func TestConfirmEachIncarnation(t *testing.T) {
 	m := c.elect(1)
 	c.settle()
 	ms := m.group.Configuration().Members
-	term, index := m.group.onShard.raft.Status().Term, m.group.onShard.raft.Status().CommitIndex+7
+	term, index := m.group.onShard().raft.Status().Term, m.group.onShard().raft.Status().CommitIndex+7
 	for _, id := range []raft.NodeID{2, 3} {
 		m.receive(4, raft.RequestVoteReply{
 			Term: term, Leader: raft.Vouch{ID: id, Incarnation: ms[id-1].Incarnation + 1, Index: index},
@@ -114,7 +114,7 @@ func testConfirmationExpiry(t *testing.T, late bool) {
 	c.settle()
 	g := m.group
 	old := g.Configuration().Members[1].Incarnation
-	term, last := g.onShard.raft.Status().Term, g.onShard.raft.Status().LastIndex
+	term, last := g.onShard().raft.Status().Term, g.onShard().raft.Status().LastIndex
 	m.receive(3, raft.RequestVoteReply{Term: term, Leader: raft.Vouch{ID: 2, Incarnation: old + 1, Index: last + 1}})
 	m.work()
 	connected := m.host.Admit(2, old+1) == nil
@@ -177,7 +177,7 @@ func TestConfirmNewerIncarnation(t *testing.T) {
 	c.Members = slices.Clone(c.Members)
 	base := c.Members[1].Incarnation
 	for i := range raft.Index(2) {
-		g.confirmLeader(raft.Vouch{ID: 2, Incarnation: base + 1 + uint64(i), Index: 5 + i})
+		g.onShard().confirmLeader(raft.Vouch{ID: 2, Incarnation: base + 1 + uint64(i), Index: 5 + i})
 	}
 	expect(t, "the admitted incarnation", g.confirmations.incarnationOf(c.Members[1]), base+2)
 	expect(t, "to lead only", g.admittedAsLeaderOnly(2), true)

@@ -13,15 +13,15 @@ import (
 //
 // Everything that Admit reads is stored before the transport rechecks its connections. Otherwise Admit could accept one
 // on stale data, it would never be rechecked, and messages from the wrong incarnation would count.
-func (g *shardSide) followConfiguration(c *raft.ConfigurationAt) {
+func (g *shardGroup) followConfiguration(c *raft.ConfigurationAt) {
 	if c != nil {
-		g.configuration.Store(c)
+		g.shared.configuration.Store(c)
 	}
-	g.takesPart.Store(g.raft.TakesPart())
-	expired := g.confirmations.expire(g.raft.Status().CommitIndex)
+	g.shared.takesPart.Store(g.raft.TakesPart())
+	expired := g.shared.confirmations.expire(g.raft.Status().CommitIndex)
 	switch {
 	case c != nil:
-		g.host.followMembers(g.Group, c.Members)
+		g.shard.followMembers(g, c.Members)
 		g.recheck()
 	case expired:
 		g.host.transport.Recheck()
@@ -39,50 +39,50 @@ type peerAddress struct {
 
 // followMembers gives the transport the members of a group, if they have changed. It keeps removed members for a while,
 // because the leader still has to notify them.
-func (h *Host) followMembers(g *Group, members []raft.Member) {
-	was := g.onShard.peers
-	g.onShard.peers = nil
+func (s *Shard) followMembers(g *shardGroup, members []raft.Member) {
+	was := g.peers
+	g.peers = nil
 	for _, m := range g.withLostMembers(members) {
-		if m.ID != h.config.ID && m.Address != "" {
-			g.onShard.peers = append(g.onShard.peers, m)
+		if m.ID != s.host.config.ID && m.Address != "" {
+			g.peers = append(g.peers, m)
 		}
 	}
-	for _, m := range g.onShard.peers {
-		h.countPeer(m.ID, 1)
+	for _, m := range g.peers {
+		s.countPeer(m.ID, 1)
 	}
 	for _, m := range was {
-		if p := h.countPeer(m.ID, -1); p.groups == 0 {
-			p.leftAt, p.keepTicks = max(h.shard.ticks, 1), uint64(removedPeerTimeouts*g.onShard.raft.ElectionTicks())
+		if p := s.countPeer(m.ID, -1); p.groups == 0 {
+			p.leftAt, p.keepTicks = max(s.ticks, 1), uint64(removedPeerTimeouts*g.raft.ElectionTicks())
 		}
 	}
-	for _, m := range g.onShard.peers {
+	for _, m := range g.peers {
 		// If groups disagree, the one in which this member's address changed last wins. Otherwise a group that was
 		// offline for long would restore an old address with every unrelated membership change.
 		moved := !slices.ContainsFunc(was, func(w raft.Member) bool { return w.ID == m.ID && w.Address == m.Address })
-		if p := h.countPeer(m.ID, 0); moved || p.address == "" {
-			h.setAddress(p, cmp.Or(h.config.Addresses[m.ID], m.Address))
+		if p := s.countPeer(m.ID, 0); moved || p.address == "" {
+			s.setAddress(p, cmp.Or(s.host.config.Addresses[m.ID], m.Address))
 		}
 	}
 }
 
 // countPeer adjusts the number of groups that have a member, and returns its record.
-func (h *Host) countPeer(id raft.NodeID, groups int) *peerAddress {
-	i := slices.IndexFunc(h.peers, func(p peerAddress) bool { return p.id == id })
+func (s *Shard) countPeer(id raft.NodeID, groups int) *peerAddress {
+	i := slices.IndexFunc(s.peers, func(p peerAddress) bool { return p.id == id })
 	if i < 0 {
-		i = len(h.peers)
-		h.peers = append(h.peers, peerAddress{id: id})
+		i = len(s.peers)
+		s.peers = append(s.peers, peerAddress{id: id})
 	}
-	p := &h.peers[i]
+	p := &s.peers[i]
 	if p.groups += groups; p.groups > 0 {
 		p.leftAt = 0
 	}
 	return p
 }
 
-func (h *Host) setAddress(p *peerAddress, address string) {
+func (s *Shard) setAddress(p *peerAddress, address string) {
 	if p.address != address {
 		p.address = address
-		h.transport.SetPeer(p.id, address)
+		s.host.transport.SetPeer(p.id, address)
 	}
 }
 
@@ -92,15 +92,15 @@ const removedPeerTimeouts = 10
 
 // dropPeers removes from the transport the members whose grace period has expired. It also runs a Recheck that was
 // deferred to this tick.
-func (h *Host) dropPeers() {
-	if h.recheckSoon {
-		h.recheckSoon = false
-		h.transport.Recheck()
+func (s *Shard) dropPeers() {
+	if s.recheckSoon {
+		s.recheckSoon = false
+		s.host.transport.Recheck()
 	}
-	h.peers = slices.DeleteFunc(h.peers, func(p peerAddress) bool {
-		gone := p.leftAt != 0 && h.shard.ticks-p.leftAt > p.keepTicks
+	s.peers = slices.DeleteFunc(s.peers, func(p peerAddress) bool {
+		gone := p.leftAt != 0 && s.ticks-p.leftAt > p.keepTicks
 		if gone {
-			h.transport.SetPeer(p.id, "")
+			s.host.transport.SetPeer(p.id, "")
 		}
 		return gone
 	})

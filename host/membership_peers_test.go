@@ -25,13 +25,13 @@ func TestWhoLeavesIsReached(t *testing.T) {
 	}
 	c.startAll()
 	m := c.member(1)
-	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
+	without3(c, func() bool { return m.group.onShard().committed.String() == "(1 2)" })
 	book := addressBook{testTransport{m}, map[raft.NodeID]string{3: "host3"}}
 	m.host.transport = book
 	const grace = 5 // election timeouts, raft's departTimeouts
-	c.pass(grace * m.group.onShard.raft.ElectionTicks())
+	c.pass(grace * m.group.onShard().raft.ElectionTicks())
 	expect(t, "during the grace period", book.addresses[3], "host3")
-	c.pass(2 * grace * m.group.onShard.raft.ElectionTicks())
+	c.pass(2 * grace * m.group.onShard().raft.ElectionTicks())
 	expect(t, "long afterwards", book.addresses[3], "")
 }
 
@@ -91,13 +91,13 @@ func TestMembersAreReached(t *testing.T) {
 	m := c.startAll().member(1)
 	h := m.host
 	book := addressBook{testTransport{m}, map[raft.NodeID]string{}}
-	h.peers = nil
+	h.shardState().peers = nil
 	h.Connect(book)
 	expect(t, "the others that have an address", fmt.Sprint(book.addresses), "map[2:host2 3:host3]")
 	moved := m.group.Configuration()
 	moved.Members = slices.Clone(moved.Members)
 	moved.Members[1].Address = "elsewhere"
-	m.group.onShard.followConfiguration(&moved)
-	c.pass(2 * removedPeerTimeouts * m.group.onShard.raft.ElectionTicks())
+	m.group.onShard().followConfiguration(&moved)
+	c.pass(2 * removedPeerTimeouts * m.group.onShard().raft.ElectionTicks())
 	expect(t, "when one has moved, long afterwards", fmt.Sprint(book.addresses), "map[2:elsewhere 3:host3]")
 }

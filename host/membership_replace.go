@@ -39,25 +39,25 @@ func (r *Replacement) Done() <-chan struct{} { return r.done }
 // Err is nil, after Done, if a committed configuration has the new incarnation. Otherwise retry.
 func (r *Replacement) Err() error { return r.err }
 
-func (r *Replacement) start(g *Group) {
-	if len(g.onShard.waiters) >= changesMax {
+func (r *Replacement) start(g *shardGroup) {
+	if len(g.waiters) >= changesMax {
 		r.complete(ErrOverloaded)
-	} else if err := g.onShard.replace(r.member, r.incarnation, false); err != nil {
+	} else if err := g.replace(r.member, r.incarnation, false); err != nil {
 		r.complete(err)
 	}
 }
 
-func (r *Replacement) tick(g *Group) {
-	s := g.onShard.raft.Status()
+func (r *Replacement) tick(g *shardGroup) {
+	s := g.raft.Status()
 	m, _ := s.Configuration.Member(r.member)
 	if r.ticks++; m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
 		r.complete(nil)
-	} else if r.ticks >= g.onShard.raft.ElectionTicks() {
+	} else if r.ticks >= g.raft.ElectionTicks() {
 		r.complete(errors.New("balsa: the replacement is not committed yet"))
 	}
 }
 
-func (g *shardSide) replace(member raft.NodeID, incarnation uint64, lost bool) error {
+func (g *shardGroup) replace(member raft.NodeID, incarnation uint64, lost bool) error {
 	was, _ := g.raft.Configuration().Member(member)
 	err := g.raft.Replace(member, incarnation, lost)
 	if err == nil && was.Incarnation != incarnation {
@@ -124,19 +124,19 @@ func (s *Shard) followReplacedHosts() {
 		return
 	}
 	// Without a leader the list of hosts may be older than what a group knows.
-	hosts := h.Group(allHosts)
-	if hosts == nil || s.ticks%uint64(1+hosts.onShard.raft.ElectionTicks()/2) != 0 ||
-		!hosts.onShard.raft.HearsLeader() {
+	hosts := s.byHandle[h.Group(allHosts)]
+	if hosts == nil || s.ticks%uint64(1+hosts.raft.ElectionTicks()/2) != 0 ||
+		!hosts.raft.HearsLeader() {
 		return
 	}
-	for _, m := range hosts.onShard.committed.Members {
+	for _, m := range hosts.committed.Members {
 		if m.Incarnation == 0 || h.replaced.of(m.ID) != m.Incarnation {
 			continue
 		}
 		for _, g := range s.groups {
-			if g.Err() == nil && g.onShard.raft.Leader() == h.config.ID && g.isFenced(m.ID) {
+			if g.shared.Err() == nil && g.raft.Leader() == h.config.ID && g.shared.isFenced(m.ID) {
 				s.activate(g)
-				g.onShard.replace(m.ID, m.Incarnation, true) // after an error the next call retries
+				g.replace(m.ID, m.Incarnation, true) // after an error the next call retries
 			}
 		}
 	}
@@ -163,8 +163,8 @@ func (h *Host) SetReplacing(replacing bool) error {
 func (g *Group) isInitialMember() bool { return g.initialMember && !g.replacement.Load() }
 
 // awaitReplacement keeps this member from bootstrapping the group a second time.
-func (g *shardSide) awaitReplacement() {
-	if !g.replacement.Swap(true) {
+func (g *shardGroup) awaitReplacement() {
+	if !g.shared.replacement.Swap(true) {
 		g.raft.AwaitReplacement()
 	}
 }

@@ -64,13 +64,13 @@ type peerTimer struct {
 }
 
 // measure compares the core's state with that after the previous step. Called by the shard.
-func (g *shardSide) measure(s *raft.Status) {
+func (g *shardGroup) measure(s *raft.Status) {
 	w := &g.timers
 	if s.Role != raft.Leader {
 		w.term = 0
 		return
 	}
-	now := g.host.shard.now
+	now := g.shard.now
 	if w.term != s.Term { // the indexes of another term's timers may never be reached
 		*w = leaderTimers{term: s.Term, last: s.LastIndex}
 	}
@@ -101,7 +101,7 @@ func (w *leaderTimers) acknowledgedBy(i int, peer raft.NodeID) *peerTimer {
 }
 
 // reached stops a timer and reports it to the Meter, if index at has reached the timer's index.
-func (g *shardSide) reached(w *indexTimer, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
+func (g *shardGroup) reached(w *indexTimer, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
 	if w.index > 0 && at >= w.index {
 		g.host.config.Meter.Took(part, peer, now-w.since)
 		w.index = 0
@@ -134,7 +134,7 @@ func (g *Group) stopQueueTimer(p *Proposal) {
 func (s *Shard) measureStall(now time.Duration) {
 	for _, g := range s.groups {
 		stall := now - s.ticked
-		if g.onShard.timers.term > 0 && stall >= 2*time.Duration(g.onShard.raft.HeartbeatTicks())*s.tick {
+		if g.timers.term > 0 && stall >= 2*time.Duration(g.raft.HeartbeatTicks())*s.tick {
 			s.host.config.Meter.Took(trace.Stalling, 0, stall)
 			return
 		}
@@ -154,7 +154,7 @@ func (h *Host) hopEntries(g raft.GroupID, step trace.Step, es []raft.Entry) {
 }
 
 // hopEffects traces the newly committed entries, and those that the core has released to be saved and sent.
-func (g *shardSide) hopEffects(e *raft.Effects) {
+func (g *shardGroup) hopEffects(e *raft.Effects) {
 	if commit := g.raft.Status().CommitIndex; commit > g.tracedCommit {
 		g.host.hop(g.id, trace.Committed, g.tracedCommit+1, commit)
 		g.tracedCommit = commit
@@ -225,7 +225,7 @@ func (g *Group) Record(t *recording.Tape) { g.wait(recordRequest{t}) }
 // recordRequest is a waiter that passes a tape to the core, and completes immediately.
 type recordRequest struct{ tape *recording.Tape }
 
-func (t recordRequest) start(g *Group)     { g.onShard.raft.Record(t.tape) }
-func (t recordRequest) tick(*Group)        {}
-func (t recordRequest) complete(err error) { t.tape.End(err) }
-func (t recordRequest) isDone() bool       { return true }
+func (t recordRequest) start(g *shardGroup) { g.raft.Record(t.tape) }
+func (t recordRequest) tick(*shardGroup)    {}
+func (t recordRequest) complete(err error)  { t.tape.End(err) }
+func (t recordRequest) isDone() bool        { return true }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -77,33 +76,33 @@ var (
 
 // notifyChanges notifies the application of the changes since the last call. The shard calls it after each step of the
 // group, once the resulting state is published.
-func (g *shardSide) notifyChanges(events []raft.Event) {
+func (g *shardGroup) notifyChanges(events []raft.Event) {
 	if g.host.config.Notify == nil {
 		return
 	}
-	was, is := g.notified, notifiedStateOf(&g.status) // only the shard writes status
+	was, is := g.notified, notifiedStateOf(&g.shared.status) // only the shard writes status
 	if is.leader != was.leader || is.leaderTerm != was.leaderTerm {
-		g.notify(NoticeLeader, 0, nil)
+		g.shared.notify(NoticeLeader, 0, nil)
 	}
 	for _, e := range events {
 		switch e.Kind {
 		case raft.EventInstalled:
-			g.notify(NoticeSnapshotReceived, e.Index, nil)
+			g.shared.notify(NoticeSnapshotReceived, e.Index, nil)
 		case raft.EventStalled:
-			g.diskStuck.Store(true)
+			g.shared.diskStuck.Store(true)
 		case raft.EventStallEnded:
-			g.diskStuck.Store(false)
+			g.shared.diskStuck.Store(false)
 		}
 	}
 	if is.members != was.members {
-		g.notify(NoticeMembers, is.members, nil)
+		g.shared.notify(NoticeMembers, is.members, nil)
 	}
-	if is.disk = g.diskError(); is.disk != was.disk {
-		g.notify(NoticeDisk, 0, valueOf(is.disk))
+	if is.disk = g.shared.diskError(); is.disk != was.disk {
+		g.shared.notify(NoticeDisk, 0, valueOf(is.disk))
 	}
 	g.notified = is
-	if g.lag.update(g.Group) {
-		g.notify(NoticeLag, g.lag.committed, g.lagError())
+	if g.lag.update(g) {
+		g.shared.notify(NoticeLag, g.lag.committed, g.shared.lagError())
 	}
 }
 
@@ -125,34 +124,31 @@ func valueOf(err *error) error {
 
 // lag tracks whether this member applies committed entries within an election timeout.
 type lag struct {
-	late atomic.Bool
-
-	// Owned by the shard.
 	committed raft.Index    // the highest commit index that this member or its leader knows
 	awaited   raft.Index    // an index that was committed but not applied at time since; zero if there was none
 	since     time.Duration // by the shard's clock
 	lateAt    time.Duration // when awaited was last late
 }
 
-// update records this member's progress, and reports whether late has changed. late is cleared only after two election
+// update records this member's progress, and reports whether lagging has changed. That is cleared only after two election
 // timeouts without lag, so that it does not flap.
-func (l *lag) update(g *Group) bool {
-	now, timeout := g.host.shard.now, time.Duration(g.onShard.raft.ElectionTicks())*g.host.config.Tick
-	l.committed = max(l.committed, g.status.CommitIndex)
-	if applied := g.Executed(); applied >= l.awaited {
+func (l *lag) update(g *shardGroup) bool {
+	now, timeout := g.shard.now, time.Duration(g.raft.ElectionTicks())*g.host.config.Tick
+	l.committed = max(l.committed, g.shared.status.CommitIndex)
+	if applied := g.shared.Executed(); applied >= l.awaited {
 		l.awaited, l.since = 0, now
 		if l.committed > applied {
 			l.awaited = l.committed
 		}
 	}
-	late := l.late.Load()
+	late := g.shared.lagging.Load()
 	switch {
-	case g.recovery.stateLost.Load(), l.awaited > 0 && now-l.since > timeout:
+	case g.shared.recovery.stateLost.Load(), l.awaited > 0 && now-l.since > timeout:
 		l.lateAt, late = now, true
 	case now-l.lateAt > 2*timeout:
 		late = false
 	}
-	return l.late.Swap(late) != late
+	return g.shared.lagging.Swap(late) != late
 }
 
 // lagError is nil unless this member lags.
@@ -160,7 +156,7 @@ func (g *Group) lagError() error {
 	if g.recovery.stateLost.Load() {
 		return errAwaitsState
 	}
-	if g.lag.late.Load() {
+	if g.lagging.Load() {
 		return errLags
 	}
 	return nil
@@ -242,7 +238,7 @@ type replayProgress struct {
 }
 
 // startReplay records the range of entries to replay.
-func (g *applierSide) startReplay(s raft.LogState) {
+func (g *applierGroup) startReplay(s raft.LogState) {
 	g.replay = replayProgress{after: s.Applied, last: s.Last}
 	if n := len(s.Runs); n > 0 {
 		g.replay.term = s.Runs[n-1].Term
@@ -254,7 +250,7 @@ func (g *applierSide) startReplay(s raft.LogState) {
 }
 
 // reportReplayed reports to Config.Progress that all entries up to i, of term t, are applied.
-func (g *applierSide) reportReplayed(i raft.Index, t raft.Term) {
+func (g *applierGroup) reportReplayed(i raft.Index, t raft.Term) {
 	e := &g.replay
 	if e.done {
 		return

@@ -224,17 +224,17 @@ func (p *Proposal) signal() {
 }
 
 // holdProposed takes the proposals that callers have registered. Called by the shard.
-func (g *shardSide) holdProposed() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, p := range g.proposed {
+func (g *shardGroup) holdProposed() {
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	for _, p := range g.shared.proposed {
 		g.hold(p)
 	}
-	g.proposed = queue.Emptied(g.proposed)
+	g.shared.proposed = queue.Emptied(g.shared.proposed)
 }
 
 // hold queues a proposal until it can be submitted to the core. Called by the shard.
-func (g *shardSide) hold(p *Proposal) {
+func (g *shardGroup) hold(p *Proposal) {
 	g.heldBytes += p.size()
 	g.heldFenced = g.heldFenced || p.LeaderTerm != 0
 	if p.order != nil {
@@ -246,10 +246,10 @@ func (g *shardSide) hold(p *Proposal) {
 
 // dropFinished drops abandoned proposals once they make up most of the held bytes. Otherwise callers that keep retrying
 // while there is no leader would exhaust the memory. Called by the shard.
-func (g *shardSide) dropFinished() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.heldBytes <= 2*g.pendingBytes {
+func (g *shardGroup) dropFinished() {
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	if g.heldBytes <= 2*g.shared.pendingBytes {
 		return
 	}
 	g.held = slices.DeleteFunc(g.held, func(p *Proposal) bool {
@@ -265,7 +265,7 @@ func (g *shardSide) dropFinished() {
 const proposeBytesMax = 1 << 20
 
 // proposeHeld submits the held proposals to the core, if a known leader accepts proposals. Called by the shard.
-func (g *shardSide) proposeHeld() {
+func (g *shardGroup) proposeHeld() {
 	g.rejectDeposed()
 	if g.leaderAccepts() {
 		deferred := g.deferOutOfOrder()
@@ -274,7 +274,7 @@ func (g *shardSide) proposeHeld() {
 	for len(g.held) > 0 && g.leaderAccepts() {
 		n, size := 0, 0
 		g.batch = g.batch[:0]
-		g.mu.Lock()
+		g.shared.mu.Lock()
 		for ; n < len(g.held) && (n == 0 || size+g.held[n].size() <= proposeBytesMax); n++ {
 			if p := g.held[n]; !p.finished {
 				g.batch = append(g.batch, raft.Proposal{ID: p.id, Data: p.Data})
@@ -282,7 +282,7 @@ func (g *shardSide) proposeHeld() {
 			}
 		}
 		submitted := g.submitBatch(g.held[:n])
-		g.mu.Unlock()
+		g.shared.mu.Unlock()
 		if !submitted {
 			return
 		}
@@ -299,7 +299,7 @@ func (g *shardSide) proposeHeld() {
 }
 
 // leaderAccepts reports whether there is a known leader that accepts proposals. Called by the shard.
-func (g *shardSide) leaderAccepts() bool {
+func (g *shardGroup) leaderAccepts() bool {
 	return g.raft.Leader() != 0 && g.raft.Term() > max(g.rejectedTerm, g.pausedTerm)
 }
 
@@ -309,7 +309,7 @@ func (g *shardSide) leaderAccepts() bool {
 // mu must be held from before the core gets the proposals until their terms are set. Otherwise the applier could apply
 // an entry of a later term in between. It would not see that these proposals were submitted in an earlier term, and
 // would never retry them: see retryBefore.
-func (g *shardSide) submitBatch(ps []*Proposal) bool {
+func (g *shardGroup) submitBatch(ps []*Proposal) bool {
 	if len(g.batch) == 0 {
 		return true
 	}
@@ -325,11 +325,11 @@ func (g *shardSide) submitBatch(ps []*Proposal) bool {
 		switch {
 		case p.finished:
 		case err != nil:
-			g.finish(p, 0, errLeaderOverloaded)
+			g.shared.finish(p, 0, errLeaderOverloaded)
 		default:
 			p.markSubmitted(term)
 			if g.host.config.Meter != nil {
-				g.stopQueueTimer(p)
+				g.shared.stopQueueTimer(p)
 			}
 		}
 	}
@@ -348,18 +348,18 @@ func (g *Group) resetForRetry(p *Proposal) (retry bool) {
 }
 
 // handleRejected retries or fails proposals that the leader did not append. Called by the shard.
-func (g *shardSide) handleRejected(r raft.Refused) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (g *shardGroup) handleRejected(r raft.Refused) {
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
 	for _, id := range r.IDs {
-		p := g.waiting[id]
+		p := g.shared.waiting[id]
 		switch {
 		//mutant:false 2 stale-rejection-retries-a-proposal
 		case p == nil || p.term != r.Term: // an old rejection: the proposal has its outcome, or was retried
 		case r.Reason == raft.RefusedOverloaded:
-			g.finish(p, 0, errLeaderOverloaded)
+			g.shared.finish(p, 0, errLeaderOverloaded)
 		default:
-			if g.resetForRetry(p) {
+			if g.shared.resetForRetry(p) {
 				g.hold(p)
 				g.retryNow = true
 			}
@@ -374,15 +374,15 @@ func (g *shardSide) handleRejected(r raft.Refused) {
 
 // proposalOf finds the proposal of a committed entry by its header, if it was made on this member and its caller still
 // waits. From now on an entry of a later term does not cause a retry. Called by the applier with mu held.
-func (g *applierSide) proposalOf(header []byte) *Proposal {
+func (g *applierGroup) proposalOf(header []byte) *Proposal {
 	//mutant:false result-of-another-members-proposal
-	if binary.LittleEndian.Uint64(header) != g.origin {
+	if binary.LittleEndian.Uint64(header) != g.shared.origin {
 		return nil
 	}
-	p := g.waiting[binary.LittleEndian.Uint64(header[8:])]
+	p := g.shared.waiting[binary.LittleEndian.Uint64(header[8:])]
 	p.markCommitted()
 	if p != nil {
-		delete(g.waiting, p.id)
+		delete(g.shared.waiting, p.id)
 	}
 	return p
 }
@@ -390,12 +390,12 @@ func (g *applierSide) proposalOf(header []byte) *Proposal {
 // retryBefore returns, for a retry, the unapplied proposals that were submitted in a term before t. An entry of term t
 // is being applied, and the terms in a log never decrease, so they can no longer commit. Called by the applier with mu
 // held.
-func (g *applierSide) retryBefore(t raft.Term) []*Proposal {
+func (g *applierGroup) retryBefore(t raft.Term) []*Proposal {
 	var ps []*Proposal
-	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
+	for _, id := range slices.Sorted(maps.Keys(g.shared.waiting)) {
 		//mutant:boundary 2 proposal-retried-in-its-term
-		if p := g.waiting[id]; p.term != 0 && p.term < t {
-			if g.resetForRetry(p) {
+		if p := g.shared.waiting[id]; p.term != 0 && p.term < t {
+			if g.shared.resetForRetry(p) {
 				ps = append(ps, p)
 			}
 		}
@@ -407,21 +407,21 @@ func (g *applierSide) retryBefore(t raft.Term) []*Proposal {
 // submitted in term t or earlier may be included in the snapshot, and no entry will show that, so they fail with
 // ErrSkipped. The outcome of a session's command is in the snapshot's session table. It returns the proposals that
 // certainly had no effect. Called by the applier.
-func (g *applierSide) resolveSkipped(t raft.Term) (retries []*Proposal) {
+func (g *applierGroup) resolveSkipped(t raft.Term) (retries []*Proposal) {
 	g.appliedTerm = max(g.appliedTerm, t)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
-		p := g.waiting[id]
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(g.shared.waiting)) {
+		p := g.shared.waiting[id]
 		switch {
 		case p == nil || p.term == 0 || p.term > t: // nil: already failed by an earlier proposal of its Order
 		case p.session.isCommand() && g.completeFromTable(p):
 		case p.session.isCommand() && p.term < t: // it has no entry, or one that had no effect
-			if g.resetForRetry(p) {
+			if g.shared.resetForRetry(p) {
 				retries = append(retries, p)
 			}
 		default:
-			g.finish(p, 0, ErrSkipped)
+			g.shared.finish(p, 0, ErrSkipped)
 		}
 	}
 	return retries

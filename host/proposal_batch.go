@@ -41,37 +41,37 @@ func (q *batcher) put(from raft.NodeID, m raft.ForwardProposals) {
 }
 
 // isBatching reports whether new commands must wait. Called by the shard.
-func (g *shardSide) isBatching() bool {
+func (g *shardGroup) isBatching() bool {
 	q := &g.batcher
 	n := len(g.held) + q.commands
-	return q.flushedAt == g.host.shard.ticks && g.heldBytes+q.bytes < batchBytesMax && n < g.inFlight()
+	return q.flushedAt == g.shard.ticks && g.heldBytes+q.bytes < batchBytesMax && n < g.inFlight()
 }
 
 // inFlight returns the number of commands that are submitted but not applied: all of them on a leader, and the local
 // proposals on other members.
-func (g *shardSide) inFlight() int {
+func (g *shardGroup) inFlight() int {
 	if g.raft.Leader() == g.host.config.ID {
 		return g.raft.UnderWay()
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.waiting) - len(g.held)
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	return len(g.shared.waiting) - len(g.held)
 }
 
 // proposeBatch submits all queued commands to the core, unless they must wait for more. Called by the shard.
-func (g *shardSide) proposeBatch() {
+func (g *shardGroup) proposeBatch() {
 	q := &g.batcher
 	if len(g.held)+len(q.forwards) == 0 {
-		q.flushedAt = g.host.shard.ticks
+		q.flushedAt = g.shard.ticks
 		return
 	}
 	if g.isBatching() {
 		return
 	}
-	q.flushedAt = g.host.shard.ticks
+	q.flushedAt = g.shard.ticks
 	g.limitUncommitted()
 	for _, f := range q.forwards {
-		g.host.shard.deliver(g.Group, f.from, f.message)
+		g.shard.deliver(g, f.from, f.message)
 	}
 	clear(q.forwards)
 	q.forwards, q.commands, q.bytes = q.forwards[:0], 0, 0
@@ -106,24 +106,24 @@ func (g *Group) startDrain() *drain {
 }
 
 // start does nothing: the same step calls completeDrains.
-func (d *drain) start(*Group) {}
+func (d *drain) start(*shardGroup) {}
 
 // tick completes the drain at the timeout. Drain does not report that.
-func (d *drain) tick(g *Group) {
-	if g.onShard.applied < g.onShard.raft.Status().CommitIndex {
+func (d *drain) tick(g *shardGroup) {
+	if g.applied < g.raft.Status().CommitIndex {
 		d.applying += g.host.config.Tick
 	}
-	if d.ticks++; d.ticks >= g.onShard.raft.ElectionTicks() || d.applying >= drainApplyMax {
+	if d.ticks++; d.ticks >= g.raft.ElectionTicks() || d.applying >= drainApplyMax {
 		d.complete(nil)
 	}
 }
 
 // completeDrains completes the drains if no proposal is pending. Called by the shard.
-func (g *shardSide) completeDrains() {
-	for d := range waitersOf[*drain](g.Group) {
-		g.mu.Lock()
-		drained := g.pendingBytes == 0
-		g.mu.Unlock()
+func (g *shardGroup) completeDrains() {
+	for d := range waitersOf[*drain](g) {
+		g.shared.mu.Lock()
+		drained := g.shared.pendingBytes == 0
+		g.shared.mu.Unlock()
 		if drained && g.raft.Status().Role != raft.Candidate {
 			d.complete(nil)
 		}
@@ -131,13 +131,13 @@ func (g *shardSide) completeDrains() {
 }
 
 // declines reports whether m is a leadership transfer to a draining member. The leader then tries another voter.
-func (g *Group) declines(m raft.Message) bool {
+func (g *shardGroup) declines(m raft.Message) bool {
 	if _, ok := m.(raft.TimeoutNow); !ok {
 		return false
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.draining
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	return g.shared.draining
 }
 
 // ErrNotLeader rejects a proposal whose LeaderTerm is over.
@@ -145,13 +145,13 @@ var ErrNotLeader = errors.New("this member is no longer the leader")
 
 // rejectDeposed fails the held proposals that must not reach another leader, or this one in another term. Submitted
 // proposals are already bound to their term. Called by the shard.
-func (g *shardSide) rejectDeposed() {
+func (g *shardGroup) rejectDeposed() {
 	leads, term := g.raft.Leader() == g.host.config.ID, g.raft.Term()
 	for i := 0; i < len(g.held) && g.heldFenced; i++ {
 		if p := g.held[i]; p.LeaderTerm != 0 && (!leads || p.LeaderTerm != term) {
-			g.mu.Lock()
-			g.finish(p, 0, errDeposed)
-			g.mu.Unlock()
+			g.shared.mu.Lock()
+			g.shared.finish(p, 0, errDeposed)
+			g.shared.mu.Unlock()
 		}
 	}
 	g.heldFenced = g.heldFenced && leads
@@ -267,7 +267,7 @@ func (g *Group) failIfOrderBroken(p *Proposal) bool {
 }
 
 // holdInOrder is hold for a proposal with an Order. A retry is inserted before the later proposals of its sequence.
-func (g *shardSide) holdInOrder(p *Proposal) {
+func (g *shardGroup) holdInOrder(p *Proposal) {
 	at := len(g.held)
 	if o := p.order; p.position > o.held {
 		o.held = p.position
@@ -282,12 +282,12 @@ func (g *shardSide) holdInOrder(p *Proposal) {
 
 // deferOutOfOrder removes from held, and returns, the proposals that must not be submitted yet, because they could
 // overtake an earlier one of their sequence. Called by the shard.
-func (g *shardSide) deferOutOfOrder() (deferred []*Proposal) {
+func (g *shardGroup) deferOutOfOrder() (deferred []*Proposal) {
 	if g.ordered == 0 {
 		return nil
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
 	g.passes++
 	g.ordered = 0
 	term, rejecting := g.raft.Term(), g.raft.Refuses()

@@ -36,7 +36,7 @@ func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
 	c.settle()
 	expect(t, "entries in each batch", len(watcher.batches), 1)
 	c.expectApplied("a", "b", "c", "d")
-	left := &m.group.onShard.batcher
+	left := &m.group.onShard().batcher
 	expect(t, "messages, commands and bytes that still count",
 		fmt.Sprint(len(left.forwards), left.commands, left.bytes), "0 0 0")
 }
@@ -56,7 +56,7 @@ func TestMessagesThatAreGatheredAreBounded(t *testing.T) {
 	for range 2 * batchBytesMax / proposalOverhead {
 		m.receive(2, raft.ForwardProposals{Term: m.term(), Stream: 1, Seq: 1 << 40})
 		m.step(PartShard)
-		if n := len(m.group.onShard.batcher.forwards); n > batchBytesMax/proposalOverhead {
+		if n := len(m.group.onShard().batcher.forwards); n > batchBytesMax/proposalOverhead {
 			t.Fatalf("%d messages wait", n)
 		}
 	}

@@ -191,7 +191,7 @@ func TestOutcomes(t *testing.T) {
 			}
 			m.tick() // batching delays nothing longer than a tick
 			expect(t, "forwards", len(take[raft.ForwardProposals](c, 1)), 4)
-			expect(t, "commands that wait for the window", len(m.group.onShard.held), 1)
+			expect(t, "commands that wait for the window", len(m.group.onShard().held), 1)
 			c.pass(40)
 			for i, p := range ps {
 				expect(t, "in the end", m.outcome(p), fmt.Sprintf("applied at %d", 2+i))
@@ -323,7 +323,7 @@ func TestOutcomes(t *testing.T) {
 			c.pass(3)
 			m.stalled[PartWriter] = false
 			m.machine.during = func() {
-				expect(t, "terms seen", m.group.onApplier.appliedTerm, 2)
+				expect(t, "terms seen", m.group.onApplier().appliedTerm, 2)
 				i, err := m.group.Abandon(p)
 				expect(t, "abandoned", describe(i, err), "unknown")
 			}
@@ -491,7 +491,7 @@ func TestWhatASnapshotSaysNothingOf(t *testing.T) {
 		ps = append(ps, m.propose("a"))
 		ps[term].term = term
 	}
-	m.group.onApplier.resolveSkipped(2)
+	m.group.onApplier().resolveSkipped(2)
 	for term, want := range []string{"waits", "unknown", "unknown", "waits"} {
 		expect(t, fmt.Sprintf("submitted in term %d", term), m.outcome(ps[term]), want)
 	}

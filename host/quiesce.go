@@ -24,7 +24,7 @@ type quiescence struct {
 }
 
 // awakeGroups returns the groups that are to be ticked.
-func (s *Shard) awakeGroups() []*Group {
+func (s *Shard) awakeGroups() []*shardGroup {
 	if !s.detector.started {
 		s.detector.started = true
 		for _, g := range s.groups { // groups that were joined before the start and have had no input yet
@@ -33,7 +33,7 @@ func (s *Shard) awakeGroups() []*Group {
 	}
 	n := 0
 	for _, g := range s.awake {
-		if g.onShard.quiescence.ticked = g.Err() == nil && !g.onShard.quiescence.parked; g.onShard.quiescence.ticked {
+		if g.quiescence.ticked = g.shared.Err() == nil && !g.quiescence.parked; g.quiescence.ticked {
 			s.awake[n] = g
 			n++
 		}
@@ -44,7 +44,7 @@ func (s *Shard) awakeGroups() []*Group {
 }
 
 // noteQuiescence updates quiescence.quiesced from the effects of the group's core.
-func (g *shardSide) noteQuiescence(messages []raft.Envelope) {
+func (g *shardGroup) noteQuiescence(messages []raft.Envelope) {
 	if g.host.config.Sleep == 0 {
 		return
 	}
@@ -60,60 +60,60 @@ func (g *shardSide) noteQuiescence(messages []raft.Envelope) {
 
 // stopped is called when a group stops on this host. Followers that this member has quiesced would not notice, and
 // would never elect another leader. So the next beats make their hosts check on this one.
-func (s *Shard) stopped(g *Group) {
-	if g.onShard.quiescence.quiesced != 0 {
-		g.onShard.quiescence.quiesced = 0
+func (s *Shard) stopped(g *shardGroup) {
+	if g.quiescence.quiesced != 0 {
+		g.quiescence.quiesced = 0
 		s.detector.stops++
 	}
 	s.clearParked(g)
 }
 
 // clearParked takes a group out of the count of quiescent groups.
-func (s *Shard) clearParked(g *Group) {
-	if g.onShard.quiescence.parked {
-		g.onShard.quiescence.parked = false
+func (s *Shard) clearParked(g *shardGroup) {
+	if g.quiescence.parked {
+		g.quiescence.parked = false
 		s.detector.countQuiescent(g, -1)
 	}
 }
 
 // unpark resumes ticking a group. It is called before the group's core gets any input.
-func (s *Shard) unpark(g *Group) {
-	if g.onShard.raft.Asleep() {
-		g.onShard.raft.Wake(s.silenceFor(g))
+func (s *Shard) unpark(g *shardGroup) {
+	if g.raft.Asleep() {
+		g.raft.Wake(s.silenceFor(g))
 	}
 	s.clearParked(g)
-	if !g.onShard.quiescence.ticked {
-		g.onShard.quiescence.ticked = true
+	if !g.quiescence.ticked {
+		g.quiescence.ticked = true
 		s.awake = append(s.awake, g)
 	}
 }
 
 // mayQuiesce lets a group quiesce if it has no pending call. It is called after each tick of the group.
-func (s *Shard) mayQuiesce(g *Group) {
-	if after := s.host.config.Sleep; after > 0 && g.onShard.isIdle() {
-		g.onShard.raft.MaySleep(uint64(after/s.tick), s.monitor)
+func (s *Shard) mayQuiesce(g *shardGroup) {
+	if after := s.host.config.Sleep; after > 0 && g.isIdle() {
+		g.raft.MaySleep(uint64(after/s.tick), s.monitor)
 	}
 }
 
 // isIdle reports whether the group has no pending calls, and nothing else that needs ticks.
-func (g *shardSide) isIdle() bool {
-	g.mu.Lock()
-	calls := len(g.waiting) + len(g.waiters) + len(g.batcher.forwards)
-	g.mu.Unlock()
-	return calls == 0 && g.readsWaiting.Load() == 0 && !g.recovery.stateLost.Load() && !g.fetch.active
+func (g *shardGroup) isIdle() bool {
+	g.shared.mu.Lock()
+	calls := len(g.shared.waiting) + len(g.waiters) + len(g.batcher.forwards)
+	g.shared.mu.Unlock()
+	return calls == 0 && g.shared.readsWaiting.Load() == 0 && !g.shared.recovery.stateLost.Load() && !g.fetch.active
 }
 
 // park stops ticking a group whose core has quiesced. It is called after the core's effects are dispatched.
-func (s *Shard) park(g *Group) {
-	if g.onShard.raft.Asleep() && !g.onShard.quiescence.parked && g.onShard.isIdle() {
-		g.onShard.quiescence.parked, g.onShard.quiescence.since = true, s.ticks
+func (s *Shard) park(g *shardGroup) {
+	if g.raft.Asleep() && !g.quiescence.parked && g.isIdle() {
+		g.quiescence.parked, g.quiescence.since = true, s.ticks
 		s.detector.countQuiescent(g, 1)
 		s.scheduleWake(g) // a host may have timed out already, and would not be checked again
 	}
 }
 
 // staysQuiescent reports whether a quiescent group can ignore an input.
-func (g *shardSide) staysQuiescent(in *input) bool {
+func (g *shardGroup) staysQuiescent(in *input) bool {
 	return in.kind == inputMessage && g.raft.SleepsThrough(in.message)
 }
 
@@ -132,23 +132,23 @@ func (s *Shard) monitor(id raft.NodeID) uint64 {
 
 // mustWake reports whether a quiescent group must wake up. If any group has stopped on the leader's host, a follower
 // wakes up as it does for a call: a live leader responds long before the election timeout.
-func (s *Shard) mustWake(g *Group) bool {
-	if leader := g.onShard.raft.Leader(); leader != s.host.config.ID &&
-		s.detector.peerHost(leader).stopped >= g.onShard.quiescence.since {
+func (s *Shard) mustWake(g *shardGroup) bool {
+	if leader := g.raft.Leader(); leader != s.host.config.ID &&
+		s.detector.peerHost(leader).stopped >= g.quiescence.since {
 		return true
 	}
-	return !g.onShard.raft.SleepsWell(s.silenceFor(g))
+	return !g.raft.SleepsWell(s.silenceFor(g))
 }
 
 // silenceFor returns how long the hosts that a quiescent group depends on have been silent. A leader needs hosts that
 // acknowledge its beats. A follower needs beats from the leader's host, and those from before a restart do not count.
-func (s *Shard) silenceFor(g *Group) raft.Silence {
+func (s *Shard) silenceFor(g *shardGroup) raft.Silence {
 	return func(id raft.NodeID) uint64 {
 		n := s.detector.peerHost(id)
 		switch {
-		case g.onShard.raft.Leader() == s.host.config.ID:
+		case g.raft.Leader() == s.host.config.ID:
 			return s.since(n.acked)
-		case n.restarted >= g.onShard.quiescence.since:
+		case n.restarted >= g.quiescence.since:
 			return raft.NeverHeard
 		}
 		return s.since(n.heard)
@@ -174,9 +174,9 @@ type failureDetector struct {
 	peerHosts []*peerHost
 	stops     uint64 // how many groups have stopped here whose followers may be quiescent
 
-	due          []*Group // groups that are to wake
-	wakesPerTick int      // how many of them wake per tick
-	checkedAt    uint64   // Shard.ticks when the quiescent groups were last checked
+	due          []*shardGroup // groups that are to wake
+	wakesPerTick int           // how many of them wake per tick
+	checkedAt    uint64        // Shard.ticks when the quiescent groups were last checked
 }
 
 // peerHost is the state of another host. Times are Shard.ticks, and zero means never.
@@ -210,8 +210,8 @@ func (l *failureDetector) peerHost(id raft.NodeID) *peerHost {
 }
 
 // countQuiescent counts a group that is parked or unparked, for all its members.
-func (l *failureDetector) countQuiescent(g *Group, by int) {
-	for _, m := range g.onShard.raft.Configuration().Members {
+func (l *failureDetector) countQuiescent(g *shardGroup, by int) {
+	for _, m := range g.raft.Configuration().Members {
 		if m.ID != g.host.config.ID {
 			l.peerHost(m.ID).quiescent += by
 		}
@@ -223,7 +223,7 @@ func (s *Shard) tickDetector() {
 	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a failed host sends no beats
 		return
 	}
-	l, first := &s.detector, &s.groups[0].onShard.raft
+	l, first := &s.detector, &s.groups[0].raft
 	timeout := uint64(first.ElectionTicks())
 	changed, silent := false, false
 	for _, n := range l.peerHosts {
@@ -236,7 +236,7 @@ func (s *Shard) tickDetector() {
 		l.checkedAt = s.ticks
 		for _, first := range []bool{true, false} {
 			for _, g := range s.groups {
-				if g.onShard.quiescence.parked && s.wakesFirst(g) == first {
+				if g.quiescence.parked && s.wakesFirst(g) == first {
 					s.scheduleWake(g)
 				}
 			}
@@ -251,13 +251,13 @@ func (s *Shard) tickDetector() {
 
 // wakesFirst reports whether this host is the first to wake a group when the leader's host is down. The others wake it
 // later. So two hosts rarely campaign at once, and each leads about the same number of groups.
-func (s *Shard) wakesFirst(g *Group) bool {
+func (s *Shard) wakesFirst(g *shardGroup) bool {
 	rank, others := 0, 0
-	for _, id := range g.onShard.raft.Configuration().Voters() {
-		if id < s.host.config.ID && id != g.onShard.raft.Leader() {
+	for _, id := range g.raft.Configuration().Voters() {
+		if id < s.host.config.ID && id != g.raft.Leader() {
 			rank++
 		}
-		if id != g.onShard.raft.Leader() {
+		if id != g.raft.Leader() {
 			others++
 		}
 	}
@@ -265,9 +265,9 @@ func (s *Shard) wakesFirst(g *Group) bool {
 }
 
 // scheduleWake queues a quiescent group for a wake-up, if it needs one.
-func (s *Shard) scheduleWake(g *Group) {
-	if g.onShard.quiescence.parked && !g.onShard.quiescence.due && s.mustWake(g) {
-		g.onShard.quiescence.due = true
+func (s *Shard) scheduleWake(g *shardGroup) {
+	if g.quiescence.parked && !g.quiescence.due && s.mustWake(g) {
+		g.quiescence.due = true
 		s.detector.due = append(s.detector.due, g)
 	}
 }
@@ -277,8 +277,8 @@ func (s *Shard) wakeDue() {
 	l := &s.detector
 	n := min(max(1, l.wakesPerTick), len(l.due))
 	for _, g := range l.due[:n] {
-		g.onShard.quiescence.due = false
-		if g.onShard.quiescence.parked && g.Err() == nil && s.mustWake(g) {
+		g.quiescence.due = false
+		if g.quiescence.parked && g.shared.Err() == nil && s.mustWake(g) {
 			s.activate(g)
 		}
 	}
@@ -305,7 +305,7 @@ const bootGapMin = 1 << 20
 
 // handleBeat handles a beat. It drops beats from hosts that share no group with this one, which could exhaust memory.
 func (s *Shard) handleBeat(from raft.NodeID, b raft.Beat) {
-	hasPeer := func(g *Group) bool { _, ok := g.onShard.raft.Configuration().Member(from); return ok }
+	hasPeer := func(g *shardGroup) bool { _, ok := g.raft.Configuration().Member(from); return ok }
 	if !slices.ContainsFunc(s.groups, hasPeer) {
 		return
 	}

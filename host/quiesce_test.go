@@ -176,7 +176,7 @@ func (c *multiCluster) count(is func(*Group) bool) (n int) {
 	return n
 }
 
-func isQuiescent(g *Group) bool { return g.onShard.quiescence.parked }
+func isQuiescent(g *Group) bool { return g.onShard().quiescence.parked }
 func leads(g *Group) bool       { return g.Status().Role == raft.Leader }
 
 // quiesce ticks until all groups are quiescent.
@@ -211,9 +211,9 @@ func TestCrowd(t *testing.T) {
 	c.quiesce()
 	c.beats, c.packets = 0, 0
 	c.pass(10*crowdHeartbeat, never)
-	if c.packets != 0 || c.beats != 10*6 || len(c.hosts[0].host.shard.awakeGroups()) != 0 {
+	if c.packets != 0 || c.beats != 10*6 || len(c.hosts[0].host.shardState().awakeGroups()) != 0 {
 		t.Errorf("%d quiescent groups cost %d packets and %d beats in 10 heartbeats, and %d are ticked",
-			groups, c.packets, c.beats, len(c.hosts[0].host.shard.awakeGroups()))
+			groups, c.packets, c.beats, len(c.hosts[0].host.shardState().awakeGroups()))
 	}
 
 	// Without their leader's host, a third of the groups wake, one after the other.
@@ -390,7 +390,7 @@ func TestAllGroupsAreTicked(t *testing.T) {
 	c.hosts[0].host.Receive(2, []wire.Packet{{Group: 2, Message: vote}})
 	c.hosts[0].work()
 	c.pass(1, never)
-	if n := len(c.hosts[0].host.shard.awakeGroups()); n != 3 {
+	if n := len(c.hosts[0].host.shardState().awakeGroups()); n != 3 {
 		t.Errorf("%d of 3 groups are ticked", n)
 	}
 }
@@ -457,7 +457,7 @@ func TestQuiescenceOfRunningHosts(t *testing.T) {
 
 // TestEchoBeforeAPauseOfTheBeats: a host's acknowledgement of a beat does not count if later beats to it were skipped.
 func TestEchoBeforeAPauseOfTheBeats(t *testing.T) {
-	s := newCluster(t, 3).startAll().elect(1).host.shard
+	s := newCluster(t, 3).startAll().elect(1).host.shardState()
 	n := s.detector.peerHost(2)
 	n.acked = s.ticks
 	s.ticks++
@@ -470,7 +470,7 @@ func TestEchoBeforeAPauseOfTheBeats(t *testing.T) {
 
 // TestBeatOfAStartWithALowerEpoch: a host with a new data directory may have an epoch just below its previous one.
 func TestBeatOfAStartWithALowerEpoch(t *testing.T) {
-	s := newCluster(t, 3).startAll().elect(1).host.shard
+	s := newCluster(t, 3).startAll().elect(1).host.shardState()
 	for _, epoch := range []uint64{1 << 50, 1<<50 - uint64(time.Second)} {
 		s.handleBeat(2, raft.Beat{Boot: epoch, At: epoch + 1})
 		expect(t, "the last beat", s.detector.peerHost(2).at, epoch+1)

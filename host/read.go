@@ -211,6 +211,9 @@ type readers struct {
 	lastID   raft.ReadID
 	spare    []*sharedRead // spare capacity for held or leased
 
+	monotonic  []*sharedRead // Monotonic reads that wait for catchUp
+	catchingUp bool          // a linearizable read has started on behalf of all of them
+
 	// Invariant: if fresh.known, the state machine reflects everything committed anywhere before fresh.at.
 	fresh struct {
 		known bool
@@ -253,7 +256,7 @@ func (q *readyReads) Pop() any {
 const roundsBusy = 2
 
 // startRead queues or serves a read that arrived before now.
-func (g *shardSide) startRead(r *sharedRead, now time.Duration) {
+func (g *shardGroup) startRead(r *sharedRead, now time.Duration) {
 	s := &g.readers
 	switch {
 	case r.level.kind == atLeast:
@@ -261,7 +264,7 @@ func (g *shardSide) startRead(r *sharedRead, now time.Duration) {
 		g.completeReady()
 	//mutant:true 3 staleness-bound-ignored
 	case r.level.kind == atMostOld && s.fresh.known && now-s.fresh.at <= r.level.age:
-		g.completeReads([]*sharedRead{r}, g.applied, nil)
+		g.shared.completeReads([]*sharedRead{r}, g.applied, nil)
 	case r.level.kind == monotonic:
 		g.awaitCaughtUp(r)
 	case r.level.kind == lease:
@@ -273,7 +276,7 @@ func (g *shardSide) startRead(r *sharedRead, now time.Duration) {
 
 // requestHeld requests one read index for all held reads that no lease may serve, and another for those that a lease
 // may serve.
-func (g *shardSide) requestHeld(now time.Duration) {
+func (g *shardGroup) requestHeld(now time.Duration) {
 	s := &g.readers
 	if g.requestIndex(readRequest{reads: s.held, at: now}) {
 		s.held, s.spare = s.spare, nil
@@ -284,7 +287,7 @@ func (g *shardSide) requestHeld(now time.Duration) {
 }
 
 // requestIndex requests a read index from the core. It reports false if the reads must stay held.
-func (g *shardSide) requestIndex(a readRequest) bool {
+func (g *shardGroup) requestIndex(a readRequest) bool {
 	s := &g.readers
 	if len(a.reads) == 0 || len(s.requests) >= readRequestsMax {
 		return false
@@ -300,7 +303,7 @@ func (g *shardSide) requestIndex(a readRequest) bool {
 	case errors.Is(err, raft.ErrNoLeader):
 		return false
 	case err != nil:
-		g.completeReads(a.reads, 0, err)
+		g.shared.completeReads(a.reads, 0, err)
 	default:
 		s.requests[s.lastID] = a
 	}
@@ -308,11 +311,11 @@ func (g *shardSide) requestIndex(a readRequest) bool {
 }
 
 // handleReadReady handles the core's response: a read index.
-func (g *shardSide) handleReadReady(ready raft.ReadReady) {
+func (g *shardGroup) handleReadReady(ready raft.ReadReady) {
 	s := &g.readers
 	for _, id := range ready.IDs {
 		if !s.requests[id].lease {
-			g.catchUp.to.CompareAndSwap(0, uint64(ready.Index))
+			g.shared.catchUp.to.CompareAndSwap(0, uint64(ready.Index))
 		}
 		heap.Push(&s.ready, readsAt{ready.Index, s.requests[id]})
 		delete(s.requests, id)
@@ -321,7 +324,7 @@ func (g *shardSide) handleReadReady(ready raft.ReadReady) {
 }
 
 // handleAborted holds reads again that the core has aborted, because the leader that it asked is gone.
-func (g *shardSide) handleAborted(ids []raft.ReadID) {
+func (g *shardGroup) handleAborted(ids []raft.ReadID) {
 	s := &g.readers
 	for _, id := range ids {
 		if a := s.requests[id]; a.lease {
@@ -334,7 +337,7 @@ func (g *shardSide) handleAborted(ids []raft.ReadID) {
 }
 
 // completeReady completes the reads whose index the state machine has applied.
-func (g *shardSide) completeReady() {
+func (g *shardGroup) completeReady() {
 	s := &g.readers
 	//mutant:true 2 read-before-apply
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
@@ -345,7 +348,7 @@ func (g *shardSide) completeReady() {
 		if !r.lease {
 			g.caughtUp()
 		}
-		g.completeReads(r.reads, g.applied, nil)
+		g.shared.completeReads(r.reads, g.applied, nil)
 		if cap(r.reads) <= queue.SpareMax && cap(r.reads) > cap(s.spare) {
 			clear(r.reads)
 			s.spare = r.reads[:0]
@@ -354,21 +357,21 @@ func (g *shardSide) completeReady() {
 }
 
 // noteSuspend records that the clock may have stopped before now, so the age of earlier times is unknown.
-func (g *shardSide) noteSuspend(now time.Duration) {
+func (g *shardGroup) noteSuspend(now time.Duration) {
 	//mutant:skip staleness-ignores-suspend
 	g.readers.fresh.known, g.readers.suspendedAt = false, now
 }
 
 // dropAbandonedReads drops abandoned reads once they are the majority. Otherwise callers that keep retrying while there
 // is no leader, or that wait for an index that is never reached, would exhaust the memory.
-func (g *shardSide) dropAbandonedReads() {
-	if n := g.readsAbandoned.Load(); n == 0 || 2*n < g.readsWaiting.Load() {
+func (g *shardGroup) dropAbandonedReads() {
+	if n := g.shared.readsAbandoned.Load(); n == 0 || 2*n < g.shared.readsWaiting.Load() {
 		return
 	}
-	g.readsAbandoned.Store(0) // before the scan, so that a read that is abandoned meanwhile counts next time
+	g.shared.readsAbandoned.Store(0) // before the scan, so that a read that is abandoned meanwhile counts next time
 	s := &g.readers
 	s.held, s.leased = g.withoutAbandoned(s.held), g.withoutAbandoned(s.leased)
-	g.catchUp.waiting = g.withoutAbandoned(g.catchUp.waiting)
+	g.readers.monotonic = g.withoutAbandoned(g.readers.monotonic)
 	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
 		a := s.requests[id]
 		a.reads = g.withoutAbandoned(a.reads)
@@ -381,11 +384,11 @@ func (g *shardSide) dropAbandonedReads() {
 	heap.Init(&s.ready)
 }
 
-func (g *shardSide) withoutAbandoned(reads []*sharedRead) []*sharedRead {
+func (g *shardGroup) withoutAbandoned(reads []*sharedRead) []*sharedRead {
 	return slices.DeleteFunc(reads, func(r *sharedRead) bool {
 		abandoned := r.abandoned.Swap(0)
 		r.callers -= abandoned
-		g.readsWaiting.Add(-abandoned)
+		g.shared.readsWaiting.Add(-abandoned)
 		return r.callers == 0
 	})
 }
@@ -399,17 +402,17 @@ func (g *Group) completeReads(reads []*sharedRead, i raft.Index, err error) {
 }
 
 // failReads fails all pending reads.
-func (g *shardSide) failReads(err error) {
+func (g *shardGroup) failReads(err error) {
 	s := &g.readers
-	g.completeReads(s.held, 0, err)
-	g.completeReads(s.leased, 0, err)
-	g.completeReads(g.catchUp.waiting, 0, err)
+	g.shared.completeReads(s.held, 0, err)
+	g.shared.completeReads(s.leased, 0, err)
+	g.shared.completeReads(g.readers.monotonic, 0, err)
 	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
-		g.completeReads(s.requests[id].reads, 0, err)
+		g.shared.completeReads(s.requests[id].reads, 0, err)
 	}
 	for _, r := range s.ready {
-		g.completeReads(r.reads, 0, err)
+		g.shared.completeReads(r.reads, 0, err)
 	}
-	s.held, s.leased, s.ready, g.catchUp.waiting = nil, nil, nil, nil
+	s.held, s.leased, s.ready, g.readers.monotonic = nil, nil, nil, nil
 	clear(s.requests)
 }

@@ -60,10 +60,6 @@ func (l Level) String() string {
 type catchUp struct {
 	done atomic.Bool   // set by the shard, and never cleared: from then on the state only advances
 	to   atomic.Uint64 // the read index of that read; zero until it is known
-
-	// Owned by the shard.
-	waiting   []*sharedRead // Monotonic reads
-	requested bool          // a linearizable read has started on behalf of all of them
 }
 
 var errNotLearned = errors.New("balsa: this member has not learned the commit index from the leader since its start, " +
@@ -71,28 +67,26 @@ var errNotLearned = errors.New("balsa: this member has not learned the commit in
 
 // awaitCaughtUp makes a Monotonic read wait for the first read that a quorum confirms. All Monotonic reads share one
 // such read. The group owns it, so it continues when they are abandoned.
-func (g *shardSide) awaitCaughtUp(r *sharedRead) {
-	c := &g.catchUp
-	if c.done.Load() {
-		g.completeReads([]*sharedRead{r}, g.Executed(), nil)
+func (g *shardGroup) awaitCaughtUp(r *sharedRead) {
+	if g.shared.catchUp.done.Load() {
+		g.shared.completeReads([]*sharedRead{r}, g.shared.Executed(), nil)
 		return
 	}
-	c.waiting = append(c.waiting, r)
-	if !c.requested {
-		c.requested = true
-		g.readsWaiting.Add(1)
-		g.readers.held = append(g.readers.held, &sharedRead{group: g.Group, done: make(chan struct{}), callers: 1})
+	g.readers.monotonic = append(g.readers.monotonic, r)
+	if !g.readers.catchingUp {
+		g.readers.catchingUp = true
+		g.shared.readsWaiting.Add(1)
+		g.readers.held = append(g.readers.held, &sharedRead{group: g.shared, done: make(chan struct{}), callers: 1})
 	}
 }
 
 // caughtUp records the completion of a read that a quorum has confirmed since the start.
-func (g *shardSide) caughtUp() {
-	c := &g.catchUp
-	if c.done.Swap(true) {
+func (g *shardGroup) caughtUp() {
+	if g.shared.catchUp.done.Swap(true) {
 		return
 	}
-	g.completeReads(c.waiting, g.Executed(), nil)
-	c.waiting = nil
+	g.shared.completeReads(g.readers.monotonic, g.shared.Executed(), nil)
+	g.readers.monotonic = nil
 }
 
 // Behind returns an error while this member may have applied less than it served before its start. Once it returns nil

@@ -76,10 +76,10 @@ func TestLevels(t *testing.T) {
 			m.readAt(Linearizable)
 			m.readAt(Lease)
 			m.work()
-			s := &m.group.onShard.readers
+			s := &m.group.onShard().readers
 			ids := slices.Sorted(maps.Keys(s.requests))
 			expect(t, "requests", len(ids), 2)
-			m.group.onShard.handleAborted(ids)
+			m.group.onShard().handleAborted(ids)
 			if len(s.held) != 1 || s.held[0].level != Linearizable || len(s.leased) != 1 || s.leased[0].level != Lease {
 				t.Errorf("held %v, and under a lease %v", s.held, s.leased)
 			}
@@ -115,7 +115,7 @@ func TestLevels(t *testing.T) {
 		{"under a lease, while the process is paused between clock and inbox", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			var r *Read
-			m.host.shard.Step(func() time.Duration {
+			m.host.shardState().Step(func() time.Duration {
 				r = m.readAt(Lease)
 				return m.now
 			})
@@ -129,7 +129,7 @@ func TestLevels(t *testing.T) {
 			m := c.member(1)
 			before := m.readAt(Lease)
 			var r *Read
-			m.host.shard.Step(func() time.Duration {
+			m.host.shardState().Step(func() time.Duration {
 				r = m.readAt(Lease)
 				return m.now
 			})
@@ -267,7 +267,7 @@ func TestLevels(t *testing.T) {
 				}
 				m.work()
 				c.network = nil
-				if n := len(m.group.onShard.readers.requests); n > readRequestsMax {
+				if n := len(m.group.onShard().readers.requests); n > readRequestsMax {
 					t.Fatalf("%d requests to the core", n)
 				}
 			}
@@ -283,7 +283,7 @@ func TestLevels(t *testing.T) {
 			c.settle()
 			c.pass(60)
 			for _, m := range c.members {
-				s := &m.group.onShard.readers
+				s := &m.group.onShard().readers
 				n := m.group.readsWaiting.Load()
 				if n != 0 || len(s.held)+len(s.leased)+len(s.requests)+len(s.ready) != 0 {
 					t.Errorf("n%d: %d reads wait: %d held, %d leased, %d requested, %d ready",

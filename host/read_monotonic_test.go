@@ -39,7 +39,7 @@ func TestMonotonic(t *testing.T) {
 				rs = append(rs, m.readAt(Monotonic))
 				m.work()
 			}
-			expect(t, "requests to the core", len(m.group.onShard.readers.requests), 1)
+			expect(t, "requests to the core", len(m.group.onShard().readers.requests), 1)
 			expect(t, "requests to the leader", len(take[raft.ReadIndex](c, 1)), 1)
 			rs[0].Abandon() // the ReadIndex request belongs to the group, not to this read
 			c.pass(10)
@@ -116,8 +116,8 @@ func TestMonotonic(t *testing.T) {
 				if m.host == nil {
 					continue
 				}
-				if n := m.group.readsWaiting.Load(); n != 0 || len(m.group.catchUp.waiting) != 0 {
-					t.Errorf("n%d: %d reads wait, %d of them to catch up", m.id, n, len(m.group.catchUp.waiting))
+				if n := m.group.readsWaiting.Load(); n != 0 || len(m.group.onShard().readers.monotonic) != 0 {
+					t.Errorf("n%d: %d reads wait, %d of them to catch up", m.id, n, len(m.group.onShard().readers.monotonic))
 				}
 			}
 		})
@@ -157,5 +157,5 @@ func TestMonotonicReadsAreBounded(t *testing.T) {
 	m.tickIsolated(1)
 	// One is the group's own read, on behalf of all of them.
 	expect(t, "reads that wait when all have left", m.group.readsWaiting.Load(), 1)
-	expect(t, "of them, for it to catch up", len(m.group.catchUp.waiting), 0)
+	expect(t, "of them, for it to catch up", len(m.group.onShard().readers.monotonic), 0)
 }

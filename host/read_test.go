@@ -262,7 +262,7 @@ func TestReads(t *testing.T) {
 				if m.host == nil {
 					continue
 				}
-				s := &m.group.onShard.readers
+				s := &m.group.onShard().readers
 				n := m.group.readsWaiting.Load()
 				if n != 0 || len(s.held)+len(s.leased)+len(s.requests)+len(s.ready) != 0 {
 					t.Errorf("n%d: %d reads wait: %d held, %d requested, %d ready",

@@ -15,7 +15,7 @@ import (
 
 // repairError describes the group's repair in progress, or is nil.
 func (g *Group) repairError() error {
-	if err := g.fetch.err.Load(); err != nil {
+	if err := g.repairErr.Load(); err != nil {
 		return *err
 	}
 	return valueOf(g.host.corruption.Load())
@@ -118,7 +118,7 @@ func (p *Preparer) repairOnline() {
 
 // maySnapshot limits a repair to one snapshot of a group between two calls of Rest. On a full disk each one fails.
 func (p *Preparer) maySnapshot(g *Group) bool {
-	if p.snapshotting[g.id] || g.onApplier.compaction.busy.Load() {
+	if p.snapshotting[g.id] || g.snapshots.busy.Load() {
 		return false
 	}
 	if p.snapshotting == nil {

@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -30,10 +29,6 @@ func isFetch(m raft.InstallSnapshotReply) bool {
 
 // fetch is the repair of a group that has started with entries missing from its log.
 type fetch struct {
-	err     atomic.Pointer[error]                // describes the repair, until the tombstone is removed
-	members atomic.Pointer[raft.ConfigurationAt] // the lost log's configuration, until the log has caught up
-
-	// Owned by the shard.
 	active bool
 	lost   raft.Former
 	epoch  uint64
@@ -44,17 +39,17 @@ type fetch struct {
 	stalled int        // ticks that this member has spent as leader meanwhile
 }
 
-// startFetch starts the repair of a group that is being joined.
-func (g *Group) startFetch(s raft.LogState, epoch uint64) error {
+// startFetch starts the repair of a group that is being joined. applied is the state machine's applied index.
+func (g *shardGroup) startFetch(s raft.LogState, epoch uint64, applied raft.Index) error {
 	lost, err := g.host.repairs.StartFetch(g.id, s)
 	if err != nil {
 		return err
 	}
 	err = errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
-	g.fetch.err.Store(&err)
-	g.fetch.active, g.fetch.lost, g.fetch.epoch, g.fetch.applied = true, s.Former, epoch, g.onApplier.resumeIndex
+	g.shared.repairErr.Store(&err)
+	g.fetch = fetch{active: true, lost: s.Former, epoch: epoch, applied: applied}
 	if len(s.Former.Members.Members) > 0 {
-		g.fetch.members.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
+		g.shared.lostMembers.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
 	}
 	return nil
 }
@@ -62,20 +57,20 @@ func (g *Group) startFetch(s raft.LogState, epoch uint64) error {
 // knownMembers returns the configuration by which peers are admitted. The remains of a corrupt log may record outdated
 // incarnations, and would reject every peer that can repair it.
 func (g *Group) knownMembers() *raft.ConfigurationAt {
-	return cmp.Or(g.fetch.members.Load(), g.configuration.Load())
+	return cmp.Or(g.lostMembers.Load(), g.configuration.Load())
 }
 
 // dropLostMembers returns to admitting peers by the log's configuration once it has caught up. Called by the shard.
-func (g *shardSide) dropLostMembers() {
-	if g.fetch.members.Load() != nil && !g.raft.LacksFormer() {
-		g.fetch.members.Store(nil)
+func (g *shardGroup) dropLostMembers() {
+	if g.shared.lostMembers.Load() != nil && !g.raft.LacksFormer() {
+		g.shared.lostMembers.Store(nil)
 		g.recheck()
 	}
 }
 
 // withLostMembers adds the members of the lost log, which the remaining log may not have.
-func (g *Group) withLostMembers(members []raft.Member) []raft.Member {
-	if !g.fetch.active || g.Err() != nil {
+func (g *shardGroup) withLostMembers(members []raft.Member) []raft.Member {
+	if !g.fetch.active || g.shared.Err() != nil {
 		return members
 	}
 	all := slices.Clone(g.fetch.lost.Members.Members)
@@ -88,7 +83,7 @@ func (g *Group) withLostMembers(members []raft.Member) []raft.Member {
 }
 
 // tickFetch requests entries, and completes the repair once they are durable. Called by the shard.
-func (g *shardSide) tickFetch() {
+func (g *shardGroup) tickFetch() {
 	f, h := &g.fetch, g.host
 	if f.applied != 0 {
 		g.tickAhead()
@@ -109,14 +104,14 @@ func (g *shardSide) tickFetch() {
 		return
 	}
 	f.active = false
-	h.followMembers(g.Group, s.Configuration.Members)
-	h.preparer.finishFetch(g.Group)
+	g.shard.followMembers(g, s.Configuration.Members)
+	h.preparer.finishFetch(g.shared)
 }
 
 // tickAhead makes a repaired leader transfer leadership if it cannot commit. Its state machine is ahead of its commit
 // index, so it has no snapshot to send, and the members that need one may be needed for the quorum.
-func (g *shardSide) tickAhead() {
-	if f := &g.fetch; g.status.CommitIndex >= f.applied {
+func (g *shardGroup) tickAhead() {
+	if f := &g.fetch; g.shared.status.CommitIndex >= f.applied {
 		f.applied, f.stalled = 0, 0
 	} else if g.raft.Leader() == g.host.config.ID {
 		f.stalled++
@@ -124,7 +119,7 @@ func (g *shardSide) tickAhead() {
 	g.reportMachine()
 }
 
-func (g *shardSide) askPeers() {
+func (g *shardGroup) askPeers() {
 	f := &g.fetch
 	if f.ticks++; f.ticks%(stuckTimeouts*g.raft.ElectionTicks()) == 0 {
 		g.warnOfRepair()
@@ -143,15 +138,15 @@ func (g *shardSide) askPeers() {
 	}
 }
 
-func (g *shardSide) warnOfRepair() {
+func (g *shardGroup) warnOfRepair() {
 	advice := `start the other members; if all are running, none has the lost entries: run "balsa recover plan"`
 	if g.raft.Leader() != 0 {
 		advice = "wait until it has caught up; if it makes no progress, restart the leader"
 	}
-	g.host.logger.Warn("repair has not completed", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
+	g.host.logger.Warn("repair has not completed", "group", uint64(g.id), "error", g.shared.repairError(), "advice", advice)
 }
 
-func (g *shardSide) askForEntries(peer raft.NodeID) {
+func (g *shardGroup) askForEntries(peer raft.NodeID) {
 	s := g.raft.Status()
 	m := raft.InstallSnapshotReply{Term: s.LastTerm, LastIncludedIndex: fetchIndex + s.LastIndex}
 	if s.Leader != 0 {
@@ -163,26 +158,26 @@ func (g *shardSide) askForEntries(peer raft.NodeID) {
 	if peer == s.ID {
 		g.serveFetch(peer, m)
 	} else {
-		g.host.shard.send(g.Group, raft.Envelope{To: peer, Message: m})
+		g.shard.send(g, raft.Envelope{To: peer, Message: m})
 	}
 }
 
 // serveFetch passes a request on to the sender. Called by the shard, because only the core knows its last entry.
-func (g *shardSide) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
+func (g *shardGroup) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
 	r.LedTerm, r.LedIndex = g.raft.Led()
-	g.host.sender.Run(func() { g.respondToFetch(peer, r) }, messageBytes(m), requestsBytesMax)
-	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.status.LastIndex > 0 {
+	g.host.sender.Run(func() { g.shared.respondToFetch(peer, r) }, messageBytes(m), requestsBytesMax)
+	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.shared.status.LastIndex > 0 {
 		g.askForEntries(peer)
 	}
 }
 
 // handleFetched passes a response to the core, and asks the same peer for more if it extended the log.
-func (s *Shard) handleFetched(g *Group, peer raft.NodeID, m raft.Repair) {
-	before := g.onShard.raft.Status().LastIndex
+func (s *Shard) handleFetched(g *shardGroup, peer raft.NodeID, m raft.Repair) {
+	before := g.raft.Status().LastIndex
 	s.deliver(g, peer, m)
-	if g.onShard.raft.Status().LastIndex > before {
-		g.onShard.askForEntries(peer)
+	if g.raft.Status().LastIndex > before {
+		g.askForEntries(peer)
 	}
 }
 
@@ -199,7 +194,7 @@ func (p *Preparer) finishFetches() {
 			p.inbox.EnqueueNoWake(g)
 			continue
 		}
-		g.fetch.err.Store(nil)
+		g.repairErr.Store(nil)
 		h.logger.Info("repaired the log from the other members", "group", uint64(g.id))
 		g.notify(NoticeRepair, 0, g.repairError())
 	}

@@ -109,7 +109,7 @@ func TestN11_AFailedRestoreStops(t *testing.T) {
 	m.kill()
 	c.fill(leader, 5, 60)
 	m.start()
-	m.group.machine = partialRestorer{m.machine}
+	m.group.onApplier().machine = partialRestorer{m.machine}
 	m.stalled[PartApplier] = true
 	c.pass(40)
 	p := m.propose("command 65")

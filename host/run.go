@@ -104,8 +104,8 @@ func (s *Shard) run(start time.Time) {
 			armed = 0
 		}
 	}
-	s.allowInline(nil)  // not deferred: a step that panics leaves the shard locked, and this would deadlock
-	s.host.stopGroups() // or Close would wait for their restores, batches and snapshots
+	s.allowInline(nil) // not deferred: a step that panics leaves the shard locked, and this would deadlock
+	s.stopGroups()     // or Close would wait for their restores, batches and snapshots
 }
 
 // allowInline lets other goroutines step the shard, by the given clock. If clock is nil, none may.

@@ -32,4 +32,4 @@ func (g *Group) filterFetched(peer raft.NodeID, r raft.Repair) {
 }
 
 // repairsWithoutLeader reports whether the old WALs are the best evidence of the group's lost log.
-func (g *Group) repairsWithoutLeader() bool { return g.fetch.err.Load() != nil && g.leader.Load() == 0 }
+func (g *Group) repairsWithoutLeader() bool { return g.repairErr.Load() != nil && g.leader.Load() == 0 }

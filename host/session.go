@@ -94,7 +94,7 @@ type settled struct {
 }
 
 // prepareSession lets the session table decide on an entry. Called by the applier with mu held.
-func (g *applierSide) prepareSession(e *raft.Entry) error {
+func (g *applierGroup) prepareSession(e *raft.Entry) error {
 	s, verdict, a, err := g.sessions.Process(e)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (g *applierSide) prepareSession(e *raft.Entry) error {
 	default:
 		g.settle(p, 0, nil, rejection(verdict))
 	}
-	g.sessionCount.Store(int64(g.sessions.Len()))
+	g.shared.sessionCount.Store(int64(g.sessions.Len()))
 	return nil
 }
 
@@ -133,14 +133,14 @@ func rejection(v session.Verdict) error {
 	return errorf("%w: the session has released the command", ErrUnknownOutcome)
 }
 
-func (g *applierSide) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
+func (g *applierGroup) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if p != nil {
 		g.settled = append(g.settled, settled{proposal: p, index: i, response: a, err: err})
 	}
 }
 
 // storeResponse stores the state machine's response to a session's command.
-func (g *applierSide) storeResponse(e *Entry) {
+func (g *applierGroup) storeResponse(e *Entry) {
 	if e.Index <= g.resumeIndex {
 		e.Answer.Lose() // the state machine has applied it before a restart
 	}
@@ -149,7 +149,7 @@ func (g *applierSide) storeResponse(e *Entry) {
 
 // completeSettled completes the proposals in g.settled. If the state machine has failed with err, they all fail with
 // it: the table's decisions may depend on commands that were not applied.
-func (g *applierSide) completeSettled(err error) {
+func (g *applierGroup) completeSettled(err error) {
 	for _, s := range g.settled {
 		if err != nil {
 			s = settled{proposal: s.proposal, err: err}
@@ -161,7 +161,7 @@ func (g *applierSide) completeSettled(err error) {
 }
 
 // completeDuplicate completes the proposal of a duplicate command with the stored response.
-func (g *applierSide) completeDuplicate(p *Proposal, i raft.Index, a *session.Response, err error) {
+func (g *applierGroup) completeDuplicate(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if a != nil && a.Lost() {
 		err = ErrAnswerLost
 	}
@@ -170,27 +170,27 @@ func (g *applierSide) completeDuplicate(p *Proposal, i raft.Index, a *session.Re
 		s.response, s.hasResponse = a.Stored() // the table may drop it at any time
 		s.duplicate = true
 	}
-	g.finish(p, i, err)
+	g.shared.finish(p, i, err)
 }
 
 // completeFromTable completes the proposal of a session's command from the session table. It reports false if the
 // command was not applied. Called with mu held.
-func (g *applierSide) completeFromTable(p *Proposal) bool {
+func (g *applierGroup) completeFromTable(p *Proposal) bool {
 	switch verdict, a := g.sessions.Lookup(session.Tag(p.session.command)); verdict {
 	case session.Apply:
 		return false
 	case session.Duplicate:
 		g.completeDuplicate(p, a.Index(), a, nil)
 	case session.Expired: // it may have been applied before the session expired
-		g.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
+		g.shared.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
 	default:
-		g.finish(p, 0, rejection(verdict))
+		g.shared.finish(p, 0, rejection(verdict))
 	}
 	return true
 }
 
 // restoreSessions reads the session table from the front of the snapshot at i.
-func (g *applierSide) restoreSessions(r io.Reader, i raft.Index) error {
+func (g *applierGroup) restoreSessions(r io.Reader, i raft.Index) error {
 	b, err := ReadSessionTable(r)
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func (g *applierSide) restoreSessions(r io.Reader, i raft.Index) error {
 	if g.sessions, err = session.Decode(b); err != nil {
 		return err
 	}
-	g.sessionCount.Store(int64(g.sessions.Len()))
+	g.shared.sessionCount.Store(int64(g.sessions.Len()))
 	return g.adoptVersion(i)
 }
 

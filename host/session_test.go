@@ -184,7 +184,7 @@ func TestSessions(t *testing.T) {
 			expect(t, "the newest", c.member(2).run(of(id, 20, 1), "a"), "applied at 23: a was number 20")
 			expect(t, "a long one", c.member(2).run(of(id, 21, 1), "a-long-one"), "response lost, applied at 24")
 			for _, m := range c.members {
-				if n := m.group.onApplier.sessions.Bytes(); n > 160 {
+				if n := m.group.onApplier().sessions.Bytes(); n > 160 {
 					t.Errorf("n%d keeps %d bytes", m.id, n)
 				}
 			}
@@ -251,9 +251,9 @@ func TestSessions(t *testing.T) {
 // sameTables checks that all members have the same sessions (K8).
 func (c *cluster) sameTables() {
 	c.t.Helper()
-	want := c.members[0].group.onApplier.sessions.Pin().Encode()
+	want := c.members[0].group.onApplier().sessions.Pin().Encode()
 	for _, m := range c.members[1:] {
-		if got := m.group.onApplier.sessions.Pin().Encode(); !bytes.Equal(got, want) {
+		if got := m.group.onApplier().sessions.Pin().Encode(); !bytes.Equal(got, want) {
 			c.t.Errorf("n%d has the sessions %x, n1 has %x", m.id, got, want)
 		}
 	}
@@ -452,15 +452,15 @@ func TestSessionsOfAFailedMachine(t *testing.T) {
 // it cannot read.
 func TestRestoreRejectsBadSessionTable(t *testing.T) {
 	m := newCluster(t, 1).startAll().member(1)
-	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.onApplier.appliedConfig}
+	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.onApplier().appliedConfig}
 	work := snapshotWork{group: m.group, write: func(w io.Writer) error {
 		_, err := w.Write(append([]byte(session.Magic), make([]byte, session.TableHeadBytes)...))
 		return err
 	}}
-	if _, err := m.host.snapshotter.store(m.host.snapshots, meta, &work); err != nil {
+	if _, err := m.group.onSnapshotter().store(m.host.snapshots, meta, &work); err != nil {
 		t.Fatal(err)
 	}
-	err := m.group.onApplier.restore(meta)
+	err := m.group.onApplier().restore(meta)
 	if err == nil || !strings.Contains(err.Error(), "format 0") || m.machine.commands != nil {
 		t.Errorf("a snapshot with a table that cannot be read: %v; the state machine has %q", err, m.machine.commands)
 	}

@@ -53,6 +53,7 @@ type input struct {
 	proposal      *Proposal
 	read          *sharedRead
 	waiter        waiter
+	joined        *shardGroup           // inputJoined
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
 	incarnation   uint64                // inputIntroduced: the incarnation of from
@@ -68,21 +69,25 @@ type input struct {
 
 // Shard owns the cores of its groups: only Step touches them.
 type Shard struct {
-	host   *Host
-	inbox  *queue.Inbox[input]
-	groups []*Group // in the order in which the shard learned of them
+	host     *Host
+	inbox    *queue.Inbox[input]
+	groups   []*shardGroup // in the order in which the shard learned of them
+	byHandle map[*Group]*shardGroup
+
+	peers       []peerAddress // as reported to the transport
+	recheckSoon bool          // call Transport.Recheck at the next tick
 
 	stepping sync.Mutex           // held by the goroutine that steps the shard: see stepInline
 	clock    func() time.Duration // for steps in other goroutines; nil if there must be none
 
-	awake    []*Group // those that are ticked: see awakeGroups
+	awake    []*shardGroup // those that are ticked: see awakeGroups
 	detector failureDetector
 
 	digestSchedule digestSchedule
 	scheduled      int // the position of scheduleSnapshots in groups
 
-	batch  []input  // scratch
-	active []*Group // groups that may have effects to dispatch
+	batch  []input       // scratch
+	active []*shardGroup // groups that may have effects to dispatch
 
 	flusher     batchsend.Sender // the transport's batching interface; nil if it has none
 	unflushed   []unflushed
@@ -120,13 +125,13 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	}
 	s.maybeTick(s.now)
 	for _, g := range s.active {
-		g.onShard.active = false
-		if g.Err() == nil {
-			g.onShard.proposeBatch()
-			g.onShard.requestHeld(s.now)
+		g.active = false
+		if g.shared.Err() == nil {
+			g.proposeBatch()
+			g.requestHeld(s.now)
 			s.carryOut(g)
 			s.retryRejected(g)
-			g.onShard.completeDrains()
+			g.completeDrains()
 			s.park(g)
 		}
 	}
@@ -134,6 +139,10 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	clear(s.active)
 	s.active = s.active[:0]
 	return s.leavesIdle() || !s.inbox.Empty()
+}
+
+func (s *Shard) stepAt(now time.Duration) (more bool) {
+	return s.Step(func() time.Duration { return now })
 }
 
 // take moves the inbox into the batch. No read may join the batch afterwards: it would count as if it had started
@@ -168,158 +177,169 @@ func (s *Shard) maybeTick(now time.Duration) {
 func (s *Shard) tickGroups() {
 	s.ticks++
 	s.onlyApplied = false
-	s.host.dropPeers()
+	s.dropPeers()
 	s.followReplacedHosts()
 	s.tickDetector()
 	s.checkDigests()
 	for _, g := range s.awakeGroups() {
-		if g.Err() == nil {
+		if g.shared.Err() == nil {
 			s.tickGroup(g)
 		}
 	}
 	s.scheduleSnapshots()
 }
 
-func (s *Shard) tickGroup(g *Group) {
-	pending := g.onShard.hasPendingWork()
+func (s *Shard) tickGroup(g *shardGroup) {
+	pending := g.hasPendingWork()
 	if pending {
 		s.idle.busy = s.ticks
 		s.activate(g)
 	} else {
-		g.onShard.raft.Clock(raft.Nanos(s.now))
+		g.raft.Clock(raft.Nanos(s.now))
 	}
-	g.onShard.raft.Tick()
-	g.onShard.pausedTerm = 0
-	g.onShard.dropAbandonedReads()
-	g.onShard.dropFinished()
-	g.onShard.tickWaiters()
-	g.onShard.followCommitted()
-	g.onShard.history.DropForks()
-	g.onShard.history.RecordCommit()
-	g.onShard.checkRemoval()
-	g.onShard.tickRejoin()
-	g.onShard.requestState()
-	g.onShard.tickFetch()
+	g.raft.Tick()
+	g.pausedTerm = 0
+	g.dropAbandonedReads()
+	g.dropFinished()
+	g.tickWaiters()
+	g.followCommitted()
+	g.history.DropForks()
+	g.history.RecordCommit()
+	g.checkRemoval()
+	g.tickRejoin()
+	g.requestState()
+	g.tickFetch()
 	s.mayQuiesce(g)
-	if !pending && !g.onShard.raft.IsIdle() {
+	if !pending && !g.raft.IsIdle() {
 		s.noteEffects(g)
 		s.markActive(g) // not activate, which would wake a group that has just quiesced
 	}
 }
 
 // hasPendingWork reports whether the group has work that the next step may advance even without input.
-func (g *shardSide) hasPendingWork() bool {
+func (g *shardGroup) hasPendingWork() bool {
 	r := &g.readers
 	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+
 		len(r.held)+len(r.leased)+len(r.requests)+len(r.ready) > 0 ||
-		g.lag.awaited > 0 || g.lag.late.Load() || g.recovery.stateLost.Load() || g.raft.Asleep()
+		g.lag.awaited > 0 || g.shared.lagging.Load() || g.shared.recovery.stateLost.Load() || g.raft.Asleep()
 }
 
 // retryRejected resubmits the proposals that have just been rejected, if another leader is known by now.
-func (s *Shard) retryRejected(g *Group) {
-	if g.onShard.retryNow {
-		g.onShard.retryNow = false
-		g.onShard.proposeHeld()
+func (s *Shard) retryRejected(g *shardGroup) {
+	if g.retryNow {
+		g.retryNow = false
+		g.proposeHeld()
 		s.carryOut(g)
 	}
 }
 
 // activate schedules the group's effects for the end of this step. It must precede any input to the group's core,
 // because it also sets the core's clock.
-func (s *Shard) activate(g *Group) {
-	if !g.onShard.active {
+func (s *Shard) activate(g *shardGroup) {
+	if !g.active {
 		s.markActive(g)
-		g.onShard.raft.Clock(raft.Nanos(s.now))
+		g.raft.Clock(raft.Nanos(s.now))
 		s.unpark(g)
 	}
 }
 
-func (s *Shard) markActive(g *Group) {
-	g.onShard.active = true
+func (s *Shard) markActive(g *shardGroup) {
+	g.active = true
 	s.active = append(s.active, g)
 }
+
+func (s *Shard) noteSuspend() { s.suspended = true }
 
 // handleSuspend handles a possible stop of the clock: the time since the last step is unknown.
 func (s *Shard) handleSuspend() {
 	s.suspended = false
 	for _, g := range s.groups {
 		switch {
-		case g.Err() != nil:
-		case g.onShard.quiescence.parked: // its core has no lease
-			g.onShard.noteSuspend(s.now)
+		case g.shared.Err() != nil:
+		case g.quiescence.parked: // its core has no lease
+			g.noteSuspend(s.now)
 		default:
 			s.activate(g)
-			g.onShard.raft.Slept()
-			g.onShard.noteSuspend(s.now)
+			g.raft.Slept()
+			g.noteSuspend(s.now)
 		}
 	}
 }
 
 func (s *Shard) handleInput(in *input) {
-	g := in.group
-	switch {
-	case g == nil:
+	if in.group == nil {
 		s.handleHostInput(in)
 		return
+	}
+	if in.kind == inputJoined {
+		s.adopt(in.joined)
+	}
+	g := s.byHandle[in.group] // nil once it has left
+	switch {
 	case in.kind == inputLeave: // also if the group has stopped by itself
-		g.onShard.history.RecordCommit()
+		g.history.RecordCommit()
 		s.leave(g)
 		return
-	case g.Err() != nil:
-		in.reject(g.Err())
+	case in.group.Err() != nil:
+		in.reject(in.group.Err())
 		return
 	case in.kind == inputDigests: // before activate, which would wake a quiescent group
-		g.onShard.receiveDigests(in.from, in.message.(raft.Digests))
+		g.receiveDigests(in.from, in.message.(raft.Digests))
 		return
-	case g.onShard.staysQuiescent(in):
+	case g.staysQuiescent(in):
 		return
 	}
 	s.activate(g)
+	s.handleGroupInput(g, in)
+}
+
+// handleGroupInput handles an input of a group that is running and awake.
+func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 	switch in.kind {
 	case inputJoined:
 		s.joined(g)
 	case inputMessage:
 		s.receive(g, in)
 	case inputProposed:
-		g.onShard.holdProposed()
+		g.holdProposed()
 	case inputRetry:
-		g.onShard.hold(in.proposal)
+		g.hold(in.proposal)
 	case inputRead:
-		g.onShard.startRead(in.read, s.now)
+		g.startRead(in.read, s.now)
 	case inputWaiter:
-		g.onShard.startWaiter(in.waiter)
+		g.startWaiter(in.waiter)
 	case inputChangeAbandoned:
 		in.change.abandon(g)
 	case inputConfigured:
-		g.onShard.configured(*in.configuration)
+		g.configured(*in.configuration)
 	case inputIntroduced:
-		g.onShard.introduced(in.from, in.incarnation)
+		g.introduced(in.from, in.incarnation)
 	case inputRejected:
-		g.onShard.rejectedByPeer(in.err)
+		g.rejectedByPeer(in.err)
 	case inputPersisted:
-		g.onShard.raft.Persisted(in.seq)
+		g.raft.Persisted(in.seq)
 		if s.host.config.Tracer != nil {
-			s.host.hop(g.id, trace.Matched, 0, g.onShard.raft.Status().DurableIndex)
+			s.host.hop(g.id, trace.Matched, 0, g.raft.Status().DurableIndex)
 		}
 	case inputApplied:
-		g.onShard.applied = in.applied
-		g.onShard.reportMachine()
-		g.onShard.raft.Applied(in.applied)
-		g.onShard.completeReady()
+		g.applied = in.applied
+		g.reportMachine()
+		g.raft.Applied(in.applied)
+		g.completeReady()
 	case inputRecovered:
-		g.onShard.applied = in.applied
-		g.onShard.reportMachine()
-		g.onShard.completeReady()
+		g.applied = in.applied
+		g.reportMachine()
+		g.completeReady()
 	case inputVersion:
-		g.onShard.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
+		g.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
-		g.onShard.raft.Loaded(in.load, in.entries)
+		g.raft.Loaded(in.load, in.entries)
 	case inputSnapshotted:
 		g.compact(in.compact, in.retention)
 	case inputSnapshotSent:
-		g.onShard.raft.SnapshotSent(in.from)
+		g.raft.SnapshotSent(in.from)
 	case inputFailed:
-		g.onShard.fail(in.err)
+		g.fail(in.err)
 	}
 }
 
@@ -333,13 +353,13 @@ func (s *Shard) handleHostInput(in *input) {
 	}
 	for _, g := range s.groups {
 		switch {
-		case g.Err() != nil:
-		case in.kind == inputUnreachable && g.onShard.quiescence.parked: // tickDetector wakes it if needed
+		case g.shared.Err() != nil:
+		case in.kind == inputUnreachable && g.quiescence.parked: // tickDetector wakes it if needed
 		case in.kind == inputUnreachable:
 			s.activate(g)
-			g.onShard.raft.Unreachable(in.from)
+			g.raft.Unreachable(in.from)
 		case in.kind == inputFailed:
-			g.onShard.fail(in.err)
+			g.fail(in.err)
 		}
 	}
 }
@@ -355,13 +375,13 @@ func (in *input) reject(err error) {
 	}
 }
 
-func (s *Shard) receive(g *Group, in *input) {
+func (s *Shard) receive(g *shardGroup, in *input) {
 	switch m := in.message.(type) {
 	case raft.ForwardProposals:
-		g.onShard.batcher.put(in.from, m)
+		g.batcher.put(in.from, m)
 		return
 	case raft.InstallSnapshotReply:
-		g.onShard.serveFetch(in.from, m)
+		g.serveFetch(in.from, m)
 		return
 	case raft.Repair:
 		s.handleFetched(g, in.from, m)
@@ -373,21 +393,21 @@ func (s *Shard) receive(g *Group, in *input) {
 			s.host.observeTransfer(m.Term)
 		}
 	}
-	if !g.onShard.checkDuplicateBootstrap(in.from, in.message) && !g.declines(in.message) {
+	if !g.checkDuplicateBootstrap(in.from, in.message) && !g.declines(in.message) {
 		s.deliver(g, in.from, in.message)
 	}
 }
 
-func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
-	if g.onShard.history.RevealsLostWrite(from, m) {
-		g.onShard.stopOnLostWrite(from)
+func (s *Shard) deliver(g *shardGroup, from raft.NodeID, m raft.Message) {
+	if g.history.RevealsLostWrite(from, m) {
+		g.stopOnLostWrite(from)
 		return
 	}
-	err := g.onShard.raft.Receive(from, m)
+	err := g.raft.Receive(from, m)
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
-		if g.timeline != nil && g.onShard.raft.Leader() == from {
-			g.timeline.Heard(m.Term, m.LeaderCommit)
+		if g.shared.timeline != nil && g.raft.Leader() == from {
+			g.shared.timeline.Heard(m.Term, m.LeaderCommit)
 		}
 	}
 	var bad *raft.BadMessageError
@@ -395,11 +415,11 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	case errors.As(err, &bad):
 		s.warnIgnored(g, err)
 	case err != nil && isIncompleteLeader(err):
-		g.onShard.stopOnLostWrite(from)
+		g.stopOnLostWrite(from)
 	case err != nil:
-		g.onShard.fail(err)
-	case g.onShard.raft.HearsLeader(): // check now: the leader's connection may have broken by the next tick
-		g.onShard.silentTicks, g.onShard.removalReporter = 0, 0
+		g.fail(err)
+	case g.raft.HearsLeader(): // check now: the leader's connection may have broken by the next tick
+		g.silentTicks, g.removalReporter = 0, 0
 	}
 }
 
@@ -407,7 +427,7 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 // too.
 const warnEvery = time.Minute
 
-func (s *Shard) warnIgnored(g *Group, err error) {
+func (s *Shard) warnIgnored(g *shardGroup, err error) {
 	if s.now < s.warnAt {
 		s.suppressed++
 		return
@@ -418,69 +438,69 @@ func (s *Shard) warnIgnored(g *Group, err error) {
 
 // carryOut starts all work that the core has requested. Disk and network run in parallel (§10.2.1): the core itself
 // withholds the messages that must wait for the disk.
-func (s *Shard) carryOut(g *Group) {
+func (s *Shard) carryOut(g *shardGroup) {
 	if s.host.config.Tracer != nil {
 		s.host.hop(g.id, trace.Stepped, 0, 0)
 	}
-	e := g.onShard.raft.Effects()
+	e := g.raft.Effects()
 	if s.host.config.Tracer != nil {
-		g.onShard.hopEffects(&e)
+		g.hopEffects(&e)
 	}
 	for _, ev := range e.Events { // first, so that the Observer sees an election before the resulting messages
-		s.host.observe(g, ev)
+		s.observe(g, ev)
 	}
-	if e.Configuration != nil || g.confirmations.list.Load() != nil { // before the messages: some may be to new members
-		g.onShard.followConfiguration(e.Configuration)
+	if e.Configuration != nil || g.shared.confirmations.list.Load() != nil { // before the messages: some may be to new members
+		g.followConfiguration(e.Configuration)
 	}
-	g.onShard.dropLostMembers()
+	g.dropLostMembers()
 	if e.Stranger != 0 {
-		g.onShard.reportedRemoved(e.Stranger)
+		g.reportedRemoved(e.Stranger)
 	}
 	if e.Vouch.ID != 0 {
 		g.confirmLeader(e.Vouch)
 	}
 	for _, peer := range e.AskVersion {
-		g.onShard.askVersion(peer)
+		g.askVersion(peer)
 	}
 	for _, a := range e.Changes {
 		g.handleChangeResponse(a)
 	}
-	g.onShard.noteQuiescence(e.Messages)
-	g.onShard.markCommit()
+	g.noteQuiescence(e.Messages)
+	g.markCommit()
 	for _, m := range e.Messages {
 		s.send(g, m)
 	}
 	if e.Restore != nil {
-		s.host.applier.put(applyWork{group: g, restore: e.Restore})
+		s.host.applier.put(applyWork{group: g.shared, restore: e.Restore})
 	}
 	for _, peer := range e.Send {
-		s.host.sender.SendSnapshot(g.sending, peer)
+		s.host.sender.SendSnapshot(g.shared.sending, peer)
 	}
 	if len(e.Apply) > 0 {
-		g.onShard.history.Fingerprint(e.Apply)
-		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
+		g.history.Fingerprint(e.Apply)
+		s.host.applier.put(applyWork{group: g.shared, entries: e.Apply, since: s.now})
 	}
 	if e.Save != nil { // after the applier: Go runs the most recently woken goroutine first
-		g.onShard.save(e.Save)
+		g.save(e.Save)
 	}
 	for _, l := range e.Load {
 		if l.For == 0 {
-			s.host.reader.inbox.Put(loadWork{group: g, load: l}, 0, 0)
+			s.host.reader.inbox.Put(loadWork{group: g.shared, load: l}, 0, 0)
 		} else {
-			s.host.sender.SendEntries(g.sending, l)
+			s.host.sender.SendEntries(g.shared.sending, l)
 		}
 	}
 	for _, r := range e.Reads {
-		g.onShard.handleReadReady(r)
+		g.handleReadReady(r)
 	}
 	for _, r := range e.Refused {
-		g.onShard.handleRejected(r)
+		g.handleRejected(r)
 	}
 	if len(e.Aborted) > 0 {
-		g.onShard.handleAborted(e.Aborted)
+		g.handleAborted(e.Aborted)
 	}
-	g.onShard.publish()
-	g.onShard.notifyChanges(e.Events)
+	g.publish()
+	g.notifyChanges(e.Events)
 	for _, ev := range e.Events { // after publish: the caller of a transfer may read the leader immediately
 		g.updateTransfers(ev)
 	}
@@ -490,7 +510,7 @@ func (s *Shard) carryOut(g *Group) {
 func (s *Shard) close(err error) {
 	s.inbox.Close()
 	for _, g := range s.groups {
-		g.onShard.failCalls(err)
+		g.failCalls(err)
 	}
 	s.take()
 	for i := range s.batch {
@@ -505,8 +525,8 @@ type unflushed struct {
 }
 
 // send passes a message to the transport. It is sent by the end of the step: see flush.
-func (s *Shard) send(g *Group, m raft.Envelope) {
-	if g.isFenced(m.To) {
+func (s *Shard) send(g *shardGroup, m raft.Envelope) {
+	if g.shared.isFenced(m.To) {
 		return
 	}
 	p := wire.Packet{Group: g.id, Message: m.Message}
@@ -535,7 +555,7 @@ func (s *Shard) flush() {
 
 // warnOfLostLog handles raft.EventLostLog. On a multi-group host, a peer that checks its own directory has removed the
 // group and joined it again, which is routine.
-func (g *shardSide) warnOfLostLog(e raft.Event) {
+func (g *shardGroup) warnOfLostLog(e raft.Event) {
 	h := g.host
 	m, _ := g.raft.Configuration().Member(e.Node)
 	if h.config.KeepFounders && h.history.Recorded(m.ID, m.Incarnation).Position > 0 {
@@ -552,20 +572,20 @@ func isIncompleteLeader(err error) bool {
 }
 
 // stopOnLostWrite stops the group, now and at all later starts, because leader is missing committed entries.
-func (g *shardSide) stopOnLostWrite(leader raft.NodeID) {
+func (g *shardGroup) stopOnLostWrite(leader raft.NodeID) {
 	committed := max(g.history.Committed(), g.raft.Status().CommitIndex)
 	g.fail(g.host.history.MarkLostWrite(datadir.LostWrite{Group: g.id, Leader: leader, Committed: committed}))
 }
 
 func (s *Shard) recordCommits() {
 	for _, g := range s.groups {
-		g.onShard.history.RecordCommit()
+		g.history.RecordCommit()
 	}
 }
 
 // save passes a save to the writer.
-func (g *shardSide) save(s *raft.Save) {
-	bytes := g.host.writer.Put(g.Group, g.id, s, g.savedFirst)
+func (g *shardGroup) save(s *raft.Save) {
+	bytes := g.host.writer.Put(g.shared, g.id, s, g.savedFirst)
 	g.savedFirst = s.First
 	g.host.appended.Add(uint64(bytes))
 }

@@ -25,7 +25,7 @@ const idleHeartbeats = 2
 // nextStep returns when the shard must be stepped if there is no input.
 func (s *Shard) nextStep() time.Duration {
 	if s.idle.until == 0 && s.isIdle() {
-		r := &s.groups[0].onShard.raft
+		r := &s.groups[0].raft
 		interval := time.Duration(r.HeartbeatTicks()) * s.tick
 		if r.Leader() == s.host.config.ID {
 			s.idle.until = s.ticked + interval - s.elapsed(s.idle.heartbeat)
@@ -39,10 +39,10 @@ func (s *Shard) nextStep() time.Duration {
 // isIdle is false for a follower that has missed a heartbeat: late ticks would take the jitter out of its election
 // timeout, and split the vote.
 func (s *Shard) isIdle() bool {
-	if len(s.groups) != 1 || s.host.config.Sleep > 0 || s.groups[0].Err() != nil {
+	if len(s.groups) != 1 || s.host.config.Sleep > 0 || s.groups[0].shared.Err() != nil {
 		return false
 	}
-	r := &s.groups[0].onShard.raft
+	r := &s.groups[0].raft
 	heartbeat := uint64(r.HeartbeatTicks())
 	return r.Leader() != 0 && r.ElectionTicks() > 4*r.HeartbeatTicks() &&
 		s.ticks-s.idle.busy > idleHeartbeats*heartbeat && s.ticks-s.idle.heartbeat < 2*heartbeat
@@ -75,11 +75,11 @@ func (s *Shard) noteInput(in *input) {
 }
 
 // noteEffects is called for a tick after which the group has something to do.
-func (s *Shard) noteEffects(g *Group) {
-	if g.onShard.active { // the effects may be those of an input
+func (s *Shard) noteEffects(g *shardGroup) {
+	if g.active { // the effects may be those of an input
 		return
 	}
-	if s.ticks-s.idle.heartbeat != uint64(g.onShard.raft.HeartbeatTicks()) {
+	if s.ticks-s.idle.heartbeat != uint64(g.raft.HeartbeatTicks()) {
 		s.idle.busy = s.ticks
 	}
 	s.idle.heartbeat = s.ticks

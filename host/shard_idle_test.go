@@ -37,11 +37,11 @@ func newIdleCluster(t *testing.T) *cluster {
 func TestIdleHostWakesOncePerHeartbeat(t *testing.T) {
 	c := newIdleCluster(t)
 	leader := c.member(1)
-	term, ticks := leader.term(), leader.host.shard.ticks
+	term, ticks := leader.term(), leader.host.shardState().ticks
 	if wakeups := c.passIdle(1000); wakeups != [3]int{100, 100, 100} {
 		t.Errorf("in 100 heartbeat intervals the members wake %v times", wakeups)
 	}
-	if got := leader.host.shard.ticks - ticks; got != 1000 || leader.term() != term {
+	if got := leader.host.shardState().ticks - ticks; got != 1000 || leader.term() != term {
 		t.Errorf("the leader has got %d of 1,000 ticks, and went from term %d to %d", got, term, leader.term())
 	}
 	leader.propose("b")
@@ -67,10 +67,10 @@ func TestIdleFollowersTickAfterMissedHeartbeats(t *testing.T) {
 // whose process was paused would campaign before it reads the heartbeats that have arrived.
 func TestPauseOfIdleHostIsOneTick(t *testing.T) {
 	m := newIdleCluster(t).member(2)
-	ticks := m.host.shard.ticks
+	ticks := m.host.shardState().ticks
 	m.host.NextStep()
 	m.now += time.Hour
-	if m.step(PartShard); m.host.shard.ticks-ticks > 2*uint64(m.c.raft.HeartbeatTicks) {
-		t.Errorf("the pause counts as %d ticks", m.host.shard.ticks-ticks)
+	if m.step(PartShard); m.host.shardState().ticks-ticks > 2*uint64(m.c.raft.HeartbeatTicks) {
+		t.Errorf("the pause counts as %d ticks", m.host.shardState().ticks-ticks)
 	}
 }

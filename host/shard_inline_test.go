@@ -16,7 +16,7 @@ import (
 // woken.
 func TestStepInline(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
-	s := m.host.shard
+	s := m.host.shardState()
 	stepped := func() bool { return !m.host.writer.Idle() }
 	woken := func() bool {
 		defer m.work()

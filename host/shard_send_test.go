@@ -44,7 +44,7 @@ func TestFlush(t *testing.T) {
 		c := newCluster(t, 3).startAll()
 		h := c.elect(1).host
 		f := &flushes{Transport: h.transport}
-		h.shard.flusher = f
+		h.shardState().flusher = f
 		test.do(c)
 		c.settle()
 		expect(t, test.name, strings.Join(f.seen, ", "), test.want)

@@ -29,29 +29,28 @@ type checkpointWork struct {
 }
 
 // checkpoint takes a checkpoint of the last applied entry.
-func (a *Applier) checkpoint(g *Group, w *checkpointWork) {
+func (g *applierGroup) checkpoint(w *checkpointWork) {
 	var result sender.Checkpoint
 	_, metadataOnly := g.sole.KeepsAlone()
 	switch {
-	case g.onApplier.processed < max(g.onApplier.resumeIndex, w.minIndex) || g.recovery.stateLost.Load():
+	case g.processed < max(g.resumeIndex, w.minIndex) || g.shared.recovery.stateLost.Load():
 	case !metadataOnly: // the receiver would be left with a metadata-only snapshot, and could not be downgraded
 		result.Err = sender.ErrNeedsFullSnapshots
-	case !w.synced && !g.onApplier.compaction.busy.Load():
+	case !w.synced && !g.shared.snapshots.busy.Load():
 		// Nothing is applied while the checkpoint flushes the state machine, so most of that is done beforehand.
 		w.synced = true
-		a.host.snapshotter.put(snapshotWork{group: g, checkpoint: w})
+		g.host.snapshotter.put(snapshotWork{group: g.shared, checkpoint: w})
 		return
 	default:
-		at := &g.onApplier
-		result.Meta = snapshot.Meta{Group: g.id, Index: at.processed, Term: at.lastTerm(), Configuration: at.appliedConfig}
-		if result.Source, result.Err = g.onApplier.takeCheckpoint(result.Meta); result.Err == nil {
-			g.onApplier.noteOutgoing(g.onApplier.processed)
+		result.Meta = snapshot.Meta{Group: g.id, Index: g.processed, Term: g.lastTerm(), Configuration: g.appliedConfig}
+		if result.Source, result.Err = g.takeCheckpoint(result.Meta); result.Err == nil {
+			g.noteOutgoing(g.processed)
 		}
 	}
-	a.host.sender.AddCheckpoint(g.sending, result)
+	g.host.sender.AddCheckpoint(g.shared.sending, result)
 }
 
-func (g *applierSide) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
+func (g *applierGroup) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
 	applied := g.position
 	if !g.hasPosition {
 		if applied.Index, applied.Term, err = g.durable.Applied(); err != nil {
@@ -74,7 +73,7 @@ func (g *applierSide) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err
 }
 
 // restoreCheckpoint restores the state machine from the checkpoint that belongs to a metadata-only snapshot.
-func (g *applierSide) restoreCheckpoint(m snapshot.Meta) error {
+func (g *applierGroup) restoreCheckpoint(m snapshot.Meta) error {
 	files, err := g.host.checkpoints().Open(directory.EntryOf(m))
 	if files == nil {
 		return cmp.Or(err, errorf("%w: its checkpoint is missing a file or a valid header", snapshot.ErrCorrupt))
@@ -94,7 +93,7 @@ func (g *applierSide) restoreCheckpoint(m snapshot.Meta) error {
 }
 
 // receivedWith returns the checkpoint that belongs to a snapshot, or nil if there is none.
-func (g *Group) receivedWith(m snapshot.Meta) (*checkpoint.Received, error) {
+func (g *applierGroup) receivedWith(m snapshot.Meta) (*checkpoint.Received, error) {
 	if !m.Small || g.checkpoints == nil {
 		return nil, nil
 	}
@@ -103,7 +102,7 @@ func (g *Group) receivedWith(m snapshot.Meta) (*checkpoint.Received, error) {
 
 // needsCheckpoint reports whether a crash came before the state machine had restored the checkpoint of m. If so, it
 // verifies the files.
-func (g *applierSide) needsCheckpoint(m snapshot.Meta, files *checkpoint.Received) (bool, error) {
+func (g *applierGroup) needsCheckpoint(m snapshot.Meta, files *checkpoint.Received) (bool, error) {
 	if files == nil {
 		return false, nil
 	}
@@ -130,8 +129,8 @@ func (g *applierSide) needsCheckpoint(m snapshot.Meta, files *checkpoint.Receive
 
 // releaseCheckpoints has the receiver remove the checkpoints that the snapshot m makes obsolete. The state machine was
 // synced at m or later. resumed is true if it was restored from m, and false if it wrote m.
-func (s *Snapshotter) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool) {
-	if g.checkpoints == nil {
+func (s *snapshotterGroup) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool) {
+	if !s.hasCheckpoints {
 		return
 	}
 	// Until the log is reset to m, only the checkpoint shows a start that m was received, and that the log was not

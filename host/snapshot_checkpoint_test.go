@@ -191,7 +191,7 @@ func TestCheckpoint(t *testing.T) {
 	away.expectSmall(true)
 	expect(t, "checkpoints taken", leader.files.taken, 1)
 	expect(t, "checkpoints still open", len(leader.files.open), 0)
-	if !bytes.Equal(away.group.onApplier.sessions.Pin().Encode(), leader.group.onApplier.sessions.Pin().Encode()) {
+	if !bytes.Equal(away.group.onApplier().sessions.Pin().Encode(), leader.group.onApplier().sessions.Pin().Encode()) {
 		t.Error("the session tables differ")
 	}
 	away.cutPower()

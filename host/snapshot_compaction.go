@@ -55,20 +55,16 @@ func (o CompactionOptions) withDefaults() CompactionOptions {
 	return o
 }
 
-// compaction decides when a group's log is compacted, and up to where. Owned by the applier, except for what the
-// snapshotter reports.
+// compaction decides when a group's log is compacted, and up to where.
 type compaction struct {
-	options  CompactionOptions
+	options  *CompactionOptions
+	status   *snapshotStatus
 	total    int64  // bytes of entries applied since start
 	since    int64  // total at the last snapshot
 	declined int64  // total when a SoleKeeper last declined a metadata-only snapshot
 	small    int64  // log bytes between two metadata-only snapshots; zero: smallLogBytes
 	marks    []mark // log positions, TailBytes/8 apart, back to the start of the tail
 	quota    int64  // log bytes that the group may keep, for the next snapshot only; zero: the default
-
-	busy         atomic.Bool  // a snapshot is being written
-	snapshotSize atomic.Int64 // size of the last snapshot
-	quotaPending atomic.Bool  // the applier has yet to handle a request from the preparer: see wal.go
 }
 
 type mark struct {
@@ -99,7 +95,7 @@ const smallLogShare = 4
 
 // dueSmall reports whether a metadata-only snapshot is due.
 func (c *compaction) dueSmall() bool {
-	return c.total-max(c.since, c.declined) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.busy.Load()
+	return c.total-max(c.since, c.declined) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.status.busy.Load()
 }
 
 // setSmallInterval sets the interval of metadata-only snapshots for the size of a state.
@@ -109,13 +105,13 @@ func (c *compaction) setSmallInterval(stateBytes int64) {
 
 // due reports whether it is time for a snapshot.
 func (c *compaction) due() bool {
-	return c.total-c.since >= max(c.options.LogBytes, c.snapshotSize.Load()) && !c.busy.Load()
+	return c.total-c.since >= max(c.options.LogBytes, c.status.size.Load()) && !c.status.busy.Load()
 }
 
 // start starts a snapshot. It returns the index up to which the log can be compacted once the snapshot is written, or
 // zero if the whole log is tail.
 func (c *compaction) start() raft.Index {
-	c.busy.Store(true)
+	c.status.busy.Store(true)
 	c.since, c.quota = c.total, 0
 	if len(c.marks) > 0 && c.total-c.marks[0].total >= c.options.TailBytes {
 		return c.marks[0].index
@@ -146,11 +142,11 @@ func (c *compaction) postpone() { c.since = c.total }
 func (c *compaction) restart() { c.since, c.marks = c.total, nil }
 
 // done is called by the snapshotter when a snapshot is written, or with size zero when it has failed.
-func (c *compaction) done(size int64) {
+func (s *snapshotStatus) done(size int64) {
 	if size > 0 {
-		c.snapshotSize.Store(size)
+		s.size.Store(size)
 	}
-	c.busy.Store(false)
+	s.busy.Store(false)
 }
 
 // CompactSoon requests a snapshot of the current state and then a log compaction, however short the log is. It does not
@@ -168,21 +164,24 @@ func (g *Group) CompactSoon() {
 
 // snapshotSchedule is a group's state for these triggers.
 type snapshotSchedule struct {
-	// Owned by the shard.
 	newest raft.Index    // index of the newest snapshot, at the last check
 	since  time.Duration // when a command after newest was first seen, or the last request was made; zero: never
+}
 
-	// Owned by the applier.
-	writing  bool       // a scheduled snapshot was started after the last outgoing one
-	outgoing raft.Index // minIndex of a takeOutgoing call that waits for that snapshot
+// snapshotStatus is what the parts know of each other's work on a group's snapshots.
+type snapshotStatus struct {
+	busy         atomic.Bool  // a snapshot is being written
+	size         atomic.Int64 // of the last snapshot
+	quotaPending atomic.Bool  // the applier has yet to handle a request from the preparer: see preparer_limit.go
 
+	// For scheduled snapshots: see shard_snapshot.go.
 	command   atomic.Uint64 // the index of the last applied command
 	attempted atomic.Uint64 // the index of the last attempt, or a failed one would be repeated at every tick
 	requested atomic.Bool   // the applier has a request; bounds its queue while the state machine blocks
 }
 
 // noteApplied records the last command. Other entries do not count, or each election would rewrite an unchanged state.
-func (s *snapshotSchedule) noteApplied(es []raft.Entry) {
+func (s *snapshotStatus) noteApplied(es []raft.Entry) {
 	for i := len(es) - 1; i >= 0; i-- {
 		if es[i].Type == raft.EntryCommand && len(es[i].Data) >= HeaderBytes {
 			s.command.Store(uint64(es[i].Index))
@@ -211,10 +210,11 @@ func (s *Shard) scheduleSnapshots() {
 }
 
 // scheduleSnapshot requests a snapshot if one is due.
-func (g *Group) scheduleSnapshot(now time.Duration) {
-	s, o := &g.schedule, &g.host.config.Compaction
-	command := raft.Index(s.command.Load())
-	if command <= s.newest || s.requested.Load() || g.onApplier.compaction.busy.Load() || g.Err() != nil {
+func (g *shardGroup) scheduleSnapshot(now time.Duration) {
+	s, status, o := &g.schedule, &g.shared.snapshots, &g.host.config.Compaction
+	command := raft.Index(status.command.Load())
+	inProgress := status.requested.Load() || status.busy.Load()
+	if command <= s.newest || inProgress || g.shared.Err() != nil {
 		return
 	}
 	if newest, _ := g.host.snapshots.End(g.id); newest != s.newest {
@@ -225,30 +225,32 @@ func (g *Group) scheduleSnapshot(now time.Duration) {
 	if s.since == 0 {
 		s.since = now
 	}
-	entries := command - min(command, max(s.newest, raft.Index(s.attempted.Load())))
-	if o.Entries > 0 && uint64(entries) >= o.Entries || o.Interval > 0 && now-s.since >= o.Interval {
+	entries := command - min(command, max(s.newest, raft.Index(status.attempted.Load())))
+	dueByCount := o.Entries > 0 && uint64(entries) >= o.Entries
+	dueByTime := o.Interval > 0 && now-s.since >= o.Interval
+	if dueByCount || dueByTime {
 		s.since = now
-		s.requested.Store(true)
-		g.host.applier.put(applyWork{group: g, scheduled: true})
+		status.requested.Store(true)
+		g.host.applier.put(applyWork{group: g.shared, scheduled: true})
 	}
 }
 
 // takeScheduled handles a request of scheduleSnapshot.
-func (a *Applier) takeScheduled(g *Group) {
-	s, c := &g.schedule, &g.onApplier.compaction
+func (g *applierGroup) takeScheduled() {
+	s, c := &g.shared.snapshots, &g.compaction
 	defer s.requested.Store(false)
-	if s.outgoing > 0 { // first, or continuous snapshots would starve a lagging member
-		a.takeOutgoing(g, s.outgoing)
+	if g.deferredOutgoing > 0 { // first, or continuous snapshots would starve a lagging member
+		g.takeOutgoing(g.deferredOutgoing)
 	}
-	if !g.onApplier.canPin() {
+	if !g.canPin() {
 		return
 	}
 	newest, _ := g.host.snapshots.End(g.id)
-	s.attempted.Store(uint64(g.onApplier.processed))
+	s.attempted.Store(uint64(g.processed))
 	if g.sole == nil {
 		// Without this, a member that receives a large snapshot would find the log compacted again each time.
-		c.quota = c.snapshotSize.Load()
+		c.quota = s.size.Load()
 	}
-	a.snapshotNow(g, newest+1)
-	c.quota, s.writing = 0, true
+	g.snapshotNow(newest + 1)
+	c.quota, g.wroteScheduled = 0, true
 }

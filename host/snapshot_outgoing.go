@@ -25,20 +25,18 @@ type stateRecovery struct {
 	stateLost atomic.Bool // set before the start, and cleared by the applier
 	received  atomic.Bool // a snapshot has arrived; set by the receiver
 
-	// Owned by the shard.
-	minIndex raft.Index // the lowest acceptable snapshot index
-	ticks    int        // ticks since the last request
+	minIndex raft.Index // the lowest acceptable snapshot index; constant after Join
 }
 
 // markStateLost records that the state machine has lost the state that a metadata-only snapshot refers to.
-func (g *applierSide) markStateLost(newest snapshot.Meta) {
-	g.recovery.stateLost.Store(true)
-	g.recovery.minIndex = newest.Index
+func (g *applierGroup) markStateLost(newest snapshot.Meta) {
+	g.shared.recovery.stateLost.Store(true)
+	g.shared.recovery.minIndex = newest.Index
 }
 
 // checkRecoverable returns an error if the state is lost, and there is no other member that could have it.
-func (g *Group) checkRecoverable(s *raft.LogState) error {
-	if !g.recovery.stateLost.Load() {
+func (g *applierGroup) checkRecoverable(s *raft.LogState) error {
+	if !g.shared.recovery.stateLost.Load() {
 		return nil
 	}
 	members := s.Base.Configuration.Members
@@ -54,20 +52,20 @@ func (g *Group) checkRecoverable(s *raft.LogState) error {
 			"restore a backup", g.host.config.Dir, lost)
 	}
 	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
-		"group", uint64(g.id), "had", uint64(g.recovery.minIndex), "error", lost)
+		"group", uint64(g.id), "had", uint64(g.shared.recovery.minIndex), "error", lost)
 	return nil
 }
 
 // requestState periodically requests a snapshot while the state is lost. Called by the shard at each tick.
-func (g *shardSide) requestState() {
-	r := &g.recovery
+func (g *shardGroup) requestState() {
+	r := &g.shared.recovery
 	if !r.stateLost.Load() || r.received.Load() {
 		return
 	}
-	if r.ticks++; r.ticks < g.raft.ElectionTicks() {
+	if g.stateTicks++; g.stateTicks < g.raft.ElectionTicks() {
 		return
 	}
-	r.ticks = 0
+	g.stateTicks = 0
 	holder := g.raft.Leader()
 	if holder == g.host.config.ID {
 		holder = g.raft.StateHolder(r.minIndex)
@@ -82,38 +80,38 @@ func (g *shardSide) requestState() {
 }
 
 // recoverState restores a state machine that has lost its state. The host's own state is not affected.
-func (a *Applier) recoverState(g *Group, m snapshot.Meta) {
-	if !g.recovery.stateLost.Load() {
+func (g *applierGroup) recoverState(m snapshot.Meta) {
+	if !g.shared.recovery.stateLost.Load() {
 		return // the core has reset the log to the snapshot meanwhile
 	}
-	g.digests.reset()
-	if err := g.onApplier.restoreMachine(m); err != nil {
-		a.fail(g, err)
+	g.shared.digests.reset()
+	if err := g.restoreMachine(m); err != nil {
+		g.fail(err)
 		return
 	}
-	g.onApplier.resumeIndex = m.Index
-	g.appliedIndex.Store(uint64(m.Index))
+	g.resumeIndex = m.Index
+	g.shared.appliedIndex.Store(uint64(m.Index))
 	g.markRecovered()
-	a.host.shard.inbox.Put(input{kind: inputRecovered, group: g, applied: g.onApplier.processed}, 0, 0)
-	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the state machine
-	held := g.onApplier.unapplied
-	g.onApplier.unapplied = nil
+	g.host.shard.inbox.Put(input{kind: inputRecovered, group: g.shared, applied: g.processed}, 0, 0)
+	g.host.snapshotter.put(snapshotWork{group: g.shared, meta: m}) // which syncs the state machine
+	held := g.unapplied
+	g.unapplied = nil
 	for _, work := range held {
-		if !g.onApplier.broken && g.Err() == nil {
-			a.apply(g, work.entries, work.since)
+		if !g.broken && g.shared.Err() == nil {
+			g.apply(work.entries, work.since)
 		}
 	}
 }
 
 // markRecovered records that the state machine is restored.
-func (g *Group) markRecovered() {
-	if g.recovery.stateLost.Swap(false) {
+func (g *applierGroup) markRecovered() {
+	if g.shared.recovery.stateLost.Swap(false) {
 		g.host.logger.Info("state machine restored from snapshot", "group", uint64(g.id))
 	}
 }
 
 // restoreMachine passes the state machine its part of a snapshot.
-func (g *applierSide) restoreMachine(m snapshot.Meta) error {
+func (g *applierGroup) restoreMachine(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
@@ -133,6 +131,6 @@ func (g *applierSide) restoreMachine(m snapshot.Meta) error {
 }
 
 // compresses reports whether the group's next full snapshot is compressed.
-func (g *Group) compresses(outgoing bool) bool {
-	return g.host.config.Compaction.Compress && !(outgoing && g.sending.NeedsUncompressed())
+func (g *applierGroup) compresses(outgoing bool) bool {
+	return g.host.config.Compaction.Compress && !(outgoing && g.shared.sending.NeedsUncompressed())
 }

@@ -112,10 +112,10 @@ func (t *Taking) drop() {
 }
 
 // start implements waiter.
-func (t *Taking) start(g *Group) { t.tick(g) }
+func (t *Taking) start(g *shardGroup) { t.tick(g) }
 
 // tick implements waiter. It asks the applier again if the state machine could not take a snapshot the last time.
-func (t *Taking) tick(g *Group) {
+func (t *Taking) tick(g *shardGroup) {
 	t.mu.Lock()
 	state, closed, err := t.state, t.closed.Load(), t.failed
 	if state == requestWaiting {
@@ -128,7 +128,7 @@ func (t *Taking) tick(g *Group) {
 	case state == requestDone:
 		t.complete(err)
 	case state == requestWaiting:
-		g.host.applier.put(applyWork{group: g, request: t})
+		g.host.applier.put(applyWork{group: g.shared, request: t})
 	}
 }
 
@@ -150,67 +150,67 @@ func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 }
 
 // handleRequest has the snapshotter write the snapshot that a caller has requested.
-func (a *Applier) handleRequest(g *Group, t *Taking) {
+func (g *applierGroup) handleRequest(t *Taking) {
 	newest, _, _ := g.host.snapshots.Latest(g.id)
 	switch {
 	case !t.isCopy && !t.streams && newest.Index >= t.minIndex:
 		t.settle(newest, nil, nil)
 		return
-	case !g.onApplier.canPin() || g.onApplier.processed < t.minIndex:
+	case !g.canPin() || g.processed < t.minIndex:
 		t.postpone()
 		return
 	}
-	i, term := g.onApplier.processed, g.onApplier.lastTerm()
-	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.onApplier.appliedConfig}); {
+	i, term := g.processed, g.lastTerm()
+	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.appliedConfig}); {
 	case t.streams:
-		a.pinStream(g, t, m)
+		g.pinStream(t, m)
 		return
 	case t.isCopy:
-		a.pinCopy(g, t, m)
+		g.pinCopy(t, m)
 		return
 	}
-	if g.sole != nil && a.pinSmall(g, i, term) {
-		if !g.onApplier.hasPosition { // nothing was applied since the restore, and there is no other snapshot
+	if g.sole != nil && g.pinSmall(i, term) {
+		if !g.hasPosition { // nothing was applied since the restore, and there is no other snapshot
 			t.settle(newest, nil, nil)
 			return
 		}
-	} else if err := a.pin(g, i, term, false); err != nil {
+	} else if err := g.pin(i, term, false); err != nil {
 		t.settle(newest, nil, err)
 		return
 	}
 	// The snapshotter handles this after the snapshot.
-	a.host.snapshotter.put(snapshotWork{group: g, request: t})
+	g.host.snapshotter.put(snapshotWork{group: g.shared, request: t})
 }
 
 // pinCopy has the snapshotter write a copy of the current state, at index m.Index.
-func (a *Applier) pinCopy(g *Group, t *Taking, m snapshot.Meta) {
+func (g *applierGroup) pinCopy(t *Taking, m snapshot.Meta) {
 	write, err := g.machine.Snapshot()
 	if err != nil {
 		t.settle(m, nil, err)
 		return
 	}
-	g.onApplier.compaction.busy.Store(true)
+	g.shared.snapshots.busy.Store(true)
 	work := snapshotWork{
-		group: g, meta: m, write: directory.WithSessions(g.onApplier.sessions.Pin(), write), request: t,
+		group: g.shared, meta: m, write: directory.WithSessions(g.sessions.Pin(), write), request: t,
 	}
-	a.host.snapshotter.put(work)
+	g.host.snapshotter.put(work)
 }
 
 // finishRequest completes a Taking: it writes the copy, or looks up the snapshot that was just written.
-func (s *Snapshotter) finishRequest(work *snapshotWork) {
+func (s *snapshotterGroup) finishRequest(work *snapshotWork) {
 	if work.write == nil {
 		newest, _, _ := s.host.snapshots.Latest(work.group.id)
-		work.request.settle(newest, nil, work.group.snapshotErr)
+		work.request.settle(newest, nil, s.lastErr)
 		return
 	}
 	r, err := s.copy(work)
-	work.group.onApplier.compaction.done(0)
+	work.group.snapshots.done(0)
 	work.request.settle(work.meta, r, err)
 }
 
 // copy writes a copy, whose file is deleted when the reader is closed.
-func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
-	in, number, err := s.copies.next(s.host)
+func (s *snapshotterGroup) copy(work *snapshotWork) (*snapshot.Reader, error) {
+	in, number, err := s.host.snapshotter.copies.next(s.host)
 	if err != nil {
 		work.write(directory.FailingWriter{Err: err})
 		return nil, err

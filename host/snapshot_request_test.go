@@ -220,7 +220,7 @@ func TestCompactAfterARestore(t *testing.T) {
 	c := newSoleCluster(t, 1).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 5)
-	m.group.onApplier.hasPosition, m.group.snapshotErr = false, syscall.ENOSPC
+	m.group.onApplier().hasPosition, m.group.onSnapshotter().lastErr = false, syscall.ENOSPC
 	taken := m.group.Compact()
 	c.pass(3)
 	if !isClosed(taken.Done()) || taken.Err() != nil {

@@ -35,7 +35,7 @@ var ErrStateElsewhere = errors.New("the state is not in the data directory: the 
 // state machine has the state. A state machine that has lost its latest synced writes catches up from the log, if that
 // reaches back to an earlier snapshot or to its first entry. In the latter case ok is false. If the log does not, the
 // state must come from another member: see snapshot_outgoing.go.
-func (g *applierSide) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapshot.Meta, ok bool, err error) {
+func (g *applierGroup) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapshot.Meta, ok bool, err error) {
 	for _, m := range slices.Backward(g.host.snapshots.List(g.id)) {
 		if m.Index < s.First-1 {
 			break
@@ -63,7 +63,7 @@ func (g *applierSide) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m 
 
 // pruneBefore returns the index before which snapshots are removed once m is written. The last metadata-only snapshot
 // before m is kept: see chooseSnapshot.
-func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
+func (s *snapshotterGroup) pruneBefore(m snapshot.Meta) raft.Index {
 	all := s.host.snapshots.List(m.Group)
 	i := slices.IndexFunc(all, func(o snapshot.Meta) bool { return o.Index >= m.Index })
 	if m.Small && i > 0 && all[i-1].Small {
@@ -74,39 +74,39 @@ func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 
 // pinSmall requests a metadata-only snapshot at the last applied entry, i of term t. It reports false if the state
 // machine wants a full one, or only a full one is possible.
-func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
+func (g *applierGroup) pinSmall(i raft.Index, t raft.Term) bool {
 	stateBytes, yes := g.sole.KeepsAlone()
 	if !yes {
-		g.onApplier.compaction.declined = g.onApplier.compaction.total
+		g.compaction.declined = g.compaction.total
 		return false
 	}
-	g.onApplier.compaction.setSmallInterval(stateBytes)
-	if !g.onApplier.hasPosition {
+	g.compaction.setSmallInterval(stateBytes)
+	if !g.hasPosition {
 		// The state machine was restored, and its applied index is unknown until it applies a command.
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
-		if g.onApplier.compaction.quota == 1 && g.host.corruption.Load() != nil { // the repair would wait too
+		if g.compaction.quota == 1 && g.host.corruption.Load() != nil { // the repair would wait too
 			return false
 		}
-		g.onApplier.compaction.postpone()
+		g.compaction.postpone()
 		return true
 	}
-	c := &g.onApplier.compaction
-	keep := retention{upTo: cmp.Or(c.quota, max(c.options.LogBytes, stateBytes)), after: g.onApplier.outgoingAt}
+	c := &g.compaction
+	keep := retention{upTo: cmp.Or(c.quota, max(c.options.LogBytes, stateBytes)), after: g.outgoingAt}
 	previous, _ := g.host.snapshots.End(g.id)
-	a.host.snapshotter.put(snapshotWork{
-		group:     g,
-		meta:      snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.appliedConfig, Small: true},
-		write:     directory.WithSessions(g.onApplier.sessions.Pin(), g.onApplier.position.Write),
-		compact:   g.onApplier.compaction.startSmall(previous),
+	g.host.snapshotter.put(snapshotWork{
+		group:     g.shared,
+		meta:      snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.appliedConfig, Small: true},
+		write:     directory.WithSessions(g.sessions.Pin(), g.position.Write),
+		compact:   g.compaction.startSmall(previous),
 		retention: keep,
 	})
 	return true
 }
 
 // canSendNewest reports whether the newest snapshot is neither known to be corrupt nor of a previous cluster.
-func (g *Group) canSendNewest() bool {
+func (g *applierGroup) canSendNewest() bool {
 	m, _, err := g.host.snapshots.Latest(g.id)
 	if err != nil {
 		return false
@@ -127,8 +127,8 @@ type retention struct {
 
 // noteOutgoing records that a peer will continue from entry i. An earlier index that is still in the log is kept too:
 // a snapshot for one member and a checkpoint for another can be in flight together.
-func (g *applierSide) noteOutgoing(i raft.Index) {
-	if g.outgoingAt[0] < g.Status().FirstIndex {
+func (g *applierGroup) noteOutgoing(i raft.Index) {
+	if g.outgoingAt[0] < g.shared.Status().FirstIndex {
 		g.outgoingAt[0] = g.outgoingAt[1]
 	}
 	g.outgoingAt[1] = i
@@ -137,18 +137,18 @@ func (g *applierSide) noteOutgoing(i raft.Index) {
 // compact compacts the log up to i. While the log is smaller than s.upTo, it retains what a peer still needs; beyond
 // that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the entries
 // after it are retained until the log has grown that much again.
-func (g *Group) compact(i raft.Index, s retention) {
-	status := g.onShard.raft.Status()
+func (g *shardGroup) compact(i raft.Index, s retention) {
+	status := g.raft.Status()
 	if s.upTo != 1 { // a repair must drop an unreadable entry, however recent
 		i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
 	}
 	switch first := status.FirstIndex; {
 	case g.host.log.GroupBytes(g.id) < s.upTo:
-		i = g.onShard.raft.HeldByAll(i)
+		i = g.raft.HeldByAll(i)
 	case s.after[0] >= first:
 		i = min(i, s.after[0])
 	case s.after[1] >= first:
 		i = min(i, s.after[1])
 	}
-	g.onShard.raft.Compact(g.holdForArchive(i, s))
+	g.raft.Compact(g.holdForArchive(i, s))
 }

@@ -406,14 +406,14 @@ func TestLostStateComesFromAnyLeader(t *testing.T) {
 
 // TestTailOfLargeState: with a large state the log reaches back to the previous snapshot, and no further.
 func TestTailOfLargeState(t *testing.T) {
-	c := compaction{options: CompactionOptions{}.withDefaults()}
+	c := compaction{options: new(CompactionOptions{}.withDefaults()), status: &snapshotStatus{}}
 	c.setSmallInterval(1 << 30)
 	entry, previous := raft.Entry{Data: make([]byte, 1<<20)}, raft.Index(0)
 	for range 300 {
 		entry.Index++
 		if c.count([]raft.Entry{entry}); c.dueSmall() {
 			expect(t, "compacted up to", c.startSmall(previous), previous)
-			c.done(0)
+			c.status.done(0)
 			previous = entry.Index
 		}
 	}

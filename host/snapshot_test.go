@@ -347,10 +347,10 @@ func TestCorruptSnapshotOfWhatWasKept(t *testing.T) {
 	m.restart()
 	m.tick()
 	before, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || before.Index == 0 || m.group.onApplier.processed < m.group.onApplier.resumeIndex ||
-		m.group.onApplier.resumeIndex <= before.Index {
+	if err != nil || before.Index == 0 || m.group.onApplier().processed < m.group.onApplier().resumeIndex ||
+		m.group.onApplier().resumeIndex <= before.Index {
 		t.Fatalf("the newest snapshot is at %d (%v), it has processed %d and resumed at %d",
-			before.Index, err, m.group.onApplier.processed, m.group.onApplier.resumeIndex)
+			before.Index, err, m.group.onApplier().processed, m.group.onApplier().resumeIndex)
 	}
 	names, err := m.fs.List("data/snapshots")
 	if err != nil {
@@ -363,9 +363,9 @@ func TestCorruptSnapshotOfWhatWasKept(t *testing.T) {
 	m.host.applier.put(applyWork{group: m.group, corrupt: before.Index})
 	m.work()
 	meta, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || meta.Index < m.group.onApplier.resumeIndex {
+	if err != nil || meta.Index < m.group.onApplier().resumeIndex {
 		t.Fatalf("the newest snapshot is at %d: %v; the state machine resumed at %d",
-			meta.Index, err, m.group.onApplier.resumeIndex)
+			meta.Index, err, m.group.onApplier().resumeIndex)
 	}
 	r, err := m.host.snapshots.Read(meta)
 	if err != nil {
@@ -540,7 +540,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	expect(t, "being written", m.group.onApplier.compaction.busy.Load(), false)
+	expect(t, "being written", m.group.snapshots.busy.Load(), false)
 }
 
 // TestTermOfTheSnapshotAtAStart: a member that has applied nothing since its start knows the term of its state
@@ -552,10 +552,10 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	term := m.term()
 	m.kill()
 	m.start()
-	if m.group.onShard.applied == 0 {
+	if m.group.onShard().applied == 0 {
 		t.Fatal("there was no snapshot")
 	}
-	expect(t, "applied term", m.group.onApplier.appliedTerm, term)
+	expect(t, "applied term", m.group.onApplier().appliedTerm, term)
 }
 
 // TestAppliedIndexOfARestoredMachine: a member that has applied nothing since its state machine was restored knows the
@@ -574,8 +574,8 @@ func TestAppliedIndexOfARestoredMachine(t *testing.T) {
 	m.receive(2, snapshot)
 	m.work()
 	expect(t, "applied", m.group.Executed(), snapshot.LastIncludedIndex)
-	expect(t, "the entry that its state machine is at", m.group.onApplier.processed, snapshot.LastIncludedIndex)
-	expect(t, "its term", m.group.onApplier.appliedTerm, 2)
+	expect(t, "the entry that its state machine is at", m.group.onApplier().processed, snapshot.LastIncludedIndex)
+	expect(t, "its term", m.group.onApplier().appliedTerm, 2)
 	// Without that, reads wait for the next command.
 	expect(t, "the core's applied index", m.group.Status().AppliedIndex, snapshot.LastIncludedIndex)
 }
@@ -589,12 +589,12 @@ func TestNoSnapshotBeforeTheAppliedIndex(t *testing.T) {
 	c.fill(m, 0, 64)
 	m.kill()
 	m.restart()
-	if m.group.onApplier.processed >= m.group.onApplier.resumeIndex {
+	if m.group.onApplier().processed >= m.group.onApplier().resumeIndex {
 		t.Fatalf("it starts at %d, and its state machine is at %d",
-			m.group.onApplier.processed, m.group.onApplier.resumeIndex)
+			m.group.onApplier().processed, m.group.onApplier().resumeIndex)
 	}
 	m.step(PartSnapshotter) // the remaining startup work
-	m.host.applier.put(applyWork{group: m.group, corrupt: m.group.onApplier.processed})
+	m.host.applier.put(applyWork{group: m.group, corrupt: m.group.onApplier().processed})
 	m.step(PartApplier)
 	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.Queued()), 0)
 }
@@ -616,7 +616,7 @@ func TestAMachineWithoutSnapshots(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
 	machine := &full{recorder: m.machine}
-	m.group.machine = machine
+	m.group.onApplier().machine = machine
 	c.fill(m, 0, 100)
 	if machine.asked < 5 || machine.asked > 15 {
 		t.Errorf("within 100 commands, of which ten or so make a snapshot, it was asked %d times", machine.asked)

@@ -13,9 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// Snapshotter writes snapshots of the states that the applier has pinned.
+// Snapshotter is the pool of workers that write snapshots of the states that the applier has pinned.
 type Snapshotter struct {
-	host *Host
 	pool *queue.Pool[snapshotWork]
 	// throttle returns the function that pauses between two pieces of a snapshot, and fails once the group has stopped.
 	// If throttle is nil, there are no pauses.
@@ -28,10 +27,8 @@ type Snapshotter struct {
 // occupies one worker.
 const snapshottersMax = 16
 
-func newSnapshotter(h *Host) *Snapshotter {
-	s := &Snapshotter{host: h}
-	s.pool = queue.NewPool(s.do, snapshottersMax)
-	return s
+func newSnapshotter() *Snapshotter {
+	return &Snapshotter{pool: queue.NewPool(func(w *snapshotWork) { w.group.snapshotter.do(w) }, snapshottersMax)}
 }
 
 func (s *Snapshotter) put(work snapshotWork) { s.pool.Put(&work.group.toSnapshot, work) }
@@ -53,19 +50,31 @@ type snapshotWork struct {
 // Step writes the queued snapshots. It reports whether there is more to do.
 func (s *Snapshotter) Step() (more bool) { return s.pool.Step() }
 
-func (s *Snapshotter) do(work *snapshotWork) {
+// snapshotterGroup writes the snapshots of one group. One of the snapshotter's workers at a time calls its methods.
+type snapshotterGroup struct {
+	host           *Host
+	durable        syncer // nil unless the state machine stores its state on disk
+	hasCheckpoints bool
+	lastErr        error // why the last local snapshot was not written
+}
+
+// syncer is the only method of a Durable that may run concurrently with the applier.
+type syncer interface{ Sync() error }
+
+// do implements worker.
+func (s *snapshotterGroup) do(work *snapshotWork) {
 	if work.barrier {
-		s.barrier(work.group)
+		s.host.sender.Barrier(work.group.sending)
 		return
 	}
 	if err := work.group.Err(); err != nil {
-		s.abort(work, err)
+		work.abort(err)
 		return
 	}
 	s.write(work)
 }
 
-func (s *Snapshotter) write(work *snapshotWork) {
+func (s *snapshotterGroup) write(work *snapshotWork) {
 	g, m := work.group, work.meta
 	switch {
 	case work.outgoing:
@@ -80,9 +89,9 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	// if it is at least as new.
 	//mutant:skip compaction-before-state-machine-sync
 	//mutant:false state-machine-sync-error-ignored
-	if err := g.sync(); err != nil {
-		g.snapshotErr = err
-		s.abort(work, err)
+	if err := s.sync(g); err != nil {
+		s.lastErr = err
+		work.abort(err)
 		s.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
@@ -92,12 +101,18 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	if work.write == nil {
 		s.host.repairs.MirrorSnapshot(g.id)
-		s.host.pruneSnapshots(g, s.pruneBefore(m))
+		s.pruneSnapshots(g, s.pruneBefore(m))
 		if hasState {
 			s.releaseCheckpoints(g, m, true)
 		}
 		return
 	}
+	s.writeLocal(work)
+}
+
+// writeLocal writes a snapshot for this member, and then has the log compacted.
+func (s *snapshotterGroup) writeLocal(work *snapshotWork) {
+	g, m := work.group, work.meta
 	start := s.host.now()
 	size, err := s.store(s.host.snapshots, m, work)
 	if err == nil {
@@ -105,11 +120,11 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	} else if last, _ := s.host.snapshots.End(g.id); errors.Is(err, snapshot.ErrExists) && last == m.Index {
 		err = nil // nothing was applied since that snapshot, and the log can still be compacted up to it
 	}
-	g.snapshotErr = err
+	s.lastErr = err
 	if err != nil || m.Small {
-		g.onApplier.compaction.done(0)
+		g.snapshots.done(0)
 	} else {
-		g.onApplier.compaction.done(size)
+		g.snapshots.done(size)
 	}
 	if errors.Is(err, ErrClosed) {
 		return
@@ -124,12 +139,12 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	s.host.repairs.MirrorSnapshot(g.id)
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, retention: work.retention}
 	s.host.shard.inbox.Put(in, 0, 0)
-	s.host.pruneSnapshots(g, s.pruneBefore(m))
+	s.pruneSnapshots(g, s.pruneBefore(m))
 	s.releaseCheckpoints(g, m, false)
 }
 
 // writeOutgoing writes a snapshot for members that need compacted entries.
-func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
+func (s *snapshotterGroup) writeOutgoing(work *snapshotWork) {
 	g, m := work.group, work.meta
 	s.host.logger.Info("taking a full snapshot for lagging members",
 		"group", uint64(g.id), "index", uint64(m.Index))
@@ -137,7 +152,7 @@ func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 	if err != nil {
 		size = 0
 	}
-	g.onApplier.compaction.done(size)
+	g.snapshots.done(size)
 	switch {
 	case errors.Is(err, ErrClosed):
 	case err != nil:
@@ -149,17 +164,17 @@ func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 }
 
 // pruneSnapshots removes a group's snapshots before an entry.
-func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
-	if err := h.snapshots.Prune(g.id, before); err != nil {
-		h.logger.Warn("failed to remove old snapshots", "group", uint64(g.id), "error", err)
+func (s *snapshotterGroup) pruneSnapshots(g *Group, before raft.Index) {
+	if err := s.host.snapshots.Prune(g.id, before); err != nil {
+		s.host.logger.Warn("failed to remove old snapshots", "group", uint64(g.id), "error", err)
 	}
 }
 
 // abort lets the state machine release the state that it has pinned.
-func (s *Snapshotter) abort(work *snapshotWork, err error) {
-	if work.write != nil {
-		work.write(directory.FailingWriter{Err: err})
-		work.group.onApplier.compaction.done(0)
+func (w *snapshotWork) abort(err error) {
+	if w.write != nil {
+		w.write(directory.FailingWriter{Err: err})
+		w.group.snapshots.done(0)
 	}
 }
 
@@ -167,7 +182,7 @@ func (s *Snapshotter) abort(work *snapshotWork, err error) {
 func (s *Snapshotter) close() {
 	for l, work := s.pool.Take(); l != nil; l, work = s.pool.Take() {
 		for i := range work {
-			s.abort(&work[i], ErrClosed)
+			work[i].abort(ErrClosed)
 		}
 	}
 }
@@ -181,14 +196,14 @@ func (w *snapshotWork) interrupted() error {
 }
 
 // store writes a snapshot and makes it durable. It fails with ErrClosed if it is interrupted.
-func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotWork) (size int64, err error) {
+func (s *snapshotterGroup) store(in *snapshot.Store, m snapshot.Meta, work *snapshotWork) (size int64, err error) {
 	w, err := in.Create(m)
 	if err != nil {
 		return 0, errors.Join(err, work.write(directory.FailingWriter{Err: err}))
 	}
 	counted := throttledWriter{w: w, interrupted: work.interrupted}
-	if s.throttle != nil {
-		counted.pause = s.throttle(work.group)
+	if throttle := s.host.snapshotter.throttle; throttle != nil {
+		counted.pause = throttle(work.group)
 		if in == s.host.outgoing.Load() {
 			counted.pause = s.whileAhead(counted.pause)
 		}
@@ -204,7 +219,7 @@ func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotW
 
 // whileAhead skips the pause after a piece unless the snapshot is written SnapshotRateFactor times as fast as the log
 // grows.
-func (s *Snapshotter) whileAhead(pause func() error) func() error {
+func (s *snapshotterGroup) whileAhead(pause func() error) func() error {
 	appended := &s.host.appended
 	allowed := appended.Load()
 	return func() error {

@@ -52,7 +52,7 @@ func (halfway) Snapshot() (func(io.Writer) error, error) {
 func TestHalfOfASnapshotIsRemoved(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
-	m.group.machine = halfway{m.machine}
+	m.group.onApplier().machine = halfway{m.machine}
 	c.fill(m, 0, 60)
 	names, err := m.fs.List("data/snapshots")
 	if err != nil || len(names) > 0 || !strings.Contains(m.log.String(), "out of luck") {

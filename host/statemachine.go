@@ -70,7 +70,7 @@ func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 }
 
 // readApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
-func (g *applierSide) readApplied(s *raft.LogState, newest snapshot.Meta) error {
+func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error {
 	var ok bool
 	if g.durable, ok = g.machine.(Durable); !ok {
 		if newest.Small {
@@ -105,8 +105,8 @@ func (g *applierSide) readApplied(s *raft.LogState, newest snapshot.Meta) error 
 
 // chooseResumeIndex decides whether the state machine resumes from its own state. from is the snapshot that the log
 // follows, or zero.
-func (g *applierSide) chooseResumeIndex(s *raft.LogState, from snapshot.Meta) error {
-	if g.durable == nil || g.recovery.stateLost.Load() {
+func (g *applierGroup) chooseResumeIndex(s *raft.LogState, from snapshot.Meta) error {
+	if g.durable == nil || g.shared.recovery.stateLost.Load() {
 		return nil
 	}
 	index := g.position.Index
@@ -142,7 +142,7 @@ func checkInLog(s *raft.LogState, index raft.Index, term raft.Term) error {
 
 // isSameState reports whether the state at index i equals that at a later index, because no entry between them is a
 // command. It reports false if the log no longer has them all.
-func (g *applierSide) isSameState(s *raft.LogState, i, later raft.Index) (same bool, err error) {
+func (g *applierGroup) isSameState(s *raft.LogState, i, later raft.Index) (same bool, err error) {
 	if i < s.First-1 {
 		return false, nil
 	}
@@ -155,7 +155,7 @@ func (g *applierSide) isSameState(s *raft.LogState, i, later raft.Index) (same b
 }
 
 // entriesToApply returns the entries of g.entries that the state machine has not applied yet.
-func (g *applierSide) entriesToApply() []Entry { return after(g.entries, g.resumeIndex) }
+func (g *applierGroup) entriesToApply() []Entry { return after(g.entries, g.resumeIndex) }
 
 // after returns the entries of a batch that come after entry i.
 func after(batch []Entry, i raft.Index) []Entry {
@@ -168,14 +168,14 @@ func after(batch []Entry, i raft.Index) []Entry {
 }
 
 // sync makes durable what a durable state machine has applied so far.
-func (g *Group) sync() error {
-	if g.durable == nil {
+func (s *snapshotterGroup) sync(g *Group) error {
+	if s.durable == nil {
 		return nil
 	}
 	if g.recovery.stateLost.Load() { // nothing was applied, and a sync may delete the last copy of the state
 		return nil
 	}
-	if err := g.durable.Sync(); err != nil {
+	if err := s.durable.Sync(); err != nil {
 		return errorf("sync the state machine: %w", err)
 	}
 	return nil
@@ -203,11 +203,11 @@ func (p *Proposal) SetCommandVersion(v uint32) {
 func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load()) }
 
 // adoptVersion publishes the session table's command version. It fails if the state machine does not support it.
-func (g *applierSide) adoptVersion(i raft.Index) error {
+func (g *applierGroup) adoptVersion(i raft.Index) error {
 	if err := checkVersion(g.machine, g.sessions.Version(), i); err != nil {
 		return err
 	}
-	g.commandVersion.Store(g.sessions.Version())
+	g.shared.commandVersion.Store(g.sessions.Version())
 	return nil
 }
 

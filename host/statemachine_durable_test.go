@@ -451,8 +451,7 @@ func TestPinnedIsReleased(t *testing.T) {
 // later entry is.
 func TestIsStateOf(t *testing.T) {
 	c := newCluster(t, 1).startAll()
-	g := &Group{id: testGroup + 1, host: c.member(1).host}
-	g.onApplier.Group = g
+	g := &applierGroup{id: testGroup + 1, host: c.member(1).host, shared: &Group{}}
 	var es []raft.Entry
 	const blank, command = raft.EntryNoop, raft.EntryCommand
 	for i, kind := range []raft.EntryType{blank, blank, command, blank, blank} {
@@ -467,7 +466,7 @@ func TestIsStateOf(t *testing.T) {
 		i, later raft.Index
 		want     bool
 	}{{1, 2, true}, {2, 3, false}, {2, 4, false}, {1, 5, false}, {3, 3, true}, {3, 5, true}} {
-		same, err := g.onApplier.isSameState(&s, test.i, test.later)
+		same, err := g.isSameState(&s, test.i, test.later)
 		if same != test.want || err != nil {
 			t.Errorf("the state of entry %d is that of entry %d: %v, %v", test.i, test.later, same, err)
 		}
@@ -483,11 +482,11 @@ func TestUnreadableEntriesMayBeCommands(t *testing.T) {
 	m.start() // so that there are only no-op entries
 	c.elect(1)
 	state := directory.LogState(m.host.log.Group(testGroup))
-	if same, err := m.group.onApplier.isSameState(&state, 1, 2); !same || err != nil {
+	if same, err := m.group.onApplier().isSameState(&state, 1, 2); !same || err != nil {
 		t.Fatalf("of blank entries: %v, %v", same, err)
 	}
 	m.fs.SetHook(failing(memfs.OpReadAt))
-	if same, err := m.group.onApplier.isSameState(&state, 1, 2); same || err == nil {
+	if same, err := m.group.onApplier().isSameState(&state, 1, 2); same || err == nil {
 		t.Errorf("of entries that cannot be read: %v, %v", same, err)
 	}
 }

@@ -37,13 +37,13 @@ func TestUnknownVersion(t *testing.T) {
 	}
 	expect(t, "what the new binary has applied", strings.Join(m.machine.commands, " "), "old new")
 
-	table := m.group.onApplier.sessions.Pin().Encode()
-	old.group.machine = old.machine
-	if err := old.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9); err == nil {
+	table := m.group.onApplier().sessions.Pin().Encode()
+	old.group.onApplier().machine = old.machine
+	if err := old.group.onApplier().restoreSessions(strings.NewReader(string(table)), 9); err == nil {
 		t.Error("the old binary starts with a snapshot of the new one")
 	}
 	m.group.commandVersion.Store(0)
-	err := m.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9)
+	err := m.group.onApplier().restoreSessions(strings.NewReader(string(table)), 9)
 	if v := m.group.CommandVersion(); err != nil || v != 2 {
 		t.Errorf("the new binary starts with its snapshot at version %d, %v", v, err)
 	}

@@ -35,7 +35,7 @@ func (p Part) String() string {
 func (h *Host) Step(p Part, now time.Duration) (more bool) {
 	switch p {
 	case PartShard:
-		return h.shard.Step(func() time.Duration { return now })
+		return h.shard.stepAt(now)
 	case PartWriter:
 		return h.writer.Step()
 	case PartApplier:
@@ -62,7 +62,7 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 func (h *Host) NextStep() time.Duration { return h.shard.nextStep() }
 
 // Slept reports a suspend. Call it before a step of the shard if the clock may have stopped since the last one.
-func (h *Host) Slept() { h.shard.suspended = true }
+func (h *Host) Slept() { h.shard.noteSuspend() }
 
 // Idle reports whether the part has no input. Three parts must be stepped periodically even then: the shard, PartRest,
 // and the sender while the host is Sending.
@@ -83,7 +83,7 @@ func (h *Host) Idle(p Part) bool {
 	case PartReceiver:
 		return h.receiver.Idle()
 	}
-	return p == PartRest || len(h.preparer.inbox.Woken()) == 0
+	return p == PartRest || h.preparer.idle()
 }
 
 // Sending reports whether snapshots or old entries are being sent to members. If so, PartSender must be stepped

@@ -21,9 +21,9 @@ import (
 //   - Reads come in thousands, so they wait in batches, with one list for each stage. See readers.
 type waiter interface {
 	// start is called when the shard takes the call from its inbox. The call may complete immediately.
-	start(g *Group)
+	start(g *shardGroup)
 	// tick is called with each tick from then on.
-	tick(g *Group)
+	tick(g *shardGroup)
 	// complete completes the call, once. err is nil on success.
 	complete(err error)
 	// isDone reports whether the call has completed.
@@ -60,17 +60,17 @@ func (g *Group) wait(w waiter) {
 }
 
 // startWaiter starts and registers a waiter. Called by the shard, like the functions below.
-func (g *shardSide) startWaiter(w waiter) {
-	w.start(g.Group)
+func (g *shardGroup) startWaiter(w waiter) {
+	w.start(g)
 	if !w.isDone() {
 		g.waiters = append(g.waiters, w)
 	}
 }
 
 // waitersOf yields the pending waiters of one type. They may complete during the iteration.
-func waitersOf[W waiter](g *Group) iter.Seq[W] {
+func waitersOf[W waiter](g *shardGroup) iter.Seq[W] {
 	return func(yield func(W) bool) {
-		for _, w := range g.onShard.waiters {
+		for _, w := range g.waiters {
 			if w, ok := w.(W); ok && !w.isDone() && !yield(w) {
 				return
 			}
@@ -79,16 +79,16 @@ func waitersOf[W waiter](g *Group) iter.Seq[W] {
 }
 
 // tickWaiters ticks the waiters, and drops those that have completed.
-func (g *shardSide) tickWaiters() {
-	for w := range waitersOf[waiter](g.Group) {
-		w.tick(g.Group)
+func (g *shardGroup) tickWaiters() {
+	for w := range waitersOf[waiter](g) {
+		w.tick(g)
 	}
 	g.waiters = slices.DeleteFunc(g.waiters, waiter.isDone)
 }
 
 // failWaiters fails all waiters.
-func (g *shardSide) failWaiters(err error) {
-	for w := range waitersOf[waiter](g.Group) {
+func (g *shardGroup) failWaiters(err error) {
+	for w := range waitersOf[waiter](g) {
 		w.complete(err)
 	}
 	g.waiters = nil
@@ -119,24 +119,24 @@ func (t *Transfer) Done() <-chan struct{} { return t.done }
 // Err returns, after Done, nil if leadership was transferred, and otherwise the reason.
 func (t *Transfer) Err() error { return t.err }
 
-func (t *Transfer) start(g *Group) {
-	if err := g.onShard.raft.TransferLeadership(t.to); err != nil {
+func (t *Transfer) start(g *shardGroup) {
+	if err := g.raft.TransferLeadership(t.to); err != nil {
 		t.complete(err)
 		return
 	}
-	t.term = g.onShard.raft.Term()
+	t.term = g.raft.Term()
 }
 
 // tick times out a transfer whose result this member never learns: it has stepped down, and no message names the new
 // leader.
-func (t *Transfer) tick(g *Group) {
-	if t.ticks++; t.ticks >= 2*g.onShard.raft.ElectionTicks() {
+func (t *Transfer) tick(g *shardGroup) {
+	if t.ticks++; t.ticks >= 2*g.raft.ElectionTicks() {
 		t.complete(errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
 	}
 }
 
 // updateTransfers completes the transfers that an event decides.
-func (g *Group) updateTransfers(e raft.Event) {
+func (g *shardGroup) updateTransfers(e raft.Event) {
 	for t := range waitersOf[*Transfer](g) {
 		t.update(e)
 	}

@@ -11,8 +11,8 @@ import (
 // newKind is a waiter type that the package does not know. It waits until it is completed from outside.
 type newKind struct{ future }
 
-func (*newKind) start(*Group) {}
-func (*newKind) tick(*Group)  {}
+func (*newKind) start(*shardGroup) {}
+func (*newKind) tick(*shardGroup)  {}
 
 // calls are the ways to wait for a group.
 var calls = []struct {
@@ -36,7 +36,7 @@ var calls = []struct {
 	}},
 	{"a replacement", &Replacement{}, func(m *member) <-chan struct{} {
 		// Or the call would be rejected at once, because that member is running.
-		m.group.onShard.raft.Replace(3, 99, true)
+		m.group.onShard().raft.Replace(3, 99, true)
 		return m.group.Replace(3, 99).Done()
 	}},
 	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
@@ -68,7 +68,7 @@ func TestEveryCallEnds(t *testing.T) {
 		name string
 		do   func(m *member)
 	}{
-		{"the group fails", func(m *member) { m.group.onShard.fail(errors.New("out of luck")) }},
+		{"the group fails", func(m *member) { m.group.onShard().fail(errors.New("out of luck")) }},
 		{"the host is closed", func(m *member) { m.host.Close() }},
 		{"the group leaves", func(m *member) {
 			m.group.Leave()

@@ -27,7 +27,8 @@ type Preparer struct {
 	idlePeriods uint64 // calls of Rest since the last append
 }
 
-func (p *Preparer) wake() { p.inbox.Wake() }
+func (p *Preparer) wake()      { p.inbox.Wake() }
+func (p *Preparer) idle() bool { return len(p.inbox.Woken()) == 0 }
 
 // Step does the pending background work.
 func (p *Preparer) Step() {
@@ -214,7 +215,7 @@ func (n compactable) request(quota int64) {
 		g.host.shard.inbox.Put(in, 0, 0)
 	}
 	if n.snapshot {
-		g.onApplier.compaction.quotaPending.Store(true)
+		g.snapshots.quotaPending.Store(true)
 		g.host.applier.put(applyWork{group: g, quota: quota})
 	}
 }
@@ -236,7 +237,7 @@ func (h *Host) checkCompactable(found wal.Recovered) (n compactable, ok bool) {
 	if n.group == nil {
 		return n, trims
 	}
-	applied, c := n.group.Status().AppliedIndex, &n.group.onApplier.compaction
+	applied, c := n.group.Status().AppliedIndex, &n.group.snapshots
 	if n.group.Err() != nil || applied < found.FirstIndex {
 		return n, false
 	}
@@ -244,7 +245,7 @@ func (h *Host) checkCompactable(found wal.Recovered) (n compactable, ok bool) {
 		n.upTo = newest.Index
 	}
 	// A snapshot that is larger than the log that it replaces is not worth its cost.
-	worth := newest.Small || applied > newest.Index && n.bytes > c.snapshotSize.Load()
+	worth := newest.Small || applied > newest.Index && n.bytes > c.size.Load()
 	n.snapshot = worth && !c.quotaPending.Load() && !c.busy.Load()
 	return n, n.snapshot || n.upTo > 0
 }
@@ -279,11 +280,11 @@ func (h *Host) trim(ids []raft.GroupID) {
 }
 
 // compactToQuota takes a snapshot of the current state, and has the log before it compacted.
-func (a *Applier) compactToQuota(g *Group, quota int64) {
-	defer g.onApplier.compaction.quotaPending.Store(false)
-	if g.onApplier.processed > 0 && g.onApplier.canPin() {
-		g.onApplier.compaction.setQuota(g.onApplier.processed, quota)
-		a.snapshotNow(g, 1)
+func (g *applierGroup) compactToQuota(quota int64) {
+	defer g.shared.snapshots.quotaPending.Store(false)
+	if g.processed > 0 && g.canPin() {
+		g.compaction.setQuota(g.processed, quota)
+		g.snapshotNow(1)
 	}
 }
 
