@@ -29,6 +29,7 @@ func TestLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	drained := s.group.startDrain()
+	core := &s.group.onShard().raft
 	leaving := s.group.Leave()
 	expect(t, "another Leave", s.group.Leave(), leaving)
 	expect(t, "left at once", isClosed(leaving.Done()), false)
@@ -56,7 +57,7 @@ func TestLeave(t *testing.T) {
 	c.settle()
 	expect(t, "the other group", leader.outcome(q), "applied at 2")
 
-	numbered := s.group.onShard().raft.NextEpoch()
+	numbered := core.NextEpoch()
 	replicas[2] = s.m.joinGroup(5)
 	if replicas[2].group.onShard().raft.NextEpoch() <= numbered {
 		t.Error("it numbers its requests as before: leaders would take them for copies")
