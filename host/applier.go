@@ -96,7 +96,8 @@ func (g *applierGroup) apply(es []raft.Entry, since time.Duration) {
 	g.reportReplayed(es[0].Index-1, 0)
 	retries, err := g.prepare(es)
 	if fresh := g.entriesToApply(); err == nil && len(fresh) > 0 {
-		if err = g.machine.Apply(fresh); err == nil {
+		err = g.machine.Apply(fresh)
+		if err == nil {
 			g.shared.digests.add(fresh)
 		}
 		last := &fresh[len(fresh)-1]
@@ -199,7 +200,8 @@ func (g *applierGroup) canPin() bool {
 
 // takeOutgoing takes a full snapshot for other members, at minIndex or later.
 func (g *applierGroup) takeOutgoing(minIndex raft.Index) {
-	if g.deferredOutgoing = 0; g.wroteScheduled && g.shared.snapshots.busy.Load() {
+	g.deferredOutgoing = 0
+	if g.wroteScheduled && g.shared.snapshots.busy.Load() {
 		g.deferredOutgoing = minIndex
 		return
 	}
@@ -223,7 +225,9 @@ func (g *applierGroup) snapshotNow(minIndex raft.Index) {
 	if !g.canPin() || g.processed < minIndex {
 		return
 	}
-	if i, t := g.processed, g.lastTerm(); g.sole == nil || !g.pinSmall(i, t) {
+	i, t := g.processed, g.lastTerm()
+	pinned := g.sole != nil && g.pinSmall(i, t)
+	if !pinned {
 		g.pin(i, t, false)
 	}
 }
@@ -294,7 +298,7 @@ func (g *applierGroup) restore(m snapshot.Meta) error {
 	case !g.recovering || !g.shared.recovery.stateLost.Load():
 		err = g.restoreCheckpoint(m)
 	}
-	if err = errors.Join(err, r.Close()); err != nil {
+	if err := errors.Join(err, r.Close()); err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	if r.Meta().Compressed { // the cost of a snapshot depends on its size before compression
@@ -330,7 +334,7 @@ func (g *applierGroup) prepare(es []raft.Entry) (retries []*Proposal, err error)
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
 		case session.IsEntry(e.Data):
-			if err = g.prepareSession(e); err != nil {
+			if err := g.prepareSession(e); err != nil {
 				return retries, err
 			}
 		default:

@@ -193,7 +193,8 @@ func (r *BackupReader) next() error {
 		return r.truncated(err)
 	}
 	r.sum.Write(length[:])
-	if r.left = binary.LittleEndian.Uint32(length[:]); r.left > backupBlockMax {
+	r.left = binary.LittleEndian.Uint32(length[:])
+	if r.left > backupBlockMax {
 		return badBackup("it is corrupt after %d bytes of the state", r.Bytes)
 	}
 	if r.left > 0 {

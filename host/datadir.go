@@ -191,7 +191,8 @@ func (l *loader) resume() error {
 		return err
 	}
 	var p directory.Position
-	if p.Index, p.Term, err = durable.Applied(); err != nil {
+	p.Index, p.Term, err = durable.Applied()
+	if err != nil {
 		return err
 	}
 	if m := l.group.Snapshot; p.Index < required.Index {

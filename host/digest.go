@@ -130,8 +130,9 @@ func (g *shardGroup) checkDigests() {
 	mismatch := d.firstMismatch()
 	for i := range d.peers {
 		p := &d.peers[i]
-		if mismatch != nil ||
-			p.acked < d.history.Last() && (p.attempts < digestAttempts || s.elapsed(p.requestedAt) >= digestBackoff) {
+		backsOff := p.attempts >= digestAttempts && s.elapsed(p.requestedAt) < digestBackoff
+		isDue := p.acked < d.history.Last() && !backsOff
+		if mismatch != nil || isDue {
 			p.attempts, p.requestedAt = p.attempts+1, s.ticks
 			due = append(due, p.id)
 		}
@@ -188,7 +189,8 @@ func (g *shardGroup) receiveDigests(from raft.NodeID, m raft.Digests) {
 	if _, member := g.shared.configuration.Load().Member(from); !ok || !member || g.history.IsForkedFrom(from) {
 		return
 	}
-	if wrong := g.compareDigests(from, &r); wrong != nil {
+	wrong := g.compareDigests(from, &r)
+	if wrong != nil {
 		for i := range d.peers {
 			g.sendDigests(digest.Stopping, 0, d.peers[i].id)
 		}
@@ -224,7 +226,8 @@ func (g *shardGroup) compareDigests(from raft.NodeID, r *digest.Report) (wrong *
 	if r.Kind == digest.Stopping {
 		g.outvote(p)
 	}
-	if wrong = g.decideMismatches(); d.firstMismatch() == nil {
+	wrong = g.decideMismatches()
+	if d.firstMismatch() == nil {
 		for i := range d.peers {
 			d.peers[i].history.Sums = nil
 		}
@@ -273,7 +276,10 @@ func (g *shardGroup) majorityAgrees(h *digest.History, r digest.Range) bool {
 			oldMargin += vote
 		}
 	}
-	return members >= 2 && margin > 0 && (!c.Joint() || oldMargin > 0)
+	if c.Joint() && oldMargin <= 0 {
+		return false
+	}
+	return members >= 2 && margin > 0
 }
 
 func (g *shardGroup) outvote(p *digestPeer) {

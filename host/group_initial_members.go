@@ -24,7 +24,8 @@ func (h *Host) joinMembers(id raft.GroupID, given raft.Configuration) (c raft.Co
 	case h.hasEntries(id):
 		return given, nil, nil
 	}
-	if record = directory.FoundersRecord(id, given); found && bytes.Equal(record, directory.FoundersRecord(id, kept)) {
+	record = directory.FoundersRecord(id, given)
+	if found && bytes.Equal(record, directory.FoundersRecord(id, kept)) {
 		record = nil
 	}
 	return given, record, nil

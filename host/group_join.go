@@ -117,6 +117,7 @@ func (j *joining) open() error {
 	if err := h.saveInitialMembers(g.id, record); err != nil { // last, so that a failed Join leaves no group behind
 		return err
 	}
+	//mutant:false replacement-votes
 	if h.Replacing() {
 		j.shard.awaitReplacement()
 	}
@@ -171,6 +172,7 @@ func (j *joining) startParts(state raft.LogState) {
 func (j *joining) continueRepair(tombstone directory.Tombstone, state raft.LogState) error {
 	h, id := j.host, j.group.id
 	walHasVote := h.log.Group(id).HardState != (raft.HardState{})
+	//mutant:true 3 tombstone-dropped-with-vote
 	if j.group.rejoined && state.IsOutgrown() && walHasVote {
 		h.repairs.Files.RLock()
 		defer h.repairs.Files.RUnlock()

@@ -184,7 +184,8 @@ func (g *applierGroup) restoreAgain(m snapshot.Meta) error {
 	if err != nil {
 		return err
 	}
-	if _, err = ReadSessionTable(r); err == nil {
+	_, err = ReadSessionTable(r)
+	if err == nil {
 		err = restoreMachine(g.machine, r, m.Index, m.Term)
 	}
 	return errors.Join(err, r.Close())

@@ -50,7 +50,8 @@ func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, er
 		if err := g.readApplied(&reset, newest); err != nil { // first, so that a failed Join changes nothing
 			return state, err
 		}
-		if state, err = g.resetLog(state, newest); err != nil {
+		state, err = g.resetLog(state, newest)
+		if err != nil {
 			return state, err
 		}
 	}
@@ -64,7 +65,8 @@ func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, er
 		err = g.resume(&state, newest)
 		return state, err
 	case newest.Small:
-		if newest, ok, err = g.chooseSnapshot(&state, newest); err != nil {
+		newest, ok, err = g.chooseSnapshot(&state, newest)
+		if err != nil {
 			return state, adviseOn(err)
 		}
 	}

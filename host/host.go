@@ -263,10 +263,12 @@ func (h *Host) openMetadata(incarnation uint64) error {
 	h.previousIDs = identity.Former
 	// This also syncs the data directory, and so the identity file's directory entry. The process that created that
 	// file may have been killed before syncing it. The log will be durable, and is useless without the identity.
-	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
+	config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch)
+	if err != nil {
 		return err
 	}
-	if h.longestPromise, err = datadir.LongestPromise(fsys, dir, config.Promise); err != nil {
+	h.longestPromise, err = datadir.LongestPromise(fsys, dir, config.Promise)
+	if err != nil {
 		return err
 	}
 	return directory.FinishNewCluster(fsys, dir, &identity)
@@ -370,7 +372,7 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	if h.config.Tracer != nil {
 		h.hopMessage(g.id, from, m, trace.Received, trace.Heard)
 	}
-	if g.admittedAsLeaderOnly(from) && !isReplication(m) || g.isFenced(from) {
+	if g.ignores(from, m) {
 		return false
 	}
 	switch m := m.(type) {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -20,7 +21,8 @@ func (h *Host) openIdentity(incarnation uint64) (datadir.Manifest, error) {
 	h.bound = make(chan struct{})
 	if c.AnyCluster {
 		stored, err := datadir.ReadManifest(c.FS, c.Dir)
-		if want.ClusterID = stored.ClusterID; errors.Is(err, fs.ErrNotExist) {
+		want.ClusterID = stored.ClusterID
+		if errors.Is(err, fs.ErrNotExist) {
 			return datadir.Manifest{Identity: want}, nil
 		} else if err != nil {
 			return stored, err
@@ -106,8 +108,8 @@ func (h *Host) BeganAlone(initial raft.Configuration) (bool, error) {
 	body, err := datadir.AloneFile.Read(h.config.FS, h.config.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		voters := initial.Voters()
-		if len(voters) != 1 || voters[0] != h.config.ID || len(h.Stored()) > 0 || h.Replacing() {
+		isOnlyVoter := slices.Equal(initial.Voters(), []raft.NodeID{h.config.ID})
+		if !isOnlyVoter || len(h.Stored()) > 0 || h.Replacing() {
 			return false, nil
 		}
 		return true, h.writeAlone(0)
@@ -148,11 +150,11 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 // has never had another member cannot have another leader. Called by the shard, before the core sees m.
 func (g *shardGroup) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) bool {
 	c := g.shared.configuration.Load()
-	if len(c.Members) != 1 || c.Change != 0 || g.shared.rejoined || !isReplication(m) {
+	wasAlwaysAlone := len(c.Members) == 1 && c.Change == 0 && !g.shared.rejoined
+	if !wasAlwaysAlone || !isReplication(m) {
 		return false
 	}
-	self, id := c.Members[0], g.host.Identity()
-	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.shared.isInitialMember()) {
+	if !g.shared.isSelf(c.Members[0]) {
 		return false // this member is catching up with a log that another incarnation started
 	}
 	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+

@@ -44,6 +44,7 @@ func (l receiverGroupLink) Install(from raft.NodeID, m raft.InstallSnapshot) {
 // Received passes a snapshot to a state machine that has lost its state.
 func (l receiverGroupLink) Received(m snapshot.Meta) {
 	g := l.group
+	//mutant:true 2 lost-state-restored-from-old-snapshot
 	if g.recovery.stateLost.Load() && m.Index >= g.recovery.minIndex {
 		g.recovery.received.Store(true)
 		g.host.applier.put(applyWork{group: g, recovery: &m})

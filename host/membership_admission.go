@@ -42,14 +42,16 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		readmitted := g.admitsAny.Load() && m.Incarnation != 0 && m.Incarnation != incarnation
 		//mutant:false wiped-member-admitted
 		if !readmitted && g.rejects(c, peer, incarnation) {
-			if g.id == allHosts || !current && !added {
+			isListed := current || added
+			if g.id == allHosts || !isListed {
 				// The peer logs this. Its directory may be the only copy of another cluster's data.
 				return condition.New(condition.OtherDirectory, fmt.Errorf("the cluster knows member %x with another "+
 					"data directory than this one, which may have lost what that one acknowledged", uint64(peer)), "")
 			}
 			h.replaced.set(peer, incarnation)
 		}
-		if (m.Incarnation == 0 || readmitted) && g.introductions.isNew(c, peer, incarnation) {
+		isUnknownToCore := m.Incarnation == 0 || readmitted
+		if isUnknownToCore && g.introductions.add(c, peer, incarnation) {
 			if readmitted {
 				h.logger.Warn("admitted a member that has lost its data, because there is no quorum without it; "+
 					"writes that only unreachable members have may be lost", "member-id", peer.Hex())
@@ -66,14 +68,31 @@ func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation u
 	if want := g.confirmations.incarnationOf(m); want == 0 || want == incarnation {
 		return false
 	}
-	h := g.host
-	self, member := c.Member(h.config.ID)
-	// A member with this ID may date from before this one was removed and added again. It is this member only if it has
-	// the same incarnation, or has none while this member is an initial one (raft's isMe).
-	isMe := self.Incarnation == h.Identity().Incarnation || self.Incarnation == 0 && g.isInitialMember()
+	self, _ := c.Member(g.host.config.ID)
 	// A member that is being removed counts votes until it knows that the removal is committed: it may be the only one
 	// that has that entry.
-	return member && isMe || g.takesPart.Load()
+	return g.isSelf(self) || g.takesPart.Load()
+}
+
+// ignores reports whether the group must drop a message, although the host has admitted its sender.
+func (g *Group) ignores(from raft.NodeID, m raft.Message) bool {
+	//mutant:false fenced-peer-heard
+	if g.isFenced(from) {
+		return true
+	}
+	//mutant:false confirmed-leader-votes
+	return g.admittedAsLeaderOnly(from) && !isReplication(m)
+}
+
+// isSelf reports whether a configured member is this one. A member with this ID may date from before this one was
+// removed and added again (raft's isMe).
+func (g *Group) isSelf(m raft.Member) bool {
+	id := g.host.Identity()
+	if m.ID != id.Member {
+		return false
+	}
+	isInitial := m.Incarnation == 0 && g.isInitialMember()
+	return isInitial || m.Incarnation == id.Incarnation
 }
 
 // Refused is called when a peer has rejected this member's connection. The transport reports the reason with every
@@ -95,9 +114,10 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 // only a query can tell whether it is superseded, or the peer is outdated or of a second cluster.
 func (g *shardGroup) rejectedByPeer(err error) {
 	h := g.host
+	startsReplacement := h.config.AutoReplace && g.shared == h.registry.first()
 	switch {
 	case g.raft.Status().LastIndex > 0:
-	case h.Replacing() || h.config.AutoReplace && g.shared == h.registry.first():
+	case h.Replacing() || startsReplacement:
 		g.awaitReplacement()
 		h.replacing.Store(true)
 	// Otherwise the peer has missed this host's replacement.
@@ -178,7 +198,8 @@ func (v *confirmations) expire(commit raft.Index) (expired bool) {
 	if !slices.ContainsFunc(list, isOld) {
 		return false
 	}
-	if list = slices.DeleteFunc(slices.Clone(list), isOld); len(list) == 0 {
+	list = slices.DeleteFunc(slices.Clone(list), isOld)
+	if len(list) == 0 {
 		v.list.Store(nil)
 	} else {
 		v.list.Store(&list)
@@ -244,8 +265,9 @@ func (g *shardGroup) tickRejoin() {
 		g.shared.admitsAny.Store(true)
 		r.leaderTicks = 0
 	case g.silentTicks == 0 && g.shared.admitsAny.Load():
+		r.leaderTicks++
 		// A member that the leader has not admitted must lose this connection, or it would never be replaced.
-		if r.leaderTicks++; r.leaderTicks > timeout {
+		if r.leaderTicks > timeout {
 			g.shared.admitsAny.Store(false)
 			g.host.transport.Recheck()
 		}
@@ -323,7 +345,7 @@ func (g *shardGroup) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeI
 	if m.Incarnation == 0 || !h.presented.isOnly(member, m.Incarnation) {
 		return false
 	}
-	if g.shared.introductions.isNew(c, member, m.Incarnation) {
+	if g.shared.introductions.add(c, member, m.Incarnation) {
 		h.shard.inbox.Put(input{kind: inputIntroduced, group: g.shared, from: member, incarnation: m.Incarnation}, 0, 0)
 	}
 	return true
@@ -363,8 +385,8 @@ type introduction struct {
 	incarnation uint64
 }
 
-// isNew records an introduction, and reports whether it is new to the core.
-func (i *introductions) isNew(config *raft.ConfigurationAt, member raft.NodeID, incarnation uint64) bool {
+// add records an introduction, and reports whether it is new to the core.
+func (i *introductions) add(config *raft.ConfigurationAt, member raft.NodeID, incarnation uint64) (isNew bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.config != config {
@@ -372,7 +394,7 @@ func (i *introductions) isNew(config *raft.ConfigurationAt, member raft.NodeID, 
 	}
 	for k := range i.members {
 		if m := &i.members[k]; m.member == member {
-			isNew := m.incarnation != incarnation
+			isNew = m.incarnation != incarnation
 			m.incarnation = incarnation
 			return isNew
 		}

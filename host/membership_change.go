@@ -91,7 +91,8 @@ func (c *MembersChange) start(g *shardGroup) {
 		c.complete(errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
 		return
 	}
-	if c.waitOnly = c.change.ID != 0 && c.change.ID == c.change.Base; c.waitOnly {
+	c.waitOnly = c.change.ID != 0 && c.change.ID == c.change.Base
+	if c.waitOnly {
 		c.everAccepted = true
 		c.observe(g.committed)
 		return
@@ -133,7 +134,8 @@ func (c *MembersChange) tick(g *shardGroup) {
 	if c.accepted {
 		// The log will show the outcome of the change, unless a snapshot replaces that part of it. Then only a leader
 		// knows.
-		resend = !c.committed && (c.term != g.raft.Term() || c.ticks >= g.raft.ElectionTicks())
+		leaderChanged, timedOut := c.term != g.raft.Term(), c.ticks >= g.raft.ElectionTicks()
+		resend = !c.committed && (leaderChanged || timedOut)
 	}
 	if c.stale == nil && resend {
 		c.request(g)
@@ -152,11 +154,12 @@ func (g *shardGroup) handleChangeResponse(a raft.ChangeAnswer) {
 // handleResponse handles the leader's response to this change: err is nil if the leader has accepted it.
 func (c *MembersChange) handleResponse(g *shardGroup, err error) {
 	var e *raft.ChangeError
+	mayBeAccepted := c.everAccepted || c.requests > 1
 	switch {
 	case err == nil:
 		c.accepted, c.everAccepted = true, true
 	case c.committed: // a late response: the change is already committed
-	case errors.As(err, &e) && e.Reason == raft.ChangeStale && (c.everAccepted || c.requests > 1):
+	case errors.As(err, &e) && e.Reason == raft.ChangeStale && mayBeAccepted:
 		// A leader has accepted this change, or may have, and its response was lost. So this change may have been made,
 		// and then another one. The log will show that, unless a snapshot replaces that part of it.
 		c.stale = errorf("%w: the membership change may have been made before another one: %w",

@@ -51,7 +51,8 @@ func (s *Shard) followMembers(g *shardGroup, members []raft.Member) {
 		s.countPeer(m.ID, 1)
 	}
 	for _, m := range was {
-		if p := s.countPeer(m.ID, -1); p.groups == 0 {
+		p := s.countPeer(m.ID, -1)
+		if p.groups == 0 {
 			p.leftAt, p.keepTicks = max(s.ticks, 1), uint64(removedPeerTimeouts*g.raft.ElectionTicks())
 		}
 	}
@@ -59,7 +60,8 @@ func (s *Shard) followMembers(g *shardGroup, members []raft.Member) {
 		// If groups disagree, the one in which this member's address changed last wins. Otherwise a group that was
 		// offline for long would restore an old address with every unrelated membership change.
 		moved := !slices.ContainsFunc(was, func(w raft.Member) bool { return w.ID == m.ID && w.Address == m.Address })
-		if p := s.countPeer(m.ID, 0); moved || p.address == "" {
+		p := s.countPeer(m.ID, 0)
+		if moved || p.address == "" {
 			s.setAddress(p, cmp.Or(s.host.config.Addresses[m.ID], m.Address))
 		}
 	}
@@ -73,7 +75,8 @@ func (s *Shard) countPeer(id raft.NodeID, groups int) *peerAddress {
 		s.peers = append(s.peers, peerAddress{id: id})
 	}
 	p := &s.peers[i]
-	if p.groups += groups; p.groups > 0 {
+	p.groups += groups
+	if p.groups > 0 {
 		p.leftAt = 0
 	}
 	return p

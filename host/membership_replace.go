@@ -50,7 +50,8 @@ func (r *Replacement) start(g *shardGroup) {
 func (r *Replacement) tick(g *shardGroup) {
 	s := g.raft.Status()
 	m, _ := s.Configuration.Member(r.member)
-	if r.ticks++; m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
+	r.ticks++
+	if m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
 		r.complete(nil)
 	} else if r.ticks >= g.raft.ElectionTicks() {
 		r.complete(errors.New("balsa: the replacement is not committed yet"))
@@ -176,8 +177,11 @@ var bootstrapped = raft.Configuration{Change: 1}
 // Stored, and Join ignores its initial members. It needs Config.KeepFounders.
 func (h *Host) Expect(id raft.GroupID) error {
 	stored, _, err := directory.KeptFounders(h.log, id)
-	if err != nil || id >= directory.FoundersIDs || h.hasEntries(id) || stored.Change == bootstrapped.Change {
+	if err != nil || id >= directory.FoundersIDs {
 		return err
+	}
+	if h.hasEntries(id) || stored.Change == bootstrapped.Change { // it is known to exist already
+		return nil
 	}
 	err = h.saveInitialMembers(id, directory.FoundersRecord(id, bootstrapped))
 	h.checkLog(err)

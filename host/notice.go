@@ -97,7 +97,8 @@ func (g *shardGroup) notifyChanges(events []raft.Event) {
 	if is.members != was.members {
 		g.shared.notify(NoticeMembers, is.members, nil)
 	}
-	if is.disk = g.shared.diskError(); is.disk != was.disk {
+	is.disk = g.shared.diskError()
+	if is.disk != was.disk {
 		g.shared.notify(NoticeDisk, 0, valueOf(is.disk))
 	}
 	g.notified = is
@@ -257,7 +258,8 @@ func (g *applierGroup) reportReplayed(i raft.Index, t raft.Term) {
 	}
 	total := int64(e.last - e.after)
 	// An entry of a later term shows that the entries that are not applied yet were replaced.
-	if e.done = i >= e.last || t > e.term; e.done {
+	e.done = i >= e.last || t > e.term
+	if e.done {
 		g.host.reportProgress(ExecutingLog, total, total)
 		return
 	}

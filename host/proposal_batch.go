@@ -113,7 +113,8 @@ func (d *drain) tick(g *shardGroup) {
 	if g.applied < g.raft.Status().CommitIndex {
 		d.applying += g.host.config.Tick
 	}
-	if d.ticks++; d.ticks >= g.raft.ElectionTicks() || d.applying >= drainApplyMax {
+	d.ticks++
+	if d.ticks >= g.raft.ElectionTicks() || d.applying >= drainApplyMax {
 		d.complete(nil)
 	}
 }
@@ -148,7 +149,9 @@ var ErrNotLeader = errors.New("this member is no longer the leader")
 func (g *shardGroup) rejectDeposed() {
 	leads, term := g.raft.Leader() == g.host.config.ID, g.raft.Term()
 	for i := 0; i < len(g.held) && g.heldFenced; i++ {
-		if p := g.held[i]; p.LeaderTerm != 0 && (!leads || p.LeaderTerm != term) {
+		p := g.held[i]
+		leadsItsTerm := leads && p.LeaderTerm == term
+		if p.LeaderTerm != 0 && !leadsItsTerm {
 			g.shared.mu.Lock()
 			g.shared.finish(p, 0, errDeposed)
 			g.shared.mu.Unlock()
@@ -300,8 +303,10 @@ func (g *shardGroup) deferOutOfOrder() (deferred []*Proposal) {
 		if o.pass != g.passes {
 			o.pass, o.ready = g.passes, o.submitted
 		}
-		//mutant:true 3 pipeline-reordered-across-terms
-		if p.position == o.ready+1 && !rejecting && (o.term == term || o.committed == o.submitted) {
+		isNext := p.position == o.ready+1
+		//mutant:false pipeline-reordered-across-terms
+		awaitsEarlierTerm := o.term != term && o.committed != o.submitted
+		if isNext && !rejecting && !awaitsEarlierTerm {
 			o.ready = p.position
 			return false
 		}

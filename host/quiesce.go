@@ -33,7 +33,8 @@ func (s *Shard) awakeGroups() []*shardGroup {
 	}
 	n := 0
 	for _, g := range s.awake {
-		if g.quiescence.ticked = g.shared.Err() == nil && !g.quiescence.parked; g.quiescence.ticked {
+		g.quiescence.ticked = g.shared.Err() == nil && !g.quiescence.parked
+		if g.quiescence.ticked {
 			s.awake[n] = g
 			n++
 		}
@@ -100,7 +101,9 @@ func (g *shardGroup) isIdle() bool {
 	g.shared.mu.Lock()
 	calls := len(g.shared.waiting) + len(g.waiters) + len(g.batcher.forwards)
 	g.shared.mu.Unlock()
-	return calls == 0 && g.shared.readsWaiting.Load() == 0 && !g.shared.recovery.stateLost.Load() && !g.fetch.active
+	hasCalls := calls > 0 || g.shared.readsWaiting.Load() != 0
+	isRecovering := g.shared.recovery.stateLost.Load() || g.fetch.active
+	return !hasCalls && !isRecovering
 }
 
 // park stops ticking a group whose core has quiesced. It is called after the core's effects are dispatched.
@@ -225,14 +228,9 @@ func (s *Shard) tickDetector() {
 	}
 	l, first := &s.detector, &s.groups[0].raft
 	timeout := uint64(first.ElectionTicks())
-	changed, silent := false, false
-	for _, n := range l.peerHosts {
-		was := *n
-		n.silent, n.unacked = s.since(n.heard) >= timeout, s.since(n.acked) >= timeout
-		changed = changed || n.quiescent > 0 && (*n != was || max(n.restarted, n.stopped) == s.ticks-1)
-		silent = silent || n.quiescent > 0 && (n.silent || n.unacked)
-	}
-	if changed || silent && s.ticks-l.checkedAt >= timeout {
+	changed, silent := s.updatePeerHosts(timeout)
+	recheck := silent && s.ticks-l.checkedAt >= timeout
+	if changed || recheck {
 		l.checkedAt = s.ticks
 		for _, first := range []bool{true, false} {
 			for _, g := range s.groups {
@@ -247,6 +245,22 @@ func (s *Shard) tickDetector() {
 	if s.ticks%uint64(first.HeartbeatTicks()) == 0 {
 		s.beat(timeout)
 	}
+}
+
+// updatePeerHosts checks the timeouts of all hosts. Of those that quiescent groups depend on, it reports whether one
+// has changed its state, and whether one has timed out.
+func (s *Shard) updatePeerHosts(timeout uint64) (changed, silent bool) {
+	for _, n := range s.detector.peerHosts {
+		was := *n
+		n.silent, n.unacked = s.since(n.heard) >= timeout, s.since(n.acked) >= timeout
+		if n.quiescent <= 0 {
+			continue
+		}
+		justLostGroups := max(n.restarted, n.stopped) == s.ticks-1
+		changed = changed || *n != was || justLostGroups
+		silent = silent || n.silent || n.unacked
+	}
+	return changed, silent
 }
 
 // wakesFirst reports whether this host is the first to wake a group when the leader's host is down. The others wake it

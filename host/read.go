@@ -152,7 +152,8 @@ func (g *Group) joinRead(level Level) (r *sharedRead, first bool) {
 	o := &g.openRead
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if first = o.read == nil || o.read.level != level; first {
+	first = o.read == nil || o.read.level != level
+	if first {
 		r := &sharedRead{group: g, level: level, done: make(chan struct{})}
 		if !g.host.shard.inbox.EnqueueNoWake(input{group: g, kind: inputRead, read: r}) {
 			return nil, false
@@ -342,10 +343,8 @@ func (g *shardGroup) completeReady() {
 	//mutant:true 2 read-before-apply
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
 		r := heap.Pop(&s.ready).(readsAt)
-		if !r.lease && r.at >= s.suspendedAt && (!s.fresh.known || r.at > s.fresh.at) {
-			s.fresh.known, s.fresh.at = true, r.at
-		}
 		if !r.lease {
+			s.noteFresh(r.at)
 			g.caughtUp()
 		}
 		g.shared.completeReads(r.reads, g.applied, nil)
@@ -353,6 +352,16 @@ func (g *shardGroup) completeReady() {
 			clear(r.reads)
 			s.spare = r.reads[:0]
 		}
+	}
+}
+
+// noteFresh records that the state machine reflects everything that was committed before a time.
+func (s *readers) noteFresh(at time.Duration) {
+	if at < s.suspendedAt { // its age is unknown
+		return
+	}
+	if !s.fresh.known || at > s.fresh.at {
+		s.fresh.known, s.fresh.at = true, at
 	}
 }
 

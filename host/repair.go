@@ -179,6 +179,9 @@ func (p *Preparer) replaceSnapshots(g *Group) (pending bool) {
 // for a peer, which gets a snapshot instead.
 func (w loadWork) isRepairable(err error) bool {
 	var corrupt *wal.CorruptError
-	return w.load.For != 0 && !errors.Is(err, wal.ErrFailed) && errors.As(err, &corrupt) &&
-		corrupt.Lost[0].Last <= w.group.Status().CommitIndex
+	if errors.Is(err, wal.ErrFailed) || !errors.As(err, &corrupt) {
+		return false
+	}
+	isForPeer := w.load.For != 0
+	return isForPeer && corrupt.Lost[0].Last <= w.group.Status().CommitIndex
 }

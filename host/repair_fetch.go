@@ -100,6 +100,8 @@ func (g *shardGroup) tickFetch() {
 		f.target = s.LastIndex
 	}
 	// The tombstone also has the term and vote, until the WAL has them.
+	//mutant:false 1 tombstone-dropped-before-durable
+	//mutant:false 2 tombstone-dropped-before-log-reset
 	if s.DurableIndex < f.target || h.log.Group(g.id).LastIndex < f.target {
 		return
 	}
@@ -121,7 +123,8 @@ func (g *shardGroup) tickAhead() {
 
 func (g *shardGroup) askPeers() {
 	f := &g.fetch
-	if f.ticks++; f.ticks%(stuckTimeouts*g.raft.ElectionTicks()) == 0 {
+	f.ticks++
+	if f.ticks%(stuckTimeouts*g.raft.ElectionTicks()) == 0 {
 		g.warnOfRepair()
 	}
 	switch leader := g.raft.Leader(); {
@@ -167,9 +170,18 @@ func (g *shardGroup) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
 	r.LedTerm, r.LedIndex = g.raft.Led()
 	g.host.sender.Run(func() { g.shared.respondToFetch(peer, r) }, messageBytes(m), requestsBytesMax)
-	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.shared.status.LastIndex > 0 {
+	isReturnRequest := m.Offset == 0
+	if !isReturnRequest && g.mayNeedPeersEntries() {
 		g.askForEntries(peer)
 	}
+}
+
+// mayNeedPeersEntries reports whether this member is intact, and could be elected once it has what the others have kept.
+func (g *shardGroup) mayNeedPeersEntries() bool {
+	if g.fetch.active || g.raft.Leader() != 0 {
+		return false
+	}
+	return g.raft.TakesPart() && g.shared.status.LastIndex > 0
 }
 
 // handleFetched passes a response to the core, and asks the same peer for more if it extended the log.
@@ -186,6 +198,7 @@ func (p *Preparer) finishFetches() {
 	h := p.host
 	for _, g := range p.inbox.Take(nil) {
 		h.repairs.Files.Lock()
+		//mutant:true repair-drops-later-tombstone
 		if g.Err() == nil { // otherwise Remove may have written another tombstone
 			h.repairs.DropTombstone(g.id)
 		}

@@ -52,7 +52,8 @@ func (h *Host) onceBound(run func()) {
 func (a *Applier) yieldToCallers(callers int) {
 	start := time.Now()
 	for range min((callers+yieldEvery-1)/yieldEvery, yieldsMax) {
-		if a.yield(); time.Since(start) > yieldTime {
+		a.yield()
+		if time.Since(start) > yieldTime {
 			return
 		}
 	}

@@ -195,7 +195,8 @@ func (g *applierGroup) restoreSessions(r io.Reader, i raft.Index) error {
 	if err != nil {
 		return err
 	}
-	if g.sessions, err = session.Decode(b); err != nil {
+	g.sessions, err = session.Decode(b)
+	if err != nil {
 		return err
 	}
 	g.shared.sessionCount.Store(int64(g.sessions.Len()))

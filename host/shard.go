@@ -168,7 +168,8 @@ func (s *Shard) maybeTick(now time.Duration) {
 	if s.host.config.Meter != nil {
 		s.measureStall(now)
 	}
-	if s.ticked += s.tick; now >= s.ticked+s.tick {
+	s.ticked += s.tick
+	if now >= s.ticked+s.tick {
 		s.ticked = now
 	}
 	s.tickGroups()
@@ -219,9 +220,10 @@ func (s *Shard) tickGroup(g *shardGroup) {
 // hasPendingWork reports whether the group has work that the next step may advance even without input.
 func (g *shardGroup) hasPendingWork() bool {
 	r := &g.readers
-	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+
-		len(r.held)+len(r.leased)+len(r.requests)+len(r.ready) > 0 ||
-		g.lag.awaited > 0 || g.shared.lagging.Load() || g.shared.recovery.stateLost.Load() || g.raft.Asleep()
+	calls := len(g.held) + len(g.batcher.forwards) + len(g.waiters)
+	reads := len(r.held) + len(r.leased) + len(r.requests) + len(r.ready)
+	isBehind := g.lag.awaited > 0 || g.shared.lagging.Load() || g.shared.recovery.stateLost.Load()
+	return calls+reads > 0 || isBehind || g.raft.Asleep()
 }
 
 // retryRejected resubmits the proposals that have just been rejected, if another leader is known by now.
@@ -526,6 +528,7 @@ type unflushed struct {
 
 // send passes a message to the transport. It is sent by the end of the step: see flush.
 func (s *Shard) send(g *shardGroup, m raft.Envelope) {
+	//mutant:false fenced-peer-contacted
 	if g.shared.isFenced(m.To) {
 		return
 	}

@@ -43,9 +43,14 @@ func (s *Shard) isIdle() bool {
 		return false
 	}
 	r := &s.groups[0].raft
+	toleratesLateTicks := r.ElectionTicks() > 4*r.HeartbeatTicks()
+	if r.Leader() == 0 || !toleratesLateTicks {
+		return false
+	}
 	heartbeat := uint64(r.HeartbeatTicks())
-	return r.Leader() != 0 && r.ElectionTicks() > 4*r.HeartbeatTicks() &&
-		s.ticks-s.idle.busy > idleHeartbeats*heartbeat && s.ticks-s.idle.heartbeat < 2*heartbeat
+	workedRecently := s.ticks-s.idle.busy <= idleHeartbeats*heartbeat
+	missedHeartbeat := s.ticks-s.idle.heartbeat >= 2*heartbeat
+	return !workedRecently && !missedHeartbeat
 }
 
 // deliverSkippedTicks delivers the skipped ticks, except for the last, which maybeTick delivers. It must precede the

@@ -43,7 +43,8 @@ func (g *applierGroup) checkpoint(w *checkpointWork) {
 		return
 	default:
 		result.Meta = snapshot.Meta{Group: g.id, Index: g.processed, Term: g.lastTerm(), Configuration: g.appliedConfig}
-		if result.Source, result.Err = g.takeCheckpoint(result.Meta); result.Err == nil {
+		result.Source, result.Err = g.takeCheckpoint(result.Meta)
+		if result.Err == nil {
 			g.noteOutgoing(g.processed)
 		}
 	}
@@ -53,7 +54,8 @@ func (g *applierGroup) checkpoint(w *checkpointWork) {
 func (g *applierGroup) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
 	applied := g.position
 	if !g.hasPosition {
-		if applied.Index, applied.Term, err = g.durable.Applied(); err != nil {
+		applied.Index, applied.Term, err = g.durable.Applied()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -218,7 +218,8 @@ func (g *shardGroup) scheduleSnapshot(now time.Duration) {
 		return
 	}
 	if newest, _ := g.host.snapshots.End(g.id); newest != s.newest {
-		if s.newest, s.since = newest, 0; command <= newest {
+		s.newest, s.since = newest, 0
+		if command <= newest {
 			return
 		}
 	}

@@ -62,7 +62,8 @@ func (g *shardGroup) requestState() {
 	if !r.stateLost.Load() || r.received.Load() {
 		return
 	}
-	if g.stateTicks++; g.stateTicks < g.raft.ElectionTicks() {
+	g.stateTicks++
+	if g.stateTicks < g.raft.ElectionTicks() {
 		return
 	}
 	g.stateTicks = 0
@@ -120,10 +121,13 @@ func (g *applierGroup) restoreMachine(m snapshot.Meta) error {
 	g.host.reportProgress(RestoringSnapshot, 0, r.Size())
 	if r.Meta().Small {
 		err = g.restoreCheckpoint(m)
-	} else if _, err = ReadSessionTable(state); err == nil {
-		err = g.restoreState(state, m)
+	} else {
+		_, err = ReadSessionTable(state)
+		if err == nil {
+			err = g.restoreState(state, m)
+		}
 	}
-	if err = errors.Join(err, r.Close()); err != nil {
+	if err := errors.Join(err, r.Close()); err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	g.host.reportProgress(RestoringSnapshot, state.total, state.total)

@@ -220,7 +220,8 @@ func (s *snapshotterGroup) copy(work *snapshotWork) (*snapshot.Reader, error) {
 		return nil, err
 	}
 	r, err := in.Read(m)
-	if failed := in.Remove(m); err == nil && failed != nil {
+	failed := in.Remove(m)
+	if err == nil && failed != nil {
 		s.host.logger.Warn("failed to remove temporary snapshot file; will retry at the next start", "error", failed)
 	}
 	return r, err

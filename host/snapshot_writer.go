@@ -223,7 +223,8 @@ func (s *snapshotterGroup) whileAhead(pause func() error) func() error {
 	appended := &s.host.appended
 	allowed := appended.Load()
 	return func() error {
-		if allowed += pieceBytes / sender.SnapshotRateFactor; appended.Load() > allowed {
+		allowed += pieceBytes / sender.SnapshotRateFactor
+		if appended.Load() > allowed {
 			return nil
 		}
 		return pause()
@@ -246,7 +247,8 @@ type throttledWriter struct {
 
 func (p *throttledWriter) Write(b []byte) (written int, err error) {
 	for len(b) > 0 && err == nil {
-		if p.err = cmp.Or(p.err, p.interrupted()); p.err == nil && p.n-p.pausedAt >= pieceBytes && p.pause != nil {
+		p.err = cmp.Or(p.err, p.interrupted())
+		if p.err == nil && p.n-p.pausedAt >= pieceBytes && p.pause != nil {
 			p.err, p.pausedAt = p.pause(), p.n
 		}
 		if p.err != nil {

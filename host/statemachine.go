@@ -72,7 +72,8 @@ func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 // readApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
 func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error {
 	var ok bool
-	if g.durable, ok = g.machine.(Durable); !ok {
+	g.durable, ok = g.machine.(Durable)
+	if !ok {
 		if newest.Small {
 			return fmt.Errorf("balsa: %s: the newest snapshot, at %d, has only metadata, because the state machine "+
 				"kept the state in its own files; this state machine does not: start the application that wrote it, "+
@@ -81,7 +82,8 @@ func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error
 		}
 		return nil
 	}
-	if g.sole, ok = g.machine.(SoleKeeper); ok {
+	g.sole, ok = g.machine.(SoleKeeper)
+	if ok {
 		if err := g.host.openOutgoing(); err != nil {
 			return err
 		}
@@ -117,7 +119,8 @@ func (g *applierGroup) chooseResumeIndex(s *raft.LogState, from snapshot.Meta) e
 		}
 	}
 	index = max(index, from.Index)
-	if g.resumeIndex = index; checkInLog(s, g.position.Index, g.position.Term) == nil { // else a repair must fetch it
+	g.resumeIndex = index
+	if checkInLog(s, g.position.Index, g.position.Term) == nil { // else a repair must fetch it
 		s.Committed = index
 	}
 	return nil

@@ -130,7 +130,8 @@ func (t *Transfer) start(g *shardGroup) {
 // tick times out a transfer whose result this member never learns: it has stepped down, and no message names the new
 // leader.
 func (t *Transfer) tick(g *shardGroup) {
-	if t.ticks++; t.ticks >= 2*g.raft.ElectionTicks() {
+	t.ticks++
+	if t.ticks >= 2*g.raft.ElectionTicks() {
 		t.complete(errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
 	}
 }

@@ -48,7 +48,8 @@ func (p *Preparer) Step() {
 		p.host.logger.Warn("failed to preallocate the next WAL segment; it will be created on demand",
 			"error", err)
 	}
-	if p.failing = err != nil; p.failing {
+	p.failing = err != nil
+	if p.failing {
 		p.host.prepareErr.CompareAndSwap(nil, &err)
 	} else {
 		p.host.prepareErr.Store(nil)
@@ -147,8 +148,9 @@ func (p *Preparer) prepare() error {
 	}
 	before := log.Stats()
 	err := log.Prepare()
-	if after := log.Stats(); err == nil && (after.Moved != before.Moved || after.Bytes != before.Bytes ||
-		after.Recycled != before.Recycled) {
+	after := log.Stats()
+	progressed := after.Moved != before.Moved || after.Bytes != before.Bytes || after.Recycled != before.Recycled
+	if err == nil && progressed {
 		p.wake()
 	}
 	return err
@@ -157,7 +159,8 @@ func (p *Preparer) prepare() error {
 // recheckLimit has enforceLimit check again although little was written, because groups may have been busy the last
 // time. It backs off exponentially while the WAL is idle, because each attempt wakes quiescent groups.
 func (p *Preparer) recheckLimit(idle bool) {
-	if p.idlePeriods++; !idle {
+	p.idlePeriods++
+	if !idle {
 		p.idlePeriods = 0
 	}
 	if p.nextCheck > 0 && p.idlePeriods&(p.idlePeriods-1) == 0 {

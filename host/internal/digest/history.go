@@ -58,10 +58,12 @@ func (h *History) Add(i raft.Index, t raft.Term, d Digest) {
 		return
 	}
 	for s := h.Sums[len(h.Sums)-1]; s.Index < i; {
-		if s.Index, s.term = s.Index+1, t; s.Index == i && d.Version != 0 {
+		s.Index, s.term = s.Index+1, t
+		if s.Index == i && d.Version != 0 {
 			s.sum += Mix64(d.Sum + Mix64(uint64(i))) // unmixed, opposite errors in two entries would cancel
 		}
-		if h.Sums = append(h.Sums, s); s.Index%thinEvery == 0 {
+		h.Sums = append(h.Sums, s)
+		if s.Index%thinEvery == 0 {
 			h.Thin()
 		}
 	}
@@ -172,7 +174,9 @@ func DecodeReport(b []byte) (r Report, ok bool) {
 		step, n := binary.Uvarint(b)
 		term, m := binary.Uvarint(b[max(n, 0):])
 		i := r.Last() + raft.Index(step)
-		if n <= 0 || m <= 0 || len(b) < n+m+8 || len(r.Sums) == HistorySumsMax || len(r.Sums) > 0 && i <= r.Last() {
+		truncated := n <= 0 || m <= 0 || len(b) < n+m+8
+		outOfOrder := len(r.Sums) > 0 && i <= r.Last()
+		if truncated || outOfOrder || len(r.Sums) == HistorySumsMax {
 			return r, false
 		}
 		r.Sums = append(r.Sums, RunningSum{i, raft.Term(term), binary.LittleEndian.Uint64(b[n+m:])})

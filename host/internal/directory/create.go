@@ -298,12 +298,17 @@ func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation u
 func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
 	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
 		f, err := readDir(fsys, dir, o)
-		if err != nil || len(f.Groups) != 1 || !f.Groups[0].Snapshot.Small || f.Groups[0].Log.Last != 1 {
+		if err != nil || len(f.Groups) != 1 {
 			return err
+		}
+		hasRun := f.Groups[0].Log.Last != 1
+		if hasRun || !f.Groups[0].Snapshot.Small {
+			return nil
 		}
 		m := f.Groups[0].Snapshot
 		b := Beginning{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
-		if b.Members, err = raft.DecodeConfiguration(m.Configuration); err == nil {
+		b.Members, err = raft.DecodeConfiguration(m.Configuration)
+		if err == nil {
 			_, err = b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir))
 		}
 		filled = err == nil

@@ -71,7 +71,8 @@ func KeptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, foun
 	if err != nil || of == 0 || of != id { // it may belong to another group with the same lower bits
 		return c, false, err
 	}
-	if c, err = raft.DecodeConfiguration(members); err != nil {
+	c, err = raft.DecodeConfiguration(members)
+	if err != nil {
 		return c, false, errorf("balsa: read the initial members of group %d: %w", datadir.PublicID(id), err)
 	}
 	return c, true, nil

@@ -134,7 +134,8 @@ func StoredGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 			continue
 		}
 		var id raft.GroupID
-		if id, _, err = readMembersRecord(log, records[i]); id != 0 {
+		id, _, err = readMembersRecord(log, records[i])
+		if id != 0 {
 			ids = append(ids, id)
 		}
 	}
@@ -183,7 +184,8 @@ func ReadApplied(snapshots *snapshot.Store, m snapshot.Meta) (p Position, err er
 	if err == nil && len(b) != positionBytes {
 		err = fmt.Errorf("the snapshot's applied index has %d bytes", len(b))
 	}
-	if err = errors.Join(err, r.Close()); err != nil {
+	err = errors.Join(err, r.Close())
+	if err != nil {
 		return p, errorf("read the snapshot at %d: %w", m.Index, err)
 	}
 	le := binary.LittleEndian

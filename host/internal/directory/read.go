@@ -185,7 +185,8 @@ func (c Stored) ReadGroups(f *Folder) error {
 		if err != nil {
 			return err
 		}
-		if d.Log.Former = repairing[id].Former; d.Log.IsOutgrown() {
+		d.Log.Former = repairing[id].Former
+		if d.Log.IsOutgrown() {
 			d.Log.Former = raft.Former{}
 		}
 		d.Log.HardState = cmp.Or(d.Log.HardState, repairing[id].HardState)

@@ -104,7 +104,8 @@ func (r *Tombstone) Write(fsys vfs.FS, dir, name string) error {
 func ReadTombstone(fsys vfs.FS, dir, name string) (r Tombstone, err error) {
 	file := TombstoneFile(name)
 	b, err := file.Read(fsys, dir)
-	if r.Repair = errors.Is(err, datadir.ErrCorrupt) && !errors.Is(err, datadir.ErrChecksum); r.Repair {
+	r.Repair = errors.Is(err, datadir.ErrCorrupt) && !errors.Is(err, datadir.ErrChecksum)
+	if r.Repair {
 		file.Magic = repairMagic
 		b, err = file.Read(fsys, dir)
 	}
@@ -118,8 +119,10 @@ func ReadTombstone(fsys vfs.FS, dir, name string) (r Tombstone, err error) {
 	r.VotedFor = raft.NodeID(binary.LittleEndian.Uint64(b[8:]))
 	r.LastIndex = raft.Index(binary.LittleEndian.Uint64(b[16:]))
 	r.LastTerm = raft.Term(binary.LittleEndian.Uint64(b[24:]))
-	if b = b[tombstoneBytes:]; len(b) > 0 {
-		if r.Members, err = raft.DecodeConfiguration(b); err != nil {
+	b = b[tombstoneBytes:]
+	if len(b) > 0 {
+		r.Members, err = raft.DecodeConfiguration(b)
+		if err != nil {
 			return r, TombstoneFile(name).WrapError(dir, err)
 		}
 	}
@@ -128,7 +131,8 @@ func ReadTombstone(fsys vfs.FS, dir, name string) (r Tombstone, err error) {
 
 // Merge adds a later term, vote and last entry.
 func (r *Tombstone) Merge(now Tombstone) {
-	if now.CurrentTerm > r.CurrentTerm || now.CurrentTerm == r.CurrentTerm && r.VotedFor == 0 {
+	mayHaveVotedSince := now.CurrentTerm == r.CurrentTerm && r.VotedFor == 0
+	if now.CurrentTerm > r.CurrentTerm || mayHaveVotedSince {
 		r.HardState = now.HardState
 	}
 	// The configuration of a shorter log may predate this member's addition, and it would then not vote.

@@ -22,6 +22,7 @@ type Group struct {
 // Join returns the Group of a log that was just recovered.
 func (y *History) Join(id raft.GroupID, log raft.LogState, core Core) Group {
 	g := Group{history: y, id: id, raft: core}
+	//mutant:skip commit-forgotten-on-restart
 	g.loadCommit(log)
 	g.loadFingerprint(log.Last)
 	return g

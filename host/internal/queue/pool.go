@@ -116,7 +116,8 @@ func (p *Pool[W]) Take() (q *FIFO[W], work []W) {
 	}
 	q = p.ready[p.first]
 	p.ready[p.first] = nil
-	if p.first++; 2*p.first >= len(p.ready) { // not only when it is empty: under load it never is
+	p.first++
+	if 2*p.first >= len(p.ready) { // not only when it is empty: under load it never is
 		p.ready, p.first = slices.Delete(p.ready, 0, p.first), 0
 	}
 	work, q.work = q.work, nil
@@ -133,7 +134,8 @@ func (p *Pool[W]) done(q *FIFO[W], work []W) (remaining []W) {
 	if work != nil && len(p.spare) < sparesMax && cap(work) <= SpareMax {
 		p.spare = append(p.spare, work[:0])
 	}
-	switch q.scheduled = len(q.work) > 0; {
+	q.scheduled = len(q.work) > 0
+	switch {
 	case q.finishing:
 		remaining, q.work = q.work, nil
 		p.waiting -= len(remaining)

@@ -36,7 +36,8 @@ func (r *Receiver) writeCheckpoint(g *Group, meta snapshot.Meta, c *raft.Install
 		if has, err := r.has(g, meta); has || err != nil {
 			return size, err
 		}
-		if in.files, err = r.receiveCheckpoint(g, meta, key, int64(size)); err != nil {
+		in.files, err = r.receiveCheckpoint(g, meta, key, int64(size))
+		if err != nil {
 			return 0, err
 		}
 	}

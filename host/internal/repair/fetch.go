@@ -75,6 +75,7 @@ func isMoreUpToDate(a, b wal.Recovered) bool {
 
 // entriesAfter returns the entries after r.PrevLogIndex, if the log has that entry with term r.PrevLogTerm.
 func entriesAfter(source directory.EntrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
+	//mutant:false 2 fetch-ignores-previous-term
 	if term, ok := log.Term(r.PrevLogIndex); !ok || term != r.PrevLogTerm || r.PrevLogIndex == log.LastIndex {
 		return nil
 	}

@@ -59,6 +59,7 @@ func (d *Dir) healMetadata(tombstones bool, report func(error)) error {
 // not update them. A repair from those would forget votes.
 func (d *Dir) dropStaleCopies() error {
 	fsys := d.config.FS
+	//mutant:true stale-summary-used
 	if stale, err := datadir.RanWithoutMirror(fsys, d.config.Dir); !stale {
 		return err
 	}

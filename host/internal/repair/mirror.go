@@ -59,7 +59,8 @@ func (d *Dir) restoreFromMirror(g Group, log raft.LogState) (bool, error) {
 	if !ok || m.Index+1 < log.First || !directory.Holds(log, m) {
 		return false, nil
 	}
-	if err = copySnapshot(d.snapshots, mirror, m); errors.Is(err, snapshot.ErrCorrupt) {
+	err = copySnapshot(d.snapshots, mirror, m)
+	if errors.Is(err, snapshot.ErrCorrupt) {
 		return false, nil
 	}
 	return err == nil, err

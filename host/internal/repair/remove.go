@@ -105,7 +105,8 @@ func (d *Dir) PrepareRejoin(id raft.GroupID) (r directory.Tombstone, err error) 
 	if err := fsys.SyncDir(dir); err != nil {
 		return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 	}
-	if r, err = directory.ReadTombstone(fsys, dir, directory.RejoinedName(id)); err == nil {
+	r, err = directory.ReadTombstone(fsys, dir, directory.RejoinedName(id))
+	if err == nil {
 		d.logger.Info("this member cannot lead until it has caught up with the log that it lost",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}

@@ -36,14 +36,16 @@ func (d *Dir) RepairSnapshots(g Group) error {
 	}
 	corrupt, cause := d.snapshots.Corrupt(g.ID)
 	newest, ok, err := d.snapshots.Latest(g.ID)
-	if errors.Is(err, snapshot.ErrUnsupported) || cause == nil && usable {
+	intact := cause == nil && usable
+	if intact || errors.Is(err, snapshot.ErrUnsupported) {
 		return nil
 	}
 	cause = cmp.Or(cause, directory.CheckGap(d.config.Dir, log, newest, ok))
 	// A snapshot that was received counts as acknowledged before the log is reset to it.
 	received := err != nil && !directory.Holds(log, corrupt[len(corrupt)-1])
 	if !usable {
-		if usable, err = d.restoreFromMirror(g, log); err != nil {
+		usable, err = d.restoreFromMirror(g, log)
+		if err != nil {
 			return err
 		}
 		corrupt, _ = d.snapshots.Corrupt(g.ID) // the copy may have replaced one
@@ -53,6 +55,7 @@ func (d *Dir) RepairSnapshots(g Group) error {
 	if len(members.Members) == 0 {
 		members = g.Initial
 	}
+	//mutant:false 2 received-snapshot-forgotten
 	loses := !usable || received
 	if loses && d.isAlone(members) {
 		return errLastCopy(cause)

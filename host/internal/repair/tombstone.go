@@ -54,8 +54,10 @@ func (d *Dir) Tombstone(id raft.GroupID) (directory.Tombstone, error) {
 
 // TombstoneOf computes the tombstone of a group from the data directory. The group is not joined.
 func (d *Dir) TombstoneOf(id raft.GroupID) (r directory.Tombstone, err error) {
+	//mutant:false tombstones-not-merged
 	if rejoined, _ := d.wasRemoved(id); rejoined {
-		if r, err = directory.ReadTombstone(d.config.FS, d.removedDir(), directory.RejoinedName(id)); err != nil {
+		r, err = directory.ReadTombstone(d.config.FS, d.removedDir(), directory.RejoinedName(id))
+		if err != nil {
 			return r, err
 		}
 	}
@@ -68,6 +70,7 @@ func (d *Dir) tombstoneFrom(summary wal.Summary) (r directory.Tombstone) {
 	log := directory.LogState(summary.Recovered)
 	r.HardState = log.HardState
 	r.Advance(log.Last, log.LastTerm())
+	//mutant:skip tombstone-omits-snapshot
 	r.Advance(d.snapshots.End(summary.Group)) // the snapshot may be newer than the log, and was acknowledged too
 	if r.CurrentTerm < r.LastTerm {           // see directory.ResetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}

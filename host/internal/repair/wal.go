@@ -110,6 +110,7 @@ func (d *Dir) rebuild(o wal.Options, summary string) error {
 	if !old.Summarized {
 		return datadir.PromisesLost(fmt.Errorf("%s is corrupt", summary))
 	}
+	//mutant:false rebuild-hides-revert
 	if old.Complete {
 		if err := history.EndAt(fsys, d.config.Dir, datadir.Identity(d.host.Identity()), old.Position()); err != nil {
 			return err
@@ -148,6 +149,7 @@ func (d *Dir) buildWAL(old *wal.Salvaged, o wal.Options) error {
 		logs = append(logs, p.Recovered)
 		//mutant:false repaired-member-forgets-lost-entries
 		if p.tombstone.Repair {
+			//mutant:false tombstone-error-ignored
 			if err := d.markRepairing(p.Group, p.tombstone); err != nil {
 				return err
 			}

@@ -48,6 +48,7 @@ func (d *Dir) planGroup(summary wal.Summary, lost []wal.Range, complete bool) re
 			break
 		}
 	}
+	//mutant:false incomplete-summary-trusted
 	if !complete {
 		p.tombstone.Advance(raft.UnknownIndex, p.tombstone.CurrentTerm)
 		p.tombstone.Repair = true

@@ -52,7 +52,8 @@ func (s *Sender) acceptsCheckpoint(st *stream, minIndex raft.Index, now time.Dur
 		p = &probe{group: g, peer: st.peer}
 		s.probes = append(s.probes, p)
 	}
-	if p.minIndex, p.requestedAt = minIndex, now; p.responded {
+	p.minIndex, p.requestedAt = minIndex, now
+	if p.responded {
 		return p.accepts, nil
 	}
 	if now >= p.resend && !s.isStopped(g) {

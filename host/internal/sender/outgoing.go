@@ -28,6 +28,12 @@ type outgoing struct {
 	removed bool
 }
 
+// isOutdated reports whether a member that needs minIndex could not continue from o.
+func (o *outgoing) isOutdated(minIndex raft.Index) bool {
+	logStart := o.group.replica.Status().FirstIndex - 1
+	return o.meta.Index < max(minIndex, logStart) || o.group.wouldBeRejected(o.meta)
+}
+
 // OutgoingTimeout is how long an outgoing snapshot is kept for unresponsive members that have part of it. One that has
 // restarted meanwhile resumes where it stopped.
 const OutgoingTimeout = 10 * time.Minute
@@ -46,7 +52,7 @@ func (s *Sender) openOutgoing(st *stream, minIndex raft.Index, now time.Duration
 	}
 	g := st.group
 	o := s.outgoingOf(g, isCheckpoint)
-	if o != nil && (o.meta.Index < max(minIndex, g.replica.Status().FirstIndex-1) || g.wouldBeRejected(o.meta)) {
+	if o != nil && o.isOutdated(minIndex) {
 		s.removeOutgoing(o) // a member that restored it would need another one
 		o = nil
 	}
@@ -60,7 +66,8 @@ func (s *Sender) openOutgoing(st *stream, minIndex raft.Index, now time.Duration
 	case isCheckpoint:
 		st.file = checkpointFile{o.source, o.meta}
 	default:
-		if st.file, err = s.host.Outgoing().Stream(o.meta); err != nil {
+		st.file, err = s.host.Outgoing().Stream(o.meta)
+		if err != nil {
 			s.removeOutgoing(o)
 			return err
 		}
@@ -162,7 +169,8 @@ func (s *Sender) forgetOutgoing(g *Group) {
 // of a checkpoint end immediately.
 func (s *Sender) removeOutgoing(o *outgoing) {
 	s.prepared = slices.DeleteFunc(s.prepared, func(other *outgoing) bool { return other == o })
-	if o.removed = true; o.source != nil {
+	o.removed = true
+	if o.source != nil {
 		o.source.Close()
 		return
 	}

@@ -35,9 +35,10 @@ func (s *Sender) handleReply(st *stream, r *raft.InstallSnapshotReply, now time.
 		st.acked, st.sent, st.repeats = 0, 0, 0
 		s.verifyRejected(st, now)
 	default:
+		st.repeats++
 		// The member got a chunk out of order, because an earlier one was lost. Or it has restarted, and has less than
 		// before.
-		if st.repeats++; st.repeats >= 2 {
+		if st.repeats >= 2 {
 			st.acked, st.sent, st.repeats = r.Offset, r.Offset, 0
 			if r.Offset == 0 {
 				s.verifyRejected(st, now)
@@ -57,7 +58,8 @@ func (s *Sender) verifyRejected(st *stream, now time.Duration) {
 		s.fallBack(st)
 		return
 	}
-	if st.verified = true; st.outgoing != nil {
+	st.verified = true
+	if st.outgoing != nil {
 		s.verifyOutgoing(st, now)
 		return
 	}

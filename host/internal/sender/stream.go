@@ -74,7 +74,8 @@ func (s *Sender) startStream(g *Group, peer raft.NodeID, minIndex raft.Index, no
 	}
 	st := &stream{group: g, peer: peer, term: term, leader: leader, started: now, ackedAt: now}
 	file, err := s.newest(g, minIndex)
-	if st.file = file; errors.Is(err, errSmall) {
+	st.file = file
+	if errors.Is(err, errSmall) {
 		err = s.openOutgoing(st, minIndex, now)
 	}
 	if err != nil {
@@ -202,7 +203,8 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 	switch file := st.file.(type) {
 	case checkpointFile:
 		size, s.pace.bytes = size|checkpoint.SizeFlag, s.pace.bytes+int64(n)
-		if s.chunk, err = file.AppendChunk(s.chunk[:0], int64(st.sent), n); err != nil {
+		s.chunk, err = file.AppendChunk(s.chunk[:0], int64(st.sent), n)
+		if err != nil {
 			s.removeOutgoing(st.outgoing)
 		}
 	case *snapshot.Stream:

@@ -274,7 +274,8 @@ func (t *Table) Store(a *Response) {
 
 // Process applies a session entry to the table. For a command it also returns the verdict and the response.
 func (t *Table) Process(e *raft.Entry) (s Entry, verdict Verdict, a *Response, err error) {
-	if s, err = decodeEntry(e); err != nil {
+	s, err = decodeEntry(e)
+	if err != nil {
 		return s, verdict, nil, err
 	}
 	switch s.Kind {
