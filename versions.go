@@ -164,7 +164,7 @@ func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) s
 }
 
 // A leader does not promote a learner whose command version is too old. Members report their version with each
-// acknowledgement. The code below covers the two cases in which that is not enough: see host/membership_change.go.
+// acknowledgement. The code below covers the two cases in which that is not enough: see host/shard_machine_report.go.
 
 // FeatureLevels returns the state machine's feature levels, or zeros if it has none.
 func (m *machine[C, R]) FeatureLevels() (known, inUse uint32) {

@@ -28,7 +28,19 @@
 //	Sender       sends old entries and snapshots to lagging members, with a rate limit.
 //	Receiver     writes the snapshots that leaders send to this member.
 //
-// The type Group documents which part owns each field.
+// A file's name says which goroutine runs it, and its receivers what it may touch:
+//
+//	shard*.go         the shard; Shard, and a shardGroup for each group
+//	applier_*.go      the worker that applies a group, and before that Join; the group's applierGroup
+//	snapshotter_*.go  the worker that writes a group's snapshots; its snapshotterGroup
+//	preparer*.go      the preparer; Preparer
+//	reader.go         the reader, and for a peer the sender
+//	sender_fetch.go   the sender
+//	link_*.go         a package under internal, which calls the host through these adapters
+//	all others        any goroutine; only Host and Group, whose fields are constant, atomic or locked
+//
+// The writer, the sender, the receiver, the repair of files and the detection of reverted directories are packages
+// under internal. No field of a Host or a Group leads to the state of a part: see parts.go.
 //
 // Each part has a goroutine, which calls Step when work arrives or time has passed (run.go). Applier and Snapshotter
 // call the state machines, so they are worker pools with up to one goroutine per group: a blocked state machine stalls
@@ -39,7 +51,7 @@
 // deterministic, only run.go reads a clock or starts a goroutine, and all randomness comes from Config.Rand.
 //
 // An idle part handles work immediately. Work that arrives while it is busy forms its next batch. Only commands may be
-// delayed while the shard is idle: a few new ones wait for those in flight, for at most one tick (proposal_batch.go).
+// delayed while the shard is idle: a few new ones wait for those in flight, for at most one tick (shard_batch.go).
 //
 // # Outcomes
 //
@@ -58,5 +70,5 @@
 // A failed write or fsync of the WAL is fatal, and so is an I/O error in reading it: the host stops
 // acknowledging, voting and serving, and reports the cause (docs/adr/0005). A state machine that returns an error stops
 // its group. A snapshot that cannot be written or received is not fatal: the log is kept, or the leader sends it again.
-// Nor is most corruption, which a scrubber looks for: see repair.go.
+// Nor is most corruption, which a scrubber looks for: see package repair.
 package host

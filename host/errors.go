@@ -78,3 +78,18 @@ func errorf(format string, args ...any) error { return errprefix.Errorf(format, 
 
 // ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader is missing.
 var ErrLostWrite = datadir.ErrLostWrite
+
+// ErrNotLeader rejects a proposal whose LeaderTerm is over.
+var ErrNotLeader = errors.New("this member is no longer the leader")
+
+// errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
+func (g *Group) errNoLeader() error {
+	if err := g.repairErr.Load(); err != nil {
+		return errorf("%w: %v", ErrNoLeader, *err)
+	}
+	if !g.rejoined || g.Executed() > 0 {
+		return ErrNoLeader
+	}
+	return errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
+		"if too many members have removed it, start a group with a new ID", ErrNoLeader)
+}

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"sync"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/receiver"
@@ -10,7 +9,6 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -54,8 +52,8 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	return g, nil
 }
 
-// joining is a group that Join recovers. This is the only place with the state of several parts, none of which knows the
-// group yet.
+// joining is a group that Join recovers. This is the only place with the state of several parts, none of which knows
+// the group yet.
 type joining struct {
 	host    *Host
 	config  raft.Config
@@ -168,7 +166,8 @@ func (j *joining) startParts(state raft.LogState) {
 	}
 }
 
-// continueRepair drops a tombstone that the WAL has made obsolete, or starts to fetch the entries that a repair has lost.
+// continueRepair drops a tombstone that the WAL has made obsolete, or starts to fetch the entries that a repair has
+// lost.
 func (j *joining) continueRepair(tombstone directory.Tombstone, state raft.LogState) error {
 	h, id := j.host, j.group.id
 	walHasVote := h.log.Group(id).HardState != (raft.HardState{})
@@ -196,50 +195,4 @@ func (j *joining) publish(state raft.LogState) {
 	j.shard.configured(first)
 	j.shard.publish()
 	j.shard.notified = notifiedStateOf(&j.group.status)
-}
-
-// connect gives the transport the peers of the groups that were joined before it existed.
-func (s *Shard) connect(t Transport) {
-	s.flusher = batchsend.Of(t)
-	for _, g := range s.groups {
-		g.peers = nil
-		s.followMembers(g, g.shared.configuration.Load().Members)
-	}
-}
-
-// adopt takes over a group from Join.
-func (s *Shard) adopt(g *shardGroup) {
-	g.shard = s
-	s.groups = append(s.groups, g)
-	s.byHandle[g.shared] = g
-}
-
-// joined starts a group that was joined while the host is running. Called by the shard.
-func (s *Shard) joined(g *shardGroup) {
-	if err := s.host.Err(); err != nil { // the other groups were notified already
-		g.fail(err)
-		return
-	}
-	s.followMembers(g, g.shared.configuration.Load().Members)
-	g.recheck() // the group may know another incarnation of a peer, or none
-}
-
-// sharedRand lets several goroutines use one source of randomness: the shard's, and those that join groups.
-type sharedRand struct {
-	mu   sync.Mutex
-	rand Rand
-}
-
-// IntN implements Rand.
-func (r *sharedRand) IntN(n int) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.rand.IntN(n)
-}
-
-// Uint64 implements Rand.
-func (r *sharedRand) Uint64() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.rand.Uint64()
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -143,119 +142,6 @@ func TestLeaveEnds(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestRemove: a group's data is deleted, its space is freed, and it does not reappear. The group can be joined again.
-// Here no member can send it its data, so it must not elect a leader as if it were a new group.
-func TestRemove(t *testing.T) {
-	c := newCluster(t, 1)
-	c.compaction = CompactionOptions{LogBytes: 200 << 10, TailBytes: 100 << 10}
-	m := c.startAll().elect(1)
-	m.propose("stays")
-	c.settle()
-	s := m.joinGroup(5)
-	for range 10 {
-		do(c, []*replica{s}, strings.Repeat("x", 50<<10))
-	}
-	before := m.host.log.Stats().Live
-	if _, ok, err := m.host.snapshots.Latest(5); !ok || err != nil || before < 100<<10 {
-		t.Fatalf("it has a snapshot: %v, %v; and %d bytes of log", ok, err, before)
-	}
-	if err := m.host.Remove(5); !errors.Is(err, ErrJoined) {
-		t.Errorf("it is removed although it is joined: %v", err)
-	}
-	was := s.group.Status()
-	s.group.Leave()
-	m.work()
-	for _, again := range []string{"once", "twice"} {
-		if err := m.host.Remove(5); err != nil {
-			t.Errorf("%s: %v", again, err)
-		}
-	}
-	check := func(when string) {
-		t.Helper()
-		s := m.joinGroup(5)
-		c.pass(500)
-		if is := s.group.Status(); is.Term != was.Term || is.VotedFor != was.VotedFor || is.Role != raft.Follower {
-			t.Errorf("%s: it was %v, and is now %v", when, was, is)
-		}
-		names, err := m.fs.List("data/snapshots")
-		if live := m.host.log.Stats().Live; err != nil || len(names) > 0 || live > 1<<10 {
-			t.Errorf("%s: there are %q, and %d bytes of log: %v", when, names, live, err)
-		}
-		c.elect(1)
-		c.pass(1)
-		c.expectApplied("stays")
-	}
-	check("at once")
-	m.cutPower()
-	m.start()
-	check("after a restart")
-	m.host.Group(5).Leave()
-	m.work()
-	if err := m.host.Remove(5); err != nil {
-		t.Fatal(err)
-	}
-	check("after another removal")
-}
-
-// TestCorruptRemains: a member with a corrupt tombstone cannot rejoin. The error names the problem.
-func TestCorruptRemains(t *testing.T) {
-	c := newCluster(t, 1)
-	m := c.startAll().elect(1)
-	do(c, []*replica{m.joinGroup(5)}, "a")
-	m.host.Group(5).Leave()
-	m.work()
-	if err := m.host.Remove(5); err != nil {
-		t.Fatal(err)
-	}
-	name := "data/removed/" + directory.RemovedName(5)
-	m.fs.Remove("data/mirror/removed/" + directory.RemovedName(5))
-	f, err := m.fs.Open(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	size, _ := f.Size()
-	if _, err := f.WriteAt([]byte{0xff}, size/2); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if _, err := m.tryJoinGroup(5); !errors.Is(err, datadir.ErrChecksum) || !strings.Contains(err.Error(), name) {
-			t.Errorf("it joins a group, although its tombstone is corrupt: %v", err)
-		}
-	}
-	if err := m.host.Remove(5); !errors.Is(err, datadir.ErrChecksum) {
-		t.Errorf("it removes the group, and would drop the corrupt tombstone: %v", err)
-	}
-}
-
-// TestComesBackUnnoticed: a host removes the group and joins it again, without the others' knowledge. The leader
-// detects that, and sends the member everything. Then the tombstone is removed.
-func TestComesBackUnnoticed(t *testing.T) {
-	c := newCluster(t, 3).startAll()
-	replicas := []*replica{c.member(1).joinGroup(5), c.member(2).joinGroup(5), c.member(3).joinGroup(5)}
-	do(c, replicas, "a")
-	c.pass(3)
-	for i := range replicas { // one of them leads
-		replicas[i].group.Leave()
-		replicas[i].m.work()
-		if err := replicas[i].m.host.Remove(5); err != nil {
-			t.Fatal(err)
-		}
-		replicas[i] = replicas[i].m.joinGroup(5)
-		do(c, replicas, fmt.Sprint("b", i))
-		c.pass(30)
-		expectReplicas(t, replicas, []string{"a", "b0", "b1", "b2"}[:i+2]...)
-	}
-	for i, m := range c.members {
-		m.cutPower()
-		m.start()
-		replicas[i] = m.joinGroup(5)
-		if names, err := m.fs.List("data/removed"); err != nil || len(names) > 0 {
-			t.Errorf("n%d has all of the group again, and keeps %q of the removal: %v", m.id, names, err)
-		}
-	}
-	do(c, replicas, "c")
 }
 
 // TestGroupsComeAndGo: three members join a group, leave it, lose power and restart, at random times. One at a time

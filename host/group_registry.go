@@ -164,3 +164,52 @@ func (h *Host) hasEntries(id raft.GroupID) bool {
 	last, _ := h.snapshots.End(id)
 	return last > 0 || h.log.Group(id).LastIndex > 0 || h.repairs.IsPending(id)
 }
+
+// leave hides a group from lookups. Its ID stays reserved until it has left.
+func (d *registry) leave(l *Leaving) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.byID[l.group.id] = nil
+	d.order = slices.DeleteFunc(slices.Clone(d.order), func(g *Group) bool { return g == l.group })
+	d.leaving = append(d.leaving, l)
+}
+
+// left frees the ID of a group for which no part has any work left.
+func (d *registry) left(g *Group) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := g.leaving.Load()
+	i := slices.Index(d.leaving, l)
+	if i < 0 {
+		return // the host has stopped
+	}
+	d.leaving = slices.Delete(d.leaving, i, i+1)
+	delete(d.byID, g.id)
+	d.epoch = max(d.epoch, l.nextEpoch)
+	l.complete(nil)
+}
+
+// failLeaving fails the pending calls of Leave, because the host has stopped.
+func (d *registry) failLeaving(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range d.leaving {
+		l.complete(err)
+	}
+	d.leaving = nil
+}
+
+// epochAfter returns the epoch for a Join: a later one than the host's if the group may have been joined before.
+func (d *registry) epochAfter(epoch uint64) uint64 {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return max(epoch, d.epoch)
+}
+
+// interrupted returns an error if a group has stopped, or is leaving.
+func (h *Host) interrupted(id raft.GroupID) error {
+	if g := h.Group(id); g != nil {
+		return g.Err()
+	}
+	return ErrLeft
+}

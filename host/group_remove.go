@@ -1,11 +1,6 @@
 package host
 
-import (
-	"errors"
-
-	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
-)
+import "github.com/balsa-raft/balsa/raft"
 
 // Remove deletes a group's log and snapshots from the host. The caller deletes the state machine's own files. A small
 // tombstone with the member's term and vote stays, so that the group can be joined again safely.
@@ -22,23 +17,4 @@ func (h *Host) Remove(id raft.GroupID) error {
 	}
 	defer h.registry.release(id)
 	return h.repairs.Remove(id)
-}
-
-// checkLog stops the host if err reports that the WAL has failed.
-func (h *Host) checkLog(err error) {
-	if errors.Is(err, wal.ErrFailed) {
-		h.fail(err)
-	}
-}
-
-// errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
-func (g *Group) errNoLeader() error {
-	if err := g.repairErr.Load(); err != nil {
-		return errorf("%w: %v", ErrNoLeader, *err)
-	}
-	if !g.rejoined || g.Executed() > 0 {
-		return ErrNoLeader
-	}
-	return errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
-		"if too many members have removed it, start a group with a new ID", ErrNoLeader)
 }

@@ -1,15 +1,10 @@
 package host
 
 import (
-	"encoding/binary"
 	"errors"
 	"io/fs"
-	"slices"
 
-	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -68,98 +63,4 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 	h.repairs.SetClusterID(cluster)
 	close(h.bound)
 	return nil
-}
-
-// Fence keeps the data directory of a stopped member from starting in its cluster again.
-func Fence(fsys vfs.FS, dir string, successor uint64) error {
-	return directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
-		return datadir.Fence(fsys, dir, o.ClusterID, successor)
-	})
-}
-
-// CheckFence returns an error that wraps ErrFenced if dir is fenced in the given cluster.
-func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
-	return datadir.CheckFence(fsys, dir, cluster)
-}
-
-// MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced
-// this one, the host stops, now and at all later starts.
-func (h *Host) MeetCluster(other uint64) {
-	own, dir := h.Identity().ClusterID, h.config.Dir
-	if !lineage.Replaces(other, own) ||
-		!h.halt("stopped this member permanently", datadir.FencedError(dir, own, other)) {
-		return
-	}
-	if err := datadir.Fence(h.config.FS, dir, own, other); err != nil {
-		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
-	}
-}
-
-// A server that bootstraps a cluster alone is a quorum by itself. If it loses its disk and restarts with its original
-// configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
-// that entries with the same index and term are equal. So the two must never communicate (docs/adr/0032).
-
-// BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
-// since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
-func (h *Host) BeganAlone(initial raft.Configuration) (bool, error) {
-	if len(h.previousIDs) > 0 {
-		return false, nil // restored or forced into a new cluster, so its cluster ID is unique
-	}
-	body, err := datadir.AloneFile.Read(h.config.FS, h.config.Dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		isOnlyVoter := slices.Equal(initial.Voters(), []raft.NodeID{h.config.ID})
-		if !isOnlyVoter || len(h.Stored()) > 0 || h.Replacing() {
-			return false, nil
-		}
-		return true, h.writeAlone(0)
-	case err != nil:
-		return false, err
-	}
-	if witness := raft.NodeID(binary.LittleEndian.Uint64(body)); witness != 0 {
-		return false, errorf("%w: %w", ErrFailed, datadir.BootstrappedTwiceError(h.config.Dir, witness))
-	}
-	return true, nil
-}
-
-// NotAlone records that the cluster has gained a second voter.
-func (h *Host) NotAlone() error {
-	h.repairs.Files.RLock()
-	defer h.repairs.Files.RUnlock()
-	return datadir.AloneFile.Remove(h.config.FS, h.config.Dir)
-}
-
-// BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
-// cluster with the same ID.
-func (h *Host) BegunTwice(witness raft.NodeID) {
-	if !h.halt("stopped this member permanently", datadir.BootstrappedTwiceError(h.config.Dir, witness)) {
-		return
-	}
-	if err := h.writeAlone(witness); err != nil {
-		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
-	}
-}
-
-func (h *Host) writeAlone(witness raft.NodeID) error {
-	h.repairs.Files.RLock()
-	defer h.repairs.Files.RUnlock()
-	return datadir.AloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
-}
-
-// checkDuplicateBootstrap stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that
-// has never had another member cannot have another leader. Called by the shard, before the core sees m.
-func (g *shardGroup) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) bool {
-	c := g.shared.configuration.Load()
-	wasAlwaysAlone := len(c.Members) == 1 && c.Change == 0 && !g.shared.rejoined
-	if !wasAlwaysAlone || !isReplication(m) {
-		return false
-	}
-	if !g.shared.isSelf(c.Members[0]) {
-		return false // this member is catching up with a log that another incarnation started
-	}
-	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
-		"The writes that were acknowledged here are not in that group. Remove the group here, and join it without "+
-		"its initial members",
-		ErrBegunTwice, uint64(from)))
-	return true
 }

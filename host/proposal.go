@@ -3,11 +3,8 @@ package host
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"maps"
-	"slices"
+	"sync"
 
-	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -25,7 +22,7 @@ const HeaderBytes = 16
 //
 // Group.mu guards its state:
 //
-//	held       term is zero. It is in Group.held, or queued for it. It has certainly not taken effect.
+//	held       term is zero. It is in shardGroup.held, or queued for it. It has certainly not taken effect.
 //	submitted  term is set. The core received it in that term: it may take effect.
 //	applying   It is no longer in Group.waiting: its entry is committed, and the applier has it.
 //	finished   It has its outcome.
@@ -223,119 +220,6 @@ func (p *Proposal) signal() {
 	close(p.done)
 }
 
-// holdProposed takes the proposals that callers have registered. Called by the shard.
-func (g *shardGroup) holdProposed() {
-	g.shared.mu.Lock()
-	defer g.shared.mu.Unlock()
-	for _, p := range g.shared.proposed {
-		g.hold(p)
-	}
-	g.shared.proposed = queue.Emptied(g.shared.proposed)
-}
-
-// hold queues a proposal until it can be submitted to the core. Called by the shard.
-func (g *shardGroup) hold(p *Proposal) {
-	g.heldBytes += p.size()
-	g.heldFenced = g.heldFenced || p.LeaderTerm != 0
-	if p.order != nil {
-		g.holdInOrder(p)
-		return
-	}
-	g.held = append(g.held, p)
-}
-
-// dropFinished drops abandoned proposals once they make up most of the held bytes. Otherwise callers that keep retrying
-// while there is no leader would exhaust the memory. Called by the shard.
-func (g *shardGroup) dropFinished() {
-	g.shared.mu.Lock()
-	defer g.shared.mu.Unlock()
-	if g.heldBytes <= 2*g.shared.pendingBytes {
-		return
-	}
-	g.held = slices.DeleteFunc(g.held, func(p *Proposal) bool {
-		if p.finished {
-			g.heldBytes -= p.size()
-		}
-		return p.finished
-	})
-}
-
-// proposeBytesMax bounds the proposals that are submitted to the core at once, because a follower forwards them in one
-// message. A single proposal may be larger.
-const proposeBytesMax = 1 << 20
-
-// proposeHeld submits the held proposals to the core, if a known leader accepts proposals. Called by the shard.
-func (g *shardGroup) proposeHeld() {
-	g.rejectDeposed()
-	if g.leaderAccepts() {
-		deferred := g.deferOutOfOrder()
-		defer func() { g.held = append(g.held, deferred...) }()
-	}
-	for len(g.held) > 0 && g.leaderAccepts() {
-		n, size := 0, 0
-		g.batch = g.batch[:0]
-		g.shared.mu.Lock()
-		for ; n < len(g.held) && (n == 0 || size+g.held[n].size() <= proposeBytesMax); n++ {
-			if p := g.held[n]; !p.finished {
-				g.batch = append(g.batch, raft.Proposal{ID: p.id, Data: p.Data})
-				size += p.size()
-			}
-		}
-		submitted := g.submitBatch(g.held[:n])
-		g.shared.mu.Unlock()
-		if !submitted {
-			return
-		}
-		for _, p := range g.held[:n] {
-			g.heldBytes -= p.size()
-		}
-		if n == len(g.held) {
-			g.held = queue.Emptied(g.held)
-		} else {
-			clear(g.held[:n])
-			g.held = g.held[n:]
-		}
-	}
-}
-
-// leaderAccepts reports whether there is a known leader that accepts proposals. Called by the shard.
-func (g *shardGroup) leaderAccepts() bool {
-	return g.raft.Leader() != 0 && g.raft.Term() > max(g.rejectedTerm, g.pausedTerm)
-}
-
-// submitBatch proposes g.batch, which holds the unfinished proposals of ps. It reports false if they must be retried
-// later.
-//
-// mu must be held from before the core gets the proposals until their terms are set. Otherwise the applier could apply
-// an entry of a later term in between. It would not see that these proposals were submitted in an earlier term, and
-// would never retry them: see retryBefore.
-func (g *shardGroup) submitBatch(ps []*Proposal) bool {
-	if len(g.batch) == 0 {
-		return true
-	}
-	term, err := g.raft.Propose(g.batch...)
-	switch {
-	case errors.Is(err, raft.ErrWindowFull): // the leader's next response opens the window and wakes the shard
-		return false
-	case errors.Is(err, raft.ErrTransferring):
-		g.pausedTerm = g.raft.Term()
-		return false
-	}
-	for _, p := range ps {
-		switch {
-		case p.finished:
-		case err != nil:
-			g.shared.finish(p, 0, errLeaderOverloaded)
-		default:
-			p.markSubmitted(term)
-			if g.host.config.Meter != nil {
-				g.shared.stopQueueTimer(p)
-			}
-		}
-	}
-	return true
-}
-
 // resetForRetry records that the submitted proposal has had no effect, and never will. If it reports true, the shard
 // must propose it again. Otherwise the proposal has failed, because its Order is broken. Called with mu held.
 func (g *Group) resetForRetry(p *Proposal) (retry bool) {
@@ -347,82 +231,15 @@ func (g *Group) resetForRetry(p *Proposal) (retry bool) {
 	return !g.failIfOrderBroken(p)
 }
 
-// handleRejected retries or fails proposals that the leader did not append. Called by the shard.
-func (g *shardGroup) handleRejected(r raft.Refused) {
-	g.shared.mu.Lock()
-	defer g.shared.mu.Unlock()
-	for _, id := range r.IDs {
-		p := g.shared.waiting[id]
-		switch {
-		//mutant:false 2 stale-rejection-retries-a-proposal
-		case p == nil || p.term != r.Term: // an old rejection: the proposal has its outcome, or was retried
-		case r.Reason == raft.RefusedOverloaded:
-			g.shared.finish(p, 0, errLeaderOverloaded)
-		default:
-			if g.shared.resetForRetry(p) {
-				g.hold(p)
-				g.retryNow = true
-			}
-			if r.Reason == raft.RefusedTransferring {
-				g.pausedTerm = max(g.pausedTerm, r.Term)
-			} else {
-				g.rejectedTerm = max(g.rejectedTerm, r.Term)
-			}
-		}
-	}
+// pools recycles the channels on which this host's callers wait. Hosts do not share it: a channel that was created in a
+// testing/synctest bubble can be used only there.
+type pools struct {
+	signals sync.Pool // channels of completed proposals
 }
 
-// proposalOf finds the proposal of a committed entry by its header, if it was made on this member and its caller still
-// waits. From now on an entry of a later term does not cause a retry. Called by the applier with mu held.
-func (g *applierGroup) proposalOf(header []byte) *Proposal {
-	//mutant:false result-of-another-members-proposal
-	if binary.LittleEndian.Uint64(header) != g.shared.origin {
-		return nil
+func (p *pools) signal() chan struct{} {
+	if c, ok := p.signals.Get().(chan struct{}); ok {
+		return c
 	}
-	p := g.shared.waiting[binary.LittleEndian.Uint64(header[8:])]
-	p.markCommitted()
-	if p != nil {
-		delete(g.shared.waiting, p.id)
-	}
-	return p
-}
-
-// retryBefore returns, for a retry, the unapplied proposals that were submitted in a term before t. An entry of term t
-// is being applied, and the terms in a log never decrease, so they can no longer commit. Called by the applier with mu
-// held.
-func (g *applierGroup) retryBefore(t raft.Term) []*Proposal {
-	var ps []*Proposal
-	for _, id := range slices.Sorted(maps.Keys(g.shared.waiting)) {
-		//mutant:boundary 2 proposal-retried-in-its-term
-		if p := g.shared.waiting[id]; p.term != 0 && p.term < t {
-			if g.shared.resetForRetry(p) {
-				ps = append(ps, p)
-			}
-		}
-	}
-	return ps
-}
-
-// resolveSkipped resolves the pending proposals after a restore from a snapshot whose last entry has term t. Proposals
-// submitted in term t or earlier may be included in the snapshot, and no entry will show that, so they fail with
-// ErrSkipped. The outcome of a session's command is in the snapshot's session table. It returns the proposals that
-// certainly had no effect. Called by the applier.
-func (g *applierGroup) resolveSkipped(t raft.Term) (retries []*Proposal) {
-	g.appliedTerm = max(g.appliedTerm, t)
-	g.shared.mu.Lock()
-	defer g.shared.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(g.shared.waiting)) {
-		p := g.shared.waiting[id]
-		switch {
-		case p == nil || p.term == 0 || p.term > t: // nil: already failed by an earlier proposal of its Order
-		case p.session.isCommand() && g.completeFromTable(p):
-		case p.session.isCommand() && p.term < t: // it has no entry, or one that had no effect
-			if g.shared.resetForRetry(p) {
-				retries = append(retries, p)
-			}
-		default:
-			g.shared.finish(p, 0, ErrSkipped)
-		}
-	}
-	return retries
+	return make(chan struct{}, 1)
 }

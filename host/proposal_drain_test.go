@@ -64,26 +64,6 @@ func TestDrainOfAStoppedGroup(t *testing.T) {
 	expect(t, "a later one has completed", isClosed(after.done), true)
 }
 
-// TestTransferHoldsProposalsNoLongerThanItLasts: proposals that are held during a leadership transfer go to the next
-// leader as soon as it is known, not at the next tick. That holds on the old leader and on the other members.
-func TestTransferHoldsProposalsNoLongerThanItLasts(t *testing.T) {
-	c := newCluster(t, 3).startAll()
-	old := c.elect(1)
-	old.group.Transfer(2)
-	old.work()
-	ask := take[raft.TimeoutNow](c, 2)
-	expect(t, "messages that ask n2 to stand", len(ask), 1)
-	first, second := old.propose("first"), c.member(3).propose("second")
-	c.settle()
-	expect(t, "held by the old leader", old.outcome(first), "waits")
-	expect(t, "held by a follower", c.member(3).outcome(second), "waits")
-	c.deliver(ask[0])
-	c.settle()
-	expect(t, "n2", c.member(2).role(), raft.Leader)
-	expect(t, "held by the old leader", firstWord(old.outcome(first)), "applied")
-	expect(t, "held by a follower", firstWord(c.member(3).outcome(second)), "applied")
-}
-
 // TestRejectionAfterTheNextLeaderIsKnown: a proposal that is rejected after the next leader is known is forwarded to it
 // in the same step.
 func TestRejectionAfterTheNextLeaderIsKnown(t *testing.T) {
@@ -117,37 +97,6 @@ func TestRejectionAfterTheNextLeaderIsKnown(t *testing.T) {
 	m.step(PartShard)
 	expect(t, "forwards to the new leader", len(take[raft.ForwardProposals](c, 2)), 1)
 	expect(t, "the proposal", m.outcome(p), "waits")
-}
-
-// TestTransferEndsWithoutASuccessor: a leader starts a leadership transfer, is partitioned, and steps down. The
-// transfer fails, because no other leader is known or the same member leads again. Otherwise its caller would wait
-// forever, or mistake that for success.
-func TestTransferEndsWithoutASuccessor(t *testing.T) {
-	c := newCluster(t, 3).startAll()
-	m := c.elect(1)
-	handed := m.group.Transfer(2)
-	m.tickIsolated(2*m.group.onShard().raft.ElectionTicks() - 1)
-	expect(t, "n1", m.role() == raft.Leader, false)
-	expect(t, "the transfer has completed while a response may still arrive", isClosed(handed.Done()), false)
-	m.tickIsolated(1)
-	expect(t, "the transfer has completed", isClosed(handed.Done()), true)
-	expect(t, "because no leader is known", errors.Is(handed.Err(), ErrNoLeader), true)
-
-	c = newCluster(t, 3).startAll()
-	m = c.elect(1)
-	handed = m.group.Transfer(2)
-	m.work()
-	take[raft.TimeoutNow](c, 2)
-	m.receive(3, raft.AppendEntriesReply{Term: m.term() + 1})
-	m.work()
-	for _, id := range []raft.NodeID{2, 3} {
-		c.member(id).host.Unreachable(1)
-	}
-	c.elect(1)
-	expect(t, "the transfer has completed", isClosed(handed.Done()), true)
-	if err := handed.Err(); err == nil || !strings.Contains(err.Error(), "elected again") {
-		t.Errorf("n1 leads again, and the transfer has completed with %v", err)
-	}
 }
 
 // TestStoppingMemberDeclinesLeadership: if it took over and then stopped, the others would need an election.

@@ -117,7 +117,8 @@ func TestMonotonic(t *testing.T) {
 					continue
 				}
 				if n := m.group.readsWaiting.Load(); n != 0 || len(m.group.onShard().readers.monotonic) != 0 {
-					t.Errorf("n%d: %d reads wait, %d of them to catch up", m.id, n, len(m.group.onShard().readers.monotonic))
+					t.Errorf("n%d: %d reads wait, %d of them to catch up",
+						m.id, n, len(m.group.onShard().readers.monotonic))
 				}
 			}
 		})

@@ -1,13 +1,11 @@
 package host
 
 import (
-	"path"
 	"sync"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -111,27 +109,6 @@ func (t *Taking) drop() {
 	}
 }
 
-// start implements waiter.
-func (t *Taking) start(g *shardGroup) { t.tick(g) }
-
-// tick implements waiter. It asks the applier again if the state machine could not take a snapshot the last time.
-func (t *Taking) tick(g *shardGroup) {
-	t.mu.Lock()
-	state, closed, err := t.state, t.closed.Load(), t.failed
-	if state == requestWaiting {
-		t.state = requestRunning
-	}
-	t.mu.Unlock()
-	switch {
-	case closed:
-		t.complete(ErrClosed)
-	case state == requestDone:
-		t.complete(err)
-	case state == requestWaiting:
-		g.host.applier.put(applyWork{group: g.shared, request: t})
-	}
-}
-
 // postpone has the shard retry at its next tick. Called by the applier.
 func (t *Taking) postpone() {
 	t.mu.Lock()
@@ -149,103 +126,11 @@ func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 	}
 }
 
-// handleRequest has the snapshotter write the snapshot that a caller has requested.
-func (g *applierGroup) handleRequest(t *Taking) {
-	newest, _, _ := g.host.snapshots.Latest(g.id)
-	switch {
-	case !t.isCopy && !t.streams && newest.Index >= t.minIndex:
-		t.settle(newest, nil, nil)
-		return
-	case !g.canPin() || g.processed < t.minIndex:
-		t.postpone()
+// CompactSoon requests a snapshot of the current state and then a log compaction, however short the log is. It does not
+// wait. It does nothing if such a snapshot exists, or one is being written.
+func (g *Group) CompactSoon() {
+	if newest, ok, _ := g.host.snapshots.Latest(g.id); ok && newest.Index >= g.Executed() {
 		return
 	}
-	i, term := g.processed, g.lastTerm()
-	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.appliedConfig}); {
-	case t.streams:
-		g.pinStream(t, m)
-		return
-	case t.isCopy:
-		g.pinCopy(t, m)
-		return
-	}
-	if g.sole != nil && g.pinSmall(i, term) {
-		if !g.hasPosition { // nothing was applied since the restore, and there is no other snapshot
-			t.settle(newest, nil, nil)
-			return
-		}
-	} else if err := g.pin(i, term, false); err != nil {
-		t.settle(newest, nil, err)
-		return
-	}
-	// The snapshotter handles this after the snapshot.
-	g.host.snapshotter.put(snapshotWork{group: g.shared, request: t})
-}
-
-// pinCopy has the snapshotter write a copy of the current state, at index m.Index.
-func (g *applierGroup) pinCopy(t *Taking, m snapshot.Meta) {
-	write, err := g.machine.Snapshot()
-	if err != nil {
-		t.settle(m, nil, err)
-		return
-	}
-	g.shared.snapshots.busy.Store(true)
-	work := snapshotWork{
-		group: g.shared, meta: m, write: directory.WithSessions(g.sessions.Pin(), write), request: t,
-	}
-	g.host.snapshotter.put(work)
-}
-
-// finishRequest completes a Taking: it writes the copy, or looks up the snapshot that was just written.
-func (s *snapshotterGroup) finishRequest(work *snapshotWork) {
-	if work.write == nil {
-		newest, _, _ := s.host.snapshots.Latest(work.group.id)
-		work.request.settle(newest, nil, s.lastErr)
-		return
-	}
-	r, err := s.copy(work)
-	work.group.snapshots.done(0)
-	work.request.settle(work.meta, r, err)
-}
-
-// copy writes a copy, whose file is deleted when the reader is closed.
-func (s *snapshotterGroup) copy(work *snapshotWork) (*snapshot.Reader, error) {
-	in, number, err := s.host.snapshotter.copies.next(s.host)
-	if err != nil {
-		work.write(directory.FailingWriter{Err: err})
-		return nil, err
-	}
-	m := snapshot.Meta{Group: work.group.id, Index: number, Term: 1}
-	if _, err := s.store(in, m, work); err != nil {
-		return nil, err
-	}
-	r, err := in.Read(m)
-	failed := in.Remove(m)
-	if err == nil && failed != nil {
-		s.host.logger.Warn("failed to remove temporary snapshot file; will retry at the next start", "error", failed)
-	}
-	return r, err
-}
-
-// copies stores the copies of all groups.
-type copies struct {
-	mu    sync.Mutex
-	store *snapshot.Store // nil: there has been no copy
-	last  raft.Index      // the number of the last one
-}
-
-// next returns the store for a copy, and its number. Copies are numbered instead of named by index, because there may
-// be several of one index. Numbers are not reused across starts: closing a reader of an earlier start would delete the
-// new file.
-func (c *copies) next(h *Host) (in *snapshot.Store, number raft.Index, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.store == nil {
-		dir := path.Join(h.config.Dir, datadir.CopiesDir)
-		if c.store, err = snapshot.Open(h.config.FS, dir, snapshot.Options{}); err != nil {
-			return nil, 0, err
-		}
-	}
-	c.last = max(c.last, raft.Index(h.config.Epoch)) + 1
-	return c.store, c.last, nil
+	g.host.applier.put(applyWork{group: g, compact: true})
 }

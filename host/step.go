@@ -1,9 +1,6 @@
 package host
 
-import (
-	"sync"
-	"time"
-)
+import "time"
 
 // Part names one of the parts of a host, for a simulator that steps them itself.
 type Part uint8
@@ -89,16 +86,3 @@ func (h *Host) Idle(p Part) bool {
 // Sending reports whether snapshots or old entries are being sent to members. If so, PartSender must be stepped
 // periodically.
 func (h *Host) Sending() bool { return h.sender.Busy() }
-
-// pools recycles the channels on which this host's callers wait. Hosts do not share it: a channel that was created in a
-// testing/synctest bubble can be used only there.
-type pools struct {
-	signals sync.Pool // channels of completed proposals
-}
-
-func (p *pools) signal() chan struct{} {
-	if c, ok := p.signals.Get().(chan struct{}); ok {
-		return c
-	}
-	return make(chan struct{}, 1)
-}

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Stamps let a host detect that its data directory was reverted: see host/revert.go. They travel in frames of their
-// own, whose payload starts like an empty packet, which no other frame has:
+// Stamps let a host detect that its data directory was reverted: see host/internal/history. They travel in frames of
+// their own, whose payload starts like an empty packet, which no other frame has:
 //
 //	0 u32 | position u64 | start ID u64
 //

@@ -64,7 +64,8 @@ func (s *Sender) verifyRejected(st *stream, now time.Duration) {
 		return
 	}
 	meta := st.file.Meta()
-	if err := directory.VerifySnapshot(s.config.Snapshots, meta, st.group.replica.Err); err != nil && st.group.replica.Err() == nil {
+	err := directory.VerifySnapshot(s.config.Snapshots, meta, st.group.replica.Err)
+	if err != nil && st.group.replica.Err() == nil {
 		s.config.Logger.Error("outgoing snapshot is corrupt; taking a new one",
 			"group", uint64(st.group.id), "error", err)
 		st.abort(now)

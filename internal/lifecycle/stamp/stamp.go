@@ -1,5 +1,5 @@
-// Package stamp connects the host's detection of reverted data directories (host/revert.go) to the transport and to the
-// simulator, without exported methods on the host.
+// Package stamp connects the host's detection of reverted data directories (host/internal/history) to the transport and
+// to the simulator, without exported methods on the host.
 package stamp
 
 import (
@@ -13,7 +13,7 @@ type Stamp struct {
 	Start    uint64 // the random ID of the start that wrote it
 }
 
-// Fingerprint identifies a committed entry: see host/revert_fork.go.
+// Fingerprint identifies a committed entry: see host/internal/history/fork.go.
 type Fingerprint struct {
 	Group raft.GroupID
 	Term  raft.Term

@@ -1,0 +1,33 @@
+package host
+
+import (
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Fence keeps the data directory of a stopped member from starting in its cluster again.
+func Fence(fsys vfs.FS, dir string, successor uint64) error {
+	return directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
+		return datadir.Fence(fsys, dir, o.ClusterID, successor)
+	})
+}
+
+// CheckFence returns an error that wraps ErrFenced if dir is fenced in the given cluster.
+func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
+	return datadir.CheckFence(fsys, dir, cluster)
+}
+
+// MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced
+// this one, the host stops, now and at all later starts.
+func (h *Host) MeetCluster(other uint64) {
+	own, dir := h.Identity().ClusterID, h.config.Dir
+	if !lineage.Replaces(other, own) ||
+		!h.halt("stopped this member permanently", datadir.FencedError(dir, own, other)) {
+		return
+	}
+	if err := datadir.Fence(h.config.FS, dir, own, other); err != nil {
+		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
+	}
+}

@@ -1,0 +1,127 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
+)
+
+// carryOut starts all work that the core has requested. Disk and network run in parallel (§10.2.1): the core itself
+// withholds the messages that must wait for the disk.
+func (s *Shard) carryOut(g *shardGroup) {
+	if s.host.config.Tracer != nil {
+		s.host.hop(g.id, trace.Stepped, 0, 0)
+	}
+	e := g.raft.Effects()
+	if s.host.config.Tracer != nil {
+		g.hopEffects(&e)
+	}
+	for _, ev := range e.Events { // first, so that the Observer sees an election before the resulting messages
+		s.observe(g, ev)
+	}
+	g.followMembership(&e) // before the messages: some may be to new members
+	g.noteQuiescence(e.Messages)
+	g.markCommit()
+	for _, m := range e.Messages {
+		s.send(g, m)
+	}
+	g.queueWork(&e)
+	g.advanceCalls(&e)
+	g.publish()
+	g.notifyChanges(e.Events)
+	for _, ev := range e.Events { // after publish: the caller of a transfer may read the leader immediately
+		g.updateTransfers(ev)
+	}
+}
+
+// followMembership handles the effects that concern the group's members.
+func (g *shardGroup) followMembership(e *raft.Effects) {
+	if e.Configuration != nil || g.shared.confirmations.list.Load() != nil {
+		g.followConfiguration(e.Configuration)
+	}
+	g.dropLostMembers()
+	if e.Stranger != 0 {
+		g.reportedRemoved(e.Stranger)
+	}
+	if e.Vouch.ID != 0 {
+		g.confirmLeader(e.Vouch)
+	}
+	for _, peer := range e.AskVersion {
+		g.askVersion(peer)
+	}
+	for _, a := range e.Changes {
+		g.handleChangeResponse(a)
+	}
+}
+
+// queueWork passes effects to the other parts.
+func (g *shardGroup) queueWork(e *raft.Effects) {
+	if e.Restore != nil {
+		g.host.applier.put(applyWork{group: g.shared, restore: e.Restore})
+	}
+	for _, peer := range e.Send {
+		g.host.sender.SendSnapshot(g.shared.sending, peer)
+	}
+	if len(e.Apply) > 0 {
+		g.history.Fingerprint(e.Apply)
+		g.host.applier.put(applyWork{group: g.shared, entries: e.Apply, since: g.shard.now})
+	}
+	if e.Save != nil { // after the applier: Go runs the most recently woken goroutine first
+		g.save(e.Save)
+	}
+	for _, l := range e.Load {
+		if l.For == 0 {
+			g.host.reader.inbox.Put(loadWork{group: g.shared, load: l}, 0, 0)
+		} else {
+			g.host.sender.SendEntries(g.shared.sending, l)
+		}
+	}
+}
+
+// advanceCalls handles the core's responses to reads and proposals.
+func (g *shardGroup) advanceCalls(e *raft.Effects) {
+	for _, r := range e.Reads {
+		g.handleReadReady(r)
+	}
+	for _, r := range e.Refused {
+		g.handleRejected(r)
+	}
+	if len(e.Aborted) > 0 {
+		g.handleAborted(e.Aborted)
+	}
+}
+
+// save passes a save to the writer.
+func (g *shardGroup) save(s *raft.Save) {
+	bytes := g.host.writer.Put(g.shared, g.id, s, g.savedFirst)
+	g.savedFirst = s.First
+	g.host.appended.Add(uint64(bytes))
+}
+
+// markCommit records in the timeline when the leader commits. It must come before any message says so.
+func (g *shardGroup) markCommit() {
+	if g.shared.timeline != nil && g.raft.Leader() == g.host.config.ID {
+		g.shared.timeline.Leads(g.raft.Term(), g.raft.Status().CommitIndex)
+	}
+}
+
+// observe reports an event to the Logger and the Observer.
+func (s *Shard) observe(g *shardGroup, e raft.Event) {
+	level := slog.LevelDebug
+	switch e.Kind {
+	case raft.EventLeader, raft.EventQuorumLost, raft.EventCandidate, raft.EventTruncated:
+		level = slog.LevelInfo
+	case raft.EventLostLog:
+		g.warnOfLostLog(e)
+	case raft.EventFollower:
+		if e.Node != 0 {
+			level = slog.LevelInfo
+		}
+	}
+	s.host.logger.Log(context.Background(), level, e.Text(), "group", uint64(g.id))
+	if s.host.config.Observer != nil {
+		s.host.config.Observer.Event(g.id, e)
+	}
+}

@@ -1,0 +1,160 @@
+package host
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/history"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/recording"
+)
+
+// shardGroup owns a group's Raft core. Only the shard calls its methods, once Join has passed it on.
+type shardGroup struct {
+	id     raft.GroupID
+	host   *Host
+	shard  *Shard // nil during Join
+	shared *Group
+
+	raft       recording.Core
+	quiescence quiescence
+	active     bool // has had input since its effects were last dispatched
+
+	// Proposals that have not been submitted to the core yet.
+	held         []*Proposal
+	heldBytes    int
+	heldFenced   bool            // some may have a LeaderTerm
+	ordered      int             // how many of them may have an Order
+	passes       uint64          // calls of deferOutOfOrder that have examined them
+	batcher      batcher         // proposals forwarded by other members
+	rejectedTerm raft.Term       // the leader of this term has rejected proposals: they wait for a later term
+	pausedTerm   raft.Term       // the leader of this term is transferring leadership: they await a later term or tick
+	retryNow     bool            // the core has rejected some that may be retried immediately
+	batch        []raft.Proposal // scratch
+	uncommitted  int64           // the core's uncommitted bytes, as counted in Host.uncommitted
+
+	// Other pending calls.
+	readers readers
+	waiters []waiter // may include some that have completed since the last tick
+
+	// Whether this member was removed: see checkRemoval.
+	committed       raft.ConfigurationAt // the last configuration that was applied
+	wasMember       bool                 // this member was in some configuration that was applied
+	peers           []raft.Member        // other members, as reported to the transport for this group
+	silentTicks     int                  // ticks since a leader was last heard from, or since removalReporter was set
+	removalReporter raft.NodeID          // a member that has since reported that this server is not a member; or zero
+
+	report       raft.MachineReport      // the last report to the core about the state machine
+	versionAsker capability.VersionAsker // the state machine, if it can ask; the shard must call no other method
+	stateTicks   int                     // since the last request for lost state
+
+	savedFirst raft.Index // First of the last Save
+	history    history.Group
+	fetch      fetch
+	rejoin     unsafeRejoin
+	digests    digestCheck
+	schedule   snapshotSchedule
+	lag        lag
+
+	applied      raft.Index
+	tracedCommit raft.Index    // the last commit index reported to the Tracer
+	timers       leaderTimers  // the latencies that a leader measures for the Meter
+	notified     notifiedState // the state last reported to Config.Notify
+}
+
+// publish makes the core's state visible to others.
+func (g *shardGroup) publish() {
+	g.countUncommitted()
+	g.shared.rounds.Store(int32(len(g.readers.requests)))
+	g.shared.takesPart.Store(g.raft.TakesPart())
+	g.shared.statusMu.Lock()
+	defer g.shared.statusMu.Unlock()
+	s, leader := &g.shared.status, g.shared.status.Leader
+	g.raft.Renew(s)
+	if s.Leader != leader && s.Leader != 0 {
+		g.shared.leaderChanges++
+	}
+	g.shared.leader.Store(uint64(s.Leader))
+	g.shared.term.Store(uint64(s.Term))
+	if g.host.config.Meter != nil && g.shard != nil {
+		g.measure(s)
+	}
+}
+
+// fail stops the group because of err.
+func (g *shardGroup) fail(err error) {
+	if g.shared.Err() != nil {
+		return
+	}
+	err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
+	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
+	g.shared.stop(err)
+	g.failCalls(err)
+	g.shard.stopped(g)
+	g.shared.mu.Lock()
+	g.shared.failed = true
+	f := g.shared.onStop
+	g.shared.mu.Unlock()
+	if f != nil {
+		f(err)
+	}
+}
+
+// failCalls fails all pending calls, except proposals, which stop has failed already.
+func (g *shardGroup) failCalls(err error) {
+	g.failReads(err)
+	g.failWaiters(err)
+	g.raft.EndTapes(err)
+}
+
+// connect gives the transport the peers of the groups that were joined before it existed.
+func (s *Shard) connect(t Transport) {
+	s.flusher = batchsend.Of(t)
+	for _, g := range s.groups {
+		g.peers = nil
+		s.followMembers(g, g.shared.configuration.Load().Members)
+	}
+}
+
+// adopt takes over a group from Join.
+func (s *Shard) adopt(g *shardGroup) {
+	g.shard = s
+	s.groups = append(s.groups, g)
+	s.byHandle[g.shared] = g
+}
+
+// joined starts a group that was joined while the host is running.
+func (s *Shard) joined(g *shardGroup) {
+	if err := s.host.Err(); err != nil { // the other groups were notified already
+		g.fail(err)
+		return
+	}
+	s.followMembers(g, g.shared.configuration.Load().Members)
+	g.recheck() // the group may know another incarnation of a peer, or none
+}
+
+// leave stops a group. Called by the shard, which does nothing for the group from then on.
+func (s *Shard) leave(g *shardGroup) {
+	g.shared.stop(ErrLeft)
+	g.failCalls(ErrLeft)
+	s.host.uncommitted.used.Add(-g.uncommitted)
+	s.stopped(g)
+	s.groups = slices.DeleteFunc(s.groups, func(o *shardGroup) bool { return o == g })
+	delete(s.byHandle, g.shared)
+	s.followMembers(g, nil)
+	g.shared.leaving.Load().nextEpoch = g.raft.NextEpoch()
+	s.host.receiver.Barrier(g.shared.receiving)
+}
+
+// stopGroups stops all groups. It is called after the shard's last step.
+func (s *Shard) stopGroups() {
+	// The shard's list may still include a group that is leaving, and miss one that was just joined.
+	for _, g := range s.groups {
+		g.shared.stop(ErrClosed)
+	}
+	for _, g := range s.host.registry.all() {
+		g.stop(ErrClosed)
+	}
+}
