@@ -58,6 +58,7 @@ func TestLeave(t *testing.T) {
 
 	numbered := core.NextEpoch()
 	replicas[2] = s.m.joinGroup(5)
+	s.m.step(PartShard)
 	if replicas[2].group.onShard().raft.NextEpoch() <= numbered {
 		t.Error("it numbers its requests as before: leaders would take them for copies")
 	}
