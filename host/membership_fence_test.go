@@ -19,6 +19,7 @@ var messagesFromN2 = []raft.Message{
 	raft.InstallSnapshotReply{Term: 1},
 	raft.InstallSnapshotReply{Term: 1, LastIncludedIndex: 1<<63 + 1}, // fetches entries
 	raft.Repair{},
+	raft.Digests{Group: testGroup},
 	raft.ForwardProposals{},
 	raft.ForwardChange{},
 	raft.ReadIndex{},

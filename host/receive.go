@@ -102,7 +102,7 @@ func (h *Host) Unreachable(peer raft.NodeID) {
 
 // queueDigests passes a report to the shard.
 func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
-	if g := h.Group(m.Group); g != nil && !g.admittedAsLeaderOnly(from) {
+	if g := h.Group(m.Group); g != nil && !g.ignores(from, m) {
 		h.shard.inbox.Put(input{kind: inputDigests, group: g, from: from, message: m}, messageBytes(m), inboxBytesMax)
 	}
 }

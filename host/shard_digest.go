@@ -143,7 +143,9 @@ func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID)
 	m := raft.Digests{Group: g.id, Report: r.Encode()}
 	d.mu.Unlock()
 	for _, id := range to {
-		g.host.transport.Send(id, wire.Packet{Message: m})
+		if !g.shared.isFenced(id) {
+			g.host.transport.Send(id, wire.Packet{Message: m})
+		}
 	}
 }
 
