@@ -36,7 +36,9 @@ var calls = []struct {
 	}},
 	{"a replacement", &Replacement{}, func(m *member) <-chan struct{} {
 		// Or the call would be rejected at once, because that member is running.
-		m.group.onShard().raft.Replace(3, 99, true)
+		if g := m.group.onShard(); g != nil {
+			g.raft.Replace(3, 99, true)
+		}
 		return m.group.Replace(3, 99).Done()
 	}},
 	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
