@@ -276,6 +276,9 @@ func (c *Checker) checkLogRetained(m, to *cluster.Member, t raft.Term) {
 	if !ok || cluster.HadRot(to) || k.Compaction.SharedTimes > 0 { // a shared WAL's size limit takes precedence
 		return
 	}
+	if m.Group.Status().FirstIndex <= i+1 { // it has the entries, but may not know that the snapshot was installed
+		return
+	}
 	entryBytesMax := int64(k.ValueBytes + 200)
 	if since := int64(m.Disk.Durable.Last()-i) * entryBytesMax; since < max(k.Compaction.LogBytes, k.Alone.StateBytes) {
 		c.W.Fail("Compaction", "n%d sent n%d the snapshot at %d, but has compacted the entries after it, "+
