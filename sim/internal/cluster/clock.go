@@ -3,7 +3,6 @@ package cluster
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -63,6 +62,13 @@ func (m *Member) SetRate(rate int64) {
 	from := max(m.W.Now, m.Clocks[len(m.Clocks)-1].At)
 	m.Clocks = append(m.Clocks, ClockSegment{At: from, Shown: m.Clock(), Rate: rate})
 	m.Rate = rate
+	m.clockChanged()
+}
+
+// Jump advances the clock at once.
+func (m *Member) Jump(by time.Duration) {
+	m.Clocks = append(m.Clocks, ClockSegment{At: m.W.Now, Shown: m.Clock() + by, Rate: m.Rate})
+	m.clockChanged()
 }
 
 // Suspend stops the clock until the given time.
@@ -93,8 +99,7 @@ func (m *Member) WokeAt(t time.Duration) time.Duration {
 // wakeUp notifies the process that its clock was suspended. If it still is, the process is notified again later.
 func (m *Member) wakeUp() {
 	if m.Asleep {
-		leads := m.Group != nil && m.Group.Status().Role == raft.Leader
-		if leader := m.W.Leader(); leads && leader != nil && leader != m {
+		if leader := m.W.Leader(); m.leads() && leader != nil && leader != m {
 			m.W.Reach(record.DeposedWakes)
 		}
 		m.Asleep = m.W.Now < m.Clocks[len(m.Clocks)-1].At

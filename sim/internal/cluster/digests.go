@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Members compare digests in every run. These messages have their own random source, and arrive with the receiver's
-// ticks. So they add no step to a run, and bypass traces and the message filters of scenes.
+// Members compare digests in every run. These messages have their own random source, and arrive when the receiver's
+// timer fires. So they add no step to a run, and bypass traces and the message filters of scenes.
 
 // digestTraffic is the state of that exchange in a run.
 type digestTraffic struct {

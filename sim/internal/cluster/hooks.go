@@ -65,7 +65,7 @@ type Hooks struct {
 	// Steps: component p is about to be stepped. If a function ends the process or the run, the step is skipped, and no
 	// further function is called.
 	Steps []func(m *Member, p host.Part)
-	// Observes: the shard was stepped, and s is its status. Called before Stepped.
+	// Observes: the shard was stepped or has skipped a tick, and s is its status. Called before Stepped.
 	Observes []func(m *Member, s raft.Status)
 	// Stepped: component p was stepped. If a function kills the process, no further one is called.
 	Stepped []func(m *Member, p host.Part)

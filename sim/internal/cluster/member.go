@@ -58,11 +58,12 @@ type Member struct {
 
 	// Its components: see steps.go.
 	due        [host.PartCount]bool // the component's next step is scheduled
+	timer      shardTimer           // see timer.go
 	Part       host.Part            // the component that is being stepped
 	Nested     bool                 // the shard is being stepped while another component waits for the disk
 	Held       [host.PartCount]bool // a scene is blocking the component
 	StepsShard uint64               // shard steps in this incarnation
-	Ticks      uint64               // ticks in this incarnation
+	Ticks      uint64               // ticks of its clock in this incarnation, outside pauses
 	Commit     raft.Index           // the last commitIndex that it has reported
 	stopped    bool                 // it has stopped itself, and will be restarted
 
@@ -135,7 +136,7 @@ func (m *Member) boot() {
 	m.startClock()
 	m.Ticks, m.Promise, m.StuckUntil, m.StuckButReads = 0, 0, 0, false
 	m.resetProcessNotes()
-	m.StepsShard = 0
+	m.StepsShard, m.timer = 0, shardTimer{}
 	m.due, m.Held, m.Nested = [host.PartCount]bool{}, [host.PartCount]bool{}, false
 	m.Disk.FS.SetHook(m.hook)
 	m.W.Report.Starts++
@@ -188,7 +189,8 @@ func (m *Member) open() {
 	}
 	m.Tell("recovered: %v", g.Status())
 	m.W.RecordStatus(m.ID, m.Incarnation, g.Status().Status)
-	m.scheduleTick()
+	m.resetTimer()
+	m.countTicks()
 	m.scheduleRest()
 	for _, f := range m.W.Hooks.Started {
 		f(m)
@@ -283,6 +285,7 @@ func (d Death) String() string {
 func (m *Member) Die(d Death) {
 	w := m.W
 	m.Tell("%v", d)
+	w.ReachIf(record.IdleLosesLeader, m.leadsIdleMember())
 	for _, f := range w.Hooks.Dies {
 		f(m, d)
 	}

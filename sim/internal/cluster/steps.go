@@ -6,27 +6,9 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
-	"github.com/balsa-raft/balsa/sim/plan"
 )
 
 func (m *Member) Paused() bool { return m.W.Now < m.PausedUntil }
-
-// scheduleTick steps the shard at each tick of the member's clock.
-func (m *Member) scheduleTick() {
-	incarnation := m.Incarnation
-	m.W.After(plan.Tick*1000/time.Duration(m.Rate)+1, func() {
-		if m.Up && m.Incarnation == incarnation {
-			if !m.Paused() {
-				m.Ticks++
-				m.receiveDigests()
-				m.Step(host.PartShard)
-			}
-			if m.Up {
-				m.scheduleTick()
-			}
-		}
-	})
-}
 
 // scheduleRest periodically steps host.PartRest: the log's idle work and the scrubber.
 func (m *Member) scheduleRest() {
@@ -147,6 +129,7 @@ func (m *Member) Step(p host.Part) {
 		return
 	}
 	if p == host.PartShard {
+		m.resetTimer()
 		m.observe()
 	}
 	for _, f := range m.W.Hooks.Stepped {

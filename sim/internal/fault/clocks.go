@@ -121,7 +121,7 @@ func jump(m *cluster.Member, by time.Duration) {
 // JumpBy makes the clock jump.
 func JumpBy(m *cluster.Member, by time.Duration) {
 	m.Tell("has a clock that jumps by %v", by)
-	m.Clocks = append(m.Clocks, cluster.ClockSegment{At: m.W.Now, Shown: m.Clock() + by, Rate: m.Rate})
+	m.Jump(by)
 }
 
 // jumpFollowers isolates the leader and jumps the other members' clocks, so that they can elect a new leader while the

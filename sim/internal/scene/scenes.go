@@ -104,6 +104,9 @@ var acts = []act{
 	{purpose: plan.OfDigests, scenes: []scene{
 		{name: "diverges", chance: 150, atLeast: 3, play: demandDivergence},
 	}},
+	{purpose: plan.OfLasting, number: 3, scenes: []scene{
+		{name: "idle-resume", chance: 100, atLeast: 3, when: skipsTicks, play: demandIdleResume},
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.
