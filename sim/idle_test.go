@@ -10,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/scene"
 	"github.com/balsa-raft/balsa/sim/internal/whole"
 	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // idleCluster returns three members that use leases, at a moment when all of them skip ticks. As in production, a
@@ -46,9 +45,6 @@ func TestIdleMembersSkipTicks(t *testing.T) {
 	}
 	if w.Failure != nil {
 		t.Fatal(w.Failure)
-	}
-	if reached := w.Report.Coverage.States; reached[record.IdleLeader] == 0 || reached[record.IdleFollower] == 0 {
-		t.Error("the coverage does not count the skipped ticks")
 	}
 }
 

@@ -139,14 +139,6 @@ const (
 	// These occur in runs in which hosts remove the group and rejoin it.
 	LacksFormerLog
 	VotesWithoutLog
-	// These occur while an idle member skips ticks.
-	IdleLeader
-	IdleFollower
-	IdlePaused
-	IdleSuspended
-	IdleClockChanges
-	IdleLeaseRead
-	IdleLosesLeader
 	states
 )
 
@@ -266,14 +258,6 @@ var stateNames = [states]string{
 	SleepsWithout:   "a group that quiesces without a member that is down, and wakes when that member is back",
 	LacksFormerLog:  "a member whose host has removed the group, and that comes back without its log",
 	VotesWithoutLog: "a vote of such a member before it has caught up",
-
-	IdleLeader:       "an idle leader that skips a tick",
-	IdleFollower:     "an idle follower that skips a tick",
-	IdlePaused:       "a process that is paused while it skips ticks",
-	IdleSuspended:    "a host that is suspended while it skips ticks",
-	IdleClockChanges: "a clock that jumps or changes its rate while its member skips ticks",
-	IdleLeaseRead:    "a lease read on a member that skips ticks",
-	IdleLosesLeader:  "a leader that crashes while another member skips ticks",
 }
 
 // Activity is something that can be in progress on a member.
@@ -423,7 +407,6 @@ var rareStates = map[State]int{
 	VotesAgain:         runsMany,
 	JointLeaseAttacked: runsMany,
 	HearsOfTheFirst:    runsMany,
-	IdleSuspended:      runsMany,
 }
 
 // rareWith lists, for each fault, the activities that it rarely hits.

@@ -47,7 +47,6 @@ func (c *Clients) Read(client int, m *cluster.Member, key int, a check.Ask) *Ope
 	op.Floor, op.startCommit = checker.Floor(m, a), checker.CommittedTo()
 	w.ReachIf(record.OlderThanShown, a.Level == plan.Monotonic && m.Group.Executed() < op.Floor)
 	w.Report.ReadsBy[a.Level][op.condition].Asked++
-	w.ReachIf(record.IdleLeaseRead, a.Level == plan.Lease && m.SkipsTicks())
 	w.ReachIf(record.LeaseOfDeposed, a.Level == plan.Lease && op.condition == record.Deposed)
 	if m.Group.Status().Role == raft.Leader && m.Commit < op.Floor {
 		w.Report.ReadsOfDeposed++

@@ -285,7 +285,6 @@ func (d Death) String() string {
 func (m *Member) Die(d Death) {
 	w := m.W
 	m.Tell("%v", d)
-	w.ReachIf(record.IdleLosesLeader, m.leadsIdleMember())
 	for _, f := range w.Hooks.Dies {
 		f(m, d)
 	}

@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // shardTimer steps a shard that has no input when host.Host.NextStep is due, as the shard's goroutine does in
@@ -34,7 +32,6 @@ func (m *Member) resetTimer() {
 // clockChanged reschedules the timer after a jump or a change of rate, or it would fire late.
 func (m *Member) clockChanged() {
 	if m.Host != nil {
-		m.W.ReachIf(record.IdleClockChanges, m.SkipsTicks())
 		m.scheduleTimer()
 	}
 }
@@ -80,16 +77,9 @@ func (m *Member) countTicks() {
 		}
 		m.Ticks++
 		if m.SkipsTicks() && m.StepsShard == steps {
-			m.W.ReachIf(record.IdleLeader, m.leads())
-			m.W.ReachIf(record.IdleFollower, !m.leads())
 			m.observe() // the next step may send an overdue heartbeat before the checks see that it was missing
 		}
 	})
 }
 
 func (m *Member) leads() bool { return m.Group != nil && m.Group.Status().Role == raft.Leader }
-
-// leadsIdleMember reports whether m is a leader, and another member skips ticks.
-func (m *Member) leadsIdleMember() bool {
-	return m.leads() && slices.ContainsFunc(m.W.Members, func(o *Member) bool { return o != m && o.SkipsTicks() })
-}

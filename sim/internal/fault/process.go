@@ -7,7 +7,6 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // injectPowerLoss cuts a member's power. Everything that it acknowledged must survive, and a write in flight must
@@ -93,8 +92,6 @@ func pause(w *cluster.World, m *cluster.Member, delay time.Duration, suspends in
 		client.ClientsOf(w).Rush(m)
 		readOnResume(client.ClientsOf(w), m)
 	}
-	w.ReachIf(record.IdlePaused, m.SkipsTicks() && !m.Asleep)
-	w.ReachIf(record.IdleSuspended, m.SkipsTicks() && m.Asleep)
 	m.Tell("is paused until %v, suspended: %v", m.PausedUntil, m.Asleep)
 }
 

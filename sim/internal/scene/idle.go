@@ -5,7 +5,6 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/client"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // skipsTicks reports whether idle members of this run skip ticks.
@@ -24,8 +23,6 @@ func demandIdleResume(w *cluster.World) {
 	if w.Chance(500) {
 		old.Suspend(old.PausedUntil)
 	}
-	w.ReachIf(record.IdlePaused, !old.Asleep)
-	w.ReachIf(record.IdleSuspended, old.Asleep)
 	old.Tell("is paused while idle, suspended: %v", old.Asleep)
 	w.Network.LeaveAlone(old) // or it would learn of its successor before the read
 	w.Run(old.PausedUntil, func() bool { return check.CheckerOf(w).CommittedTo() > committed })
