@@ -141,33 +141,19 @@ func TestHelloOfARestartedPeer(t *testing.T) {
 
 // An inbound connection makes a member in backoff dial at once.
 func TestInboundConnectionHurriesTheDialler(t *testing.T) {
-	t.Parallel()
-	address := loopback.Address(t)
-	hurry := func() time.Duration {
-		m := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: address} })
-		defer m.Close()
+	inMemory(t, func(t *testing.T, n *memory) {
+		m := n.start1(t, 1, "n1", map[raft.NodeID]string{2: "n2"})
 		// The backoff delays were 20 to 640 ms, and the next one is a second.
 		eventually(t, "the pause is long", func() bool { return m.peer(t, 2).Breaks >= 7 })
-		inner, err := net.Listen("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer inner.Close()
+		l := n.newFakePeer(t, "n2")
 		start := time.Now()
-		dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()
-		f, _ := fakePeer{t, inner}.acceptHello()
+		n.dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()
+		f, _ := l.acceptHello()
 		f.accept()
-		return time.Since(start)
-	}
-	for try := 1; ; try++ {
-		took := hurry()
-		if took < 600*time.Millisecond {
-			return
-		}
-		if try == 5 { // retried, because the host may have stalled
+		if took := time.Since(start); took >= 600*time.Millisecond {
 			t.Fatalf("the dialer took %v", took)
 		}
-	}
+	})
 }
 
 // blocked is a handler that does not return until it is released.

@@ -134,22 +134,24 @@ func TestAdmitIsAskedWhenDialling(t *testing.T) {
 
 // A peer that accepts and then stays silent or disconnects is unreachable. The cause distinguishes the two.
 func TestNoResponse(t *testing.T) {
-	l := newFakePeer(t)
-	m := start1(t, 1, func(c *Config) {
-		c.Peers = map[raft.NodeID]string{2: l.address()}
-		c.HandshakeTimeout = 100 * time.Millisecond
-	})
-	f, _ := l.acceptHello()
-	m.waitUnreachable(t, 2)
-	f.waitClosed()
-	if err := m.peer(t, 2).LastErr; fmt.Sprint(err) != "no handshake response within 100ms" {
-		t.Errorf("cause %v", err)
-	}
-	for m.logs.count("it closed the connection during the handshake") == 0 { // one may have timed out before
-		f, _ = l.acceptHello()
-		f.Close()
+	inMemory(t, func(t *testing.T, n *memory) {
+		l := n.newFakePeer(t, "n2:1")
+		m := n.start(t, 1, "n1:1", func(c *Config) {
+			c.Peers = map[raft.NodeID]string{2: l.address()}
+			c.HandshakeTimeout = 100 * time.Millisecond
+		})
+		f, _ := l.acceptHello()
 		m.waitUnreachable(t, 2)
-	}
+		f.waitClosed()
+		if err := m.peer(t, 2).LastErr; fmt.Sprint(err) != "no handshake response within 100ms" {
+			t.Errorf("cause %v", err)
+		}
+		for m.logs.count("it closed the connection during the handshake") == 0 { // one may have timed out before
+			f, _ = l.acceptHello()
+			f.Close()
+			m.waitUnreachable(t, 2)
+		}
+	})
 }
 
 // Unidentified clients that send garbage or nothing lose their connection, and affect no other.

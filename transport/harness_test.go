@@ -75,7 +75,13 @@ func (h handler) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) 
 // start1 starts a member without peers, unless change adds some.
 func start1(t testing.TB, id raft.NodeID, change func(*Config)) *member {
 	t.Helper()
-	m, err := tryStart(t, id, change, tcp())
+	m, err := tryStart(t, id, func(c *Config) {
+		// With the defaults, a stalled host breaks connections. These outlast waitClosed, so they cannot satisfy it.
+		c.HandshakeTimeout, c.IdleTimeout = 2*waitTimeout, 2*waitTimeout
+		if change != nil {
+			change(c)
+		}
+	}, tcp())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -302,7 +308,7 @@ func (l fakePeer) address() string { return l.Addr().String() }
 // acceptHello accepts a connection and reads the hello.
 func (l fakePeer) acceptHello() (fake, wire.Hello) {
 	l.t.Helper()
-	l.Listener.(*net.TCPListener).SetDeadline(time.Now().Add(waitTimeout))
+	defer time.AfterFunc(waitTimeout, func() { l.Close() }).Stop() // a memoryListener has no deadline
 	conn, err := l.Accept()
 	if err != nil {
 		l.t.Fatal(err)

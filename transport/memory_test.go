@@ -68,6 +68,11 @@ func (n *memory) dialAs(t *testing.T, m *member, h wire.Hello) fake {
 	return f
 }
 
+func (n *memory) newFakePeer(t *testing.T, address string) fakePeer {
+	l, _ := n.listen(address) // it never fails
+	return fakePeer{t, l}
+}
+
 func (n *memory) bulkDialed() int { return n.count(wire.Bulk) }
 func (n *memory) mainDialed() int { return n.count(wire.Main) }
 

@@ -362,33 +362,37 @@ func TestDialInVain(t *testing.T) {
 
 // An unidentified client that queries for peer streams and then sends nothing, or garbage, is handled like any other.
 func TestHostilePeerStreams(t *testing.T) {
-	one := start1(t, 1, func(c *Config) { c.HandshakeTimeout = 200 * time.Millisecond })
-	one.Listener()
-	for name, next := range map[string][]byte{
-		"nothing":            nil,
-		"no hello":           []byte("GET / HTTP/1.1\r\n\r\n"),
-		"no group":           wire.AppendHello(nil, wire.Hello{Address: forGroup + "x"}),
-		"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
-	} {
-		f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
-		if a := f.readResponse(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
-			t.Errorf("%s: response %+v", name, a)
+	inMemory(t, func(t *testing.T, n *memory) {
+		one := n.start1(t, 1, "n1:1", nil)
+		one.Listener()
+		for name, next := range map[string][]byte{
+			"nothing":            nil,
+			"no hello":           []byte("GET / HTTP/1.1\r\n\r\n"),
+			"no group":           wire.AppendHello(nil, wire.Hello{Address: forGroup + "x"}),
+			"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
+		} {
+			f := n.dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
+			if a := f.readResponse(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
+				t.Errorf("%s: response %+v", name, a)
+			}
+			f.SetDeadline(time.Now().Add(waitTimeout))
+			f.Write(next) // the other side may disconnect before it has read everything
+			f.waitClosed()
 		}
-		f.write(next)
-		f.waitClosed()
-	}
-	f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
-	f.readResponse()
-	before := one.Stats().Refused
-	f.Close() // it only wanted the response
-	eventually(t, "the unidentified connection is gone", func() bool {
-		one.mu.Lock()
-		defer one.mu.Unlock()
-		return len(one.unidentified) == 0
+		f := n.dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
+		f.readResponse()
+		time.Sleep(time.Millisecond) // or the last rejection may not be counted yet
+		before := one.Stats().Refused
+		f.Close() // it only wanted the response
+		eventually(t, "the unidentified connection is gone", func() bool {
+			one.mu.Lock()
+			defer one.mu.Unlock()
+			return len(one.unidentified) == 0
+		})
+		if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
+			t.Errorf("%+v, %d rejected before", s, before)
+		}
 	})
-	if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
-		t.Errorf("%+v, %d rejected before", s, before)
-	}
 }
 
 // A member running 0.2.0 would close the connection on a query that names a group, so it gets only the hello.
