@@ -32,7 +32,16 @@ func goroutines() (stacks []string) {
 
 func expectNoGoroutines(t *testing.T) {
 	t.Helper()
-	if left := goroutines(); len(left) > 0 {
+	// A goroutine can be preempted between signaling Close and exiting. A blocked one fails the test at once.
+	blocked := func(stack string) bool {
+		return !strings.Contains(stack, " [runnable") && !strings.Contains(stack, " [running")
+	}
+	left, until := goroutines(), time.Now().Add(waitMax)
+	for len(left) > 0 && !slices.ContainsFunc(left, blocked) && time.Now().Before(until) {
+		time.Sleep(time.Millisecond)
+		left = goroutines()
+	}
+	if len(left) > 0 {
 		t.Errorf("%d goroutines are left: %s", len(left), strings.Join(left, "\n\n"))
 	}
 }

@@ -163,6 +163,7 @@ func TestReadFolder(t *testing.T) {
 	}
 	c.read(2)
 	c.stop(2)
+	term := c.nodes[0].Status().Term // after the write, an election may start a term that has no entry
 	c.add(0, 2)
 	status := c.nodes[0].Status()
 	c.stop(0)
@@ -172,9 +173,9 @@ func TestReadFolder(t *testing.T) {
 		f.Members[1].Address != c.members[1].Address {
 		t.Errorf("got %+v, want member 1 of %+v", f, status)
 	}
-	if f.LastIndex < status.LastIndex || f.LastTerm < status.Term {
+	if f.LastIndex < status.LastIndex || f.LastTerm < term {
 		t.Errorf("the last entry is %d of term %d, want %d of term %d",
-			f.LastIndex, f.LastTerm, status.LastIndex, status.Term)
+			f.LastIndex, f.LastTerm, status.LastIndex, term)
 	}
 	if late.LastTerm > f.LastTerm || late.LastTerm == f.LastTerm && late.LastIndex >= f.LastIndex {
 		t.Errorf("the member that stopped earlier has more: %v\n%v", late, f)

@@ -136,9 +136,10 @@ func TestManyGroups(t *testing.T) {
 		})
 	}
 	writing.Wait()
-	if more := runtime.NumGoroutine() - before; more > groups/10 {
-		t.Errorf("%d groups have started %d goroutines", groups, more)
-	}
+	// Wait can return before the writers' goroutines have exited.
+	eventually(t, "there is at most one new goroutine per ten groups", func() bool {
+		return runtime.NumGoroutine()-before <= groups/10
+	})
 	for g, members := range all {
 		members[(g+2)%3].expect(t, g+1000)
 	}

@@ -42,12 +42,17 @@ func (c *cluster) change(i int, change balsa.Change) error {
 	return c.nodes[i].ChangeMembers(ctx, change)
 }
 
-// mustChange makes a change, and retries ChangeUnreachable: while the test stalls, the leader hears from no other
-// member.
 func (c *cluster) mustChange(i int, members ...balsa.Member) {
 	c.t.Helper()
+	c.mustRequest(i, balsa.Change{Members: members})
+}
+
+// mustRequest makes a change, and retries ChangeUnreachable: while the test stalls, the leader hears from no other
+// member.
+func (c *cluster) mustRequest(i int, change balsa.Change) {
+	c.t.Helper()
 	for until := time.Now().Add(waitMax); ; time.Sleep(10 * time.Millisecond) {
-		err := c.change(i, balsa.Change{Members: members})
+		err := c.change(i, change)
 		if err == nil {
 			return
 		}
@@ -170,9 +175,7 @@ func TestM10_WipedMember(t *testing.T) {
 	// Once it is added again, it rejoins with its old ID and Config, as a Kubernetes pod must.
 	c.stop(wiped)
 	again := balsa.Change{Members: append(members, c.members[wiped]), Begin: true}
-	if err := c.change(other, again); err != nil {
-		t.Fatal(err)
-	}
+	c.mustRequest(other, again)
 	c.start(wiped)
 	if got := c.read(wiped); got != 3 {
 		t.Errorf("the member that was added again reads %d", got)
@@ -218,10 +221,12 @@ func testChangesAtOneMemberAfterAnother(t *testing.T, c *cluster) {
 
 // TestChangeReady: the change does not wait for a member that has not caught up.
 func TestChangeReady(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testChangeReady)
+}
+
+func testChangeReady(t *testing.T, c *cluster) {
 	c.add(0, 1)
-	four := c.newMember()
+	four := balsa.Member{ID: 4, Address: c.address(3)}
 	promote := balsa.Change{Members: append(slices.Clone(c.members), four), Ready: true}
 	rejected := (*balsa.ChangeError)(nil)
 	if err := c.change(0, promote); !errors.As(err, &rejected) || rejected.Reason != balsa.ChangeNotReady {
@@ -307,9 +312,7 @@ func TestFindPlace(t *testing.T) {
 	// A member that replaces another one at the same address is found there before the old one has left.
 	old := c.members[2]
 	five := balsa.Member{ID: 9, Address: old.Address}
-	if err := c.change(0, balsa.Change{Members: append(slices.Clone(c.members[:2]), five), Begin: true}); err != nil {
-		t.Fatal(err)
-	}
+	c.mustRequest(0, balsa.Change{Members: append(slices.Clone(c.members[:2]), five), Begin: true})
 	if got, err := (balsa.Config{}).FindPlace(t.Context(), c.members[c.leader()].Address, old.Address); err != nil ||
 		got.Member != five.ID || got.Incarnation != 0 {
 		t.Errorf("the new one: %+v, %v", got, err)

@@ -187,6 +187,15 @@ func TestRestartsUnderLoad(t *testing.T) {
 		s.node, s.machine = n, machine
 		s.mu.Unlock()
 	}
+	// On a slow host, every call so far may have timed out.
+	for until := time.Now().Add(waitMax); time.Now().Before(until); time.Sleep(time.Millisecond) {
+		l.mu.Lock()
+		served := len(l.applied) > 0 && l.reads > 0
+		l.mu.Unlock()
+		if served {
+			break
+		}
+	}
 	l.ended.Store(true)
 	callers.Wait()
 	l.check()
