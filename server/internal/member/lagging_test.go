@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
@@ -76,7 +75,6 @@ func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 		return balsa.ErrSuperseded
 	}
 	s := l.member()
-	s.Timeout = 5 * time.Second
 	if err := s.RemoveMember(t.Context(), 3); err != nil {
 		t.Error(err)
 	}
