@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -14,6 +15,10 @@ import (
 // not received the first. Without Change.Base the request refers to the current membership, so it waits until that
 // member has caught up. It is not rejected as stale.
 func TestChangeAtAMemberThatLags(t *testing.T) {
+	synctest.Test(t, testChangeAtAMemberThatLags)
+}
+
+func testChangeAtAMemberThatLags(t *testing.T) {
 	m := newTestCluster(t)
 	leader, lags, _ := m.leader()
 	first := leader.Status().Members
@@ -49,6 +54,10 @@ func TestChangeAtAMemberThatLags(t *testing.T) {
 // TestChangeEndsWithItsContext: a change waits for a server that never starts. The call returns an error when its
 // context is done. With Change.Begin it returns as soon as the change has started.
 func TestChangeEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, testChangeEndsWithItsContext)
+}
+
+func testChangeEndsWithItsContext(t *testing.T) {
 	m := newTestCluster(t)
 	leader, _, _ := m.leader()
 	members := append(leader.Status().Members, Member{ID: 4, Address: "n4:1"})

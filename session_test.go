@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -89,6 +90,10 @@ func signal(c chan struct{}) {
 // the session's header has changed. That must not modify the entry in the log, or members would have different entries
 // at the same index, which testCluster detects.
 func TestTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
+	synctest.Test(t, testTicketTriedAgainLeavesTheFirstTry)
+}
+
+func testTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
 	m := newTestCluster(t)
 	leader, _, _ := m.leader()
 	session, err := leader.NewSession(m.context())

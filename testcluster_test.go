@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -111,9 +112,9 @@ func (m *testCluster) open(config Config) *Node[string, string] {
 	}
 	n.group.OnStop(n.markStopped)
 	n.host.Connect(&testTransport{m, config.ID})
-	// This transport exists only for Close. Nothing is sent over it.
-	if n.transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "127.0.0.1:0",
-		Logger: config.Logger}, n.host); err != nil {
+	// This transport exists only for Close. Nothing is sent over it. A real socket would stop a simulated clock.
+	if n.transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "n:1",
+		Network: memnet.New().Host("n"), Logger: config.Logger}, n.host); err != nil {
 		m.t.Fatal(err)
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
