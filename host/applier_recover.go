@@ -19,7 +19,7 @@ import (
 // log. So the newest snapshot decides: if the log does not hold its last entry, the log is reset now.
 //
 // There cannot be a gap between the newest snapshot and the log, because the log is compacted only up to a durable
-// snapshot. repairSnapshots has dealt with one that was lost.
+// snapshot. repair.Dir.RepairSnapshots has dealt with one that was lost.
 //
 // If the group was removed from this host before, tombstone has its lost log position.
 func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, error) {

@@ -28,19 +28,24 @@
 //	Sender       sends old entries and snapshots to lagging members, with a rate limit.
 //	Receiver     writes the snapshots that leaders send to this member.
 //
+// The scrubber has a goroutine but no inbox. It verifies files, and wakes the preparer if one is corrupt.
+//
 // A file's name says which goroutine runs it, and its receivers what it may touch:
 //
-//	shard*.go         the shard; Shard, and a shardGroup for each group
+//	shard*.go         the shard, and before that Join; Shard, and a shardGroup for each group
 //	applier_*.go      the worker that applies a group, and before that Join; the group's applierGroup
 //	snapshotter_*.go  the worker that writes a group's snapshots; its snapshotterGroup
 //	preparer*.go      the preparer; Preparer
 //	reader.go         the reader, and for a peer the sender
 //	sender_fetch.go   the sender
 //	link_*.go         a package under internal, which calls the host through these adapters
+//	run.go, step.go   start or step every part
+//	group_join.go     the caller of Join; the group's state in every part, until the shard has it
+//	pool_*.go         any goroutine; the queues of the worker pools
 //	all others        any goroutine; only Host and Group, whose fields are constant, atomic or locked
 //
 // The writer, the sender, the receiver, the repair of files and the detection of reverted directories are packages
-// under internal. No field of a Host or a Group leads to the state of a part: see parts.go.
+// under internal. The compiler also keeps the other parts apart: see parts.go.
 //
 // Each part has a goroutine, which calls Step when work arrives or time has passed (run.go). Applier and Snapshotter
 // call the state machines, so they are worker pools with up to one goroutine per group: a blocked state machine stalls

@@ -45,14 +45,14 @@ type Host struct {
 	history   *history.History
 
 	repairs      *repair.Dir
-	repairSource *repair.Source // only for sender.Run
-	scrubber     *repair.Scrubber
+	repairSource *repair.Source        // only for sender.Run
+	scrubber     *repair.Scrubber      // only for its own goroutine
 	corruption   atomic.Pointer[error] // what is being repaired from memory
 
 	replacing atomic.Bool
 	replaced  replacedHosts
 
-	// The parts. No field here leads to the state that one of them owns.
+	// The parts. See parts.go.
 	shard    shardHandle
 	writer   *walwriter.Writer[*Group]
 	applier  *Applier
@@ -146,5 +146,13 @@ func (h *Host) shutdown() error {
 func (h *Host) checkLog(err error) {
 	if errors.Is(err, wal.ErrFailed) {
 		h.fail(err)
+	}
+}
+
+// closeHistory writes the history at shutdown, when no part is running.
+func (h *Host) closeHistory() {
+	if h.transport != nil && h.Err() == nil {
+		h.shard.recordCommits()
+		h.history.Flush()
 	}
 }

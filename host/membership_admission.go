@@ -84,7 +84,7 @@ func (g *Group) ignores(from raft.NodeID, m raft.Message) bool {
 }
 
 // isSelf reports whether a configured member is this one. A member with this ID may date from before this one was
-// removed and added again (raft's isMe).
+// removed and added again (raft's isSelf).
 func (g *Group) isSelf(m raft.Member) bool {
 	id := g.host.Identity()
 	if m.ID != id.Member {

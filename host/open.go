@@ -6,7 +6,10 @@ import (
 	"path"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/history"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -108,7 +111,7 @@ func (h *Host) openMetadata(incarnation uint64) error {
 
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
-	if h.config.Compaction.Compress { // removes the uncompressed snapshots that a crash has left: see Sender.fallBack
+	if h.config.Compaction.Compress { // a crash may have left uncompressed snapshots for old members
 		if err := directory.RemoveFiles(fsys, path.Join(dir, datadir.OutgoingDir)); err != nil {
 			return err
 		}
@@ -146,4 +149,18 @@ func (h *Host) openOutgoing() error {
 
 func (h *Host) checkpoints() checkpoint.Dir {
 	return directory.Stored{Fsys: h.config.FS, Dir: h.config.Dir}.Checkpoints()
+}
+
+// openHistory fails if the directory is marked as reverted, and otherwise records this start.
+func (h *Host) openHistory(startID uint64) (err error) {
+	config := history.Config{FS: h.config.FS, Dir: h.config.Dir, Logger: h.logger, Host: historyLink{h}}
+	h.history, err = history.Open(config)
+	if err != nil {
+		return err
+	}
+	if err := h.history.RevertError(); err != nil {
+		return errorf("%w: %w", ErrFailed, err)
+	}
+	h.stamps = private.Offer[stamp.Tracker](h, h.history)
+	return h.history.RecordStart(datadir.Start{Position: h.log.RecoveredPosition(), ID: startID})
 }

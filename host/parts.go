@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/repair"
 )
 
-// A Host and a Group hold their parts only through the interfaces in this file, or as types of other packages. So no
-// part can name the state of another.
+// A Host and a Group hold the state of the shard, the preparer, the appliers and the snapshotters only through the
+// interfaces in this file. So no part can name the fields of another.
 
 // worker is the state that one part has of one group. The part's pool calls it, from one goroutine at a time.
 type worker[W any] interface{ do(*W) }

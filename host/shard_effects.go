@@ -95,9 +95,13 @@ func (g *shardGroup) advanceCalls(e *raft.Effects) {
 
 // save passes a save to the writer.
 func (g *shardGroup) save(s *raft.Save) {
-	bytes := g.host.writer.Put(g.shared, g.id, s, g.savedFirst)
+	bytes := uint64(0)
+	for i := range s.Entries {
+		bytes += s.Entries[i].Size()
+	}
+	g.host.appended.Add(bytes) // first, or the preparer could miss these when the writer wakes it
+	g.host.writer.Put(g.shared, g.id, s, g.savedFirst)
 	g.savedFirst = s.First
-	g.host.appended.Add(uint64(bytes))
 }
 
 // markCommit records in the timeline when the leader commits. It must come before any message says so.

@@ -18,7 +18,7 @@ type snapshotStatus struct {
 	requested atomic.Bool   // the applier has a request; bounds its queue while the state machine blocks
 }
 
-// done is called by the snapshotter when a snapshot is written, or with size zero when it has failed.
+// done records that a snapshot has ended. A size of zero keeps the last size.
 func (s *snapshotStatus) done(size int64) {
 	if size > 0 {
 		s.size.Store(size)

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// values maps the names of constants and options, such as host.writeBytesMax and raft.Config.AppendBytesMax, to their
+// values maps the names of constants and options, such as host.inboxBytesMax and raft.Config.AppendBytesMax, to their
 // values or defaults in the code. A name without a constant value has a nil Value.
 type values map[string]value
 

@@ -218,7 +218,7 @@ func (c Stored) addHostsGroup(f *Folder) error {
 	return nil
 }
 
-// readGroup combines a group's log and newest snapshot, as Group.recover does.
+// readGroup combines a group's log and newest snapshot, as host's applierGroup.recover does.
 func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapshot.Store) (GroupData, error) {
 	d := GroupData{ID: id, Log: LogState(log.Group(id))}
 	newest, ok, err := snapshots.Latest(id)

@@ -50,7 +50,7 @@ func (q *Inbox[T]) Add(item T, bytes, limit int) (idle, ok bool) {
 // event will wake the consumer soon, at the latest the next tick.
 //
 // Afterwards the caller must check that this event is still pending, and call WakeIfIdle if it is not. No wake-up is
-// lost if the event's flag, such as host's Writer.busy, is cleared before the event's own item is added, or at the
+// lost if the event's flag, such as walwriter.Writer.Busy, is cleared before the event's own item is added, or at the
 // latest in the step that takes that item, because a step checks for more items at its end. Either that step sees this
 // item too, or the caller sees the cleared flag and wakes the consumer.
 func (q *Inbox[T]) EnqueueNoWake(item T) bool {

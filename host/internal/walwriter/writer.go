@@ -71,8 +71,9 @@ func New[G comparable](log Log, host Host[G], segmentBytes int64) *Writer[G] {
 	return &Writer[G]{log: log, host: host, segmentBytes: segmentBytes, inbox: queue.NewInbox[work[G]]()}
 }
 
-// Put queues a save, and returns the size of its entries. first is First of the group's previous save.
-func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index) (bytes int) {
+// Put queues a save. first is First of the group's previous save.
+func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index) {
+	bytes := 0
 	for i := range s.Entries {
 		bytes += int(s.Entries[i].Size())
 	}
@@ -81,7 +82,6 @@ func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index
 	}
 	onlyAppends := s.First == first && !s.Reset
 	w.inbox.Put(work[G]{group: group, seq: s.Seq, save: save, bytes: bytes, onlyAppends: onlyAppends}, bytes, 0)
-	return bytes
 }
 
 // Barrier queues a call of Host.Drained.
