@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
@@ -132,6 +133,7 @@ func TestWatchCannotStart(t *testing.T) {
 
 // TestKeepAliveFailsOver: a lease survives an unresponsive server, if another one can renew it.
 func TestKeepAliveFailsOver(t *testing.T) {
+	long.Test(t) // on a busy machine, its lease of one second can expire
 	t.Parallel()
 	silent := &fakeServer{renew: func(stream pb.Lease_LeaseKeepAliveServer) error {
 		<-stream.Context().Done()

@@ -305,23 +305,32 @@ func (l *load) awaitMore(t *testing.T, n int) {
 	await(t, "writes", func() bool { return l.count() >= target })
 }
 
-// soon repeats a failover up to resumeTries times, and fails the test if writes never resume within resumeMax.
-func (l *load) soon(t *testing.T, after string, try func() time.Duration) {
+// soon repeats a failover up to resumeTries times, and fails the test if writes never resume within limit.
+func (l *load) soon(t *testing.T, limit time.Duration, after string, try func() time.Duration) {
 	t.Helper()
 	for tries := 1; ; tries++ {
 		took := try()
 		t.Logf("writes resumed %v after %s", took, after)
-		if took <= resumeMax {
+		if took <= limit {
 			return
 		}
 		if tries == resumeTries {
-			t.Fatalf("writes never resumed within %v after %s", resumeMax, after)
+			t.Fatalf("writes never resumed within %v after %s", limit, after)
 		}
 	}
 }
 
 // TestProcesses kills the leader of a cluster under load, and then all members, without warning.
-func TestProcesses(t *testing.T) {
+func TestProcesses(t *testing.T) { killProcesses(t, time.Hour) }
+
+// TestProcessesRespondInTime adds the time limits, which only an idle machine can meet.
+func TestProcessesRespondInTime(t *testing.T) {
+	long.Test(t)
+	killProcesses(t, resumeMax)
+	stopProcess(t, 2*time.Second)
+}
+
+func killProcesses(t *testing.T, limit time.Duration) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
@@ -331,7 +340,7 @@ func TestProcesses(t *testing.T) {
 	defer l.stop()
 	l.awaitMore(t, 500)
 
-	l.soon(t, "the leader was killed", func() time.Duration {
+	l.soon(t, limit, "the leader was killed", func() time.Duration {
 		victim := c.processes[c.leader(t)]
 		victim.Kill()
 		resumed := l.from(t) // not earlier, or a write that the old leader accepted would count
@@ -342,7 +351,7 @@ func TestProcesses(t *testing.T) {
 		l.awaitMore(t, 500)
 		return took
 	})
-	l.soon(t, "all were started again", func() time.Duration {
+	l.soon(t, limit, "all were started again", func() time.Duration {
 		for _, p := range c.processes {
 			p.Signal(os.Kill) // kill all of them before waiting for the first
 		}
@@ -401,13 +410,17 @@ func (c *processCluster) verify(t *testing.T, acked map[string]string) {
 	}
 }
 
-// TestProcessStops: SIGTERM and SIGINT stop a server quickly and cleanly. A second server on the same data directory or
+// TestProcessStops: SIGTERM and SIGINT stop a server cleanly. A second server on the same data directory or
 // port is rejected.
 func TestProcessStops(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
+	stopProcess(t, time.Hour)
+}
+
+func stopProcess(t *testing.T, limit time.Duration) {
 	binary := binary(t)
 	port, dir := freePorts(t, 1), filepath.Join(t.TempDir(), "data")
 	urls := []string{fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)}
@@ -431,11 +444,11 @@ func TestProcessStops(t *testing.T) {
 		if err := p.Wait(); err != nil {
 			t.Errorf("%v: %v\n%s", signal, err, p.log)
 		}
-		if took := time.Since(start); took <= 2*time.Second {
+		if took := time.Since(start); took <= limit {
 			signals, tries = signals[1:], 0
 			// The host may have stalled, but not every time.
 		} else if t.Logf("%v: took %v", signal, took); tries == 4 {
-			t.Fatalf("%v: took more than 2 s each time", signal)
+			t.Fatalf("%v: took more than %v each time", signal, limit)
 		}
 		if got := p.log.String(); !strings.HasSuffix(strings.TrimSpace(got), `"msg":"stopped"}`) {
 			t.Errorf("%v: %s", signal, got)
