@@ -172,8 +172,10 @@ func TestLostWrite(t *testing.T) {
 				c.start(1, 2)
 				c.members[1].add(t, 0, 1)
 			}
+			c.stop(2) // as the leader it could stop member 0 before the handshake that exposes member 1
 			c.start(0)
 			c.expectReverted(1)
+			c.start(2)
 			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrReplaced, "Keep the data directory")
 			c.expectForced(0, 11)
 		})
