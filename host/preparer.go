@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -16,7 +15,7 @@ type Preparer struct {
 	appends uint64               // the WAL's append count at the last Rest
 	failing bool                 // the last attempt failed, and that was logged
 
-	snapshotting map[raft.GroupID]bool // see maySnapshot
+	repair *onlineRepair // a pointer, because released programs may compare a Preparer
 
 	// See enforceLimit.
 	nextCheck   int64
@@ -89,7 +88,7 @@ func (p *Preparer) Rest() {
 	p.appends = appends
 	p.recheckLimit(idle)
 	defer p.flushHistory(idle)
-	p.snapshotting = nil
+	p.repair.snapshotting = nil
 	if p.host.corruption.Load() != nil || len(p.host.repairs.PendingGroups()) > 0 {
 		p.wake()
 	}

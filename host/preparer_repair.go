@@ -9,6 +9,11 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
+// onlineRepair is the preparer's state of a repair from memory.
+type onlineRepair struct {
+	snapshotting map[raft.GroupID]bool // see maySnapshot
+}
+
 // repairOnline advances the repair, and ends it when no corrupt file is left.
 func (p *Preparer) repairOnline() {
 	h := p.host
@@ -26,7 +31,7 @@ func (p *Preparer) repairOnline() {
 	if pending || !h.corruption.CompareAndSwap(cause, nil) {
 		return
 	}
-	p.snapshotting = nil
+	p.repair.snapshotting = nil
 	h.logger.Info("repaired the data directory")
 	for _, g := range h.registry.all() {
 		g.notify(NoticeRepair, 0, g.repairError())
@@ -35,13 +40,13 @@ func (p *Preparer) repairOnline() {
 
 // maySnapshot limits a repair to one snapshot of a group between two calls of Rest. On a full disk each one fails.
 func (p *Preparer) maySnapshot(g *Group) bool {
-	if p.snapshotting[g.id] || g.snapshots.busy.Load() {
+	if p.repair.snapshotting[g.id] || g.snapshots.busy.Load() {
 		return false
 	}
-	if p.snapshotting == nil {
-		p.snapshotting = map[raft.GroupID]bool{}
+	if p.repair.snapshotting == nil {
+		p.repair.snapshotting = map[raft.GroupID]bool{}
 	}
-	p.snapshotting[g.id] = true
+	p.repair.snapshotting[g.id] = true
 	p.host.config.FS.MkdirAll(path.Join(p.host.config.Dir, datadir.SnapshotsDir)) // if that fails, so does the snapshot
 	return true
 }
