@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 const regressionsFile = "testdata/regressions.txt"
@@ -16,6 +18,20 @@ var keepFlag = flag.Bool("keep", false, "add each failing seed to "+regressionsF
 
 // TestRegressions runs the seeds that have failed before.
 func TestRegressions(t *testing.T) {
+	for _, o := range regressions(t) {
+		runSeed(t, o)
+	}
+}
+
+// TestRegressionsTwice: some of those seeds have failed by giving two different runs.
+func TestRegressionsTwice(t *testing.T) {
+	long.Test(t)
+	for _, o := range regressions(t) {
+		compareRuns(t, o, runSeed(t, o), runSeed(t, o))
+	}
+}
+
+func regressions(t *testing.T) (all []Options) {
 	text, err := os.ReadFile(regressionsFile)
 	if err != nil {
 		t.Fatal(err)
@@ -30,9 +46,9 @@ func TestRegressions(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", regressionsFile, err)
 		}
-		o := Options{Seed: seed, Workload: strings.Join(fields[1:], " ")}
-		compareRuns(t, o, runSeed(t, o), runSeed(t, o))
+		all = append(all, Options{Seed: seed, Workload: strings.Join(fields[1:], " ")})
 	}
+	return all
 }
 
 // keep adds a failing run to the regressions, if -keep is set.
