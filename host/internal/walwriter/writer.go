@@ -71,12 +71,8 @@ func New[G comparable](log Log, host Host[G], segmentBytes int64) *Writer[G] {
 	return &Writer[G]{log: log, host: host, segmentBytes: segmentBytes, inbox: queue.NewInbox[work[G]]()}
 }
 
-// Put queues a save. first is First of the group's previous save.
-func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index) {
-	bytes := 0
-	for i := range s.Entries {
-		bytes += int(s.Entries[i].Size())
-	}
+// Put queues a save, whose entries have the given size. first is First of the group's previous save.
+func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index, bytes int) {
 	save := wal.Save{
 		Group: id, HardState: s.HardState, Entries: s.Entries, First: s.First, BaseTerm: s.BaseTerm, Reset: s.Reset,
 	}

@@ -56,7 +56,7 @@ func (m *member) Persisted(g raft.GroupID, seq uint64) bool {
 }
 
 func (m *member) put(g raft.GroupID, seq uint64, bytes int) {
-	m.writer.Put(g, g, &raft.Save{Seq: seq, Entries: []raft.Entry{{Data: make([]byte, bytes)}}}, 0)
+	m.writer.Put(g, g, &raft.Save{Seq: seq, Entries: []raft.Entry{{Data: make([]byte, bytes)}}}, 0, bytes)
 }
 
 // step returns the calls of one step.
@@ -90,8 +90,8 @@ func TestFailureIsFinal(t *testing.T) {
 	} {
 		m := newMember()
 		fail(m)
-		m.writer.Put(1, 1, &raft.Save{Seq: 1, Reset: true}, 0)
-		m.writer.Put(2, 2, &raft.Save{Seq: 1, First: 5}, 0)
+		m.writer.Put(1, 1, &raft.Save{Seq: 1, Reset: true}, 0, 0)
+		m.writer.Put(2, 2, &raft.Save{Seq: 1, First: 5}, 0, 0)
 		expect(t, "the write", m.step(), want)
 		expect(t, "the error", m.err, io.EOF)
 		m.appendErr, m.noteErr = nil, nil
