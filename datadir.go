@@ -61,7 +61,7 @@ func ReadFolder(config Config) (Folder, error) {
 	if err != nil {
 		return Folder{}, noDataDir(config.Dir, err)
 	}
-	return config.folder(data)
+	return config.dirInfo(data)
 }
 
 // noDataDir wraps fs.ErrNotExist, which means that dir has no identity file, with an explanation.
@@ -72,8 +72,8 @@ func noDataDir(dir string, err error) error {
 	return err
 }
 
-// folder converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
-func (c Config) folder(data host.Folder) (Folder, error) {
+// dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
+func (c Config) dirInfo(data host.Folder) (Folder, error) {
 	f := Folder{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	if c.FS == nil {
 		f.Written = lastWritten(c.Dir)
@@ -156,7 +156,7 @@ func FolderOwner(dir string) (cluster uint64, member NodeID, err error) {
 // LoadFolder loads the data directory of a stopped member into an empty state machine: the newest snapshot, and all
 // commands after it. It does not modify the directory. Use it to inspect a member's data, or for an offline backup:
 //
-//	folder, err := balsa.LoadFolder(config, machine)
+//	dir, err := balsa.LoadFolder(config, machine)
 //	write, err := machine.Snapshot()
 //	err = write(file)
 //
@@ -175,7 +175,7 @@ func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error
 	if err != nil {
 		return Folder{}, noDataDir(config.Dir, err)
 	}
-	f, err := config.folder(data)
+	f, err := config.dirInfo(data)
 	if err == nil && f.Groups != nil {
 		return Folder{}, fmt.Errorf("balsa: %s is the data directory of a host with many groups: "+
 			"open it with OpenHost, and read a group by Join or Node.Backup", config.Dir)

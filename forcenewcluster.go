@@ -58,7 +58,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		if err := files.Detach(); err != nil { // once the directory is modified, the call must not be canceled
 			return err
 		}
-		f, err := config.folder(data)
+		f, err := config.dirInfo(data)
 		for _, g := range data.Groups {
 			err = cmp.Or(err, g.Incomplete())
 		}
