@@ -46,6 +46,9 @@
 // A client learns that a lease is gone only after a linearizable read has shown a store without it. This needs no
 // primary.
 //
+// The read may also run on another member, and concurrently with the renewal. Package server uses that to pipeline
+// renewals: it calls ReadEnded at once, and withholds each result until a read of its own has confirmed it (ADR 10).
+//
 // # Time
 //
 // The clocks of two members or clients may differ in rate by at most Config.ClockDrift. Each deadline is extended by

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/sim"
 )
@@ -63,7 +65,7 @@ func (s *simulated) propose(c kv.Command, then func()) {
 	}
 }
 
-// renew implements environment. Members forward renewals to the leader.
+// renew implements environment. Members forward renewals to the leader, and confirm half of them themselves.
 func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 	p := s.any()
 	if p == nil {
@@ -71,9 +73,28 @@ func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 	}
 	p.After(0, func() {
 		leader, _ := p.Leader()
-		if leader != 0 {
+		switch {
+		case leader == 0:
+		case s.chance(50):
+			s.confirmRenewal(p, leader, r, then)
+		default:
 			p.Ask(leader, write(r), func(b []byte) { then(s.read(b)) })
 		}
+	})
+}
+
+// unconfirmedPrefix marks a request for an unconfirmed result.
+const unconfirmedPrefix = "unconfirmed"
+
+func (s *simulated) confirmRenewal(p *process, leader balsa.NodeID, r *Renewal, then func(*Renewal)) {
+	c := &confirmation{request: r, store: p.Machine().(*kv.Store), then: then}
+	p.Read(c.onRead)
+	p.Ask(leader, append([]byte(unconfirmedPrefix), write(r)...), func(b []byte) {
+		var result renewal.Result
+		if err := json.Unmarshal(b, &result); err != nil {
+			s.cluster.Fail("%v", err)
+		}
+		c.onResult(result)
 	})
 }
 
@@ -115,7 +136,12 @@ func (s *simulated) Start(p *process) {
 		ClockDrift: s.cluster.ClockDrift(),
 	}, p.Machine().(*kv.Store))
 	p.Answer(func(question []byte, reply func([]byte)) {
+		question, unconfirmed := bytes.CutPrefix(question, []byte(unconfirmedPrefix))
 		r := s.read(question)
+		if unconfirmed {
+			reply(marshal(k.lessor.renewUnconfirmed(p.Clock(), *r)))
+			return
+		}
 		k.asked[r] = func(r *Renewal) { reply(write(r)) }
 		k.lessor.Renew(p.Clock(), r)
 		k.runEffects()
@@ -170,7 +196,11 @@ type message struct {
 func write(r *Renewal) []byte {
 	m := message{Renewal: *r, Gone: r.Err == kv.ErrLeaseNotFound, Failed: r.Err != nil}
 	m.Err = nil
-	b, err := json.Marshal(m)
+	return marshal(m)
+}
+
+func marshal(v any) []byte {
+	b, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
 	}

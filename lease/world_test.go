@@ -40,6 +40,7 @@ type member struct {
 	lessor  *Lessor
 	life    int
 	leads   uint64        // the term in which it believes that it leads
+	stalled time.Duration // it applies nothing until then
 	stopped time.Duration // its process is paused until then
 	jumps   time.Duration // when its clock may jump again
 	waiting []func() bool // callbacks that wait for the applied index
@@ -102,11 +103,28 @@ func (w *world) renew(r *Renewal, then func(*Renewal)) {
 			m = o
 		}
 	}
+	if w.chance(50) {
+		w.any().confirmRenewal(m, r, then)
+		return
+	}
 	w.After(w.upTo(5*time.Millisecond), func() {
 		m.ifAlive(m.life, func() {
 			m.asked[r] = then
 			m.lessor.Renew(m.clock(), r)
 			m.runEffects()
+		})
+	})
+}
+
+// confirmRenewal asks a lessor, which may be m's own, for an unconfirmed result, and reads meanwhile.
+func (m *member) confirmRenewal(lessor *member, r *Renewal, then func(*Renewal)) {
+	w, life := m.w, m.life
+	c := &confirmation{request: r, store: m.store, then: then}
+	m.linearizable(c.onRead)
+	w.After(w.upTo(50*time.Millisecond), func() {
+		lessor.ifAlive(lessor.life, func() {
+			result := lessor.lessor.renewUnconfirmed(lessor.clock(), *r)
+			w.After(w.upTo(50*time.Millisecond), func() { m.ifAlive(life, func() { c.onResult(result) }) })
 		})
 	})
 }
@@ -178,6 +196,10 @@ func (m *member) ifAlive(life int, f func()) {
 }
 
 func (m *member) catchUp(index int) {
+	if m.w.now < m.stalled && !m.w.stopped {
+		m.w.After(100*time.Millisecond, func() { m.catchUp(index) })
+		return
+	}
 	m.ifAlive(m.life, func() {
 		for ; m.applied < index; m.applied++ {
 			apply(m.store, m.applied+1, m.w.log[m.applied])
@@ -285,7 +307,7 @@ func (w *world) injectFault() {
 		return
 	}
 	m := w.any()
-	switch w.rand.IntN(6) {
+	switch w.rand.IntN(7) {
 	case 0, 1:
 		w.elect(m)
 	case 2:
@@ -306,6 +328,9 @@ func (w *world) injectFault() {
 			m.ahead += w.upTo(time.Minute)
 			m.jumps = w.now + 2*ttlMax*time.Second
 		}
+	case 6: // if it is the primary, it does not learn that it is deposed
+		m.stalled = w.now + w.upTo(5*time.Second)
+		w.elect(w.any())
 	}
 	w.After(w.upTo(8*time.Second), w.injectFault)
 }

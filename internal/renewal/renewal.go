@@ -1,0 +1,35 @@
+// Package renewal confirms lease renewals. The lessor renews a lease at once, and any member can then confirm the
+// result with a linearizable read. ADR 10 has the safety argument.
+package renewal
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// Store is a member's applied lease state.
+type Store interface {
+	Lease(id int64) (kv.Lease, bool)
+	Keeper() kv.Keeper
+}
+
+// TTLNotYet is the TTL of a renewal that must be retried.
+const TTLNotYet = -1
+
+// Result is a lessor's response to a renewal, or to a query of the remaining TTL. A deposed lessor responds too, so no
+// client may see a Result before it is confirmed. Its fields, in this order, are the format between members.
+type Result struct {
+	Token uint64        // the fencing token in the lessor's store, read before the renewal
+	TTL   int64         // the granted TTL in seconds; 0 if there is no such lease; or TTLNotYet
+	Left  time.Duration // the remaining TTL
+}
+
+// IsConfirmedBy reports whether the result for a lease may be sent to the client. The store's member must have
+// completed a linearizable read that started after the client sent the request.
+func (r Result) IsConfirmedBy(store Store, id int64) bool {
+	granted, _ := store.Lease(id)
+	//mutant:true 1 revoked-lease-renewed
+	//mutant:true 2 lease-renewed-by-a-deposed-lessor
+	return granted.TTL == r.TTL && store.Keeper().Token == r.Token
+}
