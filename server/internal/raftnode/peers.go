@@ -1,9 +1,12 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,9 +28,10 @@ type PeerTransport struct {
 	node Node
 	grpc *grpc.Server
 
-	mu     sync.Mutex
-	Conns  map[balsa.NodeID]*PeerConn // of members that were called, until they are removed
-	closed bool
+	mu         sync.Mutex
+	Conns      map[balsa.NodeID]*PeerConn // of members that were called, until they are removed
+	leaseConns map[balsa.NodeID]*PeerConn // likewise, for LeaseConn
+	closed     bool
 }
 
 const (
@@ -43,7 +47,7 @@ const (
 
 // NewPeerTransport returns a transport without services. The caller registers them before Serve.
 func NewPeerTransport(n Node) *PeerTransport {
-	b := &PeerTransport{node: n, Conns: map[balsa.NodeID]*PeerConn{}}
+	b := &PeerTransport{node: n, Conns: map[balsa.NodeID]*PeerConn{}, leaseConns: map[balsa.NodeID]*PeerConn{}}
 	b.grpc = grpc.NewServer(
 		grpc.ConnectionTimeout(listener.HandshakeTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2}),
@@ -62,47 +66,62 @@ func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
 // PeerConn is a gRPC connection to another member. It connects on the first call, and reconnects after a failure.
 type PeerConn struct {
 	*grpc.ClientConn
+	node    Node
+	to      balsa.NodeID
 	failure atomic.Pointer[error] // the error of the last dial, or nil if it succeeded
+	closed  chan struct{}
+
+	// For the liveness checks.
+	checkIntervalMin time.Duration
+	pending          atomic.Int64     // requests that wait for a response
+	callFailed       atomic.Bool      // since the last check
+	requested        chan struct{}    // wakes monitor
+	replacement      chan *peerStream // from monitor to connect
 }
 
 // Conn returns the connection to another member. All callers share it, and none may close it.
 func (b *PeerTransport) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
+	c, err := b.connIn(b.Conns, to, checkIntervalMin)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// LeaseConn implements Peers.
+func (b *PeerTransport) LeaseConn(to balsa.NodeID) (*PeerConn, error) {
+	return b.connIn(b.leaseConns, to, leaseCheckIntervalMin)
+}
+
+func (b *PeerTransport) connIn(
+	conns map[balsa.NodeID]*PeerConn, to balsa.NodeID, checkIntervalMin time.Duration,
+) (*PeerConn, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		return nil, balsa.ErrClosed
 	}
-	if c := b.Conns[to]; c != nil {
+	if c := conns[to]; c != nil {
 		return c, nil
 	}
-	b.dropRemoved()
-	c, err := dialPeer(b.node, to)
+	b.dropRemoved(conns)
+	c, err := newPeerConn(b.node, to, checkIntervalMin)
 	if err != nil {
 		return nil, err
 	}
-	b.Conns[to] = c
+	conns[to] = c
 	return c, nil
 }
 
-func dialPeer(n Node, to balsa.NodeID) (*PeerConn, error) {
-	c := &PeerConn{}
-	connect := func(ctx context.Context, _ string) (net.Conn, error) {
-		conn, err := n.Dial(ctx, to)
-		if err != nil {
-			cause := err
-			if inner := errors.Unwrap(err); inner != nil {
-				cause = inner // without the member's name, which the caller adds
-			}
-			c.failure.Store(&cause)
-			return nil, err
-		}
-		c.failure.Store(nil)
-		return conn, nil
+func newPeerConn(n Node, to balsa.NodeID, checkIntervalMin time.Duration) (*PeerConn, error) {
+	c := &PeerConn{
+		node: n, to: to, closed: make(chan struct{}), checkIntervalMin: checkIntervalMin,
+		requested: make(chan struct{}, 1), replacement: make(chan *peerStream),
 	}
 	var err error
 	c.ClientConn, err = grpc.NewClient("passthrough:///"+etcdapi.HexID(uint64(to)),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(connect),
+		grpc.WithContextDialer(c.connect),
 		grpc.WithIdleTimeout(peerIdle),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: peerPing, Timeout: peerPingTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -114,15 +133,50 @@ func dialPeer(n Node, to balsa.NodeID) (*PeerConn, error) {
 	return c, err
 }
 
+// connect is gRPC's dialer.
+func (c *PeerConn) connect(ctx context.Context, _ string) (_ net.Conn, err error) {
+	var s *peerStream
+	select {
+	case s = <-c.replacement:
+	default:
+		s, err = c.dial(ctx)
+	}
+	if err != nil {
+		cause := cmp.Or(errors.Unwrap(err), err) // without the member's name, which the caller adds
+		c.failure.Store(&cause)
+		return nil, err
+	}
+	c.failure.Store(nil)
+	ctx, s.cancel = context.WithCancel(context.Background())
+	go c.monitor(ctx, s)
+	return s, nil
+}
+
+func (c *PeerConn) dial(ctx context.Context) (*peerStream, error) {
+	started := time.Now()
+	conn, err := c.node.Dial(ctx, c.to)
+	if err != nil {
+		return nil, err
+	}
+	interval := min(max(time.Since(started), c.checkIntervalMin), checkIntervalMax)
+	return &peerStream{Conn: conn, checkInterval: interval}, nil
+}
+
+// Close ends all calls. Call it once.
+func (c *PeerConn) Close() error {
+	close(c.closed)
+	return c.ClientConn.Close()
+}
+
 // dropRemoved closes the connections to servers that are no longer members. The caller holds the mutex.
-func (b *PeerTransport) dropRemoved() {
+func (b *PeerTransport) dropRemoved(conns map[balsa.NodeID]*PeerConn) {
 	members := map[balsa.NodeID]bool{}
 	for _, m := range b.node.Status().Members {
 		members[m.ID] = true
 	}
-	for id, c := range b.Conns {
+	for id, c := range conns {
 		if !members[id] {
-			delete(b.Conns, id)
+			delete(conns, id)
 			c.Close()
 		}
 	}
@@ -155,8 +209,9 @@ func IsPermanent(err error) bool {
 func (b *PeerTransport) Close() {
 	b.mu.Lock()
 	b.closed = true
-	conns := b.Conns
-	b.Conns = nil
+	conns := slices.AppendSeq(slices.Collect(maps.Values(b.Conns)), maps.Values(b.leaseConns))
+	clear(b.Conns)
+	clear(b.leaseConns)
 	b.mu.Unlock()
 	for _, c := range conns {
 		c.Close()
@@ -168,4 +223,6 @@ func (b *PeerTransport) Close() {
 type Peers interface {
 	// Conn returns a shared connection to another member's peer services. The caller must not close it.
 	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
+	// LeaseConn is like Conn, but returns a separate connection, on which renewals do not wait behind large calls.
+	LeaseConn(to balsa.NodeID) (*PeerConn, error)
 }

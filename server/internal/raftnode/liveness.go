@@ -1,0 +1,127 @@
+package raftnode
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+// A connection can die silently while the peer stays reachable, as when a firewall drops its state. gRPC's keepalive
+// takes at least 10 s to notice. So while a request waits, the stream is checked at an interval. After one interval
+// without input, the peer is pinged. After another, a second stream is dialed. It replaces the first only if that is
+// still silent once the dial has succeeded, so a slow call, a paused peer or a congested link loses no connection.
+const (
+	// The interval is the time that the stream took to dial, which is a few round trips, within these bounds. A
+	// replacement fails the calls in flight, and those other than lease requests can be costly to repeat.
+	leaseCheckIntervalMin = 200 * time.Millisecond
+	checkIntervalMin      = time.Second
+	checkIntervalMax      = 2 * time.Second
+	// redialTimeout bounds the dial of a replacement.
+	redialTimeout = 5 * time.Second
+	// pingMethod is not implemented. Every release responds with an error at once, which is enough.
+	pingMethod = "/balsa.Peer/Ping"
+)
+
+// peerStream is the peer stream under a PeerConn.
+type peerStream struct {
+	net.Conn
+	reads         atomic.Uint64
+	checkInterval time.Duration
+	cancel        context.CancelFunc // stops the checks
+}
+
+func (s *peerStream) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	s.reads.Add(1)
+	return n, err
+}
+
+func (s *peerStream) Close() error {
+	s.cancel()
+	return s.Conn.Close()
+}
+
+// Invoke implements grpc.ClientConnInterface.
+func (c *PeerConn) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
+	c.StartRequest()
+	defer c.FinishRequest()
+	err := c.ClientConn.Invoke(ctx, method, request, response, o...)
+	if err != nil {
+		c.callFailed.Store(true)
+	}
+	return err
+}
+
+// StartRequest has the connection checked until FinishRequest. Call it for a request on a streaming RPC.
+func (c *PeerConn) StartRequest() {
+	c.pending.Add(1)
+	select {
+	case c.requested <- struct{}{}:
+	default:
+	}
+}
+
+// FinishRequest reports that a request no longer waits for its response.
+func (c *PeerConn) FinishRequest() { c.pending.Add(-1) }
+
+// monitor checks a stream until it is closed or replaced.
+func (c *PeerConn) monitor(ctx context.Context, s *peerStream) {
+	for c.awaitRequest(ctx) {
+		reads := s.reads.Load()
+		isSilent := func() bool { return ctx.Err() == nil && s.reads.Load() == reads }
+		sleep(ctx, s.checkInterval)
+		// Calls with a deadline shorter than the interval must count too.
+		expectsInput := c.callFailed.Swap(false) || c.pending.Load() > 0
+		if expectsInput && isSilent() {
+			c.replaceIfDead(ctx, s, isSilent)
+		}
+	}
+}
+
+func (c *PeerConn) awaitRequest(ctx context.Context) bool {
+	if c.pending.Load() == 0 {
+		select {
+		case <-c.requested:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+func (c *PeerConn) replaceIfDead(ctx context.Context, s *peerStream, isSilent func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, s.checkInterval+redialTimeout)
+	defer cancel()
+	go c.ClientConn.Invoke(ctx, pingMethod, &emptypb.Empty{}, &emptypb.Empty{})
+	sleep(ctx, s.checkInterval)
+	if !isSilent() {
+		return
+	}
+	replacement, err := c.dial(ctx)
+	if err != nil {
+		return
+	}
+	if !isSilent() {
+		replacement.Conn.Close()
+		return
+	}
+	s.Close()
+	// gRPC reconnects for the next call. If none comes soon, the peer would time out the replacement's handshake.
+	select {
+	case c.replacement <- replacement:
+		return
+	case <-time.After(checkIntervalMin):
+	case <-c.closed:
+	}
+	replacement.Conn.Close()
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
