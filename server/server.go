@@ -152,6 +152,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
 	if s.events != nil {
+		s.start(func() { s.member.WatchLeader(ctx, s.events) })
 		s.history.Go(func() { s.member.RecordHistory(ctx, s.events, s.start, s.ready) })
 	}
 	s.startRepair(ctx)

@@ -157,7 +157,7 @@ func (s *Member) trimStore(ctx context.Context) {
 // longer than the request timeout, so only the client's deadline applies.
 func (s *Member) AwaitTrimmed(ctx context.Context, revision int64) error {
 	for !s.Store.TrimTo(revision) {
-		if err := s.backOff(ctx, ctx, trimPause); err != nil {
+		if _, err := s.backOff(ctx, ctx, s.View.lastLeader(), trimPause); err != nil {
 			return err
 		}
 	}

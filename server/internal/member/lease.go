@@ -2,12 +2,12 @@ package member
 
 import (
 	"context"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/lease"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
@@ -16,12 +16,14 @@ import (
 func (s *Member) TimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
-	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
-		response, err := s.askTimeToLive(waiting, id)
+	for pause := retryPauseMin; ; {
+		leader := s.View.lastLeader()
+		response, err := s.askTimeToLive(waiting, leader, id)
 		if err == nil || raftnode.IsPermanent(err) {
 			return response, err
 		}
-		if err := s.backOff(ctx, waiting, pause); err != nil {
+		pause, err = s.backOff(ctx, waiting, leader, pause)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -48,57 +50,54 @@ func (s *Member) WithKeys(a *memory.Account, r *pb.LeaseTimeToLiveResponse) (_ *
 }
 
 // askTimeToLive queries the leader, which may be this member.
-func (s *Member) askTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
+func (s *Member) askTimeToLive(ctx context.Context, leader *leadership, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	if s.isLeader() {
 		return s.LocalTimeToLive(ctx, id)
 	}
-	leader := s.View.Leader.Load()
-	if leader == 0 {
-		return nil, errNoLeader
-	}
-	conn, err := s.Peers.Conn(balsa.NodeID(leader))
+	conn, err := s.leaseConn(leader)
 	if err != nil {
 		return nil, err
 	}
-	return pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
+	ctx, cancel := leader.bind(ctx)
+	defer cancel()
+	var confirmed []renewal.Result
+	var confirming sync.WaitGroup
+	if s.confirmsSooner(leader) {
+		confirming.Go(func() {
+			results, ok := s.confirmAtFollower(ctx, leader, &renewals{ids: []int64{id}, look: true})
+			if ok {
+				confirmed = results
+				cancel()
+			}
+		})
+	}
+	response, err := pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
+	cancel()
+	confirming.Wait()
+	if confirmed != nil {
+		return timeToLiveResponse(id, confirmed[0])
+	}
+	return response, err
 }
 
+// LocalTimeToLive queries this member's lessor.
 func (s *Member) LocalTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
-	status := &lease.Renewal{ID: id, Look: true}
-	if err := s.lessor.renew(ctx, []*lease.Renewal{status}); err != nil {
+	results, err := s.lessor.submit(ctx, &renewals{ids: []int64{id}, look: true})
+	if err != nil {
 		return nil, err
 	}
-	switch {
-	case status.Err == kv.ErrLeaseNotFound:
+	return timeToLiveResponse(id, results[0])
+}
+
+func timeToLiveResponse(id int64, r renewal.Result) (*pb.LeaseTimeToLiveResponse, error) {
+	switch r.TTL {
+	case 0:
 		return &pb.LeaseTimeToLiveResponse{ID: id, TTL: -1}, nil
-	case status.Err != nil:
-		return nil, status.Err
+	case renewal.TTLNotYet:
+		return nil, lease.ErrNotYet
 	}
-	return &pb.LeaseTimeToLiveResponse{ID: id, TTL: int64(status.Left.Seconds()), GrantedTTL: status.TTL}, nil
+	return &pb.LeaseTimeToLiveResponse{ID: id, TTL: int64(r.Left.Seconds()), GrantedTTL: r.TTL}, nil
 }
 
 // LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.
 const LeasesPerRead = 512
-
-func (s *Member) RenewLocally(ctx context.Context, ids []int64) ([]int64, error) {
-	each := make([]*lease.Renewal, len(ids))
-	for i, id := range ids {
-		each[i] = &lease.Renewal{ID: id}
-	}
-	if err := s.lessor.renew(ctx, each); err != nil {
-		return nil, err
-	}
-	ttls := make([]int64, len(ids))
-	for i, r := range each {
-		switch r.Err {
-		case nil:
-			ttls[i] = r.TTL
-		case kv.ErrLeaseNotFound:
-		case lease.ErrNotKeeper:
-			return nil, r.Err // the other member then looks for the new leader
-		default:
-			ttls[i] = TTLNotYet
-		}
-	}
-	return ttls, nil
-}

@@ -78,7 +78,6 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Metrics:        config.Metrics,
 		Watches:        watch.NewHub(st),
 		Streams:        newStreams(),
-		lessor:         newLessor(config, n, st, start),
 		levels:         newLevels(),
 		Quota:          config.quota(),
 		Budget:         b,
@@ -101,7 +100,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 	s.Watches.SetBudget(s.WatchMemory)
 	s.levels.capped.Store(HasDowngradeFile(config.Env.Files(), config.Dir, n.Status().Cluster))
 	s.Tokens.RemainingAtPeers = s.tokenRemainingAtPeers
-	s.forwarder = newForwarder(config, s.View, st, others)
+	s.lessor, s.forwarder = newLessor(s, start), newForwarder(s, start)
 	metrics.Register(s.Metrics, collector{s})
 	return s
 }

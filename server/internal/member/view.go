@@ -23,11 +23,15 @@ type view struct {
 	Term, Leader      atomic.Uint64
 	isLearner         atomic.Bool // as clients see this member: see Roster
 	refreshing        atomic.Bool
+
+	leadership         atomic.Pointer[leadership]
+	isQuorumWithLeader atomic.Bool // only a hint: it ignores joint configurations
 }
 
 func NewView(n raftnode.Node) *view {
 	s := n.Status()
 	v := &view{node: n, clusterID: s.Cluster, SelfID: uint64(s.ID), start: time.Now()}
+	v.leadership.Store(newLeadership(0, 0))
 	v.Update()
 	return v
 }
@@ -47,8 +51,9 @@ func (v *view) Refresh() {
 	v.refreshing.Store(false)
 }
 
-func (v *view) Update() {
-	s := v.node.Status()
+func (v *view) Update() { v.observe(v.node.Status()) }
+
+func (v *view) observe(s balsa.Status) {
 	// Updates may race. The term that clients see must not decrease.
 	term := v.Term.Load()
 	for uint64(s.Term) > term && !v.Term.CompareAndSwap(term, uint64(s.Term)) {
@@ -56,7 +61,21 @@ func (v *view) Update() {
 	}
 	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && IsLearner(m) }))
 	v.Leader.Store(uint64(s.Leader))
+	v.isQuorumWithLeader.Store(isQuorumWithLeader(s))
+	v.observeLeader(s.Leader, s.Term)
 	v.updatedAt.Store(int64(time.Since(v.start)))
+}
+
+// isQuorumWithLeader reports whether this member and the leader are a quorum, so that its reads take one round trip.
+func isQuorumWithLeader(s balsa.Status) bool {
+	voters, isVoter := 0, false
+	for _, m := range s.Members {
+		if !m.Learner {
+			voters++
+			isVoter = isVoter || m.ID == s.ID
+		}
+	}
+	return isVoter && voters <= 3
 }
 
 // HasLeader reports whether this member knows of a leader.

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/prometheus/client_golang/prometheus"
@@ -42,6 +43,8 @@ type Metrics struct {
 	// PagedRanges corrects the store's count of ranges, which omits paged reads and includes the server's own count
 	// queries.
 	PagedRanges atomic.Int64
+	// RoundTrips decides whether lease requests are pipelined.
+	RoundTrips roundtrip.Estimator
 
 	Calls *callMetrics
 
@@ -215,6 +218,7 @@ func (m *Metrics) Took(part trace.Part, peer balsa.NodeID, took time.Duration) {
 		m.commit.Observe(seconds)
 	case trace.Ping:
 		m.ping.observe(peer, seconds)
+		m.RoundTrips.Observe(peer, took)
 	case trace.Acknowledging:
 		m.acknowledged.observe(peer, seconds)
 	case trace.Stalling:

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 )
@@ -116,7 +117,7 @@ type peerLeaseService struct {
 	*member.Member
 }
 
-// LeaseKeepAlive responds with member.TTLNotYet if the other member must retry.
+// LeaseKeepAlive responds with renewal.TTLNotYet if the other member must retry.
 func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	if !member.HasAuthOff(stream.Context()) {
 		return serveKeepAlive(s.Member, stream, s.RenewLocally)
@@ -125,7 +126,7 @@ func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) 
 		ttls, err := s.RenewLocally(ctx, ids)
 		if err == nil && s.Store.Auth().Enabled() {
 			for i := range ttls {
-				ttls[i] = member.TTLNotYet
+				ttls[i] = renewal.TTLNotYet
 			}
 		}
 		return ttls, err

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )
 
 // keepAlive serves a stream of renewals from a client or another member.
@@ -18,15 +21,30 @@ type keepAlive struct {
 	ctx     context.Context // its cause is the error with which the stream ends
 	renew   func(context.Context, []int64) ([]int64, error)
 	pending chan int64 // received lease IDs; closed when no more will come
-	charged int64      // bytes charged for the current batch
+
+	// Owned by respond.
+	window   roundtrip.Window
+	inFlight []*keepAliveBatch // oldest first
+	renewing sync.WaitGroup
 }
 
-// A stream serves batches of renewalsUncharged however little memory is free, so that no lease expires for lack of it.
-// Each further renewal is charged renewalBytes, or waits for the next batch.
-const renewalsUncharged, renewalBytes = 16, 160
+// keepAliveBatch is the renewals of a stream that are served together.
+type keepAliveBatch struct {
+	ids      []int64
+	revision int64
+	charged  int64 // bytes
 
-// serveKeepAlive responds in request order. Renewals that arrive during a batch form the next batch, so one stream can
-// renew thousands of leases per second.
+	done chan struct{} // closed when the fields below are set
+	ttls []int64
+	err  error
+}
+
+// A stream serves one batch of renewalsUncharged however little memory is free, so that no lease expires for lack of
+// it. Each further renewal is charged renewalBytes, and each further batch in flight batchBytes, or it waits.
+const renewalsUncharged, renewalBytes, batchBytes = 16, 160, 12 << 10
+
+// serveKeepAlive responds in request order. Renewals that arrive while the window is closed form the next batch, so one
+// stream can renew thousands of leases per second.
 func serveKeepAlive(
 	s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
 ) error {
@@ -34,10 +52,12 @@ func serveKeepAlive(
 	if err != nil {
 		return err
 	}
-	defer done()
 	k := &keepAlive{
 		Member: s, stream: stream, ctx: ctx, renew: renew, pending: make(chan int64, member.RenewalBatchMax),
+		window: roundtrip.NewWindow(&s.Metrics.RoundTrips),
 	}
+	defer k.renewing.Wait()
+	defer done()
 	received := make(chan error, 1)
 	go func() { received <- k.receive() }() // it ends with the call, because Recv fails then
 	if err := k.respond(); err != nil {
@@ -69,49 +89,93 @@ func (k *keepAlive) receive() error {
 }
 
 // respond serves batches until no more renewals will come.
-func (k *keepAlive) respond() error {
-	for {
-		memory.Of(k.ctx).Give(k.charged)
-		k.charged = 0
-		ids, err := k.next()
-		if len(ids) == 0 || err != nil {
-			return err
+func (k *keepAlive) respond() (err error) {
+	for err == nil {
+		var oldestDone <-chan struct{}
+		if len(k.inFlight) > 0 {
+			oldestDone = k.inFlight[0].done
 		}
-		// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had
-		// already expired.
-		revision, _ := k.Store.Revision()
-		ttls, err := k.renew(k.ctx, ids)
-		if err != nil {
-			return err
-		}
-		header := k.View.FillHeader(&pb.ResponseHeader{}, revision)
-		for i, id := range ids {
-			if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: ttls[i]}); err != nil {
-				return err
+		ids, retry := roundtrip.Admit(&k.window, k.pending)
+		select {
+		case id, ok := <-ids:
+			if !ok {
+				return k.drain()
 			}
+			err = k.startBatch(id)
+		case <-oldestDone:
+			err = k.finishOldest()
+		case <-retry:
+		case <-k.ctx.Done():
+			err = k.ctx.Err()
 		}
 	}
+	return err
 }
 
-// next waits for a lease ID, and returns it with all that have arrived since. It returns none when no more will come.
-func (k *keepAlive) next() (ids []int64, err error) {
-	select {
-	case id, ok := <-k.pending:
-		if !ok {
-			return nil, nil
+// startBatch starts to renew a lease, and those whose IDs have arrived since.
+func (k *keepAlive) startBatch(first int64) error {
+	b := &keepAliveBatch{ids: []int64{first}, done: make(chan struct{})}
+	if len(k.inFlight) > 0 && !k.charge(b, batchBytes) {
+		if err := k.drain(); err != nil {
+			return err
 		}
-		ids = append(ids, id)
-	case <-k.ctx.Done():
-		return nil, k.ctx.Err()
 	}
 	more := min(len(k.pending), member.RenewalBatchMax-1)
-	if bytes := int64(more) * renewalBytes; more >= renewalsUncharged && memory.Of(k.ctx).Take(bytes) == nil {
-		k.charged = bytes
-	} else {
-		more = min(more, renewalsUncharged-1)
+	if more >= renewalsUncharged && !k.charge(b, int64(more)*renewalBytes) {
+		more = renewalsUncharged - 1
 	}
 	for range more {
-		ids = append(ids, <-k.pending)
+		b.ids = append(b.ids, <-k.pending)
 	}
-	return ids, nil
+	// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had already
+	// expired.
+	b.revision, _ = k.Store.Revision()
+	k.inFlight = append(k.inFlight, b)
+	k.window.Start()
+	if k.window.IsPipelined() {
+		k.renewing.Go(func() { k.serve(b) })
+		return nil
+	}
+	k.serve(b)
+	return k.drain()
+}
+
+func (k *keepAlive) charge(b *keepAliveBatch, bytes int64) bool {
+	if memory.Of(k.ctx).Take(bytes) != nil {
+		return false
+	}
+	b.charged += bytes
+	return true
+}
+
+func (k *keepAlive) serve(b *keepAliveBatch) {
+	b.ttls, b.err = k.renew(k.ctx, b.ids)
+	close(b.done)
+}
+
+// drain finishes all batches in flight.
+func (k *keepAlive) drain() (err error) {
+	for err == nil && len(k.inFlight) > 0 {
+		err = k.finishOldest()
+	}
+	return err
+}
+
+// finishOldest waits for the oldest batch, and sends its responses.
+func (k *keepAlive) finishOldest() error {
+	b := k.inFlight[0]
+	<-b.done
+	k.inFlight = slices.Delete(k.inFlight, 0, 1)
+	k.window.Finish()
+	defer memory.Of(k.ctx).Give(b.charged)
+	if b.err != nil {
+		return b.err
+	}
+	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
+	for i, id := range b.ids {
+		if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

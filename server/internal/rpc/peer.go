@@ -13,6 +13,7 @@ import (
 // RegisterPeerServices registers the services that other members call. They are served in any state, also by a learner.
 func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(member.LevelsService(m), nil)
+	g.RegisterService(member.LeasesService(m), nil)
 	g.RegisterService(member.TokensService(m), nil)
 	g.RegisterService(member.StateService(m), nil)
 	g.RegisterService(member.BackupService(m, false), nil)

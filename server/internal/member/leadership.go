@@ -1,0 +1,58 @@
+package member
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// leadership is one term of a leader, as this member knows it. It ends when the next leader is known, and not when
+// contact is lost: a leader that Raft's connection no longer reaches may still serve renewals on a new one.
+type leadership struct {
+	id   balsa.NodeID // 0 until there has been a leader
+	term balsa.Term
+	ctx  context.Context
+	end  context.CancelFunc
+
+	lacksUnconfirmed atomic.Bool // the leader runs 0.4.0 or older: see LeasesService
+}
+
+func newLeadership(id balsa.NodeID, term balsa.Term) *leadership {
+	ctx, end := context.WithCancel(context.Background())
+	return &leadership{id: id, term: term, ctx: ctx, end: end}
+}
+
+// bind returns a child of ctx that ends with the leadership.
+func (l *leadership) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(l.ctx, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// lastLeader returns the latest leadership.
+func (v *view) lastLeader() *leadership {
+	v.Refresh()
+	return v.leadership.Load()
+}
+
+func (v *view) observeLeader(id balsa.NodeID, term balsa.Term) {
+	for last := v.leadership.Load(); id != 0 && term > last.term; last = v.leadership.Load() {
+		if v.leadership.CompareAndSwap(last, newLeadership(id, term)) {
+			last.end()
+		}
+	}
+}
+
+// WatchLeader updates the view at each leader change, until ctx is done. Otherwise pending renewals would wait at the
+// old leader until the lessor's next tick.
+func (s *Member) WatchLeader(ctx context.Context, node EventSource) {
+	for _, status := range node.Events(ctx) {
+		if uint64(status.Leader) != s.View.Leader.Load() {
+			s.View.Update()
+		}
+	}
+}
