@@ -46,7 +46,7 @@ var (
 // layers is the import order, lowest first. It is policy: do not change it to fix a build. It keeps I/O out of the
 // core, third-party code out of the library, and Pebble out of programs that do not choose it.
 var layers = []layer{
-	{trees: []string{"raft"}, only: []string{"internal/must"}},
+	{trees: []string{"raft"}, only: []string{"internal/flow", "internal/must"}},
 	{trees: []string{"vfs", "certs", "auth"}, only: []string{"internal"}},
 	{trees: []string{"wire", "trace", "recording"}, only: []string{"internal", "raft"}},
 	// transport satisfies host's interface without importing it.
