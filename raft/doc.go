@@ -80,6 +80,7 @@
 //	election.go     §3.4 elections, §3.6.1 their restriction, §4.2.3 disruptive servers,
 //	                §6.2 leaders without a majority, §9.6 Pre-Vote
 //	replication.go  §3.5 log replication, §10.2.2 pipelining; peer.go: a follower's progress
+//	catchup.go      congestion control for a follower that lags
 //	commit.go       §3.6.2 committing entries of earlier terms; quorum.go: majorities, also joint ones (§4.3)
 //	membership.go   ch. 4 membership changes, step by step
 //	members.go      which configuration is in effect, and which servers may vote and campaign
@@ -320,6 +321,22 @@
 // promises are lost too.
 //
 // The leader may still believe that the server has those entries. It finds out, and sends them again (lostlog.go).
+//
+// # Pipelined reads
+//
+// A read does not wait for the round in flight. It starts the next one, and takes one round trip. A host that wants
+// larger batches holds reads back itself.
+//
+// No clock is involved. A round's read index is commitIndex at its start, which is after its reads have arrived. Round
+// numbers increase within a term, so a server that echoes this number or a higher one was still in the term after that
+// start. Once a quorum has, no later leader had been elected by then, and the index covers every write that was
+// acknowledged before the reads. Other rounds in flight change nothing in this argument.
+//
+// Likewise, the response to a follower's request completes that request and all earlier ones, whose reads had started
+// before it was sent, but no later one. So a request allows a lease only if all reads in flight do.
+//
+// A heartbeat may overtake entries if its PrevLogIndex is 0, where all logs match. Its response confirms the round,
+// which depends only on the term. It commits no more than earlier requests of the same leader have proved to match.
 //
 // # Leases
 //

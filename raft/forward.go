@@ -7,7 +7,9 @@ import "slices"
 //
 // A follower forwards proposals as a stream: messages numbered 1, 2, 3, ... under a stream number. The leader accepts
 // only the next message in sequence, and responds with a cumulative acknowledgement. The follower keeps unacknowledged
-// messages and retransmits them.
+// messages. If no response comes, it sends a probe: an empty message with number 0, which the leader acknowledges like
+// any duplicate. Only if the response shows that the probe has overtaken a message is that message sent again. A timeout
+// alone cannot distinguish a lost message from a large one on a thin link.
 //
 // If the leader cannot accept the next message, it closes the stream. It permanently rejects that message and all later
 // ones, so that the rejection can be repeated until it arrives. The follower then opens another stream.
@@ -26,18 +28,20 @@ type forwards struct {
 	bytes      uint64    // of unanswered
 
 	sent int // how many of unanswered are in flight, as far as this server knows
-	// probing is set after a loss: only the oldest message is sent until there is a response. Otherwise all of them
-	// would be retransmitted to a slow leader repeatedly.
+	// probing is set after a broken connection: only the oldest message is sent until there is a response. Otherwise
+	// all of them would be queued again for each attempt to connect.
 	probing bool
-	askedAt uint64 // Raft.ticks when the oldest was sent, or the last response came
-	wait    uint64 // retransmission timeout, in ticks from askedAt
+	probed  bool   // a probe was sent since the last progress or retransmission
+	askedAt uint64 // Raft.ticks when the oldest message or a probe was sent, or the last response came
+	wait    uint64 // until the next probe, in ticks from askedAt
 }
 
 // forward is one message of the stream.
 type forward struct {
 	ForwardProposals
-	ids   []uint64 // of its commands
-	bytes uint64
+	ids    []uint64 // of its commands
+	bytes  uint64
+	sentAt uint64 // Raft.ticks
 }
 
 // forward sends proposals to the leader.
@@ -70,14 +74,20 @@ func (r *Raft) forward(ps []Proposal) error {
 	return nil
 }
 
+// mayForward reports whether this server follows the leader of its stream's term.
+func (r *Raft) mayForward() bool {
+	return r.role == Follower && r.leader != 0 && r.forwards.term == r.currentTerm
+}
+
 // sendForwards sends the messages that are not in flight.
 func (r *Raft) sendForwards() {
 	f := &r.forwards
-	if r.role != Follower || r.leader == 0 || f.term != r.currentTerm {
+	if !r.mayForward() {
 		return
 	}
 	for f.sent < len(f.unanswered) && (!f.probing || f.sent == 0) {
 		r.send(r.leader, f.unanswered[f.sent].ForwardProposals)
+		f.unanswered[f.sent].sentAt = r.ticks
 		f.sent++
 	}
 }
@@ -92,15 +102,21 @@ func (r *Raft) resendForwards() {
 }
 
 func (f *forwards) restartTimer(r *Raft) {
-	f.askedAt, f.wait = r.ticks, uint64(2*r.config.HeartbeatTicks)
+	f.askedAt, f.wait, f.probed = r.ticks, r.retryTicks(), false
 }
 
-// tickForwards retransmits with exponential backoff, because the leader may be unreachable.
+// retryTicks returns how long a follower waits for a response from the leader: half as long again as the last one took,
+// between two heartbeats and an election timeout.
+func (r *Raft) retryTicks() uint64 {
+	return min(max(r.roundTrip*3/2, uint64(2*r.config.HeartbeatTicks)), uint64(r.config.ElectionTicks))
+}
+
+// tickForwards probes with exponential backoff, because the leader may be unreachable.
 func (r *Raft) tickForwards() {
 	f := &r.forwards
-	if len(f.unanswered) > 0 && r.ticks-f.askedAt >= f.wait {
-		f.wait = min(2*f.wait, uint64(r.config.ElectionTicks))
-		r.resendForwards()
+	if len(f.unanswered) > 0 && r.ticks-f.askedAt >= f.wait && r.mayForward() {
+		f.askedAt, f.wait, f.probed = r.ticks, min(2*f.wait, uint64(r.config.ElectionTicks)), true
+		r.send(r.leader, ForwardProposals{Term: f.term, Stream: f.stream})
 	}
 }
 
@@ -117,10 +133,17 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 		f.bytes -= f.unanswered[n].bytes
 		n++
 	}
-	if n > 0 {
+	switch {
+	case n > 0:
+		r.roundTrip = r.ticks - f.unanswered[n-1].sentAt
 		f.unanswered = slices.Delete(f.unanswered, 0, n)
 		f.sent = max(0, f.sent-n)
 		f.probing = false
+		f.restartTimer(r)
+	//mutant:true forward-resent-without-a-probe
+	//mutant:false lost-forward-never-resent
+	case f.probed:
+		f.sent, f.probing = 0, false
 		f.restartTimer(r)
 	}
 	if m.Reason != 0 {
@@ -218,7 +241,7 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	//mutant:false rejected-proposal-accepted-later
 	case s.refusal != 0:
 	//mutant:boundary forwarded-proposal-duplicated
-	case m.Seq <= s.takenSeq: // a duplicate: the response may have been lost
+	case m.Seq <= s.takenSeq: // a probe or a duplicate: the response may have been lost
 	//mutant:false forwarded-proposals-reordered
 	case m.Seq > s.takenSeq+1:
 		return // an earlier message is missing, and will be retransmitted

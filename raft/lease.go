@@ -29,7 +29,8 @@ type roundBegun struct {
 
 // Clock reports the host's current time, which must be monotonic. The host collects a batch of inputs, reads its clock,
 // calls Clock, and then passes in the inputs and carries out their effects. So the inputs arrived before that time, and
-// the effects go out after it. Without Config.Promise no call is needed.
+// the effects go out after it. Without Config.Promise no call is needed, but a peer that catches up may then fill its
+// link.
 func (r *Raft) Clock(now Nanos) {
 	l := &r.lease
 	must.Be2(now >= l.now, "the clock is monotonic: %d <= %d", uint64(l.now), uint64(now))

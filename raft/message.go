@@ -101,7 +101,7 @@ type InstallSnapshotReply struct {
 type ForwardProposals struct {
 	Term     Term
 	Stream   uint64 // increases with each of the sender's streams, also across restarts
-	Seq      uint64 // 1, 2, 3, ... in the stream
+	Seq      uint64 // 1, 2, 3, ... in the stream; 0 only asks for a ForwardReply
 	Commands [][]byte
 }
 

@@ -23,12 +23,16 @@ func (r *Raft) clone() *Raft {
 	for i, p := range c.peers {
 		q := *p
 		q.inflight = slices.Clone(p.inflight)
+		if p.catchUp != nil {
+			q.catchUp = p.catchUp.Clone()
+		}
 		c.peers[i] = &q
 	}
 	c.disk.saves, c.disk.withheld = slices.Clone(r.disk.saves), slices.Clone(r.disk.withheld)
 	s := &c.reads
 	s.early, s.next, s.current = slices.Clone(s.early), slices.Clone(s.next), slices.Clone(s.current)
 	s.waiting, s.asked = slices.Clone(s.waiting), slices.Clone(s.asked)
+	s.earlier = slices.Clone(s.earlier)
 	c.lease.rounds = slices.Clone(r.lease.rounds)
 	c.forwards.unanswered = slices.Clone(r.forwards.unanswered)
 	c.inflow.streams = slices.Clone(r.inflow.streams)
@@ -120,7 +124,7 @@ func fill(v reflect.Value) {
 		v.SetBool(true)
 	case reflect.String:
 		v.SetString("x")
-	case reflect.Int:
+	case reflect.Int, reflect.Int64:
 		v.SetInt(1)
 	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 		v.SetUint(1)

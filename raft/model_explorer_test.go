@@ -35,6 +35,8 @@ type model struct {
 	namings []naming
 	chains  map[chainKey]*chain
 	root    *chain
+
+	overtaking bool // each AppendEntries has a copy that matches every log, as on a control connection
 }
 
 // prepare returns m with empty tables.

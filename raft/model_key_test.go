@@ -331,6 +331,13 @@ func (e *encoder) reads(s *reads) {
 	}
 	e.flags(s.strict, s.lease)
 	e.number(s.lastSeq)
+	e.number(s.strictSeq)
+	e.number(uint64(len(s.earlier)))
+	for _, b := range s.earlier {
+		e.number(b.number)
+		e.number(uint64(b.end))
+		e.index(b.index)
+	}
 }
 
 // notInKey lists the field paths that a core's behavior in a model does not depend on, each with the reason. A path
@@ -366,6 +373,8 @@ var notInKey = map[string]string{
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
 	".stalls.last":   "no model waits so long",
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
+	".forwards.probed": "asserted", ".peers[].catchUp": "no model's log fills the smallest window",
+	".roundTrip": "no model repeats requests", ".reads.askedFirstAt": "no model repeats requests",
 	".forwards.unanswered": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
 	".forwards.probing": "asserted", ".forwards.askedAt": "asserted", ".forwards.wait": "asserted",
 	".inflow.streams":                                    "asserted",

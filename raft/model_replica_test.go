@@ -453,6 +453,10 @@ func (s *step) send(e Envelope) {
 
 func (s *step) post(e Envelope, snapshot []Entry) {
 	s.out.sends = append(s.out.sends, mail{s.id, e, snapshot, s.wiped, s.knowsAsWiped(e.To)})
+	if m, ok := e.Message.(AppendEntries); ok && s.model.overtaking && m.PrevLogIndex > 0 {
+		m.PrevLogIndex, m.PrevLogTerm, m.Entries = 0, 0, nil
+		s.post(Envelope{To: e.To, Message: m}, nil)
+	}
 }
 
 func (s *step) checkDurable(e Envelope) {

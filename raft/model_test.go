@@ -60,6 +60,8 @@ func (m model) bounded(bounds string) (model, error) {
 
 var three = model{servers: 3, configuration: NewConfiguration(1, 2, 3), symmetric: []NodeID{1, 2, 3}}
 
+var overtaking = model{servers: 3, configuration: three.configuration, symmetric: three.symmetric, overtaking: true}
+
 // removal removes all voters but one. replacement does the same, and promotes a learner. In both, the new voters could
 // commit without any of the others, which do not know that yet.
 var (
@@ -105,6 +107,9 @@ var models = []struct {
 	{model: three, name: "copies", bounds: "disk=1,terms=2,campaign=1,propose=1,duplicates=2,depth=9",
 		prelude: elected},
 	{model: three, name: "reads", bounds: "disk=1,terms=2,campaign=1,propose=1,read=1,depth=10", prelude: elected},
+	{model: three, name: "pipelined", bounds: "disk=1,terms=2,campaign=1,propose=1,read=2,depth=8", prelude: elected},
+	{model: overtaking, name: "overtaking", bounds: "disk=1,terms=2,campaign=1,propose=1,read=1,depth=7",
+		prelude: elected},
 	{model: three, name: "timers", bounds: "disk=1,terms=2,timeout=2,depth=12"},
 	{
 		model: three, name: "handover", prelude: elected,

@@ -1,6 +1,9 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import (
+	"github.com/balsa-raft/balsa/internal/flow"
+	"github.com/balsa-raft/balsa/internal/must"
+)
 
 // peer is a leader's record of another server, like etcd's Progress. It lasts for one term as leader.
 //
@@ -20,6 +23,7 @@ type peer struct {
 
 	inflight      []inflight // sent and not acknowledged, oldest first; empty while probing
 	inflightBytes uint64
+	catchUp       *flow.Window // nil unless it has lagged since the last probe: see catchup.go
 
 	heartbeatDue bool
 	commitSent   Index  // the last LeaderCommit that the peer was sent
@@ -99,7 +103,11 @@ func (p *peer) probeAt(next Index) {
 	must.Be2(next > p.matchIndex, "nextIndex %d > matchIndex %d", next, p.matchIndex)
 	p.probing, p.probeSent, p.loading, p.snapshot = true, false, false, false
 	p.nextIndex = next
-	p.inflight, p.inflightBytes = p.inflight[:0], 0
+	p.dropInflight()
+}
+
+func (p *peer) dropInflight() {
+	p.inflight, p.inflightBytes, p.catchUp = p.inflight[:0], 0, nil
 }
 
 // acknowledged records that the peer's log matches ours, and is durable, up to index match.

@@ -74,6 +74,7 @@ type Raft struct {
 	proposals  proposals
 	forwards   forwards // on followers
 	inflow     inflow
+	roundTrip  uint64        // on followers: the ticks that the leader last took to respond
 	transfer   transfer      // on leaders
 	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
 	preference attempts      // to transfer leadership to a voter of a higher priority

@@ -1,7 +1,12 @@
 package raft
 
+import "slices"
+
 // Linearizable reads without a log entry: ReadIndex, §6.4. Lease-based reads (§6.4.1) differ only in that a leader with
 // a lease serves them immediately. See lease.go.
+//
+// Rounds and requests are pipelined: each call of Effects starts one for the reads that have arrived since the last.
+// "Pipelined reads" in the package documentation has the safety argument.
 
 // reads is the bookkeeping of ReadIndex. On a leader, reads wait in early, next and current, in this order; on a
 // follower in waiting and asked.
@@ -9,20 +14,39 @@ type reads struct {
 	// On leaders. Waiting reads are batched into a round. The leader increments ReadSeq, and once a quorum has echoed
 	// it in this term, no other leader can have committed anything before the round started.
 	early   []read // before the first commit of the term: until then commitIndex may be too old
-	next    []read // for the round after the one in flight
-	current []read // of the round in flight
-	number  uint64 // of the round in flight
+	next    []read // for the next round
+	current []read // of the rounds in flight, oldest first
+	number  uint64 // of the newest round in flight
 	index   Index  // commitIndex when that round started
 	round   uint64 // number of the last round started in this term, by reads or for the lease
 
 	// On followers.
-	waiting []ReadID // the leader has not been asked for these yet
-	strict  bool     // one of the waiting reads must not be served under a lease
-	asked   []ReadID // the leader was asked for these, under lastSeq
-	lease   bool     // a lease may serve the asked reads
-	askedAt uint64   // Raft.ticks
+	waiting      []ReadID // the leader has not been asked for these yet
+	strict       bool     // one of the waiting reads must not be served under a lease
+	asked        []ReadID // of the requests in flight, oldest first; the newest request is lastSeq
+	lease        bool     // a lease may serve all asked reads
+	askedAt      uint64   // Raft.ticks when the newest request was last sent
+	askedFirstAt uint64   // and when it was first sent
+	strictSeq    uint64   // the last request that had a read that must not be served under a lease
 	// the sequence number of our last request; never reused, so a late reply cannot match another request
 	lastSeq uint64
+
+	earlier []readBatch // the rounds or requests in flight before the newest, oldest first
+}
+
+// readBatch is a round or a request.
+type readBatch struct {
+	number uint64
+	end    int   // its reads end here in current or asked
+	index  Index // of a round
+}
+
+// dropEarlier forgets the first n batches, whose reads were removed.
+func (s *reads) dropEarlier(n, reads int) {
+	s.earlier = slices.Delete(s.earlier, 0, n)
+	for i := range s.earlier {
+		s.earlier[i].end -= reads
+	}
 }
 
 // read is one request at the leader: its own (from is zero), or a follower's.
@@ -84,12 +108,17 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 	//mutant:true 1 follower-read-served-from-lease
 	//mutant:true 2 follower-read-without-a-lease
 	case m.Lease && r.holdsLease() || r.isConfirmedBy(from):
-		p := r.peer(from)
-		p.awaited = max(p.awaited, r.commitIndex) // its commands may wait for a later entry
-		r.send(from, ReadIndexReply{Term: r.currentTerm, Seq: m.Seq, Index: r.commitIndex})
+		r.replyToRead(from, m.Seq, r.commitIndex)
 	default:
 		r.enqueueRead(read{from: from, seq: m.Seq})
 	}
+}
+
+func (r *Raft) replyToRead(to NodeID, seq uint64, i Index) {
+	if p := r.peer(to); p != nil {
+		p.awaited = max(p.awaited, i) // its commands may wait for a later entry
+	}
+	r.send(to, ReadIndexReply{Term: r.currentTerm, Seq: seq, Index: i})
 }
 
 // isConfirmedBy reports whether a follower's request in the current term needs no round, because the follower and this
@@ -102,13 +131,12 @@ func (r *Raft) isConfirmedBy(from NodeID) bool {
 		r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || id == from })
 }
 
-// readsQueuedMax bounds the followers' requests that wait at a leader. Each follower has one at a time, and
-// repeats it.
+// readsQueuedMax bounds the followers' requests that wait at a leader. A follower repeats its newest one.
 const readsQueuedMax = 1 << 16
 
 func (r *Raft) enqueueRead(rd read) {
 	s := &r.reads
-	if rd.from != 0 && len(s.early)+len(s.next) >= readsQueuedMax {
+	if rd.from != 0 && len(s.early)+len(s.next)+len(s.current) >= readsQueuedMax {
 		return
 	}
 	//mutant:false read-before-first-commit
@@ -126,63 +154,95 @@ func (r *Raft) releaseEarlyReads() {
 	s.early = nil
 }
 
-// startReadRound starts a round for all waiting reads, unless one is in flight. A read cannot join the round in flight:
-// responses to requests that were sent before the read arrived do not confirm leadership for it.
+// startReadRound starts a round for all waiting reads. A read cannot join a round in flight: responses to requests that
+// were sent before the read arrived do not confirm leadership for it.
 func (r *Raft) startReadRound() {
 	s := &r.reads
-	if len(s.next) == 0 || len(s.current) > 0 {
+	if len(s.next) == 0 {
 		return
 	}
-	s.current, s.next = s.next, s.current[:0]
+	if len(s.current) > 0 {
+		s.earlier = append(s.earlier, readBatch{number: s.number, end: len(s.current), index: s.index})
+	}
+	s.current, s.next = append(s.current, s.next...), s.next[:0]
 	//mutant:skip read-confirmed-by-an-earlier-round
 	s.round++
 	s.number, s.index = s.round, r.commitIndex
 	r.confirmReads() // a sole voter is its own quorum
 }
 
-// confirmReads completes the round in flight if a quorum has echoed its number.
+// confirmReads completes the rounds that a quorum has echoed.
 func (r *Raft) confirmReads() {
 	s := &r.reads
 	if r.role != Leader || len(s.current) == 0 {
 		return
 	}
-	returned := func(id NodeID) bool { return id == r.config.ID || r.peer(id).readSeq >= s.number }
-	//mutant:false read-without-a-quorum
-	if !r.members.quorum.has(returned) {
-		return
+	n, done := 0, 0
+	//mutant:true 2 pipelined-read-without-a-quorum
+	for ; n < len(s.earlier) && r.isEchoed(s.earlier[n].number); n++ {
+		r.completeRound(s.current[done:s.earlier[n].end], s.earlier[n].index)
+		done = s.earlier[n].end
 	}
+	//mutant:true read-without-a-quorum
+	if r.isEchoed(s.number) {
+		r.completeRound(s.current[done:], s.index)
+		done = len(s.current)
+	}
+	s.current = slices.Delete(s.current, 0, done)
+	s.dropEarlier(n, done)
+}
+
+// isEchoed reports whether a quorum has echoed a round, or a later one.
+func (r *Raft) isEchoed(round uint64) bool {
+	return r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || r.peer(id).readSeq >= round })
+}
+
+func (r *Raft) completeRound(reads []read, i Index) {
 	var own []ReadID
-	for _, rd := range s.current {
+	for _, rd := range reads {
 		if rd.from == 0 {
 			own = append(own, rd.id)
 		} else {
-			r.send(rd.from, ReadIndexReply{Term: r.currentTerm, Seq: rd.seq, Index: s.index})
+			r.replyToRead(rd.from, rd.seq, i)
 		}
 	}
 	if len(own) > 0 {
-		r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: own, Index: s.index})
+		r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: own, Index: i})
 	}
-	s.current = s.current[:0]
 }
 
-// forwardReads asks the leader on behalf of all reads that wait here, one request at a time.
+// forwardReads asks the leader on behalf of all reads that wait here.
 func (r *Raft) forwardReads() {
 	s := &r.reads
-	if len(s.waiting) == 0 || len(s.asked) > 0 {
+	if len(s.waiting) == 0 {
 		return
 	}
-	s.asked, s.waiting = s.waiting, nil
-	s.lease, s.strict = !s.strict, false
+	if len(s.asked) > 0 {
+		s.earlier = append(s.earlier, readBatch{number: s.lastSeq, end: len(s.asked)})
+	}
+	s.asked, s.waiting = append(s.asked, s.waiting...), s.waiting[:0]
 	//mutant:skip read-request-reuses-a-number
 	s.lastSeq++
+	// The response also completes the earlier requests, so it must be good enough for their reads.
+	//
+	//mutant:false strict-read-completed-under-a-later-lease
+	followsStrict := s.strictSeq >= s.oldestSeq()
+	s.lease = !s.strict && !followsStrict
+	if s.strict {
+		s.strict, s.strictSeq = false, s.lastSeq
+	}
+	s.askedFirstAt = r.ticks
 	r.sendReadIndex()
 }
 
-// tickReads retransmits a ReadIndex request that got no response. It keeps the sequence number: otherwise a response
-// that takes longer than the retry interval would always be stale.
+// oldestSeq returns the number of the oldest request in flight.
+func (s *reads) oldestSeq() uint64 { return s.lastSeq - uint64(len(s.earlier)) }
+
+// tickReads retransmits the newest ReadIndex request if it got no response. It keeps the sequence number, so that the
+// response to either copy counts.
 func (r *Raft) tickReads() {
 	s := &r.reads
-	if len(s.asked) > 0 && r.ticks-s.askedAt >= uint64(2*r.config.HeartbeatTicks) {
+	if len(s.asked) > 0 && r.ticks-s.askedAt >= r.retryTicks() {
 		r.sendReadIndex()
 	}
 }
@@ -196,8 +256,8 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 	r.updateTerm(m.Term)
 	s := &r.reads
 	//mutant:false 2 stale-read-index-accepted
-	if len(s.asked) == 0 || m.Seq != s.lastSeq {
-		return // the response is to an older request
+	if len(s.asked) == 0 || m.Seq < s.oldestSeq() || m.Seq > s.lastSeq {
+		return // the response is to no request in flight
 	}
 	//mutant:false 1 read-index-of-a-stale-term
 	//mutant:false 2 read-index-from-a-non-leader
@@ -206,6 +266,15 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 		// forever.
 		return
 	}
-	r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: s.asked, Index: m.Index})
-	s.asked = nil
+	n, done := len(s.earlier), len(s.asked)
+	//mutant:false read-completed-by-an-earlier-request
+	if m.Seq < s.lastSeq {
+		n = int(m.Seq-s.oldestSeq()) + 1
+		done = s.earlier[n-1].end
+	} else {
+		r.roundTrip = r.ticks - s.askedFirstAt
+	}
+	r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: slices.Clone(s.asked[:done]), Index: m.Index})
+	s.asked = slices.Delete(s.asked, 0, done)
+	s.dropEarlier(n, done)
 }

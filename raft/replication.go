@@ -17,12 +17,11 @@ func (r *Raft) replicate(p *peer) {
 	sent := false
 	if p.probing {
 		if !p.probeSent {
-			es, _ := r.log.cached(p.nextIndex, p.nextIndex, 1) // at most one entry: a probe is often rejected
-			r.sendAppendEntries(p, es)
+			r.sendAppendEntries(p, r.probeEntries(p))
 			p.probeSent, sent = true, true
 		}
 	} else {
-		for p.nextIndex <= r.log.last && p.inflightBytes < r.config.InflightBytesMax && !p.loading {
+		for p.nextIndex <= r.log.last && !p.loading && r.maySendEntries(p) {
 			inMemory := r.sendNext(p)
 			if !inMemory {
 				break
@@ -34,6 +33,19 @@ func (r *Raft) replicate(p *peer) {
 		r.sendAppendEntries(p, nil)
 	}
 	p.heartbeatDue = false
+}
+
+// probeBytesMax bounds the entry in a probe, which is often rejected, and repeated with each heartbeat.
+const probeBytesMax = 1 << 10
+
+// probeEntries returns the next entry if it is small. That saves a new leader a round trip for its first commit.
+func (r *Raft) probeEntries(p *peer) []Entry {
+	es, ok := r.log.cached(p.nextIndex, p.nextIndex, 1)
+	//mutant:false 2 probe-carries-a-large-entry
+	if !ok || es[0].Size() > probeBytesMax {
+		return nil
+	}
+	return es
 }
 
 // owesHeartbeat reports whether p is due for a heartbeat, or has not been sent the latest round.
@@ -49,11 +61,11 @@ func (r *Raft) owesCommit(p *peer) bool {
 // sendNext sends the entries from nextIndex on. If they are not in memory it asks for them to be loaded, and
 // returns false.
 func (r *Raft) sendNext(p *peer) bool {
-	es, ok := r.log.cached(p.nextIndex, r.log.last, r.config.AppendBytesMax)
+	es, ok := r.log.cached(p.nextIndex, r.log.last, r.appendBytesMax(p))
 	if !ok {
 		p.loading = true
 		to := min(r.log.last, r.log.cache.first-1)
-		load := Load{For: p.id, From: p.nextIndex, To: to, MaxBytes: r.config.AppendBytesMax}
+		load := Load{For: p.id, From: p.nextIndex, To: to, MaxBytes: r.appendBytesMax(p)}
 		r.effects.Load = append(r.effects.Load, load)
 		return false
 	}
@@ -91,8 +103,12 @@ func (r *Raft) sendAppendEntries(p *peer, es []Entry) {
 		for i := range es {
 			bytes += es[i].Size()
 		}
+		catchesUp := r.isCatchingUp(p)
 		p.sent(es[len(es)-1].Index, bytes)
 		p.entriesAt = r.ticks
+		if catchesUp {
+			r.sentCatchUp(p, bytes)
+		}
 	}
 }
 
@@ -147,11 +163,12 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	}
 
 	// 5. If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry). The last new
-	//    entry is the last that this request proves equal to the leader's, which need not be our last entry.
+	//    entry is the last that a request of this term has proved equal to the leader's, which need not be our last
+	//    entry. Earlier requests count, because a heartbeat that has overtaken entries proves nothing by itself.
 	match := m.PrevLogIndex + Index(len(m.Entries))
 	before := r.commitIndex
 	//mutant:min 1 commit-beyond-the-match
-	r.commitIndex = max(r.commitIndex, min(m.LeaderCommit, match))
+	r.commitIndex = max(r.commitIndex, min(m.LeaderCommit, max(match, r.ack.match)))
 
 	// The leader may count this server only for what survives a crash (§3.8).
 	matched := match <= r.ack.match
@@ -286,6 +303,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 // onMatch is the figure's rule for leaders: if successful, update nextIndex and matchIndex for follower (§3.5).
 func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
 	p.acknowledged(m.MatchIndex)
+	r.deliveredCatchUp(p, m)
 	if p.nextIndex < r.log.first {
 		return // the response is to a heartbeat; the peer waits for a snapshot
 	}

@@ -31,7 +31,7 @@ func (r *Raft) requestSnapshot(p *peer) {
 	if !p.snapshot && !p.probeSent {
 		p.snapshot, p.probeSent = true, true
 		p.probing = true
-		p.inflight, p.inflightBytes = p.inflight[:0], 0
+		p.dropInflight()
 		r.effects.Send = append(r.effects.Send, p.id)
 		r.event(EventSnapshotNeeded, p.id, p.nextIndex)
 	}
