@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -15,7 +16,8 @@ type flushes struct {
 	seen []string
 }
 
-func (f *flushes) Queue(to raft.NodeID, p wire.Packet) { f.Send(to, p) }
+func (f *flushes) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
+func (f *flushes) Queue(to raft.NodeID, p wire.Packet)         { f.Send(to, p) }
 func (f *flushes) Flush(to raft.NodeID, mayWait bool) {
 	f.seen = append(f.seen, fmt.Sprintf("n%d%s", to, map[bool]string{true: " may wait"}[mayWait]))
 }

@@ -2,12 +2,12 @@ package transport
 
 import (
 	"context"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -41,31 +41,32 @@ func TestAsk(t *testing.T) {
 }
 
 func TestAskInVain(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	other := newFakePeer(t)
-	go func() {
-		f, _ := other.acceptHello()
-		f.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.WrongCluster, Reason: "of an earlier version"}))
-	}()
-	for _, c := range []struct {
-		peer, about, want string
-		timeout           time.Duration
-	}{
-		{"127.0.0.1:1", "n9:1", "ask 127.0.0.1:1: connect: connection refused", waitTimeout},
-		{silent.Addr().String(), "n9:1", "timed out waiting for a response", time.Second}, // once it is connected
-		{other.address(), "n9:1", "the peer rejected the query: wrong cluster: of an earlier version", waitTimeout},
-		{silent.Addr().String(), "n9 :1", "not visible ASCII", waitTimeout},
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
-		_, err := Ask(ctx, c.peer, c.about)
-		cancel()
-		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", c.peer, err, c.want)
+	onMemnet(t, func(t *testing.T, h *memnet.Host) {
+		silent, err := h.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer silent.Close()
+		other := fakePeerOn(t, h)
+		go func() {
+			f, _ := other.acceptHello()
+			f.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.WrongCluster, Reason: "of an earlier version"}))
+		}()
+		for _, c := range []struct {
+			peer, about, want string
+			timeout           time.Duration
+		}{
+			{"127.0.0.1:1", "n9:1", "ask 127.0.0.1:1: connect: connection refused", waitTimeout},
+			{silent.Addr().String(), "n9:1", "timed out waiting for a response", time.Second}, // once it is connected
+			{other.address(), "n9:1", "the peer rejected the query: wrong cluster: of an earlier version", waitTimeout},
+			{silent.Addr().String(), "n9 :1", "not visible ASCII", waitTimeout},
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+			_, err := Config{Network: h}.Ask(ctx, c.peer, c.about)
+			cancel()
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s: %v, want %q", c.peer, err, c.want)
+			}
+		}
+	})
 }

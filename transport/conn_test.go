@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -51,30 +52,31 @@ func TestPeerRestarts(t *testing.T) {
 
 // A peer that accepts but never reads uses bounded memory, and is eventually disconnected.
 func TestPeerThatNeverReads(t *testing.T) {
-	t.Parallel()
-	l := newFakePeer(t)
-	const bound = 4 << 20
-	m := start1(t, 1, func(c *Config) {
-		c.Peers = map[raft.NodeID]string{2: l.address()}
-		c.OutboxBytesMax = bound
-		c.IdleTimeout = time.Second
+	onMemnet(t, func(t *testing.T, h *memnet.Host) {
+		l := fakePeerOn(t, h)
+		const bound = 4 << 20
+		m := startOn(t, h, func(c *Config) {
+			c.Peers = map[raft.NodeID]string{2: l.address()}
+			c.OutboxBytesMax = bound
+			c.IdleTimeout = time.Second
+		})
+		f, _ := l.acceptHello()
+		f.accept()
+		m.waitConnected(t, 2)
+		large := entries(1, 256<<10)
+		eventually(t, "the outbox is full", func() bool {
+			m.Send(2, large)
+			return m.peer(t, 2).DroppedFull > 100
+		})
+		if p := m.peer(t, 2); p.OutboxBytes > bound {
+			t.Errorf("%d bytes are held, the bound is %d", p.OutboxBytes, bound)
+		}
+		m.waitUnreachable(t, 2)
+		eventually(t, "the outbox is empty", func() bool { return m.peer(t, 2).OutboxBytes == 0 })
+		if p := m.peer(t, 2); p.DroppedBroken == 0 || m.logs.count("idle timeout") == 0 {
+			t.Errorf("peer %+v", p)
+		}
 	})
-	f, _ := l.acceptHello()
-	f.accept()
-	m.waitConnected(t, 2)
-	large := entries(1, 256<<10)
-	eventually(t, "the outbox is full", func() bool {
-		m.Send(2, large)
-		return m.peer(t, 2).DroppedFull > 100
-	})
-	if p := m.peer(t, 2); p.OutboxBytes > bound {
-		t.Errorf("%d bytes are held, the bound is %d", p.OutboxBytes, bound)
-	}
-	m.waitUnreachable(t, 2)
-	eventually(t, "the outbox is empty", func() bool { return m.peer(t, 2).OutboxBytes == 0 })
-	if p := m.peer(t, 2); p.DroppedBroken == 0 || m.logs.count("idle timeout") == 0 {
-		t.Errorf("peer %+v", p)
-	}
 }
 
 // A peer that disappears silently is detected, whether or not anything is written.

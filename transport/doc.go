@@ -75,6 +75,11 @@
 //   - its failures are counted and logged, but not reported to the handler: the main connection determines which peers
 //     are alive.
 //
+// Two hosts also keep a connection of the class Control. While entries are backlogged on the main connection (path.go),
+// it carries copies of heartbeats, votes and read confirmations (control.go). Packets from Send are never copied.
+//
+// When the main connection times out, the other connections to that peer are closed too, peer streams included.
+//
 // # Writes
 //
 // Send wakes the connection's goroutine, which writes all that is queued. A host knows where its batch ends, so it

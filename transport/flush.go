@@ -24,7 +24,21 @@ func (t *Transport) offerBatching() { t.batching = private.Offer[batchsend.Sende
 // batchSender implements batchsend.Sender.
 type batchSender struct{ t *Transport }
 
-func (s batchSender) Queue(to raft.NodeID, p wire.Packet) { s.t.send(to, p, (*outbox).queue) }
+func (s batchSender) Queue(to raft.NodeID, p wire.Packet) {
+	peer, result := s.t.send(to, p, (*outbox).queue)
+	if result == backlogged {
+		peer.expedite(p)
+	}
+}
+
+func (s batchSender) RoundTrip(to raft.NodeID) (took time.Duration, known bool) {
+	peer := (*s.t.peers.Load())[to]
+	if peer == nil {
+		return 0, false
+	}
+	took = time.Duration(peer.lanes[wire.Main].roundTrip.Load())
+	return took, took > 0
+}
 
 func (s batchSender) Flush(to raft.NodeID, mayWait bool) {
 	if peer := (*s.t.peers.Load())[to]; peer != nil {
@@ -102,7 +116,7 @@ func (o *outbox) canWriteDirect() bool {
 func (o *outbox) writeDirect() {
 	o.cork.release()
 	o.closeFrame()
-	o.buf = o.stamper.appendTo(o.buf)
+	o.buf = o.path.endWrite(o.stamper.appendTo(o.buf), false)
 	seal(o.buf)
 	for _, sending := range o.waiting {
 		sending()

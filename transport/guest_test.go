@@ -302,7 +302,10 @@ func TestGuestBecomesPeer(t *testing.T) {
 // reconnects.
 func TestGuestsTakeTurns(t *testing.T) {
 	h := blocked{make(chan raft.NodeID, 10), make(chan struct{}), 2, make(chan delivery, 10)}
-	tr, err := Listen(Config{ID: 1, ClusterID: cluster, Listen: "127.0.0.1:0", Logger: newSilentLogger()}, h)
+	tr, err := Listen(Config{
+		ID: 1, ClusterID: cluster, Listen: "127.0.0.1:0", Logger: newSilentLogger(),
+		HandshakeTimeout: 2 * waitTimeout, IdleTimeout: 2 * waitTimeout,
+	}, h)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,10 +79,11 @@ func (in *inbound) pong() error {
 	return in.writePong(now, pongKeepalive)
 }
 
-// The bytes that an acceptor writes. Dialers running 0.1.0 treat both as keepalives.
+// The bytes that an acceptor writes. Dialers running 0.1.0 treat all as keepalives.
 const (
 	pongKeepalive = 0
 	pongResponse  = 1 // the immediate response to an empty frame
+	pongControl   = 2 // offers a control connection; a keepalive to releases up to 0.4.0
 )
 
 func (in *inbound) writePong(now time.Time, pong byte) error {
@@ -112,8 +113,9 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 		return
 	}
 	defer t.releaseSender(p.id)
-	l := &p.lanes[h.Class]
-	in := newInbound(conn, h.Incarnation, t.config.IdleTimeout, &l.receivedBytes)
+	l := p.lane(h.Class)
+	idle, _ := l.timeouts()
+	in := newInbound(conn, h.Incarnation, idle, &l.receivedBytes)
 	defer in.close()
 	registered := l.accept(in)
 	if !registered {
@@ -128,6 +130,10 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 		return // the dialer sees the error and retries
 	}
 	err = p.acceptStamps(in, h)
+	betweenHosts := t.exchangesStamps(h.Boot) // other handlers are promised each packet at most once
+	if err == nil && h.Class == wire.Main && betweenHosts {
+		err = in.writePong(time.Now(), pongControl)
+	}
 	if err == nil {
 		err = l.receive(in)
 	}
@@ -328,7 +334,7 @@ func (l *lane) receive(in *inbound) error {
 // validPrefix returns the number of packets before the first one of another class. The handler relies on this check.
 func (l *lane) validPrefix(packets []wire.Packet) int {
 	for i := range packets {
-		if classOf(packets[i].Message) != l.class {
+		if (classOf(packets[i].Message) == wire.Bulk) != (l.class == wire.Bulk) {
 			return i
 		}
 	}

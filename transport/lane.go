@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -32,9 +31,10 @@ type lane struct {
 	receivedPackets, receivedBytes atomic.Uint64
 	malformed                      atomic.Uint64 // inbound connections closed because of malformed data
 
-	pingSentAt atomic.Int64 // the transport's uptime when the outstanding ping was written; zero: none
+	roundTrip atomic.Int64 // path.roundTrip, for readers without the mutex; zero if it is unknown
 
-	redialed redialed // owned by run
+	redialed   redialed  // owned by run
+	reportedAt time.Time // the last call of Config.RoundTrip; owned by watch
 
 	// Guarded by the peer's mutex.
 	conn        net.Conn // outbound; set from dial until close
@@ -51,7 +51,7 @@ type lane struct {
 
 // receiveLocks holds the lane.receiving locks of one member ID. Successive peers with that ID share them.
 type receiveLocks struct {
-	lanes [wire.Classes]chan struct{} // by class
+	lanes [laneCount]chan struct{}
 	// users counts the peers and inbound connections that refer to it. The transport's mutex guards it.
 	users int
 }
@@ -80,10 +80,14 @@ func (l *lane) init(p *peer, class wire.Class, receiving chan struct{}) {
 	l.peer, l.class, l.receiving = p, class, receiving
 	l.wake, l.ended = make(chan struct{}, 1), make(chan struct{})
 	l.out.init(0, p.t.config.FrameBytesMax)
-	if track := p.t.config.Track; track != nil {
+	if track := p.t.config.Track; track != nil && class != wire.Control {
 		l.out.track = func(packet wire.Packet) func() { return track(p.id, packet) }
 	}
 	l.out.setOpen(p.hasDialAddress())
+	l.out.path.piggyback = class == wire.Main && p.t.tracker != nil // only a host uses the measurements
+	if class == wire.Control {
+		l.out.configure(controlBytesMax, true)
+	}
 	l.configure(p.guest)
 }
 
@@ -91,6 +95,8 @@ func (l *lane) init(p *peer, class wire.Class, receiving chan struct{}) {
 func (l *lane) configure(guest bool) {
 	bytesMax := l.peer.t.config.OutboxBytesMax
 	switch {
+	case l.class == wire.Control:
+		return // it follows the main connection
 	case l.class == wire.Bulk:
 		bytesMax = bulkBytesMax
 	case guest:
@@ -163,6 +169,9 @@ func (l *lane) session() (lifetime time.Duration, err error) {
 		err = broken
 	}
 	l.conn, l.connected, l.address = nil, false, ""
+	if l.class == wire.Main {
+		p.followMain(err)
+	}
 	if err != errIdle {
 		l.breaks++
 		if lifetime > 0 {
@@ -297,72 +306,11 @@ func (l *lane) write(conn net.Conn) {
 		for _, sending := range l.out.writing {
 			sending()
 		}
-		if l.out.pinging {
-			l.pingSentAt.CompareAndSwap(0, int64(l.peer.t.uptime()))
-		}
 		if _, err := conn.Write(batch); err != nil {
 			l.out.abort(unwrapOpError(err))
 			return
 		}
 	}
-}
-
-// watch reads keepalives and requests pings until the peer stops responding. On an on-demand lane it also returns after
-// IdleTimeout with nothing to send. It sets no write deadline: it closes the connection when it returns, which unblocks
-// a stuck write.
-func (l *lane) watch(conn net.Conn) {
-	idle := l.peer.t.config.IdleTimeout
-	interval := min(pingInterval, idle/idleChecks)
-	timeoutIntervals := int(idle / interval)
-	var b [64]byte
-	lastPing := time.Now()
-	l.pingSentAt.Store(0) // an outstanding ping was lost with the previous connection
-	l.peer.noteContact()
-	for silent := 0; ; {
-		conn.SetReadDeadline(time.Now().Add(interval))
-		n, err := conn.Read(b[:])
-		if n > 0 {
-			silent = 0
-			l.peer.noteContact()
-			measuring := l.handlePongs(b[:n])
-			if measuring && time.Since(lastPing) >= roundTripInterval {
-				lastPing = time.Now()
-				l.out.wantPing()
-			}
-			continue
-		}
-		if isTimeout(err) {
-			aborted := l.out.abortIfIdle(timeoutIntervals)
-			if aborted {
-				break
-			}
-			l.out.wantPing()
-			silent++
-			if silent < timeoutIntervals {
-				continue
-			}
-			err = errIdleTimeout
-		}
-		if err == io.EOF {
-			err = errClosedByPeer
-		}
-		l.out.abort(unwrapOpError(err))
-		break
-	}
-	conn.Close()
-}
-
-// handlePongs processes the peer's keepalive bytes, and reports whether round-trip times are being measured.
-func (l *lane) handlePongs(pongs []byte) bool {
-	report := l.peer.t.config.RoundTrip
-	if report == nil || l.class != wire.Main {
-		return false
-	}
-	if at := l.pingSentAt.Load(); at > 0 && slices.Contains(pongs, pongResponse) {
-		l.pingSentAt.Store(0)
-		report(l.peer.id, l.peer.t.uptime()-time.Duration(at))
-	}
-	return true
 }
 
 // startupGrace is how long after its own start a member does not log peers that are not listening yet.
@@ -375,6 +323,10 @@ func (l *lane) reportFailure(lifetime time.Duration, err error) {
 	address, leaving := p.address, p.leaving
 	p.mu.Unlock()
 	if p.ctx.Err() != nil || leaving || err == errIdle {
+		return
+	}
+	if l.class == wire.Control {
+		p.t.config.Logger.Debug("closed control connection to peer", "member-id", p.id.Hex(), "cause", err)
 		return
 	}
 	if l.class == wire.Bulk {

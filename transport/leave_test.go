@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -65,77 +66,80 @@ func TestRemovedPeerIsAGuest(t *testing.T) {
 // Packets queued for a peer are still written after its removal, and then its connections close. No failure is
 // reported.
 func TestRemovedPeerHearsTheLast(t *testing.T) {
-	t.Parallel()
-	l, n := newFakePeer(t), tcp()
-	var ours *halfClosed
-	n.dial = func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err == nil {
-			ours = &halfClosed{TCPConn: conn.(*net.TCPConn)}
-			conn = ours
-		}
-		return conn, err
-	}
-	m, err := tryStart(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: l.address()} }, n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, _ := l.acceptHello()
-	f.accept()
-	m.waitConnected(t, 2)
-	in := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 1}).mustAccept()
-	const large = 16
-	for range large {
-		m.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
-	}
-	m.Send(2, numbered(1))
-	bulk := m.peer(t, 2).Bulk
-	m.SetPeer(2, "")
-	m.Send(2, numbered(2))
-	in.write(frameOf(numbered(3)))
-	if d := m.next(t); d.packet != numbered(3) {
-		t.Errorf("got %+v while the peer leaves", d)
-	}
-	r := newFrameReader(f, 1<<20)
-	var got []wire.Packet
-	for {
-		p, err := r.next()
-		if got = append(got, p...); err != nil {
-			if err != io.EOF {
-				t.Errorf("the connection ended with %v", err)
+	onMemnet(t, func(t *testing.T, h *memnet.Host) {
+		l, n := fakePeerOn(t, h), adaptNetwork(h)
+		var ours *halfClosed
+		n.dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := h.DialContext(ctx, "tcp", address)
+			if err == nil {
+				ours = &halfClosed{Conn: conn}
+				conn = ours
 			}
-			break
+			return conn, err
 		}
-	}
-	if len(got) != large+1 || got[large] != numbered(1) {
-		t.Errorf("%d packets, want %d", len(got), large+1)
-	}
-	if !ours.written.Load() || ours.closed.Load() {
-		t.Error("the connection was closed both ways at once; TCP may throw away what the peer has not read")
-	}
-	f.Close()
-	in.waitClosed()
-	s := m.Stats()
-	if s.DroppedUnknown != 1 || len(s.Peers) != 0 || bulk.Breaks != 0 || len(m.unreachable) != 0 ||
-		m.logs.count("lost the connection") != 0 {
-		t.Errorf("stats %+v; log:\n%s", s, m.logs)
-	}
+		m, err := tryStart(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: l.address()} }, n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, _ := l.acceptHello()
+		f.accept()
+		m.waitConnected(t, 2)
+		in := dialOn(t, h, m)
+		in.write(wire.AppendHello(nil, wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 1}))
+		in.mustAccept()
+		const large = 16
+		for range large {
+			m.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
+		}
+		m.Send(2, numbered(1))
+		bulk := m.peer(t, 2).Bulk
+		m.SetPeer(2, "")
+		m.Send(2, numbered(2))
+		in.write(frameOf(numbered(3)))
+		if d := m.next(t); d.packet != numbered(3) {
+			t.Errorf("got %+v while the peer leaves", d)
+		}
+		r := newFrameReader(f, 1<<20)
+		var got []wire.Packet
+		for {
+			p, err := r.next()
+			if got = append(got, p...); err != nil {
+				if err != io.EOF {
+					t.Errorf("the connection ended with %v", err)
+				}
+				break
+			}
+		}
+		if len(got) != large+1 || got[large] != numbered(1) {
+			t.Errorf("%d packets, want %d", len(got), large+1)
+		}
+		if !ours.written.Load() || ours.closed.Load() {
+			t.Error("the connection was closed both ways at once; TCP may throw away what the peer has not read")
+		}
+		f.Close()
+		in.waitClosed()
+		s := m.Stats()
+		if s.DroppedUnknown != 1 || len(s.Peers) != 0 || bulk.Breaks != 0 || len(m.unreachable) != 0 ||
+			m.logs.count("lost the connection") != 0 {
+			t.Errorf("stats %+v; log:\n%s", s, m.logs)
+		}
+	})
 }
 
 // halfClosed records which directions of a connection were closed.
 type halfClosed struct {
-	*net.TCPConn
+	net.Conn
 	written, closed atomic.Bool
 }
 
 func (c *halfClosed) CloseWrite() error {
 	c.written.Store(true)
-	return c.TCPConn.CloseWrite()
+	return c.Conn.(halfCloser).CloseWrite()
 }
 
 func (c *halfClosed) Close() error {
 	c.closed.Store(true)
-	return c.TCPConn.Close()
+	return c.Conn.Close()
 }
 
 // Packets queued for a removed peer are written even if it is now rejected, perhaps because of its removal.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -201,4 +202,34 @@ func (c *memoryConn) limits(b []byte) (rate int, err error) {
 		return c.n.bulkRate, nil
 	}
 	return c.n.mainRate, nil
+}
+
+// onMemnet runs test in a bubble. Unlike memory's, its connections have buffers and can be half-closed.
+func onMemnet(t *testing.T, test func(t *testing.T, h *memnet.Host)) {
+	synctest.Test(t, func(t *testing.T) { test(t, memnet.New().Host("127.0.0.1")) })
+}
+
+func startOn(t *testing.T, h *memnet.Host, change func(*Config)) *member {
+	m, err := tryStart(t, 1, change, adaptNetwork(h))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func dialOn(t *testing.T, h *memnet.Host, m *member) fake {
+	conn, err := h.DialContext(t.Context(), "tcp", m.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.SetDeadline(time.Now().Add(waitTimeout))
+	return fake{t, conn}
+}
+
+func fakePeerOn(t *testing.T, h *memnet.Host) fakePeer {
+	l, err := h.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fakePeer{t, l}
 }

@@ -37,6 +37,7 @@ type outbox struct {
 	cork   cork
 
 	stamper stamper
+	path    path
 
 	// Used only if Config.Track is set.
 	track   func(wire.Packet) func()
@@ -44,7 +45,6 @@ type outbox struct {
 	writing []func() // callbacks for the batch being written; owned by the writer
 
 	ping          bool  // an empty frame is due
-	pinging       bool  // the current batch includes one; owned by the writer
 	pings         int   // written since the last packet
 	broken        error // why the writer's connection has ended
 	frameBytesMax int   // the smaller of this member's limit and the peer's
@@ -107,7 +107,8 @@ func (o *outbox) finish() {
 type putResult uint8
 
 const (
-	queued putResult = iota
+	queued     putResult = iota
+	backlogged           // queued, but it needs a copy on the control connection
 	full
 	tooLarge
 	noAddress
@@ -163,6 +164,10 @@ func (o *outbox) queue(p wire.Packet) putResult {
 	if len(o.buf) > directBytesMax {
 		o.cond.Signal()
 	}
+	o.path.queued(n)
+	if o.path.needsControl() {
+		return backlogged
+	}
 	return queued
 }
 
@@ -206,15 +211,11 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 		return nil, false
 	}
 	o.closeFrame()
-	batch = o.stamper.appendTo(o.buf)
+	batch = o.path.endWrite(o.stamper.appendTo(o.buf), o.ping)
 	if o.packets > 0 {
 		o.pings = 0
 	} else {
 		o.pings++
-	}
-	o.pinging = o.ping
-	if o.ping {
-		batch = append(batch, make([]byte, frameHeadBytes)...)
 	}
 	o.writingBytes, o.writingPackets = len(batch), o.packets
 	o.buf, o.spare, o.frame, o.packets, o.ping = o.reusable(o.spare), nil, 0, 0, false
@@ -297,6 +298,7 @@ func (o *outbox) reset() error {
 	defer o.mu.Unlock()
 	err := o.broken
 	o.ping, o.pings, o.broken, o.direct, o.spare = false, 0, nil, direct{}, nil
+	o.path = path{piggyback: o.path.piggyback}
 	if err == errIdle {
 		return err
 	}

@@ -17,7 +17,7 @@ type peer struct {
 	id     raft.NodeID
 	ctx    context.Context // ends when the peer is removed or the transport closes
 	cancel context.CancelFunc
-	lanes  [wire.Classes]lane // by class
+	lanes  [laneCount]lane // see laneClasses
 
 	activeAt atomic.Int64 // the transport's uptime when data last arrived or an inbound connection closed
 
@@ -37,7 +37,7 @@ func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving
 	p := &peer{t: t, id: id, address: address, guest: guest, others: slices.Clone(t.config.Places[id])}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	for i := range p.lanes {
-		p.lanes[i].init(p, wire.Class(i), receiving.lanes[i])
+		p.lanes[i].init(p, laneClasses[i], receiving.lanes[i])
 	}
 	return p
 }

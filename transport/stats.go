@@ -70,12 +70,16 @@ func (p *peer) noteContact() {
 func (p *peer) stats() PeerStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	main, control := p.lanes[wire.Main].stats(), p.lanes[controlLane].stats()
+	main.SentBytes += control.SentBytes
+	main.ReceivedBytes += control.ReceivedBytes
+	main.Malformed += control.Malformed
 	return PeerStats{
 		ID:          p.id,
 		Guest:       p.guest,
 		Address:     p.address,
 		Incarnation: p.incarnation,
-		LaneStats:   p.lanes[wire.Main].stats(),
+		LaneStats:   main,
 		Bulk:        p.lanes[wire.Bulk].stats(),
 		LastContact: p.lastContact,
 	}

@@ -96,8 +96,9 @@ func (p *peer) recheckPeerStreams() {
 }
 
 // Dial opens a peer stream to another member, at the addresses to which its packets are sent. The caller owns the
-// connection, and must detect a dead peer with its own protocol or with deadlines. The connection is closed when the
-// peer is removed, restarts, or is rejected by Config.Admit. ctx applies only to opening it.
+// connection. It is closed when the peer is removed, restarts, is rejected by Config.Admit, or is silent on the main
+// connection for Config.IdleTimeout. The caller must detect a failure of this connection alone, with its own protocol
+// or with deadlines. ctx applies only to opening it.
 func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) {
 	return t.DialGroup(ctx, to, 0)
 }

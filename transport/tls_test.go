@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // secured returns the TLS settings of a member with a certificate from ca for these names.
@@ -201,29 +202,31 @@ func TestTLSCheck(t *testing.T) {
 // TestHandshakesThatNeverEnd: clients that start TLS and then stall do not hold a slot for long, and do not keep others
 // from completing their handshakes.
 func TestHandshakesThatNeverEnd(t *testing.T) {
-	both := secured(t, testcerts.NewCA(t))
-	m := start1(t, 1, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Second })
-	var silent []fake
-	for range 2 * unidentifiedMax {
-		f := dialRaw(t, m)
-		f.write([]byte{tlsHandshakeByte, 3, 1})
-		silent = append(silent, f)
-	}
-	eventually(t, "only so many are kept", func() bool {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		return len(m.unidentified) == unidentifiedMax
+	onMemnet(t, func(t *testing.T, h *memnet.Host) {
+		both := secured(t, testcerts.NewCA(t))
+		m := startOn(t, h, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Second })
+		var silent []fake
+		for range 2 * unidentifiedMax {
+			f := dialOn(t, h, m)
+			f.write([]byte{tlsHandshakeByte, 3, 1})
+			silent = append(silent, f)
+		}
+		eventually(t, "only so many are kept", func() bool {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			return len(m.unidentified) == unidentifiedMax
+		})
+		if _, err := (Config{TLS: both, Network: h}).Ask(t.Context(), m.Addr(), ""); err != nil {
+			t.Error(err)
+		}
+		for _, f := range silent {
+			f.waitClosed()
+		}
+		eventually(t, "all are counted", func() bool { return m.Refused() == 2*unidentifiedMax })
+		if n := m.logs.count("\n"); n > 3 {
+			t.Errorf("%d lines in the log", n)
+		}
 	})
-	if _, err := both.Ask(t.Context(), m.Addr(), ""); err != nil {
-		t.Error(err)
-	}
-	for _, f := range silent {
-		f.waitClosed()
-	}
-	eventually(t, "all are counted", func() bool { return m.Refused() == 2*unidentifiedMax })
-	if n := m.logs.count("\n"); n > 3 {
-		t.Errorf("%d lines in the log", n)
-	}
 }
 
 // TestHealthChecks: port probes that send nothing are neither counted nor logged as rejections.

@@ -362,23 +362,25 @@ func (t *Transport) Addr() string { return t.listeners[0].Addr().String() }
 // in Stats. A queued packet can still be lost.
 func (t *Transport) Send(to raft.NodeID, p wire.Packet) { t.send(to, p, (*outbox).put) }
 
-func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) putResult) {
+func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) putResult) (*peer, putResult) {
 	peer := (*t.peers.Load())[to]
 	if peer == nil {
 		t.droppedUnknown.Add(1)
-		return
+		return nil, noAddress
 	}
 	class := classOf(p.Message)
 	if class == wire.Bulk {
 		put = (*outbox).put // Flush does not cover it
 	}
-	switch put(&peer.lanes[class].out, p) {
+	result := put(&peer.lanes[class].out, p)
+	switch result {
 	case noAddress:
 		t.droppedUnknown.Add(1)
 	case tooLarge:
 		t.log.Warn("packet to peer exceeds the maximum frame size; raise FrameBytesMax on all members",
 			"member-id", to.Hex(), "packet", fmt.Sprintf("%T", p.Message), "frameBytesMax", t.config.FrameBytesMax)
 	}
+	return peer, result
 }
 
 // SetPeer adds the peer id at address, or changes its address, which opens a new connection. An empty address removes

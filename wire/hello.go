@@ -64,6 +64,10 @@ const (
 // members, and carries no frames. Two members can have many.
 const Conversation Class = 2
 
+// Control is the class of a connection for copies of small, urgent packets. Releases up to 0.4.0 reject it, so it is
+// dialed only if the acceptor has offered it on the main connection.
+const Control Class = 3
+
 // AboutConversations is the Address of a query that probes for peer stream support. It precedes a hello of class
 // Conversation, which members of 0.1.0 reject as malformed. They find no member at this address, and close the
 // connection as after any query. A member that supports peer streams responds with its own ID, and reads the hello on
@@ -82,6 +86,8 @@ func (c Class) String() string {
 		return "bulk"
 	case Conversation:
 		return "conversation"
+	case Control:
+		return "control"
 	}
 	return fmt.Sprintf("Class(%d)", uint8(c))
 }
@@ -225,7 +231,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 		return Hello{}, fmt.Errorf("%w: invalid hello: %w", ErrMalformed, err)
 	}
 	class := Class(g.body[helloFixedBytes-1])
-	if class > Conversation {
+	if class > Control {
 		return Hello{}, fmt.Errorf("%w: hello of connection class %d, which this version does not know",
 			ErrMalformed, class)
 	}

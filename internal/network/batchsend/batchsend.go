@@ -4,6 +4,8 @@
 package batchsend
 
 import (
+	"time"
+
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -11,10 +13,13 @@ import (
 
 // Sender sends packets in batches. Its methods never block.
 type Sender interface {
-	// Queue is the transport's Send, but p may stay in the queue until Flush.
+	// Queue is the transport's Send, but p may stay in the queue until Flush. Behind a backlog of entries, its
+	// control.Copy is sent ahead.
 	Queue(to raft.NodeID, p wire.Packet)
 	// Flush sends what is queued for the peer. With mayWait, that may wait about a millisecond for the next packets.
 	Flush(to raft.NodeID, mayWait bool)
+	// RoundTrip returns the shortest recent round trip to a connected peer, which says how long batches should wait.
+	RoundTrip(to raft.NodeID) (took time.Duration, known bool)
 }
 
 // Of returns the Sender of a *transport.Transport, and nil for any other value.
