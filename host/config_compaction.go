@@ -13,7 +13,8 @@ type CompactionOptions struct {
 	TailBytes int64
 	// TailEntries, if set, is how many of the last entries are kept in any case.
 	TailEntries uint64
-	// ChunkBytes is how much of a snapshot one message carries; 256 KiB by default.
+	// ChunkBytes, if set, bounds how much of a snapshot one message carries, and four times as much may be in flight.
+	// By default both follow the link: chunks have 8 to 256 KiB, and 32 KiB to 6 MiB are in flight.
 	ChunkBytes int
 	// BytesPerSecond limits the rate at which snapshots are sent. By default it is 16 MiB, or eight times the growth of
 	// the log if that is more.
@@ -41,9 +42,6 @@ func (o CompactionOptions) withDefaults() CompactionOptions {
 	}
 	if o.TailBytes == 0 {
 		o.TailBytes = 16 << 20
-	}
-	if o.ChunkBytes == 0 {
-		o.ChunkBytes = 256 << 10
 	}
 	if o.EntryBytesPerSecond == 0 {
 		o.EntryBytesPerSecond = 8 << 20

@@ -48,8 +48,8 @@ type published struct {
 	configuration atomic.Pointer[raft.ConfigurationAt] // in force
 	confirmations confirmations
 	introductions introductions
-	replacement   atomic.Bool  // see awaitReplacement
-	rounds        atomic.Int32 // read rounds in flight
+	replacement   atomic.Bool // see awaitReplacement
+	readsHeld     atomic.Bool // reads already wait for the end of a round
 	catchUp       catchUp
 	lagging       atomic.Bool // see lag
 	admitsAny     atomic.Bool // Admit accepts any incarnation: see unsafeRejoin

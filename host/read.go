@@ -132,7 +132,7 @@ func (g *Group) enqueueRead(level Level) (*sharedRead, error) {
 		g.readsWaiting.Add(-1)
 		return nil, ErrClosed
 	case !first:
-	case level.kind == linearizable && g.rounds.Load() >= roundsBusy:
+	case level.kind == linearizable && g.readsHeld.Load():
 		// The end of a round wakes the shard, which then starts one round for all reads that have arrived meanwhile.
 		// Reads of other levels may need no round.
 	default:
@@ -194,9 +194,6 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 
 // Executed returns the applied index: the last entry that the state machine reflects.
 func (g *Group) Executed() raft.Index { return raft.Index(g.appliedIndex.Load()) }
-
-// roundsBusy is the number of read rounds in flight at which new reads wait for one of them to complete.
-const roundsBusy = 2
 
 func (g *Group) completeReads(reads []*sharedRead, i raft.Index, err error) {
 	for _, r := range reads {

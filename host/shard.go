@@ -74,6 +74,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 			g.requestHeld(s.now)
 			s.carryOut(g)
 			s.retryRejected(g)
+			s.refillReads(g)
 			g.completeDrains()
 			s.park(g)
 		}

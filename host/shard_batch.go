@@ -7,7 +7,8 @@ import "github.com/balsa-raft/balsa/raft"
 // A small batch costs nearly as much as a large one: an fsync on each member, and the messages between them. So a
 // leader follows Nagle's algorithm: new commands wait as long as there are fewer of them than commands in flight. When
 // those are applied, their callers often propose the next ones, and all go into one batch. Followers do the same with
-// the commands that they forward. No command waits beyond the next tick.
+// the commands that they forward. No command waits beyond the next tick. On a long link a fraction of the commands in
+// flight is enough: see pipelineDepth.
 type batcher struct {
 	forwards  []forwarded // from other members; local proposals wait in shardGroup.held
 	commands  int         // number of commands in forwards
@@ -37,7 +38,12 @@ func (q *batcher) put(from raft.NodeID, m raft.ForwardProposals) {
 func (g *shardGroup) isBatching() bool {
 	q := &g.batcher
 	n := len(g.held) + q.commands
-	return q.flushedAt == g.shard.ticks && g.heldBytes+q.bytes < batchBytesMax && n < g.inFlight()
+	if q.flushedAt != g.shard.ticks || g.heldBytes+q.bytes >= batchBytesMax {
+		return false
+	}
+	inFlight := g.inFlight()
+	//mutant:true 2 commands-wait-for-a-tick-on-long-links
+	return n < inFlight && n*g.pipelineDepth() < inFlight
 }
 
 // inFlight returns the number of commands that are submitted but not applied: all of them on a leader, and the local

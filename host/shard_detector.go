@@ -147,7 +147,7 @@ func (s *Shard) beat(timeout uint64) {
 		needed := n.quiescent > 0 || s.since(n.neededAt) < timeout
 		if needed || s.since(n.requestedAt) < timeout {
 			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
-			s.host.transport.Send(n.id, wire.Packet{Message: b})
+			s.sendPacket(n.id, wire.Packet{Message: b})
 		} else {
 			n.skipped = s.ticks
 		}

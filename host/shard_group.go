@@ -20,6 +20,7 @@ type shardGroup struct {
 
 	raft       recording.Core
 	quiescence quiescence
+	pipeline   pipeline
 	active     bool // has had input since its effects were last dispatched
 
 	// Proposals that have not been submitted to the core yet.
@@ -67,7 +68,7 @@ type shardGroup struct {
 // publish makes the core's state visible to others.
 func (g *shardGroup) publish() {
 	g.countUncommitted()
-	g.shared.rounds.Store(int32(len(g.readers.requests)))
+	g.shared.readsHeld.Store(len(g.readers.held) > 0 && len(g.readers.requests) > 0)
 	g.shared.takesPart.Store(g.raft.TakesPart())
 	g.shared.statusMu.Lock()
 	defer g.shared.statusMu.Unlock()

@@ -16,7 +16,7 @@ import (
 // A read is held until the shard requests a read index from the core, for all held reads at once. It is then in
 // requests until the core responds, and in ready until the state machine has applied that index.
 type readers struct {
-	held     []*sharedRead // not yet requested, for example because no leader is known
+	held     []*sharedRead // not yet requested, because no leader is known or the pipeline is full
 	leased   []*sharedRead // like held, but a lease may serve these
 	requests map[raft.ReadID]readRequest
 	ready    readyReads
@@ -84,22 +84,43 @@ func (g *shardGroup) startRead(r *sharedRead, now time.Duration) {
 }
 
 // requestHeld requests one read index for all held reads that no lease may serve, and another for those that a lease
-// may serve.
-func (g *shardGroup) requestHeld(now time.Duration) {
+// may serve. It reports whether it has made a request.
+func (g *shardGroup) requestHeld(now time.Duration) (requested bool) {
 	s := &g.readers
-	if g.requestIndex(readRequest{reads: s.held, at: now}) {
-		s.held, s.spare = s.spare, nil
+	if len(s.held)+len(s.leased) == 0 {
+		return false
 	}
-	if g.requestIndex(readRequest{reads: s.leased, at: now, lease: true}) {
-		s.leased, s.spare = s.spare, nil
+	// Checked once for both kinds, or one could starve the other.
+	//
+	//mutant:true 2 reads-wait-for-the-round-in-flight
+	isFull := len(s.requests) > 0 && len(s.requests) >= g.pipelineDepth()
+	mayHoldLease := g.host.config.Lease > 0 && g.raft.Leader() == g.host.config.ID // then its reads need no round
+	before := len(s.requests)
+	if !isFull {
+		s.held = g.requestIndex(readRequest{reads: s.held, at: now})
+	}
+	if !isFull || mayHoldLease {
+		s.leased = g.requestIndex(readRequest{reads: s.leased, at: now, lease: true})
+	}
+	return len(s.requests) > before
+}
+
+// refillReads starts the reads that were waiting for a round that has just ended.
+func (s *Shard) refillReads(g *shardGroup) {
+	if g.shared.Err() != nil {
+		return
+	}
+	requested := g.requestHeld(s.now)
+	if requested {
+		s.carryOut(g)
 	}
 }
 
-// requestIndex requests a read index from the core. It reports false if the reads must stay held.
-func (g *shardGroup) requestIndex(a readRequest) bool {
+// requestIndex requests a read index from the core. It returns the reads that stay held.
+func (g *shardGroup) requestIndex(a readRequest) (held []*sharedRead) {
 	s := &g.readers
 	if len(a.reads) == 0 || len(s.requests) >= readRequestsMax {
-		return false
+		return a.reads
 	}
 	s.lastID++
 	err := error(nil)
@@ -110,13 +131,14 @@ func (g *shardGroup) requestIndex(a readRequest) bool {
 	}
 	switch {
 	case errors.Is(err, raft.ErrNoLeader):
-		return false
+		return a.reads
 	case err != nil:
 		g.shared.completeReads(a.reads, 0, err)
 	default:
 		s.requests[s.lastID] = a
 	}
-	return true
+	held, s.spare = s.spare, nil
+	return held
 }
 
 // handleReadReady handles the core's response: a read index.

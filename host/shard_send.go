@@ -19,19 +19,22 @@ func (s *Shard) send(g *shardGroup, m raft.Envelope) {
 	if g.shared.isFenced(m.To) {
 		return
 	}
-	p := wire.Packet{Group: g.id, Message: m.Message}
+	s.sendPacket(m.To, wire.Packet{Group: g.id, Message: m.Message})
+}
+
+func (s *Shard) sendPacket(to raft.NodeID, p wire.Packet) {
 	if s.flusher == nil {
-		s.host.transport.Send(m.To, p)
+		s.host.transport.Send(to, p)
 		return
 	}
-	s.flusher.Queue(m.To, p)
+	s.flusher.Queue(to, p)
 	// A peer that waits for a commit is notified immediately. Messages caused by Applied alone go to the other peers.
-	request, ok := m.Message.(raft.AppendEntries)
+	request, ok := p.Message.(raft.AppendEntries)
 	mayWait := s.onlyApplied && ok && len(request.Entries) == 0
-	if i := slices.IndexFunc(s.unflushed, func(u unflushed) bool { return u.peer == m.To }); i >= 0 {
+	if i := slices.IndexFunc(s.unflushed, func(u unflushed) bool { return u.peer == to }); i >= 0 {
 		s.unflushed[i].mayWait = s.unflushed[i].mayWait && mayWait
 	} else {
-		s.unflushed = append(s.unflushed, unflushed{m.To, mayWait})
+		s.unflushed = append(s.unflushed, unflushed{to, mayWait})
 	}
 }
 

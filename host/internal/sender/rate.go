@@ -56,7 +56,6 @@ type commitPace struct {
 	group *Group        // nil: no checkpoint was sent recently
 	used  time.Duration // when something was last sent at this rate
 	rate  int64         // bytes per second
-	sent  int64         // bytes per second in the last interval
 	slow  bool          // a commit has been slow, so the rate grows cautiously
 
 	// The current interval.
@@ -79,8 +78,6 @@ const (
 	paceIdle = 2 * time.Second
 	// paceStart is the initial rate. paceMax keeps the token bucket from overflowing.
 	paceStart, paceMax = 128 << 20, 16 << 30
-	// chunkBytesMax bounds a checkpoint's chunks. A window of larger ones would exceed the receiver's inbox.
-	chunkBytesMax = 1 << 20
 )
 
 // use starts or extends pacing for a group.
@@ -89,12 +86,6 @@ func (p *commitPace) use(g *Group, now time.Duration) {
 		*p = commitPace{group: g, rate: paceStart, began: now}
 	}
 	p.used = now
-}
-
-// chunkBytes returns the size of a checkpoint's chunks: 5 ms of the measured rate, between minBytes and chunkBytesMax.
-// The window then keeps a fast link busy, and does not fill the queues of a slow one.
-func (p *commitPace) chunkBytes(minBytes uint64) uint64 {
-	return max(minBytes, min(uint64(p.sent)/200, 4*minBytes, chunkBytesMax))
 }
 
 // update returns the rate, which is zero while nothing is paced.
@@ -122,8 +113,8 @@ func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
 		return
 	}
 	// Derive the next rate from the measured one. Halving a limit that is far above it would have no effect.
-	p.sent = int64(float64(p.bytes) / elapsed.Seconds())
-	switch sent := min(p.sent, p.rate); {
+	sent := min(int64(float64(p.bytes)/elapsed.Seconds()), p.rate)
+	switch {
 	case p.late:
 		p.rate, p.slow = sent/2, true
 	case p.slow:

@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
@@ -25,26 +26,49 @@ func (s *Sender) routeReply(g *Group, from raft.NodeID, r *raft.InstallSnapshotR
 
 // handleReply handles a response with the offset that the member has received.
 func (s *Sender) handleReply(st *stream, r *raft.InstallSnapshotReply, now time.Duration) {
-	switch {
-	case r.LastIncludedIndex != st.file.Meta().Index || r.Term != st.term || st.isRevoked():
-	case st.isCheckpoint():
-		s.handleCheckpointReply(st, r.Offset, now)
-	case r.Offset > st.acked:
-		st.acked, st.sent, st.repeats, st.ackedAt = r.Offset, max(st.sent, r.Offset), 0, now
-	case r.Offset == 0 && st.acked > 0:
-		st.acked, st.sent, st.repeats = 0, 0, 0
-		s.verifyRejected(st, now)
-	default:
-		st.repeats++
-		// The member got a chunk out of order, because an earlier one was lost. Or it has restarted, and has less than
-		// before.
-		if st.repeats >= 2 {
-			st.acked, st.sent, st.repeats = r.Offset, r.Offset, 0
-			if r.Offset == 0 {
-				s.verifyRejected(st, now)
-			}
-		}
+	if r.LastIncludedIndex != st.file.Meta().Index || r.Term != st.term || st.isRevoked() {
+		return
 	}
+	st.quietSince = now
+	switch {
+	case r.Offset > st.acked:
+		st.acked, st.sent, st.ackedAt, st.losing = r.Offset, max(st.sent, r.Offset), now, false
+		st.window.Delivered(r.Offset, now)
+		st.probes = slices.DeleteFunc(st.probes, func(at uint64) bool { return at < r.Offset })
+	case r.Offset < st.acked:
+		s.handleRegression(st, r.Offset, now)
+	//mutant:false slow-chunks-resent
+	case len(st.probes) > 0 && st.probes[0] == r.Offset:
+		st.probes = st.probes[1:] // everything before the probe has arrived
+	case r.Offset < st.resent:
+	// The chunks that followed a lost one cause duplicate responses too. They are ignored, as in TCP's NewReno, or
+	// each retransmission would cause the next.
+	default:
+		s.handleLoss(st, now)
+	}
+}
+
+// handleRegression handles a member that has less than before: it was restarted, or has rejected a file.
+func (s *Sender) handleRegression(st *stream, offset uint64, now time.Duration) {
+	switch {
+	case st.isCheckpoint():
+		s.verifyInFlight(st)
+		st.paused = now + StreamRetry // or it would reject the file again at full speed
+	case offset == 0:
+		s.verifyRejected(st, now)
+	}
+	st.rewind(offset)
+}
+
+// handleLoss handles a member that has missed or rejected the chunk after the acknowledged ones.
+func (s *Sender) handleLoss(st *stream, now time.Duration) {
+	switch {
+	case st.isCheckpoint() && st.losing: // twice at one offset
+		s.verifyInFlight(st)
+	case !st.isCheckpoint() && st.acked == 0:
+		s.verifyRejected(st, now)
+	}
+	st.rewind(st.acked)
 }
 
 // verifyRejected is called when a member rejects a snapshot from its first byte. The snapshot was corrupted in transit,
@@ -70,22 +94,6 @@ func (s *Sender) verifyRejected(st *stream, now time.Duration) {
 			"group", uint64(st.group.id), "error", err)
 		st.abort(now)
 		st.group.replica.ReplaceSnapshot(meta.Index)
-	}
-}
-
-// handleCheckpointReply is handleReply for the stream of a checkpoint.
-func (s *Sender) handleCheckpointReply(st *stream, offset uint64, now time.Duration) {
-	switch {
-	case offset > st.acked:
-		st.acked, st.sent, st.ackedAt = offset, max(st.sent, offset), now
-	case offset < st.acked:
-		// The member was restarted, or has rejected a file. Without the pause it would reject it again at full speed.
-		s.verifyInFlight(st)
-		st.acked, st.sent, st.paused = offset, offset, now+StreamRetry
-	case offset >= st.resent:
-		// A chunk was lost. Retransmissions cause duplicate responses too, so those are ignored as in TCP's NewReno.
-		// Otherwise each would cause the next, and waste half of the bandwidth from then on.
-		st.retransmit()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/flow"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -66,6 +67,7 @@ type loadWork struct {
 
 // New returns an idle Sender.
 func New(c Config, host Host) *Sender {
+	c.ChunkBytes = cmp.Or(c.ChunkBytes, flow.WindowMax/StreamWindow) // which leaves it to flow.Window
 	return &Sender{config: c, host: host, inbox: queue.NewInbox[work]()}
 }
 
@@ -80,8 +82,9 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	s.loadEntries(grown, paced, now)
 	options := &s.config
 	rate := cmp.Or(options.BytesPerSecond, max(snapshotBytesPerSecond, SnapshotRateFactor*grown))
-	s.chunks.refill(rate, StreamWindow*int64(options.ChunkBytes), now)
-	s.paced.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), StreamWindow*int64(options.ChunkBytes), now)
+	burst := StreamWindow * int64(min(options.ChunkBytes, flow.ChunkMax))
+	s.chunks.refill(rate, burst, now)
+	s.paced.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), burst, now)
 	s.checkCheckpoints(now)
 	// Serve the least recently served stream first. Otherwise an unresponsive member could take all tokens as they
 	// accrue.

@@ -87,8 +87,23 @@ func TestWindowAndRetransmission(t *testing.T) {
 	m.acknowledge(20)
 	expect(t, "after an acknowledgement", m.step(time.Second), "[40 50]")
 	expect(t, "before the retry", m.step(time.Second+StreamRetry), "[]")
-	expect(t, "at the retry", m.step(time.Second+StreamRetry+1), "[20 30 40 50]")
+	expect(t, "the probe", m.step(time.Second+StreamRetry+1), "[60]")
 	expect(t, "right after it", m.step(time.Second+StreamRetry+2), "[]")
+	m.acknowledge(20)
+	expect(t, "after a response that shows the loss", m.step(3*time.Second), "[20 30 40 50]")
+	m.acknowledge(20)
+	expect(t, "after a duplicate of it", m.step(3*time.Second), "[]")
+}
+
+func TestSlowChunksAreSentOnce(t *testing.T) {
+	m := sending(t)
+	expect(t, "the first probe", m.step(3*time.Second), "[40]")
+	expect(t, "the second probe", m.step(5*time.Second), "[40]")
+	m.acknowledge(40)
+	expect(t, "the next window", m.step(5*time.Second), "[40 50 60 70]")
+	m.acknowledge(40)
+	m.acknowledge(40)
+	expect(t, "after the responses to the probes", m.step(5*time.Second), "[]")
 }
 
 func TestStreamEnds(t *testing.T) {

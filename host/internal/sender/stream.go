@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/flow"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -14,22 +15,24 @@ import (
 
 // stream is a snapshot transfer to a member.
 type stream struct {
-	group    *Group
-	peer     raft.NodeID
-	term     raft.Term   // the stream is aborted when the term changes
-	leader   raft.NodeID // the leader of term: this member, or a peer that has lost its state
-	file     streamFile
-	sent     uint64
-	served   uint64 // Sender.served at its last chunk
-	acked    uint64 // bytes that the member has acknowledged
-	repeats  int    // consecutive responses without progress
-	started  time.Duration
-	ackedAt  time.Duration // time of the last progress
-	retried  time.Duration // time of the last retransmission
-	resent   uint64        // one more than the offset that had been sent by then
-	verified bool          // the file was checked for corruption
-	paused   time.Duration // until then no chunk is sent
-	outgoing *outgoing     // nil unless the file is an outgoing snapshot or checkpoint
+	group      *Group
+	peer       raft.NodeID
+	term       raft.Term   // the stream is aborted when the term changes
+	leader     raft.NodeID // the leader of term: this member, or a peer that has lost its state
+	file       streamFile
+	sent       uint64
+	served     uint64 // Sender.served at its last chunk
+	acked      uint64 // bytes that the member has acknowledged
+	window     flow.Window
+	probes     []uint64 // the offsets of the empty chunks in flight
+	started    time.Duration
+	ackedAt    time.Duration // time of the last progress
+	quietSince time.Duration // time of the last response or empty chunk
+	resent     uint64        // one more than the offset that had been sent by the last retransmission
+	losing     bool          // chunks were lost, and none has been acknowledged since
+	verified   bool          // the file was checked for corruption
+	paused     time.Duration // until then no chunk is sent
+	outgoing   *outgoing     // nil unless the file is an outgoing snapshot or checkpoint
 }
 
 // streamFile is a *snapshot.Stream or a checkpointFile.
@@ -40,9 +43,9 @@ type streamFile interface {
 }
 
 const (
-	// StreamWindow is how many chunks are in flight to one member.
+	// StreamWindow bounds the chunks of Config.ChunkBytes that are in flight to one member.
 	StreamWindow = 4
-	// StreamRetry is the time without a response after which chunks are retransmitted, and StreamTimeout the time after
+	// StreamRetry is the time without a response after which the member is probed, and StreamTimeout the time after
 	// which the stream is aborted. A stream that makes progress has no deadline.
 	StreamRetry   = time.Second
 	StreamTimeout = 30 * time.Second
@@ -72,7 +75,7 @@ func (s *Sender) startStream(g *Group, peer raft.NodeID, minIndex raft.Index, no
 		g.replica.SnapshotSent(peer)
 		return
 	}
-	st := &stream{group: g, peer: peer, term: term, leader: leader, started: now, ackedAt: now}
+	st := &stream{group: g, peer: peer, term: term, leader: leader, started: now, ackedAt: now, quietSince: now}
 	file, err := s.newest(g, minIndex)
 	st.file = file
 	if errors.Is(err, errSmall) {
@@ -137,8 +140,11 @@ func (st *stream) isCheckpoint() bool { return st.outgoing != nil && st.outgoing
 // isRevoked reports whether the stream's checkpoint was closed. Unlike a snapshot's file, it cannot be read any more.
 func (st *stream) isRevoked() bool { return st.isCheckpoint() && st.outgoing.removed }
 
-// retransmit sends the chunks in flight again.
-func (st *stream) retransmit() { st.sent, st.resent = st.acked, max(st.resent, st.sent+1) }
+// rewind continues the stream at the offset that the member has.
+func (st *stream) rewind(offset uint64) {
+	st.resent, st.losing = max(st.resent, st.sent+1), true
+	st.acked, st.sent, st.window, st.probes = offset, offset, flow.Window{}, nil
+}
 
 // abort makes the next call of advance close the stream.
 func (st *stream) abort(now time.Duration) { st.ackedAt = now - StreamTimeout - 1 }
@@ -149,18 +155,23 @@ func (s *Sender) advance(st *stream, now time.Duration) bool {
 	if s.hasEnded(st, now) {
 		return s.closeStream(st, now)
 	}
-	s.retransmitIfDue(st, now)
-	tokens, chunkBytes := &s.chunks, uint64(s.config.ChunkBytes)
+	tokens := &s.chunks
 	if st.isCheckpoint() {
 		s.pace.use(g, now)
-		tokens, chunkBytes = &s.paced, s.pace.chunkBytes(chunkBytes)
+		tokens = &s.paced
 	}
-	for tokens.bytes > 0 && st.maySend(StreamWindow*chunkBytes, now) {
-		n := min(chunkBytes, st.size()-st.sent)
-		if st.isRevoked() || !s.sendChunk(st, int(n)) {
-			return s.closeStream(st, now)
+	ok := s.probeIfSilent(st, now)
+	for ok && tokens.bytes > 0 && s.maySend(st, now) {
+		if st.sent == st.acked {
+			st.quietSince = now // no response was due until now
 		}
+		n := min(uint64(s.config.ChunkBytes), st.window.ChunkBytes(), st.size()-st.sent)
+		ok = s.sendChunk(st, int(n))
+		st.window.Sent(st.sent, n, now)
 		tokens.bytes -= int64(n)
+	}
+	if !ok {
+		return s.closeStream(st, now)
 	}
 	return true
 }
@@ -175,24 +186,29 @@ func (s *Sender) hasEnded(st *stream, now time.Duration) bool {
 	return complete || timedOut
 }
 
-// retransmitIfDue retransmits once per StreamRetry, not whenever there are tokens, or an unresponsive member would
-// starve the others.
-func (s *Sender) retransmitIfDue(st *stream, now time.Duration) {
-	if st.sent <= st.acked || now-max(st.ackedAt, st.retried) <= StreamRetry {
-		return
+// probeIfSilent sends an empty chunk after each StreamRetry without a response. The response to it shows whether the
+// chunks before it were lost, or are only slow. It reports false if the stream cannot continue.
+func (s *Sender) probeIfSilent(st *stream, now time.Duration) bool {
+	if st.sent <= st.acked || now-st.quietSince <= StreamRetry {
+		return true
 	}
-	st.retried = now
+	st.quietSince = now
 	if !st.group.isPeerActive(st.peer) {
-		return
+		return true
 	}
-	if st.isCheckpoint() {
-		s.verifyInFlight(st)
+	if st.losing { // the window is at its smallest, so its chunks serve as the probe
+		st.rewind(st.acked)
+		st.resent = 0
+		return true
 	}
-	st.retransmit()
+	st.probes, st.resent = append(st.probes, st.sent), 0
+	return s.sendChunk(st, 0)
 }
 
-// maySend reports whether there is another chunk, and the window has space for it.
-func (st *stream) maySend(window uint64, now time.Duration) bool {
+// maySend reports whether there is another chunk, and the window has space for it. All streams share the largest
+// window, or they would overflow the queues of the transport and the receiver.
+func (s *Sender) maySend(st *stream, now time.Duration) bool {
+	window := min(st.window.Size(), flow.WindowMax/uint64(len(s.streams)), StreamWindow*uint64(s.config.ChunkBytes))
 	return st.sent < st.size() && st.sent-st.acked < window && now >= st.paused
 }
 

@@ -1,0 +1,56 @@
+package host
+
+import (
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// On a short link, CPU and fsyncs limit the throughput, so calls wait for the batch in flight and form a larger one. On
+// a long link that wait would cost up to a round trip, and save little. The pipeline depth is how many batches of reads
+// or commands may be in flight: one for each batchInterval of the round trip.
+
+const (
+	batchInterval    = 500 * time.Microsecond
+	pipelineDepthMax = 256
+)
+
+// pipeline caches a group's depth for one tick.
+type pipeline struct {
+	depth int
+	at    uint64 // Shard.ticks
+}
+
+func (g *shardGroup) pipelineDepth() int {
+	p := &g.pipeline
+	if p.depth == 0 || p.at != g.shard.ticks {
+		p.depth, p.at = int(min(max(g.roundTrip()/batchInterval, 1), pipelineDepthMax)), g.shard.ticks
+	}
+	return p.depth
+}
+
+// roundTrip returns the round trip to the nearest quorum, or to the leader if that is further. It is zero if the
+// transport does not measure.
+func (g *shardGroup) roundTrip() time.Duration {
+	if g.shard.flusher == nil {
+		return 0
+	}
+	var toLeader time.Duration
+	voters, toVoters := 0, make([]time.Duration, 1, 8) // the first is this member
+	for _, m := range g.raft.Configuration().Members {
+		if m.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		took, known := g.shard.flusher.RoundTrip(m.ID)
+		if known {
+			toVoters = append(toVoters, took)
+		}
+		if m.ID == g.raft.Leader() {
+			toLeader = took
+		}
+	}
+	slices.Sort(toVoters)
+	return max(toLeader, toVoters[min(voters/2, len(toVoters)-1)])
+}
