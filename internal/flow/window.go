@@ -23,6 +23,11 @@ const (
 	chunksPerWindow = 16
 	// The queueing delay that a transfer may cause is 1/queueShare of the base round trip, but at least queueMin.
 	queueShare, queueMin = 4, 10 * time.Millisecond
+	// doublingTime is how fast a window grows while it causes no queue. Growing by the allowed delay alone would take
+	// several seconds on a distant link.
+	doublingTime = 200 * time.Millisecond
+	// A delay of up to 1/jitterShare of the base round trip does not count as a queue.
+	jitterShare = 16
 )
 
 // Window limits the bytes in flight to one receiver. The zero value is ready for use.
@@ -84,8 +89,11 @@ func (w *Window) resize(c chunk, now Time) {
 		w.base = took
 	}
 	allowed := w.base + max(w.base/queueShare, queueMin)
-	// At most doubled: a traffic shaper passes the first burst at full speed.
-	size := uint64(float64(c.inFlight) * min(float64(allowed)/float64(took), 2))
+	gain := float64(allowed) / float64(took)
+	if took <= w.base+w.base/jitterShare {
+		gain = max(gain, 1+float64(took)/float64(doublingTime))
+	}
+	size := uint64(float64(c.inFlight) * min(gain, 2)) // a traffic shaper passes the first burst at full speed
 	switch {
 	//mutant:true window-ignores-delay
 	case took <= allowed:

@@ -59,9 +59,9 @@ func TestWindowStartsWithoutOvershoot(t *testing.T) {
 	}
 }
 
-func TestWindowIsBounded(t *testing.T) {
+func TestWindowOpensOnADistantLink(t *testing.T) {
 	var l link
-	l.run(time.Minute, 300*time.Millisecond, 10_000)
+	l.run(3*time.Second, 300*time.Millisecond, 10_000)
 	if size := l.window.Size(); size != WindowMax {
 		t.Errorf("the window has %d bytes", size)
 	}
