@@ -34,6 +34,7 @@ func (d *Dir) planGroup(summary wal.Summary, lost []wal.Range, complete bool) re
 	p := rebuildPlan{Recovered: summary.Recovered, tombstone: d.tombstoneFrom(summary)}
 	var newest snapshot.Meta
 	newest.Index, newest.Term = d.snapshots.End(summary.Group)
+	//mutant:false rebuild-keeps-a-superseded-log
 	if s := directory.LogState(summary.Recovered); supersedesLog(newest, s) {
 		s, lost = directory.ResetTo(s, newest), nil
 		p.HardState, p.FirstIndex, p.BaseTerm, p.LastIndex = s.HardState, s.First, s.BaseTerm, s.Last

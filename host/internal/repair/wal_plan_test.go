@@ -39,3 +39,15 @@ func TestPlanGroup(t *testing.T) {
 		}
 	}
 }
+
+// TestPlanGroupAfterAReceivedSnapshot: a log that conflicts with the snapshot is dropped, so its holes lose nothing.
+func TestPlanGroupAfterAReceivedSnapshot(t *testing.T) {
+	d := openDir(t, memfs.New())
+	appendEntries(t, d, 6)
+	w, err := d.snapshots.Create(snapshot.Meta{Group: 1, Index: 3, Term: 9})
+	noError(t, err)
+	noError(t, w.Commit())
+	p := d.planGroup(d.log.Summary(1), []wal.Range{{Group: 1, First: 5, Last: 5}}, true)
+	expect(t, "first index, base term and last index", fmt.Sprint(p.FirstIndex, p.BaseTerm, p.LastIndex), "4 9 3")
+	expect(t, "has a tombstone", p.tombstone.Repair, false)
+}
