@@ -217,15 +217,10 @@ func TestRenewalTakesOneRoundTrip(t *testing.T) {
 	})
 }
 
-// TestRenewalsArePipelined: each read takes exactly one round trip here, so any further delay is the server's.
 func TestRenewalsArePipelined(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		members, id := wanCluster(t, 3)
 		for _, m := range members[:2] {
-			m.beforeRead(func(context.Context) error {
-				time.Sleep(wanRoundTrip)
-				return errSkipRead
-			})
 			m.expectRoundTrips(t, id, 50, 5*time.Millisecond, 1.01)
 			m.expectRoundTrips(t, id, 500, 100*time.Microsecond, 1.05)
 		}

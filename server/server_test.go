@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -97,16 +96,9 @@ func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv
 	return n.Node.Propose(ctx, c)
 }
 
-// errSkipRead, returned by faultyNode.read, makes the read succeed without the node.
-var errSkipRead = errors.New("skip the read")
-
 func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
 	if f := n.read.Load(); f != nil {
-		err := (*f)(ctx)
-		if err == errSkipRead {
-			return 0, nil
-		}
-		if err != nil {
+		if err := (*f)(ctx); err != nil {
 			return 0, err
 		}
 	}
