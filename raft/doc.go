@@ -78,7 +78,7 @@
 // # Where to find what
 //
 //	election.go     §3.4 elections, §3.6.1 their restriction, §4.2.3 disruptive servers,
-//	                §6.2 leaders without a majority, §9.6 Pre-Vote
+//	                §6.2 leaders without a majority, §9.6 Pre-Vote; rivals.go: split votes
 //	replication.go  §3.5 log replication, §10.2.2 pipelining; peer.go: a follower's progress
 //	catchup.go      congestion control for a follower that lags
 //	commit.go       §3.6.2 committing entries of earlier terms; quorum.go: majorities, also joint ones (§4.3)
@@ -185,6 +185,21 @@
 //
 // A message can prove that safety is already violated: two leaders in a term, or a leader without a committed entry.
 // The core reports this as a [SafetyError] and takes no other action. The host stops the server and preserves its data.
+//
+// # Split votes
+//
+// When a leader crashes, all followers start a pre-vote within one heartbeat interval. On a distant link their requests
+// cross, and each could grant the other's pre-vote and then vote for itself. Three rules prevent or shorten that:
+//
+//   - A pre-candidate that grants the pre-vote of a higher-ranked voter ends its own. The rival's request arrives before
+//     the rival's grant, so only one of the two becomes a candidate. Rank is by log, then priority, then a hash.
+//   - A server that has granted a voter's pre-vote does not campaign for half an election timeout.
+//   - A candidate that sees another one in its term starts a new pre-vote after two round trips and fsyncs, as it has
+//     just measured them, and one or two heartbeats. That doubles with each split, up to the election timeout.
+//
+// They are safe because they change no vote, only the times at which servers campaign, and Raft's safety does not
+// depend on timing. They cannot block an election: no pre-vote is withheld, and a server defers only once per term. So
+// a rival that cannot win costs half an election timeout.
 //
 // # What makes a leader step down
 //

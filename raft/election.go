@@ -75,6 +75,10 @@ func (r *Raft) startPreVote() {
 func (r *Raft) startElection(transfer bool) {
 	must.Be1(transfer || !r.hasPromised(),
 		"no vote breaks a promise, not even one for itself in term %d", r.currentTerm+1)
+	r.rivals.campaignTicks = r.electionElapsed
+	if transfer {
+		r.rivals.campaignTicks = r.config.ElectionTicks / 4 // no pre-vote has measured it
+	}
 	r.currentTerm++
 	//mutant:skip own-vote-not-recorded
 	r.votedFor = r.config.ID
@@ -92,9 +96,15 @@ func (r *Raft) becomeCandidate(role Role) {
 	r.resetElectionTimer()
 }
 
-func (r *Raft) requestVotes(m RequestVote) {
+// voteRequest completes m with this server's ID and log position.
+func (r *Raft) voteRequest(m RequestVote) RequestVote {
 	m.CandidateID = r.config.ID
 	m.LastLogIndex, m.LastLogTerm = r.log.last, r.log.lastTerm()
+	return m
+}
+
+func (r *Raft) requestVotes(m RequestVote) {
+	m = r.voteRequest(m)
 	c := r.lastKnownConfiguration()
 	for _, id := range c.ids(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter }) {
 		switch {
@@ -134,6 +144,7 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	//mutant:true 3 vote-without-restrictions
 	grant := m.Term == r.currentTerm && voteIsFree && r.maySupport(m)
 	if !grant {
+		r.noteRival(m)
 		r.eventIn(m.Term, EventVoteRefused, from, 0)
 		r.sendWhenTermDurable(from, r.voteRejection(from, m))
 		return
@@ -176,8 +187,8 @@ func (r *Raft) maySupport(m RequestVote) bool {
 	return r.mayVote()
 }
 
-// onPreVote responds whether the sender of m would get our vote in m.Term. It changes no state: a pre-vote is not
-// binding, and must not delay our own election.
+// onPreVote responds whether the sender of m would get our vote in m.Term. It changes no persistent state: a
+// pre-vote is not binding.
 func (r *Raft) onPreVote(from NodeID, m RequestVote) {
 	// While the disk is stalled our vote could not be persisted and sent, so a candidate that relied on it would
 	// increment the term for nothing.
@@ -187,12 +198,14 @@ func (r *Raft) onPreVote(from NodeID, m RequestVote) {
 		// The response carries the requested term. Ours may be older, and a response with an older term is dropped as
 		// stale.
 		r.send(from, RequestVoteReply{Term: m.Term, VoteGranted: true, PreVote: true})
+		r.deferTo(m)
 		return
 	}
 	// The rejection carries our term, so that a candidate with the better log but an older term can catch up and retry.
 	// Otherwise a long log in an old term and a short log in a new one would reject each other forever.
 	r.eventIn(m.Term, EventVoteRefused, from, 0)
 	r.sendWhenTermDurable(from, r.voteRejection(from, m))
+	r.repeatPreVote(m)
 }
 
 func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
@@ -227,6 +240,9 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 		r.becomeLeader()
 	case r.electionLost():
 		r.becomeFollower(0) // nothing to wait for before the next timeout
+		if !m.PreVote {
+			r.retryAfterSplit()
+		}
 	}
 }
 
@@ -238,7 +254,9 @@ func (r *Raft) countOwnVote() {
 		return
 	}
 	r.votesGranted[r.config.ID] = true
+	r.rivals.campaignTicks += r.electionElapsed
 	r.resetElectionTimer() // the vote requests go out only now: after a slow fsync, no time would be left
+	r.retryAfterSplit()
 	if r.electionWon() {
 		r.becomeLeader()
 	}
@@ -258,7 +276,7 @@ func (r *Raft) electionLost() bool {
 // no-op entry, whose commit also commits all earlier entries (§6.4).
 func (r *Raft) becomeLeader() {
 	r.role, r.leader = Leader, r.config.ID
-	r.votesGranted, r.votesRefused = nil, nil
+	r.votesGranted, r.votesRefused, r.rivals = nil, nil, rivals{}
 	r.heartbeatElapsed, r.ledSince, r.ledTerm = 0, r.ticks, r.currentTerm
 	r.syncPeers()
 	r.event(EventLeader, r.config.ID, 0)

@@ -225,6 +225,7 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.id(r.machine.triedPeer)
 	e.former(&r.former)
 	e.term(r.ledTerm)
+	e.flags(r.rivals.deferredFor == r.currentTerm+1)
 	e.flags(r.votesGranted != nil, r.votesRefused != nil, r.leaderUnreachable, r.applyLoading,
 		r.electionElapsed >= r.config.ElectionTicks)
 	e.peers(r)
@@ -371,6 +372,7 @@ var notInKey = map[string]string{
 	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
+	".rivals":        "but for having deferred in this term, it only sets electionTimeout",
 	".stalls.last":   "no model waits so long",
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".forwards.probed": "asserted", ".peers[].catchUp": "no model's log fills the smallest window",

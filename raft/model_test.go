@@ -60,6 +60,9 @@ func (m model) bounded(bounds string) (model, error) {
 
 var three = model{servers: 3, configuration: NewConfiguration(1, 2, 3), symmetric: []NodeID{1, 2, 3}}
 
+// ranked is for models with several pre-candidates, whose rank depends on their IDs.
+var ranked = model{servers: 3, configuration: three.configuration}
+
 var overtaking = model{servers: 3, configuration: three.configuration, symmetric: three.symmetric, overtaking: true}
 
 // removal removes all voters but one. replacement does the same, and promotes a learner. In both, the new voters could
@@ -110,7 +113,7 @@ var models = []struct {
 	{model: three, name: "pipelined", bounds: "disk=1,terms=2,campaign=1,propose=1,read=2,depth=8", prelude: elected},
 	{model: overtaking, name: "overtaking", bounds: "disk=1,terms=2,campaign=1,propose=1,read=1,depth=7",
 		prelude: elected},
-	{model: three, name: "timers", bounds: "disk=1,terms=2,timeout=2,depth=12"},
+	{model: ranked, name: "timers", bounds: "disk=1,terms=2,timeout=2,depth=12"},
 	{
 		model: three, name: "handover", prelude: elected,
 		bounds: "disk=1,terms=2,timeout=1,patience=2,quorumlost=1,heartbeat=1,transfer=1,transferend=1,depth=9",

@@ -69,6 +69,7 @@ type Raft struct {
 	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
 
+	rivals     rivals
 	reads      reads
 	lease      lease
 	proposals  proposals

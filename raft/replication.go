@@ -206,7 +206,7 @@ func (r *Raft) acceptLeader(from NodeID) error {
 	if r.role != Follower || r.leader != from {
 		r.becomeFollower(from) // the term has a leader, so a candidate gives up (§3.4)
 	}
-	r.leaderUnreachable = false
+	r.leaderUnreachable, r.rivals = false, rivals{}
 	r.resetElectionTimer()
 	//mutant:skip lease-promise-not-kept
 	r.promise()

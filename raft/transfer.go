@@ -17,7 +17,7 @@ type transfer struct {
 	stepsDown bool // this server steps down even if the transfer fails: see stepDown
 
 	anyTarget   bool   // another voter may replace a target that does not take over
-	targetSince uint64 // Raft.ticks when the target was chosen
+	targetSince uint64 // Raft.ticks when the target was chosen, or was sent TimeoutNow
 }
 
 // targetHeartbeats is the number of heartbeat intervals within which a responsive voter responds. It is also how long
@@ -170,6 +170,8 @@ func (r *Raft) maybeSendTimeoutNow() {
 	//mutant:true 2 transfer-before-catch-up
 	if p := r.peer(t.to); p != nil && p.matchIndex == r.log.last {
 		t.timeoutNowSent = true
+		//mutant:skip next-target-races-a-distant-one
+		t.targetSince = r.ticks // its time starts again, or on a distant link two targets would campaign
 		//mutant:skip transfer-not-noted-for-the-lease
 		r.lease.timeoutNowAt = r.log.last
 		r.send(t.to, TimeoutNow{Term: r.currentTerm, LastLogIndex: r.log.last})
