@@ -68,7 +68,7 @@ type shardGroup struct {
 // publish makes the core's state visible to others.
 func (g *shardGroup) publish() {
 	g.countUncommitted()
-	g.shared.readsHeld.Store(len(g.readers.held) > 0 && len(g.readers.requests) > 0)
+	g.shared.readsHeld.Store(len(g.readers.held) > 0 && len(g.readers.requests) > 0 && g.pipeline.depth == 1)
 	g.shared.takesPart.Store(g.raft.TakesPart())
 	g.shared.statusMu.Lock()
 	defer g.shared.statusMu.Unlock()

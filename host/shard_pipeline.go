@@ -30,6 +30,20 @@ func (g *shardGroup) pipelineDepth() int {
 	return p.depth
 }
 
+// isReadPipelineFull reports whether new reads must wait. On a long link a request may start after each batchInterval in
+// any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a round trip.
+func (g *shardGroup) isReadPipelineFull(now time.Duration) bool {
+	s := &g.readers
+	switch {
+	case len(s.requests) == 0:
+		return false
+	//mutant:true reads-wait-for-the-round-in-flight
+	case g.pipelineDepth() == 1:
+		return true
+	}
+	return len(s.requests) >= g.pipelineDepth() && now-s.requestedAt < batchInterval
+}
+
 // roundTrip returns the round trip to the nearest quorum, or to the leader if that is further. It is zero if the
 // transport does not measure.
 func (g *shardGroup) roundTrip() time.Duration {

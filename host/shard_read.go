@@ -16,12 +16,13 @@ import (
 // A read is held until the shard requests a read index from the core, for all held reads at once. It is then in
 // requests until the core responds, and in ready until the state machine has applied that index.
 type readers struct {
-	held     []*sharedRead // not yet requested, because no leader is known or the pipeline is full
-	leased   []*sharedRead // like held, but a lease may serve these
-	requests map[raft.ReadID]readRequest
-	ready    readyReads
-	lastID   raft.ReadID
-	spare    []*sharedRead // spare capacity for held or leased
+	held        []*sharedRead // not yet requested, because no leader is known or the pipeline is full
+	leased      []*sharedRead // like held, but a lease may serve these
+	requests    map[raft.ReadID]readRequest
+	ready       readyReads
+	lastID      raft.ReadID
+	requestedAt time.Duration // of the newest request
+	spare       []*sharedRead // spare capacity for held or leased
 
 	monotonic  []*sharedRead // Monotonic reads that wait for catchUp
 	catchingUp bool          // a linearizable read has started on behalf of all of them
@@ -90,10 +91,7 @@ func (g *shardGroup) requestHeld(now time.Duration) (requested bool) {
 	if len(s.held)+len(s.leased) == 0 {
 		return false
 	}
-	// Checked once for both kinds, or one could starve the other.
-	//
-	//mutant:true 2 reads-wait-for-the-round-in-flight
-	isFull := len(s.requests) > 0 && len(s.requests) >= g.pipelineDepth()
+	isFull := g.isReadPipelineFull(now)                                            // once for both kinds, or one could starve the other
 	mayHoldLease := g.host.config.Lease > 0 && g.raft.Leader() == g.host.config.ID // then its reads need no round
 	before := len(s.requests)
 	if !isFull {
@@ -135,7 +133,7 @@ func (g *shardGroup) requestIndex(a readRequest) (held []*sharedRead) {
 	case err != nil:
 		g.shared.completeReads(a.reads, 0, err)
 	default:
-		s.requests[s.lastID] = a
+		s.requests[s.lastID], s.requestedAt = a, a.at
 	}
 	held, s.spare = s.spare, nil
 	return held
