@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -109,8 +111,28 @@ func (m *Member) Saved(batch []wal.Save) {
 	}
 }
 
-// sender is a member's transport. It implements host.Transport.
-type sender struct{ m *Member }
+// sender is a member's transport. It implements host.Transport and batchsend.Sender.
+type sender struct {
+	private.Capability[batchsend.Sender]
+	m *Member
+}
+
+func newSender(m *Member) *sender {
+	s := &sender{m: m}
+	s.Capability = private.Offer[batchsend.Sender](s, s)
+	return s
+}
+
+func (s sender) Queue(to raft.NodeID, p wire.Packet) { s.Send(to, p) }
+func (sender) Flush(raft.NodeID, bool)               {}
+
+// RoundTrip is known in every other process, so that members that pipeline their calls meet members that batch them.
+func (s sender) RoundTrip(to raft.NodeID) (time.Duration, bool) {
+	if to == s.m.ID || (int(s.m.ID)+s.m.Incarnation)%2 == 0 {
+		return 0, false
+	}
+	return s.m.W.Knobs.Latency, true
+}
 
 // SetPeer does nothing, because packets are routed by member ID.
 func (sender) SetPeer(raft.NodeID, string) {}

@@ -183,7 +183,7 @@ func (m *Member) open() {
 		return
 	}
 	m.Host, m.Group = h, g
-	h.Connect(sender{m})
+	h.Connect(newSender(m))
 	for _, f := range m.W.Hooks.Opened {
 		f(m)
 	}

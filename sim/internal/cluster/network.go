@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/sim/internal/link"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -58,6 +59,7 @@ type Link struct {
 	sent       [plan.MessageKinds]int // messages of each kind
 	last       time.Duration          // the latest arrival time so far, ignoring deliberately delayed messages
 	earliest   time.Duration          // in a run without reordering, the next message arrives no earlier
+	main, bulk link.Bottleneck        // see bandwidth.go
 
 	SlowBy, SlowUntil time.Duration // messages sent before SlowUntil are delayed by SlowBy
 }
@@ -190,12 +192,16 @@ func (n *Network) transmit(from *Member, to raft.NodeID, what wire.Packet, b []b
 		}
 	}
 	if fate == GoesOn {
-		n.scheduleDelivery(p, to, late)
+		wait := n.serialize(p, to, m)
+		n.scheduleDelivery(p, to, wait, late)
+		if wait > backlogMin {
+			n.expedite(p, to, m)
+		}
 	}
 	if twice {
 		w.Strikes(plan.FaultDuplicate, from)
 		w.Report.Duplicated++
-		n.scheduleDelivery(p, to, lateCopy)
+		n.scheduleDelivery(p, to, 0, lateCopy)
 	}
 	for _, f := range hooks.Left {
 		f(from, to, m)
@@ -219,9 +225,8 @@ const LatencyCalm = 20 * time.Millisecond
 // messages to arrive on time.
 const LatencyAttack = 10 * time.Millisecond
 
-// scheduleDelivery makes a message arrive after a random latency.
-func (n *Network) scheduleDelivery(p Packet, to raft.NodeID, late bool) {
-	w, l := n.W, n.Link(p.From, to)
+func (n *Network) drawLatency(l *Link) time.Duration {
+	w := n.W
 	latency := w.Knobs.Latency
 	if !w.Chaos {
 		latency = min(latency, LatencyCalm)
@@ -233,6 +238,13 @@ func (n *Network) scheduleDelivery(p Packet, to raft.NodeID, late bool) {
 	if w.Now < l.SlowUntil {
 		delay += l.SlowBy
 	}
+	return delay
+}
+
+// scheduleDelivery makes a message arrive after its wait for the link, and a random latency.
+func (n *Network) scheduleDelivery(p Packet, to raft.NodeID, wait time.Duration, late bool) {
+	w, l := n.W, n.Link(p.From, to)
+	delay := wait + n.drawLatency(l)
 	switch {
 	case late:
 		delay += loop.Between(w.Rand, 0, w.Knobs.LateMax)
@@ -245,6 +257,11 @@ func (n *Network) scheduleDelivery(p Packet, to raft.NodeID, late bool) {
 		}
 		l.last = max(l.last, w.Now+delay)
 	}
+	n.arriveAfter(delay, p, to)
+}
+
+func (n *Network) arriveAfter(delay time.Duration, p Packet, to raft.NodeID) {
+	w := n.W
 	if !isExtraGroup(p.group) {
 		w.RecordWay(p.From, to, p.id, w.Now+delay)
 	}
