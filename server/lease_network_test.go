@@ -63,7 +63,8 @@ type firewall struct {
 	transport.Network
 	mu     sync.Mutex
 	conns  []*droppableConn
-	marked int // len(conns) at the last mark
+	mtu    atomic.Int64 // if set, a larger write blocks its connection
+	marked int          // len(conns) at the last mark
 }
 
 func (f *firewall) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
@@ -73,7 +74,7 @@ func (f *firewall) DialContext(ctx context.Context, network, address string) (ne
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	c := &droppableConn{Conn: conn, to: address}
+	c := &droppableConn{Conn: conn, to: address, mtu: &f.mtu}
 	f.conns = append(f.conns, c)
 	return c, nil
 }
@@ -101,10 +102,14 @@ func (f *firewall) drop(to wanMember, all bool) {
 type droppableConn struct {
 	net.Conn
 	to      string
+	mtu     *atomic.Int64
 	dropped atomic.Bool
 }
 
 func (c *droppableConn) Write(b []byte) (int, error) {
+	if mtu := c.mtu.Load(); mtu > 0 && int64(len(b)) > mtu {
+		c.dropped.Store(true)
+	}
 	if c.dropped.Load() {
 		return len(b), nil
 	}

@@ -6,11 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 )
 
-// The checks of what makes a cluster slow: disks, the network, pauses, elections and clients.
+// The checks of what makes a cluster slow: disks, lag, pauses, elections and clients.
 
 const (
 	// SamplesMin is how many operations a Latency needs. Every disk has a slow fsync now and then.
@@ -81,44 +79,6 @@ func (c *cluster) adviseTransfer(f *Finding, from, to *member) {
 			from.title)
 		f.Commands = slices.Insert(f.Commands, 0, c.command("move-leader", to.title))
 	}
-}
-
-// slowLinks scales with the heartbeat interval, which an operator raises for members that are far apart.
-func (c *cluster) slowLinks() []link {
-	return c.links(func(l link) bool {
-		heartbeat := l.from.seen.Report.Heartbeat
-		return heartbeat > 0 && !l.peer().Down && l.peer().RTT.exceeds(max(heartbeat/2, rttMin))
-	})
-}
-
-// rttMin is the round-trip time below which no link is slow. A busy host alone can take that long to respond.
-const rttMin = 50 * time.Millisecond
-
-func checkSlowNetwork(c *cluster) []Finding {
-	slow := c.slowLinks()
-	if len(slow) == 0 {
-		return nil
-	}
-	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.peer().RTT.Mean, b.peer().RTT.Mean) })
-	blamed, rtt := c.blame(slow), worst.peer().RTT.Mean
-	heartbeat := (3 * rtt).Round(50 * time.Millisecond).Milliseconds()
-	f := Finding{
-		Severity: Warning, Members: titles(blamed),
-		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),
-			list(titles(blamed)), duration(rtt)),
-		Advice: sprintf("Look for congestion, packet loss or a slow proxy on that path, and for a host without idle "+
-			"CPU. If the members are just far apart, restart each with --heartbeat-interval %d --election-timeout %d.",
-			heartbeat, 10*heartbeat),
-		Commands: []string{onHost("ping -c 10 "+shell.Quote(hostOf(first(worst.to.PeerURLs))), worst.from.title)},
-	}
-	for _, l := range slow {
-		f.Evidence = append(f.Evidence, sprintf("from %s to %s: %s", l.from.title, l.to.title, l.peer().RTT))
-	}
-	others := slices.DeleteFunc(c.runningVoters(), func(m *member) bool { return slices.Contains(blamed, m) })
-	if len(others) > 0 && len(blamed) == 1 {
-		c.adviseTransfer(&f, blamed[0], others[0])
-	}
-	return []Finding{f}
 }
 
 func checkLag(c *cluster) (found []Finding) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The check of the connections between running members.
@@ -44,20 +45,61 @@ func (c *cluster) blame(links []link) []*member {
 func (c *cluster) hasConnectedQuorum(broken []link) bool {
 	return slices.ContainsFunc(c.runningVoters(), func(candidate *member) bool {
 		reached := slices.DeleteFunc(c.runningVoters(), func(m *member) bool {
-			return slices.Contains(broken, link{candidate, m}) || slices.Contains(broken, link{m, candidate})
+			return link{candidate, m}.isIn(broken)
 		})
 		return len(reached) >= c.quorum()
 	})
 }
 
+// blackHoles returns the links that drop large packets.
+func (c *cluster) blackHoles() (all []link) {
+	for _, o := range c.survey.Observations {
+		l := link{c.member(o.LargePacketsLostFrom), c.member(o.ID)}
+		if o.LargePacketsLostFrom != 0 && l.from != nil && l.to != nil && !l.isIn(all) {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+// isIn ignores the direction.
+func (l link) isIn(all []link) bool {
+	return slices.Contains(all, l) || slices.Contains(all, link{l.to, l.from})
+}
+
+func (c *cluster) blackHole(links []link) Finding {
+	names := titles(c.blame(links))
+	f := Finding{
+		Severity: Warning, Members: names,
+		Problem: sprintf("The network drops large packets %s %s.", pick(len(names), "to and from", "between"),
+			list(names)),
+		Advice: "Heartbeats pass, but entries do not. Lower the MTU of the hosts' interfaces to that of the path, " +
+			"such as a VPN's or an overlay network's, or let ICMP \"fragmentation needed\" pass. The ping fails until " +
+			"-s is 28 less than the path's MTU. With jumbo frames, start at 8972.",
+	}
+	for _, l := range links {
+		f.Evidence = append(f.Evidence,
+			sprintf("%s responds to small messages from %s, but not to one of 6 kB", l.to.title, l.from.title))
+		f.Commands = append(f.Commands,
+			onHost("ping -c 3 -M do -s 1472 "+shell.Quote(hostOf(first(l.to.PeerURLs))), l.from.title))
+	}
+	return f
+}
+
 func checkPartition(c *cluster) (found []Finding) {
-	switch broken := c.brokenLinks(); {
-	case !c.hasConnectedQuorum(broken) && c.leader == nil:
-		return nil // see checkQuorum
-	case len(broken) > 0:
-		return []Finding{c.partition(broken)}
-	case c.leader == nil:
-		return nil
+	holes, broken := c.blackHoles(), c.brokenLinks()
+	if len(holes) > 0 {
+		found = append(found, c.blackHole(holes))
+	}
+	if !c.hasConnectedQuorum(broken) && c.leader == nil {
+		return found // see checkQuorum
+	}
+	broken = slices.DeleteFunc(broken, func(l link) bool { return l.isIn(holes) })
+	if len(broken) > 0 {
+		found = append(found, c.partition(broken))
+	}
+	if len(found) > 0 || c.leader == nil {
+		return found
 	}
 	for _, m := range c.running() {
 		if r := m.seen.Report; r.Leader == 0 && r.Term != 0 && !c.isExplained(m) {
@@ -90,16 +132,38 @@ func (c *cluster) partition(broken []link) Finding {
 		f.Evidence = append(f.Evidence, l.describe())
 	}
 	l := broken[0]
-	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
-	f.Commands = []string{onHost("curl -k -m 3 "+shell.Quote(url), l.from.title)}
+	f.Commands = []string{l.curl()}
 	if l.peer().Rejected {
 		f.Problem += " The peer port responds, but the handshake is rejected."
 		f.Advice = "Correct what the errors name, such as a peer certificate that the other side does not trust, " +
 			"http:// in place of https://, or another server at that address. Certificates are reloaded without a " +
 			"restart."
 		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", l.from.title)}
+		adviseOnOtherLinks(&f, broken)
 	}
 	return f
+}
+
+// adviseOnOtherLinks covers members that reach each other in neither direction, while another link is rejected.
+func adviseOnOtherLinks(f *Finding, broken []link) {
+	for _, l := range broken {
+		if !l.peer().Rejected && !(link{l.to, l.from}).isRejectedByItsPeer() {
+			f.Advice += sprintf(" %s does not reach the port of %s at all: check firewalls, routes, proxies and DNS.",
+				l.from.title, l.to.title)
+			f.Commands = append(f.Commands, l.curl())
+			return
+		}
+	}
+}
+
+// isRejectedByItsPeer shows that the network between the two works. The opposite link may still have an older error.
+func (l link) isRejectedByItsPeer() bool {
+	return l.peer().Rejected && l.peer().Condition != condition.OtherMember
+}
+
+func (l link) curl() string {
+	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
+	return onHost("curl -k -m 3 "+shell.Quote(url), l.from.title)
 }
 
 func (l link) describe() string {

@@ -37,6 +37,8 @@ type Observation struct {
 	// Condition is the kind of the error, if it has one.
 	Condition condition.Kind `json:"condition,omitzero"`
 	Failure   Failure        `json:"failure,omitzero"`
+	// LargePacketsLostFrom is the member that has queried, if its path to this one drops large packets.
+	LargePacketsLostFrom ID `json:"largePacketsLostFrom,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
@@ -146,7 +148,8 @@ func (s Survey) WithoutClients() Survey {
 func (s Survey) QuorumOnly() Survey {
 	return s.edit(func(o *Observation) {
 		r := o.Report
-		if *o = (Observation{ID: o.ID, Error: "no response"}); r == nil {
+		*o = Observation{ID: o.ID, Error: "no response", LargePacketsLostFrom: o.LargePacketsLostFrom}
+		if r == nil {
 			return
 		}
 		o.Error, o.Report = "", &Report{

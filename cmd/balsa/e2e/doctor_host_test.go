@@ -105,7 +105,7 @@ func testDoctorNetwork(t *testing.T) {
 	c, links := startLinked(t, t.TempDir())
 	doctor := c.doctor(t)
 	doctor.run("move-leader m0")
-	links[2].delay.Store(int64(60 * time.Millisecond))
+	links[2].delay.Store(int64(250 * time.Millisecond))
 	doctor.first("slow-network", "Round trips to m2 are slow", "m2")
 	links[2].delay.Store(0)
 	doctor.awaitHealthy()

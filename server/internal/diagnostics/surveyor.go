@@ -38,8 +38,9 @@ type surveyor struct {
 	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
 	// Guarded by semaphore.
-	last diagnosis.Survey
-	at   time.Time
+	last          diagnosis.Survey
+	at            time.Time
+	pathsPassedAt time.Time // when no path last dropped large packets
 }
 
 func newSurveyor(m *member.Member) *surveyor {
@@ -63,8 +64,6 @@ func (s *surveyor) get(ctx context.Context) (diagnosis.Survey, error) {
 }
 
 func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
-	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
-	defer cancel()
 	ids := []balsa.NodeID{balsa.NodeID(s.Config.ID)}
 	for _, m := range s.Node.Status().Members {
 		if m.ID != ids[0] {
@@ -73,11 +72,20 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 	}
 	all := make([]diagnosis.Observation, len(ids))
 	var asked sync.WaitGroup
+	var drops []bool
+	asked.Go(func() { drops = s.testPaths(ctx, ids[1:]) })
+	reporting, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	defer cancel()
 	for i, id := range ids[1:] {
-		asked.Go(func() { all[i+1] = s.observe(ctx, id) })
+		asked.Go(func() { all[i+1] = s.observe(reporting, id) })
 	}
-	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.Report(ctx)}
+	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.Report(reporting)}
 	asked.Wait()
+	for i := range drops {
+		if drops[i] {
+			all[i+1].LargePacketsLostFrom = all[0].ID
+		}
+	}
 	return diagnosis.NewSurvey(all)
 }
 

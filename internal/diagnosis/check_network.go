@@ -1,0 +1,77 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+)
+
+// The check of the round trips between members.
+
+// longLinks scales with the heartbeat interval, which an operator raises for members that are very far apart.
+func (c *cluster) longLinks() []link {
+	return c.links(func(l link) bool {
+		heartbeat := l.from.seen.Report.Heartbeat
+		return heartbeat > 0 && !l.peer().Down && l.peer().RTT.exceeds(max(heartbeat/2, rttMin))
+	})
+}
+
+// slowLinks returns the long links that the timeouts do not suit, or whose round trips vary as with packet loss. Mere
+// distance is no fault.
+func (c *cluster) slowLinks() []link {
+	return slices.DeleteFunc(c.longLinks(), func(l link) bool {
+		rtt := l.peer().RTT
+		isSteady := rtt.P99 < rttSpread*rtt.P50
+		return isSteady && !rtt.exceeds(rttHeartbeats*l.from.seen.Report.Heartbeat)
+	})
+}
+
+const rttHeartbeats, rttSpread = 4, 4
+
+// checkDistantLeader reports a leader that is far from all other voters, which are close to each other.
+func checkDistantLeader(c *cluster) []Finding {
+	long := slices.DeleteFunc(c.longLinks(), func(l link) bool { return l.from.Learner || l.to.Learner })
+	others := slices.DeleteFunc(c.runningVoters(), func(m *member) bool { return !link{c.leader, m}.isIn(long) })
+	if len(others) < c.quorum() || !slices.Equal(c.blame(long), []*member{c.leader}) {
+		return nil
+	}
+	return []Finding{{
+		Severity: Notice, Members: []string{c.leader.title},
+		Problem:  sprintf("The leader %s is far from the other voters.", c.leader.title),
+		Evidence: []string{sprintf("from %s to %s: %s", long[0].from.title, long[0].to.title, long[0].peer().RTT)},
+		Advice:   sprintf("Unless most clients are near it, transfer leadership to %s.", others[0].title),
+		Commands: []string{c.command("move-leader", others[0].title)},
+	}}
+}
+
+// rttMin is the round-trip time below which no link is slow. A busy host alone can take that long to respond.
+const rttMin = 50 * time.Millisecond
+
+func checkSlowNetwork(c *cluster) []Finding {
+	slow := c.slowLinks()
+	if len(slow) == 0 {
+		return checkDistantLeader(c)
+	}
+	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.peer().RTT.Mean, b.peer().RTT.Mean) })
+	blamed, rtt := c.blame(slow), worst.peer().RTT.Mean
+	heartbeat := max(rtt, 2*worst.from.seen.Report.Heartbeat).Round(50 * time.Millisecond).Milliseconds()
+	f := Finding{
+		Severity: Warning, Members: titles(blamed),
+		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),
+			list(titles(blamed)), duration(rtt)),
+		Advice: sprintf("Look for congestion, packet loss or a slow proxy on that path, and for a host without idle "+
+			"CPU. If the members are just far apart, restart each with --heartbeat-interval %d --election-timeout %d.",
+			heartbeat, 10*heartbeat),
+		Commands: []string{onHost("ping -c 10 "+shell.Quote(hostOf(first(worst.to.PeerURLs))), worst.from.title)},
+	}
+	for _, l := range slow {
+		f.Evidence = append(f.Evidence, sprintf("from %s to %s: %s", l.from.title, l.to.title, l.peer().RTT))
+	}
+	others := slices.DeleteFunc(c.runningVoters(), func(m *member) bool { return slices.Contains(blamed, m) })
+	if len(others) > 0 && len(blamed) == 1 {
+		c.adviseTransfer(&f, blamed[0], others[0])
+	}
+	return []Finding{f}
+}
