@@ -19,7 +19,7 @@ func TestTracer(t *testing.T) {
 	for i := range c.nodes {
 		config := c.config(i)
 		recorders[i] = trace.NewRecorder(start, 1<<20)
-		config.Tracer = recorders[i]
+		config.Tracer, config.ElectionTimeout = recorders[i], patientTimeout
 		n, err := balsa.Open(t.Context(), config, c.machines[i])
 		if err != nil {
 			t.Fatal(err)

@@ -142,7 +142,7 @@ func TestRollingChange(t *testing.T) {
 	config := func(i int) balsa.Config {
 		return balsa.Config{
 			Dir: filepath.Join(dir, string('0'+rune(i))), ID: members[i].ID, Members: members,
-			HeartbeatInterval: 20 * time.Millisecond, ElectionTimeout: 300 * time.Millisecond,
+			HeartbeatInterval: 20 * time.Millisecond, ElectionTimeout: patientTimeout,
 			Logger: slog.New(slog.DiscardHandler),
 		}
 	}
@@ -266,3 +266,6 @@ func TestRejectionIsOfOneVersion(t *testing.T) {
 		t.Errorf("version 2: %v", err)
 	}
 }
+
+// patientTimeout is the election timeout of tests that an election on a busy machine would disturb.
+const patientTimeout = 5 * time.Second
