@@ -131,7 +131,9 @@ func TestCatchUp(t *testing.T) {
 		leader, lagging := c.members[0], c.members[2]
 		lagging.crash()
 		c.pass(2 * time.Second)
-		c.await(leader.put(0)) // a compaction keeps the last batch
+		if s.stateBytes > 0 {
+			c.await(leader.put(0)) // a compaction keeps the last batch
+		}
 		for range k.entries {
 			leader.put(k.bytes)(func() {})
 		}
