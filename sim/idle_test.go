@@ -19,7 +19,7 @@ func idleCluster(t *testing.T, seed uint64) *cluster.World {
 	w := whole.New(Options{Seed: seed, Members: 3, Faults: FaultNone}, plan.Attempt{}, nil)
 	w.Knobs.Raft.ElectionTicks = 100
 	w.Knobs.Leases.Promise, w.Knobs.Leases.Odd = 100*plan.Tick, 0
-	scene.Mend(w)
+	scene.Heal(w)
 	scene.DemandProgress(w)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil)
 	idle := func() bool { return w.Member(1).SkipsTicks() && w.Member(2).SkipsTicks() && w.Member(3).SkipsTicks() }
@@ -88,7 +88,7 @@ func replaceIdleLeader(t *testing.T, w *cluster.World, inject func(*cluster.Memb
 	old.Restart()
 	client.ClientsOf(w).Ask(old, check.Ask{Level: plan.Lease})
 	w.Run(w.Now+w.Knobs.Heartbeat(), nil)
-	w.Network.Mend()
+	w.Network.Heal()
 	scene.DemandProgress(w)
 	if w.Failure != nil {
 		t.Fatal(w.Failure)

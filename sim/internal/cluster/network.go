@@ -351,8 +351,8 @@ func (n *Network) HearEachOther(a, b *Member) bool {
 	return a == b || !n.Link(a.ID, b.ID).Cut && !n.Link(b.ID, a.ID).Cut
 }
 
-// Mend heals all links.
-func (n *Network) Mend() {
+// Heal restores all links.
+func (n *Network) Heal() {
 	for _, row := range n.links {
 		for i := range row {
 			row[i].Cut, row[i].SlowUntil = false, 0

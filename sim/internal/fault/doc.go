@@ -14,7 +14,7 @@
 // # Rules for faults
 //
 // World.Chaos is true during the fault phase. World.EndFaults ends it, and no fault may be injected after that, so
-// delayed actions must check it, as the function later does. operator.Mend and Network.Mend then undo a fault's effects
+// delayed actions must check it, as the function later does. operator.Heal and Network.Heal then undo a fault's effects
 // on members and links. Effects that they do not know need a hook in Hooks.Mended.
 //
 // All randomness comes from World.Rand, and each nemesis turn and each ambush has its own source. So users and Shrink

@@ -72,7 +72,7 @@ func attackLease(w *cluster.World, d plan.Decision) {
 	w.Reach(record.LeaseAttacked)
 	beginAttack(w, d, m)
 	w.Tell("n%d is besieged for its lease", m.ID)
-	w.Network.Mend()
+	w.Network.Heal()
 	if w.Chance(500) && replaceVoter(w, m) {
 		return
 	}

@@ -48,7 +48,7 @@ func mendLater(w *cluster.World) {
 func mendAfter(w *cluster.World, delay time.Duration) {
 	w.Tell("%v", w.Network)
 	whileCut(w.Network)(delay, func() {
-		w.Network.Mend()
+		w.Network.Heal()
 		w.Tell("all links are mended")
 	})
 }

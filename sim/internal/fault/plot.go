@@ -225,7 +225,7 @@ func (p *plot) partition() {
 	for _, o := range p.lagging {
 		side[o.ID] = true
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	w.Network.CutBetween(side)
 	timeout := w.Knobs.ElectionTimeout()
 	p.until = max(p.until, w.Now+4*timeout)

@@ -111,12 +111,12 @@ func EndRuined(w *cluster.World) {
 	c := client.ClientsOf(w)
 	w.EndFaults()
 	c.Stopped = true
-	w.Network.Mend()
+	w.Network.Heal()
 	for _, m := range w.Members {
 		if m.Up && m.Disk.Rotten {
 			m.Die(cluster.Death{})
 		}
-		operator.Mend(m)
+		operator.Heal(m)
 	}
 	for _, m := range w.Members {
 		for range reads {

@@ -63,7 +63,7 @@ func injectStaleLeader(w *cluster.World, m *cluster.Member) {
 		expireOnePromise(w, m)
 		return
 	default: // it transfers leadership, and the TimeoutNow arrives too late
-		w.Network.Mend()
+		w.Network.Heal()
 		transferLate(w, m, false)
 		return
 	}
@@ -93,7 +93,7 @@ func expireOnePromise(w *cluster.World, m *cluster.Member) {
 			break
 		}
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	cutBoth(w.Network, m.ID, o.ID, true)
 	timeout := w.Knobs.ElectionTimeout()
 	over := w.Knobs.Leases.Promise*1000/time.Duration(1000-w.Knobs.Drift) + loop.Between(w.Rand, 0, timeout)

@@ -171,7 +171,7 @@ func (r *run) stopHost() {
 		return alone || !p.running() || p.available() || p.live.Status().Role != raft.Leader
 	})
 	r.pick().requireService()
-	w.Network.Mend()
+	w.Network.Heal()
 	m.Restart()
 	r.recover()
 	w.Run(w.Now+3*w.Knobs.ElectionTimeout(), nil) // the first group may still hold an election

@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 )
 
-// Mend heals all faults of a member and its disk.
-func Mend(m *cluster.Member) {
+// Heal ends all faults of a member and its disk.
+func Heal(m *cluster.Member) {
 	m.Strike = nil
 	for _, f := range m.W.Hooks.Mended {
 		f(m)

@@ -59,7 +59,7 @@ func demandNextTarget(w *cluster.World) {
 	if w.Failure == nil && (!cluster.IsClosed(h.Done()) || h.Err() != nil) {
 		w.Fail("Liveness", "only n%d is cut off, and n%d cannot transfer leadership: %v", silent.ID, leader.ID, leader)
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	awaitLeader(w)
 }
 

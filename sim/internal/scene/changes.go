@@ -100,7 +100,7 @@ func loseDuringChange(w *cluster.World, leader *cluster.Member) {
 		return
 	}
 	leader.Restart()
-	w.Network.Mend()
+	w.Network.Heal()
 	served := false
 	for _, m := range w.Members {
 		if !gone[m.ID] {
@@ -293,7 +293,7 @@ func demandRejectionIsFinal(w *cluster.World) {
 	rejected := func() bool { return check.CheckerOf(w).Configurations.Refused[change] }
 	w.Run(w.Now+w.Patience()/10, rejected)
 	duplicate, term := requestFor(w.Network, leader, change), leader.Group.Status().Term
-	w.Network.Mend()
+	w.Network.Heal()
 	awaitConverged(w)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the leader hears from the silent voter, too
 	s := leader.Group.Status()

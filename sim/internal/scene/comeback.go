@@ -123,7 +123,7 @@ func demandAbandonedReplacement(w *cluster.World) {
 		demandMembers(w, leaveOut)
 		addWithDir(w, own, m, 0)
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	if w.Failure == nil {
 		addAgain(w, own)
 	}

@@ -16,7 +16,7 @@
 //  3. Check the outcome. If it is wrong, call w.Fail("Liveness", ...) and say what was expected and what
 //     happened instead. Arguments of the types raft.NodeID, raft.Index and raft.Term select which events
 //     are shown with the failure.
-//  4. Undo what you did: clearFilters, w.Network.Mend, and Restart of what was stopped. After the scene all members
+//  4. Undo what you did: clearFilters, w.Network.Heal, and Restart of what was stopped. After the scene all members
 //     must serve clients again; playScene checks that.
 //  5. Give the scene a row at the end of acts, in an act with its own random stream: a new constant at the end of
 //     those in sim/plan/streams.go. Then all seeds that do not play the scene keep their runs.

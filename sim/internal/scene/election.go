@@ -153,7 +153,7 @@ func demandLongest(w *cluster.World) {
 	// it.
 	delay := time.Duration(w.Knobs.Raft.ElectionTicks) * plan.Tick * 29 / 20
 	longest.SetRate(1000 - w.Knobs.Drift)
-	w.Network.Mend()
+	w.Network.Heal()
 	for _, m := range lag {
 		m.SetRate(1000 + w.Knobs.Drift)
 		fault.Slow(w.Network.Link(m.ID, longest.ID), delay, fault.Never64)
@@ -165,7 +165,7 @@ func demandLongest(w *cluster.World) {
 			longest.ID, longest, lag)
 	}
 	w.ReachIf(record.LeadsLongest, w.Failure == nil)
-	w.Network.Mend()
+	w.Network.Heal()
 	for _, m := range ahead {
 		m.Restart()
 	}

@@ -31,5 +31,5 @@ func demandIdleResume(w *cluster.World) {
 		client.ClientsOf(w).Ask(old, check.Ask{Level: plan.Lease})
 	}
 	w.Run(w.Now+w.Knobs.Heartbeat(), nil)
-	w.Network.Mend()
+	w.Network.Heal()
 }

@@ -133,7 +133,7 @@ func healVoters(w *cluster.World, cfg raft.Configuration) (healthy []*cluster.Me
 		if m.Standing != cluster.IsMember || m.Wiped {
 			continue
 		}
-		operator.Mend(m)
+		operator.Heal(m)
 		if !m.Disk.Rotten {
 			healthy = append(healthy, m)
 		}
@@ -220,7 +220,7 @@ func demandLeaderStays(w *cluster.World) {
 			leader.ID, leader, w.Network)
 	}
 	w.Run(w.Now+2*w.Knobs.ElectionTimeout(), nil)
-	w.Network.Mend()
+	w.Network.Heal()
 	w.Run(w.Now+2*w.Knobs.ElectionTimeout(), nil)
 	stays("all links are healed")
 }
@@ -289,7 +289,7 @@ func demandStepDown(w *cluster.World) {
 	if len(voters) > 2 {
 		demandNextLeader(w, leader, voters, cfg)
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	awaitLeader(w)
 }
 

@@ -141,7 +141,7 @@ func demandOldConnected(w *cluster.World) {
 	for _, m := range w.Members {
 		m.Restart()
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	if w.Failure == nil {
 		operator.SettleMembers(w)
 		DemandGone(w)
@@ -209,7 +209,7 @@ func (c *oldConnection) replace() bool {
 		if !transferTo(w, c.back) {
 			return false
 		}
-		w.Network.Mend()
+		w.Network.Heal()
 		w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return c.away.Group.Status().Leader == c.back.ID })
 		c.isolate(c.away)
 		if !transferTo(w, c.rest[0]) {

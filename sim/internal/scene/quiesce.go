@@ -127,7 +127,7 @@ func demandWakes(w *cluster.World) {
 		w.Fail("Liveness", "n%d no longer leads, and the others stay quiescent: %v", old.ID, check.Cluster(w))
 	}
 	w.ReachIf(record.WakesForLeader, w.Failure == nil)
-	w.Network.Mend()
+	w.Network.Heal()
 	old.PausedUntil = w.Now
 	old.Restart()
 	awaitLeader(w)

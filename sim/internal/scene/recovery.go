@@ -73,7 +73,7 @@ func isolateMajority(w *cluster.World, core map[raft.NodeID]bool) {
 			m.Die(cluster.Death{})
 		}
 		if core[m.ID] {
-			operator.Mend(m)
+			operator.Heal(m)
 		}
 	}
 }
@@ -118,16 +118,16 @@ func termsOf(w *cluster.World, members map[raft.NodeID]bool) (s string) {
 	return s
 }
 
-// Mend heals all faults and starts all members.
-func Mend(w *cluster.World) {
+// Heal ends all faults and starts all members.
+func Heal(w *cluster.World) {
 	w.EndFaults()
 	client.ClientsOf(w).Stopped, client.ClientsOf(w).Calm = true, true
 	w.MendedAt = w.Now
-	w.Network.Mend()
+	w.Network.Heal()
 	w.Tell("everything is mended")
 	w.Record(record.TraceLine{Kind: record.TraceMended})
 	for _, m := range w.Members {
-		if operator.Mend(m); w.Failure != nil {
+		if operator.Heal(m); w.Failure != nil {
 			return
 		}
 	}

@@ -46,7 +46,7 @@ func demandRemovedLeaderStops(w *cluster.World) {
 		configured = l.Group.Status().Configuration.Index
 	}
 	long := removed.Up && removed.Group.Status().LastIndex >= configured
-	w.Network.Mend()
+	w.Network.Heal()
 	DemandGone(w)
 	w.ReachIf(record.StrangerIsTold, w.Failure == nil && long)
 	operator.EndWishes(w, w.Now)
@@ -90,7 +90,7 @@ func demandStaleRemovalIgnored(w *cluster.World) {
 		}
 	}
 	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), func() bool { return len(l.held) > 0 })
-	w.Network.Mend()
+	w.Network.Heal()
 	demandMembers(w, func(want []raft.Member) []raft.Member {
 		return append(without(m, want), raft.Member{ID: m.ID, Suffrage: raft.Voter})
 	})

@@ -30,7 +30,7 @@ func repairScene(name string, play func(trio)) scene {
 			return
 		}
 		play(t)
-		w.Network.Mend()
+		w.Network.Heal()
 		for _, m := range t.all() {
 			hold(m, host.PartSnapshotter, false)
 			m.Restart()
@@ -129,7 +129,7 @@ func demandLostVote(t trio) {
 // demandLostSuperseding corrupts the frame that has truncated a log.
 func demandLostSuperseding(t trio) {
 	i := t.diverge()
-	t.Network.Mend()
+	t.Network.Heal()
 	t.await(5, func() bool { return t.a.Disk.Durable.At(i) == t.b.Disk.Durable.At(i) })
 	t.loseLastFrame(t.a)
 }
@@ -169,7 +169,7 @@ func demandLastCopyAway(t trio) {
 	}
 	t.a.Die(t.death())
 	t.crash(t.b)
-	t.Network.Mend()
+	t.Network.Heal()
 	t.await(5, nil)
 }
 

@@ -48,7 +48,7 @@ func demandReplaced(w *cluster.World) {
 	if inTurn {
 		dropOnSend(w, appendReplies(a.away))
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	a.away.Restart()
 	a.follows(a.replaced[0], 20*w.Knobs.ElectionTimeout())
 	w.ReachIf(record.LearnerLed, w.Failure == nil && a.learner)

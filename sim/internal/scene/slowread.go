@@ -94,7 +94,7 @@ func demandSlowRead(w *cluster.World) {
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return slow.during == nil })
 	clearFilters(w)
 	slow.during, w.Knobs.Raft.CacheBytesMax = nil, saved
-	w.Network.Mend()
+	w.Network.Heal()
 	for _, m := range voters {
 		m.Restart()
 	}
@@ -124,7 +124,7 @@ func (r *slowRead) changeLeaders() {
 	}
 	w.Run(w.Now+limit, func() bool { l := w.Leader(); return l != nil && l != m })
 	next := w.Leader()
-	w.Network.Mend()
+	w.Network.Heal()
 	if !slices.Contains(r.others, next) {
 		return
 	}

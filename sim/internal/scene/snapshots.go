@@ -73,7 +73,7 @@ func overtakeLoad(w *cluster.World) {
 
 // releaseAfterSnapshot reconnects a member. Soon after it has a snapshot beyond last, the held part is released.
 func releaseAfterSnapshot(w *cluster.World, m *cluster.Member, last raft.Index, held host.Part) {
-	w.Network.Mend()
+	w.Network.Heal()
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !m.Up || m.Group.Status().FirstIndex > last+1 })
 	w.Run(w.Now+loop.Between(w.Rand, 0, 500*time.Millisecond), nil)
 	hold(m, held, false)
@@ -148,7 +148,7 @@ func overtakeChange(w *cluster.World) {
 	compactBeyond(w, leader, last)
 	w.ReachIf(record.ChangeInSnapshot,
 		len(operator.Requests.Of(follower).Wishes) > 0 && leader.Disk.Durable.First > last+1)
-	w.Network.Mend()
+	w.Network.Heal()
 }
 
 // demandTermFromSnapshot checks that a member behaves correctly when it learns of a later term and its leader only from
@@ -171,7 +171,7 @@ func demandTermFromSnapshot(w *cluster.World) {
 	compactBeyond(w, next, last)
 	w.Tell("n%d is sent snapshots, and nothing else", m.ID)
 	dropOnArrival(w, exceptSnapshots(m))
-	w.Network.Mend()
+	w.Network.Heal()
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !m.Up || m.Group.Status().FirstIndex > last+1 })
 	clearFilters(w)
 }
@@ -197,7 +197,7 @@ func demandStaleSnapshot(w *cluster.World) {
 		follower.ID, leader.ID, next.ID)
 	sendStaleSnapshot(w, leader, follower, next)
 	clearFilters(w)
-	w.Network.Mend()
+	w.Network.Heal()
 	for _, m := range voters {
 		m.Restart()
 		hold(m, host.PartSnapshotter, false)
@@ -230,7 +230,7 @@ func sendStaleSnapshot(w *cluster.World, leader, lagging, next *cluster.Member) 
 		return
 	}
 	dropOnArrival(w, exceptSnapshots(lagging)) // any other message would truncate the entries that only lagging has
-	w.Network.Mend()
+	w.Network.Heal()
 	hold(leader, host.PartSender, false)
 	w.Run(w.Now+limit, func() bool { return !lagging.Up || lagging.Group.Status().Term >= leader.Group.Status().Term })
 	w.Run(w.Now+time.Second, nil)

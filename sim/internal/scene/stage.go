@@ -231,7 +231,7 @@ func endChange(w *cluster.World) {
 	for _, m := range w.Members {
 		m.Restart()
 	}
-	w.Network.Mend()
+	w.Network.Heal()
 	operator.EndWishes(w, w.Now)
 	if w.Failure == nil {
 		operator.SettleMembers(w)

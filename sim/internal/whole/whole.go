@@ -91,7 +91,7 @@ func run(w *cluster.World) {
 		client.BeginWithBackup(w)
 	}
 	if w.Failure == nil && fault.IsAtRisk(w) {
-		if scene.Mend(w); fault.IsRuined(w) {
+		if scene.Heal(w); fault.IsRuined(w) {
 			fault.EndRuined(w)
 			checkHistory(w)
 			return
@@ -108,7 +108,7 @@ func run(w *cluster.World) {
 		}
 	}
 	if w.Failure == nil {
-		scene.Mend(w)
+		scene.Heal(w)
 	}
 	if w.Failure == nil && accompanied(w) {
 		w.Embedder.Calm()
