@@ -35,7 +35,7 @@ type Journal struct {
 	crc  uint32
 
 	opened   bool
-	restored bool       // since the process started
+	restored bool       // since the process started, and since the file was last corrupted
 	Synced   raft.Index // the last command that would survive a crash
 	Last     raft.Index // the last command in the journal
 	Term     raft.Term  // of Last
@@ -181,4 +181,12 @@ func (j *Journal) sync() error {
 	j.M.Disk.Keeps = j.Synced
 	j.M.Disk.JournalHadRot = j.M.Disk.JournalHadRot && !j.restored
 	return nil
+}
+
+// NoteJournalRot records that the journal was corrupted. Only a later restore repairs that.
+func (m *Member) NoteJournalRot() {
+	m.Disk.RottenJournal, m.Disk.JournalHadRot = true, true
+	if m.Machine != nil && m.Machine.Keeps() {
+		m.Machine.Journal.restored = false
+	}
 }

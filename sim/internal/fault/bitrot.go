@@ -198,7 +198,7 @@ func corruptJournal(w *cluster.World, m *cluster.Member) {
 		if err := m.Disk.FS.Flip(cluster.JournalFile, at, byte(1<<w.Rand.IntN(8))); err != nil {
 			return
 		}
-		m.Disk.RottenJournal, m.Disk.JournalHadRot = true, true
+		m.NoteJournalRot()
 		m.Tell("has rot in its machine's own journal, at %d of %d bytes", at, len(b))
 		if m.Up && w.Chance(500) {
 			kill(w, m, cluster.Death{Power: w.Chance(500), Keep: 1})
