@@ -22,7 +22,7 @@ const (
 	// chunksPerWindow keeps bursts short: other traffic waits behind a whole chunk.
 	chunksPerWindow = 16
 	// The queueing delay that a transfer may cause is 1/queueShare of the base round trip, but at least queueMin.
-	queueShare, queueMin = 4, 10 * time.Millisecond
+	queueShare, queueMin = 6, 7 * time.Millisecond
 	// doublingTime is how fast a window grows while it causes no queue. Growing by the allowed delay alone would take
 	// several seconds on a distant link.
 	doublingTime = 200 * time.Millisecond
