@@ -159,8 +159,30 @@ func (g *shardGroup) askForEntries(peer raft.NodeID) {
 	}
 }
 
+// servedFetch is a request that this member has responded to.
+type servedFetch struct {
+	peer    raft.NodeID
+	request raft.InstallSnapshotReply
+	at      uint64 // Shard.ticks
+}
+
+const servedMax = 16
+
+// isResponseInTransit reports whether a repeated request would only add to a thin link's backlog. That has a time limit,
+// because the backlog may be another group's.
+func (g *shardGroup) isResponseInTransit(peer raft.NodeID, m raft.InstallSnapshotReply) bool {
+	s, limit := g.shard, uint64(stuckTimeouts*g.raft.ElectionTicks())
+	isSame := func(f servedFetch) bool { return f.peer == peer && f.request == m && s.ticks-f.at < limit }
+	return slices.ContainsFunc(g.served, isSame) && s.flusher != nil && s.flusher.IsBacklogged(peer)
+}
+
 // serveFetch passes a request on to the sender. Called by the shard, because only the core knows its last entry.
 func (g *shardGroup) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
+	//mutant:false fetch-resent-while-in-transit
+	if g.isResponseInTransit(peer, m) {
+		return
+	}
+	g.served = append(g.served[max(0, len(g.served)-servedMax+1):], servedFetch{peer, m, g.shard.ticks})
 	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
 	r.LedTerm, r.LedIndex = g.raft.Led()
 	g.host.sender.Run(func() { g.shared.respondToFetch(peer, r) }, messageBytes(m), requestsBytesMax)

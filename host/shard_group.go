@@ -54,6 +54,7 @@ type shardGroup struct {
 	savedFirst raft.Index // First of the last Save
 	history    history.Group
 	fetch      fetch
+	served     []servedFetch // the latest requests of other members
 	rejoin     unsafeRejoin
 	digests    digestCheck
 	schedule   snapshotSchedule

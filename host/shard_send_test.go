@@ -13,10 +13,12 @@ import (
 // flushes is a batchsend.Sender that records its calls of Flush.
 type flushes struct {
 	Transport
-	seen []string
+	seen       []string
+	backlogged bool
 }
 
 func (f *flushes) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
+func (f *flushes) IsBacklogged(raft.NodeID) bool               { return f.backlogged }
 func (f *flushes) Queue(to raft.NodeID, p wire.Packet)         { f.Send(to, p) }
 func (f *flushes) Flush(to raft.NodeID, mayWait bool) {
 	f.seen = append(f.seen, fmt.Sprintf("n%d%s", to, map[bool]string{true: " may wait"}[mayWait]))

@@ -40,6 +40,17 @@ func (s batchSender) RoundTrip(to raft.NodeID) (took time.Duration, known bool) 
 	return took, took > 0
 }
 
+func (s batchSender) IsBacklogged(to raft.NodeID) bool {
+	peer := (*s.t.peers.Load())[to]
+	if peer == nil {
+		return false
+	}
+	o := &peer.lanes[wire.Main].out
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.path.isBacklogged()
+}
+
 func (s batchSender) Flush(to raft.NodeID, mayWait bool) {
 	if peer := (*s.t.peers.Load())[to]; peer != nil {
 		peer.lanes[wire.Main].out.flush(mayWait)

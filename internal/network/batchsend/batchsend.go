@@ -20,6 +20,8 @@ type Sender interface {
 	Flush(to raft.NodeID, mayWait bool)
 	// RoundTrip returns the shortest recent round trip to a connected peer, which says how long batches should wait.
 	RoundTrip(to raft.NodeID) (took time.Duration, known bool)
+	// IsBacklogged reports whether large packets to the peer are still in transit.
+	IsBacklogged(to raft.NodeID) bool
 }
 
 // Of returns the Sender of a *transport.Transport, and nil for any other value.

@@ -126,6 +126,10 @@ func newSender(m *Member) *sender {
 func (s sender) Queue(to raft.NodeID, p wire.Packet) { s.Send(to, p) }
 func (sender) Flush(raft.NodeID, bool)               {}
 
+func (s sender) IsBacklogged(to raft.NodeID) bool {
+	return s.m.W.Network.Link(s.m.ID, to).main.Wait(s.m.W.Now) > backlogMin
+}
+
 // RoundTrip is known in every other process, so that members that pipeline their calls meet members that batch them.
 func (s sender) RoundTrip(to raft.NodeID) (time.Duration, bool) {
 	if to == s.m.ID || (int(s.m.ID)+s.m.Incarnation)%2 == 0 {

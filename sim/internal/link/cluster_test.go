@@ -235,9 +235,11 @@ func (m *member) RoundTrip(to raft.NodeID) (time.Duration, bool) {
 	return 2 * m.streams[to].main.Delay, to != m.id
 }
 
+func (m *member) IsBacklogged(to raft.NodeID) bool { return m.streams[to].main.Backlog() > 10*ms }
+
 func (m *member) Queue(to raft.NodeID, p wire.Packet) {
 	m.Send(to, p)
-	if urgent := control.Copy(p.Message); urgent != nil && m.streams[to].main.Backlog() > 10*ms {
+	if urgent := control.Copy(p.Message); urgent != nil && m.IsBacklogged(to) {
 		m.transmit(&m.streams[to].control, to, wire.Packet{Group: p.Group, Message: urgent})
 	}
 }
