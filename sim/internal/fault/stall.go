@@ -95,8 +95,14 @@ func FollowStall(m *cluster.Member, s raft.Status) {
 
 // Beat records that AppendEntries was sent.
 func Beat(m *cluster.Member, to raft.NodeID, msg raft.Message) {
-	if _, ok := msg.(raft.AppendEntries); ok && stalledLeaders.Of(m).lastSent != nil {
-		stalledLeaders.Of(m).lastSent[to] = m.Ticks
+	request, ok := msg.(raft.AppendEntries)
+	sent := stalledLeaders.Of(m).lastSent
+	if !ok || sent == nil {
+		return
+	}
+	sent[to] = max(sent[to], m.Ticks)
+	if len(request.Entries) > 0 { // they replace a heartbeat that is due within half an interval
+		sent[to] = m.Ticks + uint64(m.W.Knobs.HeartbeatTicks()/2)
 	}
 }
 
@@ -110,7 +116,7 @@ func (l *stalledLeader) checkHeartbeats(m *cluster.Member, s raft.Status) {
 		if _, ok := l.lastSent[p.ID]; !ok {
 			l.lastSent[p.ID] = m.Ticks
 		}
-		if silent := m.Ticks - l.lastSent[p.ID]; silent > uint64(m.W.Knobs.HeartbeatTicks()+slack) {
+		if silent := int(m.Ticks) - int(l.lastSent[p.ID]); silent > m.W.Knobs.HeartbeatTicks()+slack {
 			m.W.Fail("Liveness", "n%d leads and has sent nothing to n%d for %d ticks: %v", m.ID, p.ID, silent, s)
 		}
 	}
