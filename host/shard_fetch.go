@@ -166,10 +166,11 @@ type servedFetch struct {
 	at      uint64 // Shard.ticks
 }
 
+// servedMax bounds the requests that are remembered. An older one is served again.
 const servedMax = 16
 
-// isResponseInTransit reports whether a repeated request would only add to a thin link's backlog. That has a time limit,
-// because the backlog may be another group's.
+// isResponseInTransit reports whether a repeated request would only add to a thin link's backlog. That has a time
+// limit, because the backlog may be another group's.
 func (g *shardGroup) isResponseInTransit(peer raft.NodeID, m raft.InstallSnapshotReply) bool {
 	s, limit := g.shard, uint64(stuckTimeouts*g.raft.ElectionTicks())
 	isSame := func(f servedFetch) bool { return f.peer == peer && f.request == m && s.ticks-f.at < limit }

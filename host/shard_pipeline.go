@@ -12,7 +12,8 @@ import (
 // or commands may be in flight: one for each batchInterval of the round trip.
 
 const (
-	batchInterval    = 500 * time.Microsecond
+	batchInterval = 500 * time.Microsecond
+	// pipelineDepthMax bounds a burst of batches. Further calls wait, and form larger ones.
 	pipelineDepthMax = 256
 )
 
@@ -30,8 +31,8 @@ func (g *shardGroup) pipelineDepth() int {
 	return p.depth
 }
 
-// isReadPipelineFull reports whether new reads must wait. On a long link a request may start after each batchInterval in
-// any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a round trip.
+// isReadPipelineFull reports whether new reads must wait. On a long link a request may start after each batchInterval
+// in any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a round trip.
 func (g *shardGroup) isReadPipelineFull(now time.Duration) bool {
 	s := &g.readers
 	switch {

@@ -91,8 +91,9 @@ func (g *shardGroup) requestHeld(now time.Duration) (requested bool) {
 	if len(s.held)+len(s.leased) == 0 {
 		return false
 	}
-	isFull := g.isReadPipelineFull(now)                                            // once for both kinds, or one could starve the other
-	mayHoldLease := g.host.config.Lease > 0 && g.raft.Leader() == g.host.config.ID // then its reads need no round
+	isFull := g.isReadPipelineFull(now) // once for both kinds, or one could starve the other
+	// Under a lease, the leader's reads need no round.
+	mayHoldLease := g.host.config.Lease > 0 && g.raft.Leader() == g.host.config.ID
 	before := len(s.requests)
 	if !isFull {
 		s.held = g.requestIndex(readRequest{reads: s.held, at: now})

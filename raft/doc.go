@@ -191,8 +191,8 @@
 // When a leader crashes, all followers start a pre-vote within one heartbeat interval. On a distant link their requests
 // cross, and each could grant the other's pre-vote and then vote for itself. Three rules prevent or shorten that:
 //
-//   - A pre-candidate that grants the pre-vote of a higher-ranked voter ends its own. The rival's request arrives before
-//     the rival's grant, so only one of the two becomes a candidate. Rank is by log, then priority, then a hash.
+//   - A pre-candidate that grants the pre-vote of a higher-ranked voter ends its own. The rival's request arrives
+//     before the rival's grant, so only one becomes a candidate. Rank is by log, then priority, then a hash.
 //   - A server that has granted a voter's pre-vote does not campaign for half an election timeout.
 //   - A candidate that sees another one in its term starts a new pre-vote after two round trips and fsyncs, as it has
 //     just measured them, and one or two heartbeats. That doubles with each split, up to the election timeout.

@@ -8,8 +8,8 @@ import "slices"
 // A follower forwards proposals as a stream: messages numbered 1, 2, 3, ... under a stream number. The leader accepts
 // only the next message in sequence, and responds with a cumulative acknowledgement. The follower keeps unacknowledged
 // messages. If no response comes, it sends a probe: an empty message with number 0, which the leader acknowledges like
-// any duplicate. Only if the response shows that the probe has overtaken a message is that message sent again. A timeout
-// alone cannot distinguish a lost message from a large one on a thin link.
+// any duplicate. Only if the response shows that the probe has overtaken a message is that message sent again. A
+// timeout alone cannot distinguish a lost message from a large one on a thin link.
 //
 // If the leader cannot accept the next message, it closes the stream. It permanently rejects that message and all later
 // ones, so that the rejection can be repeated until it arrives. The follower then opens another stream.

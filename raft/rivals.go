@@ -2,8 +2,8 @@ package raft
 
 import "cmp"
 
-// Avoiding and resolving split votes: not in the thesis, which relies on timeouts that are spread over many round trips.
-// "Split votes" in the package documentation has the argument. These rules change only when a server campaigns.
+// Avoiding and resolving split votes: not in the thesis, which relies on timeouts that are spread over many round
+// trips. "Split votes" in the package documentation has the argument. These rules change only when a server campaigns.
 
 // rivals is the state of these rules since a leader was last known.
 type rivals struct {
