@@ -74,9 +74,10 @@ func (r *run) hasReplacedAllMembers() bool {
 }
 
 // hasMovedTooSoon reports whether the cluster has started a history at new addresses, and an object of the old history
-// may have appeared after that. The cluster then looks like a clone whose original has returned.
+// may have appeared after that. The cluster then looks like a clone whose original has returned. Nor does it replace a
+// history whose manifest it could not read.
 func (r *run) hasMovedTooSoon() bool {
 	s := r.store
 	replaces := func(name string) bool { return bytes.Contains(s.bucket[name].data, []byte(`"replaces"`)) }
-	return (s.late > 0 || s.listLag > 0) && slices.ContainsFunc(s.bucket.names("full/"), replaces)
+	return (s.late > 0 || s.listLag > 0 || s.misled) && slices.ContainsFunc(s.bucket.names("full/"), replaces)
 }
