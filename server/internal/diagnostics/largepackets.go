@@ -64,7 +64,9 @@ func (s *surveyor) dropsLargePackets(ctx context.Context, id balsa.NodeID) bool 
 		return false
 	}
 	defer time.AfterFunc(largeTimeout/10, conns[1].Connect).Stop()
-	if echo(ctx, conns[0], largeBytes, largeTimeout) != codes.DeadlineExceeded {
+	// The transport closes this connection early if the same fault makes its main connection time out.
+	code := echo(ctx, conns[0], largeBytes, largeTimeout)
+	if code != codes.DeadlineExceeded && code != codes.Unavailable {
 		return false
 	}
 	return echo(ctx, conns[1], 1, largeTimeout/2) == codes.Unimplemented
