@@ -5,8 +5,16 @@ import "github.com/balsa-raft/balsa/internal/flow"
 // Congestion control for a peer that catches up: not in the thesis. Entries that are already committed are not urgent,
 // and must not fill a link that the quorum's traffic shares. No safety rule depends on this.
 
-// isCatchingUp reports whether the next entry for p was committed without it.
-func (r *Raft) isCatchingUp(p *peer) bool { return p.nextIndex <= r.commitIndex }
+// isCatchingUp reports whether the next entry for p was committed without it, and nothing waits for p.
+func (r *Raft) isCatchingUp(p *peer) bool {
+	if p.nextIndex > r.commitIndex || p.id == r.transfer.to {
+		return false
+	}
+	return r.members.quorum.has(func(id NodeID) bool {
+		q := r.peer(id)
+		return id == r.config.ID || r.isActive(q) && q.nextIndex > r.commitIndex
+	})
+}
 
 // window returns the congestion window of a peer that catches up.
 func (p *peer) window() *flow.Window {
@@ -32,6 +40,23 @@ func (r *Raft) appendBytesMax(p *peer) uint64 {
 		return min(r.config.AppendBytesMax, p.window().ChunkBytes())
 	}
 	return r.config.AppendBytesMax
+}
+
+// sendFirstOf sends one request of entries that were read from disk, and keeps the rest. A read for each small request
+// would be too slow to catch up with a busy log.
+func (r *Raft) sendFirstOf(p *peer, es []Entry) {
+	n := len(es)
+	if r.isCatchingUp(p) {
+		n = 0
+		for bytes := uint64(0); n < len(es) && bytes < p.window().ChunkBytes(); n++ {
+			bytes += es[n].Size()
+		}
+	}
+	p.loaded = nil
+	if n < len(es) {
+		p.loaded = es[n:]
+	}
+	r.sendAppendEntries(p, es[:n:n])
 }
 
 // sentCatchUp records the committed entries that p was just sent. Unless they are few, an empty request follows them.

@@ -7,8 +7,8 @@ import (
 )
 
 // laggingPeer returns a leader that has committed large entries without n3, and the last entry that n3 has.
-func laggingPeer(t *testing.T) (*fixture, Index) {
-	f := newFixture(t)
+func laggingPeer(t *testing.T, settings ...setting) (*fixture, Index) {
+	f := newFixture(t, settings...)
 	f.lead()
 	has := f.log.last
 	f.Unreachable(3)
@@ -46,4 +46,33 @@ func TestCatchUpWindow(t *testing.T) {
 	f.want(len(last.Entries) == 0, "an empty request after the entries")
 	f.receive(3, AppendEntriesReply{Term: f.Term(), Success: true, MatchIndex: has, PrevLogIndex: last.PrevLogIndex})
 	f.want(entriesSent(f) == 2*window, "a larger window, not %d entries", entriesSent(f))
+}
+
+func TestNoWindowForAPeerThatTheQuorumNeeds(t *testing.T) {
+	f, has := laggingPeer(t)
+	f.Unreachable(2)
+	f.ackFrom(3, has)
+	f.want(entriesSent(f) == 100, "all entries, not %d", entriesSent(f))
+}
+
+// TestCatchUpFromDisk: reads are large, although messages are small.
+func TestCatchUpFromDisk(t *testing.T) {
+	f, has := laggingPeer(t, func(c *Config, _ *LogState) { c.CacheBytesMax = 1 })
+	f.ok(f.Receive(3, AppendEntriesReply{Term: f.Term(), Success: true, MatchIndex: has, PrevLogIndex: has}))
+	load := f.Effects().Load[0]
+	f.want(load.MaxBytes == f.config.AppendBytesMax, "a large read, not of %d bytes", load.MaxBytes)
+	var es []Entry
+	for i := load.From; i <= load.To; i++ {
+		es = append(es, Entry{Term: f.Term(), Index: i, Data: make([]byte, flow.ChunkMin)})
+	}
+	f.Loaded(load, es)
+	f.out = f.Effects()
+	f.want(entriesSent(f) == flow.WindowMin/flow.ChunkMin && len(f.out.Load) == 0, "one window from one read")
+}
+
+// TestEarlyHeartbeatDoesNotEndProbing: rejections from before the probe may still follow, and each would resend all.
+func TestEarlyHeartbeatDoesNotEndProbing(t *testing.T) {
+	f, has := laggingPeer(t)
+	f.receive(3, AppendEntriesReply{Term: f.Term(), Success: true, MatchIndex: has})
+	f.want(entriesSent(f) == 0, "no entries")
 }

@@ -199,7 +199,8 @@
 //
 // They are safe because they change no vote, only the times at which servers campaign, and Raft's safety does not
 // depend on timing. They cannot block an election: no pre-vote is withheld, and a server defers only once per term. So
-// a rival that cannot win costs half an election timeout.
+// a rival that cannot win costs half an election timeout. Servers up to 0.4.0 never yield, so beside them a vote can
+// still split.
 //
 // # What makes a leader step down
 //

@@ -120,7 +120,8 @@ func (f *fixture) ackAll(i Index) {
 
 func (f *fixture) ackFrom(id NodeID, i Index) {
 	f.receive(id, AppendEntriesReply{
-		Term: f.Term(), Success: true, MatchIndex: i, ReadSeq: f.reads.round, CommandVersion: 1, Applied: i,
+		Term: f.Term(), Success: true, MatchIndex: i, PrevLogIndex: i, ReadSeq: f.reads.round,
+		CommandVersion: 1, Applied: i,
 	})
 }
 

@@ -8,7 +8,7 @@ import "slices"
 // A follower forwards proposals as a stream: messages numbered 1, 2, 3, ... under a stream number. The leader accepts
 // only the next message in sequence, and responds with a cumulative acknowledgement. The follower keeps unacknowledged
 // messages. If no response comes, it sends a probe: an empty message with number 0, which the leader acknowledges like
-// any duplicate. Only if the response shows that the probe has overtaken a message is that message sent again. A
+// any duplicate. Only if the response shows that the probe has arrived without a message is that message sent again. A
 // timeout alone cannot distinguish a lost message from a large one on a thin link.
 //
 // If the leader cannot accept the next message, it closes the stream. It permanently rejects that message and all later
@@ -31,9 +31,9 @@ type forwards struct {
 	// probing is set after a broken connection: only the oldest message is sent until there is a response. Otherwise
 	// all of them would be queued again for each attempt to connect.
 	probing bool
-	probed  bool   // a probe was sent since the last progress or retransmission
-	askedAt uint64 // Raft.ticks when the oldest message or a probe was sent, or the last response came
-	wait    uint64 // until the next probe, in ticks from askedAt
+	probes  []uint64 // for each probe in flight, the highest Seq that its response can have
+	askedAt uint64   // Raft.ticks when the oldest message or a probe was sent, or the last response came
+	wait    uint64   // until the next probe, in ticks from askedAt
 }
 
 // forward is one message of the stream.
@@ -96,13 +96,13 @@ func (r *Raft) sendForwards() {
 func (r *Raft) resendForwards() {
 	f := &r.forwards
 	if len(f.unanswered) > 0 {
-		f.sent, f.probing, f.askedAt = 0, true, r.ticks
+		f.sent, f.probing, f.probes, f.askedAt = 0, true, nil, r.ticks
 		r.sendForwards()
 	}
 }
 
 func (f *forwards) restartTimer(r *Raft) {
-	f.askedAt, f.wait, f.probed = r.ticks, r.retryTicks(), false
+	f.askedAt, f.wait = r.ticks, r.retryTicks()
 }
 
 // retryTicks returns how long a follower waits for a response from the leader: half as long again as the last one took,
@@ -111,11 +111,15 @@ func (r *Raft) retryTicks() uint64 {
 	return min(max(r.roundTrip*3/2, uint64(2*r.config.HeartbeatTicks)), uint64(r.config.ElectionTicks))
 }
 
+// probesMax bounds the probes that are remembered. Older ones count as lost.
+const probesMax = 8
+
 // tickForwards probes with exponential backoff, because the leader may be unreachable.
 func (r *Raft) tickForwards() {
 	f := &r.forwards
 	if len(f.unanswered) > 0 && r.ticks-f.askedAt >= f.wait && r.mayForward() {
-		f.askedAt, f.wait, f.probed = r.ticks, min(2*f.wait, uint64(r.config.ElectionTicks)), true
+		f.askedAt, f.wait = r.ticks, min(2*f.wait, uint64(r.config.ElectionTicks))
+		f.probes = append(f.probes[max(0, len(f.probes)-probesMax+1):], f.unanswered[max(f.sent, 1)-1].Seq)
 		r.send(r.leader, ForwardProposals{Term: f.term, Stream: f.stream})
 	}
 }
@@ -140,16 +144,31 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 		f.sent = max(0, f.sent-n)
 		f.probing = false
 		f.restartTimer(r)
-	//mutant:true forward-resent-without-a-probe
-	//mutant:false lost-forward-never-resent
-	case f.probed:
-		f.sent, f.probing = 0, false
-		f.restartTimer(r)
+		f.probes = slices.DeleteFunc(f.probes, func(seq uint64) bool { return seq < m.Seq })
+	case len(f.probes) > 0:
+		r.onProbeReply(m.Seq)
 	}
 	if m.Reason != 0 {
 		r.onForwardsRejected(m.Reason)
 	}
 	r.sendForwards()
+}
+
+// onProbeReply handles a response without progress, which belongs to the oldest probe.
+func (r *Raft) onProbeReply(acknowledged uint64) {
+	f := &r.forwards
+	expected := f.probes[0]
+	f.probes = f.probes[1:]
+	//mutant:false forward-resent-without-a-loss
+	//mutant:true lost-forward-never-resent
+	if acknowledged >= expected {
+		return
+	}
+	for i := range f.probes {
+		f.probes[i] = acknowledged // or each would report the same loss again
+	}
+	f.sent, f.probing = 0, false
+	f.restartTimer(r)
 }
 
 // onForwardsRejected closes the stream, and reports its unacknowledged proposals as rejected. They are in no log.

@@ -264,3 +264,20 @@ func TestStreamsAreKeptApart(t *testing.T) {
 	forward(2, 4, 2, 1, 0)
 	f.want(len(f.out.Messages) == 0, "no rejection of a command that is in the log")
 }
+
+// TestLateResponseToAProbe: it says nothing about the messages that were sent after that probe.
+func TestLateResponseToAProbe(t *testing.T) {
+	f := newFixture(t)
+	f.follow()
+	resends := func(acknowledged uint64) bool {
+		f.receive(2, ForwardReply{Term: f.Term(), Stream: f.forwards.stream, Seq: acknowledged})
+		return lastSent[ForwardProposals](f).Seq != 0
+	}
+	for _, ticks := range []int{3, 5} { // until the first probe for each
+		_, err := f.Propose(Proposal{})
+		f.ok(err)
+		f.tick(ticks)
+		f.want(!resends(1), "no retransmission")
+	}
+	f.want(resends(1), "a retransmission after the response to the second probe")
+}

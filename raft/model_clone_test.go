@@ -33,6 +33,7 @@ func (r *Raft) clone() *Raft {
 	s.early, s.next, s.current = slices.Clone(s.early), slices.Clone(s.next), slices.Clone(s.current)
 	s.waiting, s.asked = slices.Clone(s.waiting), slices.Clone(s.asked)
 	s.earlier = slices.Clone(s.earlier)
+	c.forwards.probes = slices.Clone(r.forwards.probes)
 	c.lease.rounds = slices.Clone(r.lease.rounds)
 	c.forwards.unanswered = slices.Clone(r.forwards.unanswered)
 	c.inflow.streams = slices.Clone(r.inflow.streams)
@@ -49,6 +50,7 @@ func (r *Raft) clone() *Raft {
 // neverChanged lists the field paths that a core and its clone may share.
 var neverChanged = map[string]bool{
 	".config.Configuration.Members":                    true, // "It is never changed in place"
+	".peers[].loaded":                                  true, // only resliced
 	".config.Labels":                                   true, // only read
 	".former.Members.Members":                          true,
 	".members.history[].Configuration.Members":         true,

@@ -24,6 +24,7 @@ type peer struct {
 	inflight      []inflight // sent and not acknowledged, oldest first; empty while probing
 	inflightBytes uint64
 	catchUp       *flow.Window // nil unless it has lagged since the last probe: see catchup.go
+	loaded        []Entry      // read from disk, and waiting for that window
 
 	heartbeatDue bool
 	commitSent   Index  // the last LeaderCommit that the peer was sent
@@ -107,7 +108,7 @@ func (p *peer) probeAt(next Index) {
 }
 
 func (p *peer) dropInflight() {
-	p.inflight, p.inflightBytes, p.catchUp = p.inflight[:0], 0, nil
+	p.inflight, p.inflightBytes, p.catchUp, p.loaded = p.inflight[:0], 0, nil, nil
 }
 
 // acknowledged records that the peer's log matches ours, and is durable, up to index match.

@@ -319,6 +319,9 @@ func (r *Raft) Unreachable(id NodeID) {
 		r.leaderUnreachable = true
 		r.forwards.restartTimer(r)
 		r.resendForwards() // what was in flight may be lost
+		if r.hasDeferred() {
+			return // each failed attempt to reconnect is reported, and would end the wait for a rival
+		}
 		soon := r.electionElapsed + 1 + r.config.Rand.IntN(r.config.HeartbeatTicks)
 		r.electionTimeout = min(r.electionTimeout, soon)
 	}

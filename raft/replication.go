@@ -61,11 +61,16 @@ func (r *Raft) owesCommit(p *peer) bool {
 // sendNext sends the entries from nextIndex on. If they are not in memory it asks for them to be loaded, and
 // returns false.
 func (r *Raft) sendNext(p *peer) bool {
+	if len(p.loaded) > 0 && p.loaded[0].Index == p.nextIndex {
+		r.sendFirstOf(p, p.loaded)
+		return true
+	}
+	p.loaded = nil
 	es, ok := r.log.cached(p.nextIndex, r.log.last, r.appendBytesMax(p))
 	if !ok {
 		p.loading = true
 		to := min(r.log.last, r.log.cache.first-1)
-		load := Load{For: p.id, From: p.nextIndex, To: to, MaxBytes: r.appendBytesMax(p)}
+		load := Load{For: p.id, From: p.nextIndex, To: to, MaxBytes: r.config.AppendBytesMax}
 		r.effects.Load = append(r.effects.Load, load)
 		return false
 	}
@@ -83,7 +88,7 @@ func (r *Raft) sendLoaded(p *peer, es []Entry) {
 	if p.nextIndex < r.log.first || !r.log.matches(es) {
 		return // the log was compacted or truncated during the read
 	}
-	r.sendAppendEntries(p, es)
+	r.sendFirstOf(p, es)
 }
 
 func (r *Raft) sendAppendEntries(p *peer, es []Entry) {
@@ -302,13 +307,18 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 
 // onMatch is the figure's rule for leaders: if successful, update nextIndex and matchIndex for follower (§3.5).
 func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
+	// A heartbeat after index 0 may have overtaken requests whose rejections are still to come.
+	//
+	//mutant:true early-heartbeat-ends-probing
+	isInOrder := m.PrevLogIndex != 0 || m.MatchIndex > p.matchIndex
 	p.acknowledged(m.MatchIndex)
 	r.deliveredCatchUp(p, m)
 	if p.nextIndex < r.log.first {
 		return // the response is to a heartbeat; the peer waits for a snapshot
 	}
 	p.snapshot = false
-	if p.probing && (m.PrevLogIndex == p.nextIndex-1 || m.MatchIndex == p.nextIndex-1) {
+	confirmsProbe := m.PrevLogIndex == p.nextIndex-1 || isInOrder && m.MatchIndex == p.nextIndex-1
+	if p.probing && confirmsProbe {
 		p.probing = false
 		r.event(EventReplicating, p.id, p.nextIndex)
 	}

@@ -17,11 +17,13 @@ type rivals struct {
 // splitDoublings bounds the backoff after repeated splits. The election timeout bounds it too.
 const splitDoublings = 8
 
+func (r *Raft) hasDeferred() bool { return r.rivals.deferredFor == r.currentTerm+1 }
+
 // deferTo postpones this server's campaign, after it has granted the pre-vote m.
 func (r *Raft) deferTo(m RequestVote) {
 	switch {
 	//mutant:false deference-without-a-bound
-	case r.rivals.deferredFor == r.currentTerm+1:
+	case r.hasDeferred():
 		return // the rival may be unable to win
 	//mutant:false 1 deference-to-a-learner
 	case !r.isNewVoter(m.CandidateID) || r.leadsFirst():
