@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/control"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -49,6 +50,28 @@ func (p *path) needsControl() bool {
 	return p.hasControl && p.isBacklogged() && p.isDelivering()
 }
 
+// copiedRequest is the last AppendEntries that was expedited.
+type copiedRequest struct {
+	group raft.GroupID
+	round uint64
+	at    time.Time
+}
+
+// copyInterval is how often a steady flow of entries has a copy as its heartbeat.
+const copyInterval = 20 * time.Millisecond
+
+func (c *copiedRequest) covers(p wire.Packet) bool {
+	m, _ := p.Message.(raft.AppendEntries)
+	isSameRound := p.Group == c.group && m.ReadSeq == c.round
+	return len(m.Entries) > 0 && isSameRound && time.Since(c.at) < copyInterval
+}
+
+func (c *copiedRequest) record(p wire.Packet) {
+	if m, ok := p.Message.(raft.AppendEntries); ok {
+		*c = copiedRequest{p.Group, m.ReadSeq, time.Now()}
+	}
+}
+
 // openControl is called when the peer has offered a control connection.
 func (p *peer) openControl() {
 	l := &p.lanes[controlLane]
@@ -56,8 +79,8 @@ func (p *peer) openControl() {
 	l.skipBackoff()
 }
 
-// followMain closes the connections that end with the main one. After a timeout that is all of them, or each would
-// have to find out by itself that the path is dead. The caller holds the mutex.
+// followMain closes the connections that end with the main one. After a timeout that is all that it has dialed, and the
+// peer streams, or each would have to find out by itself that the path is dead. The caller holds the mutex.
 func (p *peer) followMain(cause error) {
 	l := &p.lanes[controlLane]
 	l.out.configure(controlBytesMax, true)

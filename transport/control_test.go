@@ -72,16 +72,47 @@ func TestControlOvertakesEntries(t *testing.T) {
 	})
 }
 
+func TestControlOvertakesSmallEntries(t *testing.T) {
+	distantHosts(t, func(*Config) {}, func(t *testing.T, _ *memnet.Network, a, b *member) {
+		for range 4000 {
+			a.queue(2, entries(1, 256))
+		}
+		a.queue(2, numbered(1))
+		start, heartbeats, took := time.Now(), 0, time.Hour
+		for reads := 0; reads < 2; {
+			switch m := b.next(t).packet.Message; {
+			case hasEntries(m):
+			case m == numbered(1).Message:
+				reads, took = reads+1, min(took, time.Since(start))
+			default:
+				heartbeats++
+			}
+		}
+		if took > 50*time.Millisecond || heartbeats != 1 {
+			t.Errorf("the read took %v, with %d heartbeats", took, heartbeats)
+		}
+	})
+}
+
 func TestNoControlBesideAStalledConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := path{piggyback: true, hasControl: true, heardAt: time.Now()}
-		p.queued(backlogBytes)
+		p.queued(nil, backlogBytes)
 		p.endWrite(nil, false)
 		for i, want := range []bool{false, true, false} {
 			if p.needsControl() != want {
 				t.Errorf("step %d: want %v", i, want)
 			}
 			time.Sleep(stallTimeout / 2)
+		}
+		p.reset(errIdleTimeout)
+		p.heard(time.Now())
+		p.queued(nil, backlogBytes)
+		for keepalives, want := range []bool{false, false, true} {
+			if p.isDelivering() != want {
+				t.Errorf("the next connection, after %d keepalives: want %v", keepalives, want)
+			}
+			p.heard(time.Now())
 		}
 	})
 }

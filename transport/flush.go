@@ -117,7 +117,7 @@ func (o *outbox) flush(mayWait bool) {
 
 // canWriteDirect reports whether the caller may write the queued packets in place of the lane's writer.
 func (o *outbox) canWriteDirect() bool {
-	if o.ping || o.broken != nil { // only the writer sends pings, and ends a broken connection
+	if o.ping || o.broken != nil { // only the writer sends requested pings, and ends a broken connection
 		return false
 	}
 	return o.direct.idle && len(o.buf) <= directBytesMax

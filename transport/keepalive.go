@@ -79,7 +79,7 @@ func (l *lane) recordPongs(pongs []byte, now time.Time) (longest time.Duration, 
 	o := &l.out
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.path.heardAt = now
+	o.path.heard(now)
 	for _, b := range pongs {
 		switch b {
 		case pongControl:

@@ -16,7 +16,7 @@ import (
 
 // lane is a peer's state for one traffic class: the outbox, the outbound connection and the inbound connection. The
 // main lane keeps its outbound connection open. The bulk lane and a guest's main lane dial on demand, and disconnect
-// after Config.IdleTimeout with nothing to send.
+// after Config.IdleTimeout with nothing to send. The control lane follows the main one.
 type lane struct {
 	peer  *peer
 	class wire.Class
@@ -64,8 +64,8 @@ func newReceiveLocks() *receiveLocks {
 	return t
 }
 
-// bulkBytesMax bounds the snapshot chunks queued for one peer. Excess chunks are dropped, and retransmitted when no
-// response arrives. A larger queue would only hold chunks that have already been retransmitted.
+// bulkBytesMax bounds the snapshot chunks queued for one peer. Excess chunks are dropped, and their sender
+// retransmits them.
 const bulkBytesMax = 8 << 20
 
 // classOf returns the class of connection that carries m.
@@ -322,11 +322,13 @@ func (l *lane) reportFailure(lifetime time.Duration, err error) {
 	p.mu.Lock()
 	address, leaving := p.address, p.leaving
 	p.mu.Unlock()
-	if p.ctx.Err() != nil || leaving || err == errIdle {
+	if p.ctx.Err() != nil || leaving || err == errIdle || err == errMainClosed {
 		return
 	}
 	if l.class == wire.Control {
-		p.t.config.Logger.Debug("closed control connection to peer", "member-id", p.id.Hex(), "cause", err)
+		if lifetime == 0 && p.connectedAt() != "" { // otherwise the main lane reports the cause
+			p.t.log.Warn("failed to open control connection to peer", "member-id", p.id.Hex(), "cause", err)
+		}
 		return
 	}
 	if l.class == wire.Bulk {

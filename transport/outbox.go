@@ -164,8 +164,9 @@ func (o *outbox) queue(p wire.Packet) putResult {
 	if len(o.buf) > directBytesMax {
 		o.cond.Signal()
 	}
-	o.path.queued(n)
-	if o.path.needsControl() {
+	o.path.queued(p.Message, n)
+	if o.path.needsControl() && !o.path.copied.covers(p) {
+		o.path.copied.record(p)
 		return backlogged
 	}
 	return queued
@@ -298,7 +299,7 @@ func (o *outbox) reset() error {
 	defer o.mu.Unlock()
 	err := o.broken
 	o.ping, o.pings, o.broken, o.direct, o.spare = false, 0, nil, direct{}, nil
-	o.path = path{piggyback: o.path.piggyback}
+	o.path.reset(err)
 	if err == errIdle {
 		return err
 	}

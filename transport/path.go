@@ -3,6 +3,8 @@ package transport
 import (
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // path measures a connection with pings: its round trip, and how much bulk data it has not delivered yet. Most of that
@@ -12,6 +14,10 @@ import (
 type path struct {
 	piggyback  bool // writes carry further pings
 	hasControl bool // the peer accepts a control connection
+
+	// unproven is how many keepalives must still show that bulk data arrives. The previous connection timed out on it.
+	unproven int
+	copied   copiedRequest
 
 	pings, pongs uint64
 	pending      []ping // oldest first
@@ -42,19 +48,43 @@ const (
 	// roundTripPeriod is how long a round trip counts as the shortest, at least.
 	roundTripPeriod = 500 * time.Millisecond
 
-	// bulkPacketBytes is the size from which a packet counts as bulk. Otherwise the heartbeats of thousands of groups
-	// would be a backlog, and be sent twice.
+	// bulkPacketBytes is the size from which a packet counts as bulk on a short link. There, a backlog of smaller ones
+	// means that the CPUs are busy, and copies would add to that.
 	bulkPacketBytes = 1 << 10
-	// See isBacklogged.
+	// longBacklogBytes in transit for backlogDelay are a backlog. So are backlogBytes for twice the round trip, or for
+	// backlogDelayMax.
 	backlogBytes, longBacklogBytes = 32 << 10, 128 << 10
 	backlogDelay, backlogDelayMax  = 10 * time.Millisecond, 200 * time.Millisecond
 	// stallTimeout is the silence after which a connection no longer counts as delivering.
 	stallTimeout = 2 * time.Second
 )
 
-func (p *path) queued(packetBytes int) {
-	if packetBytes >= bulkPacketBytes {
-		p.bulk += uint64(packetBytes)
+func (p *path) queued(m raft.Message, bytes int) {
+	if bytes >= bulkPacketBytes || p.roundTrip() > backlogDelay && hasEntries(m) {
+		p.bulk += uint64(bytes)
+	}
+}
+
+func hasEntries(m raft.Message) bool {
+	request, _ := m.(raft.AppendEntries)
+	_, isForward := m.(raft.ForwardProposals)
+	return isForward || len(request.Entries) > 0
+}
+
+// reset prepares for the next connection.
+func (p *path) reset(cause error) {
+	next := path{piggyback: p.piggyback, unproven: p.unproven}
+	if cause == errIdleTimeout && p.bulk > p.bulkDelivered {
+		next.unproven = 2 // the first may be for the data before it
+	}
+	*p = next
+}
+
+// heard records that the peer has read something.
+func (p *path) heard(now time.Time) {
+	p.heardAt = now
+	if p.bulk > p.bulkDelivered {
+		p.unproven = max(p.unproven-1, 0)
 	}
 }
 
@@ -118,4 +148,4 @@ func (p *path) isBacklogged() bool {
 	return waited > min(2*p.roundTrip()+backlogDelay, backlogDelayMax)
 }
 
-func (p *path) isDelivering() bool { return time.Since(p.heardAt) < stallTimeout }
+func (p *path) isDelivering() bool { return p.unproven == 0 && time.Since(p.heardAt) < stallTimeout }

@@ -12,6 +12,9 @@ import "github.com/balsa-raft/balsa/raft"
 func Copy(m raft.Message) raft.Message {
 	switch v := m.(type) {
 	case raft.AppendEntries:
+		if v.Sleep { // the follower has the whole log, and a copy without the flag would wake it
+			return m
+		}
 		// Every log matches at index 0, so the follower accepts this ahead of the entries.
 		return raft.AppendEntries{Term: v.Term, LeaderID: v.LeaderID, LeaderCommit: v.LeaderCommit, ReadSeq: v.ReadSeq}
 	case raft.AppendEntriesReply:
