@@ -49,7 +49,7 @@ type published struct {
 	confirmations confirmations
 	introductions introductions
 	replacement   atomic.Bool // see awaitReplacement
-	readsHeld     atomic.Bool // reads already wait for the end of a round
+	readsHeld     atomic.Bool // new reads need not wake the shard: they would wait for a round to end
 	catchUp       catchUp
 	lagging       atomic.Bool // see lag
 	admitsAny     atomic.Bool // Admit accepts any incarnation: see unsafeRejoin

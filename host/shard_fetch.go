@@ -18,6 +18,8 @@ const (
 	fetchNothing = raft.UnknownIndex - 1
 	// requestsBytesMax bounds the requests that wait for the sender. Further ones are dropped, and repeated.
 	requestsBytesMax = 8 << 20
+	// transitTimeouts is the number of election timeouts after which a response counts as lost.
+	transitTimeouts = 8
 	// stuckTimeouts is the number of election timeouts between two warnings that a repair has not completed.
 	stuckTimeouts = 30
 )
@@ -172,7 +174,7 @@ const servedMax = 16
 // isResponseInTransit reports whether a repeated request would only add to a thin link's backlog. That has a time
 // limit, because the backlog may be another group's.
 func (g *shardGroup) isResponseInTransit(peer raft.NodeID, m raft.InstallSnapshotReply) bool {
-	s, limit := g.shard, uint64(stuckTimeouts*g.raft.ElectionTicks())
+	s, limit := g.shard, uint64(transitTimeouts*g.raft.ElectionTicks())
 	isSame := func(f servedFetch) bool { return f.peer == peer && f.request == m && s.ticks-f.at < limit }
 	return slices.ContainsFunc(g.served, isSame) && s.flusher != nil && s.flusher.IsBacklogged(peer)
 }

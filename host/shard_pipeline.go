@@ -31,8 +31,9 @@ func (g *shardGroup) pipelineDepth() int {
 	return p.depth
 }
 
-// isReadPipelineFull reports whether new reads must wait. On a long link a request may start after each batchInterval
-// in any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a round trip.
+// isReadPipelineFull reports whether new reads must wait. On a long link a step may start a request after each
+// batchInterval in any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a
+// round trip.
 func (g *shardGroup) isReadPipelineFull(now time.Duration) bool {
 	s := &g.readers
 	switch {

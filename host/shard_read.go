@@ -22,6 +22,7 @@ type readers struct {
 	ready       readyReads
 	lastID      raft.ReadID
 	requestedAt time.Duration // of the newest request
+	lastLeaseID raft.ReadID
 	spare       []*sharedRead // spare capacity for held or leased
 
 	monotonic  []*sharedRead // Monotonic reads that wait for catchUp
@@ -92,8 +93,7 @@ func (g *shardGroup) requestHeld(now time.Duration) (requested bool) {
 		return false
 	}
 	isFull := g.isReadPipelineFull(now) // once for both kinds, or one could starve the other
-	// Under a lease, the leader's reads need no round.
-	mayHoldLease := g.host.config.Lease > 0 && g.raft.Leader() == g.host.config.ID
+	mayHoldLease := g.mayHoldLease()
 	before := len(s.requests)
 	if !isFull {
 		s.held = g.requestIndex(readRequest{reads: s.held, at: now})
@@ -102,6 +102,17 @@ func (g *shardGroup) requestHeld(now time.Duration) (requested bool) {
 		s.leased = g.requestIndex(readRequest{reads: s.leased, at: now, lease: true})
 	}
 	return len(s.requests) > before
+}
+
+// mayHoldLease reports whether lease reads probably need no round. If the last ones wait for one, there is no lease,
+// and further rounds for them would keep the pipeline full for all other reads.
+func (g *shardGroup) mayHoldLease() bool {
+	if g.host.config.Lease == 0 || g.raft.Leader() != g.host.config.ID {
+		return false
+	}
+	_, waits := g.readers.requests[g.readers.lastLeaseID]
+	//mutant:true lease-reads-starve-strict-ones
+	return !waits
 }
 
 // refillReads starts the reads that were waiting for a round that has just ended.
@@ -135,6 +146,9 @@ func (g *shardGroup) requestIndex(a readRequest) (held []*sharedRead) {
 		g.shared.completeReads(a.reads, 0, err)
 	default:
 		s.requests[s.lastID], s.requestedAt = a, a.at
+		if a.lease {
+			s.lastLeaseID = s.lastID
+		}
 	}
 	held, s.spare = s.spare, nil
 	return held

@@ -32,6 +32,9 @@ func (s *Sender) handleReply(st *stream, r *raft.InstallSnapshotReply, now time.
 	st.quietSince = now
 	switch {
 	case r.Offset > st.acked:
+		if resumes := r.Offset > st.sent; resumes || st.losing {
+			st.resent = max(st.resent, max(r.Offset, st.sent)+1) // chunks that it has already are still in flight
+		}
 		st.acked, st.sent, st.ackedAt, st.losing = r.Offset, max(st.sent, r.Offset), now, false
 		st.window.Delivered(r.Offset, now)
 		st.probes = slices.DeleteFunc(st.probes, func(at uint64) bool { return at < r.Offset })
@@ -63,7 +66,8 @@ func (s *Sender) handleRegression(st *stream, offset uint64, now time.Duration) 
 // handleLoss handles a member that has missed or rejected the chunk after the acknowledged ones.
 func (s *Sender) handleLoss(st *stream, now time.Duration) {
 	switch {
-	case st.isCheckpoint() && st.losing: // twice at one offset
+	case len(st.probes) > 0: // a rejection would have had a response, so the files need no verification
+	case st.isCheckpoint() && st.losing:
 		s.verifyInFlight(st)
 	case !st.isCheckpoint() && st.acked == 0:
 		s.verifyRejected(st, now)

@@ -67,7 +67,7 @@ type loadWork struct {
 
 // New returns an idle Sender.
 func New(c Config, host Host) *Sender {
-	c.ChunkBytes = cmp.Or(c.ChunkBytes, flow.WindowMax/StreamWindow) // which leaves it to flow.Window
+	c.ChunkBytes = cmp.Or(c.ChunkBytes, flow.WindowMax/StreamWindow) // so large that only flow.Window limits
 	return &Sender{config: c, host: host, inbox: queue.NewInbox[work]()}
 }
 

@@ -198,7 +198,7 @@ func (s *Sender) probeIfSilent(st *stream, now time.Duration) bool {
 	}
 	if st.losing { // the window is at its smallest, so its chunks serve as the probe
 		st.rewind(st.acked)
-		st.resent = 0
+		st.resent = 0 // or a member that keeps rejecting them would go unnoticed
 		return true
 	}
 	st.probes, st.resent = append(st.probes, st.sent), 0
