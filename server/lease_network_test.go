@@ -358,3 +358,34 @@ func TestPendingRenewalsMoveToTheNewLeader(t *testing.T) {
 		}
 	})
 }
+
+// TestRevokedLeaseStaysGoneOnAStream: the first renewal is retried after a revocation, and the second precedes that.
+func TestRevokedLeaseStaysGoneOnAStream(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := wanCluster(t, 3)
+		leases := pb.NewLeaseClient(members[0].conn)
+		var reads atomic.Int64
+		members[0].beforeRead(func(context.Context) error {
+			if reads.Add(1) == 1 {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		stream, err := leases.LeaseKeepAlive(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) // Recv fails too after an error
+			time.Sleep(2 * wanRoundTrip)
+		}
+		if _, err := leases.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: id}); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 2 {
+			if r, err := stream.Recv(); err != nil || r.TTL != 0 {
+				t.Errorf("response %d: %v, %v", i, r, err)
+			}
+		}
+	})
+}

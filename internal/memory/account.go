@@ -66,6 +66,11 @@ func (a *Account) Take(bytes int64) error {
 	return nil
 }
 
+// HasRoom reports whether Take would leave the reserve for small requests alone.
+func (a *Account) HasRoom(bytes int64) bool {
+	return a == nil || a.budget == nil || a.budget.Held()+bytes <= a.budget.Room()
+}
+
 // cover makes sure that bytes are reserved. The caller holds the mutex.
 func (a *Account) cover(bytes int64) error {
 	need := a.used + bytes

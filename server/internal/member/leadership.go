@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 )
@@ -15,12 +16,22 @@ type leadership struct {
 	ctx  context.Context
 	end  context.CancelFunc
 
-	lacksUnconfirmed atomic.Bool // the leader runs 0.4.0 or older: see LeasesService
+	lostAt           atomic.Pointer[time.Time] // since when this member has had no leader
+	lacksUnconfirmed atomic.Bool               // the leader runs 0.4.0 or older: see LeasesService
 }
 
 func newLeadership(id balsa.NodeID, term balsa.Term) *leadership {
 	ctx, end := context.WithCancel(context.Background())
 	return &leadership{id: id, term: term, ctx: ctx, end: end}
+}
+
+// contactGrace is how long a member without a leader forwards to the last one. It covers the replacement of a dead
+// connection. Without a limit, the member would authorize renewals by outdated permissions indefinitely.
+const contactGrace = 8 * time.Second
+
+func (l *leadership) isOutOfContact() bool {
+	at := l.lostAt.Load()
+	return at != nil && time.Since(*at) > contactGrace
 }
 
 // bind returns a child of ctx that ends with the leadership.
@@ -44,6 +55,12 @@ func (v *view) observeLeader(id balsa.NodeID, term balsa.Term) {
 		if v.leadership.CompareAndSwap(last, newLeadership(id, term)) {
 			last.end()
 		}
+	}
+	switch lostAt := &v.leadership.Load().lostAt; {
+	case id != 0:
+		lostAt.Store(nil)
+	case lostAt.Load() == nil:
+		lostAt.Store(new(time.Now()))
 	}
 }
 

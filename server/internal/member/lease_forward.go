@@ -75,7 +75,8 @@ func (f *forwarder) run(ctx context.Context) {
 // openStream opens a stream to the leader, unless there is a usable one.
 func (f *forwarder) openStream(ctx context.Context) error {
 	leader, authOff := f.member.View.lastLeader(), !f.member.Store.Auth().Enabled()
-	if f.stream != nil && f.stream.ctx.Err() == nil && f.stream.leader == leader && f.stream.authOff == authOff {
+	isOpen := f.stream != nil && f.stream.ctx.Err() == nil
+	if isOpen && f.stream.leader == leader && f.stream.authOff == authOff && !leader.isOutOfContact() {
 		return nil
 	}
 	f.closeStream()
@@ -87,7 +88,9 @@ func (f *forwarder) openStream(ctx context.Context) error {
 		ctx = withAuthOff(ctx)
 	}
 	ctx, cancel := leader.bind(ctx)
+	conn.StartRequest()
 	client, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
+	conn.FinishRequest()
 	if err != nil {
 		cancel()
 		return err
@@ -114,7 +117,7 @@ func (f *forwarder) send(b *renewalBatch) {
 	s := f.stream
 	f.window.Start()
 	s.conn.StartRequest()
-	// The responses are received from now on. Otherwise both members could block on flow control.
+	// Queue the batch before sending it, or both members could block on flow control.
 	s.sent <- forwardedBatch{b, f.startConfirming(s, b)}
 	for _, id := range b.ids {
 		if s.Send(&pb.LeaseKeepAliveRequest{ID: id}) != nil {
@@ -168,7 +171,7 @@ func (s *forwardStream) receiveResults(n int) ([]renewal.Result, error) {
 
 // leaseConn returns the connection for lease requests to a leader.
 func (s *Member) leaseConn(leader *leadership) (*raftnode.PeerConn, error) {
-	if leader.id == 0 || uint64(leader.id) == s.View.SelfID {
+	if leader.id == 0 || uint64(leader.id) == s.View.SelfID || leader.isOutOfContact() {
 		return nil, errNoLeader
 	}
 	return s.Peers.LeaseConn(leader.id)

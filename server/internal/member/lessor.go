@@ -77,7 +77,7 @@ func (l *lessor) run(ctx context.Context) {
 			l.core.Ended(l.clock(), p)
 		case <-l.readDone:
 			l.window.Finish()
-		case <-leader.ctx.Done(): // renewals wait until a new leader has become the primary lessor
+		case <-leader.ctx.Done(): // or renewals would wait up to lessorTick for the new lessor
 			leader = l.view.lastLeader()
 			l.tick()
 		case <-tick.C:
@@ -106,14 +106,14 @@ func (l *lessor) tick() {
 // lease could expire while its renewal is queued.
 func (l *lessor) accept(r *renewals) {
 	for queued := len(l.calls); ; queued-- {
-		if l.unfinished.Load() >= lessorRenewalsMax {
-			r.err = lease.ErrOverloaded
-		} else {
-			l.renew(r)
-		}
-		if r.err != nil {
+		l.renew(r)
+		switch {
+		case r.err != nil:
 			close(r.done)
-		} else {
+		case l.unfinished.Load() >= lessorRenewalsMax: // an error would end a follower's whole stream
+			l.confirm(r, lease.ErrOverloaded)
+			close(r.done)
+		default:
 			l.unfinished.Add(int64(len(r.ids)))
 			l.waiting = append(l.waiting, r)
 		}

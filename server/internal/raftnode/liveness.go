@@ -13,7 +13,7 @@ import (
 // A connection can die silently while the peer stays reachable, as when a firewall drops its state. gRPC's keepalive
 // takes at least 10 s to notice. So while a request waits, the stream is checked at an interval. After one interval
 // without input, the peer is pinged. After another, a second stream is dialed. It replaces the first only if that is
-// still silent once the dial has succeeded, so a slow call, a paused peer or a congested link loses no connection.
+// still silent once the dial has succeeded, so a slow call or a paused peer loses no connection.
 const (
 	// The interval is the time that the stream took to dial, which is a few round trips, within these bounds. A
 	// replacement fails the calls in flight, and those other than lease requests can be costly to repeat.
@@ -56,7 +56,7 @@ func (c *PeerConn) Invoke(ctx context.Context, method string, request, response 
 	return err
 }
 
-// StartRequest has the connection checked until FinishRequest. Call it for a request on a streaming RPC.
+// StartRequest enables liveness checks until FinishRequest. Call it for a request on a streaming RPC.
 func (c *PeerConn) StartRequest() {
 	c.pending.Add(1)
 	select {

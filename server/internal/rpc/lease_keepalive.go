@@ -30,9 +30,10 @@ type keepAlive struct {
 
 // keepAliveBatch is the renewals of a stream that are served together.
 type keepAliveBatch struct {
-	ids      []int64
-	revision int64
-	charged  int64 // bytes
+	ids         []int64
+	revision    int64
+	charged     int64 // bytes
+	followsGone bool  // since it started, an earlier batch has reported one of its leases as gone
 
 	done chan struct{} // closed when the fields below are set
 	ttls []int64
@@ -115,7 +116,11 @@ func (k *keepAlive) respond() (err error) {
 // startBatch starts to renew a lease, and those whose IDs have arrived since.
 func (k *keepAlive) startBatch(first int64) error {
 	b := &keepAliveBatch{ids: []int64{first}, done: make(chan struct{})}
-	if len(k.inFlight) > 0 && !k.charge(b, batchBytes) {
+	mayStart := len(k.inFlight) == 0
+	if !mayStart && memory.Of(k.ctx).HasRoom(batchBytes) {
+		mayStart = k.charge(b, batchBytes)
+	}
+	if !mayStart {
 		if err := k.drain(); err != nil {
 			return err
 		}
@@ -168,14 +173,27 @@ func (k *keepAlive) finishOldest() error {
 	k.inFlight = slices.Delete(k.inFlight, 0, 1)
 	k.window.Finish()
 	defer memory.Of(k.ctx).Give(b.charged)
+	//mutant:false 1 lease-renewed-after-it-was-gone
+	if b.followsGone && b.err == nil { // that batch may have been retried, and have the newer result
+		b.ttls, b.err = k.renew(k.ctx, b.ids)
+	}
 	if b.err != nil {
 		return b.err
 	}
 	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
+		if b.ttls[i] == 0 {
+			k.noteGone(id)
+		}
 		if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (k *keepAlive) noteGone(id int64) {
+	for _, b := range k.inFlight {
+		b.followsGone = b.followsGone || slices.Contains(b.ids, id)
+	}
 }
