@@ -129,7 +129,7 @@ func (f *changeFinder) stepEvents(p *changeChunk) (err error) {
 		return err
 	}
 	f.at = position{m.mod, m.sub + 1}
-	if string(c.key) >= f.key && (f.end == "" || string(c.key) < f.end) {
+	if (span{from: f.key, end: f.end}).contains(c.key) {
 		f.credit -= skippedPerChange
 		p.add(m, c.key).before = c.before
 		return nil
