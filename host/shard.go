@@ -25,6 +25,7 @@ type Shard struct {
 
 	awake    []*shardGroup // those that are ticked: see awakeGroups
 	detector failureDetector
+	busy     busyGroups
 
 	digestSchedule digestSchedule
 	scheduled      int // the position of scheduleSnapshots in groups

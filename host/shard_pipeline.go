@@ -9,7 +9,8 @@ import (
 
 // On a short link, CPU and fsyncs limit the throughput, so calls wait for the batch in flight and form a larger one. On
 // a long link that wait would cost up to a round trip, and save little. The pipeline depth is how many batches of reads
-// or commands may be in flight: one for each batchInterval of the round trip.
+// or commands may be in flight: one for each batchInterval of the round trip. Busy groups share that, or
+// thousands of them would stop batching when their own load delays the pings.
 
 const (
 	batchInterval = 500 * time.Microsecond
@@ -23,10 +24,20 @@ type pipeline struct {
 	at    uint64 // Shard.ticks
 }
 
+// busyGroups counts the groups that have calls in flight, and new ones.
+type busyGroups struct {
+	current int // in this tick
+	recent  int // a decaying maximum of earlier ticks
+}
+
+func (b *busyGroups) tick() { *b = busyGroups{recent: max(b.current, b.recent*15/16)} }
+
 func (g *shardGroup) pipelineDepth() int {
 	p := &g.pipeline
 	if p.depth == 0 || p.at != g.shard.ticks {
-		p.depth, p.at = int(min(max(g.roundTrip()/batchInterval, 1), pipelineDepthMax)), g.shard.ticks
+		g.shard.busy.current++
+		interval := batchInterval * time.Duration(max(g.shard.busy.current, g.shard.busy.recent))
+		p.depth, p.at = int(min(max(g.roundTrip()/interval, 1), pipelineDepthMax)), g.shard.ticks
 	}
 	return p.depth
 }

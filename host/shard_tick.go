@@ -26,6 +26,7 @@ func (s *Shard) maybeTick(now time.Duration) {
 func (s *Shard) tickGroups() {
 	s.ticks++
 	s.onlyApplied = false
+	s.busy.tick()
 	s.dropPeers()
 	s.followReplacedHosts()
 	s.tickDetector()

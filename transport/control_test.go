@@ -94,10 +94,20 @@ func TestControlOvertakesSmallEntries(t *testing.T) {
 	})
 }
 
+func TestSmallEntriesOfManyGroupsAreNoBulk(t *testing.T) {
+	var p path
+	for group := range raft.GroupID(100) {
+		p.queued(wire.Packet{Group: group + 1, Message: entries(1, 0).Message}, 4<<10)
+	}
+	if p.bulk != 0 {
+		t.Errorf("%d bytes count", p.bulk)
+	}
+}
+
 func TestNoControlBesideAStalledConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := path{piggyback: true, hasControl: true, heardAt: time.Now()}
-		p.queued(nil, backlogBytes)
+		p.queued(wire.Packet{}, backlogBytes)
 		p.endWrite(nil, false)
 		for i, want := range []bool{false, true, false} {
 			if p.needsControl() != want {
@@ -107,7 +117,7 @@ func TestNoControlBesideAStalledConnection(t *testing.T) {
 		}
 		p.reset(errIdleTimeout)
 		p.heard(time.Now())
-		p.queued(nil, backlogBytes)
+		p.queued(wire.Packet{}, backlogBytes)
 		for keepalives, want := range []bool{false, false, true} {
 			if p.isDelivering() != want {
 				t.Errorf("the next connection, after %d keepalives: want %v", keepalives, want)

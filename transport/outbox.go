@@ -164,7 +164,7 @@ func (o *outbox) queue(p wire.Packet) putResult {
 	if len(o.buf) > directBytesMax {
 		o.cond.Signal()
 	}
-	o.path.queued(p.Message, n)
+	o.path.queued(p, n)
 	if o.path.needsControl() && !o.path.copied.covers(p) {
 		o.path.copied.record(p)
 		return backlogged

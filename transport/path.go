@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // path measures a connection with pings: its round trip, and how much bulk data it has not delivered yet. Most of that
@@ -27,6 +28,7 @@ type path struct {
 
 	// Bytes of bulk packets: all that were queued, those before the last ping, and those before the last response.
 	bulk, bulkPinged, bulkDelivered uint64
+	group                           raft.GroupID // of the last entries
 
 	// The shortest round trips of the current and the previous period.
 	shortest, shortestBefore time.Duration
@@ -48,9 +50,10 @@ const (
 	// roundTripPeriod is how long a round trip counts as the shortest, at least.
 	roundTripPeriod = 500 * time.Millisecond
 
-	// bulkPacketBytes is the size from which a packet counts as bulk on a short link. There, a backlog of smaller ones
-	// means that the CPUs are busy, and copies would add to that.
-	bulkPacketBytes = 1 << 10
+	// bulkPacketBytes is the size from which every packet counts as bulk. Smaller entries count if they continue those
+	// of the same group. A backlog of many groups' small entries usually means busy CPUs, and copies would add to their
+	// load.
+	bulkPacketBytes = 16 << 10
 	// longBacklogBytes in transit for backlogDelay are a backlog. So are backlogBytes for twice the round trip, or for
 	// backlogDelayMax.
 	backlogBytes, longBacklogBytes = 32 << 10, 128 << 10
@@ -59,8 +62,12 @@ const (
 	stallTimeout = 2 * time.Second
 )
 
-func (p *path) queued(m raft.Message, bytes int) {
-	if bytes >= bulkPacketBytes || p.roundTrip() > backlogDelay && hasEntries(m) {
+func (p *path) queued(packet wire.Packet, bytes int) {
+	isOneGroup := false
+	if hasEntries(packet.Message) {
+		isOneGroup, p.group = packet.Group == p.group, packet.Group
+	}
+	if bytes >= bulkPacketBytes || isOneGroup {
 		p.bulk += uint64(bytes)
 	}
 }
