@@ -24,7 +24,7 @@ type pipeline struct {
 	at    uint64 // Shard.ticks
 }
 
-// busyGroups counts the groups that have calls in flight, and new ones.
+// busyGroups counts the groups that get new calls while others are in flight.
 type busyGroups struct {
 	current int // in this tick
 	recent  int // a decaying maximum of earlier ticks

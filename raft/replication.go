@@ -307,7 +307,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 
 // onMatch is the figure's rule for leaders: if successful, update nextIndex and matchIndex for follower (§3.5).
 func (r *Raft) onMatch(p *peer, m AppendEntriesReply) {
-	// A heartbeat after index 0 may have overtaken requests whose rejections are still to come.
+	// A heartbeat with PrevLogIndex 0 may have overtaken requests whose rejections are still to come.
 	//
 	//mutant:true early-heartbeat-ends-probing
 	isInOrder := m.PrevLogIndex != 0 || m.MatchIndex > p.matchIndex

@@ -95,12 +95,14 @@ func TestControlOvertakesSmallEntries(t *testing.T) {
 }
 
 func TestSmallEntriesOfManyGroupsAreNoBulk(t *testing.T) {
-	var p path
-	for group := range raft.GroupID(100) {
-		p.queued(wire.Packet{Group: group + 1, Message: entries(1, 0).Message}, 4<<10)
-	}
-	if p.bulk != 0 {
-		t.Errorf("%d bytes count", p.bulk)
+	for groups, want := range map[int]uint64{2: 198, 100: 0} {
+		var p path
+		for i := range 200 {
+			p.queued(wire.Packet{Group: raft.GroupID(1 + i%groups), Message: entries(1, 0).Message}, 1)
+		}
+		if p.bulk != want {
+			t.Errorf("of %d groups, %d packets count", groups, p.bulk)
+		}
 	}
 }
 
@@ -115,14 +117,14 @@ func TestNoControlBesideAStalledConnection(t *testing.T) {
 			}
 			time.Sleep(stallTimeout / 2)
 		}
-		p.reset(errIdleTimeout)
-		p.heard(time.Now())
+		p.reset()
+		p.heard(time.Now(), []byte{pongKeepalive})
 		p.queued(wire.Packet{}, backlogBytes)
 		for keepalives, want := range []bool{false, false, true} {
 			if p.isDelivering() != want {
 				t.Errorf("the next connection, after %d keepalives: want %v", keepalives, want)
 			}
-			p.heard(time.Now())
+			p.heard(time.Now(), []byte{pongKeepalive})
 		}
 	})
 }

@@ -79,7 +79,7 @@ func (l *lane) recordPongs(pongs []byte, now time.Time) (longest time.Duration, 
 	o := &l.out
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.path.heard(now)
+	o.path.heard(now, pongs)
 	for _, b := range pongs {
 		switch b {
 		case pongControl:

@@ -299,7 +299,7 @@ func (o *outbox) reset() error {
 	defer o.mu.Unlock()
 	err := o.broken
 	o.ping, o.pings, o.broken, o.direct, o.spare = false, 0, nil, direct{}, nil
-	o.path.reset(err)
+	o.path.reset()
 	if err == errIdle {
 		return err
 	}

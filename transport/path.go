@@ -16,7 +16,7 @@ type path struct {
 	piggyback  bool // writes carry further pings
 	hasControl bool // the peer accepts a control connection
 
-	// unproven is how many keepalives must still show that bulk data arrives. The previous connection timed out on it.
+	// unproven is how many keepalives must still show that bulk data arrives. The previous connection stalled on it.
 	unproven int
 	copied   copiedRequest
 
@@ -28,7 +28,7 @@ type path struct {
 
 	// Bytes of bulk packets: all that were queued, those before the last ping, and those before the last response.
 	bulk, bulkPinged, bulkDelivered uint64
-	group                           raft.GroupID // of the last entries
+	groups                          [8]raft.GroupID // those that have last sent entries
 
 	// The shortest round trips of the current and the previous period.
 	shortest, shortestBefore time.Duration
@@ -50,9 +50,8 @@ const (
 	// roundTripPeriod is how long a round trip counts as the shortest, at least.
 	roundTripPeriod = 500 * time.Millisecond
 
-	// bulkPacketBytes is the size from which every packet counts as bulk. Smaller entries count if they continue those
-	// of the same group. A backlog of many groups' small entries usually means busy CPUs, and copies would add to their
-	// load.
+	// bulkPacketBytes is the size from which every packet counts as bulk. Smaller entries count if few groups send
+	// them. With many groups a backlog usually means busy CPUs, and copies would add to their load.
 	bulkPacketBytes = 16 << 10
 	// longBacklogBytes in transit for backlogDelay are a backlog. So are backlogBytes for twice the round trip, or for
 	// backlogDelayMax.
@@ -63,11 +62,15 @@ const (
 )
 
 func (p *path) queued(packet wire.Packet, bytes int) {
-	isOneGroup := false
+	isRecentGroup := false
 	if hasEntries(packet.Message) {
-		isOneGroup, p.group = packet.Group == p.group, packet.Group
+		isRecentGroup = slices.Contains(p.groups[:], packet.Group)
+		if !isRecentGroup {
+			copy(p.groups[1:], p.groups[:])
+			p.groups[0] = packet.Group
+		}
 	}
-	if bytes >= bulkPacketBytes || isOneGroup {
+	if bytes >= bulkPacketBytes || isRecentGroup {
 		p.bulk += uint64(bytes)
 	}
 }
@@ -79,18 +82,18 @@ func hasEntries(m raft.Message) bool {
 }
 
 // reset prepares for the next connection.
-func (p *path) reset(cause error) {
+func (p *path) reset() {
 	next := path{piggyback: p.piggyback, unproven: p.unproven}
-	if cause == errIdleTimeout && p.bulk > p.bulkDelivered {
+	if p.bulk > p.bulkDelivered && p.isStalled() {
 		next.unproven = 2 // the first may be for the data before it
 	}
 	*p = next
 }
 
 // heard records that the peer has read something.
-func (p *path) heard(now time.Time) {
+func (p *path) heard(now time.Time, pongs []byte) {
 	p.heardAt = now
-	if p.bulk > p.bulkDelivered {
+	if p.bulk > p.bulkDelivered && slices.Contains(pongs, pongKeepalive) {
 		p.unproven = max(p.unproven-1, 0)
 	}
 }
@@ -122,6 +125,9 @@ func (p *path) pong(now time.Time) (took time.Duration, timed bool) {
 	p.pongs++
 	if len(p.pending) == 0 || p.pending[0].number > p.pongs {
 		return 0, false
+	}
+	if p.pending[0].bulk-p.bulkDelivered >= bulkPacketBytes {
+		p.unproven = 0
 	}
 	took, p.bulkDelivered = now.Sub(p.pending[0].at), p.pending[0].bulk
 	p.pending = slices.Delete(p.pending, 0, 1)
@@ -155,4 +161,6 @@ func (p *path) isBacklogged() bool {
 	return waited > min(2*p.roundTrip()+backlogDelay, backlogDelayMax)
 }
 
-func (p *path) isDelivering() bool { return p.unproven == 0 && time.Since(p.heardAt) < stallTimeout }
+func (p *path) isDelivering() bool { return p.unproven == 0 && !p.isStalled() }
+
+func (p *path) isStalled() bool { return !p.heardAt.IsZero() && time.Since(p.heardAt) >= stallTimeout }
