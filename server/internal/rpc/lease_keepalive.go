@@ -30,10 +30,10 @@ type keepAlive struct {
 
 // keepAliveBatch is the renewals of a stream that are served together.
 type keepAliveBatch struct {
-	ids         []int64
-	revision    int64
-	charged     int64 // bytes
-	followsGone bool  // since it started, an earlier batch has reported one of its leases as gone
+	ids      []int64
+	revision int64
+	charged  int64                        // bytes
+	gone     [member.RenewalBatchMax]bool // for each ID, whether an earlier batch has since reported it as gone
 
 	done chan struct{} // closed when the fields below are set
 	ttls []int64
@@ -173,18 +173,16 @@ func (k *keepAlive) finishOldest() error {
 	k.inFlight = slices.Delete(k.inFlight, 0, 1)
 	k.window.Finish()
 	defer memory.Of(k.ctx).Give(b.charged)
-	//mutant:false 1 lease-renewed-after-it-was-gone
-	if b.followsGone && b.err == nil { // that batch may have been retried, and have the newer result
+	//mutant:false 2 lease-renewed-after-it-was-gone
+	if b.err == nil && b.renewsGone() { // the earlier batch may have been retried, and have the newer result
 		b.ttls, b.err = k.renew(k.ctx, b.ids)
 	}
 	if b.err != nil {
 		return b.err
 	}
+	k.noteGone(b)
 	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
-		if b.ttls[i] == 0 {
-			k.noteGone(id)
-		}
 		if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
 			return err
 		}
@@ -192,8 +190,27 @@ func (k *keepAlive) finishOldest() error {
 	return nil
 }
 
-func (k *keepAlive) noteGone(id int64) {
-	for _, b := range k.inFlight {
-		b.followsGone = b.followsGone || slices.Contains(b.ids, id)
+// noteGone marks the leases that a finished batch has not found in the batches after it.
+func (k *keepAlive) noteGone(finished *keepAliveBatch) {
+	if len(k.inFlight) == 0 || !slices.Contains(finished.ttls, 0) {
+		return
 	}
+	gone := map[int64]bool{}
+	for i, id := range finished.ids {
+		gone[id] = finished.ttls[i] == 0
+	}
+	for _, b := range k.inFlight {
+		for i, id := range b.ids {
+			b.gone[i] = b.gone[i] || gone[id]
+		}
+	}
+}
+
+func (b *keepAliveBatch) renewsGone() bool {
+	for i, ttl := range b.ttls {
+		if ttl > 0 && b.gone[i] {
+			return true
+		}
+	}
+	return false
 }
