@@ -24,17 +24,25 @@ func (c *cluster) slowLinks() []link {
 	return slices.DeleteFunc(c.longLinks(), func(l link) bool {
 		rtt := l.peer().RTT
 		isSteady := rtt.P99 < rttSpread*rtt.P50
-		return isSteady && !rtt.exceeds(rttHeartbeats*l.from.seen.Report.Heartbeat)
+		return isSteady && !l.exceedsTimeouts()
 	})
 }
 
 const rttHeartbeats, rttSpread = 4, 4
 
+func (l link) exceedsTimeouts() bool {
+	return l.peer().RTT.exceeds(rttHeartbeats * l.from.seen.Report.Heartbeat)
+}
+
 // checkDistantLeader reports a leader that is far from all other voters, which are close to each other.
 func checkDistantLeader(c *cluster) []Finding {
 	long := slices.DeleteFunc(c.longLinks(), func(l link) bool { return l.from.Learner || l.to.Learner })
 	others := slices.DeleteFunc(c.runningVoters(), func(m *member) bool { return !link{c.leader, m}.isIn(long) })
-	if len(others) < c.quorum() || !slices.Equal(c.blame(long), []*member{c.leader}) {
+	if len(others) < max(c.quorum(), 2) || !slices.Equal(c.blame(long), []*member{c.leader}) {
+		return nil
+	}
+	near := link{others[0], others[1]}.peer().RTT
+	if near.Count < SamplesMin || 2*near.P99 > long[0].peer().RTT.Mean {
 		return nil
 	}
 	return []Finding{{
@@ -56,15 +64,17 @@ func checkSlowNetwork(c *cluster) []Finding {
 	}
 	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.peer().RTT.Mean, b.peer().RTT.Mean) })
 	blamed, rtt := c.blame(slow), worst.peer().RTT.Mean
-	heartbeat := max(rtt, 2*worst.from.seen.Report.Heartbeat).Round(50 * time.Millisecond).Milliseconds()
 	f := Finding{
 		Severity: Warning, Members: titles(blamed),
 		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),
 			list(titles(blamed)), duration(rtt)),
-		Advice: sprintf("Look for congestion, packet loss or a slow proxy on that path, and for a host without idle "+
-			"CPU. If the members are just far apart, restart each with --heartbeat-interval %d --election-timeout %d.",
-			heartbeat, 10*heartbeat),
+		Advice:   "Look for congestion, packet loss or a slow proxy on that path, and for a host without idle CPU.",
 		Commands: []string{onHost("ping -c 10 "+shell.Quote(hostOf(first(worst.to.PeerURLs))), worst.from.title)},
+	}
+	if worst.exceedsTimeouts() {
+		heartbeat := rtt.Round(50 * time.Millisecond).Milliseconds()
+		f.Advice += sprintf(" If the members are just far apart, restart each with --heartbeat-interval %d "+
+			"--election-timeout %d.", heartbeat, 10*heartbeat)
 	}
 	for _, l := range slow {
 		f.Evidence = append(f.Evidence, sprintf("from %s to %s: %s", l.from.title, l.to.title, l.peer().RTT))

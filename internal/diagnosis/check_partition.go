@@ -74,8 +74,11 @@ func (c *cluster) blackHole(links []link) Finding {
 		Problem: sprintf("The network drops large packets %s %s.", pick(len(names), "to and from", "between"),
 			list(names)),
 		Advice: "Heartbeats pass, but entries do not. Lower the MTU of the hosts' interfaces to that of the path, " +
-			"such as a VPN's or an overlay network's, or let ICMP \"fragmentation needed\" pass. The ping fails " +
-			"until -s is 28 less than the path's MTU. With jumbo frames, start at 8972.",
+			"such as a VPN's or an overlay network's, or let ICMP \"fragmentation needed\" pass. Lower the " +
+			"ping's -s until it succeeds: the path's MTU is 28 more. With jumbo frames, start at 8972.",
+	}
+	if !c.hasConnectedQuorum(links) {
+		f.Severity, f.Problem = Critical, f.Problem+" No large write can commit."
 	}
 	for _, l := range links {
 		f.Evidence = append(f.Evidence,

@@ -88,6 +88,9 @@ func TestFindings(t *testing.T) {
 			"", ""},
 		{"a lossy link", func(r []*Report) { r[1].Peers[1].RTT = Latency{s, 20, 90 * ms, 40 * ms, 400 * ms} },
 			"warning slow-network n2 n3", ""},
+		{"a leader that is slightly further", func(r []*Report) {
+			r[0].Peers[0].RTT, r[0].Peers[1].RTT, r[1].Peers[1].RTT = steady(52*ms), steady(52*ms), steady(48*ms)
+		}, "", ""},
 		{"a distant leader", func(r []*Report) { r[0].Peers[0].RTT, r[0].Peers[1].RTT = steady(60*ms), steady(70*ms) },
 			"notice slow-network n1", "far from"},
 		{"a rolling restart", func(r []*Report) { r[0].Elections = electionsAt(true, 3*m, 2*m, m, s) }, "", ""},
