@@ -187,7 +187,9 @@ function followKey(previous) {
 	const hadFocus = $("key").contains(document.activeElement);
 	if (!place.key) {
 		closeKey();
-		if (previous && hadFocus) list.focus(show(previous));
+		if (!previous || !hadFocus) return;
+		if (page === noPage) focusAfterRead = show(previous); // its row does not exist yet
+		else list.focus(show(previous));
 		return;
 	}
 	openKey(place.key, close);
