@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
@@ -45,6 +46,8 @@ type Metrics struct {
 	PagedRanges atomic.Int64
 	// RoundTrips decides whether lease requests are pipelined.
 	RoundTrips roundtrip.Estimator
+	// Health says whether this member or another one is degraded.
+	Health health.Signal
 
 	Calls *callMetrics
 
@@ -77,7 +80,13 @@ type Metrics struct {
 	RejectedConns      prometheus.Counter
 }
 
-var _ capability.TransferObserver = (*Metrics)(nil)
+var (
+	_ capability.TransferObserver = (*Metrics)(nil)
+	_ health.Subscriber           = (*Metrics)(nil)
+)
+
+// HealthSignal implements health.Subscriber.
+func (m *Metrics) HealthSignal() *health.Signal { return &m.Health }
 
 // These are histogram buckets, named after their lowest bound.
 var (

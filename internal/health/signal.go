@@ -1,0 +1,63 @@
+package health
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Subscriber is a trace.Meter that wants its member's View.
+type Subscriber interface {
+	HealthSignal() *Signal
+}
+
+// Store is a state machine's disk that times its file operations.
+type Store interface {
+	// Delays returns the duration of the slowest read, and of the slowest write or fsync, that has finished since the
+	// last call or is still in progress. It never waits for the disk.
+	Delays() (read, write time.Duration)
+}
+
+// Signal connects a host's Monitor to the server. The zero value is ready, and has an empty View.
+type Signal struct {
+	// Store may be nil. It must be set before the host starts.
+	Store Store
+
+	latest atomic.Pointer[published]
+}
+
+type published struct {
+	view    View
+	changed chan struct{}
+}
+
+// View returns the latest view. It is cheap enough for every request.
+func (s *Signal) View() *View { return &s.load().view }
+
+// Watch also returns a channel that is closed when Proxy, WritesStalled, Self.Degraded or Self.Stalled changes.
+func (s *Signal) Watch() (*View, <-chan struct{}) {
+	p := s.load()
+	return &p.view, p.changed
+}
+
+func (s *Signal) load() *published {
+	if s.latest.Load() == nil {
+		s.latest.CompareAndSwap(nil, &published{changed: make(chan struct{})})
+	}
+	return s.latest.Load()
+}
+
+// Publish replaces the view. Only one goroutine may call it at a time.
+func (s *Signal) Publish(v View) {
+	old := s.load()
+	if v.hasVerdictsOf(&old.view) {
+		s.latest.Store(&published{v, old.changed})
+		return
+	}
+	s.latest.Store(&published{v, make(chan struct{})})
+	close(old.changed)
+}
+
+func (v *View) hasVerdictsOf(w *View) bool {
+	sameSelf := v.Self.Degraded == w.Self.Degraded && v.Self.Stalled == w.Self.Stalled
+	return sameSelf && v.Proxy == w.Proxy && v.WritesStalled == w.WritesStalled
+}

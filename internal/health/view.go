@@ -1,0 +1,55 @@
+// Package health decides whether a member is degraded: much slower than the other members. ADR 35 has the design.
+//
+// A Monitor measures, exchanges reports with the other members, and judges. It is deterministic, and reads no clock. A
+// Signal passes its View to the server.
+package health
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Component is a part of a member that requests wait for. A slow one also delays those after it, so the first slow one
+// is the cause. The numbers are part of the report format.
+type Component uint8
+
+const (
+	None        Component = iota
+	WAL                   // from the start of a save until it is durable
+	StoreWrite            // a write or fsync of the state machine's files
+	StoreRead             // a read of the state machine's files
+	Apply                 // from when an entry is committed and durable until it is applied
+	Link                  // a round trip to the leader
+	Replication           // from when an entry is known to be committed until it has arrived
+	Components            // the length of an array that is indexed by Component
+)
+
+// String returns the component's name in metrics and logs.
+func (c Component) String() string {
+	return [...]string{"none", "wal", "store-write", "store-read", "apply", "link", "replication"}[c]
+}
+
+// Delays has the current delay of each component. It includes the age of unfinished work, and is zero without work.
+type Delays [Components]time.Duration
+
+// Member is the health of one member.
+type Member struct {
+	ID     raft.NodeID
+	Delays Delays
+	// Degraded is the component that is much slower than on the other members, or recently was.
+	Degraded Component
+	// Stalled is the first component whose delay has reached an election timeout, however slow the others are.
+	Stalled Component
+}
+
+// View is what a member knows about its own health and that of the others. It is immutable.
+type View struct {
+	Self Member
+	// Peers are the members with a recent report. The others are down, unreachable, or run 0.4.0 or older.
+	Peers []Member
+	// Proxy is a healthy voter that can serve this member's clients sooner. It is zero unless this member is degraded.
+	Proxy raft.NodeID
+	// WritesStalled reports that so many voters have a stalled WAL that no write can commit.
+	WritesStalled bool
+}
