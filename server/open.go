@@ -9,6 +9,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -70,6 +72,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	}
 	if d, ok := sm.(diagnosedStore); ok {
 		config.repair.disk, _ = d.disk.(capability.RepairableDisk)
+		config.metrics.Health.Store = private.Of[health.Store](d.disk)
 	}
 	st.Observe(config.metrics.ObserveApply)
 	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshotBytes(sm) }

@@ -36,6 +36,7 @@ type dataDir struct {
 	Options
 	repair
 	scrubbed scrubStats
+	delays   *delays
 
 	files vfs.FS // the underlying file system, without staging
 	// stage defers all file changes of Open, here and in Pebble, until the first write to the store. By then the caller
@@ -69,7 +70,7 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 		files = vfs.OS()
 	}
 	f := &dataDir{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
-	f.files, f.foundSignal = files, make(chan struct{})
+	f.files, f.foundSignal, f.delays = files, make(chan struct{}), newDelays()
 	f.commit = sync.OnceValue(func() error {
 		err := f.stage.Commit()
 		if err == nil {

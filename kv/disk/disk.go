@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -65,6 +67,8 @@ const (
 
 // store is a kv.Disk.
 type store struct {
+	offersDelays
+
 	dataDir *dataDir
 	number  uint64
 	db      *pebble.DB
@@ -182,6 +186,7 @@ func (f *dataDir) openCurrent() (*store, error) {
 
 func (f *dataDir) openStore(number uint64, exists bool) (*store, error) {
 	s := &store{dataDir: f, number: number, logger: f.Logger, lifecycle: newLifecycle(), pace: newPace()}
+	s.offersDelays = private.Offer[health.Store](s, f.delays)
 	f.add(s)
 	s.refs = 1 // this call
 	err := s.openPebble(exists)
@@ -237,7 +242,7 @@ func (s *store) awaitWriting() error {
 
 func (s *store) options() *pebble.Options {
 	o := &s.dataDir.Options
-	files := checkingFS{s.dataDir.pebbleFS(), s.report}
+	files := checkingFS{s.dataDir.timedFS(), s.report}
 	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
 	p := &pebble.Options{
 		FS:                          guarded,

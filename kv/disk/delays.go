@@ -1,0 +1,173 @@
+package disk
+
+import (
+	"sync/atomic"
+	"time"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/health"
+)
+
+type offersDelays = private.Capability[health.Store]
+
+// delays times the file operations of all stores in a data directory, so it outlives a restore.
+type delays struct{ reads, writes opTimer }
+
+func newDelays() *delays {
+	epoch := time.Now().Add(-1) // a start time of zero marks a free slot
+	return &delays{opTimer{epoch: epoch}, opTimer{epoch: epoch}}
+}
+
+// Delays implements health.Store.
+func (d *delays) Delays() (read, write time.Duration) { return d.reads.take(), d.writes.take() }
+
+// opTimer finds the slowest of concurrent operations. It neither locks nor allocates.
+type opTimer struct {
+	epoch   time.Time
+	slowest atomic.Int64 // of those that have finished since the last take
+	// running has the start times of unfinished operations. One that finds no free slot is younger than all of these,
+	// and counts once it has finished.
+	running [64]atomic.Int64
+}
+
+type timedOp struct {
+	timer   *opTimer
+	slot    *atomic.Int64 // may be nil
+	started int64
+}
+
+func (t *opTimer) now() int64 { return int64(time.Since(t.epoch)) }
+
+func (t *opTimer) start() timedOp {
+	now := t.now()
+	for i := range t.running {
+		slot := &t.running[i]
+		if slot.Load() == 0 && slot.CompareAndSwap(0, now) {
+			return timedOp{t, slot, now}
+		}
+	}
+	return timedOp{t, nil, now}
+}
+
+func (o timedOp) end() {
+	took, slowest := o.timer.now()-o.started, &o.timer.slowest
+	for old := slowest.Load(); took > old && !slowest.CompareAndSwap(old, took); {
+		old = slowest.Load()
+	}
+	if o.slot != nil {
+		o.slot.Store(0)
+	}
+}
+
+func (t *opTimer) take() time.Duration {
+	now, age := t.now(), int64(0)
+	for i := range t.running {
+		started := t.running[i].Load()
+		if started != 0 {
+			age = max(age, now-started)
+		}
+	}
+	return time.Duration(max(age, t.slowest.Swap(0)))
+}
+
+// timedFS returns the file system for a running store. The scrubber and checkpoint transfers do not use it: their reads
+// are large, and no request waits for them.
+func (f *dataDir) timedFS() pebblevfs.FS {
+	if f.Deterministic {
+		return f.pebbleFS() // the wall clock must not reach a simulation
+	}
+	return timedFS{f.pebbleFS(), f.delays}
+}
+
+// timedFS must lie below guard, or throttling would count as the disk's delay.
+type timedFS struct {
+	pebblevfs.FS
+	*delays
+}
+
+func (t timedFS) Unwrap() pebblevfs.FS { return t.FS }
+
+func (t timedFS) wrap(f pebblevfs.File, err error) (pebblevfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &timedFile{f, t.delays}, nil
+}
+
+func (t timedFS) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
+	defer t.reads.start().end()
+	return t.wrap(t.FS.Open(name, opts...))
+}
+
+func (t timedFS) OpenDir(name string) (pebblevfs.File, error) {
+	defer t.reads.start().end()
+	return t.wrap(t.FS.OpenDir(name))
+}
+
+func (t timedFS) Stat(name string) (pebblevfs.FileInfo, error) {
+	defer t.reads.start().end()
+	return t.FS.Stat(name)
+}
+
+func (t timedFS) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+	defer t.writes.start().end()
+	return t.wrap(t.FS.Create(name, category))
+}
+
+func (t timedFS) Rename(from, to string) error {
+	defer t.writes.start().end()
+	return t.FS.Rename(from, to)
+}
+
+func (t timedFS) Remove(name string) error {
+	defer t.writes.start().end()
+	return t.FS.Remove(name)
+}
+
+type timedFile struct {
+	pebblevfs.File
+	*delays
+}
+
+func (f *timedFile) ReadAt(b []byte, offset int64) (int, error) {
+	defer f.reads.start().end()
+	return f.File.ReadAt(b, offset)
+}
+
+func (f *timedFile) Prefetch(offset, length int64) error {
+	defer f.reads.start().end()
+	return f.File.Prefetch(offset, length)
+}
+
+func (f *timedFile) Write(b []byte) (int, error) {
+	defer f.writes.start().end()
+	return f.File.Write(b)
+}
+
+func (f *timedFile) Preallocate(offset, length int64) error {
+	defer f.writes.start().end()
+	return f.File.Preallocate(offset, length)
+}
+
+func (f *timedFile) Sync() error {
+	defer f.writes.start().end()
+	return f.File.Sync()
+}
+
+func (f *timedFile) SyncData() error {
+	defer f.writes.start().end()
+	return f.File.SyncData()
+}
+
+func (f *timedFile) SyncTo(length int64) (full bool, err error) {
+	defer f.writes.start().end()
+	return f.File.SyncTo(length)
+}
+
+// Close writes back on a network file system.
+func (f *timedFile) Close() error {
+	defer f.writes.start().end()
+	return f.File.Close()
+}
