@@ -12,10 +12,15 @@ const backoffResetTimeouts = 400
 
 func (a *attempts) record(now uint64) { a.count, a.last = a.count+1, now }
 
-// backoff returns base, doubled for each attempt, but at most doublingsMax times.
-func (a *attempts) backoff(r *Raft, base uint64, doublingsMax int) uint64 {
+// recent returns the number of attempts since the last reset.
+func (a *attempts) recent(r *Raft) int {
 	if r.ticks-a.last >= uint64(backoffResetTimeouts*r.config.ElectionTicks) {
 		a.count = 0
 	}
-	return base << min(a.count, doublingsMax)
+	return a.count
+}
+
+// backoff returns base, doubled for each attempt, but at most doublingsMax times.
+func (a *attempts) backoff(r *Raft, base uint64, doublingsMax int) uint64 {
+	return base << min(a.recent(r), doublingsMax)
 }

@@ -92,7 +92,7 @@
 //	durable.go      §3.8 persisted state, §10.2.1 the leader's disk in parallel
 //	read.go         §6.4 linearizable reads
 //	lease.go        §6.4.1 promises and leases
-//	transfer.go     §3.10 leadership transfer; stall.go, priority.go: two reasons for one
+//	transfer.go     §3.10 leadership transfer; placement.go: the reasons for one; stall.go: stalled disks
 //	machine.go      what promotions and transfers need to know about state machines
 //	snapshot.go     ch. 5 log compaction and snapshots
 //	proposal.go     §6.2 proposals
@@ -209,14 +209,14 @@
 //   - it receives a message of a later term (updateTerm, §3.3). Requests for votes are ignored (§4.2.3), unless a
 //     leader asked for the election.
 //   - it does not hear from a quorum for an election timeout (tickLeader, §6.2).
-//   - its disk is stalled, and another voter can do better (tickStall).
 //   - a configuration in which it is not a voter is committed (tendMembers, §4.2.2).
-//   - a voter of a higher priority has kept up for long enough (tickPreference).
+//   - another voter can do better (place): the leader's disk is stalled, the voter has a higher priority, or their
+//     [Health] says so.
 //   - its state machine has no state, and another voter's may have state (tickStateless).
 //   - its host asks for it ([Raft.TransferLeadership], §3.10).
 //
-// In the last five cases it transfers leadership: it asks another voter to start an election, so that the group does
-// not wait an election timeout without a leader. For a stalled disk, or a configuration without it, it steps down
+// In the last four cases it transfers leadership: it asks another voter to start an election, so that the group does
+// not wait an election timeout without a leader. For a configuration without it, it steps down
 // regardless (stepDown): as soon as it has asked, and after an election timeout at the latest. In the other cases it
 // steps down when the other voter starts the election. If that does not happen within an election timeout, it remains
 // the leader.

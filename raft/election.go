@@ -302,13 +302,12 @@ func (r *Raft) tickLeader() {
 		return
 	}
 	r.commitDue = r.commitIndex
-	r.tickStall()
 	r.tickTransfer()
 	if r.role != Leader {
 		return
 	}
 	r.tickStateless()
-	r.tickPreference()
+	r.tickPlacement()
 	r.askVersions()
 	r.heartbeatElapsed++
 	if r.heartbeatElapsed >= r.config.HeartbeatTicks {

@@ -147,7 +147,8 @@ type ForwardChangeReply struct {
 // its sender hears the leader. See quiesce.go.
 type Awake struct{ Term Term }
 
-// Digests carries a member's digests of the entries that it has applied, from host to host. No core sees it.
+// Digests carries a member's digests of the entries that it has applied, or its health, from host to host. No core sees
+// it.
 type Digests struct {
 	Group  GroupID
 	Report []byte // encoded by package host

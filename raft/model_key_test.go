@@ -239,7 +239,7 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.number(r.proposals.uncommitted)
 	e.index(r.proposals.released)
 	e.id(r.transfer.to)
-	e.flags(r.transfer.timeoutNowSent, r.transfer.stepsDown, r.transfer.anyTarget)
+	e.flags(r.transfer.timeoutNowSent, r.transfer.stepsDown, r.transfer.anyTarget, r.transfer.awaitsCommit)
 	e.index(r.lease.timeoutNowAt)
 	e.number(r.forwards.lastStream)
 	e.term(r.inflow.forgotten)
@@ -372,7 +372,9 @@ var notInKey = map[string]string{
 	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
-	".rivals":        "but for having deferred in this term, it only sets electionTimeout",
+	".rivals":            "but for having deferred in this term, it only sets electionTimeout",
+	".placement":         "it only decides when a transfer starts, which a model may do at any time",
+	".peers[].placement": "as placement", ".departures": "as placement", ".yields": "as placement",
 	".stalls.last":   "no model waits so long",
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".peers[].loaded":  "as catchUp",

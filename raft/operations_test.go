@@ -19,11 +19,12 @@ var queries = []string{
 
 // notInModel lists the operations that the model cannot express, each with the reason.
 var notInModel = map[string]string{
-	"Clock":     "it has no clocks",
-	"Slept":     "it has no clocks",
-	"ReadLease": "without a clock there is no lease, and this is ReadIndex",
-	"MaySleep":  "it counts neither idle ticks nor the silence of hosts",
-	"Wake":      "without MaySleep no server quiesces",
+	"Clock":        "it has no clocks",
+	"Slept":        "it has no clocks",
+	"ReadLease":    "without a clock there is no lease, and this is ReadIndex",
+	"MaySleep":     "it counts neither idle ticks nor the silence of hosts",
+	"ReportHealth": "it only leads to a transfer, which the model starts by itself",
+	"Wake":         "without MaySleep no server quiesces",
 }
 
 // TestEveryOperationIsCalled fails when Raft gains an operation that the model or the random test does not call. It

@@ -47,7 +47,8 @@ type peer struct {
 
 	steadySince uint64 // Raft.ticks since when the peer has kept up
 
-	machine peerMachine
+	machine   peerMachine
+	placement peerPlacement
 
 	// Quiescence, as of the leader's last check.
 	watched bool // the peer's host monitors this host

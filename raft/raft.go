@@ -78,8 +78,11 @@ type Raft struct {
 	roundTrip  uint64        // on followers: the ticks that the leader last took to respond
 	transfer   transfer      // on leaders
 	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
-	preference attempts      // to transfer leadership to a voter of a higher priority
+	preference attempts      // to transfer leadership for priority or distance
 	stalls     attempts      // to transfer leadership because the disk is stalled
+	departures attempts      // to transfer leadership because this server is degraded
+	yields     attempts      // to transfer leadership to a voter that reaches more voters
+	placement  placement     // on leaders
 	members    members
 	former     Former
 	ledTerm    Term // the last term that this server has led since it started; zero after a truncation
@@ -228,7 +231,7 @@ func (r *Raft) leaveRole() {
 	r.peers, r.votesGranted, r.votesRefused = nil, nil, nil
 	//mutant:skip match-survives-a-leader-change
 	r.ack = acknowledgement{}
-	r.transfer = transfer{}
+	r.transfer, r.placement = transfer{}, placement{}
 	r.refusals = nil
 	r.lease.rounds, r.lease.timeoutNowAt = nil, 0
 	//mutant:skip withheld-response-outlives-its-term

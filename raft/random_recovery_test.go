@@ -109,6 +109,23 @@ func (w *world) reportMachine() {
 	w.settle(s)
 }
 
+// reportHealth gives the leader arbitrary reports, on which safety must not depend.
+func (w *world) reportHealth() {
+	s := w.leader()
+	if s == nil {
+		return
+	}
+	s.raft.Wake(w.silence(s))
+	for _, of := range w.servers {
+		bits := w.rand.IntN(256)
+		s.raft.ReportHealth(Health{
+			ID: of.id, Degraded: bits&1 != 0, Stalled: bits&6 == 0,
+			Reach: bits >> 3 & 3, Distance: Nanos(bits>>5) * 1e7,
+		})
+	}
+	w.settle(s)
+}
+
 // pauseLeader suspends the leader's host and its clock while the others continue. Its first input then is a read.
 func (w *world) pauseLeader() {
 	s := w.leader()

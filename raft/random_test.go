@@ -190,6 +190,7 @@ func newWorld(r *rand.Rand) *world {
 		{4 * r.IntN(3), (*world).corruptOne},
 		{4 * r.IntN(3), (*world).replaceSome},
 		{3 * r.IntN(2), (*world).reportMachine},
+		{3 * r.IntN(2), (*world).reportHealth},
 		{3, (*world).pauseLeader},
 		{2, (*world).limitUncommitted},
 		{2 * int(w.sleep), (*world).idle},

@@ -2,7 +2,7 @@ package raft
 
 import "testing"
 
-// TestOneStallIsOneAttempt: a leader has a stalled disk, and its transfer target does not catch up. That counts as one
+// TestOneStallIsOneAttempt: a leader has a stalled disk, and its transfer target does not take over. That counts as one
 // attempt, so the backoff doubles rather than quadruples.
 func TestOneStallIsOneAttempt(t *testing.T) {
 	r := newLeader(t, NewConfiguration(1, 2, 3))
@@ -20,14 +20,11 @@ func TestOneStallIsOneAttempt(t *testing.T) {
 		}
 	}
 	r.Effects() // nothing is Persisted any more
-	for range 4 * r.config.ElectionTicks {
-		if r.role != Leader {
-			break
-		}
-		hears(2) // and never entry 3
+	for range 3*r.config.ElectionTicks - 1 {
+		hears(3)
 		r.Tick()
 	}
-	if r.role == Leader || r.stalls.count != 1 {
-		t.Errorf("a %v after %d attempts, want a follower after 1", r.role, r.stalls.count)
+	if r.role != Leader || r.stalls.count != 1 {
+		t.Errorf("a %v after %d attempts, want a leader after 1", r.role, r.stalls.count)
 	}
 }

@@ -15,6 +15,8 @@ type transfer struct {
 	timeoutNowSent bool
 
 	stepsDown bool // this server steps down even if the transfer fails: see stepDown
+	// The target is asked only once the whole log is committed. That shows that a quorum's disks still work.
+	awaitsCommit bool
 
 	anyTarget   bool   // another voter may replace a target that does not take over
 	targetSince uint64 // Raft.ticks when the target was chosen, or was sent TimeoutNow
@@ -125,15 +127,16 @@ func (r *Raft) mayLead(p *peer) bool {
 func anyPeer(*peer) bool { return true }
 
 // isBetterTarget reports whether p is a better transfer target than q. Servers that have missed heartbeats come last:
-// they may be paused or partitioned. Before them come those that lag in applying. Servers that have all committed
+// they may be paused or partitioned. Before them come those that lag or are degraded. Servers that have all committed
 // entries come first, by priority, and then the server with the highest matchIndex.
 func (r *Raft) isBetterTarget(p, q *peer) bool {
 	recentTicks := targetHeartbeats*r.config.HeartbeatTicks + 1
 	if responsive := p.heardWithin(r.ticks, recentTicks); responsive != q.heardWithin(r.ticks, recentTicks) {
 		return responsive
 	}
-	if lagging := r.hasApplyLag(p); lagging != r.hasApplyLag(q) {
-		return !lagging
+	isSlow := func(p *peer) bool { return r.hasApplyLag(p) || p.placement.health.Degraded }
+	if isSlow(p) != isSlow(q) {
+		return isSlow(q)
 	}
 	ready := p.matchIndex >= r.commitIndex
 	if ready != (q.matchIndex >= r.commitIndex) {
@@ -150,7 +153,7 @@ func (r *Raft) isBetterTarget(p, q *peer) bool {
 // there is no candidate, it becomes a follower immediately.
 func (r *Raft) stepDown() {
 	if t := &r.transfer; t.to != 0 {
-		t.stepsDown, t.anyTarget = true, true
+		t.stepsDown, t.anyTarget, t.awaitsCommit = true, true, false
 		return
 	}
 	p := r.successor(anyPeer)
@@ -165,6 +168,10 @@ func (r *Raft) stepDown() {
 func (r *Raft) maybeSendTimeoutNow() {
 	t := &r.transfer
 	if t.to == 0 || t.timeoutNowSent {
+		return
+	}
+	//mutant:false transfer-into-a-shared-stall
+	if t.awaitsCommit && r.commitIndex < r.log.last {
 		return
 	}
 	//mutant:true 2 transfer-before-catch-up

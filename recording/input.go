@@ -43,6 +43,7 @@ type (
 		Incarnation uint64
 		Lost        bool
 	}
+	ReportHealth struct{ Health raft.Health }
 )
 
 // inputs and messages are recorded by their positions in these lists. Append new ones at the end.
@@ -51,6 +52,7 @@ var (
 		Clock{}, Tick{}, Effects{}, Receive{}, Propose{}, Persisted{}, Applied{}, Loaded{}, ReadIndex{}, ReadLease{},
 		Unreachable{}, ChangeMembers{}, Introduce{}, TransferLeadership{}, Compact{}, SnapshotSent{},
 		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{}, ReportMachine{}, AwaitReplacement{}, Replace{},
+		ReportHealth{},
 	}
 	messages = []any{
 		raft.RequestVote{}, raft.RequestVoteReply{}, raft.AppendEntries{}, raft.AppendEntriesReply{},
@@ -118,6 +120,8 @@ func dispatch(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
 		r.Wake(silence)
 	case ReportMachine:
 		r.ReportMachine(in.Report)
+	case ReportHealth:
+		r.ReportHealth(in.Health)
 	case AwaitReplacement:
 		r.AwaitReplacement()
 	case Replace:
@@ -327,4 +331,13 @@ func (c *Core) Replace(member raft.NodeID, incarnation uint64, lost bool) error 
 		return c.Raft.Replace(member, incarnation, lost)
 	}
 	return c.record(Replace{member, incarnation, lost}, nil).Err
+}
+
+// ReportHealth is [raft.Raft.ReportHealth].
+func (c *Core) ReportHealth(health raft.Health) {
+	if c.tapes == nil {
+		c.Raft.ReportHealth(health)
+		return
+	}
+	c.record(ReportHealth{health}, nil)
 }

@@ -84,14 +84,16 @@ func (s stage) replicates() {
 	s.applies(1, 1, 0, 1, 7, 100)
 }
 
-// leads makes n1 report itself as leader for some ticks. If beats is set, it sends n2 a heartbeat in each.
+// leads makes n1 report itself as leader for some ticks. If beats is set, it sends heartbeats in each.
 func (s stage) leads(ticks int, status raft.Status, beats bool) {
-	status.ID, status.Role, status.Peers = 1, raft.Leader, []raft.PeerStatus{{ID: 2}}
+	status.ID, status.Role, status.Configuration.Configuration = 1, raft.Leader, raft.NewConfiguration(1, 2, 3)
+	status.Peers = []raft.PeerStatus{{ID: 2, Active: true}, {ID: 3, Active: true}}
 	for range ticks {
 		m := s.Member(1)
 		m.Ticks++
 		if beats {
 			fault.Beat(m, 2, raft.AppendEntries{})
+			fault.Beat(m, 3, raft.AppendEntries{})
 		}
 		fault.FollowStall(m, status)
 	}
@@ -322,7 +324,7 @@ func TestChecker(t *testing.T) {
 			check.CheckerOf(s).SessionsAt(s.Member(2), 5, []byte("b"))
 		}},
 		{"a leader that stays although its disk is stuck", "Liveness", func(s stage) {
-			s.leads(4*s.Knobs.Raft.ElectionTicks, raft.Status{Term: 1, CommitIndex: 2, DurableIndex: 1}, true)
+			s.leads(5*s.Knobs.Raft.ElectionTicks, raft.Status{Term: 1, CommitIndex: 2, DurableIndex: 1}, true)
 		}},
 		{"a leader whose disk makes progress", "", func(s stage) {
 			for i := raft.Index(1); i < 9; i++ {

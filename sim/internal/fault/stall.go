@@ -50,7 +50,8 @@ type stalledLeader struct {
 	term    raft.Term
 	durable raft.Index // its durable index since then
 
-	stalls int // how many times this process has reported raft.EventStalled
+	stalls       int       // how many times this process has reported raft.EventStalled
+	transferTerm raft.Term // of its last attempt to transfer leadership
 
 	lastSent map[raft.NodeID]uint64 // the leader's tick at which each peer was last sent AppendEntries
 }
@@ -61,36 +62,52 @@ var stalledLeaders = cluster.NewProcessNote[stalledLeader]()
 // The timeout is longer for a leader that has already transferred leadership because of its disk.
 func Patience(m *cluster.Member) uint64 {
 	timeouts := 2
-	if stalledLeaders.Of(m).stalls > 1 {
+	if l := stalledLeaders.Of(m); l.stalls > 1 || l.transferTerm == l.term {
 		timeouts = 9
 	}
 	return uint64(timeouts*m.W.Knobs.Raft.ElectionTicks + 2)
 }
 
-// CountStall counts how many times a leader reports a stalled disk.
+// CountStall counts how many times a leader reports a stalled disk, and notes its attempts to transfer leadership.
 func CountStall(m *cluster.Member, e raft.Event) {
-	if e.Kind == raft.EventStalled {
-		stalledLeaders.Of(m).stalls++
+	switch l := stalledLeaders.Of(m); e.Kind {
+	case raft.EventStalled:
+		l.stalls++
+	case raft.EventTransfer:
+		l.since, l.transferTerm = m.Ticks, e.Term
 	}
 }
 
-// FollowStall checks that a leader with a stalled disk steps down in time, and that a leader sends heartbeats.
+// FollowStall checks that a leader with a stalled disk tries to transfer leadership in time if the others keep up, and
+// that a leader sends heartbeats.
 func FollowStall(m *cluster.Member, s raft.Status) {
 	l := stalledLeaders.Of(m)
-	ahead := s.Role == raft.Leader && s.CommitIndex > s.DurableIndex
+	ahead := s.Role == raft.Leader && s.CommitIndex > s.DurableIndex && othersKeepUp(s)
 	if s.Role != raft.Leader || s.Term != l.term || s.Asleep {
 		l.lastSent = nil
 	}
 	if !ahead || s.Term != l.term || s.DurableIndex != l.durable {
 		l.term, l.durable, l.since = s.Term, s.DurableIndex, m.Ticks
 	}
-	if ahead && m.Ticks-l.since > Patience(m) {
+	slowSaveMemory := uint64(2 * m.W.Knobs.Raft.ElectionTicks) // the others' last save may have been slow
+	if ahead && m.Ticks-l.since > Patience(m)+slowSaveMemory && !m.W.Knobs.AutoTransfer {
 		m.W.Fail("Liveness", "n%d is still leader although its disk has been stalled for %d ticks: %v",
 			m.ID, m.Ticks-l.since, s)
 	}
 	if s.Role == raft.Leader && !s.Asleep {
 		l.checkHeartbeats(m, s)
 	}
+}
+
+// othersKeepUp reports whether a majority of the voters responds, and has the leader's whole log.
+func othersKeepUp(s raft.Status) bool {
+	voters, keepingUp := s.Configuration.Voters(), 0
+	for _, p := range s.Peers {
+		if p.Active && !p.Probing && p.MatchIndex == s.LastIndex && slices.Contains(voters, p.ID) {
+			keepingUp++
+		}
+	}
+	return s.Configuration.AtRest() && keepingUp > len(voters)/2
 }
 
 // Beat records that AppendEntries was sent.
