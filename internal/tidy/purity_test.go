@@ -21,7 +21,9 @@ import (
 
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run. So must every
 // package below pureTree.
-var pure = []string{"raft", "host", "internal/lifecycle/datadir", "internal/encoding/uvarint", "internal/flow"}
+var pure = []string{
+	"raft", "host", "internal/lifecycle/datadir", "internal/encoding/uvarint", "internal/flow", "internal/health",
+}
 
 const pureTree = "host/internal"
 

@@ -1,0 +1,148 @@
+package health
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Intervals is how many times per timeout the owner of a Monitor calls EndInterval.
+const Intervals = 10
+
+// Monitor tracks the health of one member of a group. It is not safe for concurrent use.
+type Monitor struct {
+	id      raft.NodeID
+	timeout time.Duration
+	store   Store
+	send    func(to raft.NodeID, report []byte)
+
+	now    time.Duration // the end of the last interval
+	leader raft.NodeID   // of the latest term, even if only a peer reaches it
+	peers  []*peer
+	proxy  *peer
+
+	wal, apply, replication queue
+	windows                 [Components]window
+	late                    time.Duration // the longest scheduling delay in this interval
+	lateness                window
+	loadedUntil             time.Duration // until then, round trips may include this member's own backlog
+
+	verdict verdict
+	own     report
+
+	unreported int  // intervals since the last requests
+	wasAlerted bool // by a peer, since the last requests
+}
+
+// NewMonitor returns the monitor of a member that has just started. store may be nil.
+func NewMonitor(id raft.NodeID, timeout time.Duration, store Store, send func(raft.NodeID, []byte)) *Monitor {
+	return &Monitor{id: id, timeout: timeout, store: store, send: send, own: report{IsStarting: true}}
+}
+
+func (m *Monitor) interval() time.Duration { return m.timeout / Intervals }
+
+// Progress is how far a member's work has come.
+type Progress struct {
+	Status           *raft.Status
+	Saved, Persisted uint64     // the writes to the WAL that have started and finished
+	Committed        raft.Index // on any member, as far as this one knows
+	Applied          raft.Index
+	UncommittedBytes uint64
+}
+
+// backlogBytes of uncommitted entries can delay a report noticeably.
+const backlogBytes = 32 << 10
+
+// Track is called whenever the progress may have changed.
+func (m *Monitor) Track(p Progress, now time.Duration) {
+	s := p.Status
+	m.wal.track(p.Saved, p.Persisted, now)
+	if p.UncommittedBytes > backlogBytes {
+		m.loadedUntil = now + 2*m.timeout
+	}
+	hasCaughtUp := s.Leader != 0 && p.Committed > 0 && p.Applied >= p.Committed
+	if hasCaughtUp || s.Role == raft.Leader {
+		m.own.IsStarting = false
+	}
+	if !m.own.IsStarting { // replay and catch-up after a restart are no faults
+		m.apply.track(uint64(min(s.CommitIndex, s.DurableIndex)), uint64(p.Applied), now)
+		m.replication.track(uint64(p.Committed), uint64(s.CommitIndex), now)
+	}
+}
+
+// Late reports that the owner ran later than it was scheduled to.
+func (m *Monitor) Late(by time.Duration) { m.late = max(m.late, by) }
+
+// Pin records that an operator has chosen the leader of a term.
+func (m *Monitor) Pin(term raft.Term) { m.own.PinnedTerm = max(m.own.PinnedTerm, term) }
+
+// EndInterval judges this member, and sends the requests that are due.
+func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
+	m.now = now
+	m.followMembers(s)
+	m.followLeader(s)
+	m.measure()
+	m.own.Stalled = m.firstStalled()
+	m.verdict.update(m.firstSlow(), m.own.Stalled, &m.own.Delays, m.peerScore())
+	m.own.Degraded, m.own.Score = m.verdict.degraded, uint16(m.verdict.score)
+	m.own.Reach, m.own.Distance = m.reach(s), m.quorumDistance()
+	m.proxy = m.chooseProxy()
+	m.request()
+	return m.view(s)
+}
+
+func (m *Monitor) measure() {
+	d := Delays{
+		WAL: m.wal.endInterval(m.now), Apply: m.apply.endInterval(m.now),
+		Link: m.leaderDelay(), Replication: m.replication.endInterval(m.now),
+	}
+	if m.store != nil {
+		d[StoreRead], d[StoreWrite] = m.store.Delays()
+	}
+	if m.late >= m.timeout/2 {
+		d = m.own.Delays // the process was paused, which would look like a stall of all its components
+	}
+	for c := range d {
+		m.windows[c].add(d[c])
+		m.own.Recent[c] = m.windows[c].recent()
+	}
+	m.lateness.add(m.late)
+	m.own.Delays, m.late = d, 0
+}
+
+func (m *Monitor) view(s *raft.Status) View {
+	member := func(id raft.NodeID, r *report) Member { return Member{id, r.Delays, r.Degraded, r.Stalled} }
+	self, _ := s.Configuration.Member(m.id)
+	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(self.Suffrage == raft.Voter)}
+	for _, p := range m.peers {
+		if m.reports(p) {
+			v.Peers = append(v.Peers, member(p.id, &p.report))
+		}
+	}
+	if m.proxy != nil {
+		v.Proxy = m.proxy.id
+	}
+	return v
+}
+
+// Health returns what leader placement needs to know about a member.
+func (m *Monitor) Health(id raft.NodeID) raft.Health {
+	r := &m.own
+	if id != m.id {
+		p := m.peer(id)
+		if p == nil || !m.reports(p) {
+			return raft.Health{ID: id}
+		}
+		r = &p.report
+	}
+	return raft.Health{
+		ID: id, Degraded: r.Degraded != None || r.IsStarting, Stalled: r.Stalled != None,
+		Reach: int(r.Reach), Distance: raft.Nanos(r.Distance), Pinned: r.PinnedTerm == r.Term,
+	}
+}
+
+// MayBeStalled reports whether a peer's WAL has recently finished nothing for a whole interval.
+func (m *Monitor) MayBeStalled(id raft.NodeID) bool {
+	p := m.peer(id)
+	return p != nil && p.report.Recent[WAL] >= m.interval()
+}

@@ -1,0 +1,134 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Package sim/internal/link tests whole hosts. These tests cover the inputs that it does not simulate.
+
+const ms = time.Millisecond
+
+type member struct {
+	*Monitor
+	read, write, late time.Duration
+	isOld             bool // it ignores reports
+	view              View
+	sent              int
+}
+
+func (m *member) Delays() (read, write time.Duration) { return m.read, m.write }
+
+// cluster has three members, of which the first leads. Reports arrive at once.
+type cluster struct {
+	members [3]member
+	now     time.Duration
+}
+
+func newCluster() *cluster {
+	c := new(cluster)
+	for i := range c.members {
+		m, id := &c.members[i], raft.NodeID(i+1)
+		m.Monitor = NewMonitor(id, time.Second, m, func(to raft.NodeID, b []byte) {
+			m.sent++
+			if !m.isOld && !c.members[to-1].isOld {
+				c.members[to-1].Receive(id, b, c.now)
+			}
+		})
+	}
+	return c
+}
+
+func (c *cluster) pass(d time.Duration) {
+	s := &raft.Status{Term: 1, Leader: 1, CommitIndex: 1, DurableIndex: 1}
+	s.Configuration.Configuration = raft.NewConfiguration(1, 2, 3)
+	for end := c.now + d; c.now < end; {
+		c.now += 100 * ms
+		for i := range c.members {
+			m := &c.members[i]
+			m.Track(Progress{Status: s, Committed: 1, Applied: 1}, c.now)
+			m.Late(m.late)
+			m.view = m.EndInterval(s, c.now)
+		}
+	}
+}
+
+func TestJudge(t *testing.T) {
+	type members = *[3]member
+	for _, row := range []struct {
+		name  string
+		fault func(members)
+		want  Component // of the last member
+		proxy raft.NodeID
+	}{
+		{"slow reads", func(m members) { m[2].read = 100 * ms }, StoreRead, 1},
+		{"a long flush", func(m members) { m[2].write = 800 * ms }, None, 0},
+		{"a stalled flush", func(m members) { m[2].write = 2 * time.Second }, StoreWrite, 1},
+		{"short of CPU", func(m members) { m[2].read, m[2].late = 100*ms, 40*ms }, None, 0},
+		{"paused", func(m members) { m[2].read, m[2].late = time.Minute, time.Second }, None, 0},
+		{"one fast member", func(m members) { m[1].read, m[2].read = 100*ms, 100*ms }, None, 0},
+		{"two are stalled", func(m members) { m[0].read, m[2].read = time.Minute, time.Minute }, StoreRead, 2},
+		{"an old leader", func(m members) { m[0].isOld = true }, None, 0},
+		{"slow beside an old leader", func(m members) { m[0].isOld, m[2].read = true, 100*ms }, StoreRead, 2},
+		{"nobody to compare with", func(m members) { m[2].isOld, m[2].read = true, time.Minute }, None, 0},
+	} {
+		c := newCluster()
+		row.fault(&c.members)
+		for c.pass(2 * time.Second); c.now < 10*time.Second; c.pass(100 * ms) {
+			if v := c.members[2].view; v.Self.Degraded != row.want || v.Proxy != row.proxy {
+				t.Errorf("%s, at %v: %+v, want %v and proxy %d", row.name, c.now, v, row.want, row.proxy)
+				break
+			}
+		}
+	}
+}
+
+func TestHoldTimeDoubles(t *testing.T) {
+	c := newCluster()
+	m := &c.members[2]
+	var holds []int
+	for _, healthyFor := range []time.Duration{0, 0, 0, 0, 0, 0, time.Minute} {
+		c.pass(healthyFor)
+		m.read = 100 * ms
+		c.pass(2 * time.Second)
+		m.read = 0
+		seconds := 0
+		for ; m.view.Self.Degraded != None; seconds++ {
+			c.pass(time.Second)
+		}
+		holds = append(holds, seconds)
+	}
+	if want := []int{3, 6, 12, 24, 48, 48, 3}; !slices.Equal(holds, want) {
+		t.Errorf("degraded for %v seconds after each fault, want %v", holds, want)
+	}
+}
+
+func TestIdleClusterIsQuiet(t *testing.T) {
+	c := newCluster()
+	c.pass(5 * time.Second)
+	c.members[0].sent = 0
+	c.pass(10 * time.Second)
+	if sent := c.members[0].sent; sent != 40 {
+		t.Errorf("%d reports in 10 s, want a request and a response per peer and second", sent)
+	}
+}
+
+func FuzzReceive(f *testing.F) {
+	f.Add(report{Degraded: WAL, Term: 2, Leader: 3, Reach: 3}.encode())
+	f.Add(report{IsResponse: true, SentAt: time.Hour, Stalled: Components}.encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c := newCluster()
+		c.pass(time.Second)
+		c.members[1].isOld = true
+		c.members[0].Receive(2, b, c.now)
+		c.pass(100 * ms)
+		for _, p := range c.members[0].view.Peers {
+			if max(p.Degraded, p.Stalled) >= Components || slices.Min(p.Delays[:]) < 0 {
+				t.Errorf("accepted %+v", p)
+			}
+		}
+	})
+}
