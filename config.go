@@ -96,6 +96,10 @@ type Config struct {
 	// still overlap after a pause, during a transfer, or if a response takes longer than the difference. Set it on all
 	// members. OpenHost rejects it.
 	StepDownTimeout time.Duration
+	// AutoTransfer makes the leader transfer leadership if its disk or state machine is much slower than the others',
+	// if another voter reaches more voters, or if another voter's quorum is much nearer. Without it, leadership moves
+	// only for a stalled WAL or a higher Member.Priority. Set it on all members. OpenHost rejects it.
+	AutoTransfer bool
 
 	// ClockDrift enables leader leases, for reads at the level Lease. Zero, the default, disables them.
 	//

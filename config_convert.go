@@ -63,6 +63,7 @@ func (c Config) host() host.Config {
 		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
 		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
+		AutoTransfer: c.AutoTransfer,
 		Compaction: host.CompactionOptions{
 			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes, TailEntries: c.LogTailEntries,
 			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,

@@ -38,6 +38,8 @@ func (c Config) validate() error {
 			c.StepDownTimeout, 3*c.HeartbeatInterval, c.ElectionTimeout-c.HeartbeatInterval)
 	case c.manyGroups && (c.UnsafeRejoin || c.StepDownTimeout != 0 || c.LogTailEntries != 0):
 		return errors.New("balsa: unset Config.UnsafeRejoin, StepDownTimeout and LogTailEntries for a Host")
+	case c.manyGroups && c.AutoTransfer:
+		return errors.New("balsa: unset Config.AutoTransfer for a Host")
 	case c.ClockDrift != 0 && !(c.ClockDrift >= clockDriftMin && c.ClockDrift <= 1):
 		return fmt.Errorf("balsa: Config.ClockDrift %v is neither 0 nor within %v..1", c.ClockDrift, clockDriftMin)
 	case c.CommandBytesMax < 0 || c.CommandBytesMax > commandBytesLimit:

@@ -56,6 +56,9 @@ type Config struct {
 	// AutoReplace keeps a member with an empty log running if a peer knows it with another data directory: Replacing
 	// becomes true, and the caller has the leader call Group.Replace. By default the member stops with ErrReplaced.
 	AutoReplace bool
+	// AutoTransfer measures the health of each group's members, and reports it to the core: see raft.Health. It must
+	// not be combined with Sleep.
+	AutoTransfer bool
 
 	Log        wal.Options
 	Compaction CompactionOptions

@@ -28,7 +28,8 @@ const (
 	inputBeat   // a host-level heartbeat has arrived
 
 	inputVersion // a learner has responded with its command version
-	inputDigests // another member has sent its digests
+	inputDigests // another member has sent its digests or its health
+	inputProbed  // the writer has probed the disk before a leadership transfer
 )
 
 // input is one item in the shard's inbox. Its kind determines which of the fields after the first two are set.

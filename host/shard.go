@@ -41,11 +41,13 @@ type Shard struct {
 	ticked    time.Duration // the time of the last tick
 	ticks     uint64        // the number of ticks so far
 	now       time.Duration // when the current step started
+	late      time.Duration // how long after its time the current step came, if that was a tick's
 	suspended bool          // the clock may have stopped since the last step
 	idle      idleState
 
-	warnAt     time.Duration // the earliest time for the next warning about an ignored message
-	suppressed int           // messages that were ignored since the last warning
+	warnAt        time.Duration // the earliest time for the next warning about an ignored message
+	suppressed    int           // messages that were ignored since the last warning
+	isStallLogged bool
 }
 
 // Step feeds the cores all queued inputs and the time, and dispatches their effects. It reports whether there is more
@@ -59,6 +61,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	// pause would be handled at a time before their arrival: a read could be served under an expired lease, and a lease
 	// promise would start before the request that it responds to.
 	s.now = clock()
+	s.late = s.now - max(s.idle.until, s.ticked+s.tick)
 	if s.suspended {
 		s.handleSuspend()
 	}

@@ -50,6 +50,11 @@ func (g *shardGroup) isBatching() bool {
 // proposals on other members.
 func (g *shardGroup) inFlight() int {
 	if g.raft.Leader() == g.host.config.ID {
+		if len(g.batcher.forwards) > 0 && g.health != nil && g.health.Trails() {
+			// Otherwise the clients of healthy members would wait for this one's disk and state machine.
+			s := g.raft.Status()
+			return int(s.LastIndex - s.CommitIndex)
+		}
 		return g.raft.UnderWay()
 	}
 	g.shared.mu.Lock()

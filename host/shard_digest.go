@@ -8,7 +8,6 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/digest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Divergence detection (docs/adr/0028). The applier sums the digests that the state machine reports. The shard
@@ -140,12 +139,10 @@ func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID)
 	d.history.Thin()
 	r := digest.Report{Kind: kind, Acked: acked, History: d.history}
 	r.ID += g.shared.origin // or peers could not tell the histories of two starts apart
-	m := raft.Digests{Group: g.id, Report: r.Encode()}
+	encoded := r.Encode()
 	d.mu.Unlock()
 	for _, id := range to {
-		if !g.shared.isFenced(id) {
-			g.host.transport.Send(id, wire.Packet{Message: m})
-		}
+		g.sendReport(id, encoded)
 	}
 }
 

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
@@ -30,6 +31,7 @@ func (s *Shard) carryOut(g *shardGroup) {
 	g.queueWork(&e)
 	g.advanceCalls(&e)
 	g.publish()
+	g.trackHealth(e.Save)
 	g.notifyChanges(e.Events)
 	for _, ev := range e.Events { // after publish: the caller of a transfer may read the leader immediately
 		g.updateTransfers(ev)
@@ -113,10 +115,16 @@ func (g *shardGroup) markCommit() {
 
 // observe reports an event to the Logger and the Observer.
 func (s *Shard) observe(g *shardGroup, e raft.Event) {
-	level := slog.LevelDebug
+	level, attributes := slog.LevelDebug, []any{"group", uint64(g.id)}
 	switch e.Kind {
 	case raft.EventLeader, raft.EventQuorumLost, raft.EventCandidate, raft.EventTruncated:
 		level = slog.LevelInfo
+	case raft.EventStalled, raft.EventStallEnded:
+		s.logStall(g, e.Kind == raft.EventStalled)
+	case raft.EventTransfer:
+		if g.health != nil {
+			level, attributes = slog.LevelInfo, append(attributes, g.transferAttributes(e.Node)...)
+		}
 	case raft.EventLostLog:
 		g.warnOfLostLog(e)
 	case raft.EventFollower:
@@ -124,8 +132,21 @@ func (s *Shard) observe(g *shardGroup, e raft.Event) {
 			level = slog.LevelInfo
 		}
 	}
-	s.host.logger.Log(context.Background(), level, e.Text(), "group", uint64(g.id))
+	s.host.logger.Log(context.Background(), level, e.Text(), attributes...)
 	if s.host.config.Observer != nil {
 		s.host.config.Observer.Event(g.id, e)
 	}
+}
+
+// logStall logs the start and the end of a stall once, although all groups share the WAL and report it.
+func (s *Shard) logStall(g *shardGroup, isStalled bool) {
+	switch {
+	case isStalled == s.isStallLogged:
+	case isStalled:
+		s.host.logger.Warn("the disk of the WAL is stalled: a write has not finished within an election timeout",
+			"dir", s.host.config.Dir, "timeout", (time.Duration(g.raft.ElectionTicks()) * s.tick).String())
+	default:
+		s.host.logger.Info("the disk of the WAL is no longer stalled", "dir", s.host.config.Dir)
+	}
+	s.isStallLogged = isStalled
 }

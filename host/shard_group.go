@@ -59,6 +59,7 @@ type shardGroup struct {
 	digests    digestCheck
 	schedule   snapshotSchedule
 	lag        lag
+	health     *healthCheck // nil without Config.AutoTransfer
 
 	applied      raft.Index
 	tracedCommit raft.Index    // the last commit index reported to the Tracer
@@ -123,6 +124,9 @@ func (s *Shard) connect(t Transport) {
 // adopt takes over a group from Join.
 func (s *Shard) adopt(g *shardGroup) {
 	g.shard = s
+	if s.host.config.AutoTransfer {
+		g.health = newHealthCheck(g)
+	}
 	s.groups = append(s.groups, g)
 	s.byHandle[g.shared] = g
 }

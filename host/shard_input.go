@@ -26,7 +26,7 @@ func (s *Shard) handleInput(in *input) {
 		in.reject(in.group.Err())
 		return
 	case in.kind == inputDigests: // before activate, which would wake a quiescent group
-		g.receiveDigests(in.from, in.message.(raft.Digests))
+		g.receiveReport(in.from, in.message.(raft.Digests))
 		return
 	case g.staysQuiescent(in):
 		return
@@ -60,6 +60,9 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 		g.rejectedByPeer(in.err)
 	case inputPersisted:
 		g.raft.Persisted(in.seq)
+		if g.health != nil {
+			g.health.persisted = in.seq
+		}
 		if s.host.config.Tracer != nil {
 			s.host.hop(g.id, trace.Matched, 0, g.raft.Status().DurableIndex)
 		}
@@ -72,6 +75,8 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 		g.applied = in.applied
 		g.reportMachine()
 		g.completeReady()
+	case inputProbed:
+		g.finishProbe(in.from, in.message)
 	case inputVersion:
 		g.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
@@ -135,7 +140,12 @@ func (s *Shard) receive(g *shardGroup, in *input) {
 			s.host.observeTransfer(m.Term)
 		}
 	}
-	if !g.checkDuplicateBootstrap(in.from, in.message) && !g.declines(in.message) {
+	switch {
+	case g.checkDuplicateBootstrap(in.from, in.message) || g.declines(in.message):
+	//mutant:false campaign-without-a-probe
+	case g.needsProbe(in.from, in.message):
+		g.startProbe(in.from, in.message)
+	default:
 		s.deliver(g, in.from, in.message)
 	}
 }

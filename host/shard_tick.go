@@ -47,6 +47,7 @@ func (s *Shard) tickGroup(g *shardGroup) {
 	} else {
 		g.raft.Clock(raft.Nanos(s.now))
 	}
+	g.tickHealth()
 	g.raft.Tick()
 	g.pausedTerm = 0
 	g.dropAbandonedReads()

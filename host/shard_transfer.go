@@ -13,6 +13,9 @@ func (t *Transfer) start(g *shardGroup) {
 		return
 	}
 	t.term = g.raft.Term()
+	if t.to != 0 && g.health != nil {
+		g.health.Pin(t.term + 1)
+	}
 }
 
 // tick times out a transfer whose result this member never learns: it has stepped down, and no message names the new

@@ -98,7 +98,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
 		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
-		AutoReplace: config.AutoReplace, Archive: config.archive(),
+		AutoReplace: config.AutoReplace, AutoTransfer: true, Archive: config.archive(),
 		MaySnapshot: config.disk.MaySnapshot, ScrubInterval: config.ScrubInterval,
 	}, sm)
 	if err != nil {

@@ -53,8 +53,9 @@ type work[G any] struct {
 	seq         uint64
 	save        wal.Save
 	bytes       int
-	onlyAppends bool // it compacts nothing
-	barrier     bool // there is nothing to save
+	onlyAppends bool         // it compacts nothing
+	barrier     bool         // there is nothing to save
+	probe       func() error // see Probe
 }
 
 const (
@@ -82,6 +83,11 @@ func (w *Writer[G]) Put(group G, id raft.GroupID, s *raft.Save, first raft.Index
 
 // Barrier queues a call of Host.Drained.
 func (w *Writer[G]) Barrier(group G) { w.inbox.Put(work[G]{group: group, barrier: true}, 0, 0) }
+
+// Probe queues a test of the disk, which Step calls between two appends. An error stops the member.
+func (w *Writer[G]) Probe(probe func() error) {
+	w.inbox.Put(work[G]{probe: probe, onlyAppends: true}, 0, 0)
+}
 
 // Busy reports whether a batch is being made durable. It is false again before the batch is reported.
 func (w *Writer[G]) Busy() bool { return w.busy.Load() }
@@ -117,8 +123,14 @@ func (w *Writer[G]) Step() (more bool) {
 func (w *Writer[G]) save() error {
 	w.saves = w.saves[:0]
 	for i := range w.batch {
-		if !w.batch[i].barrier {
-			w.saves = append(w.saves, w.batch[i].save)
+		work := &w.batch[i]
+		switch {
+		case work.probe != nil:
+			if err := work.probe(); err != nil {
+				return err
+			}
+		case !work.barrier:
+			w.saves = append(w.saves, work.save)
 		}
 	}
 	if len(w.saves) == 0 {
@@ -143,6 +155,7 @@ func (w *Writer[G]) report() {
 		work := &w.batch[i]
 		coveredByNext := i+1 < len(w.batch) && w.batch[i+1].group == work.group
 		switch {
+		case work.probe != nil:
 		case work.barrier:
 			w.host.Drained(work.group)
 		case !coveredByNext:
