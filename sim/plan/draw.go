@@ -68,6 +68,8 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		k.drawRemovals(o)
 	case workloadGroups:
 		k.drawGroups(o)
+	case workloadPlacement:
+		k.AutoTransfer = true
 	case workloadArchive:
 		k.Archive = !embedder
 	}

@@ -24,6 +24,8 @@ type Knobs struct {
 	Labels  bool // the members have names, and membership changes update their data
 	Fenced  bool // half of the plain writes are only for the leader of the current or previous term
 
+	AutoTransfer bool // as in host.Config
+
 	RemovalEvery  time.Duration // mean interval at which a host removes and rejoins the group; 0: never
 	Sleep         time.Duration // as in host.Config
 	Raft          raft.Config   // without ID, Epoch and Rand, which the host sets

@@ -112,12 +112,16 @@ const membersMax = 9
 // Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
 // sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
 // and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
-// members back up continuously to an object store.
+// members back up continuously to an object store. With "placement", leadership follows the members' health.
 var Workloads = []string{
 	"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups, workloadArchive,
+	workloadPlacement,
 }
 
 const workloadArchive = "archive"
+
+// workloadPlacement has leaders that transfer leadership by the members' health.
+const workloadPlacement = "placement"
 
 // HasArchive is false in a browser, where the workload "archive" would only add to the playground's download.
 const HasArchive = runtime.GOOS != "js"

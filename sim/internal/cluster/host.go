@@ -38,7 +38,7 @@ func (m *Member) config() host.Config {
 		Epoch: m.wallClock(),
 		Tick:  plan.Tick, PendingBytesMax: k.PendingBytes, Compaction: k.Compaction,
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
-		Logger: m.Logger(), Observer: m, ScrubInterval: scrub,
+		Logger: m.Logger(), Observer: m, ScrubInterval: scrub, AutoTransfer: k.AutoTransfer && k.Sleep == 0,
 	}
 }
 

@@ -11,10 +11,12 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/network/control"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
@@ -56,6 +58,9 @@ type member struct {
 	stateBytes int
 	due        [host.PartCount]bool
 	calls      []call
+	signal     health.Signal
+	delays     [host.PartCount]func() time.Duration // of a part's next step, in addition
+	cut        map[raft.NodeID]bool
 }
 
 type streams struct{ main, bulk, control Stream }
@@ -71,6 +76,7 @@ func newCluster(t *testing.T, s setting) *cluster {
 	ids := []raft.NodeID{1, 2, 3, 4, 5}[:s.voters]
 	for _, id := range ids {
 		m := &member{c: c, id: id, streams: map[raft.NodeID]*streams{}, stateBytes: s.stateBytes}
+		m.cut = map[raft.NodeID]bool{}
 		m.Capability = private.Offer[batchsend.Sender](m, m)
 		for _, to := range ids {
 			stream := Stream{Loop: c.Loop, Bottleneck: &m.uplink, Delay: s.roundTrip / 2}
@@ -138,6 +144,7 @@ func (m *member) start(config raft.Config) {
 	c := host.Config{
 		FS: memfs.New(), Dir: "data", ID: m.id, ClusterID: 1, Rand: rand.New(rand.NewPCG(1, uint64(m.id))), Epoch: 1,
 		Tick: tick, Log: wal.Options{SegmentBytes: 256 << 10}, Logger: slog.New(slog.DiscardHandler),
+		AutoTransfer: true, Meter: m,
 	}
 	if m.stateBytes > 0 {
 		c.Compaction = host.CompactionOptions{LogBytes: 64 << 10, TailBytes: 1}
@@ -183,6 +190,9 @@ func (m *member) wake() {
 		if p == host.PartWriter {
 			delay = loop.Between(m.c.Rand, m.c.fsync/2, m.c.fsync*3/2)
 		}
+		if m.delays[p] != nil {
+			delay += m.delays[p]()
+		}
 		m.due[p] = true
 		m.c.After(delay, func() { m.due[p] = false; m.step(p) })
 	}
@@ -225,6 +235,11 @@ func (m *member) Snapshot() (func(io.Writer) error, error) {
 	return func(w io.Writer) error { _, err := w.Write(make([]byte, m.stateBytes)); return err }, nil
 }
 
+// And its meter.
+
+func (m *member) Took(trace.Part, raft.NodeID, time.Duration) {}
+func (m *member) HealthSignal() *health.Signal                { return &m.signal }
+
 // And its transport.
 
 func (m *member) SetPeer(raft.NodeID, string) {}
@@ -254,7 +269,7 @@ func (m *member) Send(to raft.NodeID, p wire.Packet) {
 
 func (m *member) transmit(s *Stream, id raft.NodeID, p wire.Packet) {
 	to := m.c.members[id-1]
-	if m.isolated || to.isolated {
+	if m.isolated || to.isolated || m.cut[id] {
 		return
 	}
 	b := wire.AppendPacket(nil, p)

@@ -1,7 +1,7 @@
 // Package link models a network path with a distance and a bandwidth, and the TCP connections that share it.
 //
 // Its tests run hosts with their default settings over such links, and check their efficiency in simulated time:
-// elections per failure, bytes sent per byte needed, and round trips per operation.
+// elections per failure, bytes sent per byte needed, round trips per operation, and latency beside a slow member.
 package link
 
 import (

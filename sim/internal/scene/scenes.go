@@ -122,6 +122,9 @@ func readsBack(w *cluster.World) bool {
 
 // PlayAll plays the scenes that the seed has chosen for this run.
 func PlayAll(w *cluster.World) {
+	if w.Knobs.AutoTransfer {
+		return // scenes script who leads
+	}
 	for _, a := range acts {
 		if a.purpose == 0 {
 			playAct(w, a)
