@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
@@ -207,6 +208,7 @@ func TestSharedStall(t *testing.T) {
 
 // TestPausesOnAllMembers: healthy disks pause too, each at other times.
 func TestPausesOnAllMembers(t *testing.T) {
+	long.Test(t)
 	c, random := newCluster(t, lan), rand.New(rand.NewPCG(1, 1))
 	c.keepWriting()
 	for _, m := range c.members {
@@ -223,6 +225,7 @@ func TestPausesOnAllMembers(t *testing.T) {
 
 // TestSlownessThatFollowsTheLeader: transfers that do not help become rare.
 func TestSlownessThatFollowsTheLeader(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, lan)
 	c.load(c.members[0].put(0), 10)
 	for _, m := range c.members {
