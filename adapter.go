@@ -45,6 +45,7 @@ type adapter interface {
 	capability.Archived
 	capability.JoinCanceler
 	capability.Leveled
+	capability.LogObserved[Level]
 	capability.VersionAsker
 }
 
@@ -76,6 +77,15 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 
 // JoinErr interrupts host.Join once the caller's context has ended.
 func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
+
+// ObserveLog implements capability.LogObserved.
+func (m *machine[C, R]) ObserveLog(readIndex Level) capability.LogObserver {
+	o, ok := m.user.(capability.LogObserved[Level])
+	if !ok {
+		return nil
+	}
+	return o.ObserveLog(readIndex)
+}
 
 // stopErr returns the error with which the group stopped, or nil.
 func (m *machine[C, R]) stopErr() error {

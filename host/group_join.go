@@ -79,6 +79,7 @@ func (h *Host) newJoining(id raft.GroupID, config raft.Config, machine Machine) 
 		digests: digestCheck{digests: &g.digests}, rejoin: unsafeRejoin{enabled: config.UnsafeRejoin},
 	}
 	shard.versionAsker, _ = machine.(capability.VersionAsker)
+	shard.logObserver = newLogObserver(machine)
 	applier := &applierGroup{
 		id: id, host: h, shared: g, machine: machine, sessions: session.NewTable(),
 		compaction: compaction{options: &h.config.Compaction, status: &g.snapshots},

@@ -132,7 +132,7 @@ func (g *Group) enqueueRead(level Level) (*sharedRead, error) {
 		g.readsWaiting.Add(-1)
 		return nil, ErrClosed
 	case !first:
-	case level.kind == linearizable && g.readsHeld.Load():
+	case (level.kind == linearizable || level.kind == readIndexOnly) && g.readsHeld.Load():
 		// The end of a round wakes the shard, which then starts one round for all reads that have arrived meanwhile.
 		// Reads of other levels may need no round.
 	default:

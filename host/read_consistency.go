@@ -23,6 +23,7 @@ const (
 	atLeast
 	atMostOld
 	monotonic
+	readIndexOnly // returns the read index, which may not be applied yet: see capability.LogObserved
 )
 
 // The levels without a parameter. Package balsa documents their guarantees.
@@ -48,6 +49,8 @@ func (l Level) String() string {
 		return fmt.Sprintf("at most %v old", l.age)
 	case monotonic:
 		return "monotonic"
+	case readIndexOnly:
+		return "read index"
 	}
 	return [...]string{"linearizable", "lease", "local"}[l.kind]
 }

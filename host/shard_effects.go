@@ -28,6 +28,7 @@ func (s *Shard) carryOut(g *shardGroup) {
 	for _, m := range e.Messages {
 		s.send(g, m)
 	}
+	g.reportLog(e.Save)
 	g.queueWork(&e)
 	g.advanceCalls(&e)
 	g.publish()

@@ -36,6 +36,8 @@ type shardGroup struct {
 	batch        []raft.Proposal // scratch
 	uncommitted  int64           // the core's uncommitted bytes, as counted in Host.uncommitted
 
+	logObserver *logObserver // may be nil
+
 	// Other pending calls.
 	readers readers
 	waiters []waiter // may include some that have completed since the last tick

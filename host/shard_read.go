@@ -161,10 +161,27 @@ func (g *shardGroup) handleReadReady(ready raft.ReadReady) {
 		if !s.requests[id].lease {
 			g.shared.catchUp.to.CompareAndSwap(0, uint64(ready.Index))
 		}
-		heap.Push(&s.ready, readsAt{ready.Index, s.requests[id]})
+		request := s.requests[id]
 		delete(s.requests, id)
+		batches := len(request.reads)
+		request.reads = g.completeIndexOnly(request.reads, ready.Index)
+		isServed := batches > 0 && len(request.reads) == 0
+		if !isServed { // or ready would grow without bound while the applier stalls
+			heap.Push(&s.ready, readsAt{ready.Index, request})
+		}
 	}
 	g.completeReady()
+}
+
+// completeIndexOnly completes the reads that do not wait for the state machine, and returns the others.
+func (g *shardGroup) completeIndexOnly(reads []*sharedRead, i raft.Index) []*sharedRead {
+	return slices.DeleteFunc(reads, func(r *sharedRead) bool {
+		if r.level.kind != readIndexOnly {
+			return false
+		}
+		g.shared.completeReads([]*sharedRead{r}, i, nil)
+		return true
+	})
 }
 
 // handleAborted holds reads again that the core has aborted, because the leader that it asked is gone.

@@ -33,6 +33,7 @@ type lease struct {
 	writer *leaseWriter // nil: no permission check is cached
 	// changed is the last revision at which a key may have been attached or detached. Only an on-disk store uses it.
 	changed atomic.Int64
+	renewer atomic.Pointer[leaseRenewer]
 }
 
 // detachedKey is a key that has been detached from a lease.

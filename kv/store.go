@@ -17,6 +17,8 @@ import (
 // memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies the entries
 // that its store is missing.
 type Store struct {
+	leaseCapability
+
 	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
 	mu sync.RWMutex
 
@@ -99,6 +101,7 @@ func New() *Store {
 
 func newStore(initial state) *Store {
 	s := &Store{state: initial}
+	s.offerLeases()
 	s.makeVisible()
 	s.gauges.update(&s.state)
 	return s

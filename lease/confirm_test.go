@@ -16,6 +16,10 @@ func (l *Lessor) renewUnconfirmed(clock time.Duration, r Renewal) renewal.Result
 	l.Renew(clock, &r)
 	l.ReadEnded(clock, nil)
 	l.next, l.reading, l.effects = next, reading, effects
+	committed, hasBacklog := l.store.(renewal.Committed)
+	if hasBacklog && r.Err == kv.ErrLeaseNotFound {
+		return committed.NotFound(r.ID, token, l.proposed.token)
+	}
 	if r.Err != nil && r.Err != kv.ErrLeaseNotFound {
 		r.TTL = renewal.TTLNotYet
 	}
@@ -46,13 +50,18 @@ func (c *confirmation) respond() {
 	if c.result == nil || !c.hasRead {
 		return
 	}
-	switch r := c.request; {
-	case !c.result.IsConfirmedBy(c.store, r.ID):
+	c.then(complete(c.request, *c.result, c.result.IsConfirmedBy(c.store, c.request.ID)))
+}
+
+// complete sets the client's response in r.
+func complete(r *Renewal, result renewal.Result, confirmed bool) *Renewal {
+	switch {
+	case !confirmed:
 		r.Err = ErrNotYet
-	case c.result.TTL == 0:
+	case result.TTL == 0:
 		r.Err = kv.ErrLeaseNotFound
 	default:
-		r.TTL, r.Left = c.result.TTL, c.result.Left
+		r.TTL, r.Left = result.TTL, result.Left
 	}
-	c.then(c.request)
+	return r
 }

@@ -21,8 +21,8 @@
 // client's own clock from when it sent the request. This holds whichever member is the primary, then or later, unless a
 // client revokes the lease.
 //
-// Each attempt to become the primary picks a new fencing token, and names the token that it replaces. So a replaced
-// token never becomes valid again.
+// A proposal to become the primary has a new fencing token, and names the token that it replaces. A retry repeats both.
+// So a replaced token never becomes valid again.
 //
 // A lease expires when a primary revokes it with a command. Let T be the token with which the primary proposes the
 // command. The command has an effect only if three things hold at its log index: T is still the current token, the
@@ -47,7 +47,8 @@
 // primary.
 //
 // The read may also run on another member, and concurrently with the renewal. Package server uses that to pipeline
-// renewals: it calls ReadEnded at once, and withholds each result until a read of its own has confirmed it (ADR 10).
+// renewals: it calls ReadEnded at once, and withholds each result until a read of its own has confirmed it. Its Store
+// reports a new primary as soon as that is committed, so that renewals need not wait for the applier (ADR 10).
 //
 // # Time
 //

@@ -34,7 +34,7 @@ type holders struct {
 	lastID  int64
 	stopped bool // the clients have stopped
 
-	counts struct{ renewed, gone, rejected, revoked, expired int }
+	counts struct{ renewed, gone, rejected, revoked, expired, whileStalled int }
 }
 
 // holder is a client with a lease.

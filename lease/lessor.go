@@ -51,6 +51,7 @@ type Lessor struct {
 
 	tenure    tenure // its latest tenure; the store determines whether it is still current
 	proposed  tenure // the tenure that it last proposed
+	replaces  uint64 // the token that proposed replaces
 	proposing bool   // that proposal is in flight
 
 	// The fields below are specific to tenure.
@@ -167,9 +168,17 @@ func (l *Lessor) propose() {
 	if l.term == 0 || l.proposing || l.tenure.term == l.term && l.isPrimary() || len(l.store.LeasesAfter(0, 1)) == 0 {
 		return
 	}
-	l.proposed, l.proposing = tenure{token: l.newToken(), term: l.term}, true
+	// A retry keeps its token. If a commit takes longer than the owner waits, no token would otherwise be recognized.
+	current := l.store.Keeper().Token
+	//mutant:false 1 lessor-retries-with-a-new-token
+	//mutant:true 2 lessor-reuses-a-replaced-token
+	isRetry := l.proposed.term == l.term && l.replaces == current
+	if !isRetry {
+		l.proposed, l.replaces = tenure{token: l.newToken(), term: l.term}, current
+	}
+	l.proposing = true
 	l.effects.Proposals = append(l.effects.Proposals, &Proposal{Command: kv.Command{KeepLeases: &kv.KeepLeasesRequest{
-		Member: l.config.Member, Token: l.proposed.token, After: l.store.Keeper().Token,
+		Member: l.config.Member, Token: l.proposed.token, After: current,
 	}}})
 }
 

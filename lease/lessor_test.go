@@ -310,3 +310,27 @@ func BenchmarkKeepalives(b *testing.B) {
 		b.Errorf("%d leases have ended", a.expired)
 	}
 }
+
+// TestSlowTakeover: the proposal to become the primary commits after it has timed out and been retried.
+func TestSlowTakeover(t *testing.T) {
+	a := newHarness(t, 10, 1)
+	a.term++
+	a.elapse(time.Second)
+	first := a.inFlight[0]
+	a.inFlight = nil
+	a.Ended(a.clock, first)
+	a.elapse(time.Second)
+	a.do(first.Command)
+	a.commit()
+	if err := a.renew(1); err != nil {
+		t.Errorf("the renewal returns %v", err)
+	}
+
+	token := a.store.Keeper().Token
+	a.do(kv.Command{KeepLeases: &kv.KeepLeasesRequest{Member: 2, Token: 2, After: token}})
+	a.elapse(time.Second)
+	a.commit()
+	if got := a.store.Keeper(); got.Member != 1 || got.Token == token {
+		t.Errorf("after token %d was replaced, the primary is %v", token, got)
+	}
+}

@@ -10,10 +10,15 @@ var seeds = flag.Int("seeds", 60, "how many clusters TestHolders runs")
 
 // TestHolders: under any faults, no client loses a lease early on its own clock, and no client is wrongly notified that
 // its lease is gone. Leases that no client renews expire.
-func TestHolders(t *testing.T) {
-	var renewed, expired int
+func TestHolders(t *testing.T) { testHolders(t, false) }
+
+// TestHoldersWithBacklogs: the same holds if renewals do not wait for the applier.
+func TestHoldersWithBacklogs(t *testing.T) { testHolders(t, true) }
+
+func testHolders(t *testing.T, hasBacklogs bool) {
+	var renewed, expired, whileStalled int
 	for seed := uint64(1); seed <= uint64(*seeds); seed++ {
-		w := newWorld(seed)
+		w := newWorld(seed, hasBacklogs)
 		w.elect(w.members[0])
 		w.start()
 		w.After(w.upTo(5*time.Second), w.injectFault)
@@ -29,6 +34,10 @@ func TestHolders(t *testing.T) {
 		}
 		renewed += w.counts.renewed
 		expired += w.counts.expired
+		whileStalled += w.counts.whileStalled
+	}
+	if hasBacklogs && whileStalled < *seeds {
+		t.Errorf("members with a stalled applier have confirmed only %d renewals", whileStalled)
 	}
 	if t.Logf("%d renewals, %d leases have ended", renewed, expired); min(renewed, expired) < 10**seeds {
 		t.Error("that shows little")

@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -25,30 +28,34 @@ type world struct {
 	members       []*member
 	term          uint64
 	failure       string
+	hasBacklogs   bool // members see committed commands before they apply them, as servers do
 }
 
 // lateMax is how long a command may still be committed after its proposer has learned that the outcome is unknown.
 const lateMax = 5 * time.Second
 
 type member struct {
-	w       *world
-	id      uint64
-	rate    float64       // of its clock
-	ahead   time.Duration // how far its clock has jumped
-	store   *kv.Store
-	applied int
-	lessor  *Lessor
-	life    int
-	leads   uint64        // the term in which it believes that it leads
-	stalled time.Duration // it applies nothing until then
-	stopped time.Duration // its process is paused until then
-	jumps   time.Duration // when its clock may jump again
-	waiting []func() bool // callbacks that wait for the applied index
-	asked   map[*Renewal]func(*Renewal)
+	w         *world
+	id        uint64
+	rate      float64       // of its clock
+	ahead     time.Duration // how far its clock has jumped
+	store     *kv.Store
+	applied   int
+	known     int // the commit index that it knows
+	committed renewal.Committed
+	observer  capability.LogObserver
+	lessor    *Lessor
+	life      int
+	leads     uint64        // the term in which it believes that it leads
+	stalled   time.Duration // it applies nothing until then
+	stopped   time.Duration // its process is paused until then
+	jumps     time.Duration // when its clock may jump again
+	waiting   []func() bool // callbacks that wait for the applied index
+	asked     map[*Renewal]func(*Renewal)
 }
 
-func newWorld(seed uint64) *world {
-	w := &world{rand: rand.New(rand.NewPCG(seed, 1))}
+func newWorld(seed uint64, hasBacklogs bool) *world {
+	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), hasBacklogs: hasBacklogs}
 	w.holders = newHolders(w)
 	for id := range uint64(3) {
 		m := &member{w: w, id: id + 1, rate: randomRate(w.rand, w.ClockDrift())}
@@ -107,6 +114,10 @@ func (w *world) renew(r *Renewal, then func(*Renewal)) {
 		w.any().confirmRenewal(m, r, then)
 		return
 	}
+	if w.hasBacklogs {
+		m.ifAlive(m.life, func() { m.confirmUnapplied(r, then) })
+		return
+	}
 	w.After(w.upTo(5*time.Millisecond), func() {
 		m.ifAlive(m.life, func() {
 			m.asked[r] = then
@@ -127,6 +138,33 @@ func (m *member) confirmRenewal(lessor *member, r *Renewal, then func(*Renewal))
 			w.After(w.upTo(50*time.Millisecond), func() { m.ifAlive(life, func() { c.onResult(result) }) })
 		})
 	})
+}
+
+// confirmUnapplied serves a renewal with a read index that m may not have applied.
+func (m *member) confirmUnapplied(r *Renewal, then func(*Renewal)) {
+	w, life, index := m.w, m.life, balsa.Index(len(m.w.log))
+	result := m.lessor.renewUnconfirmed(m.clock(), *r)
+	if w.now < w.noQuorumUntil {
+		return
+	}
+	w.After(w.upTo(50*time.Millisecond), func() {
+		m.ifAlive(life, func() {
+			confirmed := m.committed.Backlog.Covers(index) && m.committed.Confirms(result, r.ID)
+			if confirmed && w.now < m.stalled {
+				w.counts.whileStalled++
+			}
+			then(complete(r, result, confirmed))
+		})
+	})
+}
+
+// learn reports a commit index to the backlog, which does not wait for the applier.
+func (m *member) learn(index int) {
+	for ; m.known < index; m.known++ {
+		encoded, _ := m.w.log[m.known].AppendBinary(nil)
+		m.observer.Append(balsa.Index(m.known+1), encoded)
+	}
+	m.observer.Advance(balsa.Index(m.known), balsa.Index(m.applied))
 }
 
 // propose commits a command now, later or never. then is called when the proposer learns the outcome, or that it is
@@ -178,9 +216,15 @@ func (m *member) start() {
 	m.life++
 	m.store, m.applied, m.waiting, m.leads = kv.New(), 0, nil, 0
 	m.asked = make(map[*Renewal]func(*Renewal))
+	m.known, m.committed = len(m.w.log), renewal.Committed{AppliedStore: m.store, Backlog: &renewal.Backlog{}}
+	m.observer = m.committed.Backlog.Observe(m.store).ObserveLog(balsa.Linearizable)
+	var store Store = m.store
+	if m.w.hasBacklogs {
+		store = m.committed
+	}
 	m.lessor = New(
 		Config{Member: m.id, Rand: rand.New(rand.NewPCG(m.w.rand.Uint64(), 2)), ClockDrift: m.w.ClockDrift()},
-		m.store)
+		store)
 }
 
 // ifAlive runs f as soon as the process is not paused, unless it has restarted since.
@@ -196,6 +240,7 @@ func (m *member) ifAlive(life int, f func()) {
 }
 
 func (m *member) catchUp(index int) {
+	m.learn(index)
 	if m.w.now < m.stalled && !m.w.stopped {
 		m.w.After(100*time.Millisecond, func() { m.catchUp(index) })
 		return
@@ -204,6 +249,7 @@ func (m *member) catchUp(index int) {
 		for ; m.applied < index; m.applied++ {
 			apply(m.store, m.applied+1, m.w.log[m.applied])
 		}
+		m.learn(index)
 		waiting := m.waiting
 		m.waiting = nil
 		for _, f := range waiting {

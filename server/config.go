@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
@@ -238,6 +239,8 @@ type Config struct {
 
 	recentLog *logtail.Tail        // set by Open
 	exposed   []diagnosis.Listener // likewise
+
+	leaseBacklog *renewal.Backlog // set by withDefaults
 }
 
 // withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
@@ -269,6 +272,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.AuditCalls == nil {
 		c.AuditCalls = []string{AuditWrites, AuditRefusals}
 	}
+	c.leaseBacklog = &renewal.Backlog{}
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.disk = c.newDisk()
 	c.repair = &storeRepair{}
@@ -435,6 +439,7 @@ func (c Config) memberConfig() member.Config {
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,
 		ClockDrift:               c.ClockDrift,
+		LeaseBacklog:             c.leaseBacklog,
 		MaxTxnOps:                c.MaxTxnOps,
 		MaxRequestBytes:          c.MaxRequestBytes,
 		MaxLearners:              c.MaxLearners,

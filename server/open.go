@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
@@ -130,7 +131,7 @@ func (c Config) newDisk() *resources.Disk {
 func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	if config.OpenStore == nil {
 		st := kv.New()
-		return st, memoryStore{st, raftnode.LevelReporter{Store: st}}, nil
+		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, config.leaseBacklog.Observe(st)}, nil
 	}
 	disk, err := config.OpenStore()
 	if err != nil {
@@ -143,7 +144,8 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 	if d, ok := disk.(capability.KeyMemoryReporter); ok {
 		config.disk.KeyMemory = d.KeyMemory
 	}
-	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, disk}, nil
+	observed := config.leaseBacklog.Observe(st.Store)
+	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, observed, disk}, nil
 }
 
 type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
@@ -152,6 +154,7 @@ type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
 type memoryStore struct {
 	*kv.Store
 	raftnode.LevelReporter
+	renewal.Observed
 }
 
 var (
@@ -165,6 +168,7 @@ var (
 type diagnosedStore struct {
 	kv.DurableStore
 	raftnode.LevelReporter
+	renewal.Observed
 	disk kv.Disk
 }
 

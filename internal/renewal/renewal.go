@@ -1,5 +1,6 @@
 // Package renewal confirms lease renewals. The lessor renews a lease at once, and any member can then confirm the
-// result with a linearizable read. ADR 10 has the safety argument.
+// result with a linearizable read. With a Backlog, that read need not wait for the applier. ADR 10 has the safety
+// argument.
 package renewal
 
 import (
@@ -20,7 +21,7 @@ const TTLNotYet = -1
 // Result is a lessor's response to a renewal, or to a query of the remaining TTL. A deposed lessor responds too, so no
 // client may see a Result before it is confirmed. Its fields, in this order, are the format between members.
 type Result struct {
-	Token uint64        // the fencing token in the lessor's store, read before the renewal
+	Token uint64        // the committed fencing token, which the lessor read before the renewal
 	TTL   int64         // the granted TTL in seconds; 0 if there is no such lease; or TTLNotYet
 	Left  time.Duration // the remaining TTL
 }
@@ -28,8 +29,10 @@ type Result struct {
 // IsConfirmedBy reports whether the result for a lease may be sent to the client. The store's member must have
 // completed a linearizable read that started after the client sent the request.
 func (r Result) IsConfirmedBy(store Store, id int64) bool {
+	// The token is read first, or the lease could predate a revocation by the previous lessor.
+	token := store.Keeper().Token
 	granted, _ := store.Lease(id)
 	//mutant:true 1 revoked-lease-renewed
 	//mutant:true 2 lease-renewed-by-a-deposed-lessor
-	return granted.TTL == r.TTL && store.Keeper().Token == r.Token
+	return granted.TTL == r.TTL && token == r.Token
 }

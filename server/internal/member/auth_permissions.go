@@ -125,7 +125,7 @@ func (s *Member) permitsMessage(a *auth.State, c *auth.Caller, request any) erro
 		}
 		return kv.Permits(a, &kv.Command{Txn: requests.Txn(r), Caller: c})
 	case *pb.LeaseKeepAliveRequest:
-		return s.permitsLease(a, c, r.ID, a.MayWrite)
+		return s.permitsRenewal(a, c, r.ID)
 	case *pb.LeaseTimeToLiveRequest:
 		if !r.Keys {
 			return a.Authenticated(*c)

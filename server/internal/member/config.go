@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
@@ -71,6 +72,9 @@ type Config struct {
 	Scrubber interface {
 		ScrubStatus() (bytes int64, completed time.Time)
 	}
+
+	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
+	LeaseBacklog *renewal.Backlog
 }
 
 // hasRealDir reports whether Dir is a directory of the operating system.

@@ -2,7 +2,11 @@ package member
 
 import (
 	"context"
+	"time"
 
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,8 +14,8 @@ import (
 )
 
 // A lagging member believes for a moment that authentication is still off, and would let any client renew leases. The
-// active lessor knows better, because it responds after a linearizable read. So a member that forwards renewals reports
-// whether it believes that authentication is off. If it is on, the member must retry until it has caught up.
+// active lessor knows better, because it confirms nothing until it has applied that change. So a member that forwards
+// renewals reports whether it believes that authentication is off. If it is on, the member retries until it knows.
 
 // authOffKey is in the metadata of such a stream. A member of 0.1.0 neither sends nor reads it.
 const authOffKey = "balsa-authentication-off"
@@ -25,9 +29,9 @@ func HasAuthOff(ctx context.Context) bool {
 }
 
 // RenewFor renews leases for a client. If authentication was enabled after the call started, it authorizes the client
-// afterwards.
-func (s *Member) RenewFor(ctx context.Context, ids []int64) ([]int64, error) {
-	ttls, err := s.renew(ctx, ids)
+// afterwards. A TTL is renewal.TTLNotYet if the lessor has been unable to decide for as long as wait.
+func (s *Member) RenewFor(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
+	ttls, err := s.renew(ctx, ids, wait)
 	if err != nil || authn.IdentityOf(ctx) != nil {
 		return ttls, err
 	}
@@ -39,4 +43,16 @@ func (s *Member) RenewFor(ctx context.Context, ids []int64) ([]int64, error) {
 		}
 	}
 	return ttls, nil
+}
+
+// permitsRenewal returns an error unless the user may write all keys of a lease. The store caches the result, or each
+// renewal would read the keys from a disk that may be stalled.
+func (s *Member) permitsRenewal(a *auth.State, c *auth.Caller, id int64) error {
+	check := func() error { return s.permitsLease(a, c, id, a.MayWrite) }
+	store := private.Of[capability.LeaseStore](s.Store)
+	// The cache does not cover the validity of the caller's token.
+	if store == nil || a.Authenticated(*c) != nil || a.MayAdminister(*c) == nil {
+		return check()
+	}
+	return store.CheckWriter(id, c.User, a.Revision(), check)
 }

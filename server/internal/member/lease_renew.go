@@ -16,8 +16,9 @@ import (
 // retryPauseMin and retryPauseMax bound the pause between two attempts to renew a lease.
 const retryPauseMin, retryPauseMax = 5 * time.Millisecond, 200 * time.Millisecond
 
-// renew renews leases at the active lessor, and returns the TTL of each, or 0 if the lease no longer exists.
-func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
+// renew renews leases at the active lessor, and returns the TTL of each, or 0 if the lease no longer exists. It
+// retries renewal.TTLNotYet for as long as wait.
+func (s *Member) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	ttls := make([]int64, len(ids))
@@ -25,6 +26,7 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 	for i := range pending {
 		pending[i] = i
 	}
+	var undecidedSince time.Time // the first response since the last failure
 	for pause := retryPauseMin; ; {
 		leader := s.View.lastLeader()
 		r := &renewals{ids: make([]int64, len(pending))}
@@ -38,7 +40,15 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 			}
 			pending = slices.DeleteFunc(pending, func(index int) bool { return ttls[index] != renewal.TTLNotYet })
 		}
-		if len(pending) == 0 {
+		switch {
+		case err != nil:
+			undecidedSince = time.Time{}
+		case undecidedSince.IsZero():
+			undecidedSince = time.Now()
+		}
+		hasWaited := err == nil && time.Since(undecidedSince) >= wait
+		//mutant:false 2 undecided-renewal-blocks-its-stream
+		if len(pending) == 0 || hasWaited {
 			return ttls, nil
 		}
 		pause, err = s.backOff(ctx, waiting, leader, pause)

@@ -1,8 +1,10 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,18 +24,24 @@ const lessorTick = 100 * time.Millisecond
 // lessorRenewalsMax bounds the renewals that wait for a read. Further callers retry.
 const lessorRenewalsMax = 1 << 17
 
+// applyWait is how long a batch waits for an unapplied command that affects one of its leases. Its other renewals
+// wait too.
+const applyWait = 50 * time.Millisecond
+
 // lessor drives this member's lease.Lessor, and supplies it with the network, the log and the clock. Only the goroutine
 // of run calls core.
 type lessor struct {
 	renewalQueue
 	unconfirmed renewalQueue // for followers that confirm the results themselves
 
-	view    *view
-	node    raftnode.Node
-	store   raftnode.Store
-	metrics *metrics.Metrics
-	core    *lease.Lessor
-	started time.Time
+	view      *view
+	node      raftnode.Node
+	store     raftnode.Store
+	metrics   *metrics.Metrics
+	core      *lease.Lessor
+	committed renewal.Committed
+	token     uint64 // the last one that core has proposed
+	clock     leaseClock
 	// timeout bounds each proposal and read. They are retried after that.
 	timeout time.Duration
 	start   func(func())
@@ -47,11 +55,13 @@ type lessor struct {
 
 func newLessor(s *Member, start func(func())) *lessor {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	committed := renewal.Committed{AppliedStore: s.Store, Backlog: cmp.Or(s.Config.LeaseBacklog, &renewal.Backlog{})}
 	return &lessor{
 		renewalQueue: newRenewalQueue(), unconfirmed: newRenewalQueue(),
-		view: s.View, node: s.Node, store: s.Store, metrics: s.Metrics, start: start, started: time.Now(),
+		view: s.View, node: s.Node, store: s.Store, metrics: s.Metrics, start: start, committed: committed,
+		clock:   newLeaseClock(s.Config.ElectionTimeout),
 		timeout: 2 * s.Config.ElectionTimeout,
-		core:    lease.New(lease.Config{Member: s.Config.ID, ClockDrift: s.Config.ClockDrift, Rand: random}, s.Store),
+		core:    lease.New(lease.Config{Member: s.Config.ID, ClockDrift: s.Config.ClockDrift, Rand: random}, committed),
 
 		proposalDone: make(chan *lease.Proposal),
 		readDone:     make(chan struct{}, roundtrip.BatchesMax),
@@ -74,7 +84,7 @@ func (l *lessor) run(ctx context.Context) {
 			l.renew(r)
 			close(r.done)
 		case p := <-l.proposalDone:
-			l.core.Ended(l.clock(), p)
+			l.core.Ended(l.clock.now(), p)
 		case <-l.readDone:
 			l.window.Finish()
 		case <-leader.ctx.Done(): // or renewals would wait up to lessorTick for the new lessor
@@ -90,16 +100,15 @@ func (l *lessor) run(ctx context.Context) {
 	}
 }
 
-func (l *lessor) clock() time.Duration { return time.Since(l.started) }
-
 func (l *lessor) tick() {
 	s := l.node.Status()
 	l.view.observe(s)
+	l.clock.observe(s)
 	var leaderTerm uint64
 	if s.Leader == s.ID {
 		leaderTerm = uint64(s.Term)
 	}
-	l.core.Tick(l.clock(), leaderTerm)
+	l.core.Tick(l.clock.now(), leaderTerm)
 }
 
 // accept renews the leases of all queued calls, which then wait for one read. It does not wait for the window, or a
@@ -111,7 +120,7 @@ func (l *lessor) accept(r *renewals) {
 		case r.err != nil:
 			close(r.done)
 		case l.unfinished.Load() >= lessorRenewalsMax: // an error would end a follower's whole stream
-			l.confirm(r, lease.ErrOverloaded)
+			l.confirm(r, confirmsNothing)
 			close(r.done)
 		default:
 			l.unfinished.Add(int64(len(r.ids)))
@@ -127,7 +136,7 @@ func (l *lessor) accept(r *renewals) {
 // renew sets the unconfirmed results of a call, or its error. The core has only one read in flight, so its read is
 // skipped, and each result is confirmed afterwards.
 func (l *lessor) renew(r *renewals) {
-	token, now := l.store.Keeper().Token, l.clock()
+	token, now := l.committed.Keeper().Token, l.clock.now()
 	items := make([]*lease.Renewal, len(r.ids))
 	for i, id := range r.ids {
 		items[i] = &lease.Renewal{ID: id, Look: r.look}
@@ -138,7 +147,9 @@ func (l *lessor) renew(r *renewals) {
 	for i, item := range items {
 		r.results[i] = renewal.Result{Token: token, TTL: item.TTL, Left: item.Left}
 		switch item.Err {
-		case nil, kv.ErrLeaseNotFound:
+		case nil:
+		case kv.ErrLeaseNotFound:
+			r.results[i] = l.committed.NotFound(item.ID, token, l.token)
 		case lease.ErrNotKeeper:
 			r.err = item.Err // the caller then looks for the new leader
 		default:
@@ -164,9 +175,9 @@ func (l *lessor) startRead(ctx context.Context) <-chan time.Time {
 		waiting, cancel := context.WithTimeout(ctx, l.timeout)
 		defer cancel()
 		defer context.AfterFunc(leader.ctx, cancel)() // the callers then retry at the new leader
-		_, err := l.node.Read(waiting, balsa.Linearizable)
+		confirms := l.read(waiting)
 		for _, r := range calls {
-			l.confirm(r, err)
+			l.confirm(r, confirms)
 			l.unfinished.Add(-int64(len(r.ids)))
 			close(r.done)
 		}
@@ -175,13 +186,45 @@ func (l *lessor) startRead(ctx context.Context) <-chan time.Time {
 	return nil
 }
 
+// confirmer reports whether the result for a lease may be sent to the client.
+type confirmer func(result renewal.Result, id int64) bool
+
+func confirmsNothing(renewal.Result, int64) bool { return false }
+
+// read gets a read index. The confirmer waits for the applier only if the backlog does not confirm a result.
+func (l *lessor) read(ctx context.Context) confirmer {
+	index, err := l.node.Read(ctx, l.committed.Backlog.ReadLevel())
+	//mutant:false leader-confirms-renewal-without-a-read
+	if err != nil {
+		return confirmsNothing
+	}
+	isCovered := l.committed.Backlog.Covers(index)
+	wait := l.timeout
+	if isCovered {
+		wait = applyWait
+	}
+	awaitApplied := sync.OnceValue(func() bool {
+		waiting, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		_, err := l.node.Read(waiting, balsa.AtLeast(index))
+		return err == nil
+	})
+	return func(result renewal.Result, id int64) bool {
+		//mutant:false 2 renewal-waits-for-the-applier
+		if isCovered && l.committed.Confirms(result, id) {
+			return true
+		}
+		//mutant:true 1 renewal-confirmed-by-a-stale-store
+		return awaitApplied() && result.IsConfirmedBy(l.store, id)
+	}
+}
+
 // confirm checks the results of a call after its read. The caller retries those that are not confirmed.
-func (l *lessor) confirm(r *renewals, readErr error) {
+func (l *lessor) confirm(r *renewals, confirms confirmer) {
 	for i, result := range r.results {
 		switch {
-		//mutant:false 1 leader-confirms-renewal-without-a-read
 		//mutant:false 2 leader-accepts-unconfirmed-renewal
-		case readErr != nil || !result.IsConfirmedBy(l.store, r.ids[i]):
+		case result.TTL == renewal.TTLNotYet || !confirms(result, r.ids[i]):
 			r.results[i].TTL = renewal.TTLNotYet
 		case result.TTL > 0 && !r.look:
 			l.metrics.Renewed.Inc()
@@ -191,6 +234,9 @@ func (l *lessor) confirm(r *renewals, readErr error) {
 
 func (l *lessor) propose(ctx context.Context, proposals []*lease.Proposal) {
 	for _, p := range proposals {
+		if p.Command.KeepLeases != nil {
+			l.token = p.Command.KeepLeases.Token
+		}
 		l.start(func() {
 			waiting, cancel := context.WithTimeout(ctx, l.timeout)
 			defer cancel()

@@ -63,7 +63,7 @@ func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 
 // LeaseKeepAlive renews leases. A lease that no longer exists gets a TTL of 0.
 func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return serveKeepAlive(s.Member, stream, s.RenewFor)
+	return serveKeepAlive(s.Member, stream, s.RenewFor, false)
 }
 
 // LeaseTimeToLive returns a lease's remaining TTL and its keys. The TTL is -1 if the lease no longer exists.
@@ -119,18 +119,17 @@ type peerLeaseService struct {
 
 // LeaseKeepAlive responds with renewal.TTLNotYet if the other member must retry.
 func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	if !member.HasAuthOff(stream.Context()) {
-		return serveKeepAlive(s.Member, stream, s.RenewLocally)
-	}
-	return serveKeepAlive(s.Member, stream, func(ctx context.Context, ids []int64) ([]int64, error) {
+	authOff := member.HasAuthOff(stream.Context())
+	renew := func(ctx context.Context, ids []int64, _ time.Duration) ([]int64, error) {
 		ttls, err := s.RenewLocally(ctx, ids)
-		if err == nil && s.Store.Auth().Enabled() {
+		if err == nil && authOff && s.Store.Auth().Enabled() {
 			for i := range ttls {
 				ttls[i] = renewal.TTLNotYet
 			}
 		}
 		return ttls, err
-	})
+	}
+	return serveKeepAlive(s.Member, stream, renew, true)
 }
 
 // LeaseTimeToLive fails if the other member must retry. Only 0.2.0 members request the keys.
@@ -140,6 +139,9 @@ func (s *peerLeaseService) LeaseTimeToLive(
 	response, err := s.LocalTimeToLive(ctx, r.ID)
 	if err != nil || !r.Keys {
 		return response, err
+	}
+	if err := s.AwaitReadable(ctx, false); err != nil { // the lessor has not waited for the keys to be applied
+		return nil, err
 	}
 	var account memory.Account
 	account.Open(&s.Budget.Budget)

@@ -6,10 +6,13 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )
@@ -19,19 +22,25 @@ type keepAlive struct {
 	*member.Member
 	stream  pb.Lease_LeaseKeepAliveServer
 	ctx     context.Context // its cause is the error with which the stream ends
-	renew   func(context.Context, []int64) ([]int64, error)
+	renew   renewFunc
+	isPeer  bool       // the caller is a member, which retries undecided renewals itself
 	pending chan int64 // received lease IDs; closed when no more will come
 
 	// Owned by respond.
-	window   roundtrip.Window
-	inFlight []*keepAliveBatch // oldest first
-	renewing sync.WaitGroup
+	window    roundtrip.Window
+	inFlight  []*keepAliveBatch // oldest first
+	renewing  sync.WaitGroup
+	undecided undecided
 }
+
+// renewFunc has the contract of member.Member.RenewFor.
+type renewFunc func(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error)
 
 // keepAliveBatch is the renewals of a stream that are served together.
 type keepAliveBatch struct {
 	ids      []int64
 	revision int64
+	wait     time.Duration                // see renewFunc
 	charged  int64                        // bytes
 	gone     [member.RenewalBatchMax]bool // for each ID, whether an earlier batch has since reported it as gone
 
@@ -44,18 +53,16 @@ type keepAliveBatch struct {
 // it. Each further renewal is charged renewalBytes, and each further batch in flight batchBytes, or it waits.
 const renewalsUncharged, renewalBytes, batchBytes = 16, 160, 12 << 10
 
-// serveKeepAlive responds in request order. Renewals that arrive while the window is closed form the next batch, so one
-// stream can renew thousands of leases per second.
-func serveKeepAlive(
-	s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
-) error {
+// serveKeepAlive responds in request order, except to undecided renewals. Renewals that arrive while the window is
+// closed form the next batch, so one stream can renew thousands of leases per second.
+func serveKeepAlive(s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew renewFunc, isPeer bool) error {
 	ctx, done, err := s.BeginStream(stream.Context())
 	if err != nil {
 		return err
 	}
 	k := &keepAlive{
 		Member: s, stream: stream, ctx: ctx, renew: renew, pending: make(chan int64, member.RenewalBatchMax),
-		window: roundtrip.NewWindow(&s.Metrics.RoundTrips),
+		window: roundtrip.NewWindow(&s.Metrics.RoundTrips), isPeer: isPeer,
 	}
 	defer k.renewing.Wait()
 	defer done()
@@ -91,18 +98,23 @@ func (k *keepAlive) receive() error {
 
 // respond serves batches until no more renewals will come.
 func (k *keepAlive) respond() (err error) {
-	for err == nil {
+	for isOpen := true; err == nil && (isOpen || len(k.inFlight) > 0 || !k.undecided.isEmpty()); {
 		var oldestDone <-chan struct{}
 		if len(k.inFlight) > 0 {
 			oldestDone = k.inFlight[0].done
 		}
 		ids, retry := roundtrip.Admit(&k.window, k.pending)
+		if !isOpen || k.undecided.isFull() {
+			ids = nil
+		}
 		select {
 		case id, ok := <-ids:
-			if !ok {
-				return k.drain()
+			isOpen = ok
+			if isOpen {
+				err = k.startBatch(id)
 			}
-			err = k.startBatch(id)
+		case <-k.undecided.due:
+			err = k.retryUndecided()
 		case <-oldestDone:
 			err = k.finishOldest()
 		case <-retry:
@@ -132,6 +144,24 @@ func (k *keepAlive) startBatch(first int64) error {
 	for range more {
 		b.ids = append(b.ids, <-k.pending)
 	}
+	return k.launch(b)
+}
+
+// retryUndecided retries one batch, while no other is in flight.
+func (k *keepAlive) retryUndecided() error {
+	if err := k.drain(); err != nil {
+		return err
+	}
+	defer k.undecided.finishRetry()
+	if err := k.launch(k.undecided.take()); err != nil {
+		return err
+	}
+	return k.drain()
+}
+
+// launch puts a batch in flight.
+func (k *keepAlive) launch(b *keepAliveBatch) error {
+	b.wait = k.undecided.wait()
 	// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had already
 	// expired.
 	b.revision, _ = k.Store.Revision()
@@ -154,7 +184,7 @@ func (k *keepAlive) charge(b *keepAliveBatch, bytes int64) bool {
 }
 
 func (k *keepAlive) serve(b *keepAliveBatch) {
-	b.ttls, b.err = k.renew(k.ctx, b.ids)
+	b.ttls, b.err = k.renew(k.ctx, b.ids, b.wait)
 	close(b.done)
 }
 
@@ -175,7 +205,7 @@ func (k *keepAlive) finishOldest() error {
 	defer memory.Of(k.ctx).Give(b.charged)
 	//mutant:false 2 lease-renewed-after-it-was-gone
 	if b.err == nil && b.renewsGone() { // the earlier batch may have been retried, and have the newer result
-		b.ttls, b.err = k.renew(k.ctx, b.ids)
+		b.ttls, b.err = k.renew(k.ctx, b.ids, b.wait)
 	}
 	if b.err != nil {
 		return b.err
@@ -183,9 +213,20 @@ func (k *keepAlive) finishOldest() error {
 	k.noteGone(b)
 	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
-		if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
+		if err := k.sendOrQueue(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// sendOrQueue sends a response, unless the renewal must be retried for a client.
+func (k *keepAlive) sendOrQueue(r *pb.LeaseKeepAliveResponse) error {
+	if r.TTL != renewal.TTLNotYet || k.isPeer {
+		return k.stream.Send(r)
+	}
+	if !k.undecided.add(r.ID, k.Timeout) {
+		return rpctypes.ErrGRPCTimeout
 	}
 	return nil
 }

@@ -1,0 +1,59 @@
+package host
+
+import (
+	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// logObserver reports the log to a capability.LogObserved state machine. The shard owns it.
+type logObserver struct {
+	capability.LogObserver
+	status raft.Status // scratch
+}
+
+// newLogObserver returns nil for any other state machine.
+func newLogObserver(machine Machine) *logObserver {
+	m, ok := machine.(capability.LogObserved[Level])
+	if !ok {
+		return nil
+	}
+	o := m.ObserveLog(Level{kind: readIndexOnly})
+	if o == nil {
+		return nil
+	}
+	return &logObserver{LogObserver: o}
+}
+
+// reportLog must precede the applier's work and the completion of reads.
+func (g *shardGroup) reportLog(s *raft.Save) {
+	o := g.logObserver
+	if o == nil {
+		return
+	}
+	if s != nil {
+		o.reportSave(s)
+	}
+	g.raft.Renew(&o.status)
+	o.Advance(o.status.CommitIndex, g.shared.Executed())
+}
+
+func (o *logObserver) reportSave(s *raft.Save) {
+	switch {
+	//mutant:false observer-keeps-entries-that-a-snapshot-replaces
+	case s.Reset:
+		o.Truncate(1)
+	//mutant:false observer-keeps-truncated-entries
+	case len(s.Entries) > 0:
+		o.Truncate(s.Entries[0].Index)
+	}
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		switch {
+		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
+			o.Append(e.Index, nil)
+		case !session.IsEntry(e.Data): // only the applier knows whether a session's command is a duplicate
+			o.Append(e.Index, e.Data[HeaderBytes:])
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package capability
+
+import "github.com/balsa-raft/balsa/raft"
+
+// LogObserved is a state machine that wants to see commands before they are applied. Level is host.Level.
+type LogObserved[Level any] interface {
+	// ObserveLog is called when the group is joined, and may return nil. A read at the given level returns the read
+	// index without waiting until it is applied.
+	ObserveLog(readIndex Level) LogObserver
+}
+
+// LogObserver follows a member's log. The shard calls it, so it must not block. It does not see the entries from before
+// the start, those that a snapshot replaces, or those of sessions.
+type LogObserver interface {
+	// Truncate reports that the uncommitted entries from an index on are gone.
+	Truncate(from raft.Index)
+	// Append reports an entry, which may not be durable yet. command is empty if the entry has none.
+	Append(i raft.Index, command []byte)
+	// Advance reports a commit index before the state machine applies it, and before a leader's read returns it.
+	Advance(committed, applied raft.Index)
+}
+
+// LeaseStore is what a *kv.Store offers, through package private, so that renewals need not wait for its disk.
+type LeaseStore interface {
+	// AffectsLeases reports whether an encoded command changes leases, the lessor, alarms or auth.
+	AffectsLeases(command []byte) bool
+	// CheckWriter returns the result of check, which verifies that a user may write all keys of a lease. It skips the
+	// call if that is already known for this auth revision.
+	CheckWriter(id int64, user string, authRevision uint64, check func() error) error
+}

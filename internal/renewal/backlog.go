@@ -1,0 +1,130 @@
+package renewal
+
+import (
+	"sync"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// Backlog has a member's lease commands that are committed, but not yet applied. The zero value knows no entries.
+type Backlog struct {
+	readLevel balsa.Level // constant once the group is joined
+
+	mu sync.Mutex
+	backlogState
+}
+
+type backlogState struct {
+	committed, applied balsa.Index // the store may be ahead of applied
+	barrier            balsa.Index // no lease is known until this entry is applied
+	rules              balsa.Index // the last change of alarms or auth, which can make a grant fail
+
+	leases map[int64]*command // the last grant or revocation of each lease
+	keeps  []*command         // oldest first
+}
+
+// Observed is embedded in a state machine, so that its host fills a Backlog.
+type Observed struct {
+	backlog *Backlog
+	store   capability.LeaseStore
+}
+
+var _ capability.LogObserved[balsa.Level] = Observed{}
+
+// Observe returns the Observed for a state machine that wraps store.
+func (b *Backlog) Observe(store *kv.Store) Observed {
+	return Observed{b, private.Of[capability.LeaseStore](store)}
+}
+
+// ObserveLog implements capability.LogObserved.
+func (o Observed) ObserveLog(readIndex balsa.Level) capability.LogObserver {
+	o.backlog.readLevel, o.backlog.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
+	return &observer{backlog: o.backlog, store: o.store}
+}
+
+// ReadLevel returns the level of a read that confirms the commit index, but does not wait until it is applied.
+func (b *Backlog) ReadLevel() balsa.Level { return b.readLevel }
+
+// Covers reports whether the store and the backlog together have all that a renewal must know of the log up to i.
+func (b *Backlog) Covers(i balsa.Index) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	//mutant:true 1 renewal-confirmed-before-the-read-index
+	return i <= b.committed && b.barrier <= b.applied
+}
+
+// add adds a committed command. The caller holds mu.
+func (b *Backlog) add(c *command) {
+	id, isForLease := c.leaseID()
+	switch {
+	case isForLease:
+		//mutant:false grant-hides-an-unapplied-revocation
+		if b.leases[id] != nil {
+			c.after = b.leases[id].index
+		}
+		b.leases[id] = c
+	case c.keep != nil:
+		//mutant:skip lessor-predicted-across-a-gap
+		c.after = min(b.barrier, c.index)
+		b.keeps = append(b.keeps, c)
+	//mutant:false renewal-overtakes-auth-enable
+	case c.enablesAuth:
+		b.barrier = max(b.barrier, c.index)
+	default:
+		b.rules = c.index
+	}
+}
+
+// remove removes the oldest command. The caller holds mu.
+func (b *Backlog) remove(c *command) {
+	id, isForLease := c.leaseID()
+	switch {
+	//mutant:true 2 applied-grant-drops-a-later-revocation
+	case isForLease && b.leases[id] == c:
+		delete(b.leases, id)
+	case c.keep != nil:
+		popFront(&b.keeps)
+	}
+}
+
+// lessorChanges returns the unapplied changes of the lessor, up to the first one that follows the barrier.
+func (b *Backlog) lessorChanges() (changes []*kv.KeepLeasesRequest) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.keeps {
+		if c.after > b.applied {
+			break
+		}
+		changes = append(changes, c.keep)
+	}
+	return changes
+}
+
+// grantOf returns the unapplied grant of a lease, or nil. known is false if only the applier can decide whether the
+// lease exists. That holds for any revocation, which may depend on the lease's keys.
+func (b *Backlog) grantOf(id int64) (grant *command, known bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c := b.leases[id]
+	switch {
+	//mutant:false lease-predicted-across-a-gap
+	case b.barrier > b.applied:
+		return nil, false
+	case c == nil:
+		return nil, true
+	//mutant:false 1 renewal-overtakes-a-revocation
+	case c.revoke != nil || c.after > b.applied:
+		return nil, false
+	}
+	return c, true
+}
+
+// isOnlyChange reports whether a grant is still the last command for its lease, and alarms and auth are up to date.
+func (b *Backlog) isOnlyChange(c *command) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.leases[c.grant.ID] == c && max(b.barrier, b.rules) <= b.applied
+}

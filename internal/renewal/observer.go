@@ -1,0 +1,117 @@
+package renewal
+
+import (
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// commandsMax bounds the commands that an observer keeps. Further ones count as unknown.
+const commandsMax = 1 << 15
+
+// command is an entry that affects leases. Neither grant, revoke nor keep is set if it changes alarms or auth.
+type command struct {
+	index  balsa.Index
+	grant  *kv.LeaseGrantRequest
+	caller *auth.Caller
+	revoke *kv.LeaseRevokeRequest
+	keep   *kv.KeepLeasesRequest
+
+	// after is the last earlier entry that may change the outcome of grant or keep. It is set at the commit.
+	after balsa.Index
+	// enablesAuth is set if a renewal must wait for this entry, or an anonymous client could renew after it.
+	enablesAuth bool
+}
+
+// leaseID returns the lease that the command grants or revokes.
+func (c *command) leaseID() (id int64, ok bool) {
+	switch {
+	case c.grant != nil:
+		return c.grant.ID, true
+	case c.revoke != nil:
+		return c.revoke.ID, true
+	}
+	return 0, false
+}
+
+// observer implements capability.LogObserver. It passes commands to a Backlog when they are committed, and removes them
+// when they are applied. The shard owns it.
+type observer struct {
+	backlog *Backlog
+	store   capability.LeaseStore
+
+	uncommitted, unapplied []*command // oldest first
+	last                   balsa.Index
+	unknown                balsa.Index // Invariant: it has seen every entry after unknown, up to last
+	committed, applied     balsa.Index
+}
+
+// Truncate implements capability.LogObserver.
+func (o *observer) Truncate(from balsa.Index) {
+	o.last = min(o.last, max(from-1, o.committed))
+	o.unknown = min(o.unknown, o.last)
+	//mutant:false 2 truncated-lease-command-counts
+	for n := len(o.uncommitted); n > 0 && o.uncommitted[n-1].index > o.last; n-- {
+		o.uncommitted = o.uncommitted[:n-1]
+	}
+}
+
+// Append implements capability.LogObserver.
+func (o *observer) Append(i balsa.Index, encoded []byte) {
+	//mutant:skip gap-in-the-observed-log-ignored
+	o.skipTo(i - 1)
+	o.last = i
+	if len(encoded) == 0 || !o.store.AffectsLeases(encoded) {
+		return
+	}
+	var c kv.Command
+	isFull := len(o.uncommitted)+len(o.unapplied) >= commandsMax
+	if isFull || c.UnmarshalBinary(encoded) != nil {
+		//mutant:skip dropped-lease-command-ignored
+		o.unknown = i
+		return
+	}
+	o.uncommitted = append(o.uncommitted, &command{
+		index: i, grant: c.LeaseGrant, caller: c.Caller, revoke: c.LeaseRevoke, keep: c.KeepLeases,
+		enablesAuth: c.Auth != nil && c.Auth.Op == auth.Enable,
+	})
+}
+
+// skipTo records that the log has entries up to i. Those that were not reported are unknown.
+func (o *observer) skipTo(i balsa.Index) {
+	if i > o.last {
+		o.last, o.unknown = i, i
+	}
+}
+
+// Advance implements capability.LogObserver.
+func (o *observer) Advance(committed, applied balsa.Index) {
+	if committed == o.committed && applied == o.applied {
+		return
+	}
+	o.committed, o.applied = committed, applied
+	//mutant:skip unobserved-commit-ignored
+	o.skipTo(committed)
+	b := o.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.committed, b.applied = committed, applied
+	b.barrier = max(b.barrier, min(o.unknown, committed))
+	//mutant:true 2 uncommitted-lease-command-counts
+	for len(o.uncommitted) > 0 && o.uncommitted[0].index <= committed {
+		c := popFront(&o.uncommitted)
+		b.add(c)
+		o.unapplied = append(o.unapplied, c)
+	}
+	for len(o.unapplied) > 0 && o.unapplied[0].index <= applied {
+		b.remove(popFront(&o.unapplied))
+	}
+}
+
+func popFront(queue *[]*command) *command {
+	first := (*queue)[0]
+	(*queue)[0] = nil
+	*queue = (*queue)[1:]
+	return first
+}

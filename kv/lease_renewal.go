@@ -1,0 +1,68 @@
+package kv
+
+import (
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+)
+
+type leaseCapability = private.Capability[capability.LeaseStore]
+
+var _ private.Provider[capability.LeaseStore] = (*Store)(nil)
+
+// leaseStore implements capability.LeaseStore.
+type leaseStore struct{ s *Store }
+
+func (s *Store) offerLeases() {
+	s.leaseCapability = private.Offer[capability.LeaseStore](s, leaseStore{s})
+}
+
+// AffectsLeases implements capability.LeaseStore. A command that this version cannot read may affect anything.
+func (leaseStore) AffectsLeases(command []byte) bool {
+	d := decoder{rest: command}
+	format, kind := d.byte(), d.byte()
+	if kind == kindCaller {
+		_, _, kind = d.bytes(), d.uvarint(), d.byte()
+	}
+	switch kind {
+	case kindPut, kindDeleteRange, kindTxn, kindCompact, kindPublish, kindPeerURLs, kindForget:
+		return format != commandFormat
+	}
+	return true
+}
+
+// leaseRenewer caches that a user may write all keys that a lease had at a revision. Unlike lease.writer, it is set by
+// readers, so commands must not use it.
+type leaseRenewer struct {
+	writer leaseWriter
+	at     int64
+}
+
+// CheckWriter implements capability.LeaseStore.
+func (ls leaseStore) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
+	s, writer := ls.s, leaseWriter{user, authRevision}
+	s.mu.RLock()
+	l, at := s.visibleLease(id), s.visible.current
+	isCacheable := l != nil && s.disk != nil // in memory, lease.changed is not maintained
+	isKnown := isCacheable && l.isWritableBy(writer, at)
+	s.mu.RUnlock()
+	if isKnown {
+		return nil
+	}
+	err := check()
+	//mutant:true 1 kv-denied-renewer-cached
+	if err == nil && isCacheable {
+		l.renewer.Store(&leaseRenewer{writer, at})
+	}
+	return err
+}
+
+// isWritableBy reports whether a cache shows that w may write all keys of the lease, at the visible revision or later.
+func (l *lease) isWritableBy(w leaseWriter, visible int64) bool {
+	if l.writer != nil && *l.writer == w {
+		return true
+	}
+	r := l.renewer.Load()
+	//mutant:true 2 kv-renewer-cached-for-anyone
+	//mutant:true 3 kv-renewer-cached-across-new-keys
+	return r != nil && r.writer == w && min(l.changed.Load(), visible) <= r.at
+}
