@@ -1,0 +1,25 @@
+package main
+
+import (
+	"encoding/xml"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestStallFiguresAndChart(t *testing.T) {
+	var puts timeline
+	for i := range time.Duration(200) {
+		puts = append(puts, timedPut{sent: (i - 100) * 10 * time.Millisecond, took: (i + 1) * time.Millisecond})
+	}
+	puts[100].failed = true
+	if before := puts.between(-time.Second, 0); before.p99Millis() != 99 || before.failed() != 0 {
+		t.Errorf("before the stall: p99 of %v ms, %d failed", before.p99Millis(), before.failed())
+	}
+	b := &stallBench{serverBench: serverBench{runner: &runner{length: 4 * time.Second}}, margin: time.Second}
+	svg := b.chart([]*stallResult{{system: "a<b", puts: [serverMembers]timeline{puts, puts}, leases: 30, lost: 1}})
+	err := xml.Unmarshal(svg, new(struct{}))
+	if err != nil || !strings.Contains(string(svg), "2 of 400 puts failed, 1 of 30 leases lost") {
+		t.Errorf("%v:\n%s", err, svg)
+	}
+}
