@@ -42,8 +42,7 @@ type Hub struct {
 	notified   int64 // the streams are marked for all events up to this revision
 	interests  ranges[*interest]
 	streams    map[*Stream]int // streams with watchers, and how many each has
-	watchers   int
-	previous   int // how many watchers want previous values
+	previous   int             // how many watchers want previous values
 	tail       tail
 	shared     sharedWindows
 	fresh      []kv.Event // the watched events that the current Advance has found

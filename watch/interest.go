@@ -80,7 +80,7 @@ func (h *Hub) register(s *Stream, w *watcher, sel selection) {
 		h.interests.add(sel.key, sel.end, sel.single, w.interest)
 	}
 	w.interest.watchers++
-	h.watchers++
+	h.counters.watchers.Add(1)
 	h.streams[s]++
 	if w.previous {
 		h.previous++
@@ -93,7 +93,7 @@ func (h *Hub) unregister(w *watcher) {
 	i := w.interest
 	i.synced = without(i.synced, w)
 	i.watchers--
-	h.watchers--
+	h.counters.watchers.Add(-1)
 	h.streams[i.stream]--
 	if i.watchers == 0 {
 		h.interests.remove(i.key, i.end, i.single, i)

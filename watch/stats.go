@@ -13,21 +13,17 @@ type Stats struct {
 
 // counters add up what the streams have reported.
 type counters struct {
-	streams, slow, pending atomic.Int64
-	events                 atomic.Uint64
+	streams, watchers, slow, pending atomic.Int64
+	events                           atomic.Uint64
 }
 
-// Stats returns the current totals.
+// Stats returns the current totals. It never waits for the store.
 func (h *Hub) Stats() Stats {
 	c := &h.counters
-	s := Stats{
+	return Stats{
 		Streams: int(c.streams.Load()), Slow: int(c.slow.Load()), Pending: int(c.pending.Load()),
-		Events: c.events.Load(),
+		Watchers: int(c.watchers.Load()), Events: c.events.Load(),
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	s.Watchers = h.watchers
-	return s
 }
 
 // load is a stream's contribution to Stats.

@@ -6,18 +6,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/health"
 )
 
-// The checks of what makes a cluster slow: disks, lag, pauses, elections and clients.
+// The checks of what makes a cluster slow: lag, pauses, elections and clients.
 
-const (
-	// SamplesMin is how many operations a Latency needs. Every disk has a slow fsync now and then.
-	SamplesMin = 3
-	// A disk is slow from fsyncMax, or from fsyncUnusual if that is fsyncFactor times the fastest member's latency.
-	fsyncMax     = 50 * time.Millisecond
-	fsyncUnusual = 15 * time.Millisecond
-	fsyncFactor  = 5
-)
+// SamplesMin is how many operations a Latency needs. Every disk has a slow fsync now and then.
+const SamplesMin = 3
 
 // exceeds needs both the mean and the median: outliers raise the first, and the second is only known to a factor of 2.
 func (l Latency) exceeds(limit time.Duration) bool {
@@ -31,50 +27,9 @@ func (l Latency) String() string {
 	return sprintf("%s on average (p99 %s) over the last %s", duration(l.Mean), duration(l.P99), duration(l.Span))
 }
 
-// fastestDisk returns the member with the lowest fsync latency, or nil.
-func (c *cluster) fastestDisk() (fastest *member) {
-	for _, m := range c.reporting() {
-		if l := m.seen.Report.Fsync; l.Count >= SamplesMin && m.seen.Report.DiskTrouble == "" &&
-			(fastest == nil || l.Mean < fastest.seen.Report.Fsync.Mean) {
-			fastest = m
-		}
-	}
-	return fastest
-}
-
-func (c *cluster) hasSlowDisk(m *member) bool {
-	r, limit := m.seen.Report, fsyncMax
-	if fastest := c.fastestDisk(); fastest != nil {
-		limit = min(limit, max(fsyncUnusual, fsyncFactor*fastest.seen.Report.Fsync.Mean))
-	}
-	return r.Fsync.exceeds(limit) || r.DiskTrouble != "" && r.Disk.Surplus >= 0
-}
-
-func checkSlowDisk(c *cluster) (found []Finding) {
-	for _, m := range slices.DeleteFunc(c.reporting(), func(m *member) bool { return !c.hasSlowDisk(m) }) {
-		r := m.seen.Report
-		f := Finding{
-			Severity: Warning, Members: []string{m.title},
-			Problem:  sprintf("The disk of %s is slow: an fsync takes %s.", m.title, duration(r.Fsync.Mean)),
-			Evidence: []string{sprintf("WAL fsync on %s: %s", m.title, r.Fsync)},
-			Advice:   "Stop what else uses that disk, or move the data directory to a faster one, such as a local SSD.",
-			Commands: []string{onHost("iostat -x 1 5", m.title)},
-		}
-		if r.DiskTrouble != "" {
-			f.Problem, f.Evidence = sprintf("The disk of %s is stalled.", m.title), []string{trim(r.DiskTrouble)}
-		}
-		if fast := c.fastestDisk(); fast != nil && !c.hasSlowDisk(fast) {
-			f.Evidence = append(f.Evidence, sprintf("on %s: %s", fast.title, duration(fast.seen.Report.Fsync.Mean)))
-			c.adviseTransfer(&f, m, fast)
-		}
-		found = append(found, f)
-	}
-	return found
-}
-
 // adviseTransfer adds a leadership transfer to a finding about the leader.
 func (c *cluster) adviseTransfer(f *Finding, from, to *member) {
-	if from == c.leader && to != from && !to.Learner {
+	if from == c.leader && to != from && !to.Learner && !movesLeadership(from, to) {
 		f.Advice += sprintf(" Until then, transfer leadership to %s, so that fewer requests wait for %s.", to.title,
 			from.title)
 		f.Commands = slices.Insert(f.Commands, 0, c.command("move-leader", to.title))
@@ -124,13 +79,17 @@ func (c *cluster) lagCause(m *member) (cause, advice string) {
 		return "", search
 	case c.hasSlowDisk(m):
 		return "its disk is slow", "Give it a faster disk."
+	case r.Health.isStalled(health.StoreWrite) || r.Health.delay(health.StoreRead) >= fsyncMax:
+		return "the disk of its store is slow", "Give it a faster disk."
 	case len(r.pausesSince(recently)) > 0:
 		return "its process was paused", "Check its CPU limit, and its host's load and swap."
 	case slices.ContainsFunc(c.slowLinks(), toLeader) || slices.ContainsFunc(c.brokenLinks(), toLeader):
 		return "its connection to the leader is slow or broken", "Repair the network between it and the leader."
 	case c.leader.seen.Report.peer(m.ID).Snapshot:
 		return "it is receiving a snapshot from the leader", wait
-	case r.Time.Sub(r.Started) < recently:
+	case r.Health.isDegraded(health.Replication):
+		return "entries reach it slowly", "Check its bandwidth to the leader."
+	case r.Time.Sub(r.Started) < recently && !r.Health.isDegraded(health.Apply):
 		return "it has just started", wait
 	case r.Durable >= r.Applied+max(m.seen.Lag, 1):
 		return "it applies entries more slowly than they arrive", "Give it more CPU or memory, or reduce the writes."
@@ -191,7 +150,7 @@ func checkElections(c *cluster) []Finding {
 		f.Severity = Warning
 	}
 	for _, e := range all[max(0, len(all)-5):] {
-		how := map[bool]string{false: "was elected", true: "took over on request"}[e.Transfer]
+		how := map[bool]string{false: "was elected", true: "took over by a transfer"}[e.Transfer]
 		f.Evidence = append(f.Evidence, sprintf("%s: %s %s in term %d", moment(e.At), c.title(e.Leader), how, e.Term))
 	}
 	for _, m := range c.reporting() {

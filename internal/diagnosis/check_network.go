@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/health"
 )
 
 // The check of the round trips between members.
@@ -14,21 +15,42 @@ import (
 func (c *cluster) longLinks() []link {
 	return c.links(func(l link) bool {
 		heartbeat := l.from.seen.Report.Heartbeat
-		return heartbeat > 0 && !l.peer().Down && l.peer().RTT.exceeds(max(heartbeat/2, rttMin))
+		isLong := l.peer().RTT.exceeds(max(heartbeat/2, rttMin)) || l.degradedDelay() >= rttMin
+		return heartbeat > 0 && !l.peer().Down && isLong
 	})
 }
 
-// slowLinks returns the long links that the timeouts do not suit, or whose round trips vary as with packet loss. Mere
-// distance is no fault.
+// slowLinks returns the long links that the timeouts do not suit, whose round trips vary as with packet loss, or that
+// are much slower than a detour. Mere distance is no fault.
 func (c *cluster) slowLinks() []link {
 	return slices.DeleteFunc(c.longLinks(), func(l link) bool {
 		rtt := l.peer().RTT
 		isSteady := rtt.P99 < rttSpread*rtt.P50
-		return isSteady && !l.exceedsTimeouts()
+		return isSteady && !l.exceedsTimeouts() && l.degradedDelay() == 0 && !c.hasFasterDetour(l)
 	})
 }
 
-const rttHeartbeats, rttSpread = 4, 4
+const rttHeartbeats, rttSpread, rttDetourFactor = 4, 4, 4
+
+// degradedDelay returns the current round trip of a link that makes its member degraded, and zero for any other.
+func (l link) degradedDelay() time.Duration {
+	r := l.from.seen.Report
+	if r.Leader != l.to.ID || !r.Health.isDegraded(health.Link) {
+		return 0
+	}
+	return r.Health.delay(health.Link)
+}
+
+func (l link) roundTrip() time.Duration { return max(l.peer().RTT.Mean, l.degradedDelay()) }
+
+// hasFasterDetour finds a slow link between two followers, which makes neither of them degraded.
+func (c *cluster) hasFasterDetour(l link) bool {
+	return slices.ContainsFunc(c.running(), func(via *member) bool {
+		first, second := link{l.from, via}.peer().RTT, link{via, l.to}.peer().RTT
+		isMeasured := min(first.Count, second.Count) >= SamplesMin
+		return isMeasured && l.peer().RTT.exceeds(rttDetourFactor*(first.Mean+second.Mean))
+	})
+}
 
 func (l link) exceedsTimeouts() bool {
 	return l.peer().RTT.exceeds(rttHeartbeats * l.from.seen.Report.Heartbeat)
@@ -42,7 +64,7 @@ func checkDistantLeader(c *cluster) []Finding {
 		return nil
 	}
 	near := link{others[0], others[1]}.peer().RTT
-	if near.Count < SamplesMin || 2*near.P99 > long[0].peer().RTT.Mean {
+	if near.Count < SamplesMin || 2*near.P99 > long[0].peer().RTT.Mean || movesLeadership(c.leader, others[0]) {
 		return nil
 	}
 	return []Finding{{
@@ -62,8 +84,8 @@ func checkSlowNetwork(c *cluster) []Finding {
 	if len(slow) == 0 {
 		return checkDistantLeader(c)
 	}
-	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.peer().RTT.Mean, b.peer().RTT.Mean) })
-	blamed, rtt := c.blame(slow), worst.peer().RTT.Mean
+	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.roundTrip(), b.roundTrip()) })
+	blamed, rtt := c.blame(slow), worst.roundTrip()
 	f := Finding{
 		Severity: Warning, Members: titles(blamed),
 		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),

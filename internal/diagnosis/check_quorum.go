@@ -71,7 +71,7 @@ func withEndpoint(flags, endpoint string) string {
 
 func checkQuorum(c *cluster) []Finding {
 	if c.leader != nil {
-		return nil
+		return checkStalledWrites(c)
 	}
 	voters, running := c.voters(), c.runningVoters()
 	if len(running) >= c.quorum() {
@@ -202,7 +202,7 @@ func checkDown(c *cluster) (found []Finding) {
 				c.command("members", "remove", m.argument())),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
-		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() {
+		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {
 			f.Problem += " One more failure would lose the quorum."
 		}
 		found = append(found, f)

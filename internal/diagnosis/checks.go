@@ -153,8 +153,12 @@ func (c *cluster) summary(d Diagnosis) string {
 		return sprintf("There is no leader for %s, so writes there fail.", list(titles(c.running())))
 	case c.leader == nil:
 		return "There is no leader, so writes fail."
+	case len(c.blockingWrites()) > 0:
+		return "Writes fail, because too many voters are stalled."
 	case !d.Healthy && d.Findings[0].Severity == Critical:
 		return "The cluster needs attention now."
+	case !d.Healthy && !c.hasQuorumWithout(c.votersWith((*Report).mayHaveStalledWAL)):
+		return "Writes may fail, because too many disks have not completed a test fsync. Check again."
 	case !d.Healthy:
 		return sprintf("The cluster is available and %s is the leader, but it needs attention.", c.leader.title)
 	case len(c.members) == 1:

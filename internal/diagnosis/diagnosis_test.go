@@ -86,7 +86,7 @@ func TestFindings(t *testing.T) {
 		{"a tuned WAN", each(func(r *Report) { r.Peers[0].RTT, r.Heartbeat = steady(500*ms), 2*s }), "", ""},
 		{"three regions", each(func(r *Report) { r.Peers[0].RTT, r.Peers[1].RTT = steady(60*ms), steady(300*ms) }),
 			"", ""},
-		{"a lossy link", func(r []*Report) { r[1].Peers[1].RTT = Latency{s, 20, 90 * ms, 40 * ms, 400 * ms} },
+		{"a lossy link", func(r []*Report) { r[1].Peers[1].RTT = Latency{s, 20, 90 * ms, 40 * ms, 400 * ms, 0} },
 			"warning slow-network n2 n3", ""},
 		{"a leader that is slightly further", func(r []*Report) {
 			r[0].Peers[0].RTT, r[0].Peers[1].RTT, r[1].Peers[1].RTT = steady(52*ms), steady(52*ms), steady(48*ms)

@@ -67,6 +67,9 @@ type Report struct {
 	// Errors are those of a partial report that have no field.
 	Errors []string `json:"errors,omitzero"`
 
+	Health *Health `json:"health,omitzero"` // nil from 0.4.0 and older
+	Dir    string  `json:"dir,omitzero"`    // the data directory
+
 	Fsync     Latency       `json:"fsync,omitzero"`
 	Apply     Latency       `json:"apply,omitzero"`
 	Heartbeat time.Duration `json:"heartbeat,omitzero"`
@@ -119,6 +122,8 @@ type Latency struct {
 	Mean  time.Duration `json:"mean"`
 	P50   time.Duration `json:"p50"`
 	P99   time.Duration `json:"p99"`
+	// Unfinished is the age of a test's fsync that is overdue. The other durations are lower bounds then.
+	Unfinished time.Duration `json:"unfinished,omitzero"`
 }
 
 // Election is a change of the leader.

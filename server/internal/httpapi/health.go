@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -30,6 +31,8 @@ type healthChecks []healthCheck
 //
 // A member that has not caught up since its start is live, although serializable reads block. It may be waiting for
 // other members to start. If all were killed for that, no leader would ever be elected.
+//
+// So is a member with a stalled disk. It forwards requests or renews leases, and could not start again on that disk.
 func (s *endpoints) livez() healthChecks {
 	return healthChecks{{"serializable_read", func(context.Context) error { return s.Node.Err() }}}
 }
@@ -44,23 +47,47 @@ func (s *endpoints) readyz() healthChecks {
 	}
 }
 
-// checkRead does a linearizable read. Without a leader it fails at once, because a probe times out before the read
-// would, and would not get the reason.
+// checkRead does a linearizable read. It fails at once if the reason is known, which a timeout would hide.
 func (s *endpoints) checkRead(ctx context.Context) error {
-	if !s.View.HasLeader() {
+	v := s.Metrics.Health.View()
+	switch {
+	case !s.reachesLeader(v):
 		return rpctypes.ErrGRPCNoLeader
+	case v.WritesStalled:
+		return errWritesStalled
+	case isStalled(v.Self):
+		// Even with a proxy: if it passed, a rolling update would stop a member that the quorum now depends on.
+		return fmt.Errorf("this member is stalled (%s): run \"balsa doctor\"", v.Self.Stalled)
 	}
 	if s.Node.Status().Repair != "" {
 		if err := s.Node.Behind(); err != nil { // the read would wait for the repair
 			return err
 		}
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.Timeout)
-	defer cancel()
-	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
-		return etcdapi.ReadError(ctx, err)
+	if err := s.read(ctx, v); err != nil {
+		return etcdapi.ReadError(context.WithoutCancel(ctx), err) // the deadline is not the client's
 	}
 	return nil
+}
+
+var errWritesStalled = errors.New("no write can commit, because too many voters have a stalled WAL")
+
+// isStalled ignores a long flush or batch on a member that is no slower than the others.
+func isStalled(m health.Member) bool {
+	return m.Stalled == health.WAL || m.Stalled != health.None && m.Degraded != health.None
+}
+
+func (s *endpoints) reachesLeader(v *health.View) bool {
+	return s.View.HasLeader() || v.Proxy != 0 && v.Self.Degraded == health.Link
+}
+
+// read does a linearizable read, unless a healthy peer serves those of this member's clients.
+func (s *endpoints) read(ctx context.Context, v *health.View) error {
+	if v.Proxy != 0 && s.Node.Behind() == nil {
+		return nil
+	}
+	_, err := s.Node.Read(ctx, balsa.Linearizable)
+	return err
 }
 
 func (s *endpoints) checkCorrupt(context.Context) error {
@@ -75,8 +102,8 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 
 // checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
 // next member while the quorum still depends on that one.
-func (s *endpoints) checkVoter(context.Context) error {
-	for deadline := time.Now().Add(s.Timeout); ; time.Sleep(member.ViewAgeMax) {
+func (s *endpoints) checkVoter(ctx context.Context) error {
+	for ; ; time.Sleep(member.ViewAgeMax) {
 		st := s.Node.Status()
 		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
 		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
@@ -85,15 +112,26 @@ func (s *endpoints) checkVoter(context.Context) error {
 			return errors.New("not supported for learner")
 		case st.MembersPending == "" || waits:
 			return nil
-		case st.Leader == 0 || time.Now().After(deadline):
+		case st.Leader == 0 || ctx.Err() != nil:
 			return errors.New("a promotion is in progress")
 		}
 	}
 }
 
-// probeContext is the context of a health check. net/http cancels the request's own when the client half-closes the
-// connection, as netcat does, and a healthy member would fail the check. Each check has its own timeout.
-func probeContext(r *http.Request) context.Context { return context.WithoutCancel(r.Context()) }
+// A probe responds within kubelet's default timeout of a second. It waits longer only if the heartbeat interval was
+// raised for distant members, whose reads would otherwise never pass.
+const probeTimeoutMin, probeHeartbeats = 800 * time.Millisecond, 8
+
+// probe gives all checks of a request one deadline. It detaches them from the request's context: net/http cancels that
+// when the client half-closes the connection, as netcat does, and a healthy member would fail.
+func (s *endpoints) probe(serve http.HandlerFunc) http.HandlerFunc {
+	return get(func(w http.ResponseWriter, r *http.Request) {
+		timeout := max(probeTimeoutMin, probeHeartbeats*s.Config.HeartbeatInterval)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
+		defer cancel()
+		serve(w, r.WithContext(ctx))
+	})
+}
 
 // serveAll runs the checks that ?exclude= does not name.
 func (checks healthChecks) serveAll(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +145,7 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 	var report strings.Builder
 	failed := false
 	for _, c := range checks {
-		if err := c.run(probeContext(r)); err != nil {
+		if err := c.run(r.Context()); err != nil {
 			failed = true
 			fmt.Fprintf(&report, "[-]%s failed: %v\n", c.name, err)
 		} else {
@@ -126,23 +164,23 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, "ok\n")
 }
 
-// serveHealth reports whether this member can serve a linearizable read or, with ?serializable=true, whether it is
+// serveHealth reports whether this member can serve reads and writes or, with ?serializable=true, whether it is
 // live. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
 func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	reason := s.activeAlarm(query["exclude"])
 	if reason == "" {
-		reason = s.unhealthy(probeContext(r), query.Get("serializable") == "true")
+		reason = s.unhealthy(r.Context(), query.Get("serializable") == "true")
 	}
-	health, code, count := "true", http.StatusOK, s.Metrics.Healthy
+	healthy, code, count := "true", http.StatusOK, s.Metrics.Healthy
 	if reason != "" {
-		health, code, count = "false", http.StatusServiceUnavailable, s.Metrics.Unhealthy
+		healthy, code, count = "false", http.StatusServiceUnavailable, s.Metrics.Unhealthy
 	}
 	count.Inc()
 	listener.WriteJSON(w, code, struct {
 		Health string `json:"health"`
 		Reason string `json:"reason"`
-	}{health, reason})
+	}{healthy, reason})
 }
 
 // activeAlarm returns etcd's text for an active alarm that is not excluded, or "".
@@ -169,12 +207,14 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	if repair := s.Node.Status().Repair; repair != "" {
 		return "CORRUPT: " + repair
 	}
-	if !s.View.HasLeader() {
+	v := s.Metrics.Health.View()
+	switch {
+	case !s.reachesLeader(v):
 		return "RAFT NO LEADER"
+	case v.WritesStalled:
+		return "WRITES STALLED: " + errWritesStalled.Error()
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
-	defer cancel()
-	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
+	if err := s.read(ctx, v); err != nil {
 		return "RANGE ERROR:" + err.Error()
 	}
 	return ""

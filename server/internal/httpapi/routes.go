@@ -12,15 +12,15 @@ import (
 // probeRoutes are the paths of the metrics listeners, which often lack TLS and client certificates.
 func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
-		"/health":  get(s.serveHealth),
-		"/livez":   get(s.livez().serveAll), // each check has a path, too: see below
-		"/readyz":  get(s.readyz().serveAll),
+		"/health":  s.probe(s.serveHealth),
+		"/livez":   s.probe(s.livez().serveAll), // each check has a path, too: see below
+		"/readyz":  s.probe(s.readyz().serveAll),
 		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics has the same information
 		"/metrics": get(s.Metrics.Handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {
 		for _, c := range checks {
-			all[path+c.name] = get(healthChecks{c}.serve)
+			all[path+c.name] = s.probe(healthChecks{c}.serve)
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -36,6 +37,7 @@ type sink func(v float64, labels ...string)
 type state struct {
 	*Member
 	node                balsa.Status
+	health              *health.View
 	connections         []balsa.Connection
 	counts              kv.Counts
 	watches             watch.Stats
@@ -48,6 +50,7 @@ func (s *Member) state() *state {
 	st := &state{
 		Member: s, node: s.Node.Status(), connections: s.Node.Connections(), counts: s.Store.Counts(),
 		watches: s.Watches.Stats(), size: float64(s.Store.Size()), self: etcdapi.HexID(s.Config.ID),
+		health: s.Metrics.Health.View(),
 	}
 	st.revision, st.compacted = s.Store.Revision()
 	return st
@@ -64,16 +67,18 @@ func (s *state) scrubbed() (bytes, seconds float64) {
 }
 
 // evidenceTime returns when a repair last saved a corrupt file. Unlike a counter, this survives the restart that a
-// repair involves. The kernel caches the file lookups.
+// repair involves.
 func (s *state) evidenceTime() float64 {
 	if !s.Config.hasRealDir() {
 		return 0
 	}
-	info, err := os.Stat(filepath.Join(s.Config.Dir, datadir.EvidenceDir))
-	if err != nil {
-		return 0
-	}
-	return float64(info.ModTime().Unix())
+	return s.sampler.evidence.Get(func() float64 {
+		info, err := os.Stat(filepath.Join(s.Config.Dir, datadir.EvidenceDir))
+		if err != nil {
+			return 0
+		}
+		return float64(info.ModTime().Unix())
+	})
 }
 
 // read returns a metric with one value.
@@ -257,6 +262,14 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return float64(s.Store.Level()) }),
 	gauge("balsa_catching_up", "1 if this member has not yet caught up since it started, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.Member.Node.Behind() != nil) }),
+	gauge("balsa_disk_trouble", "1 if this member's disk is full or stalled, 0 otherwise.",
+		func(s *state) float64 { return metrics.BoolValue(s.hasDiskTrouble()) }),
+	gauge("balsa_writes_stalled", "1 if stalled WALs leave no quorum that can commit a write, 0 otherwise.",
+		func(s *state) float64 { return metrics.BoolValue(s.health.WritesStalled) }),
+	readComponents("balsa_degraded", "1 for the component that makes this member much slower than the others.",
+		func(m *health.Member, c health.Component) float64 { return metrics.BoolValue(m.Degraded == c) }),
+	readComponents("balsa_delay_seconds", "The current delay of a component, including the age of unfinished work.",
+		func(m *health.Member, c health.Component) float64 { return m.Delays[c].Seconds() }),
 	gauge("balsa_corrupt", "1 while this member has corruption that is not repaired, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.node.Repair != "") }),
 	counter("balsa_corruptions_total", "The number of times that this member has found corruption since it started.",

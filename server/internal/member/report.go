@@ -7,17 +7,24 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
+// reportWait bounds the sum of a report's waits for the disk.
+const reportWait = 900 * time.Millisecond
+
 // Report describes this member for the diagnosis. It needs no leader.
 func (s *Member) Report(ctx context.Context) *diagnosis.Report {
+	ctx, cancel := context.WithTimeout(ctx, reportWait)
+	defer cancel()
 	st := s.state()
 	n := st.node
 	r := &diagnosis.Report{
@@ -28,7 +35,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term),
 		Durable: uint64(n.DurableIndex), Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
 		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Pending: s.withMemberNames(n.MembersPending),
-		Peers:   st.peers(),
+		Peers: st.peers(), Health: diagnosis.HealthOf(st.health), Dir: s.Config.Dir,
 		Stopped: n.Stopped, Repair: n.Repair, Divergence: s.withMemberNames(n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.Config.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Config.Listeners, Settings: s.Config.Shared,
@@ -37,12 +44,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		r.Behind = err.Error()
 	}
 	if n.Leader == 0 && n.LastIndex == 0 && s.Config.Dir != "" {
-		switch dir, _ := datadir.Inspect(s.Config.Env.Files(), s.Config.Dir); {
-		case dir.Replacing:
-			r.Condition = condition.Replacing
-		case dir.HasEtcdFiles:
-			r.Condition = condition.Migrating
-		}
+		r.Condition = s.sampler.condition.Get(s.dirCondition)
 	}
 	for _, a := range AlarmsOf(s.Store, pb.AlarmType_NONE) {
 		r.Alarms = append(r.Alarms, diagnosis.Alarm{Member: diagnosis.ID(a.MemberID), Type: a.Alarm.String()})
@@ -60,13 +62,26 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	})
 	r.Load, r.Clients = s.Clients.Load()
 	s.addHistory(r)
-	if r.Fsync.Count < diagnosis.SamplesMin && s.Config.hasRealDir() && !s.Config.NoFsync {
+	isIdle := r.Fsync.Count < diagnosis.SamplesMin && st.health.Self.Stalled != health.WAL
+	if isIdle && s.Config.hasRealDir() && !s.Config.NoFsync {
 		r.Fsync = s.sampler.probe.Latency(ctx)
 	}
 	if r.NeedsOldBytes() {
 		r.Store.OldBytes = s.sampler.old.get(ctx, r.Store.Compacted)
 	}
 	return r
+}
+
+// dirCondition returns why a member without a log waits, or "".
+func (s *Member) dirCondition() condition.Kind {
+	dir, _ := datadir.Inspect(s.Config.Env.Files(), s.Config.Dir)
+	switch {
+	case dir.Replacing:
+		return condition.Replacing
+	case dir.HasEtcdFiles:
+		return condition.Migrating
+	}
+	return ""
 }
 
 // ReportedMembers returns the membership. It falls back to the initial names for members whose published names are not

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
@@ -25,6 +26,9 @@ type sampler struct {
 	started time.Time
 	old     oldBytes
 	probe   resources.FsyncProbe
+
+	condition resources.Lookup[condition.Kind]
+	evidence  resources.Lookup[float64]
 
 	mu          sync.Mutex
 	commits     []commitSample // oldest first; at most the first is older than diagnosis.LagMin

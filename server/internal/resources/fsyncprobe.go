@@ -19,7 +19,7 @@ const (
 )
 
 // FsyncProbe measures the WAL's disk while the WAL is idle, with a few writes to a file that has no name. Without it a
-// slow disk would go unnoticed until clients write.
+// slow disk would go unnoticed until clients write. It runs only when a report is requested.
 type FsyncProbe struct {
 	Dir string // the data directory
 
@@ -44,7 +44,7 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 	l := diagnosis.Latency{Count: diagnosis.SamplesMin}
 	switch {
 	case p.ended.IsZero():
-		l.Mean = time.Since(p.started) / time.Duration(len(p.took)+1)
+		l.Mean, l.Unfinished = p.soFar()
 		l.P50, l.P99 = l.Mean, l.Mean
 	case len(p.took) > diagnosis.SamplesMin:
 		took := slices.Sorted(slices.Values(p.took[1:])) // the first fsync also allocated the block
@@ -56,6 +56,20 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 		return diagnosis.Latency{}
 	}
 	return l
+}
+
+// soFar returns the mean of a running probe, and the age of its current fsync if that is overdue.
+func (p *FsyncProbe) soFar() (mean, unfinished time.Duration) {
+	var finished time.Duration
+	for _, d := range p.took {
+		finished += d
+	}
+	elapsed, n := time.Since(p.started), time.Duration(len(p.took))
+	isOverdue := n == 0 || elapsed-finished > max(probeWait/2, 2*finished/n)
+	if isOverdue {
+		return elapsed / (n + 1), elapsed - finished
+	}
+	return finished / n, 0
 }
 
 // start starts a probe unless one runs or has just ended. Nothing waits for its goroutine: the disk may hang.

@@ -1,0 +1,106 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+// TestProbesDuringStall stalls the WALs of followers.
+func TestProbesDuringStall(t *testing.T) { simulate(t, testProbesDuringStall) }
+
+func testProbesDuringStall(t *testing.T) {
+	one := startInitialMember(t, nil)
+	two, three := one.join(t, false), one.join(t, false)
+	time.Sleep(5 * time.Second)
+	stalling, resume := context.WithCancel(t.Context())
+	defer resume()
+	stall := func(s *testServer) {
+		s.config.env.FS.(*memfs.FS).SetHook(func(op memfs.Op, name string) error {
+			if op == memfs.OpSync && strings.Contains(name, "/wal/") {
+				<-stalling.Done()
+			}
+			return nil
+		})
+		go one.node.Propose(stalling, kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})
+		time.Sleep(3 * time.Second)
+	}
+
+	stall(three)
+	one.expectProbes(t, true, true, "is available")
+	three.expectProbes(t, false, true, "is available")
+	_, text := httpGet(t, three, "/metrics")
+	for _, want := range []string{"balsa_disk_trouble 1", `balsa_degraded{component="wal"} 1`} {
+		if !strings.Contains(text, want+"\n") {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
+
+	stall(two)
+	for _, s := range []*testServer{one, two, three} {
+		s.expectProbes(t, false, false, "Writes fail")
+	}
+	var anonymous diagnosis.Survey
+	err := grpcjson.Call(t.Context(), one.conn, diagnosis.MethodQuorum, struct{}{}, &anonymous)
+	if d := diagnosis.Diagnose(anonymous, diagnosis.Options{}); !strings.Contains(d.Summary, "Writes fail") {
+		t.Errorf("without a login: %+v, %v", d, err)
+	}
+
+	resume()
+	time.Sleep(20 * time.Second)
+	three.expectProbes(t, true, true, "is healthy")
+}
+
+// expectProbes also checks that the member is live, and that all responses together take less than a second.
+func (s *testServer) expectProbes(t *testing.T, ready, healthy bool, summary string) {
+	t.Helper()
+	started := time.Now()
+	for path, want := range map[string]bool{
+		"/livez": true, "/health?serializable=true": true, "/metrics": true, "/readyz": ready, "/health": healthy,
+	} {
+		code, body := httpGet(t, s, path)
+		if (code == http.StatusOK) != want {
+			t.Errorf("%s of %s: %d %s", path, s.config.Name, code, body)
+		}
+	}
+	live, err := grpc_health_v1.NewHealthClient(s.conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+	if live.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
+		t.Errorf("gRPC health: %v, %v", live, err)
+	}
+	caller{t, s.conn}.mustCall("Status", "")
+	var d diagnosis.Diagnosis
+	err = grpcjson.Call(t.Context(), s.conn, diagnosis.MethodDiagnose, struct{}{}, &d)
+	if !strings.Contains(d.Summary, summary) {
+		t.Errorf("the diagnosis of %s: %+v, %v", s.config.Name, d, err)
+	}
+	if time.Since(started) >= time.Second {
+		t.Errorf("%s took %v to respond", s.config.Name, time.Since(started))
+	}
+}
+
+// TestProbesTimeOut: a read may hang before the health signal shows why.
+func TestProbesTimeOut(t *testing.T) { simulate(t, testProbesTimeOut) }
+
+func testProbesTimeOut(t *testing.T) {
+	s := start(t, nil)
+	s.node.read.Store(new(func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}))
+	for _, path := range []string{"/readyz", "/health"} {
+		started := time.Now()
+		code, body := httpGet(t, s, path)
+		if code == http.StatusOK || time.Since(started) >= time.Second {
+			t.Errorf("%s after %v: %d %s", path, time.Since(started), code, body)
+		}
+	}
+}
