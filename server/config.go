@@ -86,6 +86,8 @@ type Config struct {
 	Join uint64
 	// AutoReplace is balsa.Config.AutoReplace. Only package bootstrap replaces a directory that is not empty.
 	AutoReplace bool
+	// LeaderPriority is recorded as this member's balsa.Member.Priority at each start. Zero keeps the recorded one.
+	LeaderPriority uint8
 
 	// Moved makes this member dial the addresses in Members instead of those that the cluster has recorded.
 	Moved bool
@@ -442,6 +444,7 @@ func (c Config) memberConfig() member.Config {
 		LeaseBacklog:             c.leaseBacklog,
 		MaxTxnOps:                c.MaxTxnOps,
 		MaxRequestBytes:          c.MaxRequestBytes,
+		LeaderPriority:           c.LeaderPriority,
 		MaxLearners:              c.MaxLearners,
 		QuotaBackendBytes:        c.QuotaBackendBytes,
 		CompactionPeriod:         c.CompactionPeriod,

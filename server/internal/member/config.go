@@ -34,6 +34,7 @@ type Config struct {
 	Certificates                  map[string]func() []*x509.Certificate
 
 	HeartbeatInterval, ElectionTimeout time.Duration
+	LeaderPriority                     uint8
 	ClockDrift                         float64
 
 	MaxTxnOps, MaxRequestBytes, MaxLearners int

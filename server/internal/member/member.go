@@ -112,6 +112,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 			s.logPeers()
 			s.Config.Logger.Info("ready to serve client requests")
 			close(ready)
+			start(func() { s.publishPriority(ctx) })
 			s.updatePeerURLs(ctx)
 		}
 	})

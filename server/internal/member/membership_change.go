@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 )
 
 // AddMember returns as soon as the new server is a member, and any member that it replaces is removed. It does not wait
@@ -47,6 +49,7 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 			return balsa.Change{}, rpctypes.ErrGRPCTooManyLearners
 		}
 		joining := balsa.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
+		joining.Priority = now.priorityOf(old)
 		return balsa.Change{Members: append(now.Without(old), joining)}, nil
 	})
 	if err == nil && old != 0 {
@@ -121,6 +124,10 @@ func (s *Member) PromoteMember(ctx context.Context, id uint64) error {
 }
 
 func (s *Member) UpdateMember(ctx context.Context, r *pb.MemberUpdateRequest) error {
+	priorities := metadata.ValueFromIncomingContext(ctx, priority.Metadata)
+	if len(priorities) > 0 {
+		return s.updatePriority(ctx, r, priorities[0])
+	}
 	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.Config.PeerTLS != nil)
 	if err != nil {
 		return err

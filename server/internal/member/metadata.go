@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
@@ -36,11 +37,14 @@ func replaced(ctx context.Context) (uint64, error) {
 	return id, nil
 }
 
-// SetMembershipHeader adds Balsa's version and the membership change in progress to the response header.
+// SetMembershipHeader adds Balsa's version, the priorities and the membership change in progress to the response header.
 func (s *Member) SetMembershipHeader(ctx context.Context) {
 	st := s.Node.Status()
 	md := metadata.Pairs(etcdapi.MetadataVersion, strings.Map(printable, s.Config.Version))
 	for _, m := range st.Members {
+		if m.Priority != 0 {
+			md.Append(priority.Metadata, priority.Entry(uint64(m.ID), m.Priority))
+		}
 		if m.Promoting {
 			md.Append(etcdapi.MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
 		}

@@ -65,6 +65,8 @@ type MemberList struct {
 	Leader     uint64   `json:"leader,omitempty"`
 	CatchingUp []string `json:"catching_up,omitempty"` // hexadecimal IDs of the learners that will be promoted
 	Pending    string   `json:"pending,omitempty"`     // what the pending membership change waits for
+
+	Priorities map[string]uint8 `json:"priorities,omitempty"` // those that are not zero, by hexadecimal ID
 }
 
 // Role returns "leader", "voter", "learner" or "catching up".

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ func MembersCommand(a *cli.App) *cobra.Command {
 	cmd.Long = "List or change the members of the cluster. Any member can serve these commands."
 	cmd.AddCommand(memberListCommand(a, "list", "List the members of the cluster"),
 		memberAddCommand(a), memberRemoveCommand(a), memberReplaceCommand(a), memberPromoteCommand(a),
-		memberUpdateCommand(a), memberArchiveCommand(a))
+		memberUpdateCommand(a), memberPriorityCommand(a), memberArchiveCommand(a))
 	return cmd
 }
 
@@ -72,6 +73,7 @@ func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (
 		}
 		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(server.MetadataCatchingUp),
 			Pending: strings.Join(header.Get(server.MetadataPending), "; ")}
+		list.Priorities = priority.ParseEntries(header.Get(priority.Metadata))
 		if s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err == nil {
 			list.Leader = s.Leader
 		}
@@ -90,7 +92,7 @@ func printMembersText(p *client.Printer, l client.MemberList) {
 		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), m.Name, role, strings.Join(m.PeerURLs, ","),
 			strings.Join(m.ClientURLs, ",")})
 	}
-	p.Columns([]string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows)
+	p.Columns(withPriorities(l, "PRIORITY", []string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows))
 	if l.Pending != "" {
 		p.Paragraph("", fmt.Sprintf("A membership change is pending: %s.", l.Pending))
 	}
@@ -117,9 +119,21 @@ func printMembers(p *client.Printer, l client.MemberList) error {
 		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), state, m.Name, strings.Join(m.PeerURLs, ","),
 			strings.Join(m.ClientURLs, ","), fmt.Sprint(m.IsLearner), l.Role(m)})
 	}
-	p.Rows([]string{"id", "status", "name", "peer addrs", "client addrs", "is learner", "role"}, rows)
+	header := []string{"id", "status", "name", "peer addrs", "client addrs", "is learner", "role"}
+	p.Rows(withPriorities(l, "priority", header, rows))
 	if l.Pending != "" && p.Format == "table" {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", l.Pending)
 	}
 	return nil
+}
+
+// withPriorities adds a last column, but only if a member has a priority: scripts parse these tables.
+func withPriorities(l client.MemberList, title string, header []string, rows [][]string) ([]string, [][]string) {
+	if len(l.Priorities) == 0 {
+		return header, rows
+	}
+	for i, m := range l.Members {
+		rows[i] = append(rows[i], fmt.Sprint(l.Priorities[fmt.Sprintf("%x", m.ID)]))
+	}
+	return append(header, title), rows
 }

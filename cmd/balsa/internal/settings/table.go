@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
+	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -99,6 +100,12 @@ var groups = []group{
 			kindURLs, nil, applyJoin},
 		boolSetting("auto-replace", "replace this member automatically if its data directory is lost or unusable",
 			func(c *Server) *bool { return &c.Config.AutoReplace }),
+		{"leader-priority", "0", "up to 255; the healthy voter with the highest priority leads; 0: keep this " +
+			"member's current priority", kindNumber, nil,
+			func(c *Server, v string) (err error) {
+				c.Config.LeaderPriority, err = priority.Parse(v)
+				return err
+			}},
 		boolSetting("force-new-cluster", "turn this data directory into a new one-member cluster, after a permanent "+
 			"loss of quorum", func(c *Server) *bool { return &c.ForceNew }),
 	}},
