@@ -32,10 +32,13 @@ func testProbesDuringStall(t *testing.T) {
 			return nil
 		})
 		go one.node.Propose(stalling, kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})
-		time.Sleep(3 * time.Second)
 	}
 
+	// The stalls end within 2 s of this write. Later, WAL maintenance would wait for a mutex, which stops the clock.
+	caller{t, one.conn}.mustCall("Put", `key: "k"`)
+	time.Sleep(10 * time.Millisecond)
 	stall(three)
+	time.Sleep(750 * time.Millisecond)
 	one.expectProbes(t, true, true, "is available")
 	three.expectProbes(t, false, true, "is available")
 	_, text := httpGet(t, three, "/metrics")
@@ -46,6 +49,7 @@ func testProbesDuringStall(t *testing.T) {
 	}
 
 	stall(two)
+	time.Sleep(1200 * time.Millisecond)
 	for _, s := range []*testServer{one, two, three} {
 		s.expectProbes(t, false, false, "Writes fail")
 	}
