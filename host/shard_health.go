@@ -64,6 +64,7 @@ func (g *shardGroup) trackHealth(save *raft.Save) {
 	c.Track(health.Progress{
 		Status: s, Saved: c.saved + c.probes, Persisted: c.persisted + c.probed,
 		Committed: max(g.lag.committed, s.CommitIndex), Applied: g.applied, UncommittedBytes: g.raft.Uncommitted(),
+		AppendedBytes: g.host.appended.Load(),
 	}, g.shard.now)
 }
 

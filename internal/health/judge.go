@@ -32,12 +32,25 @@ func (m *Monitor) tolerance(c Component) time.Duration {
 	switch {
 	case c == StoreWrite:
 		return m.timeout
-	case c == Apply || c == Replication || hasLargeBatches:
+	case c == Apply || c == Replication:
+		return m.timeout/2 + m.backpressure()
+	case hasLargeBatches:
 		return m.timeout / 2
 	case c == WAL:
 		return 5 * time.Millisecond
 	}
 	return 50 * time.Millisecond
+}
+
+const (
+	volumeIntervals = 10 * Intervals
+	// flushTimePerByte is that of a store that absorbs 10 MB/s.
+	flushTimePerByte = 100 * time.Nanosecond
+)
+
+// backpressure returns how long a healthy store may hold up the recent writes while it flushes and compacts.
+func (m *Monitor) backpressure() time.Duration {
+	return min(time.Duration(m.volume)*flushTimePerByte, 10*m.timeout)
 }
 
 // limit returns the longest delay that is normal in this cluster. It includes the round trip to the peers, since that

@@ -26,6 +26,7 @@ type Monitor struct {
 	late                    time.Duration // the longest scheduling delay in this interval
 	lateness                window
 	loadedUntil             time.Duration // until then, round trips may include this member's own backlog
+	appended, volume        uint64        // bytes since the start, and in about the last volumeIntervals
 
 	verdict verdict
 	own     report
@@ -48,6 +49,7 @@ type Progress struct {
 	Committed        raft.Index // on any member, as far as this one knows
 	Applied          raft.Index
 	UncommittedBytes uint64
+	AppendedBytes    uint64 // to the WAL, since the start
 }
 
 // backlogBytes of uncommitted entries can delay a report noticeably.
@@ -57,6 +59,7 @@ const backlogBytes = 32 << 10
 func (m *Monitor) Track(p Progress, now time.Duration) {
 	s := p.Status
 	m.wal.track(p.Saved, p.Persisted, now)
+	m.appended, m.volume = p.AppendedBytes, m.volume+p.AppendedBytes-m.appended
 	if p.UncommittedBytes > backlogBytes {
 		m.loadedUntil = now + 2*m.timeout
 	}
@@ -107,6 +110,7 @@ func (m *Monitor) measure() {
 		m.own.Recent[c] = m.windows[c].recent()
 	}
 	m.lateness.add(m.late)
+	m.volume -= m.volume / volumeIntervals
 	m.own.Delays, m.late = d, 0
 }
 

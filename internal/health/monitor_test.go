@@ -16,6 +16,8 @@ type member struct {
 	*Monitor
 	read, write, late time.Duration
 	isOld             bool // it ignores reports
+	unapplied         raft.Index
+	appended          uint64
 	view              View
 	sent              int
 }
@@ -43,13 +45,13 @@ func newCluster() *cluster {
 }
 
 func (c *cluster) pass(d time.Duration) {
-	s := &raft.Status{Term: 1, Leader: 1, CommitIndex: 1, DurableIndex: 1}
+	s := &raft.Status{Term: 1, Leader: 1, CommitIndex: 2, DurableIndex: 2}
 	s.Configuration.Configuration = raft.NewConfiguration(1, 2, 3)
 	for end := c.now + d; c.now < end; {
 		c.now += 100 * ms
 		for i := range c.members {
 			m := &c.members[i]
-			m.Track(Progress{Status: s, Committed: 1, Applied: 1}, c.now)
+			m.Track(Progress{Status: s, Committed: 1, Applied: 2 - m.unapplied, AppendedBytes: m.appended}, c.now)
 			m.Late(m.late)
 			m.view = m.EndInterval(s, c.now)
 		}
@@ -67,6 +69,8 @@ func TestJudge(t *testing.T) {
 		{"slow reads", func(m members) { m[2].read = 100 * ms }, StoreRead, 1},
 		{"a long flush", func(m members) { m[2].write = 800 * ms }, None, 0},
 		{"a stalled flush", func(m members) { m[2].write = 2 * time.Second }, StoreWrite, 1},
+		{"a stalled applier", func(m members) { m[2].unapplied = 1 }, Apply, 1},
+		{"backpressure", func(m members) { m[2].unapplied, m[2].appended = 1, 300e6 }, None, 0},
 		{"short of CPU", func(m members) { m[2].read, m[2].late = 100*ms, 40*ms }, None, 0},
 		{"paused", func(m members) { m[2].read, m[2].late = time.Minute, time.Second }, None, 0},
 		{"one fast member", func(m members) { m[1].read, m[2].read = 100*ms, 100*ms }, None, 0},
