@@ -282,7 +282,7 @@ func (s *Store) RemoveGroup(id raft.GroupID) error {
 // mistake it for a snapshot of the new member.
 func (s *Store) retryRemoval(id raft.GroupID, names []string) (failed error) {
 	for _, name := range names {
-		if err := s.removeFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.removeFile(name); err != nil {
 			s.recordUnremoved(id, name)
 			failed = err
 		}
@@ -356,9 +356,6 @@ func (s *Store) removePruned(e *entry) error {
 		return nil
 	}
 	err := s.removeFile(p.name())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
 		s.recordUnremoved(e.meta.Group, p.name())
 	}
@@ -481,8 +478,9 @@ func (s *Store) create(name string) (vfs.File, error) {
 	return s.fs.Create(s.path(name))
 }
 
+// removeFile succeeds if the file is already gone.
 func (s *Store) removeFile(name string) error {
-	if err := s.fs.Remove(s.path(name)); err != nil {
+	if err := s.fs.Remove(s.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	return nil

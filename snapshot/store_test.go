@@ -439,3 +439,13 @@ func TestSmallSnapshots(t *testing.T) {
 		t.Errorf("it is still there: %v", err)
 	}
 }
+
+func TestRemoveGroupWithoutItsPartialFile(t *testing.T) {
+	d := memfs.New()
+	s := mustOpen(t, d)
+	r, err := s.Receive(at(5), 1000)
+	ok(t, err)
+	ok(t, r.Close())
+	ok(t, d.Remove(s.path(r.name())))
+	ok(t, s.RemoveGroup(1))
+}
