@@ -28,7 +28,8 @@
 //	Sender       sends old entries and snapshots to lagging members, with a rate limit.
 //	Receiver     writes the snapshots that leaders send to this member.
 //
-// The scrubber has a goroutine but no inbox. It verifies files, and wakes the preparer if one is corrupt.
+// The scrubber has a goroutine but no inbox. It verifies files, and wakes the preparer if one is corrupt. Another
+// such goroutine writes the files that nothing waits for (datadir_flush.go).
 //
 // A file's name says which goroutine runs it, and its receivers what it may touch:
 //

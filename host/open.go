@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
@@ -49,8 +50,9 @@ func Open(config Config) (_ *Host, err error) {
 		return nil, err
 	}
 	h.sender, h.receiver = newSender(h), newReceiver(h)
-	h.log, err = h.repairs.OpenLog(config.logOptions(h.Identity().Incarnation), state.LacksWAL, h.snapshots,
-		h.previousIDs)
+	options := config.logOptions(h.Identity().Incarnation)
+	options.OwnDisk = options.OwnDisk || h.hasWALDisk()
+	h.log, err = h.repairs.OpenLog(options, state.LacksWAL, h.snapshots, h.previousIDs)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +66,12 @@ func Open(config Config) (_ *Host, err error) {
 		return nil, errors.Join(err, h.log.Close())
 	}
 	return h, nil
+}
+
+// hasWALDisk reports whether the WAL is on another disk than the rest of the data directory.
+func (h *Host) hasWALDisk() bool {
+	lock, ok := h.lock.(dirpin.Pinned)
+	return ok && lock.IsOnOtherDisk(path.Join(h.config.Dir, datadir.WALDir))
 }
 
 // checkComplete rejects a directory that has only some of a member's files, or files of several members.

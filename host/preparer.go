@@ -87,7 +87,6 @@ func (p *Preparer) Rest() {
 	idle := appends == p.appends
 	p.appends = appends
 	p.recheckLimit(idle)
-	defer p.flushHistory(idle)
 	p.repair.snapshotting = nil
 	if p.host.corruption.Load() != nil || len(p.host.repairs.PendingGroups()) > 0 {
 		p.wake()
@@ -100,10 +99,4 @@ func (p *Preparer) Rest() {
 		return
 	}
 	p.appends = p.host.log.Stats().Appends
-}
-
-func (p *Preparer) flushHistory(idle bool) {
-	if p.host.Err() == nil {
-		p.host.history.MaybeFlush(idle)
-	}
 }

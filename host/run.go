@@ -33,6 +33,7 @@ func (h *Host) Start() {
 	h.runner.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
 	h.runner.stopped.Go(func() { h.onceBound(h.preparer.run) })
 	h.runner.stopped.Go(func() { h.onceBound(func() { h.runScrubber(start) }) })
+	h.runner.stopped.Go(func() { h.onceBound(func() { h.every(maintenanceInterval, h.flushMetadata) }) })
 	h.snapshotter.throttle = func(g *Group) func() error { return (&throttle{group: g, since: time.Now()}).pause }
 	runPool(h, h.snapshotter.pool)
 	h.runner.stopped.Go(h.runSender)
@@ -178,7 +179,7 @@ func (h *Host) Close() error {
 	return h.closeErr
 }
 
-// maintenanceInterval is the time between two calls of Preparer.Rest.
+// maintenanceInterval is the time between two calls of Preparer.Rest, and of flushMetadata.
 const maintenanceInterval = 2 * time.Second
 
 func (p *Preparer) run() {
@@ -198,14 +199,19 @@ func (p *Preparer) run() {
 
 func (h *Host) runScrubber(start time.Time) {
 	defer h.scrubber.Close()
-	ticker := time.NewTicker(repair.ScrubPause)
+	h.every(repair.ScrubPause, func() { h.scrubber.Step(time.Since(start)) })
+}
+
+// every calls step once per interval, until the host stops.
+func (h *Host) every(interval time.Duration, step func()) {
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-h.runner.stop:
 			return
 		case <-ticker.C:
-			h.scrubber.Step(time.Since(start))
+			step()
 		}
 	}
 }

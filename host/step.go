@@ -43,6 +43,7 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 		h.preparer.Step()
 	case PartRest:
 		h.preparer.Rest()
+		h.flushMetadata()
 		h.scrubber.Step(now)
 	case PartSnapshotter:
 		return h.snapshotter.Step()

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -36,6 +37,9 @@ type Options struct {
 	// Summary, if set, names a file outside the log's directory that repeats all terms, votes and entry positions.
 	// With it Open also detects the loss of the log's end, and Salvage knows what a corrupt log had.
 	Summary string
+	// OwnDisk says that the log's directory is on another disk than Summary. Only a batch that changes a term, a vote
+	// or a configuration then waits for that file: see Log.SyncSummary.
+	OwnDisk bool
 	// Corrupt, if it is set, is called once for each corrupt file that the open log finds. The log then continues, and
 	// repairs the file: see Evacuating. It must not call the log.
 	Corrupt func(error)
@@ -90,14 +94,15 @@ type Stats struct {
 // Log is the durable log of all groups of a host. It is safe for concurrent use, but appends for one group must not be
 // concurrent.
 //
-// Locks are taken in the order preparing, writing, rotation, mu.
+// Locks are taken in the order preparing, writing, external.mu or rotation, mu.
 type Log struct {
 	logDir
 	options  Options
 	firstSeq uint64 // seq of the oldest segment at Open; spans are relative to it
 
-	appended atomic.Int64 // frame bytes written by Append: see mayMove
-	position atomic.Uint64
+	appended atomic.Int64  // frame bytes written by Append: see mayMove
+	position atomic.Uint64 // changes together with the index, under mu
+	external externalSummary
 
 	preparing     sync.Mutex // held by Prepare; guards the following fields
 	prepareErr    error      // error of the last attempt
@@ -185,7 +190,6 @@ func (l *Log) commit(records uint32) error {
 	//mutant:skip wal-idle-tail-not-sealed
 	l.unconfirmed = true
 	l.publish(at)
-	l.position.Store(l.lsn - 1)
 	err = l.summarize(l.staged, false)
 	clear(l.staged) // do not retain the caller's entries
 	if err != nil {
@@ -307,6 +311,7 @@ func (l *Log) publish(at int64) {
 		s.span.offset += uint32(at)
 		l.apply(s.group, &s.record, s.span)
 	}
+	l.position.Store(l.lsn - 1)
 }
 
 // Vouch confirms durability: it records on disk that the last frame is durable, unless that is already recorded. The
@@ -400,9 +405,10 @@ func (l *Log) Close() error {
 	var err error
 	if l.failure() == nil {
 		if err = l.confirmDurable(); err == nil {
-			err = l.sealSummary()
+			err = l.summary.seal()
 		}
 	}
+	err = cmp.Or(err, l.external.shutdown(err == nil && l.failure() == nil))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.err = ErrClosed

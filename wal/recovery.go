@@ -59,7 +59,7 @@ func (r *recovery) run() error {
 	}
 	r.log.recovered = min(end, r.log.lsn) - 1
 	r.log.position.Store(r.log.lsn - 1)
-	return r.log.rewriteSummary()
+	return r.log.createSummaries()
 }
 
 // read reads the log without applying the pending frame or changing the disk. reusable means that there is a blank
@@ -94,7 +94,8 @@ func (r *recovery) list() ([]*segmentFile, error) {
 	}
 	var files []*segmentFile
 	for _, name := range names {
-		if isTempName(name) {
+		isSummary := l.options.OwnDisk && name == localSummaryName // needed until it is replaced
+		if isTempName(name) && !isSummary {
 			r.temps = append(r.temps, name)
 		}
 		seq, ok := parseSegmentName(name)

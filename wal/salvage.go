@@ -41,7 +41,7 @@ type extent struct {
 
 // Salvage reads all valid frames in dir, and o.Summary. It changes nothing, and fails only if the disk does.
 func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
-	known, err := readSummary(fsys, o.Summary, o.ID)
+	known, err := readSummaries(fsys, dir, o)
 	if err != nil {
 		return nil, err
 	}
@@ -297,6 +297,9 @@ func (s *Salvaged) read(id raft.GroupID, x extent) ([]raft.Entry, error) {
 // WriteSummary stores Groups and Complete in a new summary, for a later Salvage of the same segments.
 func (s *Salvaged) WriteSummary(name string) error {
 	all := s.summary
+	if all.segment == unknownSegment {
+		all.segment = 0 // or the local summary of a later log could complete this one
+	}
 	if all.sealed = s.Complete; !s.Complete {
 		all.position += positionLeap // or a later Salvage would find the last frame and miss a lost one before it
 	}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -64,7 +65,7 @@ func corruptFile(t *testing.T, r *rand.Rand, fsys *memfs.FS, name string) (flipp
 	defer f.Close()
 	size, _ := f.Size()
 	at := r.Int64N(size/blockBytes)*blockBytes + r.Int64N(200)
-	if name == withSummary.Summary {
+	if strings.Contains(name, "summary") {
 		at = r.Int64N(400)
 	}
 	switch r.IntN(3) {
@@ -81,14 +82,22 @@ func corruptFile(t *testing.T, r *rand.Rand, fsys *memfs.FS, name string) (flipp
 
 func anySegment(r *rand.Rand, fsys *memfs.FS) string {
 	names, _ := fsys.List("data/wal")
+	names = slices.DeleteFunc(names, func(name string) bool { return name == localSummaryName })
 	return path.Join("data/wal", names[r.IntN(len(names))])
 }
 
-func TestSalvageKnowsWhatWasPromised(t *testing.T) {
+func TestSalvageKnowsWhatWasPromised(t *testing.T) { forEachLayout(t, testSalvageKnowsWhatWasPromised) }
+
+func forEachLayout(t *testing.T, test func(*testing.T, Options)) {
+	t.Run("one disk", func(t *testing.T) { test(t, withSummary) })
+	t.Run("own disk", func(t *testing.T) { test(t, onOwnDisk) })
+}
+
+func testSalvageKnowsWhatWasPromised(t *testing.T, o Options) {
 	var lost, incomplete int
 	for seed := range uint64(900) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		fsys, l := randomLog(t, r, withSummary)
+		fsys, l := randomLog(t, r, o)
 		want, closed, powerLoss, twice := l.Groups(), seed%3 == 0, seed%3 == 1, seed%5 == 0
 		if closed {
 			noError(t, l.Close())
@@ -98,16 +107,16 @@ func TestSalvageKnowsWhatWasPromised(t *testing.T) {
 		}
 		flipped := corruptFile(t, r, fsys, anySegment(r, fsys))
 		if twice {
-			corruptFile(t, r, fsys, withSummary.Summary)
+			corruptFile(t, r, fsys, []string{o.Summary, l.summary.name}[seed%2])
 		}
-		if read, err := Read(fsys, "data/wal", withSummary); err == nil {
+		if read, err := Read(fsys, "data/wal", o); err == nil {
 			// A flip in the last frame looks like a torn write, unless the summary has that frame.
 			if !(powerLoss && flipped) && !twice && fmt.Sprint(read.Groups()) != fmt.Sprint(want) {
 				t.Fatalf("seed %d: undetected loss: %v, want %v", seed, read.Groups(), want)
 			}
 			continue
 		}
-		s, err := Salvage(fsys, "data/wal", withSummary)
+		s, err := Salvage(fsys, "data/wal", o)
 		noError(t, err)
 		if !twice && (!s.Summarized || closed && !s.Complete) {
 			t.Fatalf("seed %d: summarized %v, complete %v", seed, s.Summarized, s.Complete)
@@ -151,8 +160,11 @@ func TestSalvageKnowsWhatWasPromised(t *testing.T) {
 }
 
 func TestOpenLogEvacuatesCorruptFiles(t *testing.T) {
+	forEachLayout(t, testOpenLogEvacuatesCorruptFiles)
+}
+
+func testOpenLogEvacuatesCorruptFiles(t *testing.T, o Options) {
 	found := 0
-	o := withSummary
 	o.Corrupt, o.Evidence = func(error) { found++ }, "data/corrupt/segment"
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 1))

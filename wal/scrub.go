@@ -23,7 +23,7 @@ func (l *Log) Scrub(c *Cursor, bytesMax int64) (done bool, err error) {
 	for bytesMax > 0 {
 		s, end := l.pinSegment(c)
 		if s == nil {
-			return true, l.scrubSummary(true)
+			return true, l.scrubSummaries(true)
 		}
 		from := c.offset
 		c.offset, err = l.scrubSegment(s, from, min(end, from+bytesMax))
@@ -44,7 +44,7 @@ func (l *Log) CheckFiles() error {
 	for c := (Cursor{}); ; c.segment++ {
 		s, _ := l.pinSegment(&c)
 		if s == nil {
-			return errors.Join(l.checkPrepared(), l.scrubSummary(false))
+			return errors.Join(l.checkPrepared(), l.scrubSummaries(false))
 		}
 		err := l.checkFile(l.path(segmentName(s.seq)), s.size)
 		s.readers.Add(-1)
@@ -150,28 +150,23 @@ func (l *Log) checkPrepared() error {
 	return err
 }
 
-// scrubSummary rewrites the summary if it is missing or, with read, corrupt.
+// scrubSummaries rewrites each summary that is missing or, with read, corrupt.
+func (l *Log) scrubSummaries(read bool) error {
+	if err := l.scrubSummary(read); err != nil || l.failure() != nil {
+		return err
+	}
+	return l.external.repair(read)
+}
+
 func (l *Log) scrubSummary(read bool) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	w, name := &l.summary, l.options.Summary
 	if l.failure() != nil {
 		return nil
 	}
-	if w.file == nil { // the disk was full, and an idle log starts no segment
-		return l.restoreSummary()
-	}
-	err := l.checkFile(name, w.size)
-	if err == nil && read {
-		pagecache.Drop(w.file, 0, w.size)
-		if s, _ := readSummary(l.fs, name, l.id); !s.intact || s.position != l.Position() {
-			err = &CorruptError{File: name, Reason: "checksum mismatch"}
-		}
-	}
-	if !errors.Is(err, ErrCorrupt) || l.options.Corrupt == nil {
+	if replace, err := l.summary.scrub(read, l.Position()); !replace {
 		return err
 	}
-	l.options.Corrupt(err)
 	return l.restoreSummary()
 }
 

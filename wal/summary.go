@@ -4,12 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
-	"syscall"
 
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -21,19 +17,13 @@ import (
 // summary, which makes those exact too.
 //
 // A log works without a summary, but a stale one would let a member vote twice. So one that cannot be replaced is
-// removed before the log continues.
+// removed before the log continues. A log on its own disk has two summaries: see summary_external.go.
 
-// summaryBytes is the size of the file, unless segments are smaller, or the groups need more.
-const summaryBytes = 1 << 20
-
-// summaryWriter appends to the summary. Guarded by Log.writing.
+// summaryWriter appends a record to the summary after each batch. Guarded by Log.writing.
 type summaryWriter struct {
-	file            vfs.File // nil: there is no summary
-	size            int64
-	offset          int64  // of the next record
+	summaryFile
 	segment         uint64 // the log's last segment at the last fsync, or at the last attempt to create the file
-	buf             []byte
-	membersUnsynced bool // NoteMembers has written a record since the last fsync
+	membersUnsynced bool   // NoteMembers has written a record since the last fsync
 }
 
 // summarized is the part of a group's last summary record that is needed to detect changes.
@@ -86,15 +76,18 @@ func (l *Log) NoteMembers(id raft.GroupID, members raft.Entry) error {
 		g.members = raft.Entry{Index: members.Index, Data: bytes.Clone(members.Data)}
 	}
 	l.mu.Unlock()
-	if !isNew || w.file == nil {
+	if !isNew {
 		return nil
 	}
+	if err := l.external.sync(); err != nil || w.file == nil {
+		return err
+	}
 	w.buf = appendSummary(beginSummaryRecord(w.buf[:0], l.Position(), l.tail.seq, false), g.state(), true)
-	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
+	if w.isFull() {
 		return l.restoreSummary()
 	}
 	g.summarized.members, w.membersUnsynced = members.Index, true
-	if err := l.writeSummaryRecord(false); err != nil {
+	if err := w.writeRecord(false); err != nil {
 		return l.fail(err)
 	}
 	return nil
@@ -105,131 +98,91 @@ func (l *Log) Position() uint64 { return l.position.Load() }
 
 // summarize records the groups that the staged batch has changed.
 func (l *Log) summarize(changed []staged, sync bool) error {
-	w := &l.summary
-	rotated := w.segment != l.tail.seq
-	if w.file == nil {
-		if rotated {
-			return l.rewriteSummary()
-		}
+	if l.summary.name == "" {
 		return nil
 	}
-	position := l.Position()
+	promised := l.encodeSummaryRecord(changed)
+	if err := l.writeSummaryRecord(sync || promised); err != nil {
+		return err
+	}
+	if promised || l.external.lag() > externalLagMax {
+		return l.external.sync()
+	}
+	return nil
+}
+
+// encodeSummaryRecord reports whether the batch has changed a term, a vote or a configuration.
+func (l *Log) encodeSummaryRecord(changed []staged) (promised bool) {
+	w, position := &l.summary, l.Position()
 	w.buf = beginSummaryRecord(w.buf[:0], position, l.tail.seq, false)
 	for i := range changed {
 		g := changed[i].group
 		prev, next := g.summarized, g.summarizedAt(position)
 		switch {
 		case changed[i].record.Kind == wire.RecordRemoved:
-			w.buf, sync = appendSummary(w.buf, newGroup(g.id).state(), true), true
+			w.buf, promised = appendSummary(w.buf, newGroup(g.id).state(), true), true
 		case prev.position != position:
 			full := prev.first != next.first || prev.lastRun != next.lastRun || prev.members != next.members
 			w.buf = appendSummary(w.buf, g.state(), full)
 			//mutant:false 2 wal-summary-vote-not-synced
-			sync = sync || prev.hardState != next.hardState || prev.members != next.members
+			promised = promised || prev.hardState != next.hardState || prev.members != next.members
 			g.summarized = next
 		}
 	}
-	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
-		return l.rewriteSummary()
-	}
-	return l.writeSummaryRecord(sync || rotated || w.membersUnsynced)
-}
-
-// sealBytes is the space that is kept free for the record of sealSummary.
-const sealBytes = 32
-
-// sealSummary records that no batch follows.
-func (l *Log) sealSummary() error {
-	w := &l.summary
-	if w.file == nil {
-		return nil
-	}
-	w.buf = beginSummaryRecord(w.buf[:0], l.Position(), l.tail.seq, true)
-	return l.writeSummaryRecord(true)
+	return promised
 }
 
 func (l *Log) writeSummaryRecord(sync bool) error {
 	w := &l.summary
-	endSummaryRecord(w.buf, l.seed)
-	if _, err := w.file.WriteAt(w.buf, w.offset); err != nil {
-		return err
-	}
-	if w.offset += int64(len(w.buf)); !sync {
+	rotated := w.segment != l.tail.seq
+	switch {
+	case w.file == nil && !rotated:
 		return nil
+	case w.file == nil || w.isFull():
+		return l.rewriteSummary()
 	}
-	// Without the synced offset in the header, a corrupt vote record would look like the end of the file.
-	if _, err := w.file.WriteAt(summaryHeader(l.id, w.offset), 0); err != nil {
-		return err
-	}
+	sync = sync || rotated || w.membersUnsynced
 	w.segment, w.membersUnsynced = l.tail.seq, false
-	//mutant:nil wal-summary-not-synced
-	return w.file.Sync()
+	return w.writeRecord(sync)
 }
 
 // rewriteSummary replaces the summary by one record of all groups. If the disk is full, it removes the summary instead,
 // until the next segment starts.
 func (l *Log) rewriteSummary() error {
-	name, w := l.options.Summary, &l.summary
-	if name == "" {
+	w := &l.summary
+	if w.name == "" {
 		return nil
 	}
-	if w.file != nil {
-		w.file.Close() // its contents are obsolete, so the error does not matter
-	}
-	*w = summaryWriter{segment: l.tail.seq}
+	w.segment, w.membersUnsynced = l.tail.seq, false
 	all := summary{position: l.Position(), segment: l.tail.seq, groups: map[raft.GroupID]*Summary{}}
 	for _, g := range l.order {
 		state := g.state()
 		all.groups[g.id], g.summarized = &state, g.summarizedAt(all.position)
 	}
-	b := all.encode(l.id)
-	size := max(min(summaryBytes, l.options.SegmentBytes), roundUp(4*int64(len(b))))
-	file, err := writeSummaryFile(l.fs, name, b, size)
-	if errors.Is(err, syscall.ENOSPC) {
-		return RemoveSummary(l.fs, name)
+	return w.replace(all.encode(l.id))
+}
+
+// createSummaries replaces the summaries after recovery.
+func (l *Log) createSummaries() error {
+	l.summary.summaryFile = summaryFile{log: l, name: l.options.Summary}
+	l.external.log = l
+	if l.options.OwnDisk && l.options.Summary != "" {
+		l.summary.name, l.external.name = l.path(localSummaryName), l.options.Summary
 	}
-	if err != nil {
+	if err := l.rewriteSummary(); err != nil {
 		return err
 	}
-	w.file, w.size, w.offset = file, size, int64(len(b))
+	if err := l.external.sync(); err != nil {
+		return errors.Join(err, l.summary.close())
+	}
 	return nil
-}
-
-// writeSummaryFile atomically replaces a file by one of the given size that starts with b, and returns it open.
-func writeSummaryFile(fsys vfs.FS, name string, b []byte, size int64) (vfs.File, error) {
-	dir, temp := path.Dir(name), name+".new"
-	f, _, err := logDir{fs: fsys, dir: dir}.createBlank(path.Base(temp), size)
-	if err != nil {
-		return nil, err
-	}
-	if _, err = f.WriteAt(b, 0); err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
-		err = fsys.Rename(temp, name)
-	}
-	if err == nil {
-		err = fsys.SyncDir(dir)
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
-}
-
-// RemoveSummary durably removes a summary. Call it before Open if the log was written without Options.Summary since.
-func RemoveSummary(fsys vfs.FS, name string) error {
-	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(name))
 }
 
 // checkSummary returns an error if the log ends before a batch that the summary records as durable. The segments alone
 // cannot distinguish that from a torn write.
 func (r *recovery) checkSummary() error {
 	l := r.log
-	s, err := readSummary(l.fs, l.options.Summary, l.id)
+	s, err := readSummaries(l.fs, l.dir, l.options)
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,11 @@ func (s *summary) encode(id uint64) []byte {
 	for _, g := range s.ids() {
 		record = appendSummary(record, *s.groups[g], true)
 	}
+	return summaryOf(id, record)
+}
+
+// summaryOf completes a record, and returns a summary that has only that one.
+func summaryOf(id uint64, record []byte) []byte {
 	endSummaryRecord(record, logSeed(id))
 	return append(summaryHeader(id, summaryHeaderBytes+int64(len(record))), record...)
 }

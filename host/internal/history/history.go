@@ -45,7 +45,7 @@ const (
 	startsMax = 256
 	// peerStampsMax bounds the peers whose stamps are kept. The first is dropped, until it sends another one.
 	peerStampsMax = 1 << 10
-	// historyPeriods is how many calls of Preparer.Rest pass between two writes of the history while the WAL is busy.
+	// historyPeriods is how many calls of MaybeFlush pass between two writes of the history while the WAL is busy.
 	historyPeriods = 5
 )
 
@@ -66,12 +66,14 @@ type History struct {
 
 	markerMu sync.Mutex // guards stopped, and its file
 	stopped  datadir.Stopped
+	reverted atomic.Bool // stopped.Reverts is not empty
 
 	diverged sync.Map // the incarnations of the peers that a majority has decided against, by raft.NodeID
 
 	// Owned by the caller of MaybeFlush and Flush.
-	periods int
-	failing bool
+	periods      int
+	lastPosition uint64 // position at the last MaybeFlush
+	failing      bool
 }
 
 var (
@@ -82,7 +84,9 @@ var (
 // Open reads why the member has stopped. Unless there is a RevertError, call RecordStart next.
 func Open(c Config) (*History, error) {
 	stopped, err := datadir.ReadStopped(c.FS, c.Dir, c.identity())
-	return &History{config: c, stopped: stopped}, c.ignoreCorrupt(err)
+	y := &History{config: c, stopped: stopped}
+	y.reverted.Store(len(stopped.Reverts) > 0)
+	return y, c.ignoreCorrupt(err)
 }
 
 // RecordStart durably records this start, whose stamps the next start would not recognize without that.
@@ -119,8 +123,11 @@ func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 	return append(starts[max(0, len(starts)+1-startsMax):], next)
 }
 
-// MaybeFlush is called periodically by the preparer. idle is true if the WAL was not written since the last call.
-func (y *History) MaybeFlush(idle bool) {
+// MaybeFlush is called periodically. It flushes less often while the WAL is being written.
+func (y *History) MaybeFlush() {
+	position := y.position.Load()
+	idle := position == y.lastPosition
+	y.lastPosition = position
 	y.periods++
 	if idle || y.periods >= historyPeriods {
 		y.periods = 0

@@ -70,11 +70,14 @@ func (y *History) find(peer raft.NodeID, incarnation uint64) *datadir.PeerStamp 
 
 // Verify implements stamp.Tracker.
 func (y *History) Verify(peer raft.NodeID, s stamp.Stamp) error {
-	// Do not query the WAL: a handshake must not wait for a stalled disk.
+	// A handshake that passes must not wait for a stalled disk, so it neither queries the WAL nor takes markerMu.
 	position := max(y.position.Load(), y.starts[len(y.starts)-1].Position)
+	if !y.reverted.Load() && !isBatchMissing(y.starts, position, s) {
+		return nil
+	}
 	y.markerMu.Lock()
 	defer y.markerMu.Unlock()
-	if len(y.stopped.Reverts) == 0 && isBatchMissing(y.starts, position, s) {
+	if len(y.stopped.Reverts) == 0 {
 		y.stopOutdated(datadir.Revert{Peer: peer, Position: s.Position})
 	}
 	return y.RevertError()

@@ -143,7 +143,7 @@ func isAlmostRestored(fsys vfs.FS, dir string) bool {
 // LacksWAL reports whether a directory that had a WAL has no segments. The summary alone cannot show that: a full disk
 // removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
 func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
-	if has, err := hasFile(fsys, dir, Segments+"[0-9a-f]"); has || err != nil { // not a temporary file
+	if has, err := hasFile(fsys, dir, LiveSegments); has || err != nil {
 		return false, err
 	}
 	names, err := List(fsys, dir)

@@ -41,10 +41,11 @@ const (
 
 // Patterns of the files that have a member's data.
 const (
-	Segments    = WALDir + "/" + segmentPrefix + "*"
-	Snapshots   = SnapshotsDir + "/snap-*"
-	Checkpoints = SnapshotsDir + "/ckpt-*"
-	Stores      = StoreDir + "/store-*"
+	Segments     = WALDir + "/" + segmentPrefix + "*"
+	LiveSegments = Segments + "[0-9a-f]" // without temporary files
+	Snapshots    = SnapshotsDir + "/snap-*"
+	Checkpoints  = SnapshotsDir + "/ckpt-*"
+	Stores       = StoreDir + "/store-*"
 )
 
 type kind uint8

@@ -121,7 +121,7 @@ func (d *Dir) incarnation() (best uint64) {
 		return id.Incarnation
 	}
 	votes := map[uint64]int{}
-	for _, segment := range d.glob(datadir.Segments) {
+	for _, segment := range d.glob(datadir.LiveSegments) {
 		if id := headerID(segment); id != 0 {
 			if votes[id]++; votes[id] > votes[best] {
 				best = id

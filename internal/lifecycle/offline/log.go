@@ -49,7 +49,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 	l := &serverLog{openEnd: !current.Complete, summarized: current.Summarized, close: func() error { return nil }}
 	w := walReader{current.Group(serverGroup), current.Entries}
 	if intact, err := wal.Read(readOnly, d.join(datadir.WALDir), o); err == nil {
-		l.openEnd = len(d.glob(datadir.Segments)) == 0 && datadir.HasRun(readOnly, d.path)
+		l.openEnd = len(d.glob(datadir.LiveSegments)) == 0 && datadir.HasRun(readOnly, d.path)
 		w.Recovered, w.entries, l.close = intact.Group(serverGroup), intact.Entries, intact.Close
 	}
 	l.add(w)

@@ -23,6 +23,8 @@ type Pinned interface {
 	io.Closer
 	// Pin also pins a subdirectory. That may be deleted, and created again.
 	Pin(dir string)
+	// IsOnOtherDisk reports whether a subdirectory is on another file system than the lock.
+	IsOnOtherDisk(dir string) bool
 	// Verify fails if a path no longer leads to its pinned directory. The error wraps fs.ErrNotExist if the locked
 	// directory was deleted, or its replacement has never been locked.
 	Verify() error
@@ -68,6 +70,12 @@ func (l *lock) Pin(dir string) {
 		defer mu.Unlock()
 		pins[dir] = pin{dir, info, l}
 	}
+}
+
+func (l *lock) IsOnOtherDisk(dir string) bool {
+	own, errOwn := os.Stat(filepath.Dir(l.name))
+	other, err := os.Stat(dir)
+	return errOwn == nil && err == nil && !sameDevice(own, other)
 }
 
 func (l *lock) Close() error {
