@@ -30,7 +30,10 @@ func WithHint(err error) error {
 		return fmt.Errorf("%w: stop the Balsa process that uses this directory, or choose another with --data-dir", err)
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w: free some space, or move this directory to a larger disk", err)
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, syscall.EROFS):
+		return fmt.Errorf("%w: if the kernel log (dmesg) shows disk errors, repair the file system or replace the "+
+			"disk; otherwise mount it read-write, or list it in the systemd unit's ReadWritePaths", err)
+	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: give this user write access; change --data-dir only for a new member", err)
 	case errors.As(err, &path) && errors.Is(err, fs.ErrNotExist) && path.Op != "mkdir":
 		return fmt.Errorf("%w: check the path", err)

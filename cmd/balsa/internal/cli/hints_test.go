@@ -16,7 +16,7 @@ func TestExplain(t *testing.T) {
 	}{
 		{syscall.ENOSPC, "free some space, or move this directory to a larger disk"},
 		{syscall.EACCES, "give this user write access"},
-		{syscall.EROFS, "give this user write access"},
+		{syscall.EROFS, "repair the file system"},
 		{syscall.EIO, ""},
 		{syscall.ENOENT, "check the path"},
 		{syscall.ENOTDIR, "choose a directory that this user may write to with --data-dir"},
