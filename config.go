@@ -156,7 +156,8 @@ type Config struct {
 	// Meter, if set, receives the latencies that make up a write: of this member's disk, its peers and its state
 	// machine. See trace.Meter. Without it, nothing is measured.
 	Meter trace.Meter
-	// Logger receives messages for operators. The default is slog.Default.
+	// Logger receives messages for operators. The default is slog.Default. A running member calls it from a separate
+	// goroutine, and drops lines if it blocks for long. Close writes the queued lines.
 	Logger *slog.Logger
 	// Progress, if set, receives frequent progress reports during recovery at startup. It is called synchronously, from
 	// one goroutine at a time. Logger gets occasional reports either way.
@@ -169,7 +170,8 @@ type Config struct {
 	// FS is the file system that contains Dir. The default is the operating system's.
 	FS vfs.FS
 
-	manyGroups bool // set by OpenHost
+	manyGroups bool   // set by OpenHost
+	flushLog   func() // set by Open and OpenHost
 }
 
 func (c Config) withDefaults() Config {

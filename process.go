@@ -146,6 +146,9 @@ func (p *process) connect(members *host.Group) (err error) {
 
 // close stops everything that the process has started. A second call waits for the first, and returns the same error.
 func (p *process) close() error {
+	if p.config.flushLog != nil {
+		defer p.config.flushLog()
+	}
 	p.cancel()
 	p.running.Wait()
 	for _, u := range p.uploaders.Range {

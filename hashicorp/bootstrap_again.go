@@ -2,6 +2,7 @@ package hashicorp
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 
 	"github.com/balsa-raft/balsa"
@@ -40,7 +41,8 @@ func isUnused(s balsa.Status) bool { return s.LastIndex == 0 && s.Term == 0 }
 
 func (r *Raft) bootstrapAgain(old *node, members []balsa.Member) error {
 	if isUnused(old.Status()) { // an election may have started since the check
-		r.config.Logger.Warn("bootstrapping the in-memory cluster again, because no server has a log")
+		logWithTimeout(r.config.Logger, slog.LevelWarn,
+			"bootstrapping the in-memory cluster again, because no server has a log")
 		r.config.FS = memfs.New()
 	}
 	return r.bootstrap(bootstrap{members: members, result: make(chan error, 1)})

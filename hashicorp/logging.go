@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -48,3 +49,20 @@ func (h logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (h logHandler) WithGroup(name string) slog.Handler { return logHandler{h.logger.Named(name)} }
+
+// logTimeout is how long the adapter waits for one of its own lines.
+const logTimeout = time.Second
+
+// logWithTimeout logs while no node, and so no log queue, is open. A blocked logger would otherwise keep the server
+// from starting or stopping.
+func logWithTimeout(l *slog.Logger, level slog.Level, message string, args ...any) {
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		l.Log(context.Background(), level, message, args...)
+	}()
+	select {
+	case <-written:
+	case <-time.After(logTimeout):
+	}
+}

@@ -97,7 +97,8 @@ func warnUnsupported(conf *raft.Config, c balsa.Config) {
 		{conf.ProtocolVersion < 3, "ProtocolVersion", "servers behave as with version 3"},
 	} {
 		if s.applies {
-			c.Logger.Warn("a raft.Config setting is not honored", "setting", s.setting, "consequence", s.consequence)
+			logWithTimeout(c.Logger, slog.LevelWarn, "a raft.Config setting is not honored",
+				"setting", s.setting, "consequence", s.consequence)
 		}
 	}
 }

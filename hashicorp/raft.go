@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,7 +143,7 @@ func (r *Raft) run() error {
 			if errors.Is(err, context.Canceled) {
 				return nil
 			}
-			r.config.Logger.Error("shut down after a failure", "error", err)
+			logWithTimeout(r.config.Logger, slog.LevelError, "shut down after a failure", "error", err)
 			return err
 		}
 	}

@@ -226,7 +226,7 @@ type Config struct {
 	BasicMetrics bool
 	// Version is the version of the binary, reported by /version and the metrics.
 	Version string
-	// Logger receives the server's log; slog.Default by default.
+	// Logger receives the server's log; slog.Default by default. It is called as balsa.Config.Logger is.
 	Logger *slog.Logger
 	// Progress receives the progress of long operations: see balsa.Config.Progress.
 	Progress func(balsa.Progress)
@@ -241,6 +241,7 @@ type Config struct {
 
 	recentLog *logtail.Tail        // set by Open
 	exposed   []diagnosis.Listener // likewise
+	flushLog  func()               // likewise
 
 	leaseBacklog *renewal.Backlog // set by withDefaults
 }

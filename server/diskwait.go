@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
@@ -47,7 +48,8 @@ func (c Config) checkDisk() error {
 //
 // Meanwhile AwaitRoom serves the probes, as Standby does.
 func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Duration) error {
-	setDefault(&config.Logger, slog.Default())
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
+	defer config.flushLog()
 	config.env = serverenv.From(ctx)
 	w := newDiskWaiter(config, cause)
 	p := w.probes()

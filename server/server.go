@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
@@ -51,6 +52,15 @@ type Server struct {
 // Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
 // An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
+	s, err := openServer(ctx, config)
+	if err != nil {
+		config.flushLog()
+	}
+	return s, err
+}
+
+func openServer(ctx context.Context, config Config) (*Server, error) {
 	config.env = serverenv.From(ctx)
 	config, err := config.withDefaults()
 	if err != nil {
@@ -240,6 +250,9 @@ func (s *Server) Err() error { return s.member.StopReason() }
 func (s *Server) Close() error { return s.close() }
 
 func (s *Server) stopAll() error {
+	if s.config.flushLog != nil {
+		defer s.config.flushLog()
+	}
 	s.health.Shutdown() // first, so that load balancers send no more clients here
 	s.transferLeadership()
 	s.member.Streams.End(rpctypes.ErrGRPCStopped, false)

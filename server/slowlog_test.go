@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
@@ -201,5 +202,31 @@ func TestSlowRequestFromSocket(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("want %s, got\n%s", want, got)
 		}
+	}
+}
+
+// blockedLog writes nothing before it is closed.
+type blockedLog chan struct{}
+
+func (l blockedLog) Write(b []byte) (int, error) {
+	<-l
+	return len(b), nil
+}
+
+func TestBlockedLogDelaysNoRequest(t *testing.T) { simulate(t, testBlockedLogDelaysNoRequest) }
+
+func testBlockedLogDelaysNoRequest(t *testing.T) {
+	log, config := make(blockedLog), testConfig(t)
+	defer close(log)
+	config.SlowRequest, config.Logger = -1, slog.New(slog.NewTextHandler(log, nil))
+	s, err := Open(serverenv.With(t.Context(), config.env), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	<-s.Ready()
+	_, err = pb.NewKVClient(dial(t, s.Addrs()[0].String())).Put(t.Context(), &pb.PutRequest{Key: []byte("a")})
+	if tail := s.config.recentLog.String(); err != nil || !strings.Contains(tail, "slow request") {
+		t.Errorf("%v; the log for bug reports has\n%s", err, tail)
 	}
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -20,11 +20,14 @@ import (
 // ready for the reason that why returns. It closes gRPC connections, so that clients fail over to another member. It
 // uses only Logger, MemoryBytes and the settings of the client listeners in config. Call stop before Open.
 func Standby(ctx context.Context, config Config, why func() error) (stop func()) {
-	setDefault(&config.Logger, slog.Default())
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
 	config.env = serverenv.From(ctx)
 	p := &probes{why: why}
 	p.open(config)
-	return p.close
+	return func() {
+		p.close()
+		config.flushLog()
+	}
 }
 
 type probes struct {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/vfs"
@@ -49,6 +50,7 @@ type dataDir struct {
 	cachedFiles int // per store
 	lock        io.Closer
 	undoLock    func() // removes what taking the lock has created, if nothing was written
+	flushLog    func()
 
 	mu      sync.Mutex
 	current uint64            // the number of the store in use; 0: unknown
@@ -71,6 +73,7 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 	}
 	f := &dataDir{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
 	f.files, f.foundSignal, f.delays = files, make(chan struct{}), newDelays()
+	f.Logger, f.flushLog = asynclog.Wrap(o.Logger) // Pebble logs with its locks held
 	f.commit = sync.OnceValue(func() error {
 		err := f.stage.Commit()
 		if err == nil {
@@ -130,6 +133,7 @@ func (f *dataDir) takeLock(files vfs.FS) error {
 
 // close drops what is still staged, and releases the lock.
 func (f *dataDir) close() error {
+	defer f.flushLog()
 	if f.stage.Discard(); !f.stage.Committed() {
 		f.undoLock()
 	}

@@ -16,16 +16,17 @@ import (
 // Member is a server that runs as a member of its cluster.
 type Member struct {
 	*server.Server
-	start *starter
+	start    *starter
+	flushLog func()
 
 	stop    context.CancelFunc // cancels awaitRemoval
 	watched sync.WaitGroup
 	removed chan struct{} // closed when the other members report that this one was removed
 }
 
-func newMember(s *starter, running *server.Server) *Member {
+func newMember(s *starter, running *server.Server, flushLog func()) *Member {
 	ctx, stop := context.WithCancel(context.Background())
-	m := &Member{Server: running, start: s, stop: stop, removed: make(chan struct{})}
+	m := &Member{Server: running, start: s, flushLog: flushLog, stop: stop, removed: make(chan struct{})}
 	m.watched.Go(func() {
 		if m.awaitRemoval(ctx) {
 			close(m.removed)
@@ -52,6 +53,7 @@ func (m *Member) Wait(ctx context.Context) error {
 
 // Close stops the member: see server.Server.Close.
 func (m *Member) Close() error {
+	defer m.flushLog()
 	m.stop()
 	m.watched.Wait()
 	return m.Server.Close()

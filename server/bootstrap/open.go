@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
@@ -54,10 +55,21 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Server.Logger = cmp.Or(c.Server.Logger, slog.Default())
-	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), started: time.Now()}
+	log, flushLog := asynclog.Wrap(c.Server.Logger)
+	c.Server.Logger = log
+	s := &starter{Config: c, log: log, standby: standby.New(ctx, c.Server), started: time.Now()}
 	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
 	s.wasMember, _ = startup.IsSupervised(ctx)
+	running, err := s.start(ctx)
+	if err != nil {
+		flushLog()
+		return nil, err
+	}
+	return newMember(s, running, flushLog), nil
+}
+
+// start takes steps until the server runs.
+func (s *starter) start(ctx context.Context) (*server.Server, error) {
 	defer s.standby.Close()
 	for {
 		running, err := s.step(ctx)
@@ -65,7 +77,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 			return nil, s.explain(err, nil)
 		}
 		if running != nil {
-			return newMember(s, running), nil
+			return running, nil
 		}
 	}
 }

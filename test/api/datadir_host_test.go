@@ -389,6 +389,7 @@ func TestSharedWALBound(t *testing.T) {
 				if got := f.hosts[0].Status().LogBytes; got > bound+bound/8 {
 					t.Errorf("the WAL has %d bytes, and the bound is %d", got, bound)
 				}
+				synctest.Wait() // for the queued lines
 				log.mu.Lock()
 				for line := range strings.Lines(log.text.String()) {
 					if !strings.Contains(line, "peer") { // one is down, and another one starts later

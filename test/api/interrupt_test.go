@@ -274,6 +274,7 @@ func (m *slowMember) awaitDelay() {
 // expectPrompt fails unless stop returns within a second, and without a warning.
 func (m *slowMember) expectPrompt(stop func()) {
 	m.t.Helper()
+	synctest.Wait() // for the queued lines
 	m.log.take()
 	started := time.Now()
 	stop()

@@ -56,7 +56,9 @@ func TestLogsNameMembers(t *testing.T) {
 	for _, n := range c.nodes {
 		message += fmt.Sprint(" ", n.Status().MembersPending, n.Transfer(t.Context(), first+9))
 	}
-	c.stop(2)
+	for i := range slices.Backward(c.members) { // which writes the queued lines
+		c.stop(i)
+	}
 	logs.mu.Lock()
 	defer logs.mu.Unlock()
 	text := message + logs.text.String()
@@ -92,5 +94,50 @@ func TestLogOfAMemberThatWaits(t *testing.T) {
 	defer node.Close()
 	eventually(t, "the log says what the member waits for", func() bool {
 		return strings.Contains(logs.String(), "add it to the cluster")
+	})
+}
+
+// stalledLog writes nothing before resume is closed, and then takes a millisecond for each line.
+type stalledLog struct {
+	lockedLog
+	resume chan struct{}
+}
+
+func (l *stalledLog) Write(b []byte) (int, error) {
+	<-l.resume
+	time.Sleep(time.Millisecond)
+	return l.lockedLog.Write(b)
+}
+
+func (l *stalledLog) use(c *balsa.Config) { c.Logger = slog.New(slog.NewTextHandler(l, nil)) }
+
+func TestBlockedLoggerDelaysNoWrite(t *testing.T) {
+	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
+		log := &stalledLog{resume: make(chan struct{})}
+		f.change = log.use
+		f.startHosts(0, 1, 2)
+		var n *balsa.Node[[]byte, int]
+		for _, h := range f.hosts {
+			n = orFatal(balsa.Join(t.Context(), h, balsa.GroupConfig{ID: 1, Members: f.members}, &discarder{}))(t)
+		}
+		f.g.must(f.hosts[0].Close())
+		orFatal(n.Propose(simulatedMinute(t), []byte("x")))(t)
+		close(log.resume)
+		time.Sleep(time.Second)
+	})
+}
+
+func TestCloseWritesQueuedLogLines(t *testing.T) {
+	withSolo(t, func(t *testing.T, g *soloCluster) {
+		log := &stalledLog{resume: make(chan struct{})}
+		m := g.startWith(1, log.use)
+		m.add(t, 1, 1)
+		close(log.resume)
+		g.must(m.Close())
+		atClose := log.String()
+		time.Sleep(time.Minute)
+		if !strings.Contains(atClose, "leader") || log.String() != atClose {
+			t.Errorf("at Close:\n%slater:\n%s", atClose, log.String())
+		}
 	})
 }

@@ -201,9 +201,7 @@ func testDoctorSplit(t *testing.T) {
 			p.name+"="+p.peer+",other="+original.peer)
 		n.start(p)
 		p.awaitReady(t)
-		if !strings.Contains(p.log.String(), "only member of its cluster") {
-			t.Errorf("no warning:\n%s", p.log)
-		}
+		p.AwaitLog(t, "only member of its cluster")
 	}
 	m := n.c.processes
 	newDoctor(t, m...).first("split-cluster", "3 different clusters")

@@ -23,9 +23,7 @@ func TestEntrypointLogLines(t *testing.T) {
 	const member = "established TCP streaming connection with remote peer"
 	n := &testCluster{t: t, c: startCluster(t)}
 	p := n.c.processes[2]
-	if !strings.Contains(p.log.String(), member) {
-		t.Errorf("a member's log:\n%s", p.log)
-	}
+	p.AwaitLog(t, member)
 	p.Kill()
 	await(t, "the removal", func() bool {
 		got := try(t, "", "members", "remove", p.name, "--endpoints", n.c.processes[0].client)

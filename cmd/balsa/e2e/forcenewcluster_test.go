@@ -99,9 +99,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 
 	away.start(t) // with its data; it waits for the old cluster
 	survivor.restart(t, "--force-new-cluster")
-	if log := survivor.log.String(); !strings.Contains(log, "ignored the request to force") {
-		t.Errorf("a restart with the flag does not say that it does nothing:\n%s", log)
-	}
+	survivor.AwaitLog(t, "ignored the request to force")
 	survivor.restart(t)
 	n.awaitVoters(3)
 	if got := survivor.at(t, "get", "key", "-w", "simple"); got != "key\nof after\n" {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+
+	"github.com/balsa-raft/balsa/internal/asynclog"
 )
 
 // The oldest lines are dropped beyond linesMax, and each line is truncated at lineBytesMax.
@@ -19,7 +21,8 @@ type Tail struct {
 	lines []string
 }
 
-// Tee returns a logger that writes to l and to the tail. The tail gets no debug records, and no keys.
+// Tee returns a logger that writes to l, which is from package asynclog, and to the tail. The tail gets no debug
+// records, and no keys.
 func (t *Tail) Tee(l *slog.Logger) *slog.Logger {
 	withoutKeys := func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == "key" || a.Key == "end" {
@@ -28,7 +31,7 @@ func (t *Tail) Tee(l *slog.Logger) *slog.Logger {
 		return a
 	}
 	own := slog.NewTextHandler(t, &slog.HandlerOptions{ReplaceAttr: withoutKeys})
-	return slog.New(slog.NewMultiHandler(l.Handler(), own))
+	return asynclog.Tee(l, own)
 }
 
 // Write adds one line.

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
@@ -318,6 +319,8 @@ var collected = []gaugeSpec{
 				emit(metrics.BoolValue(expiresSoon(c, now)), side)
 			})
 		}, "side"),
+	counter("balsa_log_lines_dropped_total", "Total number of log lines that were dropped, or could not be written.",
+		func(s *state) float64 { return float64(asynclog.Dropped(s.Config.Logger)) }),
 	counter("balsa_audit_missing_total", "Total number of entries dropped from the audit log.",
 		func(s *state) float64 { return float64(s.Config.Audit.Missing()) }),
 	readBackup(prometheus.GaugeValue, "balsa_backup_age_seconds",

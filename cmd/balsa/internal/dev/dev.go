@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -211,7 +212,8 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 		// Connection warnings are expected until all members are up.
 		threshold.Set(max(level, slog.LevelError))
 	}
-	logger := logging.New(a.Stderr, &threshold, "console")
+	logger, flushLog := asynclog.Wrap(logging.New(a.Stderr, &threshold, "console"))
+	defer flushLog()
 	configs := d.Configs(logger)
 	if len(configs) == 0 {
 		return cli.InputError("%s holds a cluster whose members were all removed: delete it to start from scratch",

@@ -3,9 +3,13 @@ package logging
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
+	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 )
 
 // levelFatal is the level of the error with which a server exits.
@@ -29,4 +33,22 @@ func Fatal(log *slog.Logger, err error) error {
 	}
 	log.Log(context.Background(), levelFatal, message, "error", err)
 	return loggedError{err}
+}
+
+// PrintError writes the text of the error with which the process exits. If Fatal has logged err, it gives up on a
+// blocked w: a failed server that does not exit is never restarted.
+func PrintError(w io.Writer, err error) {
+	var timeout <-chan time.Time
+	if errors.As(err, new(loggedError)) {
+		timeout = time.After(asynclog.FlushTimeout)
+	}
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		fmt.Fprintf(w, "Error: %v\n", cli.WithHint(err))
+	}()
+	select {
+	case <-written:
+	case <-timeout:
+	}
 }

@@ -2,7 +2,6 @@
 package logging
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 )
 
 // Levels maps etcd's level names to log levels. Those above error also log errors.
@@ -54,45 +54,40 @@ func etcdKeys(groups []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// Open opens the outputs that --log-outputs names, as etcd does: default, stderr, stdout, systemd/journal, or
-// a file to append to.
-func Open(a *cli.App, outputs []string) (io.Writer, error) {
-	var ws []io.Writer
+// Open returns a logger that never waits for its outputs. closeLog writes the queued lines, and closes the files.
+func Open(a *cli.App, outputs []string, level slog.Leveler, format string) (_ *slog.Logger, closeLog func(), _ error) {
+	var handlers []slog.Handler
+	var opened []io.Writer
 	for _, name := range outputs {
-		switch name {
-		case "default", "stderr", "":
-			ws = append(ws, a.Stderr)
-		case "stdout":
-			ws = append(ws, a.Stdout)
-		case "systemd/journal":
-			w, err := systemd.OpenJournal()
-			if err != nil {
-				return nil, cli.InputError("--log-outputs: %w", err)
-			}
-			ws = append(ws, w)
-		default:
-			f, err := os.OpenFile(strings.TrimPrefix(name, "file://"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-			if err != nil {
-				return nil, cli.InputError("--log-outputs: %w", err)
-			}
-			ws = append(ws, f)
+		w, err := openOutput(a, name)
+		if err != nil {
+			return nil, nil, cli.InputError("--log-outputs: %w", err)
 		}
+		handlers, opened = append(handlers, New(w, level, format).Handler()), append(opened, w)
 	}
-	if len(ws) == 1 {
-		return ws[0], nil
-	}
-	return multiWriter(ws), nil
+	log, flush := asynclog.New(handlers...)
+	return log, func() {
+		flush()
+		for _, w := range opened {
+			if f, ok := w.(*os.File); ok && w != a.Stderr && w != a.Stdout {
+				f.Close()
+			}
+		}
+	}, nil
 }
 
-// multiWriter writes each line to all outputs. io.MultiWriter would stop at the first one that fails.
-type multiWriter []io.Writer
-
-func (all multiWriter) Write(line []byte) (_ int, err error) {
-	for _, w := range all {
-		_, failed := w.Write(line)
-		err = errors.Join(err, failed)
+// openOutput opens a value of --log-outputs, as etcd does: default, stderr, stdout, systemd/journal, or a file to
+// append to.
+func openOutput(a *cli.App, name string) (io.Writer, error) {
+	switch name {
+	case "default", "stderr", "":
+		return a.Stderr, nil
+	case "stdout":
+		return a.Stdout, nil
+	case "systemd/journal":
+		return systemd.OpenJournal()
 	}
-	return len(line), err
+	return os.OpenFile(strings.TrimPrefix(name, "file://"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 }
 
 // IgnoreSIGPIPE makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go kills the

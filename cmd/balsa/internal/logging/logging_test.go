@@ -2,9 +2,11 @@ package logging
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
@@ -33,4 +35,24 @@ func TestFatal(t *testing.T) {
 	if strings.Count(out.String(), `"level":"fatal"`) != 1 || !strings.Contains(out.String(), "no such flag") {
 		t.Errorf("log: %s", &out)
 	}
+}
+
+// TestExitWithBlockedStderr: a server exits, and its last error reaches the other outputs.
+func TestExitWithBlockedStderr(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		collector, stderr := io.Pipe()
+		defer collector.Close()
+		var stdout strings.Builder
+		a := &cli.App{Stdout: &stdout, Stderr: stderr}
+		log, closeLog, err := Open(a, []string{"stderr", "stdout"}, slog.LevelInfo, "json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = Fatal(log, errors.New("the cause"))
+		closeLog()
+		PrintError(stderr, err)
+		if !strings.Contains(stdout.String(), "the cause") {
+			t.Errorf("stdout: %s", &stdout)
+		}
+	})
 }

@@ -47,7 +47,7 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 	if a.AsEtcd { // includes an invalid setting, which is found before the server has a logger
 		err = logging.Fatal(logging.New(a.Stderr, slog.LevelInfo, "json"), err)
 	}
-	fmt.Fprintf(a.Stderr, "Error: %v\n", cli.WithHint(err))
+	logging.PrintError(a.Stderr, err)
 	var withCode *cli.ExitError
 	if errors.As(err, &withCode) {
 		return withCode.Code

@@ -3,7 +3,6 @@ package serve
 
 import (
 	"context"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -59,14 +58,12 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		return err
 	}
 	logging.IgnoreSIGPIPE()
-	out, err := logging.Open(a, c.LogOutputs)
+	log, closeLog, err := logging.Open(a, c.LogOutputs, c.LogLevel, c.LogFormat)
 	if err != nil {
 		return err
 	}
-	if f, ok := out.(io.Closer); ok && out != a.Stderr && out != a.Stdout {
-		defer f.Close()
-	}
-	c.Config.Logger = logging.New(out, c.LogLevel, c.LogFormat)
+	defer closeLog()
+	c.Config.Logger = log
 	defer func() { err = logging.Fatal(c.Config.Logger, err) }()
 	storeHeapBytes := c.ConfigureStore()
 	c.LogStartup()

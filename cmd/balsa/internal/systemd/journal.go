@@ -12,7 +12,6 @@ import (
 
 // journalWriter writes each log line as an entry of the journal.
 type journalWriter struct {
-	sender
 	write func(string, journal.Priority, map[string]string) error
 }
 
@@ -25,7 +24,7 @@ func OpenJournal() (io.Writer, error) {
 	if !journal.Enabled() {
 		return nil, errors.New("cannot connect to the systemd journal: choose another output, such as stderr")
 	}
-	return journalWriter{newSender(), journal.Send}, nil
+	return journalWriter{journal.Send}, nil
 }
 
 // lineLevel finds the level in a log line of either format.
@@ -41,7 +40,7 @@ func (j journalWriter) Write(line []byte) (int, error) {
 	if m := lineLevel.FindStringSubmatch(text); m != nil {
 		priority = priorities[m[1]]
 	}
-	err := j.send(func() error { return j.write(text, priority, map[string]string{"SYSLOG_IDENTIFIER": "balsa"}) })
+	err := j.write(text, priority, map[string]string{"SYSLOG_IDENTIFIER": "balsa"})
 	if err != nil {
 		return 0, err
 	}

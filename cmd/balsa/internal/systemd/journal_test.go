@@ -20,7 +20,7 @@ func TestJournalPriorities(t *testing.T) {
 		`no level`: journal.PriInfo,
 	} {
 		var got string
-		fmt.Fprintln(journalWriter{newSender(), func(text string, p journal.Priority, fields map[string]string) error {
+		fmt.Fprintln(journalWriter{func(text string, p journal.Priority, fields map[string]string) error {
 			got = fmt.Sprintln(text, p, fields)
 			return nil
 		}}, line)
