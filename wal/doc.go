@@ -16,7 +16,7 @@
 //
 // The first write to a preallocated block makes its sync also wait for the file system's journal. So an occasional
 // frame is written together with a MiB of zeros, which the following frames merely overwrite. This is skipped while
-// frames are large, where it does not pay off.
+// frames are large, where it does not pay off. A slow disk gets fewer zeros at a time, and the first ones from Prepare.
 //
 // A file is divided into blocks of 4096 bytes:
 //

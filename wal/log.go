@@ -102,6 +102,7 @@ type Log struct {
 
 	appended atomic.Int64  // frame bytes written by Append: see mayMove
 	position atomic.Uint64 // changes together with the index, under mu
+	meanSync atomic.Int64  // see noteSync
 	external externalSummary
 
 	preparing     sync.Mutex // held by Prepare; guards the following fields
@@ -265,6 +266,7 @@ func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error
 	}
 	if l.readClock(&times[2]); l.options.Took != nil {
 		l.options.Took(times[1].Sub(times[0]), times[2].Sub(times[1]))
+		l.noteSync(times[2].Sub(times[1]))
 	}
 	l.mu.Lock()
 	s.end = at + int64(len(b))

@@ -207,7 +207,10 @@ func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 		s.size = min(s.size, segmentBytesLight)
 	}
 	s.size = max(s.size, l.sizeNeeded, l.minSegmentBytes())
-	if s.file, s.zeroed, err = l.createBlank(s.temp, s.size); err != nil {
+	if l.isDiskSlow() { // or the rotation would wait for the zeros, and twice for the file system's journal
+		s.zeroed = min(zeroesBytesSlow, s.size)
+	}
+	if s.file, s.zeroed, err = l.createBlank(s.temp, s.size, s.zeroed); err != nil {
 		l.prepareErr, l.prepareFailed = fmt.Errorf("wal: prepare a segment: %w", err), written
 		return spare{}, l.prepareErr
 	}
@@ -261,7 +264,7 @@ func (l *Log) replaceNext(prepared *segment, size int64) (*segment, error) {
 			return nil, err
 		}
 	}
-	f, zeroed, err := l.createBlank(temp, size)
+	f, zeroed, err := l.createBlank(temp, size, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -410,6 +412,28 @@ func TestZeroesAhead(t *testing.T) {
 		}
 		mustRecover(t, d.CrashClone(memfs.CrashConfig{}), o, m)
 	}
+}
+
+// On a slow disk, no frame waits for many zeros, and a rotation waits for none.
+func TestZeroesAheadOnASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, d := Options{SegmentBytes: 4 * zeroesBytes, ID: 7, Took: func(_, _ time.Duration) {}}, memfs.New()
+		d.SetHook(func(memfs.Op, string) error { time.Sleep(slowSync); return nil })
+		l := mustOpen(t, d, o)
+		m := fill(t, l, model{}, 1, 0)
+		prepare(t, l, 1)
+		for l.next != nil {
+			m = fill(t, l, m, 1, 0)
+		}
+		if l.tail.zeroed != zeroesBytesSlow {
+			t.Errorf("after the rotation, %d bytes are zero-filled", l.tail.zeroed)
+		}
+		m = fill(t, l, m, zeroesBytesSlow/blockBytes, 0)
+		if ahead := l.tail.zeroed - l.offset; ahead <= 0 || ahead > zeroesBytesSlow {
+			t.Errorf("%d bytes are zero-filled ahead", ahead)
+		}
+		mustRecover(t, d.CrashClone(memfs.CrashConfig{}), o, m)
+	})
 }
 
 // A recycled segment may never have been filled, because a restart ends the current one. Its blocks that were only

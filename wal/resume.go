@@ -120,7 +120,7 @@ func (r *recovery) makeBlank(s *segment, temp string, reusable bool) (err error)
 		//mutant:nil wal-spare-rename-not-synced
 		return l.fs.SyncDir(l.dir)
 	}
-	if s.file, s.zeroed, err = l.createBlank(temp, s.size); err == nil {
+	if s.file, s.zeroed, err = l.createBlank(temp, s.size, 0); err == nil {
 		r.opened = append(r.opened, s.file)
 	}
 	return err

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -56,6 +58,10 @@ const (
 	// zeroesBytes is how many zeros are written at a time. That covers a fraction of a second under heavy load, and
 	// hundreds of syncs under light load.
 	zeroesBytes = 1 << 20
+	// zeroesBytesSlow replaces it where a sync takes at least slowSync. On an SD card, a frame would wait 50 ms for a
+	// MiB of zeros.
+	zeroesBytesSlow = 256 << 10
+	slowSync        = 5 * time.Millisecond
 	// largeFrameBytes is the mean frame size at which zero-filling stops: writing each byte twice then costs more than
 	// the journal does.
 	largeFrameBytes = 128 << 10
@@ -138,8 +144,9 @@ type logDir struct {
 func (d logDir) path(name string) string { return path.Join(d.dir, name) }
 
 // createBlank creates and syncs a file of zeros under a temporary name. It is preallocated, so appending to it cannot
-// fail for lack of free space. Zeros were physically written up to the returned offset: see zeroAhead.
-func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, err error) {
+// fail for lack of free space. Zeros were physically written up to the returned offset, which is at least zeroedMin:
+// see zeroAhead.
+func (d logDir) createBlank(temp string, size, zeroedMin int64) (f vfs.File, zeroed int64, err error) {
 	name := d.path(temp)
 	f, err = d.fs.Create(name)
 	if errors.Is(err, fs.ErrExist) { // left by an earlier failure whose cleanup failed too
@@ -153,6 +160,9 @@ func (d logDir) createBlank(temp string, size int64) (f vfs.File, zeroed int64, 
 	}
 	if err = f.Allocate(size); errors.Is(err, errors.ErrUnsupported) {
 		zeroed, err = size, fillZeroes(f, size)
+	} else if err == nil && zeroedMin > 0 {
+		zeroed = zeroedMin
+		_, err = f.WriteAt(zeroes[:zeroed], 0)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -194,10 +204,23 @@ func (l *Log) zeroAhead(s *segment, at, frameBytes int64) error {
 		s.zeroed = end
 		return nil
 	}
-	s.zeroed = min(end+int64(len(zeroes)), s.size)
+	ahead := int64(zeroesBytes)
+	if l.isDiskSlow() {
+		ahead = zeroesBytesSlow
+	}
+	s.zeroed = min(end+ahead, s.size)
 	_, err := s.file.WriteAt(zeroes[:s.zeroed-end], end)
 	return err
 }
+
+// noteSync adds the latency of a frame's sync to the moving average.
+func (l *Log) noteSync(took time.Duration) {
+	mean := cmp.Or(l.meanSync.Load(), int64(took))
+	l.meanSync.Store(mean + (int64(took)-mean)/8)
+}
+
+// isDiskSlow is false without Options.Took, because the log then reads no clock.
+func (l *Log) isDiskSlow() bool { return time.Duration(l.meanSync.Load()) >= slowSync }
 
 // install durably renames a complete, synced file to its segment name. No file gets such a name earlier, so a segment
 // that is too short or has no header is corrupt, or has never been in use.
