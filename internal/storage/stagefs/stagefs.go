@@ -6,7 +6,8 @@
 // what a crash of the same code without staging would. After Commit all calls go to the underlying file system.
 //
 // Two things are not staged. Lock takes effect at once, and creates the lock file and its directory. And fsyncs of
-// what exists run at once as well as in Commit: the caller may act elsewhere on what it has read.
+// what exists run at once as well as in Commit: the caller may act elsewhere on what it has read. An fsync of a
+// directory is skipped if it has not changed since the previous one.
 //
 // Staged writes are not bounded: they are for metadata and the tail of a log, not for bulk data.
 package stagefs
@@ -36,15 +37,26 @@ type FS struct {
 	dirs    map[string]bool     // made by MkdirAll
 	lists   map[string][]string // directories of the base; without them removing n files would list n times
 	closing []*file             // closed by the caller, and still needed by the journal
+
+	// These identify fsyncs that would repeat an earlier one. Each costs a flush of the device.
+	made       map[string]bool // the journal has a MkdirAll of exactly this directory
+	synced     map[string]bool // the journal has a SyncDir after the last change in this directory
+	baseSynced map[string]bool // SyncDir has run at once
 }
 
 var _ capability.StagingFS = (*FS)(nil)
 
 var errDiscarded = errors.New("the staged changes were discarded")
 
+// errRedundant is returned to do by a stage whose operation would have no effect.
+var errRedundant = errors.New("redundant operation")
+
 // New returns a file system that stages changes to base.
 func New(base vfs.FS) *FS {
-	return &FS{base: base, nodes: map[string]*inode{}, dirs: map[string]bool{}, lists: map[string][]string{}}
+	return &FS{
+		base: base, nodes: map[string]*inode{}, dirs: map[string]bool{}, lists: map[string][]string{},
+		made: map[string]bool{}, synced: map[string]bool{}, baseSynced: map[string]bool{},
+	}
 }
 
 // Commit applies the staged changes. Later calls return the result of the first. After an error some of the changes may
@@ -120,11 +132,23 @@ func (s *FS) do(op, stage func() error) error {
 	if s.err != nil {
 		return s.err
 	}
-	if err := stage(); err != nil {
+	switch err := stage(); err {
+	case nil:
+		s.journal = append(s.journal, op)
+	case errRedundant:
+	default:
 		return err
 	}
-	s.journal = append(s.journal, op)
 	return nil
+}
+
+// setNode stages a change of a directory entry. n is nil for a removal.
+func (s *FS) setNode(name string, n *inode) {
+	name = path.Clean(name)
+	s.nodes[name] = n
+	delete(s.synced, path.Dir(name))
+	delete(s.synced, name)
+	delete(s.made, name)
 }
 
 // find returns the file with a name.
@@ -161,7 +185,8 @@ func (s *FS) Create(name string) (vfs.File, error) {
 		case slices.Contains(names, path.Base(name)):
 			return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 		}
-		s.nodes[path.Clean(name)], f.journaled = f.inode, true
+		s.setNode(name, f.inode)
+		f.journaled = true
 		return nil
 	}); err != nil {
 		return nil, err
@@ -214,7 +239,7 @@ func (s *FS) Remove(name string) error {
 	}, func() error {
 		_, err := s.find("remove", name)
 		if staged = err == nil; staged {
-			s.nodes[path.Clean(name)] = nil
+			s.setNode(name, nil)
 			delete(s.dirs, path.Clean(name))
 		}
 		return err
@@ -226,8 +251,8 @@ func (s *FS) Rename(from, to string) error {
 	return s.do(func() error { return s.base.Rename(from, to) }, func() error {
 		n, err := s.find("rename", from)
 		if err == nil {
-			s.nodes[path.Clean(from)] = nil
-			s.nodes[path.Clean(to)] = n
+			s.setNode(from, nil)
+			s.setNode(to, n)
 		}
 		return err
 	})
@@ -273,6 +298,9 @@ func (s *FS) list(dir string) ([]string, error) {
 // MkdirAll implements vfs.FS.
 func (s *FS) MkdirAll(dir string) error {
 	return s.do(func() error { return s.base.MkdirAll(dir) }, func() error {
+		if s.made[path.Clean(dir)] {
+			return errRedundant
+		}
 		if _, err := s.base.List(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -280,19 +308,35 @@ func (s *FS) MkdirAll(dir string) error {
 			s.dirs[d] = true
 			delete(s.nodes, d)
 		}
+		s.made[path.Clean(dir)] = true
 		return nil
 	})
 }
 
 // SyncDir implements vfs.FS.
 func (s *FS) SyncDir(dir string) error {
-	sync := func() error { return s.base.SyncDir(dir) }
-	return s.do(sync, func() error {
-		if err := sync(); !s.dirs[path.Clean(dir)] || !errors.Is(err, fs.ErrNotExist) {
-			return err
+	return s.do(func() error { return s.base.SyncDir(dir) }, func() error {
+		if s.synced[path.Clean(dir)] {
+			return errRedundant
 		}
-		return nil
+		err := s.syncBase(dir)
+		s.synced[path.Clean(dir)] = err == nil
+		return err
 	})
+}
+
+// syncBase syncs a directory of the base once. Staging does not change it.
+func (s *FS) syncBase(dir string) error {
+	key := path.Clean(dir)
+	if s.baseSynced[key] {
+		return nil
+	}
+	err := s.base.SyncDir(dir)
+	s.baseSynced[key] = err == nil
+	if s.dirs[key] && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Lock implements vfs.FS.

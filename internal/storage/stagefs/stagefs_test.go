@@ -118,6 +118,10 @@ func TestAgainstBase(t *testing.T) {
 		if err := stage.Commit(); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
+		durable, wantDurable := base.CrashClone(memfs.CrashConfig{}), want.CrashClone(memfs.CrashConfig{})
+		if content(durable) != content(wantDurable) {
+			t.Fatalf("seed %d: after a crash got\n%swant\n%s", seed, content(durable), content(wantDurable))
+		}
 		both(30)
 		for i, want := range direct.results {
 			if staged.results[i] != want {
@@ -157,5 +161,22 @@ func TestCommitIsDurable(t *testing.T) {
 			t.Errorf("call %d has failed, and Commit returns %v", n, err)
 		}
 		f.Close()
+	}
+}
+
+func TestRepeatedSyncsAreSkipped(t *testing.T) {
+	base, calls := memfs.New(), map[memfs.Op]int{}
+	err, stage := base.MkdirAll("d0"), New(base)
+	base.SetHook(func(op memfs.Op, _ string) error { calls[op]++; return nil })
+	for _, name := range []string{"d0/a", "d0/b"} {
+		_, errCreate := stage.Create(name)
+		err = errors.Join(err, errCreate, stage.MkdirAll("d0"), stage.SyncDir("d0"), stage.SyncDir("d0"))
+	}
+	const syncs = 3 // one at once, and one for each file
+	if err := errors.Join(err, stage.Commit()); err != nil || calls[memfs.OpSyncDir] != syncs {
+		t.Errorf("%v, after the calls %v", err, calls)
+	}
+	if calls[memfs.OpMkdirAll] != 1 {
+		t.Errorf("the calls were %v", calls)
 	}
 }
