@@ -48,6 +48,8 @@ func (t *timeline) describe(e Event) string {
 	switch {
 	case e.Kind == Election && e.Duration >= 100*time.Millisecond:
 		text += ", after {duration} without a leader"
+	case e.Kind == Crash && e.Duration > 0:
+		text = "{name} crashed or was killed, within {duration} of this time"
 	case e.Kind == Stop && e.Text != "":
 		text = "{name} stopped because {text}"
 	case e.Kind == Start:

@@ -22,6 +22,7 @@ const (
 	// Start: Text is the version. Duration is the time since the previous run was last alive, if there was one.
 	Start Kind = "start"
 	// Crash: the process exited without a shutdown. The next run records it, at the time when it was last alive.
+	// If it was idle, it may have run for Duration after that.
 	Crash Kind = "crash"
 	// Stop: Text is empty after a clean shutdown. Otherwise it is the reason.
 	Stop Kind = "stop"

@@ -16,6 +16,8 @@ const fileName = datadir.TimelineName
 const (
 	// flushInterval bounds the points that a crash loses. Events are written at once.
 	flushInterval = 10 * time.Second
+	// idleFlushInterval replaces it for an idle member. Each write makes the file system flush its journal.
+	idleFlushInterval = 5 * time.Minute
 	// retryInterval is the pause after a failed write. A full disk would otherwise get a rewrite for each event.
 	retryInterval = time.Minute
 	// appendedBytesMax bounds the bytes appended to the file. It is then rewritten without the evicted points and
@@ -41,6 +43,7 @@ type writer struct {
 	appended int  // bytes since the last rewrite
 	stale    bool // the file is missing, torn or incomplete, so appending would not help
 	failing  bool
+	idleAt   time.Time // time of the last write, if the member was idle then
 }
 
 // persist loads the file, and then writes to it until stop is closed. It writes nothing before the member is ready or
@@ -58,19 +61,36 @@ func (r *Recorder) persist(ready, stop <-chan struct{}) {
 			return
 		}
 	}
+	w.flush()
 	for {
 		wake, pause := r.wake, flushInterval
-		if w.flush(); w.failing {
+		if w.failing {
 			wake, pause = nil, retryInterval
 		}
 		select {
 		case <-wake:
+			w.flush()
 		case <-time.After(pause):
+			if w.isDue() {
+				w.flush()
+			}
 		case <-stop:
 			w.flush()
 			return
 		}
 	}
+}
+
+// isDue reports whether the new points should be written. They wait only if the file shows an idle member too, because
+// the next start infers from it how late a crash may have been.
+func (w *writer) isDue() bool {
+	return w.failing || !w.isIdle() || time.Since(w.idleAt) >= idleFlushInterval
+}
+
+func (w *writer) isIdle() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tiers.isIdle()
 }
 
 func (w *writer) load() {
@@ -80,14 +100,18 @@ func (w *writer) load() {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		w.config.Logger.Warn("failed to read the metrics history; starting a new one", "error", err)
-	case !intact:
-		w.config.Logger.Info("discarded the torn or corrupt end of the metrics history", "file", fileName)
+	case !intact: // normal after a power failure, because appends are not synced
+		w.config.Logger.Debug("discarded the torn or corrupt end of the metrics history", "file", fileName)
 	}
 	w.stale, w.appended = !intact, max(len(file)-len(past.encode()), 0)
 	w.restore(past)
 }
 
 func (w *writer) flush() {
+	w.idleAt = time.Time{}
+	if w.isIdle() {
+		w.idleAt = time.Now()
+	}
 	data, whole := w.unwritten(w.stale || w.appended > appendedBytesMax)
 	var err error
 	switch {

@@ -169,12 +169,18 @@ func (r *Recorder) queue(record []byte) {
 // restore puts the history of earlier runs before that of this one, and records the start between them.
 func (r *Recorder) restore(past tiers) {
 	var records []byte
+	crash := Event{At: past.lastAlive, Kind: Crash}
 	if past.running {
-		records = appendEvent(records, r.completed(Event{At: past.lastAlive, Kind: Crash}))
+		if gap := r.started.Sub(past.lastAlive); past.isIdle() && gap > flushInterval {
+			crash.Duration = min(gap, idleFlushInterval)
+		}
+		records = appendEvent(records, r.completed(crash))
 	}
 	start := Event{At: r.started, Kind: Start, Text: r.config.Version}
-	if !past.lastAlive.IsZero() {
-		start.Duration = max(r.started.Sub(past.lastAlive), time.Millisecond)
+	downtime := r.started.Sub(past.lastAlive) - crash.Duration // more could report an outage that never happened
+	isUnknown := past.lastAlive.IsZero() || crash.Duration > 0 && downtime == 0
+	if !isUnknown {
+		start.Duration = max(downtime, time.Millisecond)
 	}
 	records = appendEvent(records, r.completed(start))
 	r.mu.Lock()

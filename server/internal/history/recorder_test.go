@@ -235,3 +235,30 @@ func TestPauseIsNotBlamedOnTheDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleMemberRarelyWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := &memoryFile{}
+		m := startMember(t, file)
+		writesWithin := func(d time.Duration) bool {
+			before, _ := file.read()
+			time.Sleep(d)
+			after, _ := file.read()
+			return len(after) > len(before)
+		}
+		if writesWithin(idleFlushInterval-time.Second) || !writesWithin(2*time.Second) {
+			t.Error("an idle member must write once per idleFlushInterval")
+		}
+		crashed, _ := file.read()
+		m.write(time.Millisecond)
+		if !writesWithin(flushInterval + fineInterval) {
+			t.Error("a member that is no longer idle does not write")
+		}
+		m.stop()
+		time.Sleep(30 * time.Minute)
+		got := eventTexts(startMember(t, &memoryFile{data: crashed}).report(Request{Points: 360}))
+		if !strings.Contains(got, "within 5 min of this time") || !strings.Contains(got, "25 min of downtime") {
+			t.Errorf("events:\n%s", got)
+		}
+	})
+}

@@ -114,7 +114,7 @@ func (t *timeline) explain(stall Event) (texts []string) {
 	for _, e := range t.events {
 		slack := causeSlack
 		if e.Kind == Crash && e.At.Before(stall.At) {
-			slack += flushInterval
+			slack += max(flushInterval, e.Duration)
 		}
 		if slices.Contains(causes, e.Kind) && e.overlaps(stall.At, stall.end(), slack) {
 			found = append(found, e)

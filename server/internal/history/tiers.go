@@ -99,3 +99,15 @@ func push[T any](list []T, element T, limit int) []T {
 	}
 	return append(list, element)
 }
+
+// idleFsyncsMax allows an idle member the WAL fsyncs of a start and an election.
+const idleFsyncsMax = 30
+
+// isIdle reports whether the fine tier has no writes by clients of this member, and few by others.
+func (t *tiers) isIdle() bool {
+	var all point
+	for _, p := range t.fine {
+		all.add(p)
+	}
+	return all.values[colWrites] == 0 && all.values[colFailures] == 0 && all.values[colFsyncs] <= idleFsyncsMax
+}
