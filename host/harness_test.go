@@ -27,6 +27,8 @@ const (
 // cluster is a set of members that the test steps by hand, with in-memory disks and a network that the test controls.
 // Nothing happens by itself.
 type cluster struct {
+	walDisk bool // the members' WALs are on their own disks
+
 	t          *testing.T
 	members    []*member
 	compaction CompactionOptions
@@ -156,8 +158,9 @@ func (m *member) config() Config {
 		Rand: rand.New(rand.NewPCG(uint64(m.id), m.starts)), Tick: testTick, PendingBytesMax: m.c.pending,
 		Promise: m.c.promise, Lease: m.c.lease,
 		Compaction: m.c.compaction,
-		Log:        wal.Options{SegmentBytes: 64 << 10}, Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
-		Notify: m.notice,
+		Log:        wal.Options{SegmentBytes: 64 << 10, OwnDisk: m.c.walDisk},
+		Logger:     slog.New(slog.NewTextHandler(&m.log, nil)),
+		Notify:     m.notice,
 	}
 }
 

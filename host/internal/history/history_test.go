@@ -50,3 +50,11 @@ func TestHistoryBounds(t *testing.T) {
 		t.Errorf("%d commit indexes, %d fingerprints", len(y.commits), len(y.prints))
 	}
 }
+
+func TestHandshakeDoesNotWaitForTheMarkerFile(t *testing.T) {
+	y := History{starts: []datadir.Start{{Position: 10, ID: 1}}}
+	y.markerMu.Lock() // as during a write to a stalled disk
+	if err := y.Verify(2, stamp.Stamp{Position: 5}); err != nil {
+		t.Error(err)
+	}
+}
