@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// New returns a logger that writes to all outputs. Each has its own queue, so a blocked one does not hold up the others.
+// New returns a logger that writes to all outputs. Each has its own queue, so a blocked one delays no other.
 //
 // flush waits until the queued lines are written. It drops the backlog of an output that needs more than FlushTimeout,
 // and gives up on one whose write has been blocked for that long. The logger remains usable.

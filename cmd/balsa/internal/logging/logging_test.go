@@ -2,7 +2,6 @@ package logging
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -37,11 +36,19 @@ func TestFatal(t *testing.T) {
 	}
 }
 
+// blockedOutput writes nothing before it is closed.
+type blockedOutput chan struct{}
+
+func (o blockedOutput) Write(b []byte) (int, error) {
+	<-o
+	return len(b), nil
+}
+
 // TestExitWithBlockedStderr: a server exits, and its last error reaches the other outputs.
 func TestExitWithBlockedStderr(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		collector, stderr := io.Pipe()
-		defer collector.Close()
+		stderr := make(blockedOutput)
+		defer close(stderr)
 		var stdout strings.Builder
 		a := &cli.App{Stdout: &stdout, Stderr: stderr}
 		log, closeLog, err := Open(a, []string{"stderr", "stdout"}, slog.LevelInfo, "json")
