@@ -229,4 +229,8 @@ func testBlockedLogDelaysNoRequest(t *testing.T) {
 	if tail := s.config.recentLog.String(); err != nil || !strings.Contains(tail, "slow request") {
 		t.Errorf("%v; the log for bug reports has\n%s", err, tail)
 	}
+	time.Sleep(time.Second)
+	if blocked := s.member.Report(t.Context()).LogBlocked; blocked == 0 {
+		t.Error("the report does not show the blocked log")
+	}
 }

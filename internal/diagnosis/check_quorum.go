@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 )
@@ -243,6 +244,15 @@ func checkMembership(c *cluster) (found []Finding) {
 
 func checkErrors(c *cluster) (found []Finding) {
 	for _, m := range c.running() {
+		if blocked := m.seen.Report.LogBlocked; blocked >= logBlockedMax {
+			found = append(found, Finding{
+				Severity: Warning, Members: []string{m.title},
+				Problem:  sprintf("The log output of %s is blocked.", m.title),
+				Evidence: []string{sprintf("a write has not returned for %v", blocked)},
+				Advice:   "Check its log collector, or the disk of its log file. The member runs, but may drop lines.",
+				Commands: []string{onHost("systemctl status systemd-journald", m.title)},
+			})
+		}
 		for _, text := range m.seen.Report.Errors {
 			found = append(found, Finding{
 				Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s: %s.", m.title, trim(text)),
@@ -254,3 +264,6 @@ func checkErrors(c *cluster) (found []Finding) {
 	}
 	return found
 }
+
+// logBlockedMax is how long the write of a log line may take without a finding.
+const logBlockedMax = 5 * time.Second

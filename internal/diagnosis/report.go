@@ -66,6 +66,8 @@ type Report struct {
 	Repaired []time.Time `json:"repaired,omitzero"`
 	// Errors are those of a partial report that have no field.
 	Errors []string `json:"errors,omitzero"`
+	// LogBlocked is the age of the oldest unfinished write of a log line, in whole seconds.
+	LogBlocked time.Duration `json:"logBlocked,omitzero"`
 
 	Health *Health `json:"health,omitzero"` // nil from 0.4.0 and older
 	Dir    string  `json:"dir,omitzero"`    // the data directory

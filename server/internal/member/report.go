@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -60,6 +61,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 			Side: side, Subject: c.Subject.String(), NotAfter: c.NotAfter, Soon: expiresSoon(c, r.Time),
 		})
 	})
+	r.LogBlocked = asynclog.Blocked(s.Config.Logger).Truncate(time.Second)
 	r.Load, r.Clients = s.Clients.Load()
 	s.addHistory(r)
 	isIdle := r.Fsync.Count < diagnosis.SamplesMin && st.health.Self.Stalled != health.WAL
