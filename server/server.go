@@ -34,6 +34,7 @@ type Server struct {
 	member        *member.Member
 	events        member.EventSource // nil if a test has replaced the node
 	grpc          *grpc.Server
+	proxy         *grpc.Server // for the calls that other members forward
 	peerTransport *raftnode.PeerTransport
 	health        *health.Server
 	gateway       *gateway.Gateway
@@ -144,6 +145,8 @@ func (s *Server) serve(ds listener.Set) *Server {
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
 		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
 	}, s.health, s.start)
+	s.proxy = rpc.NewProxyServer(s.member, s.health, s.start)
+	s.start(func() { s.proxy.Serve(s.peerTransport.Forwarded()) })
 	options := httpapi.Options{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
 	clients, probes := httpapi.Handlers(s.member, s.gateway, options, ds.ClientHTTP)
 	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
@@ -161,6 +164,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
+	s.start(func() { rpc.ForwardWhileDegraded(ctx, s.member, s.start) })
 	if s.events != nil {
 		s.start(func() { s.member.WatchLeader(ctx, s.events) })
 		s.history.Go(func() { s.member.RecordHistory(ctx, s.events, s.start, s.ready) })
@@ -265,6 +269,7 @@ func (s *Server) stopAll() error {
 	ended := make(chan struct{})
 	s.start(func() {
 		s.grpc.GracefulStop()
+		s.proxy.GracefulStop()
 		// HTTP calls end with their gRPC calls. This flushes their responses.
 		if s.http.Shutdown(grace) == nil {
 			s.gateway.Websockets.Wait()
@@ -280,6 +285,7 @@ func (s *Server) stopAll() error {
 	err := s.member.Node.Close()
 	s.member.Conns.CloseAll()
 	s.grpc.Stop()
+	s.proxy.Stop()
 	s.peerTransport.Close()
 	s.gateway.Close()
 	s.http.Close()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -43,6 +44,11 @@ func (c *peerStream) Close() error {
 	c.peer.mu.Unlock()
 	return c.Conn.Close()
 }
+
+var _ capability.PeerStream = (*peerStream)(nil)
+
+// PeerID implements capability.PeerStream.
+func (c *peerStream) PeerID() uint64 { return uint64(c.peer.id) }
 
 // register adds c to its peer's streams, so that it is closed when the peer stops.
 func (c *peerStream) register() error {

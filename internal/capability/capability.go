@@ -89,3 +89,6 @@ type TransferObserver interface {
 	// ObserveTransfer is called when a transfer starts a term.
 	ObserveTransfer(raft.Term)
 }
+
+// PeerStream is a connection from Node.Listener. Its peer has passed the handshake, but need not be a member.
+type PeerStream interface{ PeerID() uint64 }

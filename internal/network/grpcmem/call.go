@@ -42,6 +42,7 @@ type Call struct {
 	// compresses is whether grpc-go compresses the responses, as it does if the client compresses its requests.
 	compresses bool
 	account    memory.Account
+	takeover
 
 	// Guarded by conn.mu.
 	total   int64 // bytes of headers, requests and responses

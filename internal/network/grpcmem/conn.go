@@ -224,6 +224,7 @@ func (c *Conn) endStream(id uint32) {
 func (c *Conn) register() {
 	if c.calls == nil && !c.closed {
 		c.calls = map[uint32]*Call{}
+		c.meter.conns.Store(c, nil)
 		if !c.shared {
 			c.meter.Budget.Register(c)
 		}
@@ -242,6 +243,7 @@ func (c *Conn) Close() error {
 	c.headers.Close()
 	c.control.Close()
 	c.meter.Budget.Unregister(c)
+	c.meter.conns.Delete(c)
 	return c.Conn.Close()
 }
 

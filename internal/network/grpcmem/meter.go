@@ -3,6 +3,7 @@ package grpcmem
 import (
 	"bufio"
 	"net"
+	"sync"
 
 	"google.golang.org/grpc"
 
@@ -37,6 +38,7 @@ type Meter struct {
 	// queued is the budget for the frames of large requests that are not admitted yet. They may take half of Budget:
 	// with all of it, none of them could ever be admitted.
 	queued memory.Budget
+	conns  sync.Map // the set of each open *Conn that has had a call
 }
 
 // Options returns the options of a server whose connections are wrapped.
@@ -72,7 +74,7 @@ func (m *Meter) Wrap(conn net.Conn) net.Conn {
 	return c
 }
 
-// WrapProxy is Wrap for the connection of a proxy in this process, which bounds its calls and reads their rejections.
+// WrapProxy is Wrap for the connection of a trusted proxy, which bounds its calls and reads their rejections.
 // A shared connection carries the calls of many clients, so it is never closed for one of them: the proxy has to evict
 // its own stalled clients.
 func (m *Meter) WrapProxy(conn net.Conn, shared bool) net.Conn {

@@ -56,7 +56,7 @@ const (
 // A client is an address or, while authentication is on, a user at an address. With addresses alone, all users behind a
 // proxy would share one limit. With users alone, so would hosts that share a user. Unverified names are ignored, so
 // inventing names gains nothing. Connections are counted by address, because the user is unknown before the first call,
-// and so are responses over HTTP: see ResponseOwner. Other members use the peer port and are not limited.
+// and so are responses over HTTP: see ResponseOwner. Other members' own calls are not limited.
 type Tracker struct {
 	Limits   [resourceCount]int64 // negative means unlimited; see also ResponseBytesMax
 	logger   *slog.Logger
@@ -69,7 +69,11 @@ type Tracker struct {
 	sweepAt int // the size of known at which idle clients are deleted
 }
 
-type Name struct{ Address, user string }
+type Name struct {
+	Address, user string
+	// via is the member that forwards the client's calls. Without it, all members' clients at 127.0.0.1 would be one.
+	via uint64
+}
 
 func (n Name) String() string {
 	if n.user != "" {
@@ -111,7 +115,7 @@ func (s *Tracker) Get(name Name, resource Resource) *Client {
 		if len(s.known) >= s.sweepAt {
 			s.sweep()
 		}
-		c = &Client{Name: Name{strings.Clone(name.Address), strings.Clone(name.user)}}
+		c = &Client{Name: Name{strings.Clone(name.Address), strings.Clone(name.user), name.via}}
 		s.known[c.Name] = c
 	}
 	c.Held[resource].Add(1)
@@ -172,7 +176,8 @@ func (s *Tracker) Enter(ctx context.Context) *Client {
 			return c
 		}
 	}
-	return s.Get(Name{rpcinfo.HostOf(rpcinfo.ClientAddress(ctx)), user}, Streams)
+	origin, _ := rpcinfo.OriginOf(ctx)
+	return s.Get(Name{rpcinfo.HostOf(rpcinfo.ClientAddress(ctx)), user, origin.Member}, Streams)
 }
 
 // Of returns the client of a call in flight.

@@ -32,8 +32,9 @@ func (c transportCredentials) ServerHandshake(conn net.Conn) (net.Conn, credenti
 }
 
 func (c transportCredentials) wrap(conn net.Conn) net.Conn {
-	if gateway := rpcinfo.FromGateway(conn.RemoteAddr()); gateway || fromRelay(conn) {
-		return c.meter.WrapProxy(conn, gateway)
+	shared := rpcinfo.FromGateway(conn.RemoteAddr()) || rpcinfo.FromMember(conn.RemoteAddr())
+	if shared || fromRelay(conn) {
+		return c.meter.WrapProxy(conn, shared)
 	}
 	return c.meter.Wrap(conn)
 }

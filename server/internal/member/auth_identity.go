@@ -15,11 +15,14 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// certificateName returns the common name in the client's certificate if certificate authentication is on. It is empty
+// CertificateUser returns the common name in the client's certificate if certificate authentication is on. It is empty
 // for a call over HTTP, because the gateway's connection has no certificate.
-func (s *Member) certificateName(ctx context.Context) string {
+func (s *Member) CertificateUser(ctx context.Context) string {
 	if !s.Config.ClientCertAuth {
 		return ""
+	}
+	if origin, ok := rpcinfo.OriginOf(ctx); ok {
+		return origin.CertificateUser
 	}
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -68,7 +71,7 @@ func (s *Member) identify(ctx context.Context, a *auth.State) *authn.Identity {
 		}
 		return &authn.Identity{Caller: seen.Caller, Token: seen}
 	}
-	if name := s.certificateName(ctx); name != "" {
+	if name := s.CertificateUser(ctx); name != "" {
 		return &authn.Identity{Caller: auth.Caller{User: name, Revision: a.Revision()}}
 	}
 	return &authn.Identity{}

@@ -49,7 +49,10 @@ func (s *Member) awaitAuthState(ctx context.Context, m *rpcinfo.Method) error {
 	case m.Effect == rpcinfo.Administers, m.Permission == rpcinfo.Admin && m.Needs == rpcinfo.NeedsProposal:
 		return s.AwaitReadable(ctx, false)
 	case m.Needs == rpcinfo.NeedsQuorum, m.Needs == rpcinfo.NeedsProposal:
-		return s.AwaitReadable(ctx, true) // leases: the state from before the restart is recent enough
+		if err := s.RequireLeader(ctx); err != nil {
+			return err
+		}
+		return s.AwaitCaughtUp(ctx) // leases: the state from before the restart is recent enough
 	}
 	return nil // the handler waits if necessary, and Reauthorize runs afterwards
 }

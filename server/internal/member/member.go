@@ -38,6 +38,7 @@ type Member struct {
 	Watches        *watch.Hub
 	Streams        *streams
 	Peers          raftnode.Peers
+	Routing        *routing
 	lessor         *lessor
 	forwarder      *forwarder
 	levels         *levels
@@ -78,6 +79,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Metrics:        config.Metrics,
 		Watches:        watch.NewHub(st),
 		Streams:        newStreams(),
+		Routing:        &routing{relayedLate: make(chan struct{}, 1)},
 		levels:         newLevels(),
 		Quota:          config.quota(),
 		Budget:         b,

@@ -40,7 +40,7 @@ func replaced(ctx context.Context) (uint64, error) {
 // SetMembershipHeader adds Balsa's version, the priorities and the membership change in progress to the response header.
 func (s *Member) SetMembershipHeader(ctx context.Context) {
 	st := s.Node.Status()
-	md := metadata.Pairs(etcdapi.MetadataVersion, strings.Map(printable, s.Config.Version))
+	md := s.ownHeader()
 	for _, m := range st.Members {
 		if m.Priority != 0 {
 			md.Append(priority.Metadata, priority.Entry(uint64(m.ID), m.Priority))
@@ -49,13 +49,34 @@ func (s *Member) SetMembershipHeader(ctx context.Context) {
 			md.Append(etcdapi.MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
 		}
 	}
-	if address := s.peerAddress(); address != "" {
-		md.Set(etcdapi.MetadataPeerAddress, address)
-	}
 	if st.MembersPending != "" {
 		md.Set(etcdapi.MetadataPending, s.withMemberNames(st.MembersPending))
 	}
 	grpc.SetHeader(ctx, md) // it fails only outside of a call
+}
+
+// ownHeader returns the part of the membership header that describes this member.
+func (s *Member) ownHeader() metadata.MD {
+	md := metadata.Pairs(etcdapi.MetadataVersion, strings.Map(printable, s.Config.Version))
+	if address := s.peerAddress(); address != "" {
+		md.Set(etcdapi.MetadataPeerAddress, address)
+	}
+	return md
+}
+
+// RelayHeader passes on a proxy's membership and level headers, with this member's values in place of the proxy's.
+func (s *Member) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
+	if ofProxy[etcdapi.MetadataVersion] == nil {
+		return
+	}
+	md := s.ownHeader()
+	for _, key := range []string{etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse} {
+		md.Set(key, ofProxy[key]...)
+	}
+	if ofProxy[etcdapi.MetadataLevel] != nil {
+		md.Set(etcdapi.MetadataLevel, strconv.Itoa(kv.LevelMax))
+	}
+	grpc.SetHeader(ctx, md)
 }
 
 // SetLevelHeader adds the supported and the required feature level to the response header.
@@ -76,6 +97,9 @@ var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b|\bn\d+\b`)
 
 // withMemberNames adds member names to the IDs in a message from the library.
 func (s *Member) withMemberNames(text string) string {
+	if !memberInText.MatchString(text) { // a forwarded call must not wait for the store's lock
+		return strings.Map(printable, text)
+	}
 	names := map[uint64]string{}
 	for _, a := range s.Store.Members() {
 		names[a.ID] = a.Name

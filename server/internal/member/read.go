@@ -7,7 +7,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -20,14 +22,14 @@ func (s *Member) RequireLeader(ctx context.Context) error {
 	return nil
 }
 
-// AwaitReadable waits until this member may serve a read. A serializable read waits only after a restart: see
-// AwaitCaughtUp. A linearizable read waits until all earlier writes are applied here.
+// AwaitReadable waits until this member may serve a read. A serializable read waits only in rare cases: see
+// AwaitMonotonic. A linearizable read waits until all earlier writes are applied here.
 func (s *Member) AwaitReadable(ctx context.Context, serializable bool) error {
 	if err := s.RequireLeader(ctx); err != nil {
 		return err
 	}
 	if serializable {
-		return s.AwaitCaughtUp(ctx)
+		return s.AwaitMonotonic(ctx)
 	}
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
@@ -46,6 +48,33 @@ func recordReadIndex(ctx context.Context) {
 	}
 }
 
+// AwaitMonotonic waits until the local state is as new as anything that the member which the client has called has
+// served: before a restart, by itself, or through a proxy.
+func (s *Member) AwaitMonotonic(ctx context.Context) error {
+	if !s.mayBeBehindCaller(ctx) {
+		return s.AwaitCaughtUp(ctx)
+	}
+	timeout, code := s.catchUpTimeout(ctx)
+	err := s.catchUp(ctx, timeout)
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+		return etcdapi.ReadError(ctx, err)
+	}
+	return status.Error(code, "balsa: this member has forwarded requests, and failed to confirm that the read is as "+
+		"new as their responses: use another member")
+}
+
+// mayBeBehindCaller reports whether forwarding may have shown a call's client newer state than the local one.
+func (s *Member) mayBeBehindCaller(ctx context.Context) bool {
+	if !s.Routing.mayBeBehindClients() {
+		return rpcinfo.IsForwarded(ctx)
+	}
+	method, _ := grpc.Method(ctx)
+	return rpcinfo.IsForwardable(method) // the others must work on a member that cannot catch up, to diagnose it
+}
+
 // After a restart a member may have less state than it served before, until it has caught up once. Reads of its local
 // state wait for that.
 
@@ -59,6 +88,9 @@ const StatusWait = 4 * time.Second
 // AwaitStart waits until this member has caught up to the state that it served before its restart, for at most
 // StatusWait after startup. Clients treat the revision in its status as the latest, and would see it go backward.
 func (s *Member) AwaitStart(ctx context.Context) error {
+	if s.mayBeBehindCaller(ctx) && s.View.HasLeader() {
+		_ = s.catchUp(ctx, s.Config.ElectionTimeout/2) // Status responds without a quorum too
+	}
 	remaining := time.Until(s.Metrics.Start.Add(StatusWait))
 	if remaining <= 0 || s.Node.Behind() == nil {
 		return nil

@@ -61,7 +61,7 @@ func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
 // CallLevels calls a method of a member's LevelsService on a new connection. The shared one may be backing off after a
 // failure, and would then report on a process that has since been replaced.
 func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, request, response any) error {
-	c, err := newPeerConn(n, id, checkIntervalMin)
+	c, err := newPeerConn(n, id, serviceConn)
 	if err != nil {
 		return err
 	}

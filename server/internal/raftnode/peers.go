@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net"
 	"slices"
@@ -25,12 +26,14 @@ import (
 // PeerTransport carries gRPC calls between members outside the Raft log. It uses balsa.Node.Dial, and so the peer port.
 // RegisterService adds what this member serves, and Conn is for calls to the others.
 type PeerTransport struct {
-	node Node
-	grpc *grpc.Server
+	node      Node
+	grpc      *grpc.Server
+	forwarded *forwardedListener
 
 	mu         sync.Mutex
 	Conns      map[balsa.NodeID]*PeerConn // of members that were called, until they are removed
 	leaseConns map[balsa.NodeID]*PeerConn // likewise, for LeaseConn
+	proxyConns map[balsa.NodeID]*PeerConn // likewise, for ProxyConn
 	closed     bool
 }
 
@@ -47,8 +50,13 @@ const (
 
 // NewPeerTransport returns a transport without services. The caller registers them before Serve.
 func NewPeerTransport(n Node) *PeerTransport {
-	b := &PeerTransport{node: n, Conns: map[balsa.NodeID]*PeerConn{}, leaseConns: map[balsa.NodeID]*PeerConn{}}
+	b := &PeerTransport{
+		node: n, forwarded: &forwardedListener{conns: make(chan net.Conn), closed: make(chan struct{})},
+		Conns: map[balsa.NodeID]*PeerConn{}, leaseConns: map[balsa.NodeID]*PeerConn{},
+		proxyConns: map[balsa.NodeID]*PeerConn{},
+	}
 	b.grpc = grpc.NewServer(
+		grpc.Creds(demux{insecure.NewCredentials(), n, b.forwarded}),
 		grpc.ConnectionTimeout(listener.HandshakeTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2}),
 	)
@@ -66,22 +74,31 @@ func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
 // PeerConn is a gRPC connection to another member. It connects on the first call, and reconnects after a failure.
 type PeerConn struct {
 	*grpc.ClientConn
+	connKind
 	node    Node
 	to      balsa.NodeID
 	failure atomic.Pointer[error] // the error of the last dial, or nil if it succeeded
 	closed  chan struct{}
 
 	// For the liveness checks.
-	checkIntervalMin time.Duration
-	pending          atomic.Int64     // requests that wait for a response
-	callFailed       atomic.Bool      // since the last check
-	requested        chan struct{}    // wakes monitor
-	replacement      chan *peerStream // from monitor to connect
+	pending     atomic.Int64     // requests that wait for a response
+	callFailed  atomic.Bool      // since the last check
+	requested   chan struct{}    // wakes monitor
+	replacement chan *peerStream // from monitor to connect
 }
+
+// connKind has the settings in which the connections to one member differ.
+type connKind struct {
+	checkIntervalMin time.Duration
+	prefix           string // sent before the HTTP/2 preface
+	options          []grpc.DialOption
+}
+
+var serviceConn = connKind{checkIntervalMin: checkIntervalMin}
 
 // Conn returns the connection to another member. All callers share it, and none may close it.
 func (b *PeerTransport) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
-	c, err := b.connIn(b.Conns, to, checkIntervalMin)
+	c, err := b.connIn(b.Conns, to, serviceConn)
 	if err != nil {
 		return nil, err
 	}
@@ -90,12 +107,10 @@ func (b *PeerTransport) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) 
 
 // LeaseConn implements Peers.
 func (b *PeerTransport) LeaseConn(to balsa.NodeID) (*PeerConn, error) {
-	return b.connIn(b.leaseConns, to, leaseCheckIntervalMin)
+	return b.connIn(b.leaseConns, to, connKind{checkIntervalMin: leaseCheckIntervalMin})
 }
 
-func (b *PeerTransport) connIn(
-	conns map[balsa.NodeID]*PeerConn, to balsa.NodeID, checkIntervalMin time.Duration,
-) (*PeerConn, error) {
+func (b *PeerTransport) connIn(conns map[balsa.NodeID]*PeerConn, to balsa.NodeID, kind connKind) (*PeerConn, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -105,7 +120,7 @@ func (b *PeerTransport) connIn(
 		return c, nil
 	}
 	b.dropRemoved(conns)
-	c, err := newPeerConn(b.node, to, checkIntervalMin)
+	c, err := newPeerConn(b.node, to, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -113,13 +128,13 @@ func (b *PeerTransport) connIn(
 	return c, nil
 }
 
-func newPeerConn(n Node, to balsa.NodeID, checkIntervalMin time.Duration) (*PeerConn, error) {
+func newPeerConn(n Node, to balsa.NodeID, kind connKind) (*PeerConn, error) {
 	c := &PeerConn{
-		node: n, to: to, closed: make(chan struct{}), checkIntervalMin: checkIntervalMin,
+		node: n, to: to, closed: make(chan struct{}), connKind: kind,
 		requested: make(chan struct{}, 1), replacement: make(chan *peerStream),
 	}
 	var err error
-	c.ClientConn, err = grpc.NewClient("passthrough:///"+etcdapi.HexID(uint64(to)),
+	c.ClientConn, err = grpc.NewClient("passthrough:///"+etcdapi.HexID(uint64(to)), append(kind.options,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(c.connect),
 		grpc.WithIdleTimeout(peerIdle),
@@ -129,7 +144,7 @@ func newPeerConn(n Node, to balsa.NodeID, checkIntervalMin time.Duration) (*Peer
 				BaseDelay: peerBackoffMax / 10, Multiplier: 2, Jitter: 0.2, MaxDelay: peerBackoffMax,
 			},
 			MinConnectTimeout: listener.HandshakeTimeout,
-		}))
+		}))...)
 	return c, err
 }
 
@@ -157,6 +172,12 @@ func (c *PeerConn) dial(ctx context.Context) (*peerStream, error) {
 	conn, err := c.node.Dial(ctx, c.to)
 	if err != nil {
 		return nil, err
+	}
+	if c.prefix != "" {
+		if _, err := io.WriteString(conn, c.prefix); err != nil {
+			conn.Close()
+			return nil, err
+		}
 	}
 	interval := min(max(time.Since(started), c.checkIntervalMin), checkIntervalMax)
 	return &peerStream{Conn: conn, checkInterval: interval}, nil
@@ -209,13 +230,16 @@ func IsPermanent(err error) bool {
 func (b *PeerTransport) Close() {
 	b.mu.Lock()
 	b.closed = true
-	conns := slices.AppendSeq(slices.Collect(maps.Values(b.Conns)), maps.Values(b.leaseConns))
-	clear(b.Conns)
-	clear(b.leaseConns)
+	var conns []*PeerConn
+	for _, byMember := range []map[balsa.NodeID]*PeerConn{b.Conns, b.leaseConns, b.proxyConns} {
+		conns = slices.AppendSeq(conns, maps.Values(byMember))
+		clear(byMember)
+	}
 	b.mu.Unlock()
 	for _, c := range conns {
 		c.Close()
 	}
+	b.forwarded.Close()
 	b.grpc.Stop()
 }
 
@@ -225,4 +249,6 @@ type Peers interface {
 	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
 	// LeaseConn is like Conn, but returns a separate connection, on which renewals do not wait behind large calls.
 	LeaseConn(to balsa.NodeID) (*PeerConn, error)
+	// ProxyConn is like Conn, but leads to the client services, for forwarded calls.
+	ProxyConn(to balsa.NodeID) (*PeerConn, error)
 }

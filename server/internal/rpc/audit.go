@@ -4,18 +4,30 @@ import (
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
+
+// wantsNote reports whether the audit log of the member that the client has called needs the call's auditing.Note.
+func wantsNote(ctx context.Context, local *auditing.Auditor) bool {
+	if origin, ok := rpcinfo.OriginOf(ctx); ok {
+		return origin.WantsNote
+	}
+	method, _ := grpc.Method(ctx)
+	isCostly := method == pb.Lease_LeaseRevoke_FullMethodName
+	return local != nil && (!isCostly || local.Wants(method, nil, audit.OK))
+}
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so
 // only the store can tell whether it is the key of a lock, and only before the call.
 func (s *queues) noteQueueKey(ctx context.Context, request any) {
 	key := auditing.QueueKeyOf(request)
-	if s.Config.Audit == nil || key == nil {
+	if key == nil || !wantsNote(ctx, s.Config.Audit) {
 		return
 	}
 	note := auditing.NoteOf(ctx)
@@ -42,7 +54,7 @@ const auditKeyBytes = 160
 
 // noteLeaseKeys notes the keys that revoking a lease deletes.
 func (s *LeaseService) noteLeaseKeys(ctx context.Context, id int64) error {
-	if s.Config.Audit == nil || !s.Config.Audit.Wants(pb.Lease_LeaseRevoke_FullMethodName, nil, audit.OK) {
+	if !wantsNote(ctx, s.Config.Audit) {
 		return nil
 	}
 	if err := s.AwaitReadable(ctx, false); err != nil { // a member that lags would miss keys

@@ -105,8 +105,6 @@ const tokenKeyBytes = 32
 
 // Authenticate returns a token for a name and a password.
 func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	password := r.Password
-	r.Password = "" // so that it cannot be logged
 	for {
 		a, err := s.latestState(ctx)
 		if err != nil {
@@ -119,13 +117,13 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 		if user.NoPassword {
 			return nil, etcdapi.ErrPasswordForNone
 		}
-		if err := s.Passwords.Check(ctx, r.Name, user.Hash, password); err != nil {
+		if err := s.Passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
 			if errors.Is(err, auth.ErrAuthFailed) {
 				s.Passwords.Failed.Log(s.Config.Logger, rpcinfo.ClientAddress(ctx), r.Name)
 			}
 			return nil, etcdapi.ClientError(err)
 		}
-		if password == "" {
+		if r.Password == "" {
 			s.Passwords.EmptyLog.Log(s.Config.Logger.Warn, "user logged in with an empty password",
 				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
@@ -152,7 +150,7 @@ func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	}
 	if !c.NoPassword {
 		var err error
-		if c.Hash, err = s.hash(ctx, &r.Password, r.HashedPassword); err != nil {
+		if c.Hash, err = s.hash(ctx, r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}
 	}
@@ -160,22 +158,33 @@ func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	return &pb.AuthUserAddResponse{Header: header}, err
 }
 
-// hash returns the hash of a new password or, without a password, the hash that the client sent. It clears the password
-// in the request, so that it cannot be logged.
-func (s *AuthService) hash(ctx context.Context, password *string, hashed string) ([]byte, error) {
-	if *password == "" && hashed != "" {
+// hash returns the hash of a new password or, without a password, the hash that the client sent.
+func (s *AuthService) hash(ctx context.Context, password, hashed string) ([]byte, error) {
+	if password == "" && hashed != "" {
 		hash, err := base64.StdEncoding.DecodeString(hashed)
 		if _, bad := bcrypt.Cost(hash); err != nil || bad != nil {
 			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not a bcrypt hash")
 		}
 		return hash, nil
 	}
-	defer func() { *password = "" }()
-	hash, err := s.Passwords.Hash(ctx, *password)
+	hash, err := s.Passwords.Hash(ctx, password)
 	if err == bcrypt.ErrPasswordTooLong {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	return hash, etcdapi.ClientError(err)
+}
+
+// withoutPassword returns a request that is safe to log.
+func withoutPassword(request any) any {
+	switch r := request.(type) {
+	case *pb.AuthenticateRequest:
+		return &pb.AuthenticateRequest{Name: r.Name}
+	case *pb.AuthUserAddRequest:
+		return &pb.AuthUserAddRequest{Name: r.Name, Options: r.Options}
+	case *pb.AuthUserChangePasswordRequest:
+		return &pb.AuthUserChangePasswordRequest{Name: r.Name}
+	}
+	return request
 }
 
 // UserChangePassword with neither a password nor a hash stores no hash, so no password matches, as in etcd.
@@ -184,7 +193,7 @@ func (s *AuthService) UserChangePassword(
 ) (_ *pb.AuthUserChangePasswordResponse, err error) {
 	c := auth.Change{Op: auth.UserChangePassword, User: r.Name}
 	if r.Password != "" || r.HashedPassword != "" {
-		if c.Hash, err = s.hash(ctx, &r.Password, r.HashedPassword); err != nil {
+		if c.Hash, err = s.hash(ctx, r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}
 	}

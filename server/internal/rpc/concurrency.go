@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
@@ -109,10 +110,18 @@ func (q *queues) enqueue(
 		return nil, err
 	}
 	if ctx.Err() != nil && !entry.Found {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
+		abandon(ctx, queue, entry)
 		return nil, context.Cause(ctx)
 	}
 	return entry, nil
+}
+
+// abandon deletes the key of a call that has failed, unless the call was taken over. Its client may then hold the lock
+// with that key, through the proxy.
+func abandon(ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place) {
+	if grpcmem.Of(ctx).Claim() {
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
+	}
 }
 
 // queueError returns the client's error for a lock or election call. As in etcd, any cluster error keeps its text but

@@ -50,10 +50,11 @@ func (s *electionService) campaign(
 		_, err = queue.Replace(ctx, entry, r.Value)
 	}
 	if err == nil && !entry.First {
+		resumeWith(ctx, &concurrencypb.CampaignRequest{Name: r.Name, Lease: entry.Lease, Value: r.Value})
 		err = queue.Wait(ctx, entry)
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
+		abandon(ctx, queue, entry)
 		return nil, err
 	}
 	return &concurrencypb.CampaignResponse{

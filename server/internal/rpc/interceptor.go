@@ -1,12 +1,15 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -16,15 +19,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/tap"
 )
 
-// admit returns an error if this member must not serve the call. It runs before each handler. The request is nil for
-// streaming RPCs.
-func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any) error {
-	if !m.ServedByLearner(request) && s.View.Learner() {
-		return rpctypes.ErrGRPCNotSupportedForLearner
-	}
+// admit returns an error if this member lacks what the method needs. It runs before each handler.
+func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method) error {
 	switch m.Needs {
 	case rpcinfo.NeedsLocalView, rpcinfo.NeedsQuorum:
 		return s.RequireLeader(ctx)
@@ -39,6 +39,13 @@ func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any)
 		return s.AwaitReadable(ctx, true)
 	}
 	return nil // nothing is required, or the handler checks it
+}
+
+func (s *Interceptor) checkLearner(m *rpcinfo.Method, request any) error {
+	if !m.ServedByLearner(request) && s.View.Learner() {
+		return rpctypes.ErrGRPCNotSupportedForLearner
+	}
+	return nil
 }
 
 // checkUnreadBytes rejects a read from a client that already has too many unread response bytes.
@@ -92,49 +99,106 @@ func (s *Interceptor) admitCall(
 }
 
 // Interceptor runs around every handler: admission, authorization, client limits, metrics and the audit log.
-type Interceptor struct{ *member.Member }
+type Interceptor struct {
+	*member.Member
+	isProxy bool // it serves the calls that other members forward
+}
+
+// unaryCall is a unary call in flight.
+type unaryCall struct {
+	member.CallContext
+	unaryRequest
+	client     *clientlimit.Client // nil until the call is admitted
+	resumption atomic.Value        // see resumeWith
+}
+
+// unaryRequest is constant once the call can be taken over. So no handler may modify its request.
+type unaryRequest struct {
+	interceptor *Interceptor
+	stream      grpc.ServerStream
+	method      string
+	counted     *metrics.MethodMetrics
+	request     any
+}
 
 // interceptUnary runs around the handler of every unary RPC.
 func (s *Interceptor) interceptUnary(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
-) (any, error) {
+) (response any, err error) {
 	defer listener.ConnOf(ctx).Use().Unuse()
-	call := ctx.(*member.CallContext)
-	ctx, call.Began, call.Term = call.Context, time.Now(), s.View.Term.Load()
-	counted, err := s.Metrics.Calls.CallStarted(info.FullMethod), call.Rejected
-	var response any
-	if err == nil {
-		err = s.admit(call, counted.Method, request)
+	call := ctx.(*unaryCall)
+	call.Began, call.Term = time.Now(), s.View.Term.Load()
+	call.method, call.request = info.FullMethod, request
+	call.counted = s.Metrics.Calls.CallStarted(call.method)
+	if err := cmp.Or(call.Rejected, s.checkLearner(call.counted.Method, request)); err != nil {
+		return s.endUnary(call, nil, err)
 	}
+	defer func() { clientlimit.EndCall(call.client) }()
+	route := s.routeFor(call.Memory, call.counted.Method, call)
+	if route == nil {
+		response, err = s.serveUnary(call, request, handle)
+	}
+	if !call.Memory.Claim() {
+		return nil, errRerouted // the call has ended already
+	}
+	if route != nil {
+		response, err = s.forwardUnary(call, route)
+	}
+	return s.endUnary(call, response, err)
+}
+
+// serveUnary serves a call from this member's state.
+func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.UnaryHandler) (any, error) {
+	m := call.counted.Method
+	err := s.admit(call, m)
 	authState := s.Store.Auth()
 	if err == nil {
-		call.Identity, err = s.Authorize(ctx, counted.Method, request, nil)
+		call.Identity, err = s.Authorize(call.Context, m, request, nil)
 	}
-	client, err := s.admitCall(call, info.FullMethod, request, err)
-	defer clientlimit.EndCall(client)
-	if err == nil {
-		client.CountUnsent(call.Memory)
-		response, err = handle(call, request)
-		err = s.Budget.ClientError(err)
+	call.client, err = s.admitCall(call, call.method, request, err)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		if err = s.Reauthorize(ctx, counted.Method, request, authState, nil); err != nil {
-			response = nil
-		}
+	call.client.CountUnsent(call.Memory)
+	response, err := handle(&call.CallContext, request)
+	if err != nil {
+		return response, s.Budget.ClientError(err)
 	}
-	ended := &rpcinfo.Call{Ctx: call, Method: info.FullMethod, Request: request, Response: response}
+	if err := s.Reauthorize(call.Context, m, request, authState, nil); err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// forwardUnary applies the client's limits, and leaves the other checks to the proxy.
+func (s *Interceptor) forwardUnary(call *unaryCall, route *member.Route) (_ any, err error) {
+	call.Identity = s.presumedIdentity(call.Context, call.counted.Method)
+	call.client, err = s.admitCall(call, call.method, call.request, nil)
+	if err != nil {
+		return nil, err
+	}
+	call.client.CountUnsent(call.Memory)
+	return s.forward(call, route, call.request)
+}
+
+// endUnary encodes the response, and reports the call.
+func (s *Interceptor) endUnary(call *unaryCall, response any, err error) (*grpcmem.Encoded, error) {
+	m := call.counted.Method
+	ended := &rpcinfo.Call{
+		Ctx: &call.CallContext, Method: call.method, Request: withoutPassword(call.request), Response: response,
+	}
 	if err == nil && call.Encoded != nil {
 		response, ended.ListedKeys = call.Encoded, call.Encoded.Keys
 	}
 	var encoded *grpcmem.Encoded
 	if err == nil {
-		encoded, err = s.encodeResponse(call, counted.Method, request, response)
+		encoded, err = s.encodeResponse(&call.CallContext, m, call.request, response)
 	}
-	if counted.Method.Label != "" { // keys and leases only: status calls from monitoring do not count as load
-		client.Served(putBytes(request) + encoded.Len())
+	if m.Label != "" { // keys and leases only: status calls from monitoring do not count as load
+		call.client.Served(putBytes(call.request) + encoded.Len())
 	}
 	ended.ResponseBytes, ended.Took, ended.Err = encoded.Len(), time.Since(call.Began), err
-	s.Ended(ended, counted)
+	s.Ended(ended, call.counted)
 	return encoded, err
 }
 
@@ -163,28 +227,60 @@ func (s *Interceptor) interceptStream(
 	defer listener.ConnOf(stream.Context()).Use().Unuse()
 	stream = &meteredStream{stream, s, metered}
 	counted, started := s.Metrics.Calls.CallStarted(info.FullMethod), time.Now()
-	var err error
+	var route *member.Route
 	if counted != nil {
 		stream = s.Metrics.Calls.CountStream(stream, counted)
-		stream = s.newUserStream(stream, counted.Method)
-		err = s.admit(stream.Context(), counted.Method, nil)
+		route = s.routeFor(metered, counted.Method, localStream{stream, info.FullMethod})
 	}
-	stream = s.Config.Audit.WrapStream(stream, info.FullMethod)
-	client, err := s.admitCall(stream.Context(), info.FullMethod, nil, err)
+	ended := &rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod}
+	if route == nil {
+		ended.Ctx, ended.Err = s.serveStream(srv, stream, info.FullMethod, handle)
+	}
+	if !metered.Claim() {
+		ended.Err = errRerouted
+	} else if route != nil {
+		ended.Ctx, ended.Err = s.forwardStream(stream, info, route)
+	}
+	ended.Took = time.Since(started)
+	s.Ended(ended, counted)
+	return ended.Err
+}
+
+// serveStream serves a streaming call from this member's state. It also returns the context for the audit log.
+func (s *Interceptor) serveStream(
+	srv any, stream grpc.ServerStream, method string, handle grpc.StreamHandler,
+) (_ context.Context, err error) {
+	m := rpcinfo.Methods[method]
+	if m != nil {
+		stream = s.newUserStream(stream, m)
+		err = s.checkLearner(m, nil)
+	}
+	if m != nil && err == nil {
+		err = s.admit(stream.Context(), m)
+	}
+	if s.isProxy { // the other member audits the stream, and waits for its user
+		stream.SendHeader(metadata.Pairs(metadataUser, authn.UserOf(stream.Context())))
+	} else {
+		stream = s.Config.Audit.WrapStream(stream, method)
+	}
+	client, err := s.admitCall(stream.Context(), method, nil, err)
 	defer clientlimit.EndCall(client)
 	if err == nil {
-		client.CountUnsent(metered)
+		client.CountUnsent(grpcmem.Of(stream.Context()))
 		err = s.Budget.ClientError(handle(srv, stream))
 	}
-	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod, Took: time.Since(started), Err: err}, counted)
-	return err
+	return stream.Context(), err
 }
 
 // Ended runs at the end of each call, in the call's goroutine, before the response is sent.
 func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 	s.Metrics.Calls.CallEnded(c, counted)
 	s.RecentKeys.Count(c)
-	s.Config.Audit.CallEnded(c)
+	if s.isProxy {
+		reportToOrigin(c)
+	} else {
+		s.Config.Audit.CallEnded(c)
+	}
 	if s.SlowLog.IsSlow(c) {
 		s.SlowLog.Record(c, s.WaitedFor(c))
 	}
@@ -192,6 +288,9 @@ func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 
 // tap sees the header of each call before its request is read.
 func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
+	if s.isProxy && !rpcinfo.IsForwardable(call.FullMethodName) {
+		return ctx, errNotForwardable
+	}
 	if err := s.Budget.Admit(call.FullMethodName); err != nil {
 		return ctx, err
 	}

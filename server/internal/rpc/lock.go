@@ -36,6 +36,7 @@ func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*
 	}
 	header := entry.Header
 	if !entry.First {
+		resumeWith(ctx, &concurrencypb.LockRequest{Name: r.Name, Lease: entry.Lease})
 		if header, err = s.awaitLock(ctx, queue, entry); err != nil {
 			return nil, err
 		}
@@ -52,7 +53,7 @@ func (s *lockService) awaitLock(
 		got, err = s.Range(ctx, &pb.RangeRequest{Key: entry.Key})
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
+		abandon(ctx, queue, entry)
 		return nil, err
 	}
 	if len(got.Kvs) == 0 { // the lease has expired meanwhile

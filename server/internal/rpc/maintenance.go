@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
@@ -56,8 +57,30 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	if err := s.AwaitStart(ctx); err != nil {
 		return nil, err
 	}
-	st := s.Node.Status()
+	s.SetMembershipHeader(ctx)
+	s.SetLevelHeader(ctx)
+	var alarms []string
+	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+		alarms = append(alarms, fmt.Sprintf("%s%d alarm:%s", alarmPrefix, a.MemberID, a.Alarm))
+	}
 	revision, _ := s.Store.Revision()
+	return statusOf(ctx, s.Member, revision, alarms, s.DowngradeInfo()), nil
+}
+
+// alarmPrefix starts an alarm among the errors of a status.
+const alarmPrefix = "memberID:"
+
+// statusFromProxy returns this member's status, with the revision and the alarms that its clients see at the proxy.
+func statusFromProxy(ctx context.Context, s *member.Member, ofProxy *pb.StatusResponse) *pb.StatusResponse {
+	alarms := slices.DeleteFunc(ofProxy.Errors, func(e string) bool { return !strings.HasPrefix(e, alarmPrefix) })
+	return statusOf(ctx, s, ofProxy.Header.GetRevision(), alarms, ofProxy.DowngradeInfo)
+}
+
+// statusOf must not take the store's lock, or the status of a degraded member would hang.
+func statusOf(
+	ctx context.Context, s *member.Member, revision int64, alarms []string, downgrade *pb.DowngradeInfo,
+) *pb.StatusResponse {
+	st := s.Node.Status()
 	size := max(1, s.Store.Size()) // etcdctl divides by it
 	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && member.IsLearner(m) }
 	response := &pb.StatusResponse{
@@ -66,18 +89,14 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.Quota.Effective(size),
 		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
 		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
-		DowngradeInfo: s.DowngradeInfo(), IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
+		DowngradeInfo: downgrade, IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
 	}
-	s.SetMembershipHeader(ctx)
-	s.SetLevelHeader(ctx)
 	member.SetBackupHeader(ctx, st.Archive)
 	response.Header.RaftTerm = response.RaftTerm // the header's may be older by ViewAgeMax
 	if st.Leader == 0 {
 		response.Errors = append(response.Errors, "etcdserver: no leader")
 	}
-	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
-		response.Errors = append(response.Errors, fmt.Sprintf("memberID:%d alarm:%s", a.MemberID, a.Alarm))
-	}
+	response.Errors = append(response.Errors, alarms...)
 	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
 		response.Errors = append(response.Errors, "balsa: "+r.String())
 	}
@@ -90,7 +109,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	if err := s.Node.Behind(); err != nil { // then the revision may be lower than one that this member has served
 		response.Errors = append(response.Errors, err.Error())
 	}
-	return response, nil
+	return response
 }
 
 // MoveLeader transfers leadership to a voter. As in etcd, only the leader serves it, and the response has no header.

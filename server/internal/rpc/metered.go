@@ -44,7 +44,8 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 	intercept := s.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {
-		call := &member.CallContext{Context: stream.Context(), Memory: grpcmem.Of(stream.Context())}
+		call := &unaryCall{unaryRequest: unaryRequest{interceptor: s, stream: stream}}
+		call.Context, call.Memory = stream.Context(), grpcmem.Of(stream.Context())
 		if !call.Memory.Enter(stream) {
 			return rpctypes.ErrGRPCCanceled
 		}
@@ -77,6 +78,12 @@ func (s *Interceptor) encodeResponse(
 }
 
 func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
+	if s.isProxy {
+		setOriginID(ctx, response)
+	}
+	if r, ok := response.(*grpcmem.Raw); ok {
+		return adoptRaw(ctx, call, r)
+	}
 	if r, ok := response.(*ranges.Response); ok {
 		return r.Encode(call)
 	}
@@ -92,6 +99,15 @@ func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, res
 		}
 	}
 	return call.Encode(m, more)
+}
+
+func adoptRaw(ctx context.Context, call *grpcmem.Call, r *grpcmem.Raw) (*grpcmem.Encoded, error) {
+	if rpcinfo.OverHTTP(ctx) {
+		if err := gateway.AwaitHeadroom(ctx, gateway.CopiesOverHTTP*int64(r.Len())); err != nil {
+			return nil, err
+		}
+	}
+	return call.AdoptRaw(r)
 }
 
 // meteredStream is the innermost wrapper of a streaming call.

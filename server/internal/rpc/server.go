@@ -27,15 +27,11 @@ type Options struct {
 
 // NewServer returns the gRPC server for clients. start runs a goroutine that the caller waits for at shutdown.
 func NewServer(m *member.Member, c Options, h *health.Server, start func(func())) *grpc.Server {
-	s := &Interceptor{m}
-	options := append(s.Budget.Meter.Options(),
+	options := []grpc.ServerOption{
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: c.KeepAliveMinTime}),
-		grpc.UnknownServiceHandler(unimplemented),
-		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
-		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
 		// A new goroutine per call would have to grow its stack each time. Workers keep theirs.
 		grpc.NumStreamWorkers(streamWorkers),
-	)
+	}
 	if c.KeepAliveInterval > 0 {
 		pings := keepalive.ServerParameters{Time: c.KeepAliveInterval, Timeout: c.KeepAliveTimeout}
 		options = append(options, grpc.KeepaliveParams(pings))
@@ -43,9 +39,19 @@ func NewServer(m *member.Member, c Options, h *health.Server, start func(func())
 	if c.MaxConcurrentStreams > 0 {
 		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
 	}
-	g := grpc.NewServer(options...)
-	registerServices(meteredRegistrar{g, s}, m, h, start)
-	s.Metrics.Calls.Register(g)
+	g := newServer(&Interceptor{Member: m}, options, h, start)
+	m.Metrics.Calls.Register(g)
+	return g
+}
+
+func newServer(s *Interceptor, options []grpc.ServerOption, h *health.Server, start func(func())) *grpc.Server {
+	options = append(options,
+		grpc.UnknownServiceHandler(unimplemented),
+		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
+		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
+	)
+	g := grpc.NewServer(append(options, s.Budget.Meter.Options()...)...)
+	registerServices(meteredRegistrar{g, s}, s.Member, h, start)
 	return g
 }
 

@@ -68,8 +68,8 @@ func (w *watchStream) receive() error {
 		if err != nil {
 			return err
 		}
-		// A member that has just started would otherwise report old events as new, although clients saw them long ago.
-		if err := w.AwaitCaughtUp(w.ctx); err != nil {
+		// A member that is behind would otherwise report old events as new, although clients saw them long ago.
+		if err := w.AwaitMonotonic(w.ctx); err != nil {
 			return err
 		}
 		select {

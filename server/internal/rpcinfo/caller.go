@@ -38,6 +38,9 @@ func ClientAddress(ctx context.Context) string {
 	if OverHTTP(ctx) {
 		return lastOf(ctx, MetadataAddress)
 	}
+	if origin, ok := OriginOf(ctx); ok {
+		return origin.Address
+	}
 	if p, ok := peer.FromContext(ctx); ok {
 		return p.Addr.String()
 	}

@@ -11,10 +11,11 @@ import (
 // Method describes a gRPC method for clients: which members serve it, what it requires and changes, and who may call
 // it.
 type Method struct {
-	ServedBy   servedBy
-	Needs      requirement
-	Effect     effect
-	Permission Permission
+	ServedBy     servedBy
+	Needs        requirement
+	Effect       effect
+	Permission   Permission
+	WhenDegraded routing
 	// Label is the method's name in etcd's own metrics: the type in etcd_server_request_duration_seconds or, for a
 	// stream, the API in etcd_network_server_stream_failures_total. If it is empty, the method is in neither.
 	Label string
@@ -85,84 +86,103 @@ const (
 	PerOperation
 )
 
+// routing says where a degraded member serves a method (ADR 36).
+type routing int
+
+const (
+	// Forward: through a healthy peer. For Status, that supplies only the authorization and what the store knows.
+	Forward routing = iota + 1
+	// Local: the method is about this member.
+	Local
+)
+
+// IsForwardable reports whether a method exists and has Forward.
+func IsForwardable(method string) bool {
+	m := Methods[method]
+	return m != nil && m.WhenDegraded == Forward
+}
+
 // Methods has a row for each gRPC method, by full name. The interceptors of package rpc apply it before each handler.
 //
 // To add a method, implement it in package rpc and add its row here. A server does not start without the row.
 var Methods = map[string]*Method{
-	"/etcdserverpb.KV/Range":       {anyIfSerializable, needsByRequest, Reads, PerMessage, "Range"},
-	"/etcdserverpb.KV/RangeStream": {voters, needsByRequest, Reads, PerMessage, ""},
-	"/etcdserverpb.KV/Put":         {voters, NeedsProposal, Grows, PerMessage, "Put"},
-	"/etcdserverpb.KV/DeleteRange": {voters, NeedsProposal, Frees, PerMessage, "DeleteRange"},
-	"/etcdserverpb.KV/Txn":         {voters, NeedsProposal, Grows, PerMessage, "Txn"}, // or needsByRequest, reads
-	"/etcdserverpb.KV/Compact":     {voters, NeedsProposal, Frees, Admin, "Compaction"},
+	"/etcdserverpb.KV/Range":       {anyIfSerializable, needsByRequest, Reads, PerMessage, Forward, "Range"},
+	"/etcdserverpb.KV/RangeStream": {voters, needsByRequest, Reads, PerMessage, Forward, ""},
+	"/etcdserverpb.KV/Put":         {voters, NeedsProposal, Grows, PerMessage, Forward, "Put"},
+	"/etcdserverpb.KV/DeleteRange": {voters, NeedsProposal, Frees, PerMessage, Forward, "DeleteRange"},
+	// A read-only Txn is needsByRequest and Reads.
+	"/etcdserverpb.KV/Txn":     {voters, NeedsProposal, Grows, PerMessage, Forward, "Txn"},
+	"/etcdserverpb.KV/Compact": {voters, NeedsProposal, Frees, Admin, Forward, "Compaction"},
 
-	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, "watch"}, // each watcher is NeedsCatchUp
+	// Each watcher is NeedsCatchUp.
+	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, Forward, "watch"},
 
-	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, AnyUser, "LeaseGrant"},
-	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, AnyUser, "LeaseRevoke"},
-	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, "lease-keepalive"},
-	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, NeedsQuorum, Reads, PerMessage, ""},
-	"/etcdserverpb.Lease/LeaseLeases":     {voters, NeedsCatchUp, Reads, PerMessage, ""},
+	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, AnyUser, Forward, "LeaseGrant"},
+	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, AnyUser, Forward, "LeaseRevoke"},
+	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, Forward, "lease-keepalive"},
+	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
+	"/etcdserverpb.Lease/LeaseLeases":     {voters, NeedsCatchUp, Reads, PerMessage, Forward, ""},
 
-	"/v3lockpb.Lock/Lock":             {voters, NeedsQuorum, Grows, PerOperation, ""},
-	"/v3lockpb.Lock/Unlock":           {voters, NeedsQuorum, Frees, PerOperation, ""},
-	"/v3electionpb.Election/Campaign": {voters, NeedsQuorum, Grows, PerOperation, ""},
-	"/v3electionpb.Election/Proclaim": {voters, NeedsQuorum, Grows, PerOperation, ""},
-	"/v3electionpb.Election/Leader":   {voters, NeedsQuorum, Reads, PerOperation, ""},
-	"/v3electionpb.Election/Observe":  {voters, NeedsQuorum, Reads, PerOperation, ""},
-	"/v3electionpb.Election/Resign":   {voters, NeedsQuorum, Frees, PerOperation, ""},
+	"/v3lockpb.Lock/Lock":             {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
+	"/v3lockpb.Lock/Unlock":           {voters, NeedsQuorum, Frees, PerOperation, Forward, ""},
+	"/v3electionpb.Election/Campaign": {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
+	"/v3electionpb.Election/Proclaim": {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
+	"/v3electionpb.Election/Leader":   {voters, NeedsQuorum, Reads, PerOperation, Forward, ""},
+	"/v3electionpb.Election/Observe":  {voters, NeedsQuorum, Reads, PerOperation, Forward, ""},
+	"/v3electionpb.Election/Resign":   {voters, NeedsQuorum, Frees, PerOperation, Forward, ""},
 
-	"/etcdserverpb.Cluster/MemberList":    {voters, needsByRequest, Reads, AnyUser, ""},
-	"/etcdserverpb.Cluster/MemberAdd":     {voters, NeedsQuorum, Administers, Admin, ""},
-	"/etcdserverpb.Cluster/MemberRemove":  {voters, NeedsQuorum, Administers, Admin, ""},
-	"/etcdserverpb.Cluster/MemberUpdate":  {voters, NeedsQuorum, Administers, Admin, ""},
-	"/etcdserverpb.Cluster/MemberPromote": {voters, NeedsQuorum, Administers, Admin, ""},
+	"/etcdserverpb.Cluster/MemberList":    {voters, needsByRequest, Reads, AnyUser, Forward, ""},
+	"/etcdserverpb.Cluster/MemberAdd":     {voters, NeedsQuorum, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Cluster/MemberRemove":  {voters, NeedsQuorum, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Cluster/MemberUpdate":  {voters, NeedsQuorum, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Cluster/MemberPromote": {voters, NeedsQuorum, Administers, Admin, Forward, ""},
 
-	"/etcdserverpb.Maintenance/Status":     {AnyMember, NeedsLocalView, Reads, AnyUser, ""},
-	"/etcdserverpb.Maintenance/MoveLeader": {voters, NeedsLeadership, Administers, Admin, ""},
-	"/etcdserverpb.Maintenance/Defragment": {voters, NeedsNothing, Reads, Admin, ""},
-	"/etcdserverpb.Maintenance/Alarm":      {voters, NeedsQuorum, Administers, PerMessage, "Alarm"},
-	"/etcdserverpb.Maintenance/Downgrade":  {voters, NeedsQuorum, Administers, Admin, ""},
-	"/etcdserverpb.Maintenance/Hash":       {voters, NeedsCatchUp, Reads, Admin, ""},
-	"/etcdserverpb.Maintenance/HashKV":     {voters, NeedsCatchUp, Reads, Admin, ""},
-	"/etcdserverpb.Maintenance/Snapshot":   {AnyMember, needsByRequest, Reads, Admin, ""}, // if there is a quorum
+	"/etcdserverpb.Maintenance/Status":     {AnyMember, NeedsLocalView, Reads, AnyUser, Forward, ""},
+	"/etcdserverpb.Maintenance/MoveLeader": {voters, NeedsLeadership, Administers, Admin, Local, ""},
+	"/etcdserverpb.Maintenance/Defragment": {voters, NeedsNothing, Reads, Admin, Local, ""},
+	"/etcdserverpb.Maintenance/Alarm":      {voters, NeedsQuorum, Administers, PerMessage, Forward, "Alarm"},
+	"/etcdserverpb.Maintenance/Downgrade":  {voters, NeedsQuorum, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Maintenance/Hash":       {voters, NeedsCatchUp, Reads, Admin, Local, ""},
+	"/etcdserverpb.Maintenance/HashKV":     {voters, NeedsCatchUp, Reads, Admin, Local, ""},
+	// Snapshot is linearizable if there is a quorum.
+	"/etcdserverpb.Maintenance/Snapshot": {AnyMember, needsByRequest, Reads, Admin, Local, ""},
 
-	"/etcdserverpb.Auth/AuthStatus":           {voters, NeedsQuorum, Reads, Anyone, ""},
-	"/etcdserverpb.Auth/AuthEnable":           {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/AuthDisable":          {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/Authenticate":         {voters, NeedsQuorum, Reads, Anyone, ""},
-	"/etcdserverpb.Auth/UserAdd":              {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/UserGet":              {voters, NeedsQuorum, Reads, PerMessage, ""},
-	"/etcdserverpb.Auth/UserList":             {voters, NeedsQuorum, Reads, Admin, ""},
-	"/etcdserverpb.Auth/UserDelete":           {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/UserChangePassword":   {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/UserGrantRole":        {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/UserRevokeRole":       {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/RoleAdd":              {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/RoleGet":              {voters, NeedsQuorum, Reads, PerMessage, ""},
-	"/etcdserverpb.Auth/RoleList":             {voters, NeedsQuorum, Reads, Admin, ""},
-	"/etcdserverpb.Auth/RoleDelete":           {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/RoleGrantPermission":  {voters, NeedsProposal, Administers, Admin, ""},
-	"/etcdserverpb.Auth/RoleRevokePermission": {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/AuthStatus":           {voters, NeedsQuorum, Reads, Anyone, Forward, ""},
+	"/etcdserverpb.Auth/AuthEnable":           {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/AuthDisable":          {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/Authenticate":         {voters, NeedsQuorum, Reads, Anyone, Forward, ""},
+	"/etcdserverpb.Auth/UserAdd":              {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/UserGet":              {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
+	"/etcdserverpb.Auth/UserList":             {voters, NeedsQuorum, Reads, Admin, Forward, ""},
+	"/etcdserverpb.Auth/UserDelete":           {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/UserChangePassword":   {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/UserGrantRole":        {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/UserRevokeRole":       {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/RoleAdd":              {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/RoleGet":              {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
+	"/etcdserverpb.Auth/RoleList":             {voters, NeedsQuorum, Reads, Admin, Forward, ""},
+	"/etcdserverpb.Auth/RoleDelete":           {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/RoleGrantPermission":  {voters, NeedsProposal, Administers, Admin, Forward, ""},
+	"/etcdserverpb.Auth/RoleRevokePermission": {voters, NeedsProposal, Administers, Admin, Forward, ""},
 
-	"/balsa.usage.Usage/Space":    {AnyMember, needsByRequest, Reads, Admin, ""}, // always serializable
-	"/balsa.usage.Usage/Requests": {AnyMember, NeedsNothing, Reads, Admin, ""},
-	"/balsa.usage.Usage/Members":  {AnyMember, NeedsNothing, Reads, AnyUser, ""},
+	"/balsa.usage.Usage/Space":    {AnyMember, needsByRequest, Reads, Admin, Local, ""}, // always serializable
+	"/balsa.usage.Usage/Requests": {AnyMember, NeedsNothing, Reads, Admin, Local, ""},
+	"/balsa.usage.Usage/Members":  {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
 
-	"/balsa.usage.Recorder/Record": {AnyMember, NeedsCatchUp, Reads, Admin, ""},
+	"/balsa.usage.Recorder/Record": {AnyMember, NeedsCatchUp, Reads, Admin, Local, ""},
 
-	"/balsa.Diagnosis/Diagnose": {AnyMember, NeedsNothing, Reads, AnyUser, ""},
-	"/balsa.Diagnosis/Survey":   {AnyMember, NeedsNothing, Reads, AnyUser, ""},
-	"/balsa.Diagnosis/Quorum":   {AnyMember, NeedsNothing, Reads, Anyone, ""},
-	"/balsa.Diagnosis/Debug":    {AnyMember, NeedsCatchUp, Reads, Admin, ""}, // as RecordMethod
-	"/balsa.History/Get":        {AnyMember, NeedsNothing, Reads, AnyUser, ""},
+	"/balsa.Diagnosis/Diagnose": {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
+	"/balsa.Diagnosis/Survey":   {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
+	"/balsa.Diagnosis/Quorum":   {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
+	"/balsa.Diagnosis/Debug":    {AnyMember, NeedsCatchUp, Reads, Admin, Local, ""}, // as RecordMethod
+	"/balsa.History/Get":        {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
 
-	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, ""},
-	"/balsa.Backup/Now":      {voters, NeedsQuorum, Reads, Admin, ""},
+	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, Forward, ""},
+	"/balsa.Backup/Now":      {voters, NeedsQuorum, Reads, Admin, Forward, ""},
 
-	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, ""},
-	"/grpc.health.v1.Health/List":  {AnyMember, NeedsNothing, Reads, Anyone, ""},
-	"/grpc.health.v1.Health/Watch": {AnyMember, NeedsNothing, Reads, Anyone, ""},
+	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
+	"/grpc.health.v1.Health/List":  {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
+	"/grpc.health.v1.Health/Watch": {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
 }
 
 // ServedByLearner reports whether a learner serves the request.

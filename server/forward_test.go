@@ -1,0 +1,333 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+const (
+	rerouted     = "code = Unavailable desc = balsa: this member started or stopped forwarding"
+	writeUnknown = "Unavailable: etcdserver: request timed out"
+)
+
+// TestForwardedMethods: a member without a leader serves exactly the methods with rpcinfo.Forward through its proxy.
+func TestForwardedMethods(t *testing.T) { simulate(t, testForwardedMethods) }
+
+func testForwardedMethods(t *testing.T) {
+	c := newProxyCluster(t, nil)
+	c.origin.partition()
+	c.origin.forwardTo(t, c.proxy)
+	c.proxy.forwardTo(t, c.origin) // a second hop would loop
+	time.Sleep(time.Second)
+	conn := &testServer{conn: c.origin.Routing.Route().Conn.ClientConn}
+	notServed := regexp.MustCompile("etcdserver: no leader|timed out|forward")
+	for name, m := range rpcinfo.Methods {
+		isLocal := m.WhenDegraded == rpcinfo.Local
+		got := c.origin.firstError(t, name, true, false)
+		if notServed.MatchString(got) != (isLocal && m.Needs != rpcinfo.NeedsNothing) {
+			t.Errorf("%s: %q", name, got)
+		}
+		if isLocal {
+			expectText(t, conn.firstError(t, name, false, true), "is not forwarded")
+		}
+		if last := path.Base(name); last == "Lock" || last == "Campaign" { // or the other would wait
+			c.mustCall("DeleteRange", `key:"/" range_end:"0"`)
+		}
+	}
+}
+
+// TestForwardWithLockedStore: no call waits for the store's lock, not even one that was waiting already. A simulated
+// clock would stop at the lock.
+func TestForwardWithLockedStore(t *testing.T) {
+	t.Parallel()
+	c := newProxyCluster(t, func(c *Config) { auditTo(t, c, AuditAll) })
+	_, root, _ := c.origin.withUsers(t)
+	c.mustCall("Put", `key:"a" value:"1"`, "token", root)
+	locked, unlock := make(chan struct{}), make(chan struct{})
+	defer close(unlock)
+	go c.origin.Store.(*kv.Store).Apply(func(func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		close(locked)
+		<-unlock
+	})
+	<-locked
+	defer time.AfterFunc(testTimeout, func() { c.origin.conn.Close() }).Stop()
+	read := c.callAsync("Range", `key:"a" serializable:true`, "token", root)
+	login := c.callAsync("Authenticate", `name:"ann" password:"a"`)
+	write := c.callAsync("Put", `key:"z"`, "token", root)
+	w := newWatcher(t, pb.NewWatchClient(c.conn), "token", root)
+	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+	eventually(t, "the calls wait", func() bool { return len(c.origin.Budget.Meter.Unclaimed()) == 4 })
+
+	c.origin.forwardTo(t, c.proxy)
+	expectText(t, <-read, `value:"1"`)
+	expectText(t, <-login, "token:")
+	expectText(t, <-write, writeUnknown)
+	expectText(t, w.next(), rerouted)
+	for method, request := range map[string]string{
+		"Status": "", "MemberList": "", "Put": `key:"b"`, "Txn": "", "LeaseGrant": "TTL:60", "Lock": `name:"l"`,
+	} {
+		c.mustCall(method, request, "token", root)
+	}
+	if _, created := c.watch("a", root); !created.Created || created.Canceled {
+		t.Error(created)
+	}
+}
+
+// TestForwardedHeaders: responses describe the member that the client has called.
+func TestForwardedHeaders(t *testing.T) { simulate(t, testForwardedHeaders) }
+
+func testForwardedHeaders(t *testing.T) {
+	c := newProxyCluster(t, func(c *Config) { c.Version = c.Name })
+	c.origin.stallWALSyncs(t)
+	c.origin.forwardTo(t, c.proxy)
+	events, _ := watchOverHTTP(t, c.origin)
+	own := fmt.Sprintf(`"member_id":"%d"`, c.origin.config.ID)
+	for route, body := range map[string]string{
+		"kv/put": `{"key":"YQ=="}`, "kv/range": `{"key":"YQ==","range_end":"eg=="}`, "lock/lock": `{"name":"bA=="}`,
+		"lease/keepalive": `{"ID":1}`, "cluster/member/list": "{}", "maintenance/status": "{}",
+	} {
+		_, got := post(t, c.origin.address(), "/v3/"+route, body)
+		expectText(t, got, own)
+	}
+	event, _ := events.ReadString('\n')
+	expectText(t, event, own)
+
+	c.mustCall("Alarm", "action:ACTIVATE alarm:NOSPACE memberID:1")
+	var header metadata.MD
+	got, err := pb.NewMaintenanceClient(c.conn).Status(t.Context(), &pb.StatusRequest{}, grpc.Header(&header))
+	if err != nil || got.Header.Revision != 3 || got.RaftAppliedIndex != uint64(c.origin.Status().AppliedIndex) {
+		t.Fatal(got, err)
+	}
+	expectText(t, fmt.Sprint(got.Errors), "memberID:1 alarm:NOSPACE")
+	expectText(t, fmt.Sprint(header[MetadataVersion]), "["+c.origin.config.Name+"]")
+}
+
+// TestForwardedReadsAreMonotonic: a member that is behind serves nothing, whether it is the proxy or the origin.
+func TestForwardedReadsAreMonotonic(t *testing.T) {
+	for name, fallBehind := range map[string]func(*testing.T, *proxyCluster) (resume func()){
+		"proxy": func(t *testing.T, c *proxyCluster) func() {
+			resume := c.proxy.stallWALSyncs(t)
+			c.mustCall("Put", `key:"a" value:"new"`)
+			c.origin.forwardTo(t, c.proxy)
+			return resume
+		},
+		"origin": func(t *testing.T, c *proxyCluster) func() {
+			resume := c.origin.stallWALSyncs(t)
+			c.origin.forwardTo(t, c.proxy)
+			c.mustCall("Put", `key:"a" value:"new"`)
+			c.origin.loseProxy(t)
+			c.mustCall("HashKV", "")
+			return resume
+		},
+		"origin after a watch": func(t *testing.T, c *proxyCluster) func() {
+			resume := c.origin.stallWALSyncs(t)
+			c.origin.forwardTo(t, c.proxy)
+			caller{t, c.leader.conn}.mustCall("Put", `key:"a" value:"new"`)
+			c.watch("a", "")
+			c.origin.loseProxy(t)
+			return resume
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				c := newProxyCluster(t, nil)
+				time.AfterFunc(time.Second, fallBehind(t, c))
+				w := newWatcher(t, pb.NewWatchClient(c.conn))
+				w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+				expectText(t, c.call("Range", `key:"a" serializable:true`), `value:"new"`)
+				w.expect("0 @2 created")
+			})
+		})
+	}
+}
+
+// TestForwardingEndsOnceCaughtUp: afterwards, serializable reads need no quorum again.
+func TestForwardingEndsOnceCaughtUp(t *testing.T) { simulate(t, testForwardingEndsOnceCaughtUp) }
+
+func testForwardingEndsOnceCaughtUp(t *testing.T) {
+	c := newProxyCluster(t, nil)
+	resume := c.origin.stallWALSyncs(t)
+	c.origin.forwardTo(t, c.proxy)
+	c.mustCall("Put", `key:"a" value:"1"`)
+	w := newWatcher(t, pb.NewWatchClient(c.conn))
+	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+	c.origin.Metrics.Health.Publish(health.View{Peers: []health.Member{{ID: balsa.NodeID(c.proxy.config.ID)}}})
+	time.Sleep(3 * time.Second)
+	c.mustCall("Put", `key:"a" value:"2"`)
+	w.expect("0 @2 created", "0 @3 PUT a=2")
+	resume()
+	expectText(t, w.next(), rerouted)
+	time.Sleep(time.Second)
+	c.origin.partition()
+	expectText(t, c.call("Range", `key:"a" serializable:true`), `value:"2"`)
+}
+
+// TestForwardedWriteIsInterrupted: its outcome is unknown, and it is not sent again.
+func TestForwardedWriteIsInterrupted(t *testing.T) { simulate(t, testForwardedWriteIsInterrupted) }
+
+func testForwardedWriteIsInterrupted(t *testing.T) {
+	c := newProxyCluster(t, nil)
+	c.origin.forwardTo(t, c.proxy)
+	var puts atomic.Int32
+	propose := func(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error) {
+		result, err := c.proxy.node.Node.Propose(ctx, command)
+		if command.Put != nil {
+			puts.Add(1)
+			<-ctx.Done()
+		}
+		return result, err
+	}
+	c.proxy.node.propose.Store(&propose)
+	write := c.callAsync("Put", `key:"a"`)
+	eventually(t, "the put is applied", func() bool { return puts.Load() == 1 })
+	c.proxy.proxy.Stop()
+	expectText(t, <-write, writeUnknown)
+	c.origin.forwardTo(t, c.leader)
+	expectText(t, c.call("Range", `key:"a"`), "version:1")
+}
+
+// TestWaitersKeepTheirTurn: a client that waits for a lock or an election notices neither change of route.
+func TestWaitersKeepTheirTurn(t *testing.T) { simulate(t, testWaitersKeepTheirTurn) }
+
+func testWaitersKeepTheirTurn(t *testing.T) {
+	c := newProxyCluster(t, nil)
+	c.mustCall("LeaseGrant", "ID:1 TTL:100")
+	c.mustCall("Lock", `name:"l" lease:1`)
+	c.mustCall("Campaign", `name:"e" lease:1`)
+	lock, campaign := c.callAsync("Lock", `name:"l"`), c.callAsync("Campaign", `name:"e"`)
+	time.Sleep(time.Second)
+	c.origin.forwardTo(t, c.proxy)
+	time.Sleep(time.Second)
+	c.origin.Streams.End(context.Canceled, false) // the local handlers fail, and must leave the keys alone
+	c.origin.loseProxy(t)
+	time.Sleep(10 * time.Second)
+	c.mustCall("LeaseRevoke", "ID:1")
+	expectText(t, <-lock, `key:"l/`)
+	expectText(t, <-campaign, `key:"e/`)
+	time.Sleep(time.Second)
+	expectText(t, c.call("Range", `key:"a" range_end:"z" count_only:true`), "count:2")
+}
+
+// TestForwardedIdentity: the proxy authorizes the client, and the origin audits it, although the origin does not know
+// that authentication is on.
+func TestForwardedIdentity(t *testing.T) { simulate(t, testForwardedIdentity) }
+
+func testForwardedIdentity(t *testing.T) {
+	logs := map[uint64]func() string{}
+	c := newProxyCluster(t, func(c *Config) { c.ClientCertAuth, logs[c.ID] = true, auditTo(t, c, AuditAll) })
+	resume := c.origin.stallWALSyncs(t)
+	c.origin.forwardTo(t, c.proxy)
+	_, root, ann := c.origin.withUsers(t)
+	c.mustCall("Range", `key:"by token"`, "token", ann)
+	expectText(t, c.call("Put", `key:"a"`, "token", ann), denied)
+	c.origin.withCertificate(t, "ann").mustCall("Range", `key:"by certificate"`)
+	c.watch("by watch", ann)
+	c.mustCall("LeaseGrant", "ID:1 TTL:60", "token", root)
+	c.mustCall("Put", `key:"leased" lease:1`, "token", root)
+	c.mustCall("LeaseRevoke", "ID:1", "token", root)
+	c.mustCall("UserRevokeRole", `name:"ann" role:"reader"`, "token", root)
+	expectText(t, c.call("Range", `key:"a" serializable:true`, "token", ann), denied)
+
+	var claimed []string
+	for key, values := range (rpcinfo.Origin{Member: 1, CertificateUser: "root"}).Metadata() {
+		claimed = append(claimed, key, values[0])
+	}
+	expectText(t, c.call("Range", `key:"a"`, claimed...), unknown)
+	expectText(t, caller{t, c.leader.conn}.call("Range", `key:"a"`, claimed...), unknown)
+
+	resume()
+	c.origin.Close()
+	c.proxy.Close()
+	log := logs[c.origin.config.ID]()
+	for _, line := range []string{
+		`"user":"ann".*"by token"`, `"user":"ann".*"by certificate"`, `"user":"ann".*"by watch"`,
+		`"LeaseRevoke".*"leased"`,
+	} {
+		if n := len(regexp.MustCompile(line).FindAllString(log, -1)); n != 1 {
+			t.Errorf("%d lines match %s:\n%s", n, line, log)
+		}
+	}
+	if log := logs[c.proxy.config.ID](); log != "" {
+		t.Errorf("the proxy has audited:\n%s", log)
+	}
+}
+
+// TestOnlyMembersForward: a server that its proxy rejects keeps serving its clients itself.
+func TestOnlyMembersForward(t *testing.T) { simulate(t, testOnlyMembersForward) }
+
+func testOnlyMembersForward(t *testing.T) {
+	c := newProxyCluster(t, nil)
+	withoutOrigin := func(s balsa.Status) balsa.Status {
+		s.Members = slices.DeleteFunc(s.Members, func(m balsa.Member) bool { return m.ID == c.origin.Status().ID })
+		return s
+	}
+	c.proxy.node.status.Store(&withoutOrigin)
+	c.origin.Metrics.Health.Publish(health.View{Proxy: c.proxy.Status().ID})
+	time.Sleep(3 * time.Second)
+	if c.origin.Routing.Route() != nil {
+		t.Error("the proxy has accepted a server that is not a member")
+	}
+	c.mustCall("Put", `key:"a"`)
+}
+
+// withCertificate returns a client of a new TLS listener.
+func (s *testServer) withCertificate(t *testing.T, name string) caller {
+	ca, pool := testcerts.NewCA(t), x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca.Cert)
+	l, err := s.config.env.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	both := &tls.Config{
+		Certificates: []tls.Certificate{clientCert(t, ca, name)}, RootCAs: pool, ClientCAs: pool,
+		ClientAuth: tls.RequireAndVerifyClientCert, NextProtos: []string{"h2"},
+	}
+	s.serveClients(listener.Listener{Listener: l, TLS: both})
+	return caller{t, dial(t, l.Addr().String(), grpc.WithTransportCredentials(credentials.NewTLS(both)))}
+}
+
+func TestForwardedLimits(t *testing.T) { simulate(t, testForwardedLimits) }
+
+func testForwardedLimits(t *testing.T) {
+	c := newProxyCluster(t, func(c *Config) { c.MaxClientWatches, c.MaxClientStreams = 1, 2 })
+	c.origin.forwardTo(t, c.proxy)
+	c.mustCall("Put", fmt.Sprintf(`key:"a" value:%q`, strings.Repeat("v", 1<<20)))
+	c.mustCall("Range", `key:"a"`)
+	eventually(t, "the memory is released", func() bool { return c.origin.Budget.Held()+c.proxy.Budget.Held() == 0 })
+	for _, s := range []*testServer{c.origin, c.proxy} {
+		all := s.Budget.Room()
+		s.Budget.Force(all)
+		expectText(t, c.call("Range", `key:"a"`), "ResourceExhausted")
+		s.Budget.Give(all)
+	}
+
+	caller{t, c.proxy.conn}.watch("a", "") // the proxy's own client at the same address counts separately
+	w := newWatcher(t, pb.NewWatchClient(c.conn))
+	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+	w.create(&pb.WatchCreateRequest{Key: []byte("b")})
+	w.expect("0 @2 created")
+	expectText(t, w.next(), "max-client-watches")
+	newHolder(t, c.origin).renew(1)
+	expectText(t, c.call("Range", `key:"b"`), "max-client-streams")
+}

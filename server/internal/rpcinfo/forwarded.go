@@ -1,0 +1,63 @@
+package rpcinfo
+
+import (
+	"context"
+	"net"
+	"strconv"
+
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+)
+
+// Origin is what a degraded member reports about a call that it forwards (ADR 36).
+type Origin struct {
+	Member          uint64
+	Address         string // of the client
+	CertificateUser string // the common name, if the member accepts it as the client's user
+	WantsNote       bool   // the member's audit log needs what only the store can tell: see auditing.Note
+}
+
+const (
+	metadataOriginMember      = "balsa-origin-member"
+	metadataOriginAddress     = "balsa-origin-address-bin"
+	metadataOriginCertificate = "balsa-origin-certificate-bin"
+	metadataOriginNote        = "balsa-origin-note"
+)
+
+// Metadata encodes o for OriginOf.
+func (o Origin) Metadata() metadata.MD {
+	return metadata.Pairs(
+		metadataOriginMember, strconv.FormatUint(o.Member, 16), metadataOriginAddress, o.Address,
+		metadataOriginCertificate, o.CertificateUser, metadataOriginNote, strconv.FormatBool(o.WantsNote),
+	)
+}
+
+// OriginOf returns the origin of a forwarded call. It ignores the metadata of any other call, or a client could choose
+// its user.
+func OriginOf(ctx context.Context) (o Origin, forwarded bool) {
+	if !IsForwarded(ctx) {
+		return Origin{}, false
+	}
+	o.Member, _ = strconv.ParseUint(lastOf(ctx, metadataOriginMember), 16, 64)
+	o.Address, o.CertificateUser = lastOf(ctx, metadataOriginAddress), lastOf(ctx, metadataOriginCertificate)
+	o.WantsNote = lastOf(ctx, metadataOriginNote) == "true"
+	return o, true
+}
+
+// MemberAddr is the remote address of a peer stream that carries forwarded calls.
+type MemberAddr struct{ net.Addr }
+
+// Network implements net.Addr. With the stream's own network, FromGateway could mistake it for the gateway.
+func (MemberAddr) Network() string { return "peer" }
+
+// FromMember reports whether a remote address is a MemberAddr.
+func FromMember(remote net.Addr) bool {
+	_, ok := remote.(MemberAddr)
+	return ok
+}
+
+// IsForwarded reports whether another member has forwarded a call.
+func IsForwarded(ctx context.Context) bool {
+	p, ok := peer.FromContext(ctx)
+	return ok && FromMember(p.Addr)
+}
