@@ -42,7 +42,7 @@ func TestDegradedMemberServes(t *testing.T) {
 				client.work(3*time.Second, true)
 				repair := test.inject(t, s, all[0])
 				client.work(3*time.Second, false)
-				client.work(7*time.Second, true)
+				client.work(1750*time.Millisecond, true)
 				repair()
 				for i := 0; i < 60 && s.Routing.Route() != nil; i++ {
 					client.work(time.Second, true)
@@ -65,6 +65,7 @@ func clusterOnHosts(t *testing.T) (all []*testServer) {
 		c.Members[i].Name, c.Members[i].PeerURLs = c.Name, []string{"http://" + c.Name + ":2380"}
 		c.env.Network, c.ListenClients = simulationOf(t).network.Host(c.Name), []string{c.Name + ":2379"}
 		c.ElectionTimeout, c.HeartbeatInterval = time.Second, 100*time.Millisecond
+		c.ScrubInterval = -1 // see stallWALSyncs
 	}
 	for _, c := range configs {
 		all = append(all, open(t, c))
@@ -82,7 +83,7 @@ type soleClient struct {
 }
 
 func startSoleClient(t *testing.T, s *testServer) *soleClient {
-	c := &soleClient{caller: caller{t, s.conn}, lease: newHolder(t, s).grant(5)}
+	c := &soleClient{caller: caller{t, s.conn}, lease: newHolder(t, s).grant(4)}
 	c.ctx = metadata.AppendToOutgoingContext(t.Context(), "hasleader", "true")
 	c.watched.Store(1)
 	go c.reopen(c.watchEvents, time.Millisecond)
@@ -132,7 +133,7 @@ func (c *soleClient) renew() error {
 	for err == nil {
 		stream.Send(&pb.LeaseKeepAliveRequest{ID: c.lease})
 		if _, err = stream.Recv(); err == nil {
-			c.sleep(5 * time.Second / 3)
+			c.sleep(4 * time.Second / 3)
 		}
 	}
 	return err

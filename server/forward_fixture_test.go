@@ -23,6 +23,7 @@ func newProxyCluster(t *testing.T, change func(*Config)) *proxyCluster {
 	var all []*testServer
 	for _, c := range initialMembersOf(t, 3) {
 		keysInMemory(&c)
+		c.ScrubInterval = -1 // see stallWALSyncs
 		if simulationOf(t) != nil {
 			c.ElectionTimeout, c.HeartbeatInterval = time.Second, 100*time.Millisecond
 		}
@@ -88,7 +89,8 @@ func (s *testServer) loseProxy(t *testing.T) {
 	eventually(t, "the member serves locally", func() bool { return s.Routing.Route() == nil })
 }
 
-// stallWALSyncs blocks each fsync of the member's WAL until resume is called, or the test ends.
+// stallWALSyncs blocks each fsync of the member's WAL until resume is called, or the test ends. The simulated clock
+// stops if anything waits for the WAL's mutex meanwhile: the scrubber, or the preparer after 5 s without an append.
 func (s *testServer) stallWALSyncs(t *testing.T) (resume func()) {
 	resumed := make(chan struct{})
 	s.config.env.FS.(*memfs.FS).SetHook(func(op memfs.Op, name string) error {
