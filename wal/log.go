@@ -112,9 +112,9 @@ type Log struct {
 	minDebt       int64      // see mayMove
 	sizeNeeded    int64      // size of the segment that moving waits for: see hasSpace
 
-	writing     sync.Mutex // held by Append; guards the following fields
-	buf         []byte     // the frame being built; reused
-	staged      []staged   // the frame's index updates; reused
+	writing     ioMutex  // held by Append; guards the following fields
+	buf         []byte   // the frame being built; reused
+	staged      []staged // the frame's index updates; reused
 	seed        uint32
 	tail        *segment // replacing it also requires rotation
 	offset      int64    // where the next frame goes
