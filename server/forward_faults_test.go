@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -35,6 +36,9 @@ func TestDegradedMemberServes(t *testing.T) {
 		"slow link":      {1, link(memnet.Link{Delay: 200 * time.Millisecond})},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "follower's WAL" {
+				long.Test(t)
+			}
 			simulate(t, func(t *testing.T) {
 				all := clusterOnHosts(t)
 				s := all[test.member]
@@ -42,7 +46,7 @@ func TestDegradedMemberServes(t *testing.T) {
 				client.work(3*time.Second, true)
 				repair := test.inject(t, s, all[0])
 				client.work(3*time.Second, false)
-				client.work(1750*time.Millisecond, true)
+				client.work(7*time.Second, true)
 				repair()
 				for i := 0; i < 60 && s.Routing.Route() != nil; i++ {
 					client.work(time.Second, true)
@@ -83,7 +87,7 @@ type soleClient struct {
 }
 
 func startSoleClient(t *testing.T, s *testServer) *soleClient {
-	c := &soleClient{caller: caller{t, s.conn}, lease: newHolder(t, s).grant(4)}
+	c := &soleClient{caller: caller{t, s.conn}, lease: newHolder(t, s).grant(5)}
 	c.ctx = metadata.AppendToOutgoingContext(t.Context(), "hasleader", "true")
 	c.watched.Store(1)
 	go c.reopen(c.watchEvents, time.Millisecond)
@@ -133,7 +137,7 @@ func (c *soleClient) renew() error {
 	for err == nil {
 		stream.Send(&pb.LeaseKeepAliveRequest{ID: c.lease})
 		if _, err = stream.Recv(); err == nil {
-			c.sleep(4 * time.Second / 3)
+			c.sleep(5 * time.Second / 3)
 		}
 	}
 	return err

@@ -90,7 +90,7 @@ func (s *testServer) loseProxy(t *testing.T) {
 }
 
 // stallWALSyncs blocks each fsync of the member's WAL until resume is called, or the test ends. The simulated clock
-// stops if anything waits for the WAL's mutex meanwhile: the scrubber, or the preparer after 5 s without an append.
+// stops if anything waits for a sync.Mutex of the WAL meanwhile, as the scrubber may.
 func (s *testServer) stallWALSyncs(t *testing.T) (resume func()) {
 	resumed := make(chan struct{})
 	s.config.env.FS.(*memfs.FS).SetHook(func(op memfs.Op, name string) error {

@@ -316,7 +316,7 @@ func testForwardedLimits(t *testing.T) {
 	c.mustCall("Range", `key:"a"`)
 	eventually(t, "the memory is released", func() bool { return c.origin.Budget.Held()+c.proxy.Budget.Held() == 0 })
 	for _, s := range []*testServer{c.origin, c.proxy} {
-		all := s.Budget.Room()
+		const all = 1 << 50
 		s.Budget.Force(all)
 		expectText(t, c.call("Range", `key:"a"`), "ResourceExhausted")
 		s.Budget.Give(all)
