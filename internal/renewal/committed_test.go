@@ -190,3 +190,14 @@ func TestObservingAWriteDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+// TestLessorAfterAnUnknownEntry: that entry has already replaced the token that the next one names.
+func TestLessorAfterAnUnknownEntry(t *testing.T) {
+	r := newReplica()
+	r.log = append(r.log, keep(7, 0))
+	r.append(keep(8, 0))
+	r.commit(2)
+	if got := r.Keeper(); got.Token != 0 {
+		t.Errorf("the lessor is %v", got)
+	}
+}
