@@ -6,6 +6,10 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
 	"github.com/balsa-raft/balsa/internal/encoding/priority"
 )
 
@@ -66,5 +70,24 @@ func testPriorityRejected(t *testing.T) {
 		if !strings.HasPrefix(got, test.want) {
 			t.Errorf("%+v: %s", test, got)
 		}
+	}
+}
+
+func TestPriorityAtDegradedMember(t *testing.T) { simulate(t, testPriorityAtDegradedMember) }
+
+func testPriorityAtDegradedMember(t *testing.T) {
+	one := startInitialMember(t, nil)
+	one.join(t, false)
+	three := one.join(t, false)
+	time.Sleep(5 * time.Second)
+	three.stallWALSyncs(t)
+	caller{t, one.conn}.mustCall("Put", `key: "k"`)
+	eventually(t, "forwarding", func() bool { return three.Routing.Route() != nil })
+
+	caller{t, three.conn}.mustCall("MemberUpdate", fmt.Sprint("ID: ", one.config.ID), priority.Metadata, "7")
+	var header metadata.MD
+	_, err := pb.NewClusterClient(three.conn).MemberList(t.Context(), &pb.MemberListRequest{}, grpc.Header(&header))
+	if strings.Join(header[priority.Metadata], " ") != priority.Entry(one.config.ID, 7) {
+		t.Errorf("the header is %v: %v", header, err)
 	}
 }

@@ -11,8 +11,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // TestProbesDuringStall stalls the WALs of followers.
@@ -22,23 +20,14 @@ func testProbesDuringStall(t *testing.T) {
 	one := startInitialMember(t, nil)
 	two, three := one.join(t, false), one.join(t, false)
 	time.Sleep(5 * time.Second)
-	stalling, resume := context.WithCancel(t.Context())
-	defer resume()
-	stall := func(s *testServer) {
-		s.config.env.FS.(*memfs.FS).SetHook(func(op memfs.Op, name string) error {
-			if op == memfs.OpSync && strings.Contains(name, "/wal/") {
-				<-stalling.Done()
-			}
-			return nil
-		})
-		go one.node.Propose(stalling, kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})
+	stall := func(s *testServer) (resume func()) {
+		resume = s.stallWALSyncs(t)
+		caller{t, one.conn}.callAsync("Put", `key: "k"`)
+		time.Sleep(3 * time.Second)
+		return resume
 	}
 
-	// The stalls end within 2 s of this write. Later, WAL maintenance would wait for a mutex, which stops the clock.
-	caller{t, one.conn}.mustCall("Put", `key: "k"`)
-	time.Sleep(10 * time.Millisecond)
-	stall(three)
-	time.Sleep(750 * time.Millisecond)
+	resumeThree := stall(three)
 	one.expectProbes(t, true, true, "is available")
 	three.expectProbes(t, false, true, "is available")
 	_, text := httpGet(t, three, "/metrics")
@@ -48,8 +37,7 @@ func testProbesDuringStall(t *testing.T) {
 		}
 	}
 
-	stall(two)
-	time.Sleep(1200 * time.Millisecond)
+	resumeTwo := stall(two)
 	for _, s := range []*testServer{one, two, three} {
 		s.expectProbes(t, false, false, "Writes fail")
 	}
@@ -59,7 +47,8 @@ func testProbesDuringStall(t *testing.T) {
 		t.Errorf("without a login: %+v, %v", d, err)
 	}
 
-	resume()
+	resumeTwo()
+	resumeThree()
 	time.Sleep(20 * time.Second)
 	three.expectProbes(t, true, true, "is healthy")
 }

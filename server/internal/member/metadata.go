@@ -37,7 +37,7 @@ func replaced(ctx context.Context) (uint64, error) {
 	return id, nil
 }
 
-// SetMembershipHeader adds Balsa's version, the priorities and the membership change in progress to the response header.
+// SetMembershipHeader adds Balsa's version, the priorities and any pending membership change to the response header.
 func (s *Member) SetMembershipHeader(ctx context.Context) {
 	st := s.Node.Status()
 	md := s.ownHeader()
@@ -70,7 +70,9 @@ func (s *Member) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
 		return
 	}
 	md := s.ownHeader()
-	for _, key := range []string{etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse} {
+	for _, key := range []string{
+		etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse, priority.Metadata,
+	} {
 		md.Set(key, ofProxy[key]...)
 	}
 	if ofProxy[etcdapi.MetadataLevel] != nil {
