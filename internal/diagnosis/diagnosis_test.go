@@ -140,6 +140,7 @@ func TestFindings(t *testing.T) {
 		{"a repair", func(r []*Report) { r[1].Repair, r[1].Applied = "bad block", 0 }, "warning corruption n2", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
+		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
 		{"a stale view of a replaced member", func(r []*Report) { r[1].Members[2].Incarnation = 55 }, "", ""},
 		{"a copy of a data directory", func(r []*Report) { *r[2] = *r[1]; r[2].Started = now.Add(-s) },
 			"critical split-cluster n1 n2 n2, warning member-down n3", "share a cluster ID"},
