@@ -75,6 +75,7 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 	f.files, f.foundSignal, f.delays = files, make(chan struct{}), newDelays()
 	f.Logger, f.flushLog = asynclog.Wrap(o.Logger) // Pebble logs with its locks held
 	f.commit = sync.OnceValue(func() error {
+		defer f.timeWrite()()
 		err := f.stage.Commit()
 		if err == nil {
 			close(f.writable)
@@ -346,6 +347,7 @@ func (f *dataDir) use(number uint64) error {
 }
 
 func (f *dataDir) writeCurrent(file string, number uint64) error {
+	defer f.timeWrite()()
 	name := path.Join(f.Dir, file)
 	if err := writeFile(f.stage, name+newSuffix, appendCurrent(nil, number)); err != nil {
 		return err

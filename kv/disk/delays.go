@@ -81,6 +81,14 @@ func (f *dataDir) timedFS() pebblevfs.FS {
 	return timedFS{f.pebbleFS(), f.delays}
 }
 
+// timeWrite times writes that bypass Pebble. Otherwise their stall would be blamed on the applier.
+func (f *dataDir) timeWrite() (end func()) {
+	if f.Deterministic {
+		return func() {}
+	}
+	return f.delays.writes.start().end
+}
+
 // timedFS must lie below guard, or throttling would count as the disk's delay.
 type timedFS struct {
 	pebblevfs.FS

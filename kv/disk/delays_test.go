@@ -80,3 +80,31 @@ func TestDelaysBeyondSlots(t *testing.T) {
 		}
 	})
 }
+
+// TestEveryFsyncIsTimed covers those that bypass Pebble: of the first write after Open, and of a restore.
+func TestEveryFsyncIsTimed(t *testing.T) {
+	fs := memfs.New()
+	first, err := Open(Options{FS: fs, Dir: "d", MemtableBytes: 256 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	running := &first.(*store).dataDir.delays.writes.running
+	fs.SetHook(func(op memfs.Op, name string) error {
+		for i := range running {
+			if running[i].Load() != 0 {
+				return nil
+			}
+		}
+		if op == memfs.OpSync || op == memfs.OpSyncDir {
+			t.Errorf("%v of %s is not timed", op, name)
+		}
+		return nil
+	})
+	d, err := first.Successor()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(d.Succeed(), first.Close(), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+}

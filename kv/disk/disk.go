@@ -211,7 +211,10 @@ func (s *store) openPebble(exists bool) (err error) {
 		return s.openExisting(o)
 	}
 	s.diagnosis = s.dataDir.Dir + " is missing or empty"
-	if err = s.dataDir.stage.MkdirAll(dir); err == nil { // Pebble would not make its name durable
+	end := s.dataDir.timeWrite()
+	err = s.dataDir.stage.MkdirAll(dir) // Pebble would not make its name durable
+	end()
+	if err == nil {
 		s.db, err = s.openDB(dir, o)
 	}
 	return err
