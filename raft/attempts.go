@@ -12,15 +12,10 @@ const backoffResetTimeouts = 400
 
 func (a *attempts) record(now uint64) { a.count, a.last = a.count+1, now }
 
-// recent returns the number of attempts since the last reset.
-func (a *attempts) recent(r *Raft) int {
+// backoff returns base, doubled for each attempt, but at most doublingsMax times.
+func (a *attempts) backoff(r *Raft, base uint64, doublingsMax int) uint64 {
 	if r.ticks-a.last >= uint64(backoffResetTimeouts*r.config.ElectionTicks) {
 		a.count = 0
 	}
-	return a.count
-}
-
-// backoff returns base, doubled for each attempt, but at most doublingsMax times.
-func (a *attempts) backoff(r *Raft, base uint64, doublingsMax int) uint64 {
-	return base << min(a.recent(r), doublingsMax)
+	return base << min(a.count, doublingsMax)
 }

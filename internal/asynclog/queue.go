@@ -28,6 +28,7 @@ type queue struct {
 	lastError  *line // the newest error that was evicted from lines
 	unreported uint64
 	reportedAt time.Time
+	hasWritten bool          // a line since the last report; otherwise a very slow output would get only reports
 	drained    chan struct{} // closed when the goroutine ends; nil if there is none
 	writeStart time.Time
 }
@@ -77,7 +78,8 @@ func (q *queue) next() (l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.writeStart = time.Now()
-	mayReport := len(q.lines) == 0 || q.writeStart.Sub(q.reportedAt) >= reportInterval
+	mayReport := len(q.lines) == 0 || q.hasWritten && q.writeStart.Sub(q.reportedAt) >= reportInterval
+	q.hasWritten = true
 	switch {
 	case q.unreported > 0 && mayReport:
 		l = q.report()
@@ -96,7 +98,7 @@ func (q *queue) next() (l *line) {
 func (q *queue) report() *line {
 	r := slog.NewRecord(q.writeStart, slog.LevelWarn, "dropped log lines: the log output was blocked or too slow", 0)
 	r.AddAttrs(slog.Uint64("lines", q.unreported))
-	q.unreported, q.reportedAt = 0, q.writeStart
+	q.unreported, q.reportedAt, q.hasWritten = 0, q.writeStart, false
 	return &line{output: q.root, record: r}
 }
 
