@@ -1,6 +1,6 @@
 package wal
 
-// Probe writes and syncs an empty frame, to show that the disk works. A failure stops the log, as in Append.
+// Probe writes and syncs an empty frame, to show that a vote could be saved. A failure stops the log, as in Append.
 func (l *Log) Probe() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -11,5 +11,5 @@ func (l *Log) Probe() error {
 	if _, err := l.writeFrame(0); err != nil {
 		return l.fail(err)
 	}
-	return nil
+	return l.external.sync()
 }

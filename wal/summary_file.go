@@ -100,6 +100,9 @@ func (f *summaryFile) close() error {
 // writeSummaryFile atomically replaces a file by one of the given size that starts with b, and returns it open.
 func writeSummaryFile(fsys vfs.FS, name string, b []byte, size int64) (vfs.File, error) {
 	dir, temp := path.Dir(name), name+".new"
+	if isTempName(path.Base(name)) {
+		temp += tempSuffix // or Open would not remove it after a crash
+	}
 	f, _, err := logDir{fs: fsys, dir: dir}.createBlank(path.Base(temp), size, 0)
 	if err != nil {
 		return nil, err
