@@ -32,7 +32,7 @@ func newHealthCheck(g *shardGroup) *healthCheck {
 	}
 	timeout := max(time.Duration(g.raft.ElectionTicks())*config.Tick, healthTimeoutMin)
 	c.intervalTicks = uint64(max(timeout/health.Intervals/config.Tick, 1))
-	c.Monitor = health.NewMonitor(config.ID, timeout, c.signal.Store, g.sendReport)
+	c.Monitor = health.NewMonitor(config.ID, timeout, c.signal, g.sendReport)
 	return c
 }
 
@@ -87,7 +87,7 @@ func (g *shardGroup) tickHealth() {
 	}
 }
 
-// needsProbe reports whether m is a transfer from a leader whose WAL is stalled. If the storage is shared, this
+// needsProbe reports whether m is a transfer from a leader whose disk may be stalled. If the storage is shared, this
 // member's may have stalled since its last save. It would then lose its leader, without being able to become one.
 func (g *shardGroup) needsProbe(from raft.NodeID, m raft.Message) bool {
 	_, isTransfer := m.(raft.TimeoutNow)

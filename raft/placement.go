@@ -12,6 +12,8 @@ type Health struct {
 	ID NodeID
 	// Degraded: it is much slower than the other voters. Stalled: some of its work is an election timeout old.
 	Degraded, Stalled bool
+	// Unfit: it would probably not stay the leader, so it is chosen only for an urgent reason.
+	Unfit bool
 	// Reach is the number of voters that it can exchange messages with, itself included. Zero means that nothing is
 	// known about the server.
 	Reach int
@@ -44,7 +46,6 @@ type situation struct {
 	isLongStalled bool // by far
 	quorumIsQuick bool // a quorum could persist its votes soon; otherwise a transfer would leave no leader
 	mayBeCutOff   bool // a quorum would be quick if the voters that do not respond were
-	mayLeave      bool // it has not recently transferred because it was degraded
 	mayYield      bool // the backoff after transfers for reach has passed
 	mayOptimize   bool // the backoff after transfers for priority or distance has passed
 }
@@ -90,13 +91,13 @@ func (why reason) holds(s *situation, c *candidate) bool {
 		return false
 	}
 	// Leadership would come back from a voter that is worse for a more urgent reason.
-	isNoWorse := c.isHealthy() && (c.Reach == 0 || c.Reach >= s.Reach)
+	isNoWorse := c.isHealthy() && !c.Unfit && (c.Reach == 0 || c.Reach >= s.Reach)
 	switch why {
 	case diskStalled:
-		return s.isStalled && !c.Stalled
+		return s.isStalled
 	case degraded:
-		// Slowness may be caused by leading, and then another transfer does not help.
-		isWorthIt := s.Stalled || s.Pinned || s.mayLeave
+		// Slowness may be caused by leading. Once all voters have shown that, another transfer does not help.
+		isWorthIt := s.Stalled || s.Pinned || !c.Unfit
 		return s.Degraded && isWorthIt && c.Reach > 0 && c.isHealthy()
 	case outOfReach:
 		return c.reachesMore && s.mayYield && c.isHealthy()
@@ -122,6 +123,8 @@ func (c *candidate) isBetterThan(d *candidate) bool {
 		return c.isHealthy()
 	case c.hasFailed != d.hasFailed:
 		return d.hasFailed
+	case c.Unfit != d.Unfit:
+		return d.Unfit
 	}
 	return cmp.Or(
 		cmp.Compare(c.Reach, d.Reach), cmp.Compare(c.priority, d.priority), cmp.Compare(d.Distance, c.Distance),

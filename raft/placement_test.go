@@ -17,7 +17,9 @@ func TestPlace(t *testing.T) {
 		pinned      = func(f *facts) { f.Pinned = true }
 		noQuorum    = func(f *facts) { f.quorumIsQuick = false }
 		cutOff      = func(f *facts) { f.isLongStalled, f.quorumIsQuick, f.mayBeCutOff = true, false, true }
-		backingOff  = func(f *facts) { f.mayLeave, f.mayYield, f.mayOptimize = false, false, false }
+		backingOff  = func(f *facts) { f.mayYield, f.mayOptimize = false, false }
+		allUnfit    = func(f *facts) { f.n2.Unfit, f.n3.Unfit = true, true }
+		allStalled  = func(f *facts) { f.n2.Stalled, f.n3.Stalled = true, true }
 		noReports   = func(f *facts) { f.n2.Health, f.n3.Health = Health{ID: 2}, Health{ID: 3} }
 		n2Slow      = func(f *facts) { f.n2.Degraded = true }
 		n3Slow      = func(f *facts) { f.n3.Degraded = true }
@@ -37,6 +39,7 @@ func TestPlace(t *testing.T) {
 		{"stalled, without reports", []change{stalled, noReports}, 2, diskStalled},
 		{"stalled, and no quorum could vote", []change{stalled, noQuorum}, 0, noReason},
 		{"stalled, and so is n2", []change{stalled, func(f *facts) { f.n2.isQuick = false }}, 3, diskStalled},
+		{"stalled, and all apply late", []change{stalled, allStalled}, 2, diskStalled},
 		{"stalled, and n2 failed", []change{stalled, func(f *facts) { f.n2.hasFailed = true }}, 3, diskStalled},
 		{"stalled, and n3 is preferred", []change{stalled, n3Preferred}, 3, diskStalled},
 		{"stalled, and the preferred is degraded", []change{stalled, n3Preferred, n3Slow}, 2, diskStalled},
@@ -44,14 +47,14 @@ func TestPlace(t *testing.T) {
 		{"stalled, and nobody reaches more", []change{cutOff}, 0, noReason},
 
 		{"degraded", []change{slow}, 2, degraded},
-		{"degraded, and pinned", []change{slow, backingOff, pinned}, 2, degraded},
+		{"degraded, and pinned", []change{slow, allUnfit, pinned}, 2, degraded},
 		{"degraded, and preferred", []change{slow, func(f *facts) { f.priority = 9 }}, 2, degraded},
 		{"degraded, and n2 lags", []change{slow, func(f *facts) { f.n2.lags = true }}, 3, degraded},
 		{"degraded, and n2 is far", []change{slow, func(f *facts) { f.n2.Distance = 80 * ms }}, 3, degraded},
 		{"degraded, like all", []change{slow, n2Slow, n3Slow}, 0, noReason},
 		{"degraded, and nothing is known", []change{slow, noReports}, 0, noReason},
-		{"degraded again", []change{slow, backingOff}, 0, noReason},
-		{"degraded again, by a stall", []change{slow, backingOff, func(f *facts) { f.Stalled = true }}, 2, degraded},
+		{"degraded, like all before", []change{slow, allUnfit}, 0, noReason},
+		{"degraded by a stall", []change{slow, allUnfit, func(f *facts) { f.Stalled = true }}, 2, degraded},
 
 		{"n3 reaches more", []change{n3Reaches}, 3, outOfReach},
 		{"n3 reaches more than the pinned", []change{n3Reaches, pinned}, 3, outOfReach},
@@ -63,6 +66,7 @@ func TestPlace(t *testing.T) {
 		{"preferred, but degraded", []change{n3Preferred, n3Slow}, 0, noReason},
 		{"preferred, but reaches fewer", []change{n3Preferred, func(f *facts) { f.n3.Reach = 2 }}, 0, noReason},
 		{"preferred, but just back", []change{n3Preferred, func(f *facts) { f.n3.isSteady = false }}, 0, noReason},
+		{"preferred, but unfit", []change{n3Preferred, allUnfit}, 0, noReason},
 		{"preferred again", []change{n3Preferred, backingOff}, 0, noReason},
 
 		{"far", []change{far}, 2, distant},
@@ -77,7 +81,7 @@ func TestPlace(t *testing.T) {
 		candidates := []candidate{
 			{Health: healthy(2), isQuick: true, isSteady: true}, {Health: healthy(3), isQuick: true, isSteady: true},
 		}
-		leader := situation{Health: healthy(1), quorumIsQuick: true, mayLeave: true, mayYield: true, mayOptimize: true}
+		leader := situation{Health: healthy(1), quorumIsQuick: true, mayYield: true, mayOptimize: true}
 		f := facts{leader, &candidates[0], &candidates[1]}
 		for _, change := range row.changes {
 			change(&f)

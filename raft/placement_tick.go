@@ -19,9 +19,10 @@ const (
 
 // placement is a leader's state for the policy.
 type placement struct {
-	health   Health
-	failures int    // transfers in this term, all of which have failed if the server still leads
-	retryAt  uint64 // Raft.ticks
+	health    Health
+	failures  int    // transfers in this term, all of which have failed if the server still leads
+	failedFor reason // a more urgent reason does not wait for retryAt
+	retryAt   uint64 // Raft.ticks
 }
 
 // peerPlacement is a leader's state for the policy about one peer. Times are Raft.ticks.
@@ -51,7 +52,7 @@ func (r *Raft) tickPlacement() {
 	for _, p := range r.peers {
 		r.observePeer(p)
 	}
-	if r.transfer.to != 0 || r.ticks < r.placement.retryAt || !r.mayHaveReason() {
+	if r.transfer.to != 0 || !r.mayHaveReason() {
 		return
 	}
 	candidates := make([]candidate, 0, 8)
@@ -61,7 +62,8 @@ func (r *Raft) tickPlacement() {
 		}
 	}
 	to, why := place(r.situation(), candidates)
-	if to == 0 {
+	isBackingOff := r.ticks < r.placement.retryAt && why >= r.placement.failedFor
+	if to == 0 || isBackingOff {
 		return
 	}
 	r.recordAttempt(why)
@@ -82,13 +84,14 @@ func (r *Raft) recordAttempt(why reason) {
 		r.stalls.record(r.ticks)
 	case outOfReach:
 		r.yields.record(r.ticks)
-	case degraded:
-		r.departures.record(r.ticks)
-	default:
+	case outranked, distant:
 		r.preference.record(r.ticks)
 	}
 	// A failed transfer blocks proposals for an election timeout. Let them run at least as long before the next one.
-	r.placement.failures++
+	if why < r.placement.failedFor {
+		r.placement.failures = 0
+	}
+	r.placement.failures, r.placement.failedFor = r.placement.failures+1, why
 	r.placement.retryAt = r.ticks + uint64(r.config.ElectionTicks)<<min(r.placement.failures, stallDoublings)
 }
 
@@ -143,7 +146,6 @@ func (r *Raft) situation() situation {
 		mayBeCutOff: r.members.quorum.has(func(id NodeID) bool {
 			return id != r.config.ID && (r.isQuick(id) || !r.isActive(r.peer(id)))
 		}),
-		mayLeave:    r.departures.recent(r) == 0 || r.departures.last >= r.ledSince, // or it has failed
 		mayYield:    hasWaited(&r.yields, r.yields.backoff(r, timeout, preferDoublings)),
 		mayOptimize: hasWaited(&r.preference, r.preference.backoff(r, preferTimeouts*timeout, preferDoublings)),
 	}

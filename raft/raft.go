@@ -80,7 +80,6 @@ type Raft struct {
 	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
 	preference attempts      // to transfer leadership for priority or distance
 	stalls     attempts      // to transfer leadership because the disk is stalled
-	departures attempts      // to transfer leadership because this server is degraded
 	yields     attempts      // to transfer leadership to a voter that reaches more voters
 	placement  placement     // on leaders
 	members    members

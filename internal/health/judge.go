@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // slowFactor is how many times longer than on the other voters a delay must be.
@@ -139,9 +141,10 @@ func (m *Monitor) hasDetour() bool {
 }
 
 // areWritesStalled reports whether stalled WALs leave no quorum, together with the voters that have stopped responding.
-func (m *Monitor) areWritesStalled(isVoter bool) bool {
+func (m *Monitor) areWritesStalled(s *raft.Status) bool {
 	voters, stalled, down := 0, 0, 0
-	if isVoter {
+	self, _ := s.Configuration.Member(m.id)
+	if self.Suffrage == raft.Voter {
 		voters++
 		if m.own.Stalled == WAL {
 			stalled++
@@ -152,7 +155,8 @@ func (m *Monitor) areWritesStalled(isVoter bool) bool {
 		switch {
 		case m.reports(p) && p.report.Stalled == WAL:
 			stalled++
-		case p.hasReported && !m.reports(p):
+		case m.reports(p) || isActive(s, p.id):
+		case p.hasReported || s.Role == raft.Leader: // a follower cannot tell a voter that is down from an old release
 			down++
 		}
 	}

@@ -46,7 +46,10 @@ type window struct {
 
 func (w *window) add(delay time.Duration) {
 	push(w.latest[:], delay)
-	if delay > 0 {
+	switch {
+	case delay >= time.Second:
+		clear(w.working[:]) // once a stall has ended, it says nothing about the component's speed
+	case delay > 0:
 		push(w.working[:], delay)
 	}
 }

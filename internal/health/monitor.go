@@ -13,7 +13,7 @@ const Intervals = 10
 type Monitor struct {
 	id      raft.NodeID
 	timeout time.Duration
-	store   Store
+	signal  *Signal
 	send    func(to raft.NodeID, report []byte)
 
 	now    time.Duration // the end of the last interval
@@ -22,6 +22,7 @@ type Monitor struct {
 	proxy  *peer
 
 	wal, apply, replication queue
+	catchUp                 queue // after the start
 	windows                 [Components]window
 	late                    time.Duration // the longest scheduling delay in this interval
 	lateness                window
@@ -35,9 +36,9 @@ type Monitor struct {
 	wasAlerted bool // by a peer, since the last requests
 }
 
-// NewMonitor returns the monitor of a member that has just started. store may be nil.
-func NewMonitor(id raft.NodeID, timeout time.Duration, store Store, send func(raft.NodeID, []byte)) *Monitor {
-	return &Monitor{id: id, timeout: timeout, store: store, send: send, own: report{IsStarting: true}}
+// NewMonitor returns the monitor of a member that has just started.
+func NewMonitor(id raft.NodeID, timeout time.Duration, signal *Signal, send func(raft.NodeID, []byte)) *Monitor {
+	return &Monitor{id: id, timeout: timeout, signal: signal, send: send, own: report{IsStarting: true}}
 }
 
 func (m *Monitor) interval() time.Duration { return m.timeout / Intervals }
@@ -63,14 +64,23 @@ func (m *Monitor) Track(p Progress, now time.Duration) {
 	if p.UncommittedBytes > backlogBytes {
 		m.loadedUntil = now + 2*m.timeout
 	}
-	hasCaughtUp := s.Leader != 0 && p.Committed > 0 && p.Applied >= p.Committed
-	if hasCaughtUp || s.Role == raft.Leader {
-		m.own.IsStarting = false
+	if m.own.IsStarting { // replay and catch-up after a restart are no faults
+		m.trackStart(p, now)
+		return
 	}
-	if !m.own.IsStarting { // replay and catch-up after a restart are no faults
-		m.apply.track(uint64(min(s.CommitIndex, s.DurableIndex)), uint64(p.Applied), now)
-		m.replication.track(uint64(p.Committed), uint64(s.CommitIndex), now)
+	m.apply.track(uint64(min(s.CommitIndex, s.DurableIndex)), uint64(p.Applied), now)
+	m.replication.track(uint64(p.Committed), uint64(s.CommitIndex), now)
+}
+
+// trackStart ends the start once this member applies entries within a timeout of their commit. Under steady writes it
+// may never have applied all.
+func (m *Monitor) trackStart(p Progress, now time.Duration) {
+	if p.Status.Leader == 0 || p.Committed == 0 {
+		return
 	}
+	m.catchUp.track(uint64(p.Committed), uint64(p.Applied), now)
+	keepsUp := p.Applied >= p.Committed || m.catchUp.shortest > 0 && m.catchUp.shortest < m.timeout
+	m.own.IsStarting = !keepsUp && p.Status.Role != raft.Leader
 }
 
 // Late reports that the owner ran later than it was scheduled to.
@@ -87,6 +97,10 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	m.measure()
 	m.own.Stalled = m.firstStalled()
 	m.verdict.update(m.firstSlow(), m.own.Stalled, &m.own.Delays, m.peerScore())
+	if s.Role == raft.Leader && m.verdict.degraded >= Link {
+		m.verdict = verdict{} // it was about the link to another leader
+	}
+	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed()
 	m.own.Degraded, m.own.Score = m.verdict.degraded, uint16(m.verdict.score)
 	m.own.Reach, m.own.Distance = m.reach(s), m.quorumDistance()
 	m.proxy = m.chooseProxy()
@@ -99,8 +113,8 @@ func (m *Monitor) measure() {
 		WAL: m.wal.endInterval(m.now), Apply: m.apply.endInterval(m.now),
 		Link: m.leaderDelay(), Replication: m.replication.endInterval(m.now),
 	}
-	if m.store != nil {
-		d[StoreRead], d[StoreWrite] = m.store.Delays()
+	if m.signal.Store != nil {
+		d[StoreRead], d[StoreWrite] = m.signal.Store.Delays()
 	}
 	if m.late >= m.timeout/2 {
 		d = m.own.Delays // the process was paused, which would look like a stall of all its components
@@ -116,8 +130,7 @@ func (m *Monitor) measure() {
 
 func (m *Monitor) view(s *raft.Status) View {
 	member := func(id raft.NodeID, r *report) Member { return Member{id, r.Delays, r.Degraded, r.Stalled} }
-	self, _ := s.Configuration.Member(m.id)
-	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(self.Suffrage == raft.Voter)}
+	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(s)}
 	for _, p := range m.peers {
 		if m.reports(p) {
 			v.Peers = append(v.Peers, member(p.id, &p.report))
@@ -140,13 +153,13 @@ func (m *Monitor) Health(id raft.NodeID) raft.Health {
 		r = &p.report
 	}
 	return raft.Health{
-		ID: id, Degraded: r.Degraded != None || r.IsStarting, Stalled: r.Stalled != None,
+		ID: id, Degraded: r.Degraded != None || r.IsStarting, Stalled: r.Stalled != None, Unfit: r.IsUnfit,
 		Reach: int(r.Reach), Distance: raft.Nanos(r.Distance), Pinned: r.PinnedTerm == r.Term,
 	}
 }
 
-// MayBeStalled reports whether a peer's WAL has recently finished nothing for a whole interval.
+// MayBeStalled reports whether a peer's disk may have stalled.
 func (m *Monitor) MayBeStalled(id raft.NodeID) bool {
 	p := m.peer(id)
-	return p != nil && p.report.Recent[WAL] >= m.interval()
+	return p != nil && (!p.report.isHealthy() || p.report.Recent[WAL] >= m.interval())
 }

@@ -34,7 +34,7 @@ func newCluster() *cluster {
 	c := new(cluster)
 	for i := range c.members {
 		m, id := &c.members[i], raft.NodeID(i+1)
-		m.Monitor = NewMonitor(id, time.Second, m, func(to raft.NodeID, b []byte) {
+		m.Monitor = NewMonitor(id, time.Second, &Signal{Store: m}, func(to raft.NodeID, b []byte) {
 			m.sent++
 			if !m.isOld && !c.members[to-1].isOld {
 				c.members[to-1].Receive(id, b, c.now)
@@ -135,4 +135,14 @@ func FuzzReceive(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestStartEndsOnAMemberThatAlwaysTrails(t *testing.T) {
+	m := NewMonitor(2, time.Second, nil, nil)
+	for i := range raft.Index(5) {
+		m.Track(Progress{Status: &raft.Status{Leader: 1}, Committed: i + 2, Applied: i}, time.Duration(i)*100*ms)
+	}
+	if m.Health(2).Degraded {
+		t.Error("it still counts as starting")
+	}
 }

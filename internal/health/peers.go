@@ -97,17 +97,22 @@ func (m *Monitor) leaderDelay() time.Duration {
 	return 0
 }
 
-// reach counts this member, and the other voters that it is not known to be cut off from.
+// reach counts this member, and the other voters that respond to it. Old releases are left out, since only a leader
+// could count them.
 func (m *Monitor) reach(s *raft.Status) uint16 {
 	reach := uint16(1)
 	for p := range m.voters {
 		// Reports can be stuck behind entries, which a leader's heartbeats overtake.
-		isActive := slices.ContainsFunc(s.Peers, func(q raft.PeerStatus) bool { return q.ID == p.id && q.Active })
-		if isActive || m.isUp(p) {
+		if m.isUp(p) || p.hasReported && isActive(s, p.id) {
 			reach++
 		}
 	}
 	return reach
+}
+
+// isActive reports whether this member leads, and a peer responds to its heartbeats.
+func isActive(s *raft.Status, id raft.NodeID) bool {
+	return slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool { return p.ID == id && p.Active })
 }
 
 // quorumDistance returns the round trip to the nearest quorum. It is zero while a voter is down, so that a restart does

@@ -20,6 +20,7 @@ type report struct {
 	SentAt     time.Duration // of the request, by the requester's clock
 	IsAlert    bool          // something is slow, so the receiver should measure its links in every interval
 	IsStarting bool
+	IsUnfit    bool // as in raft.Health
 
 	Degraded, Stalled Component
 	Delays            Delays

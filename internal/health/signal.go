@@ -21,6 +21,8 @@ type Store interface {
 type Signal struct {
 	// Store may be nil. It must be set before the host starts.
 	Store Store
+	// LacksSpace keeps a priority from bringing leadership back to a member whose disk is nearly full.
+	LacksSpace atomic.Bool
 
 	latest atomic.Pointer[published]
 }

@@ -5,10 +5,11 @@ type verdict struct {
 	degraded Component
 	streak   int // consecutive slow intervals, not counting those in which the slow component had no work
 	streakOf Component
-	score    int // rises by slowPoints in a slow interval, and falls by one in any other
-	calm     int // since the last slow interval
-	healthy  int // since the last recovery
-	episodes int // that have followed each other closely
+	score    int  // rises by slowPoints in a slow interval, and falls by one in any other
+	calm     int  // since the last slow interval
+	healthy  int  // since the last recovery
+	episodes int  // that have followed each other closely
+	isRepeat bool // the last episode came within unfitFor of another
 }
 
 const (
@@ -21,6 +22,8 @@ const (
 	holdDoublings = 4
 	// relapseWithin is how long a member must be healthy until its hold time is reset.
 	relapseWithin = 30 * Intervals
+	// unfitFor is how long a member that was degraded repeatedly is not preferred as the leader.
+	unfitFor = 600 * Intervals
 )
 
 // update ends an interval. slow is its first slow component, and peerScore the score of the other voters: under load
@@ -44,6 +47,7 @@ func (v *verdict) update(slow, stalled Component, delays *Delays, peerScore int)
 }
 
 func (v *verdict) degrade(cause Component) {
+	v.isRepeat = v.episodes > 0 && v.healthy < unfitFor
 	if v.healthy > relapseWithin {
 		v.episodes = 0
 	}
@@ -60,3 +64,5 @@ func (v *verdict) relax(delays *Delays) {
 		v.degraded, v.healthy, v.score = None, 0, min(v.score, burstScore/2)
 	}
 }
+
+func (v *verdict) hasRelapsed() bool { return v.isRepeat && v.healthy < unfitFor }

@@ -95,8 +95,9 @@ func (k *quotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
 // transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at
 // the leader blocks the whole cluster.
 func (k *quotaMonitor) transferLeadership(ctx context.Context) {
-	st := k.Node.Status()
-	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.transferAfter) {
+	st, lacksSpace := k.Node.Status(), k.Quota.Disk.Status().IsInsufficient()
+	k.Metrics.Health.LacksSpace.Store(lacksSpace)
+	if !lacksSpace || st.Leader != st.ID || time.Now().Before(k.disk.transferAfter) {
 		return
 	}
 	alarmed := k.Store.QuotaAlarms()

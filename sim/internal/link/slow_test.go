@@ -229,12 +229,7 @@ func TestSlownessThatFollowsTheLeader(t *testing.T) {
 	c := newCluster(t, lan)
 	c.load(c.members[0].put(0), 10)
 	for _, m := range c.members {
-		m.delays[host.PartWriter] = func() time.Duration {
-			if m.group.Status().Leader == m.id {
-				return 100 * ms
-			}
-			return 0
-		}
+		m.slowAsLeader()
 	}
 	c.pass(5 * time.Minute)
 	if term := c.latestTerm(); term > 8 {
@@ -292,4 +287,38 @@ func TestDistantLeader(t *testing.T) {
 	c.members[leader-1].group.Transfer(1)
 	c.pass(time.Minute)
 	c.expectLeader(1, 3)
+}
+
+// TestSharedStallSeenByTheApplier: no WAL has work, so only a target's probe can show that its disk has stalled too.
+func TestSharedStallSeenByTheApplier(t *testing.T) {
+	c := newCluster(t, lan)
+	c.members[0].slow(host.PartApplier, stall)
+	c.await(c.members[1].put(0))
+	c.pass(100 * ms)
+	for _, m := range c.members {
+		m.slow(host.PartWriter, stall)
+	}
+	c.pass(20 * time.Second)
+	c.expectLeader(1, 1)
+}
+
+// TestNearestMemberIsSlowAsLeader: leadership returns to it once, and then stays away.
+func TestNearestMemberIsSlowAsLeader(t *testing.T) {
+	c := newCluster(t, setting{voters: 5, roundTrip: 60 * ms})
+	c.setRoundTrip(0, 1, 2*ms)
+	c.setRoundTrip(0, 2, 2*ms)
+	c.load(c.members[1].put(0), 3)
+	m := c.members[0]
+	m.slowAsLeader()
+	c.pass(time.Minute)
+	c.expectLeader(max(m.group.Status().Leader, 2), 4)
+}
+
+func (m *member) slowAsLeader() {
+	m.delays[host.PartWriter] = func() time.Duration {
+		if m.group.Status().Leader == m.id {
+			return 100 * ms
+		}
+		return 0
+	}
 }
