@@ -8,6 +8,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/kv/disk/diskfs"
 )
 
@@ -23,7 +24,7 @@ func (f *dataDir) pebbleFS() pebblevfs.FS {
 	switch {
 	case f.Deterministic:
 		return diskfs.NewSteady(f.stage)
-	case f.FS != nil:
+	case f.FS != nil || simdisk.TakesTime:
 		return diskfs.New(f.stage)
 	case f.UnsafeNoFsync:
 		return nativeTables{diskfs.New(f.stage), unsyncedFS{pebblevfs.Default}, f.Dir}

@@ -10,3 +10,6 @@ type Disks interface {
 
 // Installed is nil outside the drills. If it is set, which must precede all other use, vfs.OS returns it.
 var Installed Disks
+
+// TakesTime is set with Installed if its operations take simulated time. Pebble's tables must then not bypass it.
+var TakesTime bool

@@ -53,6 +53,7 @@ func (p *process) allow(a access, path string) (err error) {
 	if p == nil {
 		return nil
 	}
+	p.waitForDisk(a, path, 0)
 	if a != reads && p.crashIn != nil && !p.killed.Load() && p.crashIn.Add(-1) == 0 {
 		p.kill()
 	}
@@ -63,6 +64,11 @@ func (p *process) allow(a access, path string) (err error) {
 		return &fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC}
 	}
 	return nil
+}
+
+func (p *process) sync(path string) error {
+	p.waitForDisk(changes, path, normalLatency)
+	return p.allow(changes, path)
 }
 
 func (d *disks) do(a access, path string, call func() error) error {
@@ -81,7 +87,7 @@ func (d *disks) open(a access, path string, open func(string) (vfs.File, error))
 
 func (d *disks) Create(path string) (vfs.File, error) { return d.open(grows, path, d.FS.Create) }
 func (d *disks) Open(path string) (vfs.File, error)   { return d.open(reads, path, d.FS.Open) }
-func (d *disks) SyncDir(dir string) error             { return d.owner(dir).allow(changes, dir) }
+func (d *disks) SyncDir(dir string) error             { return d.owner(dir).sync(dir) }
 
 func (d *disks) Remove(path string) error {
 	return d.do(changes, path, func() error { return d.FS.Remove(path) })
@@ -110,8 +116,13 @@ type file struct {
 	path  string
 }
 
-func (f file) Sync() error          { return f.owner.allow(changes, f.path) }
+func (f file) Sync() error          { return f.owner.sync(f.path) }
 func (f file) Allocate(int64) error { return errors.ErrUnsupported }
+
+func (f file) ReadAt(b []byte, offset int64) (int, error) {
+	f.owner.waitForDisk(reads, f.path, normalLatency)
+	return f.File.ReadAt(b, offset)
+}
 
 func (f file) WriteAt(b []byte, offset int64) (int, error) {
 	if err := f.owner.allow(grows, f.path); err != nil {

@@ -94,6 +94,9 @@ func (d *drill) play(t *testing.T) {
 	}
 	d.initialCluster = initialCluster(d.members...)
 	d.setUp(t)
+	if d.Slow != nil {
+		d.slowDown(*d.Slow)
+	}
 	for i, s := range d.Steps {
 		d.random = rand.New(rand.NewPCG(s.Seed, 2))
 		d.logf("Step %d: %s", i+1, s.Action)

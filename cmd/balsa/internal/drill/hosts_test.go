@@ -36,6 +36,7 @@ type host struct {
 	exit       string // the error with which the server has stopped by itself
 	off, cut   bool
 	full       atomic.Bool
+	timing     atomic.Pointer[timing]
 	disturbed  bool // it was down or partitioned in this round
 	client     client
 	wipedUnder *process // a server whose open files were deleted
@@ -246,7 +247,7 @@ func (d *drill) updateLinks() {
 	for _, a := range d.hosts {
 		for _, b := range d.hosts {
 			if a != b {
-				d.network.OneWay(a.ip, b.ip, memnet.Link{Down: a.cut || b.cut, Delay: time.Millisecond})
+				d.network.OneWay(a.ip, b.ip, memnet.Link{Down: a.cut || b.cut, Delay: normalLatency})
 			}
 		}
 	}

@@ -16,6 +16,7 @@ type plan struct {
 
 	AutoReplace, Backup, AutoRestore, Encrypt bool `json:",omitzero"`
 
+	Slow  *slowdown `json:",omitzero"`
 	Steps []step
 }
 

@@ -53,7 +53,7 @@ func (d *drill) spawn(h *host, args ...string) *process {
 		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s", clock(time.Now()), name, text) }
 	}
 	app := &cli.App{
-		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr,
+		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: slowLog{p},
 		Getenv: func(string) string { return "" }, Environ: func() []string { return nil },
 		IsTerminal: func(io.Writer) bool { return false },
 	}

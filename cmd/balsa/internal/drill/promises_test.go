@@ -27,6 +27,11 @@ const (
 	adviceWorks promise = "advice works"
 	quiet       promise = "ordinary operations are quiet"
 	noCrash     promise = "no panic or hang" // of Balsa or of the drill
+
+	masked        promise = "one slow member does not slow the cluster"
+	leasesSurvive promise = "a renewed lease survives"
+	leaderStays   promise = "no needless election"
+	consistent    promise = "reads and watches are consistent"
 )
 
 // round is what has happened since production was last healthy.
