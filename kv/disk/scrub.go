@@ -218,7 +218,20 @@ func (s *store) checkFiles() error {
 		s.checkMarker("marker.format-version.")); err != nil {
 		return err
 	}
+	if s.isNamedAsCurrent() {
+		return nil // repairCurrent would read under a lock that commits and requests need
+	}
 	return s.dataDir.repairCurrent()
+}
+
+func (s *store) isNamedAsCurrent() bool {
+	for _, file := range []string{currentFile, currentCopy} {
+		number, err := s.dataDir.readCurrentFrom(file)
+		if err != nil || number != s.number {
+			return false
+		}
+	}
+	return true
 }
 
 // checkMarker lists the directory up to twice: one listing can miss a marker that Pebble is moving.
