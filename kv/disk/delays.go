@@ -13,15 +13,27 @@ import (
 type offersDelays = private.Capability[health.Store]
 
 // delays times the file operations of all stores in a data directory, so it outlives a restore.
-type delays struct{ reads, writes opTimer }
+type delays struct {
+	reads, writes opTimer
+	readWasSlow   chan struct{} // wakes probeReads
+}
 
 func newDelays() *delays {
 	epoch := time.Now().Add(-1) // a start time of zero marks a free slot
-	return &delays{opTimer{epoch: epoch}, opTimer{epoch: epoch}}
+	return &delays{opTimer{epoch: epoch}, opTimer{epoch: epoch}, make(chan struct{}, 1)}
 }
 
 // Delays implements health.Store.
-func (d *delays) Delays() (read, write time.Duration) { return d.reads.take(), d.writes.take() }
+func (d *delays) Delays() (read, write time.Duration) {
+	read, write = d.reads.take(), d.writes.take()
+	if read > slowRead {
+		select {
+		case d.readWasSlow <- struct{}{}:
+		default:
+		}
+	}
+	return read, write
+}
 
 // opTimer finds the slowest of concurrent operations. It neither locks nor allocates.
 type opTimer struct {

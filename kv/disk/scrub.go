@@ -62,6 +62,9 @@ func (s *store) Scrub(ctx context.Context, interval time.Duration) {
 	f, period := s.dataDir, fileCheckInterval
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	probing, stopProbing := context.WithCancel(ctx) // corruption also ends this call
+	defer stopProbing()
+	wg.Go(func() { f.probeReads(probing) })
 	if interval > 0 {
 		period = min(period, max(interval/4, time.Millisecond))
 		b, _ := readFile(f.files, path.Join(f.Dir, scrubFile), 256)

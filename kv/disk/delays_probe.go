@@ -1,0 +1,44 @@
+package disk
+
+import (
+	"context"
+	"path"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/storage/pagecache"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+)
+
+const (
+	// slowRead is the health signal's tolerance for reads.
+	slowRead = 50 * time.Millisecond
+	// The probes after a slow read outlast the pauses between bursts.
+	readProbes, readProbeInterval = 15, 200 * time.Millisecond
+)
+
+// probeReads keeps measuring the disk after a slow read, until ctx is done. A member that forwards its requests hardly
+// reads, so it would otherwise seem to have recovered, and take its clients back.
+func (f *dataDir) probeReads(ctx context.Context) {
+	for {
+		select {
+		case <-f.delays.readWasSlow:
+		case <-ctx.Done():
+			return
+		}
+		for i := 0; i < readProbes && wakeup.Sleep(ctx, readProbeInterval); i++ {
+			f.probeRead()
+		}
+	}
+}
+
+// probeRead leaves errors to checkFiles.
+func (f *dataDir) probeRead() {
+	defer f.delays.reads.start().end()
+	file, err := f.files.Open(path.Join(f.Dir, currentFile))
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	pagecache.Drop(file, 0, 0)
+	_, _ = file.ReadAt(make([]byte, 1), 0)
+}
