@@ -125,9 +125,9 @@ type Log struct {
 	unconfirmed bool     // no later write confirms that the last non-empty frame is durable
 	summary     summaryWriter
 
-	rotation sync.Mutex // guards the following fields
-	next     *segment   // prepared; nil if there is none
-	spares   []spare    // to become next
+	rotation ioMutex  // guards the following fields
+	next     *segment // prepared; nil if there is none
+	spares   []spare  // to become next
 
 	mu       sync.RWMutex // guards the following fields, and the durable state of every group
 	groups   map[raft.GroupID]*group
