@@ -113,3 +113,21 @@ func (l *link) updateDistance(isLoaded bool, now, period time.Duration) {
 	}
 	l.current = min(l.current, sample)
 }
+
+// steadyDistance withholds a distance that has just changed. Members notice a change of all links at different times,
+// and one of them would briefly seem nearer.
+type steadyDistance struct {
+	reference time.Duration
+	intervals int // since the distance has been near reference
+}
+
+func (s *steadyDistance) update(distance time.Duration) time.Duration {
+	s.intervals++
+	if (distance - s.reference).Abs() > s.reference/4+2*time.Millisecond {
+		s.reference, s.intervals = distance, 0
+	}
+	if s.intervals < 4*Intervals {
+		return 0
+	}
+	return distance
+}

@@ -29,8 +29,9 @@ type Monitor struct {
 	loadedUntil             time.Duration // until then, round trips may include this member's own backlog
 	appended, volume        uint64        // bytes since the start, and in about the last volumeIntervals
 
-	verdict verdict
-	own     report
+	distance steadyDistance
+	verdict  verdict
+	own      report
 
 	unreported int  // intervals since the last requests
 	wasAlerted bool // by a peer, since the last requests
@@ -102,7 +103,7 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	}
 	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed()
 	m.own.Degraded, m.own.Score = m.verdict.degraded, uint16(m.verdict.score)
-	m.own.Reach, m.own.Distance = m.reach(s), m.quorumDistance()
+	m.own.Reach, m.own.Distance = m.reach(s), m.distance.update(m.quorumDistance())
 	m.proxy = m.chooseProxy()
 	m.request()
 	return m.view(s)

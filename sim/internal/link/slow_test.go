@@ -322,3 +322,14 @@ func (m *member) slowAsLeader() {
 		return 0
 	}
 }
+
+func TestAllDistancesChange(t *testing.T) {
+	c := newCluster(t, lan)
+	for i := range time.Duration(8) {
+		c.pass(9300 * ms)
+		for a := range 3 {
+			c.setRoundTrip(a, (a+1)%3, 80*ms-i%2*78*ms)
+		}
+	}
+	c.expectLeader(1, 1)
+}

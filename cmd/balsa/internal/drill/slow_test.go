@@ -159,9 +159,7 @@ func flushStores(kv pb.KVClient) {
 }
 
 func (d *drill) checkElections(s slowdown, termMax uint64) {
-	// Members notice longer round trips at different times, so one of them can briefly seem nearer to a quorum.
-	changesAllDistances := s.On == onAll && s.Component == peerLink
-	if s.On == onLeader && s.Component != logOutput || changesAllDistances {
+	if s.On == onLeader && s.Component != logOutput {
 		termMax++
 	}
 	leader, term := d.leadership()
