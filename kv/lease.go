@@ -34,6 +34,8 @@ type lease struct {
 	// changed is the last revision at which a key may have been attached or detached. Only an on-disk store uses it.
 	changed atomic.Int64
 	renewer atomic.Pointer[leaseRenewer]
+	// startedEmpty is false for a lease that was loaded, which can have keys although changed is 0.
+	startedEmpty bool
 }
 
 // detachedKey is a key that has been detached from a lease.
@@ -102,6 +104,7 @@ func (s *Store) grantLease(r *LeaseGrantRequest) (*LeaseGrantResponse, error) {
 	}
 	s.leases.granted++
 	s.leases.add(Lease{ID: r.ID, TTL: r.TTL, Grant: s.leases.granted})
+	s.leases.byID[r.ID].startedEmpty = true
 	s.markLease(s.leases.granted)
 	s.digester.lease(s.leases.byID[r.ID])
 	return &LeaseGrantResponse{Revision: s.current}, nil

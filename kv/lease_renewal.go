@@ -58,7 +58,8 @@ func (ls leaseStore) CheckWriter(id int64, user string, authRevision uint64, che
 
 // isWritableBy reports whether a cache shows that w may write all keys of the lease, at the visible revision or later.
 func (l *lease) isWritableBy(w leaseWriter, visible int64) bool {
-	if l.writer != nil && *l.writer == w {
+	neverHadKeys := l.startedEmpty && l.changed.Load() == 0
+	if neverHadKeys || l.writer != nil && *l.writer == w {
 		return true
 	}
 	r := l.renewer.Load()

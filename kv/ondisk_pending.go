@@ -233,6 +233,10 @@ func (s *Store) commitPending(notes []DiskNote, now bool) error {
 	case bytes >= b.bulkBytes && b.start():
 		d.inBackground(func() { _ = d.writeBacklog() }) // the store records the error
 	}
+	if d.reader.r != nil { // closing it can take the disk's locks, which renewals must not wait for
+		s.mu.Unlock()
+		defer s.mu.Lock()
+	}
 	return d.closeReader()
 }
 

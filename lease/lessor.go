@@ -165,7 +165,7 @@ func (l *Lessor) setTenure(s tenure) {
 // propose proposes to make this member the primary, if there are leases, it leads, and it has not become the primary in
 // this term. Only Tick calls it, so that a proposal that fails immediately is not retried in a busy loop.
 func (l *Lessor) propose() {
-	if l.term == 0 || l.proposing || l.tenure.term == l.term && l.isPrimary() || len(l.store.LeasesAfter(0, 1)) == 0 {
+	if l.term == 0 || l.proposing || l.tenure.term == l.term && l.isPrimary() || !l.hasLeases() {
 		return
 	}
 	// A retry keeps its token. If a commit takes longer than the owner waits, no token would otherwise be recognized.
@@ -180,6 +180,12 @@ func (l *Lessor) propose() {
 	l.effects.Proposals = append(l.effects.Proposals, &Proposal{Command: kv.Command{KeepLeases: &kv.KeepLeasesRequest{
 		Member: l.config.Member, Token: l.proposed.token, After: current,
 	}}})
+}
+
+// hasLeases includes unapplied grants, which a new leader could otherwise not renew while its applier is stalled.
+func (l *Lessor) hasLeases() bool {
+	committed, hasBacklog := l.store.(interface{ HasUnappliedGrant() bool })
+	return len(l.store.LeasesAfter(0, 1)) > 0 || hasBacklog && committed.HasUnappliedGrant()
 }
 
 func (l *Lessor) newToken() uint64 {

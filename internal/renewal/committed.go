@@ -38,6 +38,18 @@ func (c Committed) Keeper() kv.Keeper {
 	return keeper
 }
 
+// HasUnappliedGrant reports whether there may be a lease that the store lacks.
+func (c Committed) HasUnappliedGrant() bool {
+	c.Backlog.mu.Lock()
+	defer c.Backlog.mu.Unlock()
+	for _, last := range c.Backlog.leases {
+		if last.grant != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // TTL returns the granted TTL of a lease, 0 if there is no such lease, or TTLNotYet if that is not known yet.
 func (c Committed) TTL(id int64) int64 {
 	unapplied, known := c.Backlog.grantOf(id)
