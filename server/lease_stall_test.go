@@ -207,6 +207,45 @@ func TestUnappliedRevocation(t *testing.T) {
 	})
 }
 
+// TestResentUndecidedRenewals: they do not block the stream, and each gets a response.
+func TestResentUndecidedRenewals(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := newPausableCluster(t)
+		h := newHolder(t, members[0].testServer)
+		revoked := h.grant(5)
+		members.stallAppliers(t)
+		members.commitUnapplied(t, kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: revoked}})
+		h.renew(id)
+		const resent = 600
+		for range resent {
+			h.stream.Send(&pb.LeaseKeepAliveRequest{ID: revoked})
+		}
+		time.Sleep(time.Second)
+		h.renew(id)
+		members.resume()
+		for range resent {
+			if r, err := h.stream.Recv(); err != nil || r.ID != revoked || r.TTL != 0 {
+				t.Fatalf("the revoked lease: %v, %v", r, err)
+			}
+		}
+		h.renew(id)
+	})
+}
+
+func TestNewLeaderRenewsAnUnappliedGrant(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := newPausableCluster(t)
+		caller{t, members[0].conn}.mustCall("LeaseRevoke", fmt.Sprint("ID:", id))
+		time.Sleep(time.Second)
+		members.stallAppliers(t)
+		members.commitUnapplied(t, kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 5}})
+		if err := members[0].node.Transfer(t.Context(), balsa.NodeID(members[1].config.ID)); err != nil {
+			t.Fatal(err)
+		}
+		members.expectRenewals(t, time.Second, 1)
+	})
+}
+
 func TestStallDoesNotCountTowardTheTTL(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		members, id := newPausableCluster(t)
@@ -241,6 +280,8 @@ func TestRenewalPermissionIsCached(t *testing.T) {
 		attach := func(key, token string) { c.mustCall("Put", fmt.Sprintf("key:%q lease:%d", key, id), "token", token) }
 		const mayWrite = `name:"reader" perm:{permType:WRITE key:"n" range_end:"p"}`
 		c.mustCall("RoleGrantPermission", mayWrite, "token", root)
+		m.reads.Store(true)
+		expect("without keys, in a stall", true)
 		attach("n", ann)
 		m.reads.Store(true)
 		expect("with her own key, in a stall", true)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
 )
 
@@ -23,7 +24,11 @@ func testProbesDuringStall(t *testing.T) {
 	stall := func(s *testServer) (resume func()) {
 		resume = s.stallWALSyncs(t)
 		caller{t, one.conn}.callAsync("Put", `key: "k"`)
-		time.Sleep(3 * time.Second)
+		eventually(t, "the signal shows the stall", func() bool {
+			v := s.Metrics.Health.View()
+			return v.Self.Stalled == health.WAL && s.Routing.Route() != nil
+		})
+		time.Sleep(time.Second) // the peers get the report
 		return resume
 	}
 

@@ -15,6 +15,7 @@ type takeover struct {
 	task any // written once, before responder
 	// responder is nil for the handler, unclaimed, or a channel that the goroutine in TakeOver closes at its end.
 	responder atomic.Pointer[chan struct{}]
+	release   atomic.Pointer[func()]
 }
 
 var unclaimed = new(chan struct{})
@@ -31,6 +32,13 @@ func (c *Call) AllowTakeover(task any) {
 
 // Task returns the argument of AllowTakeover, or nil. Only the handler may call it.
 func (c *Call) Task() any { return c.task }
+
+// ReleaseOnTakeover makes a takeover call release before it responds. It replaces an earlier function. c may be nil.
+func (c *Call) ReleaseOnTakeover(release func()) {
+	if c != nil {
+		c.release.Store(&release)
+	}
+}
 
 // Claim reports whether the handler still has its call, and prevents a later takeover. Otherwise it waits for the end
 // of the takeover: if the handler returned, grpc-go would end the call.
@@ -51,6 +59,10 @@ func (c *Call) TakeOver(stream grpc.ServerStream, respond func() error) {
 		return
 	}
 	defer close(done)
+	release := c.release.Load()
+	if release != nil {
+		(*release)()
+	}
 	writer.WriteStatus(status.Convert(respond())) // it fails only if the client has gone
 }
 

@@ -3,11 +3,13 @@ package member
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -57,7 +59,8 @@ func (s *Member) reserveLarge(ctx context.Context, bytes, unread int64) (done fu
 		if err := s.acquireResponseBytes(ctx, client, unread); err != nil {
 			return nil, err
 		}
-		done = func() { client.Held[clientlimit.ResponseBytes].Add(-unread) }
+		done = sync.OnceFunc(func() { client.Held[clientlimit.ResponseBytes].Add(-unread) })
+		grpcmem.Of(ctx).ReleaseOnTakeover(done) // or a blocked handler would get the repeated read rejected
 	}
 	if err := memory.Of(ctx).Reserve(ctx, bytes); err != nil {
 		done()

@@ -91,7 +91,11 @@ func (s *Member) updateRoute(ctx context.Context, view *health.View, started fun
 	case route != nil && route.Proxy == view.Proxy:
 		return true
 	case view.Proxy != 0:
-		return s.startForwarding(ctx, view.Proxy, started)
+		isStarted := s.startForwarding(ctx, view.Proxy, started)
+		if !isStarted && route != nil && !isHealthyPeer(view, route.Proxy) {
+			s.stopForwarding(ctx, route, view)
+		}
+		return isStarted
 	case route != nil:
 		s.stopForwarding(ctx, route, view)
 		return false
@@ -118,12 +122,15 @@ func (s *Member) startForwarding(ctx context.Context, proxy balsa.NodeID, starte
 
 // stopForwarding returns to local service, unless this member is still catching up and the proxy can serve meanwhile.
 func (s *Member) stopForwarding(ctx context.Context, route *Route, view *health.View) {
-	isProxyHealthy := slices.ContainsFunc(view.Peers, func(m health.Member) bool {
-		return m.ID == route.Proxy && m.Degraded == health.None
-	})
-	if isProxyHealthy && s.View.HasLeader() && s.catchUp(ctx, s.Config.ElectionTimeout) != nil {
+	if isHealthyPeer(view, route.Proxy) && s.View.HasLeader() && s.catchUp(ctx, s.Config.ElectionTimeout) != nil {
 		return
 	}
 	s.Routing.setRoute(nil)
 	s.Config.Logger.Info("stopped forwarding client requests", "proxy-member-id", route.Proxy.Hex())
+}
+
+func isHealthyPeer(view *health.View, id balsa.NodeID) bool {
+	return slices.ContainsFunc(view.Peers, func(m health.Member) bool {
+		return m.ID == id && m.Degraded == health.None
+	})
 }

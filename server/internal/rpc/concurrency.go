@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/watch"
 )
 
@@ -116,11 +117,34 @@ func (q *queues) enqueue(
 	return entry, nil
 }
 
-// abandon deletes the key of a call that has failed, unless the call was taken over. Its client may then hold the lock
-// with that key, through the proxy.
+// awaitTurn waits until a key is the oldest of its queue. It returns errGone if the key was deleted meanwhile, even if
+// another call has created it again.
+func (q *queues) awaitTurn(
+	ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place, errGone error,
+) (*pb.ResponseHeader, error) {
+	err := queue.Wait(ctx, entry)
+	var got *pb.RangeResponse
+	if err == nil {
+		got, err = q.Range(ctx, &pb.RangeRequest{Key: entry.Key})
+	}
+	if err != nil {
+		abandon(ctx, queue, entry)
+		return nil, err
+	}
+	if len(got.Kvs) == 0 || got.Kvs[0].CreateRevision != entry.Revision {
+		return nil, errGone
+	}
+	return got.Header, nil
+}
+
+// abandon deletes the key of a call that has failed. If that fails too, the key expires with its lease.
 func abandon(ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place) {
-	if grpcmem.Of(ctx).Claim() {
-		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key expires with its lease
+	switch {
+	case !grpcmem.Of(ctx).Claim(): // it was taken over, and its client may hold the lock through the proxy
+	case rpcinfo.IsForwarded(ctx): // its client may have had an error long ago, and hold the lock after a retry
+		queue.LeaveIfWaiting(context.WithoutCancel(ctx), entry)
+	default:
+		queue.Leave(context.WithoutCancel(ctx), entry)
 	}
 }
 

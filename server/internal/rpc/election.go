@@ -49,13 +49,15 @@ func (s *electionService) campaign(
 	if !bytes.Equal(entry.Value, r.Value) { // the client campaigned before, with another value
 		_, err = queue.Replace(ctx, entry, r.Value)
 	}
-	if err == nil && !entry.First {
-		resumeWith(ctx, &concurrencypb.CampaignRequest{Name: r.Name, Lease: entry.Lease, Value: r.Value})
-		err = queue.Wait(ctx, entry)
-	}
 	if err != nil {
 		abandon(ctx, queue, entry)
 		return nil, err
+	}
+	if !entry.First {
+		resumeWith(ctx, &concurrencypb.CampaignRequest{Name: r.Name, Lease: entry.Lease, Value: r.Value})
+		if _, err := s.awaitTurn(ctx, queue, entry, concurrency.ErrNotLeader); err != nil {
+			return nil, err
+		}
 	}
 	return &concurrencypb.CampaignResponse{
 		Header: queueHeader(entry.Header),

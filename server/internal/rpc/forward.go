@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -20,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -97,8 +100,31 @@ func cancelAfterRoute(
 	})
 }
 
-// forward serves a unary call through the proxy. It sends the request once.
+var errNotSent = errors.New("the request was not sent to the proxy")
+
+// notSentRetry is the interval at which a call that was not sent looks for a connected proxy.
+const notSentRetry = 20 * time.Millisecond
+
+// forward serves a unary call through a proxy. It sends the request once. While the proxy is unreachable, it waits for
+// the connection or the next route, because clients do not retry a write.
 func (s *Interceptor) forward(call *unaryCall, route *member.Route, request any) (any, error) {
+	for started := time.Now(); route != nil; route = s.Routing.Route() {
+		response, err := s.tryForward(call, route, request)
+		if !errors.Is(err, errNotSent) {
+			return response, err
+		}
+		if time.Since(started) >= s.Timeout || !wakeup.Sleep(call, notSentRetry) {
+			break
+		}
+	}
+	return nil, cmp.Or(etcdapi.ContextError(call), errProxyLost)
+}
+
+func (s *Interceptor) tryForward(call *unaryCall, route *member.Route, request any) (any, error) {
+	if route.Conn.GetState() != connectivity.Ready { // the call would wait for the dial, and miss the next route
+		route.Conn.Connect()
+		return nil, errNotSent
+	}
 	isRead := call.counted.Method.IsReadOnly(request)
 	grace, broken := s.Timeout, rpctypes.ErrGRPCTimeout // any other error would promise that a write had no effect
 	if isRead {
@@ -111,7 +137,7 @@ func (s *Interceptor) forward(call *unaryCall, route *member.Route, request any)
 	}
 	upstream, err := s.openAtProxy(ctx, route, call.method, &grpc.StreamDesc{})
 	if err != nil {
-		return nil, cmp.Or(etcdapi.ContextError(call), broken)
+		return nil, errNotSent
 	}
 	upstream.SendMsg(request) // RecvMsg returns the errors of both
 	header, _ := upstream.Header()
@@ -126,7 +152,7 @@ func (s *Interceptor) forward(call *unaryCall, route *member.Route, request any)
 	s.Routing.NoteRelayed()
 	adoptTrailer(call, upstream.Trailer())
 	if err != nil {
-		return nil, proxyError(call, upstream, err, broken)
+		return nil, s.proxyError(call, upstream, err, broken)
 	}
 	s.RelayHeader(call, header)
 	response, err := s.completeResponse(call, raw)
@@ -142,7 +168,10 @@ func (s *Interceptor) dropped(ctx context.Context, isRead bool, err error) error
 }
 
 // proxyError returns err if it is the proxy's response, and broken if the call was interrupted.
-func proxyError(ctx context.Context, upstream grpc.ClientStream, err, broken error) error {
+func (s *Interceptor) proxyError(ctx context.Context, upstream grpc.ClientStream, err, broken error) error {
+	if errors.Is(err, rpctypes.ErrGRPCNoLeader) && s.View.HasLeader() {
+		return errProxyLost // on "no leader", etcd's client would give up its watches and leases
+	}
 	st := status.Convert(err)
 	wasHandled := valueOf(upstream.Trailer(), metadataNote) != "" && st.Code() != codes.Canceled
 	wasShed := st.Code() == codes.ResourceExhausted && strings.HasPrefix(st.Message(), "balsa: ")

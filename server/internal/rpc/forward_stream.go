@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -32,6 +33,7 @@ type relay struct {
 	info     *grpc.StreamServerInfo
 	client   grpc.ServerStream
 	upstream grpc.ClientStream
+	sending  sync.Mutex // guards upstream.SendMsg
 }
 
 // forwardStream serves a streaming call through the proxy. It also returns the context for the audit log.
@@ -49,7 +51,7 @@ func (s *Interceptor) forwardStream(
 
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	defer cancelAfterRoute(ctx, cancel, route, streamGrace(info.FullMethod, s.Timeout))()
+	defer cancelAfterRoute(ctx, cancel, route, s.streamGrace(info.FullMethod, s.Timeout))()
 	desc := &grpc.StreamDesc{ClientStreams: info.IsClientStream, ServerStreams: true}
 	upstream, err := s.openAtProxy(ctx, route, info.FullMethod, desc)
 	if err != nil {
@@ -59,7 +61,12 @@ func (s *Interceptor) forwardStream(
 	if header != nil {
 		stream = withIdentity(stream, identityNamed(valueOf(header, metadataUser)))
 	}
-	r := &relay{s, info, s.Config.Audit.WrapStream(stream, info.FullMethod), upstream}
+	r := &relay{
+		Interceptor: s, info: info, client: s.Config.Audit.WrapStream(stream, info.FullMethod), upstream: upstream,
+	}
+	if r.isWatch() {
+		defer context.AfterFunc(route, func() { r.sendUpstream(&pb.WatchRequest{}) })() // see isEndOfRoute
+	}
 	go r.copyRequests(cancel) // it ends with the call, because RecvMsg fails then
 	err = r.copyResponses()
 	wasCanceledHere := ctx.Err() != nil && stream.Context().Err() == nil
@@ -69,12 +76,30 @@ func (s *Interceptor) forwardStream(
 	return r.client.Context(), err
 }
 
-// streamGrace returns how long a stream may go on after a change of route: grace if it ends by itself, or else zero.
-func streamGrace(method string, grace time.Duration) time.Duration {
-	if rpcinfo.Classes[method] == grpcmem.Short {
+// streamGrace returns how long a stream may go on after a change of route. grace is for one that ends by itself.
+func (s *Interceptor) streamGrace(method string, grace time.Duration) time.Duration {
+	switch {
+	case rpcinfo.Classes[method] == grpcmem.Short:
 		return grace
+	case method == pb.Watch_Watch_FullMethodName:
+		return s.Config.ElectionTimeout / 5 // for watchStream.reroute
 	}
 	return 0
+}
+
+// isEndOfRoute reports whether a request is the empty WatchRequest with which a member asks its proxy to end a watch.
+// From a client, such a request is ignored.
+func isEndOfRoute(request proto.Message) bool {
+	r, isWatch := request.(*pb.WatchRequest)
+	return isWatch && r.RequestUnion == nil
+}
+
+func (r *relay) isWatch() bool { return r.info.FullMethod == pb.Watch_Watch_FullMethodName }
+
+func (r *relay) sendUpstream(request proto.Message) error {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	return r.upstream.SendMsg(request)
 }
 
 func (r *relay) copyRequests(fail context.CancelCauseFunc) {
@@ -82,14 +107,18 @@ func (r *relay) copyRequests(fail context.CancelCauseFunc) {
 		request := streamRequests[r.info.FullMethod].ProtoReflect().New().Interface()
 		err := r.client.RecvMsg(request)
 		if errors.Is(err, io.EOF) {
-			r.upstream.CloseSend()
+			if !r.isWatch() { // a watch ignores it, and must still get the end of the route
+				r.upstream.CloseSend()
+			}
 			return
 		}
 		if err != nil {
 			fail(err)
 			return
 		}
-		more = r.upstream.SendMsg(request) == nil && r.info.IsClientStream // copyResponses gets the error
+		if !isEndOfRoute(request) {
+			more = r.sendUpstream(request) == nil && r.info.IsClientStream // copyResponses gets the error
+		}
 	}
 }
 
@@ -102,7 +131,7 @@ func (r *relay) copyResponses() error {
 			return nil
 		}
 		if err != nil {
-			return proxyError(r.client.Context(), r.upstream, err, errProxyLost)
+			return r.proxyError(r.client.Context(), r.upstream, err, errProxyLost)
 		}
 		if err := r.send(raw); err != nil {
 			return err
@@ -116,7 +145,7 @@ const watchNoticeBytesMax = 16 << 10
 // send decodes a response if it may be the start or the end of a watch, which the audit log records.
 func (r *relay) send(raw *grpcmem.Raw) error {
 	defer raw.Free()
-	isAuditedWatch := r.Config.Audit != nil && r.info.FullMethod == pb.Watch_Watch_FullMethodName
+	isAuditedWatch := r.Config.Audit != nil && r.isWatch()
 	if !isAuditedWatch || raw.Len() > watchNoticeBytesMax {
 		return r.client.SendMsg(raw)
 	}

@@ -225,31 +225,31 @@ func (s *Interceptor) interceptStream(
 	}
 	defer metered.Leave()
 	defer listener.ConnOf(stream.Context()).Use().Unuse()
-	stream = &meteredStream{stream, s, metered}
-	counted, started := s.Metrics.Calls.CallStarted(info.FullMethod), time.Now()
-	var route *member.Route
-	if counted != nil {
-		stream = s.Metrics.Calls.CountStream(stream, counted)
-		route = s.routeFor(metered, counted.Method, localStream{stream, info.FullMethod})
+	call := &streamCall{
+		ServerStream: &meteredStream{stream, s, metered}, interceptor: s, method: info.FullMethod,
+		counted: s.Metrics.Calls.CallStarted(info.FullMethod), began: time.Now(), rerouted: make(chan struct{}, 1),
 	}
-	ended := &rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod}
+	var route *member.Route
+	if call.counted != nil {
+		call.ServerStream = s.Metrics.Calls.CountStream(call.ServerStream, call.counted)
+		route = s.routeFor(metered, call.counted.Method, call)
+	}
+	var err error
 	if route == nil {
-		ended.Ctx, ended.Err = s.serveStream(srv, stream, info.FullMethod, handle)
+		err = s.serveStream(srv, call, handle)
 	}
 	if !metered.Claim() {
-		ended.Err = errRerouted
-	} else if route != nil {
-		ended.Ctx, ended.Err = s.forwardStream(stream, info, route)
+		return errRerouted // the call has ended already
 	}
-	ended.Took = time.Since(started)
-	s.Ended(ended, counted)
-	return ended.Err
+	if route != nil {
+		return call.end(s.forwardStream(call.ServerStream, info, route))
+	}
+	return call.end(call.auditContext(), err)
 }
 
-// serveStream serves a streaming call from this member's state. It also returns the context for the audit log.
-func (s *Interceptor) serveStream(
-	srv any, stream grpc.ServerStream, method string, handle grpc.StreamHandler,
-) (_ context.Context, err error) {
+// serveStream serves a streaming call from this member's state.
+func (s *Interceptor) serveStream(srv any, call *streamCall, handle grpc.StreamHandler) (err error) {
+	stream, method := call.ServerStream, call.method
 	m := rpcinfo.Methods[method]
 	if m != nil {
 		stream = s.newUserStream(stream, m)
@@ -263,13 +263,14 @@ func (s *Interceptor) serveStream(
 	} else {
 		stream = s.Config.Audit.WrapStream(stream, method)
 	}
+	call.audited.Store(new(stream.Context()))
 	client, err := s.admitCall(stream.Context(), method, nil, err)
 	defer clientlimit.EndCall(client)
 	if err == nil {
 		client.CountUnsent(grpcmem.Of(stream.Context()))
 		err = s.Budget.ClientError(handle(srv, stream))
 	}
-	return stream.Context(), err
+	return err
 }
 
 // Ended runs at the end of each call, in the call's goroutine, before the response is sent.

@@ -39,6 +39,7 @@ type renewFunc func(ctx context.Context, ids []int64, wait time.Duration) ([]int
 // keepAliveBatch is the renewals of a stream that are served together.
 type keepAliveBatch struct {
 	ids      []int64
+	isRetry  bool // of undecided leases
 	revision int64
 	wait     time.Duration                // see renewFunc
 	charged  int64                        // bytes
@@ -147,16 +148,19 @@ func (k *keepAlive) startBatch(first int64) error {
 	return k.launch(b)
 }
 
-// retryUndecided retries one batch, while no other is in flight.
+// retryUndecided retries one batch, while no other is in flight. So it starts after all requests that it responds to.
 func (k *keepAlive) retryUndecided() error {
 	if err := k.drain(); err != nil {
 		return err
 	}
-	defer k.undecided.finishRetry()
 	if err := k.launch(k.undecided.take()); err != nil {
 		return err
 	}
-	return k.drain()
+	err := k.drain()
+	if err == nil && k.undecided.hasTimedOut(k.Timeout) { // only now, or decided responses would be lost
+		return rpctypes.ErrGRPCTimeout
+	}
+	return err
 }
 
 // launch puts a batch in flight.
@@ -213,7 +217,7 @@ func (k *keepAlive) finishOldest() error {
 	k.noteGone(b)
 	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
-		if err := k.sendOrQueue(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
+		if err := k.sendOrQueue(b, &pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
 			return err
 		}
 	}
@@ -221,14 +225,21 @@ func (k *keepAlive) finishOldest() error {
 }
 
 // sendOrQueue sends a response, unless the renewal must be retried for a client.
-func (k *keepAlive) sendOrQueue(r *pb.LeaseKeepAliveResponse) error {
-	if r.TTL != renewal.TTLNotYet || k.isPeer {
-		return k.stream.Send(r)
+func (k *keepAlive) sendOrQueue(b *keepAliveBatch, r *pb.LeaseKeepAliveResponse) (err error) {
+	isFinal := r.TTL != renewal.TTLNotYet || k.isPeer
+	switch {
+	case isFinal && b.isRetry:
+		for owed := k.undecided.remove(r.ID); owed > 0 && err == nil; owed-- {
+			err = k.stream.Send(r)
+		}
+	case isFinal:
+		err = k.stream.Send(r)
+	case b.isRetry:
+		k.undecided.schedule(r.ID)
+	default:
+		k.undecided.add(r.ID)
 	}
-	if !k.undecided.add(r.ID, k.Timeout) {
-		return rpctypes.ErrGRPCTimeout
-	}
-	return nil
+	return err
 }
 
 // noteGone marks the leases that a finished batch has not found in the batches after it.

@@ -16,13 +16,18 @@ const (
 // undecided is the retry queue of a client's stream. etcd's client renews all its leases on one stream, and matches the
 // responses by ID. Without the queue, one lease whose revocation waits for the disk would cost it all the others.
 type undecided struct {
-	ids      []int64
-	retrying bool             // a batch of retries is in flight
-	since    time.Time        // when it was last empty
-	due      <-chan time.Time // nil while ids is empty
+	leases map[int64]undecidedLease
+	ids    []int64          // those of the leases that no retry is in flight for
+	due    <-chan time.Time // nil while ids is empty
 }
 
-func (u *undecided) isEmpty() bool { return len(u.ids) == 0 && !u.retrying }
+// undecidedLease counts a lease's renewals. etcd's client resends one every 500 ms, which would fill the queue.
+type undecidedLease struct {
+	requests int
+	since    time.Time
+}
+
+func (u *undecided) isEmpty() bool { return len(u.leases) == 0 }
 
 // wait returns how long a new batch waits for the lessor's decision.
 func (u *undecided) wait() time.Duration {
@@ -32,16 +37,40 @@ func (u *undecided) wait() time.Duration {
 	return 0
 }
 
-// add queues a renewal. It reports false if the queue has not been empty for a timeout.
-func (u *undecided) add(id int64, timeout time.Duration) bool {
-	if u.isEmpty() {
-		u.since = time.Now()
+// add queues a renewal.
+func (u *undecided) add(id int64) {
+	if u.leases == nil {
+		u.leases = map[int64]undecidedLease{}
 	}
+	l, isQueued := u.leases[id]
+	if !isQueued {
+		l.since = time.Now()
+		u.schedule(id)
+	}
+	l.requests++
+	u.leases[id] = l
+}
+
+func (u *undecided) schedule(id int64) {
 	if len(u.ids) == 0 {
 		u.due = time.After(undecidedRetry)
 	}
 	u.ids = append(u.ids, id)
-	return time.Since(u.since) < timeout-inOrderWait
+}
+
+// remove removes a lease that a retry has decided, and returns how many responses it is owed.
+func (u *undecided) remove(id int64) int {
+	defer delete(u.leases, id)
+	return u.leases[id].requests
+}
+
+func (u *undecided) hasTimedOut(timeout time.Duration) bool {
+	for _, l := range u.leases {
+		if time.Since(l.since) >= timeout-inOrderWait {
+			return true
+		}
+	}
+	return false
 }
 
 // isFull reports whether the stream must stop receiving. The batches in flight may still add to the queue.
@@ -50,13 +79,10 @@ func (u *undecided) isFull() bool { return len(u.ids) >= member.RenewalBatchMax 
 // take returns the next batch of retries.
 func (u *undecided) take() *keepAliveBatch {
 	n := min(len(u.ids), member.RenewalBatchMax)
-	b := &keepAliveBatch{ids: u.ids[:n:n], done: make(chan struct{})}
+	b := &keepAliveBatch{ids: u.ids[:n:n], isRetry: true, done: make(chan struct{})}
 	u.ids, u.due = u.ids[n:], nil
-	u.retrying = true
 	if len(u.ids) > 0 {
 		u.due = time.After(undecidedRetry)
 	}
 	return b
 }
-
-func (u *undecided) finishRetry() { u.retrying = false }

@@ -37,29 +37,12 @@ func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*
 	header := entry.Header
 	if !entry.First {
 		resumeWith(ctx, &concurrencypb.LockRequest{Name: r.Name, Lease: entry.Lease})
-		if header, err = s.awaitLock(ctx, queue, entry); err != nil {
+		header, err = s.awaitTurn(ctx, queue, entry, ErrLockExpired)
+		if err != nil {
 			return nil, err
 		}
 	}
 	return &concurrencypb.LockResponse{Header: queueHeader(header), Key: entry.Key}, nil
-}
-
-func (s *lockService) awaitLock(
-	ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place,
-) (*pb.ResponseHeader, error) {
-	err := queue.Wait(ctx, entry)
-	var got *pb.RangeResponse
-	if err == nil {
-		got, err = s.Range(ctx, &pb.RangeRequest{Key: entry.Key})
-	}
-	if err != nil {
-		abandon(ctx, queue, entry)
-		return nil, err
-	}
-	if len(got.Kvs) == 0 { // the lease has expired meanwhile
-		return nil, ErrLockExpired
-	}
-	return got.Header, nil
 }
 
 func (s *lockService) unlock(

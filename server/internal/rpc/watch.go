@@ -1,15 +1,19 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"math/rand/v2"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -37,7 +41,8 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		Member: s.Member, grpc: stream, ctx: ctx,
 		events:   s.Watches.NewStream(s.Config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
 		requests: make(chan *pb.WatchRequest), watching: s.watching(ctx),
-		stall: membudget.Stall{WatchMemory: s.WatchMemory},
+		stall:    membudget.Stall{WatchMemory: s.WatchMemory},
+		rerouted: grpcmem.Of(ctx).Task().(*streamCall).rerouted, oldestStart: math.MaxInt64,
 	}
 	defer w.events.Close()
 	defer w.watching.releaseAll()
@@ -56,6 +61,8 @@ type watchStream struct {
 	watching    clientWatches
 	stall       membudget.Stall
 	permissions watchPermissions
+	rerouted    <-chan struct{}
+	oldestStart int64 // no watcher resumes from an earlier revision
 }
 
 // receive passes the client's requests to serve. It returns nil after a half-close; the watchers then keep running.
@@ -106,6 +113,8 @@ func (w *watchStream) serve(failed <-chan error) error {
 			case <-retry:
 			case r := <-w.requests:
 				err = w.handle(r)
+			case <-w.rerouted:
+				err = w.reroute()
 			case <-w.events.Wake():
 			case <-progress.C:
 				w.events.Tick()
@@ -121,6 +130,19 @@ func (w *watchStream) serve(failed <-chan error) error {
 	}
 }
 
+// reroute ends the stream at a change of route. An idle watcher resumes from its last response, so after a compaction
+// it needs a progress notification first. Otherwise none is sent, because the client has not asked for it.
+func (w *watchStream) reroute() (err error) {
+	_, compacted := w.Store.Revision()
+	if compacted > w.oldestStart {
+		w.events.AskProgress()
+		for sent := true; sent && err == nil; {
+			sent, _, err = w.sendNext()
+		}
+	}
+	return cmp.Or(err, errRerouted)
+}
+
 // clientError returns the client's error for a call that ended with err.
 func (w *watchStream) clientError(err error) error {
 	if cause := context.Cause(w.ctx); cause != nil {
@@ -134,6 +156,9 @@ func (w *watchStream) clientError(err error) error {
 
 // handle handles one request. As in etcd, it ignores requests of unknown kinds.
 func (w *watchStream) handle(r *pb.WatchRequest) error {
+	if isEndOfRoute(r) && rpcinfo.IsForwarded(w.ctx) {
+		return w.reroute()
+	}
 	switch r := r.RequestUnion.(type) {
 	case *pb.WatchRequest_CreateRequest:
 		if r.CreateRequest != nil {
@@ -183,6 +208,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 		w.watching.undo(bytes)
 		return w.reject(err, revision)
 	}
+	w.oldestStart = min(w.oldestStart, cmp.Or(r.StartRevision, revision))
 	w.watching.created(id, bytes)
 	w.created(id, r)
 	return w.send(&pb.WatchResponse{WatchId: id, Created: true}, revision)
