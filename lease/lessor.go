@@ -14,6 +14,9 @@ type Store interface {
 	Keeper() kv.Keeper
 }
 
+// committedStore is a Store that also knows the commands that are committed, but not yet applied.
+type committedStore interface{ HasUnappliedGrant() bool }
+
 // Config configures a Lessor. Member and Rand are required.
 type Config struct {
 	Member uint64
@@ -184,7 +187,7 @@ func (l *Lessor) propose() {
 
 // hasLeases includes unapplied grants, which a new leader could otherwise not renew while its applier is stalled.
 func (l *Lessor) hasLeases() bool {
-	committed, hasBacklog := l.store.(interface{ HasUnappliedGrant() bool })
+	committed, hasBacklog := l.store.(committedStore)
 	return len(l.store.LeasesAfter(0, 1)) > 0 || hasBacklog && committed.HasUnappliedGrant()
 }
 

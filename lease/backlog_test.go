@@ -1,0 +1,5 @@
+package lease
+
+import "github.com/balsa-raft/balsa/internal/renewal"
+
+var _ committedStore = renewal.Committed{}
