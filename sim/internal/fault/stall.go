@@ -90,7 +90,7 @@ func FollowStall(m *cluster.Member, s raft.Status) {
 		l.term, l.durable, l.since = s.Term, s.DurableIndex, m.Ticks
 	}
 	slowSaveMemory := uint64(2 * m.W.Knobs.Raft.ElectionTicks) // the others' last save may have been slow
-	if ahead && m.Ticks-l.since > Patience(m)+slowSaveMemory && !m.W.Knobs.AutoTransfer {
+	if ahead && m.Ticks-l.since > Patience(m)+slowSaveMemory {
 		m.W.Fail("Liveness", "n%d is still leader although its disk has been stalled for %d ticks: %v",
 			m.ID, m.Ticks-l.since, s)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
@@ -248,7 +249,11 @@ func demandPreferred(w *cluster.World) {
 		return true
 	}
 	// The backoff between transfer attempts grows to 96 election timeouts, and the leader's clock may be slow.
-	w.Run(w.Now+100*w.Knobs.ElectionTimeout(), preferred)
+	limit := 100 * w.Knobs.ElectionTimeout()
+	if w.Knobs.AutoTransfer { // a voter that was degraded repeatedly is passed over for 600 timeouts
+		limit += 700 * max(w.Knobs.ElectionTimeout(), time.Second)
+	}
+	w.Run(w.Now+limit, preferred)
 	if w.Failure == nil && !preferred() {
 		w.Fail("Liveness", "without faults, no voter of the highest priority leads: %v", w.Leader())
 	}
