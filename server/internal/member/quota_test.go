@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -117,7 +118,7 @@ func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest))
 		said := &bytes.Buffer{}
 		m := &Member{
 			Config: Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, Node: n, Store: n.st,
-			View:   NewView(n),
+			View: NewView(n), Metrics: new(metrics.Metrics),
 			levels: newLevels(), Quota: newQuota(testQuota, math.MaxInt64), Timeout: testTimeout,
 		}
 		prepare(m)
