@@ -94,3 +94,35 @@ func TestIdleWatcherGetsProgress(t *testing.T) {
 		expectProgress("3", func() { c.origin.loseProxy(t) })
 	})
 }
+
+// TestNoStaleSnapshotWhileForwarding: it would lack writes that were acknowledged at this very member.
+func TestNoStaleSnapshotWhileForwarding(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newProxyCluster(t, nil)
+		c.origin.stallWALSyncs(t)
+		c.origin.forwardTo(t, c.proxy)
+		c.mustCall("Put", `key:"a"`)
+		stream, err := pb.NewMaintenanceClient(c.conn).Snapshot(t.Context(), &pb.SnapshotRequest{})
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		if err == nil {
+			t.Fatal("the snapshot has started")
+		}
+		expectText(t, err.Error(), "take the snapshot at another member")
+	})
+}
+
+// TestLeaderRequiredDuringTransfer: a call waits for the election of a transfer, whose target is slow to save its vote.
+func TestLeaderRequiredDuringTransfer(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		all := clusterOnHosts(t)
+		leader, target := all[0], all[1]
+		time.Sleep(3 * time.Second) // the target must have saved all entries
+		resume := target.stallWALSyncs(t)
+		go leader.Node.Transfer(t.Context(), target.Status().ID)
+		eventually(t, "the target campaigns", func() bool { return !target.View.HasLeader() })
+		time.AfterFunc(target.config.HeartbeatInterval, resume)
+		caller{t, target.conn}.mustCall("Range", `key:"a"`, "hasleader", "true")
+	})
+}

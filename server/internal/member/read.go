@@ -16,10 +16,18 @@ import (
 
 // RequireLeader fails immediately if the client requires a leader and this member has none.
 func (s *Member) RequireLeader(ctx context.Context) error {
-	if wantsLeader(ctx) && !s.View.HasLeader() {
+	if wantsLeader(ctx) && !s.View.HasLeader() && !s.isInTransfer() {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	return nil
+}
+
+// isInTransfer reports whether this member has just lost its leader to a transfer. The clients of a degraded leader
+// reopen their streams at that moment, and would give up their watches and leases on "no leader".
+func (s *Member) isInTransfer() bool {
+	lostAt, term := s.View.lastLeader().lostAt.Load(), s.View.Term.Load()
+	isRecent := lostAt == nil || time.Since(*lostAt) < s.Config.ElectionTimeout
+	return isRecent && term > 0 && s.Metrics.Transferred(term)
 }
 
 // AwaitReadable waits until this member may serve a read. A serializable read waits only in rare cases: see

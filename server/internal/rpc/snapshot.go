@@ -105,11 +105,21 @@ func (s *snapshotter) sendHistory(
 // tryLinearizableRead does a linearizable read if the cluster has a quorum. Without a quorum a snapshot of the local
 // state is even more valuable, so the call continues.
 func (s *snapshotter) tryLinearizableRead(ctx context.Context) error {
+	err := s.RequireLeader(ctx)
+	if err != nil {
+		return err
+	}
 	if s.View.HasLeader() {
-		err := s.AwaitReadable(ctx, false)
+		err = s.AwaitReadable(ctx, false)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+	}
+	if s.Routing.Route() != nil { // the cluster works, and only this member is behind
+		return status.Error(codes.FailedPrecondition,
+			"balsa: this member is degraded, and lacks the latest writes: take the snapshot at another member")
+	}
+	if err != nil {
 		s.Config.Logger.Warn("linearizable read failed; the snapshot may be missing the latest writes", "error", err)
 	}
 	return s.AwaitReadable(ctx, true)
