@@ -82,7 +82,11 @@ func (u *Uploader) audit(ctx context.Context) {
 		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
 	}
 	u.report(ctx, "audit the archive", &u.auditErr, err)
-	u.update(func() { u.finishAudit(cursor.term, found, err) })
+	u.update(func() {
+		if u.full.History == cursor.full.History {
+			u.finishAudit(cursor.term, found, err)
+		}
+	})
 }
 
 // finishAudit stores a result. The caller holds mu.

@@ -61,6 +61,9 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	}
 	u.stale, u.locatedAt, u.ownership.seen, u.ownership.reached = false, u.timeline.Now(), cat.records, ""
 	u.update(func() {
+		if c.full.History != was.full.History {
+			u.audited.term = 0 // or the audit of one history would count for another
+		}
 		// During a full backup the store still shows the gap that it is about to close.
 		if !backingUp || c.term != was.term || c.full.History != was.full.History {
 			u.cursor = c
