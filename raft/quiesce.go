@@ -175,6 +175,7 @@ func (r *Raft) Wake(silence Silence) {
 	if r.role == Leader {
 		r.reads.round++ // the new round shows followers that the leader is awake
 		for _, p := range r.peers {
+			p.placement.took = 0 // no ticks have passed, so a slow save from long ago would seem recent
 			// The subtraction may wrap around, which is harmless: only differences of ticks are used.
 			p.heardAt = r.ticks - min(silence(p.id), NeverHeard)
 			p.heartbeat()
