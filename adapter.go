@@ -17,8 +17,8 @@ type machine[C, R any] struct {
 	user      StateMachine[C, R]
 	codec     Codec[C]
 	results   Codec[R]
-	replies   []sessionReply[R] // scratch space for the current batch
-	versioned Versioned[C]      // user, if it implements Versioned
+	replies   []sessionReply[R]        // scratch space for the current batch
+	versioned VersionedStateMachine[C] // user, if it implements VersionedStateMachine
 
 	call     applyCall
 	iterator iter.Seq[Entry[C, R]] // the entries method, cached so that apply does not allocate
@@ -27,8 +27,8 @@ type machine[C, R any] struct {
 	node        *Node[C, R]       // for AskVersion
 	timeline    *archive.Timeline // nil without an Archive
 
-	joinErr  func() error               // Err of the context passed to Open or Join
-	group    atomic.Pointer[host.Group] // nil until Open or Join sets it, and in LoadFolder
+	joinErr  func() error               // Err of the context passed to Open or StartGroup
+	group    atomic.Pointer[host.Group] // nil until Open or StartGroup sets it, and in LoadDataDir
 	batchMax int                        // adaptive limit on commands per user.Apply; at least batchMin is used
 
 	strict     bool   // reject types that lose data when encoded: see checkTypes
@@ -45,7 +45,7 @@ type adapter interface {
 	capability.Archived
 	capability.JoinCanceler
 	capability.Leveled
-	capability.LogObserved[Level]
+	capability.LogObserved[ReadConsistency]
 	capability.VersionAsker
 }
 
@@ -56,7 +56,7 @@ var _ adapter = (*machine[int, int])(nil)
 func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
 	m.codec, m.results = CodecsFor(user)
-	m.versioned, _ = user.(Versioned[C])
+	m.versioned, _ = user.(VersionedStateMachine[C])
 	if user == nil {
 		return m, nil
 	}
@@ -64,12 +64,14 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	_, hasVersion := t.MethodByName("CommandVersion")
 	_, hasVersionOf := t.MethodByName("VersionOf")
 	if hasVersion && hasVersionOf && m.versioned == nil {
-		return nil, fmt.Errorf("balsa: %v does not implement Versioned[%v]: its methods have the wrong signatures",
+		return nil, fmt.Errorf(
+			"balsa: %v does not implement VersionedStateMachine[%v]: its methods have the wrong signatures",
 			t, reflect.TypeFor[C]())
 	}
 	codecs, hasCodecs := t.MethodByName("Codecs")
-	if _, ok := user.(Coded[C, R]); hasCodecs && !ok && codecs.Type.NumOut() == 2 {
-		return nil, fmt.Errorf("balsa: %v does not implement Coded[%v, %v]: its method Codecs has the wrong signature",
+	if _, ok := user.(CodecProvider[C, R]); hasCodecs && !ok && codecs.Type.NumOut() == 2 {
+		return nil, fmt.Errorf(
+			"balsa: %v does not implement CodecProvider[%v, %v]: its method Codecs has the wrong signature",
 			t, reflect.TypeFor[C](), reflect.TypeFor[R]())
 	}
 	return m, nil
@@ -79,8 +81,8 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
 
 // ObserveLog implements capability.LogObserved.
-func (m *machine[C, R]) ObserveLog(readIndex Level) capability.LogObserver {
-	o, ok := m.user.(capability.LogObserved[Level])
+func (m *machine[C, R]) ObserveLog(readIndex ReadConsistency) capability.LogObserver {
+	o, ok := m.user.(capability.LogObserved[ReadConsistency])
 	if !ok {
 		return nil
 	}
@@ -97,12 +99,12 @@ func (m *machine[C, R]) stopErr() error {
 
 // forHost returns the host.Machine adapter, with the optional interfaces that the user's state machine implements.
 func (m *machine[C, R]) forHost() host.Machine {
-	d, ok := m.user.(Durable)
+	d, ok := m.user.(OnDiskStateMachine)
 	if !ok {
 		return m
 	}
 	durable := durableMachine[C, R]{machine: m, durable: d}
-	if s, ok := d.(SoleKeeper); ok {
+	if s, ok := d.(OnDemandSnapshotter); ok {
 		return soleKeeper[C, R]{durableMachine: durable, sole: s}
 	}
 	return durable

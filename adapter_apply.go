@@ -43,8 +43,8 @@ func (m *machine[C, R]) Apply(batch []host.Entry) error {
 }
 
 // apply calls the state machine's Apply once. If the group stops meanwhile, the iterator ends early. The state machine
-// then sees an ordinary, shorter batch: it is not empty, and every iteration yields the same entries. Otherwise a
-// Durable state machine could store an applied index that is ahead of its state.
+// then sees an ordinary, shorter batch: it is not empty, and every iteration yields the same entries. Otherwise an
+// OnDiskStateMachine could store an applied index that is ahead of its state.
 func (m *machine[C, R]) apply(batch []host.Entry) error {
 	if stopped := m.stopErr(); stopped != nil {
 		return stopped
@@ -125,11 +125,12 @@ func (m *machine[C, R]) storeReply(a *host.Answer, result R) {
 	}
 }
 
-// dropReply makes a retry fail with ErrAnswerLost. The command was applied, so the member must not stop.
+// dropReply makes a retry fail with ErrResultUnavailable. The command was applied, so the member must not stop.
 func (m *machine[C, R]) dropReply(a *host.Answer, err error) {
 	a.Lose()
 	if m.lastStoreErr.Swap(&err) == nil {
-		m.logger.Warn("failed to store the result of a session's command: a retry returns ErrAnswerLost", "error", err)
+		m.logger.Warn("failed to store the result of a session's command: a retry returns ErrResultUnavailable",
+			"error", err)
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
-// durableMachine is the host's view of a StateMachine that is Durable.
+// durableMachine is the host's view of a StateMachine that is an OnDiskStateMachine.
 type durableMachine[C, R any] struct {
 	*machine[C, R]
-	durable Durable
+	durable OnDiskStateMachine
 }
 
 var (
@@ -36,10 +36,10 @@ func (m durableMachine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
 	return m.Restore(r)
 }
 
-// soleKeeper is the host's view of a StateMachine that is a SoleKeeper.
+// soleKeeper is the host's view of a StateMachine that is an OnDemandSnapshotter.
 type soleKeeper[C, R any] struct {
 	durableMachine[C, R]
-	sole SoleKeeper
+	sole OnDemandSnapshotter
 }
 
 var (

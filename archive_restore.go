@@ -55,8 +55,8 @@ type ArchiveTarget struct {
 	Progress func(Progress) // optional
 }
 
-// Replayed describes a state that was restored from an Archive.
-type Replayed struct {
+// ReplayResult describes a state that was restored from an Archive.
+type ReplayResult struct {
 	History string
 	ArchivePoint
 	Full     ArchivePoint // the full backup from which the replay started
@@ -117,14 +117,14 @@ func archiveError(err error) error {
 // is not nil, it then writes that state and its sessions there as Node.Backup does, for Restore or Host.Restore.
 func ReplayArchive[C, R any](
 	ctx context.Context, a *Archive, t ArchiveTarget, machine StateMachine[C, R], backup io.Writer,
-) (Replayed, error) {
+) (ReplayResult, error) {
 	objects, err := a.open(t.Group)
 	if err != nil {
-		return Replayed{}, err
+		return ReplayResult{}, err
 	}
 	m, err := newMachine(machine)
 	if err != nil {
-		return Replayed{}, err
+		return ReplayResult{}, err
 	}
 	sink := host.NewArchiveSink(m.forHost(), m.revision(), t.Progress)
 	target := archive.Target{History: t.History, Index: t.Index, Time: t.Time, Revision: t.Revision}
@@ -139,10 +139,10 @@ func ReplayArchive[C, R any](
 		}
 	}
 	if err != nil {
-		return Replayed{}, archiveError(err)
+		return ReplayResult{}, archiveError(err)
 	}
 	entries := uint64(r.Last.Index - r.Full.Index)
-	return Replayed{r.History, ArchivePoint(r.Last), ArchivePoint(r.Full), entries, r.Compared}, nil
+	return ReplayResult{r.History, ArchivePoint(r.Last), ArchivePoint(r.Full), entries, r.Compared}, nil
 }
 
 // RestoreArchive is Restore from an Archive: it creates the data directory of a member of a new cluster, with the state
@@ -150,15 +150,15 @@ func ReplayArchive[C, R any](
 //
 //	_, err := balsa.RestoreArchive(ctx, config, archive, balsa.ArchiveTarget{Time: yesterday}, newMachine())
 //
-// If config.Dir belongs to a member already, it fails with ErrFolderInUse before it contacts the store.
+// If config.Dir belongs to a member already, it fails with ErrDataDirNotEmpty before it contacts the store.
 func RestoreArchive[C, R any](
 	ctx context.Context, config Config, a *Archive, t ArchiveTarget, scratch StateMachine[C, R],
-) (r Replayed, err error) {
+) (r ReplayResult, err error) {
 	files := config.withDefaults().FS
 	if _, err := host.ReadIdentity(files, config.Dir); err == nil {
-		return r, errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrFolderInUse)
+		return r, errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrDataDirNotEmpty)
 	}
-	if _, err := config.bootstrapParams(State{Write: func(io.Writer) error { return nil }}); err != nil {
+	if _, err := config.bootstrapParams(InitialState{Write: func(io.Writer) error { return nil }}); err != nil {
 		return r, err
 	}
 	objects, err := a.open(t.Group)
@@ -178,11 +178,11 @@ func RestoreArchive[C, R any](
 		return err
 	})
 	if err != nil {
-		return Replayed{}, err
+		return ReplayResult{}, err
 	}
 	id, err := host.ReadIdentity(files, config.Dir)
 	if err != nil {
-		return Replayed{}, err
+		return ReplayResult{}, err
 	}
 	origin := archive.OriginAt(r.History, archive.Point(r.ArchivePoint))
 	return r, archiveError(origin.Write(files, config.Dir, id.ClusterID))

@@ -48,7 +48,7 @@ var ErrBadBackup = host.ErrBadBackup
 //	err = file.Sync()
 //
 // level bounds the staleness, as in Read. A Linearizable backup has every command that was acknowledged anywhere before
-// the call. AtMostOld can succeed without a leader.
+// the call. MaxStaleness can succeed without a leader.
 //
 // The state is first written to a temporary file in the data directory, and then copied to w, so a slow or failing w
 // does not affect the member. The file is as large as the state, exists until Backup returns, and is subject to
@@ -56,7 +56,7 @@ var ErrBadBackup = host.ErrBadBackup
 //
 // After an error the output is incomplete, and Restore rejects it. If ctx ends, the state machine's writer fails, and
 // Backup returns as soon as the current write to w does.
-func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level Level) (Backup, error) {
+func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level ReadConsistency) (Backup, error) {
 	started := time.Now()
 	minIndex, err := n.Read(ctx, level)
 	if err != nil {

@@ -75,7 +75,7 @@ func (p *process) vet(m transport.Meeting) error {
 func (p *process) errOtherBootstrap(peer NodeID) error {
 	return condition.New(condition.SecondCluster,
 		errorf("%w: %w: there are two clusters: the logs of members %x and %x are from different bootstraps",
-			ErrRejected, ErrBegunTwice, uint64(p.config.ID), uint64(peer)),
+			ErrRejected, ErrDuplicateBootstrap, uint64(p.config.ID), uint64(peer)),
 		"Keep all data directories, and check that every member has its volume mounted")
 }
 

@@ -19,8 +19,8 @@ import (
 //
 // They lose no data silently. Open on an empty directory rejects a type that always loses a field, and Propose rejects
 // a command that would be decoded as another value, such as an int in a field of type any. The error names the field.
-// If a session's result would be decoded as another value, a retry fails with ErrAnswerLost. These differences are
-// ignored:
+// If a session's result would be decoded as another value, a retry fails with ErrResultUnavailable. These differences
+// are ignored:
 //
 //   - fields that are tagged json:"-";
 //   - the location and the monotonic reading of a time.Time;
@@ -30,7 +30,7 @@ import (
 //
 // Binary methods that a type declares are trusted like a Codec, unless it also embeds a type that has some.
 //
-// A state machine can provide its own codecs: see Coded.
+// A state machine can provide its own codecs: see CodecProvider.
 //
 // Decode must accept whatever Append has written: a command in the log that Decode rejects stops every member.
 type Codec[C any] interface {
@@ -43,19 +43,19 @@ type Codec[C any] interface {
 // CodecFor returns the default codec for type C: raw bytes, the type's own binary form, or JSON. See Codec.
 func CodecFor[C any]() Codec[C] { return codec.For[C]() }
 
-// Coded is implemented by a state machine with custom codecs. Open detects it by its method. A nil codec, for commands
-// or for results, selects the default (CodecFor).
+// CodecProvider is implemented by a state machine with custom codecs. Open detects it by its method. A nil codec, for
+// commands or for results, selects the default (CodecFor).
 //
 // The log keeps commands for a long time, and during an upgrade old binaries read what new ones write. So Decode must
 // read everything that the application has ever written, and Append must encode a command as the first version that had
-// it did. For commands that old binaries cannot read, see Versioned.
-type Coded[C, R any] interface {
+// it did. For commands that old binaries cannot read, see VersionedStateMachine.
+type CodecProvider[C, R any] interface {
 	Codecs() (commands Codec[C], results Codec[R])
 }
 
-// CodecsFor returns the codecs of a state machine: its own (Coded), or else those of CodecFor.
+// CodecsFor returns the codecs of a state machine: its own (CodecProvider), or else those of CodecFor.
 func CodecsFor[C, R any](m StateMachine[C, R]) (commands Codec[C], results Codec[R]) {
-	if own, ok := m.(Coded[C, R]); ok {
+	if own, ok := m.(CodecProvider[C, R]); ok {
 		commands, results = own.Codecs()
 	}
 	if commands == nil {
@@ -77,7 +77,7 @@ func (m *machine[C, R]) checkTypes(c Config) error {
 // checkLoss implements checkTypes. strict is set for a new member, which fails instead of logging a warning.
 func (m *machine[C, R]) checkLoss(l *slog.Logger, strict bool) error {
 	m.strict, m.logger = strict, l
-	// A result that JSON cannot encode at all is not lost silently: see ErrAnswerLost.
+	// A result that JSON cannot encode at all is not lost silently: see ErrResultUnavailable.
 	m.resultLoss = codec.TypeLoss[R](m.results, true)
 	return m.reportLoss(l, "commands", codec.TypeLoss[C](m.codec, false))
 }

@@ -25,8 +25,8 @@ type Config struct {
 	//
 	// A member that has lost its directory has forgotten what it acknowledged, so a quorum that includes it can lose
 	// committed data. It must not restart under its ID with an empty directory or an older copy. An empty directory is
-	// detected and rejected (ErrReplaced). So is an older copy, such as a VM snapshot, but only once it reaches a peer
-	// that has seen the later state. Until then writes can be lost: see docs/operate/reverted-disk.md.
+	// detected and rejected (ErrDataDirLost). So is an older copy, such as a VM snapshot, but only once it reaches a
+	// peer that has seen the later state. Until then writes can be lost: see docs/operate/reverted-disk.md.
 	//
 	// A removed member (ErrRemoved) can be added again under its ID, with an empty directory, once its old process has
 	// exited and its connections are closed. The first directory that the others see after that becomes the member's,
@@ -40,21 +40,22 @@ type Config struct {
 	// Members are the cluster's initial members, the same on each of them. Their IDs identify the cluster: a data
 	// directory or a peer that was started with other IDs is rejected. So the list stays the same after membership
 	// changes (Node.ChangeMembers); once there is a leader, the log has the current members. A server that bootstrapped
-	// alone uses Join instead once there are others: see ErrBegunTwice.
+	// alone uses Join instead once there are others: see ErrDuplicateBootstrap.
 	//
 	// With port 0 in its address, a member listens on a free port, which Node.Address returns. Members that start one
 	// after the other find each other if each is given the ports of the earlier ones. The cluster then records their
 	// actual addresses.
 	Members []Member
 	// Join makes this member join an existing cluster. Set it instead of Members, to the Status.Cluster of any member.
-	// For an existing data directory, FolderOwner returns the same number. The member can start before it is added with
-	// Node.ChangeMembers, and waits until then. Join requires Listen.
+	// For an existing data directory, DataDirOwner returns the same number. The member can start before it is added
+	// with Node.ChangeMembers, and waits until then. Join requires Listen.
 	Join uint64
-	// AutoReplace makes a member that has lost its data directory replace itself, instead of stopping with ErrReplaced.
-	// It keeps its ID, catches up as a learner, and is promoted. That needs a quorum of the other members, and waits
-	// while a server runs with the old directory. With an empty directory Open first queries the peers, for up to two
-	// seconds. With an unusable one it calls Replace, which blocks, unless the state machine is Durable. If Node.Err
-	// wraps ErrReplaced, close the node and open it again. See docs/embed/membership.md.
+	// AutoReplace makes a member that has lost its data directory replace itself, instead of stopping with
+	// ErrDataDirLost. It keeps its ID, catches up as a learner, and is promoted. That needs a quorum of the other
+	// members, and waits while a server runs with the old directory. With an empty directory Open first queries the
+	// peers, for up to two seconds. With an unusable one it calls Replace, which blocks, unless the state machine is an
+	// OnDiskStateMachine. If Node.Err wraps ErrDataDirLost, close the node and open it again. See
+	// docs/embed/membership.md.
 	AutoReplace bool
 	// UnsafeRejoin trades safety for availability, for members that keep their log in memory. If AutoReplace finds no
 	// leader for three election timeouts, a member that has lost its data votes anyway. Acknowledged writes are then
@@ -204,8 +205,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Cluster returns the cluster's ID, as in Status.Cluster. If FolderOwner returns the same ID for a data directory, that
-// directory was created with this configuration.
+// Cluster returns the cluster's ID, as in Status.Cluster. If DataDirOwner returns the same ID for a data directory,
+// that directory was created with this configuration.
 //
 // Data directories and connections carry this ID. It is a hash of ClusterID and the IDs of Members, so members with
 // different lists reject each other. Otherwise one of three members that was started alone would be a quorum by itself,

@@ -23,9 +23,9 @@ var ErrLocked = vfs.ErrLocked
 // Move the data directory aside, and join the new cluster with an empty one.
 var ErrFenced = host.ErrFenced
 
-// Folder describes the contents of a data directory. After a loss of quorum, an operator uses it to choose the
+// DataDirInfo describes the contents of a data directory. After a loss of quorum, an operator uses it to choose the
 // surviving member for ForceNewCluster.
-type Folder struct {
+type DataDirInfo struct {
 	Dir     string
 	Cluster uint64 // the cluster that owns the directory, as in Status.Cluster
 	// Former are the clusters that the directory belonged to before, oldest first. Each ForceNewCluster adds one.
@@ -43,7 +43,7 @@ type Folder struct {
 	SnapshotTerm  Term
 	SnapshotIndex Index
 	// StateElsewhere means that the newest snapshot has only metadata. The state up to SnapshotIndex is not in this
-	// directory, but in the state machine's own files: see SoleKeeper.
+	// directory, but in the state machine's own files: see OnDemandSnapshotter.
 	StateElsewhere bool
 
 	// Written is when the WAL was last modified; zero if Config.FS is set.
@@ -51,15 +51,15 @@ type Folder struct {
 
 	// Groups is nil unless this is the data directory of a Host. Then it has each group of Host.Groups, with Cluster
 	// as in the group's Status. The fields above then describe the list of all hosts.
-	Groups map[GroupID]Folder
+	Groups map[GroupID]DataDirInfo
 }
 
-// ReadFolder inspects the data directory config.Dir, without modifying it. The error wraps ErrLocked while a process
-// uses the directory, and fs.ErrNotExist if it is not a data directory. It reads only Dir and FS of config.
-func ReadFolder(config Config) (Folder, error) {
+// InspectDataDir inspects the data directory config.Dir, without modifying it. The error wraps ErrLocked while a
+// process uses the directory, and fs.ErrNotExist if it is not a data directory. It reads only Dir and FS of config.
+func InspectDataDir(config Config) (DataDirInfo, error) {
 	data, err := host.ReadFolder(config.withDefaults().FS, config.Dir)
 	if err != nil {
-		return Folder{}, noDataDir(config.Dir, err)
+		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}
 	return config.dirInfo(data)
 }
@@ -73,8 +73,8 @@ func noDataDir(dir string, err error) error {
 }
 
 // dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
-func (c Config) dirInfo(data host.Folder) (Folder, error) {
-	f := Folder{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
+func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
+	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	if c.FS == nil {
 		f.Written = lastWritten(c.Dir)
 	}
@@ -90,7 +90,7 @@ func (c Config) dirInfo(data host.Folder) (Folder, error) {
 	// one.
 	isGroup := func(id raft.GroupID) bool { return id != soleGroup && id != hostsGroup }
 	if slices.Equal(kinds, []string{hostKind}) || slices.ContainsFunc(stored, isGroup) {
-		own, f.Groups = hostsGroup, map[GroupID]Folder{}
+		own, f.Groups = hostsGroup, map[GroupID]DataDirInfo{}
 	}
 	for _, g := range data.Groups {
 		if g.ID == own {
@@ -104,7 +104,7 @@ func (c Config) dirInfo(data host.Folder) (Folder, error) {
 }
 
 // describe sets the log and snapshot fields from one group.
-func (f *Folder) describe(g host.GroupData) {
+func (f *DataDirInfo) describe(g host.GroupData) {
 	f.Members = membersOf(g.Configuration.Configuration)
 	f.LastTerm, f.LastIndex = g.LastTerm(), g.Log.Last
 	f.SnapshotTerm, f.SnapshotIndex = g.Snapshot.Term, g.Snapshot.Index
@@ -112,17 +112,17 @@ func (f *Folder) describe(g host.GroupData) {
 }
 
 // addGroups fills in Groups for a Host's directory. Each member gets the address, name and data of its host.
-func (f *Folder) addGroups(groups []host.GroupData) {
+func (f *DataDirInfo) addGroups(groups []host.GroupData) {
 	hosts := map[NodeID]Member{}
 	for _, m := range f.Members {
 		hosts[m.ID] = m
 	}
 	for _, g := range groups {
-		// After a mistaken Join, 0.2.0 leaves that group's vote next to the group that now has the ID.
+		// After a mistaken StartGroup, 0.2.0 leaves that group's vote next to the group that now has the ID.
 		if g.ID == hostsGroup || g.ID == soleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
 			continue
 		}
-		group := Folder{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
+		group := DataDirInfo{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
 		group.describe(g)
 		for i := range group.Members {
 			m := &group.Members[i]
@@ -143,42 +143,44 @@ func lastWritten(dir string) (newest time.Time) {
 	return newest
 }
 
-// FormerClusters returns the clusters that the data directory dir belonged to before, oldest first: see Folder.Former.
-func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.OS(), dir) }
+// PreviousClusterIDs returns the clusters that the data directory dir belonged to before, oldest first: see
+// DataDirInfo.Former.
+func PreviousClusterIDs(dir string) ([]uint64, error) { return host.ReadFormer(vfs.OS(), dir) }
 
-// FolderOwner returns the cluster and the member that own the data directory dir, for Config.Join and Config.ID. If dir
-// is not a data directory, the error wraps fs.ErrNotExist.
-func FolderOwner(dir string) (cluster uint64, member NodeID, err error) {
+// DataDirOwner returns the cluster and the member that own the data directory dir, for Config.Join and Config.ID. If
+// dir is not a data directory, the error wraps fs.ErrNotExist.
+func DataDirOwner(dir string) (cluster uint64, member NodeID, err error) {
 	id, err := host.ReadIdentity(vfs.OS(), dir)
 	return id.ClusterID, id.Member, err
 }
 
-// LoadFolder loads the data directory of a stopped member into an empty state machine: the newest snapshot, and all
+// LoadDataDir loads the data directory of a stopped member into an empty state machine: the newest snapshot, and all
 // commands after it. It does not modify the directory. Use it to inspect a member's data, or for an offline backup:
 //
-//	dir, err := balsa.LoadFolder(config, machine)
+//	dir, err := balsa.LoadDataDir(config, machine)
 //	write, err := machine.Snapshot()
 //	err = write(file)
 //
-// If the member's state machine is a SoleKeeper, the directory may not contain the state (Folder.StateElsewhere). Then
-// pass a state machine that is opened on a copy of the member's files: LoadFolder applies every command in the log, and
-// the member could not start with the result. Any other state machine is rejected with ErrStateElsewhere.
+// If the member's state machine is an OnDemandSnapshotter, the directory may not contain the state
+// (DataDirInfo.StateElsewhere). Then pass a state machine that is opened on a copy of the member's files: LoadDataDir
+// applies every command in the log, and the member could not start with the result. Any other state machine is rejected
+// with ErrExternalState.
 //
-// The last commands may be uncommitted: see Folder. LoadFolder fails as ReadFolder does, and rejects the data directory
-// of a Host. It reads only Dir, FS and Progress of config.
-func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error) {
+// The last commands may be uncommitted: see DataDirInfo. LoadDataDir fails as InspectDataDir does, and rejects the data
+// directory of a Host. It reads only Dir, FS and Progress of config.
+func LoadDataDir[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo, error) {
 	m, err := newMachine(user)
 	if err != nil {
-		return Folder{}, err
+		return DataDirInfo{}, err
 	}
 	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, soleGroup, m.forHost(), config.Progress)
 	if err != nil {
-		return Folder{}, noDataDir(config.Dir, err)
+		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}
 	f, err := config.dirInfo(data)
 	if err == nil && f.Groups != nil {
-		return Folder{}, fmt.Errorf("balsa: %s is the data directory of a host with many groups: "+
-			"open it with OpenHost, and read a group by Join or Node.Backup", config.Dir)
+		return DataDirInfo{}, fmt.Errorf("balsa: %s is the data directory of a host with many groups: "+
+			"open it with OpenHost, and read a group by StartGroup or Node.Backup", config.Dir)
 	}
 	return f, err
 }

@@ -10,9 +10,9 @@ import (
 )
 
 // String returns a human-readable description of the directory, and of the effect of ForceNewCluster on it.
-func (f Folder) String() string { return strings.Join(f.lines(), "\n") }
+func (f DataDirInfo) String() string { return strings.Join(f.lines(), "\n") }
 
-func (f Folder) lines() []string {
+func (f DataDirInfo) lines() []string {
 	if f.Groups != nil {
 		return f.hostLines()
 	}
@@ -44,7 +44,7 @@ func (f Folder) lines() []string {
 }
 
 // hostLines is lines for the directory of a Host.
-func (f Folder) hostLines() []string {
+func (f DataDirInfo) hostLines() []string {
 	first := fmt.Sprintf("%s is the data directory of host %x of cluster %x. Number of groups: %d.",
 		f.Dir, uint64(f.Member), f.Cluster, len(f.Groups))
 	if !f.Written.IsZero() {
@@ -60,7 +60,7 @@ func (f Folder) hostLines() []string {
 }
 
 // summary describes one group in a line.
-func (f Folder) summary() string {
+func (f DataDirInfo) summary() string {
 	s := "no entries"
 	if f.LastIndex > 0 {
 		s = fmt.Sprintf("last entry at term %d, index %d", f.LastTerm, f.LastIndex)
@@ -79,7 +79,7 @@ func (f Folder) summary() string {
 }
 
 // committed describes how much of the log is known to be committed.
-func (f Folder) committed() string {
+func (f DataDirInfo) committed() string {
 	const unknown = "The directory does not record which of the %d entries %s are committed."
 	after := f.LastIndex - f.SnapshotIndex
 	if f.StateElsewhere {

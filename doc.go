@@ -22,13 +22,13 @@
 //  5. Back up with Config.Archive, and restore with [RestoreArchive]. For a single file use [Node.Backup] and
 //     [Restore]. After a permanent loss of quorum, [ForceNewCluster] continues from a survivor.
 //  6. Monitor [Node.Metrics] and [Node.Events].
-//  7. Implement [Versioned] before you change a command, so that a rolling upgrade is safe.
+//  7. Implement [VersionedStateMachine] before you change a command, so that a rolling upgrade is safe.
 //
 // # When you need more
 //
-// [Node.Lead] runs work only on the leader. A [Pipeline] keeps many commands in flight. A [Level] trades freshness for
-// latency. A [Durable] state machine keeps its state on disk. [OpenHost] runs thousands of groups in one process.
-// [RestoreFolder] starts a cluster from another system's data.
+// [Node.WaitLeadership] runs work only on the leader. A [Pipeline] keeps many commands in flight. A [ReadConsistency]
+// trades freshness for latency. An [OnDiskStateMachine] keeps its state on disk. [OpenHost] runs thousands of groups in
+// one process. [InitDataDir] starts a cluster from another system's data.
 //
 // # Other packages
 //

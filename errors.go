@@ -63,17 +63,17 @@ var (
 	// ended, or evicted by 65,536 more recently used ones. The outcome of its open commands can no longer be
 	// determined. Start a new session.
 	ErrSessionExpired = host.ErrSessionExpired
-	// ErrAnswerLost reports a lost result: the session's command was applied exactly once, but this member no longer
-	// has its result. There were more than 64 MiB of newer results, the state machine is Durable and has restarted
-	// since, or the result does not survive encoding (see Codec). Do not retry; read the state.
-	ErrAnswerLost = host.ErrAnswerLost
-	// ErrStateLost is wrapped by the error of Open if a SoleKeeper has lost state that it had synced, and there is no
-	// other member to send it. Put the state machine's files back, or restore a backup into a new cluster. While a
-	// member waits for another one to send the state, the error of EventLag wraps it.
+	// ErrResultUnavailable means that the session's command was applied exactly once, but this member no longer
+	// has its result. There were more than 64 MiB of newer results, the state machine is an OnDiskStateMachine and has
+	// restarted since, or the result does not survive encoding (see Codec). Do not retry; read the state.
+	ErrResultUnavailable = host.ErrAnswerLost
+	// ErrStateLost is wrapped by the error of Open if an OnDemandSnapshotter has lost state that it had synced, and
+	// there is no other member to send it. Put the state machine's files back, or restore a backup into a new cluster.
+	// While a member waits for another one to send the state, the error of EventLag wraps it.
 	ErrStateLost = host.ErrStateLost
-	// ErrStateElsewhere is wrapped by the error of LoadFolder if the state is not in the data directory, but in the
+	// ErrExternalState is wrapped by the error of LoadDataDir if the state is not in the data directory, but in the
 	// state machine's own files.
-	ErrStateElsewhere = host.ErrStateElsewhere
+	ErrExternalState = host.ErrStateElsewhere
 	// ErrClosed is wrapped by the errors of all calls once Close has started.
 	ErrClosed = host.ErrClosed
 	// ErrFailed is wrapped by the errors of all calls once the node has stopped by itself: its disk failed, its WAL is
@@ -84,7 +84,8 @@ var (
 	// data directory is obsolete. Config.Dir explains how the server can become a member again.
 	ErrRemoved = host.ErrRemoved
 	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority: see
-	// Entry.SetDigest. Its data is kept as evidence, and Open or Join rejects it from then on. Replace the member.
+	// Entry.SetDigest. Its data is kept as evidence, and Open or StartGroup rejects it from then on. Replace the
+	// member.
 	ErrDiverged = host.ErrDiverged
 	// ErrSuperseded is wrapped by the error of ChangeMembers if another change replaced this one before it completed.
 	// Read the members again before you retry.
@@ -93,24 +94,24 @@ var (
 	// if the server at that address rejects this member, or the reverse. It is of another cluster, has another ID, or
 	// differs in TLS; the text says which. The member stays a learner: correct that server, or call RemoveMember.
 	ErrRejected = transport.ErrRejected
-	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member started with an empty
-	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: call
-	// Replace, set Config.AutoReplace, or swap it for a member with a new ID. The same holds for a directory that a
-	// peer has proved to be an older copy, which Open rejects from then on.
-	ErrReplaced = host.ErrReplaced
+	// ErrDataDirLost is wrapped, with ErrFailed, if this member started with an empty directory, and the cluster knows
+	// its ID with another one. The member has lost what it acknowledged: call Replace, set Config.AutoReplace, or swap
+	// it for a member with a new ID. The same holds for a directory that a peer has proved to be an older copy, which
+	// Open rejects from then on.
+	ErrDataDirLost = host.ErrReplaced
 	// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks, because
 	// another member's data directory was reverted. Keep this member's directory: it may have the only copy. Open
-	// rejects it from then on. LoadFolder reads it, and ForceNewCluster continues from it.
+	// rejects it from then on. LoadDataDir reads it, and ForceNewCluster continues from it.
 	ErrLostWrite = host.ErrLostWrite
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file in Config.Dir. A member repairs most corruption
 	// by itself, and reports it only in an EventRepair. If Node.Err wraps it, close the node and open it again, which
 	// starts the repair. If the error of Open wraps it, no repair is possible, and the error says what to do.
 	ErrCorrupt = host.ErrCorrupt
-	// ErrBegunTwice reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this server bootstrapped a
-	// cluster in an empty data directory, alone or with other empty members, and then met a member of the existing
-	// cluster with the same ID. Open rejects the directory from then on. Writes that were acknowledged here are not in
-	// the existing cluster. Move the directory aside, replace the member, and start it with Config.Join.
-	ErrBegunTwice = host.ErrBegunTwice
+	// ErrDuplicateBootstrap is wrapped, with ErrFailed, if this server bootstrapped a cluster in an empty data
+	// directory, alone or with other empty members, and then met a member of the existing cluster with the same ID.
+	// Open rejects the directory from then on. Writes that were acknowledged here are not in the existing cluster. Move
+	// the directory aside, replace the member, and start it with Config.Join.
+	ErrDuplicateBootstrap = host.ErrBegunTwice
 )
 
 // errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.

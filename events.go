@@ -16,9 +16,9 @@ import (
 type EventKind uint8
 
 const (
-	// EventNow reports the current state, not a change. It is the first event of each loop, and comes again if the loop
-	// was so slow that Event.Missed events were dropped.
-	EventNow EventKind = iota
+	// EventResync reports the current state, not a change. It is the first event of each loop, and comes again if the
+	// loop was so slow that Event.Missed events were dropped.
+	EventResync EventKind = iota
 	// EventLeader reports that Event.Leader is the leader in Event.Term, as far as this member knows. Zero means no
 	// leader.
 	EventLeader = EventKind(host.NoticeLeader)
@@ -57,7 +57,7 @@ type Event struct {
 	Leader NodeID       // at that moment, as far as this member knew; zero if none
 	Index  Index        // the entry that the event refers to; zero if none
 	Err    error        // the problem; nil if there is none, or it is resolved
-	Missed int          // how many events were dropped before this one: see EventNow
+	Missed int          // how many events were dropped before this one: see EventResync
 	Peer   NodeID       // of an EventPeer
 }
 
@@ -65,7 +65,7 @@ type Event struct {
 func (e Event) String() string {
 	var b strings.Builder
 	switch e.Kind {
-	case EventNow:
+	case EventResync:
 		fmt.Fprintf(&b, "term %d, %s", e.Term, e.leader())
 		if e.Missed > 0 {
 			fmt.Fprintf(&b, ", after %d dropped events", e.Missed)
@@ -105,7 +105,7 @@ func (e Event) leader() string {
 	return "member " + e.Leader.Hex() + " leads"
 }
 
-// Events returns this member's events from now on, each with a Status. The first is an immediate EventNow:
+// Events returns this member's events from now on, each with a Status. The first is an immediate EventResync:
 //
 //	for event, status := range node.Events(ctx) {
 //		log.Println(event, status.Leader == status.ID)
@@ -119,11 +119,11 @@ func (e Event) leader() string {
 //     the Status; Node.Status is never older than it.
 //   - No change is missed between the first Status and the events after it.
 //   - A slow or blocked loop does not block the member, which buffers 256 events for it. On overflow they are dropped,
-//     and an EventNow reports how many. EventStopped is never dropped.
+//     and an EventResync reports how many. EventStopped is never dropped.
 //   - A transient state, such as a leader that steps down at once, may have no event.
 //
-// Events are asynchronous to calls: ChangeMembers or Transfer may return before or after the loop receives their
-// events.
+// Events are asynchronous to calls: ChangeMembers or TransferLeadership may return before or after the loop receives
+// their events.
 func (n *Node[C, R]) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return n.feed.events(ctx, n.source)
 }

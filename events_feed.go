@@ -104,7 +104,7 @@ func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 			}
 			// Read the status after dequeuing the event, so that every later change is still followed by an event.
 			e, status := next.Event, next.source.status()
-			if e.Kind == EventNow || e.Kind == EventStopped {
+			if e.Kind == EventResync || e.Kind == EventStopped {
 				e.Term, e.Leader = status.Term, status.Leader
 			}
 			if !yield(e, status) || s != nil && e.Kind == EventStopped {
@@ -149,14 +149,14 @@ func (f *feed) unsubscribe(s *source, sub *subscriber) {
 const eventsMax = 256
 
 // subscriber is the queue of one Events loop. If it overflows, the queued events are dropped, and each of their sources
-// gets an EventNow, whose status reflects them. So a loop always catches up.
+// gets an EventResync, whose status reflects them. So a loop always catches up.
 type subscriber struct {
 	wake chan struct{} // capacity 1: signals that an event was queued
 
 	mu        sync.Mutex
 	queue     []sourcedEvent
 	overflows map[*source]*overflow // invariant: its keys are those in order, and none has events in queue
-	order     []*source             // sources that are due an EventNow; served before queue
+	order     []*source             // sources that are due an EventResync; served before queue
 	final     *sourcedEvent         // a pending EventStopped; served first
 }
 
@@ -166,13 +166,13 @@ type sourcedEvent struct {
 	source *source
 }
 
-// overflow summarizes the dropped events that one EventNow replaces.
+// overflow summarizes the dropped events that one EventResync replaces.
 type overflow struct {
 	events int
-	final  *Event // the EventStopped, if any; delivered after the EventNow
+	final  *Event // the EventStopped, if any; delivered after the EventResync
 }
 
-// queueInitial queues a source's initial EventNow.
+// queueInitial queues a source's initial EventResync.
 func (s *subscriber) queueInitial(src *source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -232,7 +232,7 @@ func (s *subscriber) take() (next sourcedEvent, ok bool) {
 		out := s.overflows[src]
 		delete(s.overflows, src)
 		s.order = s.order[1:]
-		next = sourcedEvent{Event{Kind: EventNow, At: time.Now(), Group: idOf(src.group), Missed: out.events}, src}
+		next = sourcedEvent{Event{Kind: EventResync, At: time.Now(), Group: idOf(src.group), Missed: out.events}, src}
 		if out.final != nil {
 			next.At = out.final.At
 			s.final = &sourcedEvent{*out.final, src}

@@ -11,8 +11,8 @@ import (
 )
 
 // TestSlowLoop: an Events loop over ten thousand groups stalls while each group publishes events, and few are buffered.
-// When it resumes, it gets one EventNow per group with the number of dropped events, and then new events. A group that
-// stopped meanwhile reports EventStopped.
+// When it resumes, it gets one EventResync per group with the number of dropped events, and then new events. A group
+// that stopped meanwhile reports EventStopped.
 func TestSlowLoop(t *testing.T) {
 	const groups, rounds = 10_000, 3
 	f, terms := newFeed(), make([]Term, groups+1)
@@ -36,7 +36,7 @@ func TestSlowLoop(t *testing.T) {
 		}
 		last[e.Group] = e.At
 		if met++; met < groups {
-			continue // the group's initial EventNow
+			continue // the group's initial EventResync
 		}
 		if met == groups {
 			for range rounds {
@@ -54,7 +54,7 @@ func TestSlowLoop(t *testing.T) {
 		switch {
 		case status.Term < e.Term:
 			t.Fatalf("%v came before its status: term %d", e, status.Term)
-		case e.Kind == EventNow:
+		case e.Kind == EventResync:
 			events += e.Missed
 		case e.Kind == EventStopped:
 			stopped++

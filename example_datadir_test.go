@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// The state of a stopped member bootstraps a new cluster. State.Write could also import data from another system, in
-// the format that the state machine's Restore reads.
-func ExampleRestoreFolder() {
+// The state of a stopped member bootstraps a new cluster. InitialState.Write could also import data from another
+// system, in the format that the state machine's Restore reads.
+func ExampleInitDataDir() {
 	dir, err := os.MkdirTemp("", "balsa-example-*")
 	if err != nil {
 		log.Fatal(err)
@@ -43,7 +43,7 @@ func ExampleRestoreFolder() {
 	add("old", 40)
 
 	machine := &counter{}
-	folder, err := balsa.LoadFolder(config("old"), machine)
+	folder, err := balsa.LoadDataDir(config("old"), machine)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func ExampleRestoreFolder() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := balsa.RestoreFolder(config("new"), balsa.State{Write: write, Index: folder.LastIndex}); err != nil {
+	if err := balsa.InitDataDir(config("new"), balsa.InitialState{Write: write, Index: folder.LastIndex}); err != nil {
 		log.Fatal(err)
 	}
 	add("new", 2)

@@ -12,7 +12,7 @@ import (
 
 // This example has a single host. For three, give each its own Dir and ID and the same Members, and join each group on
 // all of them.
-func ExampleJoin() {
+func ExampleStartGroup() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "balsa-example-*")
 	if err != nil {
@@ -33,7 +33,7 @@ func ExampleJoin() {
 	defer host.Close()
 
 	for id := range balsa.GroupID(3) {
-		node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: id + 1, Members: hosts}, &counter{})
+		node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: id + 1, Members: hosts}, &counter{})
 		if err != nil {
 			log.Fatal(err)
 		}

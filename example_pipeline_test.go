@@ -30,7 +30,7 @@ func ExampleNode_Pipeline() {
 	defer node.Close()
 
 	pipeline := node.Pipeline()
-	var counted []*balsa.Pending[int]
+	var counted []*balsa.Future[int]
 	for range 1000 {
 		counted = append(counted, pipeline.Propose(ctx, 1)) // it does not wait for the result
 	}

@@ -22,8 +22,8 @@ import (
 // only logs a warning. A call that is not asked re-arms it.
 //
 // All entries in the directory are kept, including uncommitted ones. Writes that other members acknowledged after its
-// last entry are lost, so compare the survivors with ReadFolder first. ForceNewCluster logs the same description before
-// it changes anything.
+// last entry are lost, so compare the survivors with InspectDataDir first. ForceNewCluster logs the same description
+// before it changes anything.
 //
 // On the data directory of a Host it does this for the list of hosts and for every group, and fails if any of them
 // still has a quorum. Stop all other hosts first.
@@ -88,7 +88,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 
 // checkQuorumLost returns an error if a quorum of the voters is running with its data. These voters can elect a leader,
 // so forcing a new cluster would cause a split brain.
-func (f Folder) checkQuorumLost(ctx context.Context, config Config) error {
+func (f DataDirInfo) checkQuorumLost(ctx context.Context, config Config) error {
 	var others []Member
 	for _, m := range f.Members {
 		if m.ID != f.Member && (!m.Learner || f.Groups != nil) { // a learner among the hosts may vote in a group
@@ -98,7 +98,7 @@ func (f Folder) checkQuorumLost(ctx context.Context, config Config) error {
 	responses := make(chan NodeID, len(others))
 	for _, m := range others {
 		go func() {
-			info, err := config.FindPlace(ctx, m.Address, m.Address)
+			info, err := config.FindMemberByAddress(ctx, m.Address, m.Address)
 			if err != nil || info.Cluster != f.Cluster || info.Version == 0 { // zero: its log is empty
 				responses <- 0
 				return
@@ -120,7 +120,7 @@ func (f Folder) checkQuorumLost(ctx context.Context, config Config) error {
 }
 
 // checkQuorum returns an error if this member and others that are running are a majority of the voters.
-func (f Folder) checkQuorum(running map[NodeID]bool, groupSuffix string) error {
+func (f DataDirInfo) checkQuorum(running map[NodeID]bool, groupSuffix string) error {
 	var reachable []string
 	voters, selfVotes := 0, 0
 	for _, m := range f.Members {

@@ -10,18 +10,22 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Join makes this host a member of a group, with its own state machine, while the other groups keep running. It
+// StartGroup makes this host a member of a group, with its own state machine, while the other groups keep running. It
 // restores the state machine from the data directory, and returns as soon as this member is running, which may be
-// before there is a leader. If ctx ends or the host is closed earlier, Join interrupts the restore and fails; it can be
-// retried. Once Join has returned, the member runs until its Node or the host is closed, regardless of ctx.
+// before there is a leader. If ctx ends or the host is closed earlier, StartGroup interrupts the restore and fails; it
+// can be retried. Once StartGroup has returned, the member runs until its Node or the host is closed, regardless of
+// ctx.
 //
-// A successful Join is durable: Host.Groups lists the group after a restart or a power failure. The first Join of a
-// group costs one fsync, which concurrent calls share. A closed Node's data is kept for the next Join; Host.Remove
-// deletes it. While a group has no entries here, a Join with another GroupConfig corrects the previous one.
+// A successful StartGroup is durable: Host.Groups lists the group after a restart or a power failure. The first
+// StartGroup of a group costs one fsync, which concurrent calls share. A closed Node's data is kept for the next
+// StartGroup; Host.Remove deletes it. While a group has no entries here, a StartGroup with another GroupConfig corrects
+// the previous one.
 //
-// Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed. On a host
-// that waits to be added to a cluster (see Config), Join blocks until then.
-func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
+// StartGroup rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed. On a
+// host that waits to be added to a cluster (see Config), StartGroup blocks until then.
+func StartGroup[C, R any](
+	ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R],
+) (*Node[C, R], error) {
 	config.Members = withoutAddresses(config.Members)
 	if err := errors.Join(ctx.Err(), config.validate(), config.Archive.validate()); err != nil {
 		return nil, err
@@ -78,7 +82,7 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	return n, nil
 }
 
-// The functions below validate a GroupConfig against the host's data directory and the other hosts, for Join.
+// The functions below validate a GroupConfig against the host's data directory and the other hosts, for StartGroup.
 
 // claim reserves the ID of a group that is not joined, until release. Otherwise one call could delete a group as empty
 // while another one joins it.
@@ -103,8 +107,9 @@ func (h *Host) storedNumber(id GroupID) raft.GroupID {
 	return h.numbers[id]
 }
 
-// numberOf returns the group number that config selects. mistaken, if not zero, is the number from an earlier Join that
-// config corrects: that group has no entries, and must be deleted first. The caller must have claimed the ID.
+// numberOf returns the group number that config selects. mistaken, if not zero, is the number from an earlier
+// StartGroup that config corrects: that group has no entries, and must be deleted first. The caller must have claimed
+// the ID.
 func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistaken raft.GroupID, _ error) {
 	stored := h.storedNumber(config.ID)
 	if config.Join == 0 && len(config.Members) == 0 {

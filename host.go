@@ -13,8 +13,8 @@ import (
 )
 
 // Host is a multi-Raft process: a member of many groups, each with its own members, state machine and sessions (see
-// Join). The groups share one data directory and WAL, one address, one connection to each other host, and the limits of
-// the host's Config. A Host is safe for concurrent use.
+// StartGroup). The groups share one data directory and WAL, one address, one connection to each other host, and the
+// limits of the host's Config. A Host is safe for concurrent use.
 type Host struct {
 	// hosts is this host's member of the group of all hosts, whose configuration has their addresses. So a host can
 	// move or be added without a change in any other group.
@@ -25,7 +25,7 @@ type Host struct {
 	joined map[raft.GroupID]*replica // by the group's number
 	// numbers maps the ID of each group that is joined, or has data in the directory, to its group number.
 	numbers map[GroupID]raft.GroupID
-	claimed map[GroupID]bool // IDs reserved by a Join or Restore in progress: see claim
+	claimed map[GroupID]bool // IDs reserved by a StartGroup or Restore in progress: see claim
 }
 
 // hostsGroup is the number of the group of all hosts. No other group can have it: see GroupConfig.Cluster.
@@ -37,7 +37,7 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 //
 //	host, err := balsa.OpenHost(ctx, balsa.Config{Dir: "data", ID: 1, Members: hosts})
 //	...
-//	node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: 42, Members: hosts}, machine)
+//	node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: 42, Members: hosts}, machine)
 //
 // The settings for timeouts, TLS, leases, instrumentation and snapshots apply to all groups. The groups share
 // PendingBytesMax: each can use as much as it leaves free for the others. Events of a single group are logged at debug
@@ -124,7 +124,7 @@ func (h *Host) ChangeHosts(ctx context.Context, c Change) error { return h.hosts
 func (h *Host) Connections() []Connection { return h.hosts.Connections() }
 
 // Events is Node.Events for all groups that have a Node here; Event.Group identifies the group. Each group's events
-// start with an EventNow, also for a group that is joined later. The loop ends with ctx.
+// start with an EventResync, also for a group that is joined later. The loop ends with ctx.
 func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return h.hosts.feed.events(ctx, nil)
 }

@@ -13,7 +13,7 @@ import (
 // application rejoins them by ID alone:
 //
 //	for _, id := range host.Groups() {
-//		node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: id}, newMachine(id))
+//		node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: id}, newMachine(id))
 //		...
 //	}
 func (h *Host) Groups() []GroupID {
@@ -31,9 +31,9 @@ var ErrNoGroup = errors.New("balsa: this host has no such group")
 // Remove this host from the group's members first (Node.ChangeMembers), unless the whole group is being deleted.
 // Otherwise the group loses a replica.
 //
-// Join can make this host a member again, with an empty state machine, and the leader then sends it the state. But if
-// the group was removed from all its hosts, or from so many that none is certain to have the newest state, the group
-// and its ID are lost: Join fails, or finds no leader.
+// StartGroup can make this host a member again, with an empty state machine, and the leader then sends it the state.
+// But if the group was removed from all its hosts, or from so many that none is certain to have the newest state, the
+// group and its ID are lost: StartGroup fails, or finds no leader.
 //
 // A small tombstone file remains for each removed group, with its member's term and vote.
 func (h *Host) Remove(id GroupID) error {
@@ -61,7 +61,7 @@ func (h *Host) delete(number raft.GroupID) error {
 	h.hosts.supportedVersions.Delete(number)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.numbers[idOf(number)] == number { // otherwise a concurrent Join has corrected the number
+	if h.numbers[idOf(number)] == number { // otherwise a concurrent StartGroup has corrected the number
 		delete(h.numbers, idOf(number))
 	}
 	return nil

@@ -7,15 +7,15 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// ErrNotLeader is the cause with which a context of Node.Lead ends, and is wrapped by the errors of its proposals from
-// then on.
+// ErrNotLeader is the cause with which a context of Node.WaitLeadership ends, and is wrapped by the errors of its
+// proposals from then on.
 var ErrNotLeader = host.ErrNotLeader
 
-// Lead is for work that only the leader may do. It waits until this member is the leader, and has applied all entries
-// of earlier terms. It returns that term, and a child of ctx that ends when the member steps down or stops.
+// WaitLeadership is for work that only the leader may do. It waits until this member is the leader, and has applied all
+// entries of earlier terms. It returns that term, and a child of ctx that ends when the member steps down or stops.
 //
 //	for {
-//		leading, _, err := node.Lead(ctx)
+//		leading, _, err := node.WaitLeadership(ctx)
 //		if err != nil {
 //			return err // ctx has ended, or the node has stopped
 //		}
@@ -27,7 +27,7 @@ var ErrNotLeader = host.ErrNotLeader
 //
 // A leader that is paused or partitioned learns late that it was replaced, so two members can briefly have such a
 // context. To protect another system, pass it the term as a fencing token.
-func (n *Node[C, R]) Lead(ctx context.Context) (leading context.Context, term Term, err error) {
+func (n *Node[C, R]) WaitLeadership(ctx context.Context) (leading context.Context, term Term, err error) {
 	for _, status := range n.Events(ctx) {
 		if status.Leader != status.ID {
 			continue
@@ -52,7 +52,7 @@ func (n *Node[C, R]) Lead(ctx context.Context) (leading context.Context, term Te
 // leaderKey is the context key for the term in which a Node is the leader.
 type leaderKey struct{ *source }
 
-// leadership tracks a context from Node.Lead until it is canceled.
+// leadership tracks a context from Node.WaitLeadership until it is canceled.
 type leadership struct {
 	leader NodeID
 	term   Term
@@ -72,7 +72,7 @@ func (s *source) trackLeadership(ctx context.Context, id NodeID, term Term) (con
 }
 
 // cancelLeaderships cancels the contexts that e invalidates. It runs synchronously with the event, so that they are
-// canceled by the time Transfer or Close returns.
+// canceled by the time TransferLeadership or Close returns.
 func (s *source) cancelLeaderships(e Event) {
 	if e.Kind != EventLeader && e.Kind != EventStopped {
 		return
@@ -84,9 +84,9 @@ func (s *source) cancelLeaderships(e Event) {
 	}
 }
 
-// leaderTerm returns the term of a context from Lead, or zero for any other context.
+// leaderTerm returns the term of a context from WaitLeadership, or zero for any other context.
 func (r *replica) leaderTerm(ctx context.Context) (term Term) {
-	if r.usesLead.Load() { // applications that never call Lead skip the lookup
+	if r.usesLead.Load() { // applications that never call WaitLeadership skip the lookup
 		term, _ = ctx.Value(leaderKey{r.source}).(Term)
 	}
 	return term
@@ -100,13 +100,14 @@ func withLeadershipLoss(ctx context.Context, err error) error {
 	return err
 }
 
-// Transfer transfers leadership to the member to, which must be a live voter with an almost complete log. Its state
-// machine must not have lost its state, or be restoring a snapshot. If to is zero, this member picks a voter, and tries
-// another if the first does not take over. Call it on the leader.
+// TransferLeadership transfers leadership to the member to, which must be a live voter with an almost complete log. Its
+// state machine must not have lost its state, or be restoring a snapshot. If to is zero, this member picks a voter, and
+// tries another if the first does not take over. Call it on the leader.
 //
-// Transfer returns nil once another member is the leader. If the transfer is impossible, or does not complete within
-// two election timeouts, it returns an error, and this member remains the leader. Proposals wait during a transfer.
-func (n *Node[C, R]) Transfer(ctx context.Context, to NodeID) error {
+// TransferLeadership returns nil once another member is the leader. If the transfer is impossible, or does not complete
+// within two election timeouts, it returns an error, and this member remains the leader. Proposals wait during a
+// transfer.
+func (n *Node[C, R]) TransferLeadership(ctx context.Context, to NodeID) error {
 	t := n.group.Transfer(to)
 	select {
 	case <-t.Done():

@@ -25,7 +25,7 @@ type Member struct {
 	// members need a release after 0.2.0: see docs/embed/membership.md.
 	Name, Data string
 
-	// The remaining fields are set by Status. Open and Join ignore them.
+	// The remaining fields are set by Status. Open and StartGroup ignore them.
 
 	// Promoting marks a learner that becomes a voter as soon as it has caught up. In Change.Members it takes precedence
 	// over Learner: clear it to cancel the promotion.

@@ -24,7 +24,7 @@ type replica struct {
 	group        *host.Group
 	number       raft.GroupID
 	versions     *versionCheck
-	usesLead     atomic.Bool                    // Lead has returned a context
+	usesLead     atomic.Bool                    // WaitLeadership has returned a context
 	uploader     atomic.Pointer[archive.Runner] // nil without an Archive
 	source       *source                        // publishes this node's events; nil for the group of all hosts
 	owner        *Host                          // nil if the process was started with this group: they stop together

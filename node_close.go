@@ -42,7 +42,7 @@ func (n *Node[C, R]) Err() error {
 // Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
 // state machine get half a second, and then fail with ErrUnknownOutcome.
 //
-// If the member was started by Join, its host and the other groups keep running.
+// If the member was started by StartGroup, its host and the other groups keep running.
 func (n *Node[C, R]) Close() error {
 	n.drain()
 	return n.release()

@@ -7,9 +7,9 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// ErrNoConversation reports a peer without peer streams. It is wrapped by the error of Node.Dial if the other member
-// runs Balsa 0.1.0. Upgrade that member first.
-var ErrNoConversation = transport.ErrNoConversation
+// ErrStreamsUnsupported is wrapped by the error of Node.Dial if the other member runs Balsa 0.1.0. Upgrade that member
+// first.
+var ErrStreamsUnsupported = transport.ErrNoConversation
 
 // Dial opens a peer stream: a connection to another member for the application's own protocol, such as gRPC. The other
 // side accepts it from its Listener. It uses the peer port and is authenticated like Balsa's own connections, so

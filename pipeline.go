@@ -26,8 +26,8 @@ import (
 type Pipeline[C, R any] struct {
 	node     *Node[C, R]
 	order    host.Order
-	inflight []*Pending[R] // oldest first; may include completed commands
-	bytes    int           // the total size of inflight
+	inflight []*Future[R] // oldest first; may include completed commands
+	bytes    int          // the total size of inflight
 }
 
 // These bound what a pipeline has in flight. A single command may be larger.
@@ -41,10 +41,10 @@ func (n *Node[C, R]) Pipeline() *Pipeline[C, R] { return &Pipeline[C, R]{node: n
 
 // Propose starts to replicate a command. It applies backpressure: while the pipeline has 1,024 commands or 4 MiB in
 // flight, or this member is at Config.PendingBytesMax, it waits for older commands to complete. ctx bounds only that
-// wait. If the command is rejected, because ctx has ended or for another reason, the returned Pending is already done.
-func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
+// wait. If the command is rejected, because ctx has ended or for another reason, the returned Future is already done.
+func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Future[R] {
 	group := p.node.group
-	c := &Pending[R]{group: group}
+	c := &Future[R]{group: group}
 	data, err := p.node.encode(host.HeaderBytes, command)
 	if err == nil {
 		err = p.node.mayPropose(ctx, p.node.machine.versionOf(command))
@@ -95,8 +95,8 @@ func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 	return nil
 }
 
-// Pending is the future of a command in a Pipeline. It is safe for concurrent use.
-type Pending[R any] struct {
+// Future is the eventual outcome of a command in a Pipeline. It is safe for concurrent use.
+type Future[R any] struct {
 	waiter   waiter[R]
 	group    *host.Group
 	size     int
@@ -110,7 +110,7 @@ var alwaysDone = func() <-chan struct{} {
 }()
 
 // Done returns a channel that is closed once the command has an outcome. Wait then returns at once.
-func (p *Pending[R]) Done() <-chan struct{} {
+func (p *Future[R]) Done() <-chan struct{} {
 	if p.rejected != nil {
 		return alwaysDone
 	}
@@ -120,7 +120,7 @@ func (p *Pending[R]) Done() <-chan struct{} {
 // Wait returns the command's outcome, as Node.Propose does: a result, or an error that wraps ErrNotCommitted or
 // ErrUnknownOutcome. If ctx ends first, the command is abandoned, and later calls return that outcome too. Commands may
 // share a context.
-func (p *Pending[R]) Wait(ctx context.Context) (Result[R], error) {
+func (p *Future[R]) Wait(ctx context.Context) (Result[R], error) {
 	if p.rejected != nil {
 		return Result[R]{}, p.rejected
 	}

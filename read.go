@@ -9,11 +9,11 @@ import (
 
 // Read is a read barrier: it waits until this member's state machine is as fresh as level requires. The caller then
 // reads the state machine directly. Read returns an index that the state machine has applied. It works on every member.
-func (n *Node[C, R]) Read(ctx context.Context, level Level) (Index, error) {
+func (n *Node[C, R]) Read(ctx context.Context, level ReadConsistency) (Index, error) {
 	return n.group.DoRead(ctx, level)
 }
 
-// Level is the consistency level of a read. The zero Level is Linearizable. Levels are comparable with ==.
+// ReadConsistency is the consistency level of a read. The zero value is Linearizable. Values are comparable with ==.
 //
 // Definition:
 //
@@ -22,7 +22,7 @@ func (n *Node[C, R]) Read(ctx context.Context, level Level) (Index, error) {
 //	}
 //
 //	func (Level) String() string
-type Level = host.Level
+type ReadConsistency = host.Level
 
 var (
 	// Linearizable reads see every command that was applied on any member before the read started. They use ReadIndex
@@ -38,21 +38,21 @@ var (
 	Local = host.Local
 	// Monotonic reads are like Local ones, but never older than anything that this member has served before, even
 	// across restarts. After a start they wait until the member has caught up once, which takes one shared Linearizable
-	// read. From then on they cost nothing and need no leader. Node.Behind reports what they wait for.
+	// read. From then on they cost nothing and need no leader. Node.CheckCaughtUp reports what they wait for.
 	Monotonic = host.Monotonic
 )
 
-// AtLeast returns the level for read-your-writes: the read sees the command at index i, a Result.Index from any member,
-// and all commands before it. It needs no leader, and waits until this member has applied i, or until ctx ends.
-func AtLeast(i Index) Level { return host.AtLeast(i) }
+// MinIndex returns the level for read-your-writes: the read sees the command at index i, a Result.Index from any
+// member, and all commands before it. It needs no leader, and waits until this member has applied i, or until ctx ends.
+func MinIndex(i Index) ReadConsistency { return host.AtLeast(i) }
 
-// AtMostOld returns the level for bounded staleness: the read sees every command that was applied on any member up to
-// age before the read started, by this member's clock. It costs nothing if this member has served a Linearizable or
-// AtMostOld read that started at most age ago. Otherwise it is a Linearizable read, and waits while no leader has a
+// MaxStaleness returns the level for bounded staleness: the read sees every command that was applied on any member up
+// to age before the read started, by this member's clock. It costs nothing if this member has served a Linearizable or
+// MaxStaleness read that started at most age ago. Otherwise it is a Linearizable read, and waits while no leader has a
 // quorum. A deposed leader cannot confirm it.
-func AtMostOld(age time.Duration) Level { return host.AtMostOld(age) }
+func MaxStaleness(age time.Duration) ReadConsistency { return host.AtMostOld(age) }
 
-// Behind returns nil if this member serves Monotonic reads without waiting. Otherwise the error says what they wait
-// for: a leader (ErrNoLeader), its response, or a number of entries to be applied. Behind does not block and sends
-// nothing: only a read makes the member ask for the commit index.
-func (n *Node[C, R]) Behind() error { return n.group.Behind() }
+// CheckCaughtUp returns nil if this member serves Monotonic reads without waiting. Otherwise the error says what they
+// wait for: a leader (ErrNoLeader), its response, or a number of entries to be applied. CheckCaughtUp does not block
+// and sends nothing: only a read makes the member ask for the commit index.
+func (n *Node[C, R]) CheckCaughtUp() error { return n.group.Behind() }

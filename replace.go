@@ -54,10 +54,10 @@ func openOrReplace[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
 	n, err := open(ctx, config, id, user)
-	if _, decided := datadir.Inspected(ctx); decided || !config.AutoReplace || !errors.Is(err, ErrReplaced) {
+	if _, decided := datadir.Inspected(ctx); decided || !config.AutoReplace || !errors.Is(err, ErrDataDirLost) {
 		return n, err
 	}
-	if _, durable := user.(Durable); durable { // its files are open, and would be ahead of the empty log
+	if _, durable := user.(OnDiskStateMachine); durable { // its files are open, and would be ahead of the empty log
 		return nil, condition.New(condition.Of(err), err,
 			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
 	}

@@ -69,13 +69,13 @@ func (r *replacer) peers(ctx context.Context) []string {
 }
 
 // ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
-func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]Place {
-	responses := map[string]Place{}
+func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]MemberLookup {
+	responses := map[string]MemberLookup{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, peer := range peers {
 		asking.Go(func() {
-			a, err := r.config.FindPlace(ctx, peer, query)
+			a, err := r.config.FindMemberByAddress(ctx, peer, query)
 			if err == nil && a.Cluster == r.self.ClusterID && a.Member == r.self.Member {
 				mu.Lock()
 				defer mu.Unlock()

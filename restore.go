@@ -18,19 +18,19 @@ import (
 // For a cluster of several members, call it on one server, with only that member in config.Members. Start it, and let
 // the others join (Config.Join, Node.ChangeMembers): they receive the state as a snapshot. If the state is too large to
 // send, call it on each server instead, with the same Members, ClusterID and file. Members that were restored from
-// different backups belong to different clusters, and reject each other: see RestoreFolder.
+// different backups belong to different clusters, and reject each other: see InitDataDir.
 //
 // The new cluster has the old one's sessions. A client can continue with Node.ResumeSession, and a command that is in
 // the backup is not applied again. Sessions that started after the backup are expired. The new log starts far beyond
 // the backup's index, so no index of the old cluster is reused.
 //
-// The directory must be new or empty, or the call fails with ErrFolderInUse. If the backup is corrupt or truncated, it
-// fails with ErrBadBackup, and no member can start in the directory until Restore has succeeded or the directory is
-// deleted. A Durable state machine must not have state of its own yet.
+// The directory must be new or empty, or the call fails with ErrDataDirNotEmpty. If the backup is corrupt or truncated,
+// it fails with ErrBadBackup, and no member can start in the directory until Restore has succeeded or the directory is
+// deleted. An OnDiskStateMachine must not have state of its own yet.
 //
 // It reads only Dir, FS, ID, ClusterID and Members of config.
 func Restore(config Config, r io.Reader) (Backup, error) {
-	bootstrap, err := config.bootstrapParams(State{Write: func(io.Writer) error { return nil }})
+	bootstrap, err := config.bootstrapParams(InitialState{Write: func(io.Writer) error { return nil }})
 	if err != nil {
 		return Backup{}, err
 	}
@@ -45,7 +45,7 @@ func Restore(config Config, r io.Reader) (Backup, error) {
 // member: join it with just its ID, and add other hosts as to any group.
 //
 //	backup, err := host.Restore(43, file)
-//	node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: 43}, machine)
+//	node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: 43}, machine)
 //
 // The ID must never have been used. The group has the sessions of the backup, as with the function Restore. If the call
 // fails, the group does not exist. Host.Close interrupts it between two reads of r.
@@ -80,42 +80,41 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 // ErrGroupExists is wrapped by the error of Host.Restore if the host has data of a group with this ID.
 var ErrGroupExists = host.ErrGroupExists
 
-// State is the initial state of a new cluster: see RestoreFolder.
-type State struct {
+// InitialState is the initial state of a new cluster: see InitDataDir.
+type InitialState struct {
 	// Write writes the state in the format that StateMachine.Restore reads. It is a function that StateMachine.Snapshot
 	// has returned, or one that copies such output. It is required, and called exactly once.
 	Write func(io.Writer) error
 	// Check, if set, verifies the state as it is read back from the data directory. If it returns an error,
-	// RestoreFolder fails, and the member cannot start with this state.
+	// InitDataDir fails, and the member cannot start with this state.
 	Check func(io.Reader) error
 	// Index is the log index of the state; the log continues after it. Zero means 1. It matters to state machines that
 	// store indexes, and to clients with sessions. For those, set it to the last index that was in use,
-	// Folder.LastIndex, so that no index is reused.
+	// DataDirInfo.LastIndex, so that no index is reused.
 	Index Index
-	// Term is the term of that entry, Folder.LastTerm. Zero means 1. Index and Term matter to a Durable state machine
-	// that is not a RestorerAt: the applied index in its state must not be ahead of the log.
+	// Term is the term of that entry, DataDirInfo.LastTerm. Zero means 1. Index and Term matter to an
+	// OnDiskStateMachine that is not a RestorerAt: the applied index in its state must not be ahead of the log.
 	Term Term
-	// Install, if set, is called before Write, while the directory is locked and no member can start in it. A Durable
-	// state machine can build its files there, at Index and Term, in place of those of an interrupted call. A
-	// SoleKeeper may report that they are the sole copy: the output of Write then only determines the cluster ID and
-	// is not stored, and Check is not called.
+	// Install, if set, is called before Write, while the directory is locked and no member can start in it. An
+	// OnDiskStateMachine can build its files there, at Index and Term, in place of those of an
+	// interrupted call. An OnDemandSnapshotter may report that they are the sole copy: the output of Write then only
+	// determines the cluster ID and is not stored, and Check is not called.
 	Install func() (soleCopy bool, err error)
 }
 
-// ErrFolderInUse reports a data directory that is not empty. It is wrapped by the errors of Restore and RestoreFolder.
-// Use another directory, or empty this one.
-var ErrFolderInUse = host.ErrFolderInUse
+// ErrDataDirNotEmpty is wrapped by the errors of Restore and InitDataDir. Use another directory, or empty this one.
+var ErrDataDirNotEmpty = host.ErrFolderInUse
 
-// RestoreFolder creates the data directory of a member of a new cluster with an initial state: that of a backup, of a
+// InitDataDir creates the data directory of a member of a new cluster with an initial state: that of a backup, of a
 // lost cluster, or of another system. Open then starts the member with the same Config.
 //
-//	err := balsa.RestoreFolder(config, balsa.State{Write: func(w io.Writer) error {
+//	err := balsa.InitDataDir(config, balsa.InitialState{Write: func(w io.Writer) error {
 //		_, err := io.Copy(w, backup)
 //		return err
 //	}})
 //
-// There are two ways to bootstrap several members. Either call RestoreFolder on each server of config.Members, with the
-// same Members, ClusterID and byte-identical State. Or call it for a single member, and let the others join
+// There are two ways to bootstrap several members. Either call InitDataDir on each server of config.Members, with the
+// same Members, ClusterID and byte-identical InitialState. Or call it for a single member, and let the others join
 // (Config.Join).
 //
 // Members with different initial states, or with none, belong to different clusters: they reject each other, and log
@@ -123,10 +122,10 @@ var ErrFolderInUse = host.ErrFolderInUse
 // there are several, are indistinguishable. Give the second one another ClusterID if the first may still be running.
 //
 // The directory must be new or empty. If the call fails or its process is killed, no member can start in the directory:
-// call it again, or delete the directory. A Durable state machine must not have state of its own yet.
+// call it again, or delete the directory. An OnDiskStateMachine must not have state of its own yet.
 //
 // It reads only Dir, FS, ID, ClusterID and Members of config.
-func RestoreFolder(config Config, s State) error {
+func InitDataDir(config Config, s InitialState) error {
 	b, err := config.bootstrapParams(s)
 	if err != nil {
 		if s.Write != nil {
@@ -139,10 +138,10 @@ func RestoreFolder(config Config, s State) error {
 	return err
 }
 
-func (c Config) bootstrapParams(s State) (host.Beginning, error) {
+func (c Config) bootstrapParams(s InitialState) (host.Beginning, error) {
 	switch {
 	case s.Write == nil:
-		return host.Beginning{}, errors.New("balsa: State.Write is nil: nothing would be restored")
+		return host.Beginning{}, errors.New("balsa: InitialState.Write is nil: nothing would be restored")
 	case c.Join == 0 && len(c.Members) == 0:
 		return host.Beginning{}, errors.New("balsa: Config.Members is empty: set it to the restored cluster's members")
 	case c.Join != 0:

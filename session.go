@@ -15,14 +15,14 @@ import (
 // otherwise returns the stored result. A Session is safe for concurrent use.
 //
 //	session, err := node.NewSession(ctx)
-//	ticket, err := session.Ticket(command)
-//	result, err := ticket.Propose(ctx) // and again, until it has an outcome
+//	request, err := session.NewRequest(command)
+//	result, err := request.Propose(ctx) // and again, until it has an outcome
 //
 // A session costs one log entry, and 33 extra bytes per command. It is part of the replicated state. Beyond 65,536
 // sessions the least recently used one is evicted, and all members then reject its commands with ErrSessionExpired.
 //
 // Only one process at a time may use a session. To continue it in another process, or after a restart, pass its State
-// to Node.ResumeSession. For that, a client persists State and the command after it gets the ticket, and before it
+// to Node.ResumeSession. For that, a client persists State and the command after it gets the request, and before it
 // proposes.
 type Session[C, R any] struct {
 	node *Node[C, R]
@@ -89,9 +89,9 @@ func (s *Session[C, R]) End(ctx context.Context) error {
 }
 
 // Propose replicates a command of the session, like Node.Propose. It retries attempts with an unknown outcome until ctx
-// ends. After ErrUnknownOutcome the outcome can no longer be determined: to be able to retry then, use a Ticket.
+// ends. After ErrUnknownOutcome the outcome can no longer be determined: to be able to retry then, use a Request.
 func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], error) {
-	t, err := s.Ticket(command)
+	t, err := s.NewRequest(command)
 	if err != nil {
 		return Result[R]{}, err
 	}
@@ -103,9 +103,9 @@ func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], erro
 // limit.
 const openMax = host.SessionOpenMax
 
-// Ticket assigns the next serial number to a command, without proposing it. It fails with ErrOverloaded if the oldest
-// open command is 1,024 serials back: complete or release that one first.
-func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
+// NewRequest assigns the next serial number to a command, without proposing it. It fails with ErrOverloaded if the
+// oldest open command is 1,024 serials back: complete or release that one first.
+func (s *Session[C, R]) NewRequest(command C) (*Request[C, R], error) {
 	data, err := s.node.encode(host.SessionHeaderBytes, command)
 	if err != nil {
 		return nil, err
@@ -118,14 +118,14 @@ func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 			"release it first", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
 	}
 	s.released = append(s.released, false)
-	return &Ticket[C, R]{
+	return &Request[C, R]{
 		session: s, serial: s.lowest + uint64(len(s.released)) - 1, version: version, data: data,
 	}, nil
 }
 
-// Retry returns a ticket for an open command of a resumed session. command must be the one that had this serial: if
+// Retry returns a request for an open command of a resumed session. command must be the one that had this serial: if
 // that was applied, any other is not, and gets its result.
-func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
+func (s *Session[C, R]) Retry(serial uint64, command C) (*Request[C, R], error) {
 	data, err := s.node.encode(host.SessionHeaderBytes, command)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
 	if serial < s.lowest || serial-s.lowest >= uint64(len(s.released)) || s.released[serial-s.lowest] {
 		return nil, fmt.Errorf("balsa: command %d of the session is not open", serial)
 	}
-	return &Ticket[C, R]{session: s, serial: serial, version: version, data: data, uncertain: true}, nil
+	return &Request[C, R]{session: s, serial: serial, version: version, data: data, uncertain: true}, nil
 }
 
 // Release declares that the result of a command is no longer wanted. If the command has not been applied by the time
@@ -156,27 +156,27 @@ func (s *Session[C, R]) Release(serial uint64) {
 	s.released = slices.Delete(s.released, 0, n)
 }
 
-// Ticket is a command with its serial number in a session, which makes retries idempotent. It is not safe for
+// Request is a command with its serial number in a session, which makes retries idempotent. It is not safe for
 // concurrent use.
-type Ticket[C, R any] struct {
+type Request[C, R any] struct {
 	session *Session[C, R]
 	serial  uint64
 	// data has space for the host's header, followed by the command. The first attempt proposes it without a copy.
 	data      []byte
-	version   int // of the command: see Versioned
+	version   int // of the command: see VersionedStateMachine
 	tried     bool
 	uncertain bool // an attempt had an unknown outcome, so the command may have been applied
 
 	done   bool
 	result Result[R]
-	err    error // ErrAnswerLost, or nil
+	err    error // ErrResultUnavailable, or nil
 }
 
 // Serial returns the command's serial number, for Session.Retry.
-func (t *Ticket[C, R]) Serial() uint64 { return t.serial }
+func (t *Request[C, R]) Serial() uint64 { return t.serial }
 
-// Release abandons the command: see Session.Release. It is not needed once the ticket has a result.
-func (t *Ticket[C, R]) Release() { t.session.Release(t.serial) }
+// Release abandons the command: see Session.Release. It is not needed once the request has a result.
+func (t *Request[C, R]) Release() { t.session.Release(t.serial) }
 
 // Propose replicates the command, and returns its result. It retries across leader changes and network failures until
 // ctx ends. It can be called again after any error and, after Session.Retry, on another member. The command is applied
@@ -186,11 +186,11 @@ func (t *Ticket[C, R]) Release() { t.session.Release(t.serial) }
 //
 //   - ErrNotCommitted: no attempt has taken effect, or ever will.
 //   - ErrUnknownOutcome: an attempt may have taken effect, or may still do so. Call Propose again to find out.
-//   - ErrAnswerLost: the command was applied, at Result.Index, but this member does not have its result. A retry also
-//     fails with it if the result does not survive encoding (see Codec): it never returns another value.
+//   - ErrResultUnavailable: the command was applied, at Result.Index, but this member does not have its result. A retry
+//     also fails with it if the result does not survive encoding (see Codec): it never returns another value.
 //
 // If the error also wraps ErrSessionExpired, retrying is pointless.
-func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
+func (t *Request[C, R]) Propose(ctx context.Context) (Result[R], error) {
 	for !t.done {
 		err := t.try(ctx)
 		switch {
@@ -211,8 +211,8 @@ func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 	return t.result, t.err
 }
 
-// try proposes the command once. If it returns nil, the ticket is done.
-func (t *Ticket[C, R]) try(ctx context.Context) error {
+// try proposes the command once. If it returns nil, the request is done.
+func (t *Request[C, R]) try(ctx context.Context) error {
 	n, w := t.session.node, &waiter[R]{}
 	if err := n.mayPropose(ctx, t.version); err != nil {
 		return err
@@ -226,7 +226,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	w.InSession(host.SessionCommand{Session: t.session.id, Serial: t.serial, Wanted: t.session.wanted()})
 	index, err := n.propose(ctx, &w.Proposal)
 	switch {
-	case errors.Is(err, ErrAnswerLost):
+	case errors.Is(err, ErrResultUnavailable):
 		t.err = err
 		if cause := n.machine.lastStoreErr.Load(); cause != nil {
 			t.err = errorf("%w; the latest result that could not be stored: %v", err, *cause)
@@ -238,7 +238,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	if b, kept, duplicate := w.Answer(); duplicate && kept {
 		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
 		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
-			t.err = errorf("%w: it cannot be decoded: %w", ErrAnswerLost, err)
+			t.err = errorf("%w: it cannot be decoded: %w", ErrResultUnavailable, err)
 		}
 	}
 	t.Release()

@@ -52,7 +52,7 @@ func proposeAcrossSnapshot(t *testing.T) (err error, passed bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ticket, err := session.Ticket("in doubt")
+	ticket, err := session.NewRequest("in doubt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,11 +100,11 @@ func testTicketTriedAgainLeavesTheFirstTry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, err := session.Ticket("not needed")
+	before, err := session.NewRequest("not needed")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ticket, err := session.Ticket("twice")
+	ticket, err := session.NewRequest("twice")
 	if err != nil {
 		t.Fatal(err)
 	}

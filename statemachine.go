@@ -15,7 +15,8 @@ import (
 // Balsa calls the methods from one goroutine at a time. The application's goroutines may read the state after Node.Read
 // has returned. The state machine must synchronise these reads with Apply.
 //
-// A state machine that keeps its state on disk also implements Durable. Package balsatest checks this contract.
+// A state machine that keeps its state on disk also implements OnDiskStateMachine. Package balsatest checks this
+// contract.
 type StateMachine[C, R any] interface {
 	// Apply applies the entries of batch in order, and sets each result with Entry.Reply. An application-level failure
 	// (a missing key, an insufficient balance) is a value of R too, the same on every member.
@@ -32,8 +33,8 @@ type StateMachine[C, R any] interface {
 	// the writer fails.
 	Snapshot() (write func(io.Writer) error, err error)
 	// Restore replaces the whole state with a snapshot from this member or another. An error stops this member. r fails
-	// when the member stops, or when the context of Open or Join ends. Return that error: the partial state is not
-	// used, and the next start restores it again.
+	// when the member stops, or when the context of Open or StartGroup ends. Return that error: the partial state is
+	// not used, and the next start restores it again.
 	Restore(r io.Reader) error
 }
 
@@ -117,8 +118,9 @@ func NewEntry[C, R any](i Index, t Term, command C, reply func(R)) Entry[C, R] {
 	return e
 }
 
-// Durable is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At startup
-// such a state machine is not restored from a snapshot: it resumes from its own state, with the commands after it.
+// OnDiskStateMachine is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At
+// startup such a state machine is not restored from a snapshot: it resumes from its own state, with the commands after
+// it.
 //
 // That state has an applied index: the Index and Term of the last entry that it reflects. The rules are:
 //
@@ -134,11 +136,11 @@ func NewEntry[C, R any](i Index, t Term, command C, reply func(R)) Entry[C, R] {
 //     older than the newest snapshot, is restored from that snapshot.
 //
 // Apply receives only entries after the applied index, in ascending order. It should reject all others: if a wrapper
-// hides the methods of Durable, Balsa does not detect them, and replays entries that the state already has.
+// hides the methods of OnDiskStateMachine, Balsa does not detect them, and replays entries that the state already has.
 //
-// A Durable state machine still takes snapshots. Members that lag far behind need them, and the log is compacted only
+// An OnDiskStateMachine still takes snapshots. Members that lag far behind need them, and the log is compacted only
 // up to a snapshot.
-type Durable interface {
+type OnDiskStateMachine interface {
 	// Applied returns the applied index and term of the state on disk, or zeros if there is no state yet. Open calls it
 	// before all other methods.
 	Applied() (Index, Term, error)
@@ -149,14 +151,14 @@ type Durable interface {
 	Sync() error
 }
 
-// RestorerAt is implemented by a Durable state machine whose snapshots do not contain the applied index. Balsa calls
+// RestorerAt is implemented by an OnDiskStateMachine whose snapshots do not contain the applied index. Balsa calls
 // RestoreAt instead of Restore, with the index and term that the new state must record.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }
 
-// SoleKeeper is a Durable state machine that needs no full snapshots for log compaction: its own files are the only
-// copy of the state on this member. Open detects it by its methods.
+// OnDemandSnapshotter is an OnDiskStateMachine that needs no full snapshots for log compaction: its own files are the
+// only copy of the state on this member. Open detects it by its methods.
 //
 // Other state machines write their whole state to a snapshot before the log is compacted, which for a large state is
 // slow and doubles the disk usage. While KeepsAlone reports yes, a compaction costs only a Sync and a small file. A
@@ -169,9 +171,9 @@ type RestorerAt interface {
 //     and Open fails with ErrStateLost.
 //   - The applied index must be exact: that of the last entry passed to Apply, even if its command changed nothing.
 //   - Reading the state offline, or copying it, takes the state machine's files as well as the data directory.
-//   - Releases of Balsa without SoleKeeper can no longer open the data directory.
-type SoleKeeper interface {
-	Durable
+//   - Releases of Balsa without OnDemandSnapshotter can no longer open the data directory.
+type OnDemandSnapshotter interface {
+	OnDiskStateMachine
 	// KeepsAlone reports whether the log may be compacted without a full snapshot. Balsa calls it before each
 	// compaction, from the goroutine that calls Apply, so the result may change at run time.
 	//

@@ -16,19 +16,19 @@ import (
 	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 
-// Versioned is implemented by a state machine whose commands have changed since its first release, with new kinds or
-// new fields that matter. It makes rolling upgrades safe. Open detects it by its methods.
+// VersionedStateMachine is implemented by a state machine whose commands have changed since its first release, with new
+// kinds or new fields that matter. It makes rolling upgrades safe. Open detects it by its methods.
 //
 // Old binaries cannot apply such commands, so none enters the log until every member supports its version. Until then
-// Propose rejects it with ErrNotUnderstood, and names the members to upgrade. Commands of version 1 always pass. There
-// is nothing to call or enable.
+// Propose rejects it with ErrUnsupportedVersion, and names the members to upgrade. Commands of version 1 always pass.
+// There is nothing to call or enable.
 //
 // Once the log has a command of a new version, a member with an old binary stops before that command, and Node.Err or
 // the error of Open names the version that it needs. It never applies or skips a command that it does not support, and
 // as a learner it is not promoted. Before that first command, any member can be rolled back.
 //
-// A state machine that does not implement Versioned supports version 1.
-type Versioned[C any] interface {
+// A state machine that does not implement VersionedStateMachine supports version 1.
+type VersionedStateMachine[C any] interface {
 	// CommandVersion returns the newest command version that this binary supports. It is a constant: increment it
 	// whenever commands change.
 	CommandVersion() int
@@ -37,9 +37,9 @@ type Versioned[C any] interface {
 	VersionOf(command C) int
 }
 
-// ErrNotUnderstood reports an unsupported command version. It is wrapped, with ErrNotCommitted, if not every member has
-// confirmed that it supports the command's version. See Versioned.
-var ErrNotUnderstood = errors.New("balsa: not every member supports the command")
+// ErrUnsupportedVersion is wrapped, with ErrNotCommitted, if not every member has confirmed that it supports the
+// command's version. See VersionedStateMachine.
+var ErrUnsupportedVersion = errors.New("balsa: not every member supports the command")
 
 // versionCheck serializes the queries for the peers' command versions, and caches the last result.
 type versionCheck struct {
@@ -81,7 +81,7 @@ func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 		return nil
 	case version > int(n.machine.CommandVersion()):
 		return errorf("%w: %w: it needs version %d, but this binary's CommandVersion is %d",
-			ErrNotCommitted, ErrNotUnderstood, version, n.machine.CommandVersion())
+			ErrNotCommitted, ErrUnsupportedVersion, version, n.machine.CommandVersion())
 	}
 	select {
 	case n.versions.lock <- struct{}{}:
@@ -141,7 +141,7 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 		return nil
 	}
 	return errorf("%w: %w: it needs version %d: %s",
-		ErrNotCommitted, ErrNotUnderstood, version, strings.Join(advice, "; "))
+		ErrNotCommitted, ErrUnsupportedVersion, version, strings.Join(advice, "; "))
 }
 
 // versionAdvice returns what the operator must do before member m supports a version, or "" if nothing. A member that
@@ -149,7 +149,7 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
 	// A member with an older Balsa does not support the query, and responds that the address is unknown.
-	info, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
+	info, err := n.config.FindMemberByAddress(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
 	switch {
 	case err == nil && (info.Member == m.ID || info.Member == 0) && info.Version < Index(version):
 		return fmt.Sprintf("start member %x with the newer binary, it supports version %d",

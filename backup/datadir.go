@@ -16,7 +16,7 @@ import (
 // snapshot does not contain the keys, they are read from the server's on-disk store.
 func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	store, dir, err := loadDataDir(path, "", o)
-	if errors.Is(err, balsa.ErrStateElsewhere) && o.OpenDisk != nil {
+	if errors.Is(err, balsa.ErrExternalState) && o.OpenDisk != nil {
 		if store, dir, err = loadDataDir(path, path, o); err != nil {
 			return nil, Info{}, err
 		}
@@ -35,13 +35,13 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 }
 
 // loadDataDir reads a data directory into a store that starts with the contents of source.
-func loadDataDir(path, source string, o Options) (*kv.Store, balsa.Folder, error) {
+func loadDataDir(path, source string, o Options) (*kv.Store, balsa.DataDirInfo, error) {
 	store, machine, err := o.OpenDisk.store(source, dirBytes(filepath.Join(path, datadir.SnapshotsDir)))
 	if err != nil {
-		return nil, balsa.Folder{}, err
+		return nil, balsa.DataDirInfo{}, err
 	}
 	config := balsa.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
-	dir, err := balsa.LoadFolder(config, machine)
+	dir, err := balsa.LoadDataDir(config, machine)
 	if err != nil {
 		closeStore(store)
 	}

@@ -34,7 +34,7 @@ type RestoreOptions struct {
 // must not be used afterwards. Before a member can start from the directory, the data is read back and verified with
 // HashKV. Info describes the new cluster's initial state. Leases restart with their full TTL.
 //
-// config identifies the member and its cluster: see balsa.RestoreFolder and, for a server, package server/bootstrap.
+// config identifies the member and its cluster: see balsa.InitDataDir and, for a server, package server/bootstrap.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
 	if o.Raise = cmp.Or(o.Raise, RaiseDefault); o.KeepRevisions {
 		o.Raise = 0
@@ -52,7 +52,7 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 		return Info{}, err
 	}
 	p := progress{report: o.Progress}
-	err = balsa.RestoreFolder(config, balsa.State{
+	err = balsa.InitDataDir(config, balsa.InitialState{
 		Write: func(w io.Writer) error { return write(io.MultiWriter(w, &p)) },
 		Check: func(r io.Reader) error {
 			p.total, p.done = p.done, 0

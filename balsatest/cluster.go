@@ -146,7 +146,7 @@ func (c *Cluster[M, C, R]) CatchUp() {
 	for _, m := range c.members {
 		if m.state == running {
 			c.await(fmt.Sprintf("member %d to catch up", m.ID), func(ctx context.Context) error {
-				_, err := m.node.Read(ctx, balsa.AtLeast(index))
+				_, err := m.node.Read(ctx, balsa.MinIndex(index))
 				return err
 			})
 		}

@@ -124,7 +124,7 @@ func TestAllInABubble(t *testing.T) {
 		}
 		conn.Close()
 
-		if err := leader.Node().Transfer(t.Context(), away.ID); err != nil || c.Leader() != away {
+		if err := leader.Node().TransferLeadership(t.Context(), away.ID); err != nil || c.Leader() != away {
 			t.Errorf("the lead was not handed over: %v", err)
 		}
 	})

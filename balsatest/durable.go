@@ -34,8 +34,8 @@ type Disk[C, R any] struct {
 	Rot func(r *rand.Rand) (what string)
 }
 
-// Durable tests that a state machine meets the contract of balsa.Durable. disk returns a new, empty disk on every call.
-// command and o are as for StateMachine, which tests the rest of the contract.
+// Durable tests that a state machine meets the contract of balsa.OnDiskStateMachine. disk returns a new, empty disk on
+// every call. command and o are as for StateMachine, which tests the rest of the contract.
 func Durable[C, R any](t *testing.T, disk func() Disk[C, R], command func(*rand.Rand) C, o Options[C, R]) {
 	for _, c := range durableChecks(disk) {
 		t.Run(c.name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 type durablePlayer[C, R any] struct {
 	*player[C, R]
 	disk       Disk[C, R]
-	durable    balsa.Durable
+	durable    balsa.OnDiskStateMachine
 	synced     int // entries that were applied at the last Sync
 	appliedMax int // upper bound on the entries that the state may include
 	// restoring is the number of entries in the snapshot that is being restored, or zero.
@@ -101,8 +101,8 @@ func (k *durablePlayer[C, R]) open() {
 	k.s.opened = append(k.s.opened, k.machine)
 	k.s.codec, _ = balsa.CodecsFor(k.machine)
 	var ok bool
-	if k.durable, ok = k.machine.(balsa.Durable); !ok {
-		failf("%T does not implement balsa.Durable", k.machine)
+	if k.durable, ok = k.machine.(balsa.OnDiskStateMachine); !ok {
+		failf("%T does not implement balsa.OnDiskStateMachine", k.machine)
 	}
 	k.applied = k.appliedCount()
 	if k.restoring > 0 && (k.applied == 0 || k.applied == k.restoring) {
@@ -245,7 +245,7 @@ func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 		k.run(min(k.applied+s.some(), s.length))
 		at := k.applied
 		synced := make(chan error, 1)
-		go func(d balsa.Durable) { synced <- d.Sync() }(k.durable)
+		go func(d balsa.OnDiskStateMachine) { synced <- d.Sync() }(k.durable)
 		k.run(min(k.applied+2*s.some(), s.length))
 		if err := <-synced; err != nil {
 			failf("%s: Sync: %v", k.name, err)

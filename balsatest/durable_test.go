@@ -301,10 +301,11 @@ func TestDurablePlanted(t *testing.T) {
 	}
 }
 
-// TestDurableMistaken: a state machine that does not implement balsa.Durable fails the test, instead of being skipped.
+// TestDurableMistaken: a state machine that does not implement balsa.OnDiskStateMachine fails the test, instead of
+// being skipped.
 func TestDurableMistaken(t *testing.T) {
 	disk := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return newTable(), nil })
-	expectDurableFailure(t, "crashes", "does not implement balsa.Durable", disk, Options[order, string]{})
+	expectDurableFailure(t, "crashes", "does not implement balsa.OnDiskStateMachine", disk, Options[order, string]{})
 	broken := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return nil, errors.New("no disk") })
 	expectDurableFailure(t, "crashes", "on an empty disk cannot be opened: no disk", broken, Options[order, string]{})
 }

@@ -94,7 +94,7 @@ func (s *sum) Restore(r io.Reader) error {
 	return s.save()
 }
 
-var _ balsa.Durable = (*sum)(nil)
+var _ balsa.OnDiskStateMachine = (*sum)(nil)
 
 // sumDisk returns an in-memory disk. For a state machine on real files, Crash can copy the directory, which simulates a
 // killed process. Storage engines often have a test file system that can simulate a power failure.

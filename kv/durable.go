@@ -14,8 +14,8 @@ type DurableStore struct{ *Store }
 
 var (
 	_ balsa.StateMachine[Command, Response] = DurableStore{}
-	_ balsa.Durable                         = DurableStore{}
-	_ balsa.SoleKeeper                      = DurableStore{}
+	_ balsa.OnDiskStateMachine              = DurableStore{}
+	_ balsa.OnDemandSnapshotter             = DurableStore{}
 	_ balsa.RestorerAt                      = DurableStore{}
 	_ capability.Revisioned                 = DurableStore{}
 	_ io.Closer                             = DurableStore{}
@@ -48,7 +48,7 @@ func openState(disk Disk, cacheBytes int64) (state, error) {
 	return s, nil
 }
 
-// Applied implements balsa.Durable. It first writes all applied commands to the disk.
+// Applied implements balsa.OnDiskStateMachine. It first writes all applied commands to the disk.
 func (s DurableStore) Applied() (balsa.Index, balsa.Term, error) {
 	_ = s.disk.writeBacklog() // the store records the error; the disk is consistent without the backlog
 	stored := s.disk.disk.State()
@@ -60,7 +60,7 @@ func (s DurableStore) RestoreAt(r io.Reader, i balsa.Index, t balsa.Term) error 
 	return s.restoreOnDisk(r, i, t)
 }
 
-// Sync implements balsa.Durable.
+// Sync implements balsa.OnDiskStateMachine.
 func (s DurableStore) Sync() error {
 	s.mu.RLock()
 	d := s.disk
@@ -81,8 +81,8 @@ func (s DurableStore) Sync() error {
 	return nil
 }
 
-// KeepsAlone implements balsa.SoleKeeper: it reports whether log compaction can do without a full snapshot. Full
-// snapshots are needed as long as members can be downgraded to a release that keeps its keys in memory.
+// KeepsAlone implements balsa.OnDemandSnapshotter: it reports whether log compaction can do without a full snapshot.
+// Full snapshots are needed as long as members can be downgraded to a release that keeps its keys in memory.
 func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), s.Level() > 1 }
 
 // Close syncs the store, so that the next start need not reapply commands, and closes the disk once all reads have

@@ -386,7 +386,7 @@ func (c Config) member(id uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// Cluster returns the cluster ID that clients see, and that balsa.FolderOwner reads from a data directory.
+// Cluster returns the cluster ID that clients see, and that balsa.DataDirOwner reads from a data directory.
 func (c Config) Cluster() uint64 {
 	first := balsa.Config{ClusterID: c.ClusterID, Join: c.Join}
 	for _, m := range c.Members {
@@ -396,7 +396,7 @@ func (c Config) Cluster() uint64 {
 }
 
 // Founder returns the initial member configuration, with which the Raft node bootstraps the cluster, for
-// balsa.RestoreFolder.
+// balsa.InitDataDir.
 func (c Config) Founder() balsa.Config {
 	return balsa.Config{Dir: c.Dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID, Members: c.peers()}
 }

@@ -120,7 +120,7 @@ func TestLeaderRequiredDuringTransfer(t *testing.T) {
 		leader, target := all[0], all[1]
 		time.Sleep(3 * time.Second) // the target must have saved all entries
 		resume := target.stallWALSyncs(t)
-		go leader.Node.Transfer(t.Context(), target.Status().ID)
+		go leader.Node.TransferLeadership(t.Context(), target.Status().ID)
 		eventually(t, "the target campaigns", func() bool { return !target.View.HasLeader() })
 		time.AfterFunc(target.config.HeartbeatInterval, resume)
 		caller{t, target.conn}.mustCall("Range", `key:"a"`, "hasleader", "true")

@@ -348,7 +348,7 @@ func TestPendingRenewalsMoveToTheNewLeader(t *testing.T) {
 			}
 		}
 		time.Sleep(wanRoundTrip)
-		if err := members[0].node.Transfer(t.Context(), balsa.NodeID(members[2].config.ID)); err != nil {
+		if err := members[0].node.TransferLeadership(t.Context(), balsa.NodeID(members[2].config.ID)); err != nil {
 			t.Error(err)
 		}
 		transferred := time.Now()

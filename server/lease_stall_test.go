@@ -153,7 +153,7 @@ func TestNewLeaderRenewsBehindAStalledApplier(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		members, id := newPausableCluster(t)
 		members.stallAppliers(t)
-		if err := members[0].node.Transfer(t.Context(), balsa.NodeID(members[1].config.ID)); err != nil {
+		if err := members[0].node.TransferLeadership(t.Context(), balsa.NodeID(members[1].config.ID)); err != nil {
 			t.Fatal(err)
 		}
 		members.expectRenewals(t, 8*time.Second, id)
@@ -239,7 +239,7 @@ func TestNewLeaderRenewsAnUnappliedGrant(t *testing.T) {
 		time.Sleep(time.Second)
 		members.stallAppliers(t)
 		members.commitUnapplied(t, kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 5}})
-		if err := members[0].node.Transfer(t.Context(), balsa.NodeID(members[1].config.ID)); err != nil {
+		if err := members[0].node.TransferLeadership(t.Context(), balsa.NodeID(members[1].config.ID)); err != nil {
 			t.Fatal(err)
 		}
 		members.expectRenewals(t, time.Second, 1)

@@ -127,7 +127,7 @@ func testLeaseSurvivesLeaderChange(t *testing.T) {
 		leader := slices.IndexFunc(servers, (*testServer).isLeading)
 		if n < 3 && leader >= 0 {
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-			servers[leader].node.Transfer(ctx, servers[(leader+1)%3].node.Status().ID)
+			servers[leader].node.TransferLeadership(ctx, servers[(leader+1)%3].node.Status().ID)
 			cancel()
 		}
 		for range 5 {

@@ -179,7 +179,7 @@ var (
 	_ levelAsker                       = diagnosedStore{}
 	_ capability.Diagnoser             = diagnosedStore{}
 	_ capability.Checkpointer          = diagnosedStore{}
-	_ balsa.SoleKeeper                 = diagnosedStore{}
+	_ balsa.OnDemandSnapshotter        = diagnosedStore{}
 	_ balsa.RestorerAt                 = diagnosedStore{}
 	_ io.Closer                        = diagnosedStore{}
 )
@@ -221,7 +221,7 @@ type sizer interface{ Size() int64 }
 
 // nextSnapshotBytes estimates the size of the next snapshot.
 func nextSnapshotBytes(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
-	if m, ok := sm.(balsa.SoleKeeper); ok {
+	if m, ok := sm.(balsa.OnDemandSnapshotter); ok {
 		if _, alone := m.KeepsAlone(); alone {
 			return 0
 		}

@@ -44,7 +44,7 @@ func testServersSpeakTLS(t *testing.T) {
 			t.Errorf("OrClear: %v, errors in the status: %q", orClear, status.Errors)
 		}
 		plain := balsa.Config{Network: one.config.env.Network}
-		if _, err := plain.FindPlace(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
+		if _, err := plain.FindMemberByAddress(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
 			t.Errorf("OrClear: %v, a plaintext lookup: %v", orClear, err)
 		}
 		if !orClear {

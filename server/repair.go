@@ -191,7 +191,7 @@ func (s *Server) rebuildSources(ctx context.Context) (peers []func([]byte) ([]by
 func (s *Server) repairServiceDesc() *grpc.ServiceDesc {
 	hasState := func(_ context.Context, first *wrapperspb.UInt64Value) (*wrapperspb.BoolValue, error) {
 		st := s.Status()
-		intact := st.Repair == "" && s.member.Node.Behind() == nil
+		intact := st.Repair == "" && s.member.Node.CheckCaughtUp() == nil
 		return wrapperspb.Bool(intact && uint64(st.AppliedIndex)+1 >= first.Value), nil
 	}
 	readCorrupt := func(_ context.Context, request *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {

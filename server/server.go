@@ -306,7 +306,7 @@ func (s *Server) transferLeadership() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
 	defer cancel()
-	if err := s.member.Node.Transfer(ctx, 0); err != nil {
+	if err := s.member.Node.TransferLeadership(ctx, 0); err != nil {
 		s.config.Logger.Info("failed to transfer leadership", "error", err)
 	}
 }

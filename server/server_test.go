@@ -79,11 +79,11 @@ type faultyNode struct {
 	close   func() error
 }
 
-func (n *faultyNode) Behind() error {
+func (n *faultyNode) CheckCaughtUp() error {
 	if why := n.behind.Load(); why != nil {
 		return *why
 	}
-	return n.Node.Behind()
+	return n.Node.CheckCaughtUp()
 }
 
 // A test may call Close before the server does.
@@ -96,7 +96,7 @@ func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv
 	return n.Node.Propose(ctx, c)
 }
 
-func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
+func (n *faultyNode) Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error) {
 	if f := n.read.Load(); f != nil {
 		if err := (*f)(ctx); err != nil {
 			return 0, err
@@ -114,11 +114,11 @@ func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
 	return n.Node.ChangeMembers(ctx, c)
 }
 
-func (n *faultyNode) Transfer(ctx context.Context, to balsa.NodeID) error {
+func (n *faultyNode) TransferLeadership(ctx context.Context, to balsa.NodeID) error {
 	if f := n.lead.Load(); f != nil {
 		return (*f)(to)
 	}
-	return n.Node.Transfer(ctx, to)
+	return n.Node.TransferLeadership(ctx, to)
 }
 
 func (n *faultyNode) Status() balsa.Status {

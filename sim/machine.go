@@ -39,8 +39,9 @@ type Machine[C, R any] struct {
 	// SameBytes declares that state machines with equal state write byte-identical snapshots. Test then checks it.
 	// Balsa does not require it.
 	SameBytes bool
-	// Disk replaces New for a state machine that implements balsa.Durable. It returns a new, empty disk on every call.
-	// Each member has one disk. Disk.Crash is called when the member crashes, and Disk.Open when it restarts.
+	// Disk replaces New for a state machine that implements balsa.OnDiskStateMachine. It returns a new, empty disk on
+	// every call. Each member has one disk. Disk.Crash is called when the member crashes, and Disk.Open when it
+	// restarts.
 	//
 	// If the disk has a Disk.Room, as those of Memory do, it is sometimes full. Whichever method hits that, Disk.Open
 	// included, must return an error that wraps the disk's syscall.ENOSPC. The member stops, and is restarted until

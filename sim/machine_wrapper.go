@@ -40,8 +40,8 @@ func (v *visitor[C, R]) Open() {
 		if v.disk == nil {
 			v.machine = v.New()
 		} else if v.machine, err = v.disk.Open(); err == nil {
-			if _, ok := v.machine.(balsa.Durable); !ok {
-				err = fmt.Errorf("%T does not implement balsa.Durable", v.machine)
+			if _, ok := v.machine.(balsa.OnDiskStateMachine); !ok {
+				err = fmt.Errorf("%T does not implement balsa.OnDiskStateMachine", v.machine)
 			}
 		}
 		return err
@@ -359,7 +359,7 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 		return 0, 0, v.openErr
 	}
 	err = v.call("Applied", func() (err error) {
-		i, term, err = v.machine.(balsa.Durable).Applied()
+		i, term, err = v.machine.(balsa.OnDiskStateMachine).Applied()
 		return err
 	})
 	if err != nil {
@@ -391,7 +391,7 @@ func (v *visitor[C, R]) Sync() error { return v.withDiskError("Sync", v.sync) }
 
 func (v *visitor[C, R]) sync() error {
 	at := v.lastApplied
-	err := v.call("Sync", v.machine.(balsa.Durable).Sync)
+	err := v.call("Sync", v.machine.(balsa.OnDiskStateMachine).Sync)
 	if err == nil && !v.errored {
 		v.disk.synced = at
 		v.disk.fresh = v.disk.fresh && at == 0
@@ -401,14 +401,14 @@ func (v *visitor[C, R]) sync() error {
 
 // IsSoleKeeper implements cluster.EmbeddedDurable.
 func (v *visitor[C, R]) IsSoleKeeper() bool {
-	_, is := v.machine.(balsa.SoleKeeper)
+	_, is := v.machine.(balsa.OnDemandSnapshotter)
 	return is
 }
 
 // KeepsAlone implements cluster.EmbeddedDurable.
 func (v *visitor[C, R]) KeepsAlone() (stateBytes int64, yes bool) {
 	v.call("KeepsAlone", func() error {
-		stateBytes, yes = v.machine.(balsa.SoleKeeper).KeepsAlone()
+		stateBytes, yes = v.machine.(balsa.OnDemandSnapshotter).KeepsAlone()
 		return nil
 	})
 	return stateBytes, yes

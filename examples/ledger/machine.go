@@ -29,13 +29,13 @@ const bank = "bank"
 // The file's buckets. The applied index is written in the same transaction as the state that it describes.
 var accounts, transfers, meta = []byte("accounts"), []byte("transfers"), []byte("place")
 
-// ledger is the state machine. Its file is this member's only copy of the state: see balsa.SoleKeeper.
+// ledger is the state machine. Its file is this member's only copy of the state: see balsa.OnDemandSnapshotter.
 type ledger struct {
 	dir string
 	db  atomic.Pointer[bbolt.DB] // Restore replaces it while requests read
 }
 
-var _ balsa.SoleKeeper = (*ledger)(nil)
+var _ balsa.OnDemandSnapshotter = (*ledger)(nil)
 
 func open(dir string) (*ledger, error) {
 	l := &ledger{dir: dir}

@@ -74,7 +74,7 @@ func open(ctx context.Context, config balsa.Config, initial []balsa.Member, spli
 	if h.Host, err = balsa.OpenHost(ctx, config); err != nil {
 		return nil, err
 	}
-	if h.node, err = balsa.Join(ctx, h.Host, group, h.directory); err != nil {
+	if h.node, err = balsa.StartGroup(ctx, h.Host, group, h.directory); err != nil {
 		return nil, errors.Join(err, h.Host.Close())
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -185,7 +185,7 @@ func (h *host) join(ctx context.Context, s shard) error {
 	}
 	r := &replica{id: s.ID, store: newStore()}
 	var err error
-	if r.node, err = balsa.Join(ctx, h.Host, group, r.store); err != nil {
+	if r.node, err = balsa.StartGroup(ctx, h.Host, group, r.store); err != nil {
 		return err
 	}
 	shardCtx, stop := context.WithCancel(h.ctx)

@@ -55,7 +55,7 @@ type Report struct {
 	Elections []Election `json:"elections,omitzero"` // of the last ElectionWindow, oldest first
 
 	Alarms []Alarm `json:"alarms,omitzero"`
-	// See balsa.Status and balsa.Node.Behind.
+	// See balsa.Status and balsa.Node.CheckCaughtUp.
 	Stopped     string `json:"stopped,omitzero"`
 	Repair      string `json:"repair,omitzero"`
 	Divergence  string `json:"divergence,omitzero"`

@@ -11,7 +11,7 @@ import (
 
 // Backlog has a member's lease commands that are committed, but not yet applied. The zero value knows no entries.
 type Backlog struct {
-	readLevel balsa.Level // constant once the group is joined
+	readLevel balsa.ReadConsistency // constant once the group is joined
 
 	mu sync.Mutex
 	backlogState
@@ -32,7 +32,7 @@ type Observed struct {
 	store   capability.LeaseStore
 }
 
-var _ capability.LogObserved[balsa.Level] = Observed{}
+var _ capability.LogObserved[balsa.ReadConsistency] = Observed{}
 
 // Observe returns the Observed for a state machine that wraps store.
 func (b *Backlog) Observe(store *kv.Store) Observed {
@@ -40,13 +40,13 @@ func (b *Backlog) Observe(store *kv.Store) Observed {
 }
 
 // ObserveLog implements capability.LogObserved.
-func (o Observed) ObserveLog(readIndex balsa.Level) capability.LogObserver {
+func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) capability.LogObserver {
 	o.backlog.readLevel, o.backlog.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
 	return &observer{backlog: o.backlog, store: o.store}
 }
 
 // ReadLevel returns the level of a read that confirms the commit index, but does not wait until it is applied.
-func (b *Backlog) ReadLevel() balsa.Level { return b.readLevel }
+func (b *Backlog) ReadLevel() balsa.ReadConsistency { return b.readLevel }
 
 // Covers reports whether the store and the backlog together have all that a renewal must know of the log up to i.
 func (b *Backlog) Covers(i balsa.Index) bool {

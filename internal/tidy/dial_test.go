@@ -32,7 +32,8 @@ var (
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
 		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "network.go:bind",
-		"transport/ask.go:Ask", "lookup.go:FindPlace", "lookup.go:FindMember",
+		"transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
+		"deprecated.go:FindPlace", "deprecated.go:FindMember",
 		"internal/network/endpoint/dial.go:Dialer",
 	}
 )
@@ -62,7 +63,7 @@ func checkDialing(src *source) (found []finding) {
 				ast.Inspect(decl, func(n ast.Node) bool {
 					if name := bypass(f, n); name != "" {
 						found = append(found, src.at(n.Pos(),
-							"%s bypasses Config.Network: use the transport, or config.FindPlace", name))
+							"%s bypasses Config.Network: use the transport, or config.FindMemberByAddress", name))
 					}
 					return true
 				})
@@ -94,7 +95,7 @@ func bypass(f *file, n ast.Node) string {
 		}
 		// Without type information, only the receiver's name distinguishes these from the methods of TLS, which dial
 		// TCP.
-		if (name == "FindMember" || name == "FindPlace") && receiver != "config" ||
+		if slices.Contains([]string{"FindMember", "FindMemberByAddress", "FindPlace"}, name) && receiver != "config" ||
 			name == "Ask" && !slices.Contains([]string{"transport", "t", "m"}, receiver) {
 			return name
 		}

@@ -50,7 +50,7 @@ func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
 		"different one", s.Server.Dir, s.firstURL(), s.Server.Name, id)
 	return response{
 		peers: startup.Known, cluster: cluster, member: id,
-		cause: condition.New(condition.Lost, lost, "", balsa.ErrReplaced),
+		cause: condition.New(condition.Lost, lost, "", balsa.ErrDataDirLost),
 	}
 }
 
@@ -230,14 +230,14 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 func (s *starter) askForRepair(ctx context.Context) response {
 	peers, endKnown := s.readSummary()
 	own := s.state.Identity
-	ask := func(ctx context.Context, peer string) (balsa.Place, error) {
+	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
 		p, err := s.findSelf(ctx, peer)
 		if err != nil || endKnown || p.Cluster != own.ClusterID {
 			return p, err
 		}
 		const noLeader = 1 // see replaceQuery in package balsa
 		query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(own.Member), own.ClusterID)
-		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, query)
+		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
 		if err != nil || a.Version == noLeader {
 			p.Version = 0
 		}

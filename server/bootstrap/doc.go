@@ -16,7 +16,7 @@
 // Config are used only to find the other members. docs/operate/startup.md has the rules for every kind of directory.
 //
 // With Server.AutoReplace, Open waits until the cluster has replaced a directory that is lost or unusable (see
-// balsa.Replace). If the error of Wait wraps balsa.ErrReplaced, call Open again.
+// balsa.Replace). If the error of Wait wraps balsa.ErrDataDirLost, call Open again.
 //
 // Ports and the data directory are checked first, and the membership is changed last. So a failed start does not leave
 // behind a member that never runs.

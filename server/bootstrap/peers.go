@@ -15,15 +15,15 @@ import (
 // peerReply is a peer's response to a membership lookup for this server, or the error of that lookup.
 type peerReply struct {
 	peer   string
-	lookup balsa.Place
+	lookup balsa.MemberLookup
 	err    error
 }
 
 // askAt asks each peer which member has this server's peer URLs.
 func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
-	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.Place, err error) {
+	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.MemberLookup, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
-			lookup, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, about)
+			lookup, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, about)
 			if i == 0 || best.Member == 0 {
 				best, err = lookup, failure
 			}
@@ -34,9 +34,9 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 
 // findSelf asks a peer for this member by ID, because this server may have moved, and its address may be unknown or
 // another member's. Older members support only lookups by address.
-func (s *starter) findSelf(ctx context.Context, peer string) (balsa.Place, error) {
+func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup, error) {
 	dial := balsa.Config{TLS: s.Server.PeerTLS}
-	self, err := dial.FindPlace(ctx, peer, "")
+	self, err := dial.FindMemberByAddress(ctx, peer, "")
 	switch {
 	case err != nil:
 		return self, err
@@ -45,13 +45,13 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.Place, error
 	case len(s.PeerURLs) == 0:
 		return self, errors.New("the query needs a peer address, and this server has none")
 	}
-	return dial.FindPlace(ctx, peer, addressOf(s.PeerURLs[0]))
+	return dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
 }
 
 // askAll queries all peers concurrently.
 func askAll(
 	ctx context.Context, peers []string, timeout time.Duration,
-	ask func(ctx context.Context, peer string) (balsa.Place, error),
+	ask func(ctx context.Context, peer string) (balsa.MemberLookup, error),
 ) (all []peerReply) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

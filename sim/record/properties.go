@@ -204,7 +204,7 @@ var Properties = map[string]property{
 	},
 	"Durable": {
 		"A durable state machine reports no command as applied that it was not given, and loses none that it synced.",
-		"balsa.Durable", aboutDisk,
+		"balsa.OnDiskStateMachine", aboutDisk,
 	},
 
 	"Companion": {

@@ -86,7 +86,7 @@ func TestArchiveReportsFailedPruning(t *testing.T) {
 			if s := a.Leader().Node().Status().Archive; !strings.Contains(s.Error, "not pruned") || s.Newest.IsZero() {
 				t.Errorf("the status is %+v", s)
 			}
-			if err := a.Leader().Node().Transfer(t.Context(), 0); err != nil {
+			if err := a.Leader().Node().TransferLeadership(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(3 * time.Second)
@@ -234,7 +234,7 @@ func TestFollowerUploadsNoPlaintext(t *testing.T) {
 		first.Stop()
 		first.Start()
 		a.write(10)
-		if err := a.Leader().Node().Transfer(t.Context(), first.ID); err != nil {
+		if err := a.Leader().Node().TransferLeadership(t.Context(), first.ID); err != nil {
 			t.Fatal(err)
 		}
 		a.write(41)

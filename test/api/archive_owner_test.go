@@ -263,7 +263,7 @@ func TestRestoreFromFileContinuesTheArchive(t *testing.T) {
 
 // withOrigin changes the origin of a restored directory to one that only the server writes.
 func (s site) withOrigin(config balsa.Config, change func(*datadir.Origin)) balsa.Config {
-	cluster, _, err := balsa.FolderOwner(config.Dir)
+	cluster, _, err := balsa.DataDirOwner(config.Dir)
 	origin := datadir.ReadOrigin(vfs.OS(), config.Dir, cluster)
 	change(&origin)
 	s.must(errors.Join(err, origin.Write(vfs.OS(), config.Dir, cluster)))

@@ -72,7 +72,7 @@ func (a *archived) write(n int) {
 	}
 }
 
-func expectArchived(t *testing.T, a *balsa.Archive, target balsa.ArchiveTarget, want int) balsa.Replayed {
+func expectArchived(t *testing.T, a *balsa.Archive, target balsa.ArchiveTarget, want int) balsa.ReplayResult {
 	t.Helper()
 	m := &hashedAdder{}
 	r, err := balsa.ReplayArchive(t.Context(), a, target, m, nil)
@@ -161,7 +161,7 @@ func TestArchiveRejectsUnknownTimes(t *testing.T) {
 		a.write(5)
 		late.Start()
 		a.write(5)
-		if err := a.Leader().Node().Transfer(t.Context(), late.ID); err != nil {
+		if err := a.Leader().Node().TransferLeadership(t.Context(), late.ID); err != nil {
 			t.Fatal(err)
 		}
 		a.bucket.down.Store(false)
@@ -316,13 +316,13 @@ func TestRestoreArchive(t *testing.T) {
 	})
 	awaitFullBackup(t, c.nodes[0])
 	session := c.session(0)
-	ticket, err := session.Ticket(5)
+	ticket, err := session.NewRequest(5)
 	state := session.State()
 	c.expectResult(ticketOf(t, ticket, err), 5)
 	for round := range 3 {
 		c.add(0, 1)
 		c.stop(0)
-		for _, want := range []error{balsa.ErrFolderInUse, nil} {
+		for _, want := range []error{balsa.ErrDataDirNotEmpty, nil} {
 			_, err := balsa.RestoreArchive(t.Context(), c.config(0), archive, newestMoment, &adder{})
 			if !errors.Is(err, want) {
 				t.Fatalf("round %d: %v, want %v", round, err, want)

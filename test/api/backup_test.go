@@ -13,7 +13,7 @@ import (
 )
 
 // backup takes a backup on member i.
-func (c *cluster) backup(i int, level balsa.Level) ([]byte, balsa.Backup) {
+func (c *cluster) backup(i int, level balsa.ReadConsistency) ([]byte, balsa.Backup) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
@@ -37,7 +37,7 @@ func (c *cluster) mustRestore(i int, backup []byte) {
 func TestBackup(t *testing.T) {
 	old := newCluster(t, 3)
 	session := old.session(0)
-	ticket, err := session.Ticket(5)
+	ticket, err := session.NewRequest(5)
 	state := session.State()
 	old.expectResult(ticketOf(t, ticket, err), 5)
 	old.add(1, 1)
@@ -147,7 +147,7 @@ func TestRestoreRejects(t *testing.T) {
 	old := newCluster(t, 1)
 	old.add(0, 7)
 	stored, _ := old.backup(0, balsa.Linearizable)
-	if _, err := balsa.Restore(old.config(0), bytes.NewReader(stored)); !errors.Is(err, balsa.ErrFolderInUse) {
+	if _, err := balsa.Restore(old.config(0), bytes.NewReader(stored)); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
 		t.Errorf("restore into a non-empty directory: %v", err)
 	}
 	c := unstarted(t, 1)

@@ -98,7 +98,7 @@ func (g *soloCluster) startDuplicate() member {
 func (g *soloCluster) expectStop(twin member) {
 	g.t.Helper()
 	time.Sleep(1500 * time.Millisecond)
-	if err := twin.Err(); !errors.Is(err, balsa.ErrBegunTwice) || !errors.Is(err, balsa.ErrFailed) {
+	if err := twin.Err(); !errors.Is(err, balsa.ErrDuplicateBootstrap) || !errors.Is(err, balsa.ErrFailed) {
 		g.t.Fatalf("the duplicate is a %s with the sum %d: %v", twin.Status().Role, twin.machine.value(), err)
 	}
 }
@@ -113,7 +113,8 @@ func TestDuplicateBootstrap(t *testing.T) {
 		g.disks[1] = g.disks[1].Crash(memfs.CrashConfig{})
 		twin.Close()
 		for _, join := range []bool{false, true} {
-			if _, err := balsa.Open(t.Context(), g.config(1, join), &adder{}); !errors.Is(err, balsa.ErrBegunTwice) {
+			_, err := balsa.Open(t.Context(), g.config(1, join), &adder{})
+			if !errors.Is(err, balsa.ErrDuplicateBootstrap) {
 				t.Fatalf("the next start: %v", err)
 			}
 		}

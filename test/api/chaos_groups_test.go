@@ -152,7 +152,7 @@ func (g *chaosGroup) join(l *chaosProcess, config balsa.GroupConfig) {
 	s := &chaosReplica{group: g, life: l}
 	s.machine.replica = s
 	var err error
-	if s.Node, err = balsa.Join(context.Background(), l.Host, config, &s.machine); err != nil {
+	if s.Node, err = balsa.StartGroup(context.Background(), l.Host, config, &s.machine); err != nil {
 		g.checkIn(l, err)
 		return
 	}

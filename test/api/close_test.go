@@ -86,8 +86,8 @@ func TestCloseTwice(t *testing.T) {
 	if _, err := n.Propose(t.Context(), 1); !errors.Is(err, balsa.ErrClosed) || !errors.Is(err, balsa.ErrNotCommitted) {
 		t.Errorf("propose: %v", err)
 	}
-	for _, level := range []balsa.Level{balsa.Linearizable, balsa.Lease, balsa.Local, balsa.AtLeast(1 << 40),
-		balsa.AtMostOld(time.Hour)} {
+	for _, level := range []balsa.ReadConsistency{balsa.Linearizable, balsa.Lease, balsa.Local,
+		balsa.MinIndex(1 << 40), balsa.MaxStaleness(time.Hour)} {
 		if _, err := n.Read(t.Context(), level); !errors.Is(err, balsa.ErrClosed) {
 			t.Errorf("read at level %d: %v", level, err)
 		}
@@ -212,7 +212,7 @@ func TestCloseEndsEveryCall(t *testing.T) {
 		call("propose", 20, func() error { _, err := n.Propose(ctx, 1); return err }, outcome)
 		call("propose in a session", 10, func() error { _, err := session.Propose(ctx, 1); return err }, outcome)
 		call("a ticket", 5, func() error {
-			ticket, err := kept.Ticket(1)
+			ticket, err := kept.NewRequest(1)
 			if err != nil {
 				return err
 			}
@@ -226,12 +226,12 @@ func TestCloseEndsEveryCall(t *testing.T) {
 			}
 			return err
 		}, outcome)
-		for _, level := range []balsa.Level{balsa.Linearizable, balsa.Lease, balsa.Local, balsa.AtLeast(1 << 40),
-			balsa.AtMostOld(time.Millisecond)} {
+		for _, level := range []balsa.ReadConsistency{balsa.Linearizable, balsa.Lease, balsa.Local,
+			balsa.MinIndex(1 << 40), balsa.MaxStaleness(time.Millisecond)} {
 			call(fmt.Sprintf("read %v", level), 10, func() error { _, err := n.Read(ctx, level); return err }, always)
 		}
 		call("change", 2, func() error { return n.ChangeMembers(ctx, balsa.Change{Members: added}) }, always)
-		call("transfer", 2, func() error { return n.Transfer(ctx, 0) }, always)
+		call("transfer", 2, func() error { return n.TransferLeadership(ctx, 0) }, always)
 		callers.Go(func() { <-n.Done() })
 		for calls.Load() < 100 {
 			time.Sleep(time.Millisecond)

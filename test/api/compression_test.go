@@ -25,7 +25,7 @@ func snapshotVersion(dir string) (version byte) {
 	return version
 }
 
-// TestCompressionIsTransparent: LoadFolder, Open, Restore and the archive need no setting to read what a member with
+// TestCompressionIsTransparent: LoadDataDir, Open, Restore and the archive need no setting to read what a member with
 // compression has written, and a snapshot without the setting allows a rollback.
 func TestCompressionIsTransparent(t *testing.T) {
 	t.Parallel()
@@ -55,7 +55,7 @@ func TestCompressionIsTransparent(t *testing.T) {
 	check(balsa.Restore(restored, &backup))
 	for _, config := range []balsa.Config{plain, restored} {
 		var c counter
-		if check(balsa.LoadFolder(config, &c)); c.sum != 7 {
+		if check(balsa.LoadDataDir(config, &c)); c.sum != 7 {
 			t.Errorf("loaded the sum %d from %s", c.sum, config.Dir)
 		}
 	}

@@ -18,7 +18,7 @@ func TestForceNewClusterOnHostWithNetwork(t *testing.T) {
 		var first member
 		for _, c := range configs {
 			h, machine := started(balsa.OpenHost(ctx, c))(t), &adder{}
-			n := started(balsa.Join(ctx, h, balsa.GroupConfig{ID: 7, Members: c.Members}, machine))(t)
+			n := started(balsa.StartGroup(ctx, h, balsa.GroupConfig{ID: 7, Members: c.Members}, machine))(t)
 			if hosts = append(hosts, h); len(hosts) == 1 {
 				first = member{n, machine}
 			}
@@ -33,7 +33,7 @@ func TestForceNewClusterOnHostWithNetwork(t *testing.T) {
 		hosts[2].Abort()
 		orFatal(balsa.ForceNewCluster(ctx, configs[0], true))(t)
 		h, machine := started(balsa.OpenHost(ctx, configs[0]))(t), &adder{}
-		member{started(balsa.Join(ctx, h, balsa.GroupConfig{ID: 7}, machine))(t), machine}.add(t, 1, 6)
+		member{started(balsa.StartGroup(ctx, h, balsa.GroupConfig{ID: 7}, machine))(t), machine}.add(t, 1, 6)
 	})
 }
 
@@ -49,7 +49,7 @@ func TestForceNewClusterSkipsGroupWithoutEntries(t *testing.T) {
 		f.change = func(c *balsa.Config) { c.SnapshotLogBytes, c.LogTailBytes = 500, 1 }
 		f.startHosts(0, 1)
 		config := balsa.GroupConfig{ID: 7, Members: f.members[:1]}
-		leader := started(balsa.Join(t.Context(), f.hosts[0], config, &unsendableSum{}))(t)
+		leader := started(balsa.StartGroup(t.Context(), f.hosts[0], config, &unsendableSum{}))(t)
 		f.g.addOnes(leader, 50)
 		learner := f.join(1, balsa.GroupConfig{ID: 7, Join: config.Cluster()})
 		f.g.must(leader.ChangeMembers(shortCtx(t), balsa.Change{Members: f.members, Begin: true}))

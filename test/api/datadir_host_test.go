@@ -135,7 +135,7 @@ func TestJoinIsCorrected(t *testing.T) {
 		restored := f.join(0, balsa.GroupConfig{ID: 7})
 		restored.expect(t, 3)
 		f.g.must(restored.Close())
-		_, err := balsa.Join(t.Context(), f.hosts[0], three, &adder{})
+		_, err := balsa.StartGroup(t.Context(), f.hosts[0], three, &adder{})
 		expectError(t, err, "other members")
 	})
 }
@@ -145,7 +145,8 @@ func TestJoinThatCannotWork(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		f.startHosts(0, 1, 2)
 		time.Sleep(10 * time.Second) // until the hosts have a leader, Join cannot know who is a host
-		_, err := balsa.Join(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 1, Members: servers(1, 8, 9)}, &adder{})
+		group := balsa.GroupConfig{ID: 1, Members: servers(1, 8, 9)}
+		_, err := balsa.StartGroup(t.Context(), f.hosts[0], group, &adder{})
 		expectError(t, err, "[8 9] are not hosts")
 		f.join(0, balsa.GroupConfig{ID: 2, Members: servers(1, 2, 9)})
 
@@ -164,7 +165,7 @@ func TestJoinThatCannotWork(t *testing.T) {
 			f.g.must(h.Remove(3))
 		}
 		time.Sleep(10 * time.Second) // for the hosts to have a leader
-		_, err = balsa.Join(t.Context(), f.hosts[0], config, &adder{})
+		_, err = balsa.StartGroup(t.Context(), f.hosts[0], config, &adder{})
 		expectError(t, err, "was removed from all hosts")
 		f.expectGroups(0, 2)
 
@@ -200,13 +201,13 @@ func TestDirectoryOfTheOtherKind(t *testing.T) {
 					if f.g.disks[1] = disk; c.unmarked {
 						f.g.must(disk.Remove("data/" + kind))
 					}
-					folder := orFatal(balsa.ReadFolder(f.config(0)))(t)
+					folder := orFatal(balsa.InspectDataDir(f.config(0)))(t)
 					before := disk.String()
 					_, err := open[other]()
 					expectError(t, err, "or use another directory")
-					_, err = balsa.LoadFolder(f.config(0), &adder{})
+					_, err = balsa.LoadDataDir(f.config(0), &adder{})
 					if isHost := kind == "host"; (err != nil) != isHost || (folder.Groups != nil) != isHost {
-						t.Errorf("%s: LoadFolder returned %v, and ReadFolder %v", kind, err, folder)
+						t.Errorf("%s: LoadDataDir returned %v, and InspectDataDir %v", kind, err, folder)
 					}
 					if after := disk.String(); after != before {
 						t.Errorf("%s: the files were\n%sand are\n%s", kind, before, after)
@@ -218,7 +219,7 @@ func TestDirectoryOfTheOtherKind(t *testing.T) {
 	}
 }
 
-// TestHostSurvives: ReadFolder lists a host's groups, and ForceNewCluster recovers those of which it is a member.
+// TestHostSurvives: InspectDataDir lists a host's groups, and ForceNewCluster recovers those of which it is a member.
 func TestHostSurvives(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		f.startHosts(0, 1, 2)
@@ -233,7 +234,7 @@ func TestHostSurvives(t *testing.T) {
 		want := written.Status()
 		f.cutPower(0, 1, 2)
 
-		folder := orFatal(balsa.ReadFolder(f.config(0)))(t)
+		folder := orFatal(balsa.InspectDataDir(f.config(0)))(t)
 		got := folder.Groups[1]
 		if len(folder.Groups) != 3 || len(folder.Members) != 3 || got.Cluster != want.Cluster ||
 			got.SnapshotIndex == 0 || got.LastIndex != want.LastIndex || got.LastTerm != want.Term ||
@@ -370,7 +371,7 @@ func TestSharedWALBound(t *testing.T) {
 							machine = soleDiscarder{machines[at]}
 						}
 						config := balsa.GroupConfig{ID: balsa.GroupID(id + 1), Members: members}
-						n = orFatal(balsa.Join(t.Context(), f.hosts[i], config, machine))(t)
+						n = orFatal(balsa.StartGroup(t.Context(), f.hosts[i], config, machine))(t)
 					}
 					return n
 				}

@@ -143,9 +143,9 @@ func TestForceNewClusterIsRejected(t *testing.T) {
 	}
 }
 
-func (c *cluster) folder(i int) balsa.Folder {
+func (c *cluster) folder(i int) balsa.DataDirInfo {
 	c.t.Helper()
-	f, err := balsa.ReadFolder(c.config(i))
+	f, err := balsa.InspectDataDir(c.config(i))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func TestReadFolder(t *testing.T) {
 	c := newCluster(t, 3)
 	start := time.Now()
 	c.add(0, 1)
-	if _, err := balsa.ReadFolder(c.config(0)); !errors.Is(err, balsa.ErrLocked) {
+	if _, err := balsa.InspectDataDir(c.config(0)); !errors.Is(err, balsa.ErrLocked) {
 		t.Errorf("while the member runs: %v", err)
 	}
 	c.read(2)
@@ -188,17 +188,17 @@ func TestReadFolder(t *testing.T) {
 	if err := os.Rename(c.config(0).Dir, moved.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := balsa.ReadFolder(moved); err != nil || got.Written.IsZero() {
+	if got, err := balsa.InspectDataDir(moved); err != nil || got.Written.IsZero() {
 		t.Errorf("in %s: last written at %v: %v", moved.Dir, got.Written, err)
 	}
-	if _, err := balsa.ReadFolder(balsa.Config{Dir: t.TempDir()}); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := balsa.InspectDataDir(balsa.Config{Dir: t.TempDir()}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("empty directory: %v", err)
 	}
 }
 
 // TestFolderString: the description says which entries are known to be committed.
 func TestFolderString(t *testing.T) {
-	f := balsa.Folder{Dir: "d", Cluster: 0xabc, Member: 1, LastTerm: 3, LastIndex: 70,
+	f := balsa.DataDirInfo{Dir: "d", Cluster: 0xabc, Member: 1, LastTerm: 3, LastIndex: 70,
 		Members: []balsa.Member{{ID: 1}, {ID: 0x1f, Address: "a:1"}}}
 	for _, test := range []struct {
 		snapshot balsa.Index
@@ -223,7 +223,7 @@ func TestFolderString(t *testing.T) {
 	if want := "Their state is not in the snapshots"; !strings.Contains(f.String(), want) {
 		t.Errorf("%q is not in\n%v", want, f)
 	}
-	if empty := (balsa.Folder{Dir: "d", Member: 1}).String(); !strings.Contains(empty, "There is nothing in it") ||
+	if empty := (balsa.DataDirInfo{Dir: "d", Member: 1}).String(); !strings.Contains(empty, "There is nothing in it") ||
 		strings.Contains(empty, "force a new cluster") {
 		t.Errorf("an empty log: %s", empty)
 	}

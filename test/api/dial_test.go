@@ -104,7 +104,7 @@ func TestPeerStreamWithAReleasedMember(t *testing.T) {
 	defer node.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
-	for err = nil; !errors.Is(err, balsa.ErrNoConversation); _, err = node.Dial(ctx, 1) {
+	for err = nil; !errors.Is(err, balsa.ErrStreamsUnsupported); _, err = node.Dial(ctx, 1) {
 		if ctx.Err() != nil {
 			t.Fatalf("it is not recognised: %v", err)
 		}

@@ -39,7 +39,7 @@ func testEvents(t *testing.T, c *cluster) {
 				events, last = append(events, e), status
 			}
 			end := events[len(events)-1]
-			if events[0].Kind != balsa.EventNow || events[0].Missed != 0 || end.Kind != balsa.EventStopped ||
+			if events[0].Kind != balsa.EventResync || events[0].Missed != 0 || end.Kind != balsa.EventStopped ||
 				!errors.Is(end.Err, balsa.ErrClosed) || last.Stopped == "" || end.Err != n.Err() {
 				t.Errorf("member %x: %v, and at last %+v", last.ID, events, last)
 			}
@@ -82,7 +82,7 @@ func TestEventsEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for e := range c.nodes[0].Events(ctx) {
-		if e.Kind == balsa.EventNow && e.Leader != 1 {
+		if e.Kind == balsa.EventResync && e.Leader != 1 {
 			t.Errorf("the first event does not say who leads: %v", e)
 		}
 		time.AfterFunc(time.Millisecond, cancel)

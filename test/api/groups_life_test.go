@@ -111,7 +111,7 @@ func (b *blocking) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 func TestOneGroupBlocks(t *testing.T) {
 	f := newFleet(t, 1)
 	machine := &blocking{busy: make(chan struct{}, 1), goOn: make(chan struct{})}
-	stuck, err := balsa.Join(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 1, Members: f.members}, machine)
+	stuck, err := balsa.StartGroup(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 1, Members: f.members}, machine)
 	if err != nil {
 		t.Fatal(err)
 	}

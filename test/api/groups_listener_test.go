@@ -17,7 +17,8 @@ func TestGroupListeners(t *testing.T) {
 		ctx, configs := simulatedMinute(t), configsInMemory(2)
 		from, to := started(balsa.OpenHost(ctx, configs[0]))(t), started(balsa.OpenHost(ctx, configs[1]))(t)
 		join := func(h *balsa.Host, id balsa.GroupID) *balsa.Node[int, int] {
-			return started(balsa.Join(ctx, h, balsa.GroupConfig{ID: id, Members: configs[0].Members}, &adder{}))(t)
+			group := balsa.GroupConfig{ID: id, Members: configs[0].Members}
+			return started(balsa.StartGroup(ctx, h, group, &adder{}))(t)
 		}
 		dialers := map[byte]*balsa.Node[int, int]{'a': join(from, 1), 'b': join(from, 2), 'c': join(from, 3)}
 		dial := func(group byte) error {

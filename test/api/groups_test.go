@@ -85,7 +85,7 @@ type member struct {
 func (f *fleet) join(i int, config balsa.GroupConfig) member {
 	f.t.Helper()
 	machine := &adder{}
-	n, err := balsa.Join(f.t.Context(), f.hosts[i], config, machine)
+	n, err := balsa.StartGroup(f.t.Context(), f.hosts[i], config, machine)
 	if err != nil {
 		f.t.Fatalf("host %d joins group %d: %v", i, config.ID, err)
 	}
@@ -169,7 +169,7 @@ func (f *faulty) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
 func TestOneGroupFails(t *testing.T) {
 	f := newFleet(t, 1)
 	config := balsa.GroupConfig{ID: 1, Members: f.members}
-	bad, err := balsa.Join(t.Context(), f.hosts[0], config, &faulty{})
+	bad, err := balsa.StartGroup(t.Context(), f.hosts[0], config, &faulty{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +235,7 @@ func TestGroupConfigThatCannotBe(t *testing.T) {
 		"that no other member has":                    {ID: 1, Members: []balsa.Member{{ID: 1}, {ID: 1}}},
 		"set GroupConfig.Members or GroupConfig.Join": {ID: 1},
 	} {
-		if _, err := balsa.Join(t.Context(), f.hosts[0], config, &adder{}); err == nil ||
+		if _, err := balsa.StartGroup(t.Context(), f.hosts[0], config, &adder{}); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%+v was rejected with %v, want %q", config, err, want)
 		}

@@ -68,7 +68,7 @@ func TestYoungGroupsLosePower(t *testing.T) {
 func TestJoinedTwice(t *testing.T) {
 	f := newFleet(t, 1)
 	first := f.joinAll(42)[0]
-	_, err := balsa.Join(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 42}, &adder{})
+	_, err := balsa.StartGroup(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 42}, &adder{})
 	if !errors.Is(err, host.ErrJoined) || !strings.Contains(err.Error(), "group 42;") {
 		t.Errorf("the second Join: %v", err)
 	}

@@ -152,7 +152,7 @@ type slowMember struct {
 	*balsa.Node[int, int]
 	t      *testing.T
 	id     balsa.NodeID
-	kind   string // "memory", "Durable" or "SoleKeeper"
+	kind   string // "memory", "Durable" or "OnDemandSnapshotter"
 	hosted bool   // it is a group of a Host
 	host   *balsa.Host
 	log    warnings
@@ -204,7 +204,7 @@ func (m *slowMember) open(ctx context.Context) (err error) {
 	switch m.kind {
 	case "Durable":
 		machine = slowDurable{m.slowCounter}
-	case "SoleKeeper":
+	case "OnDemandSnapshotter":
 		machine = slowSoleKeeper{slowDurable{m.slowCounter}}
 	default:
 		machine = m.slowCounter
@@ -220,7 +220,7 @@ func (m *slowMember) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	m.Node, err = balsa.Join(ctx, m.host, balsa.GroupConfig{ID: 1, Members: c.Members}, machine)
+	m.Node, err = balsa.StartGroup(ctx, m.host, balsa.GroupConfig{ID: 1, Members: c.Members}, machine)
 	return err
 }
 
@@ -238,7 +238,7 @@ func (m *slowMember) stop() {
 	m.Node, m.host = nil, nil
 }
 
-func (m *slowMember) propose(n int) (all []*balsa.Pending[int]) {
+func (m *slowMember) propose(n int) (all []*balsa.Future[int]) {
 	p := m.Pipeline()
 	for range n {
 		all = append(all, p.Propose(m.t.Context(), 1))
@@ -381,10 +381,10 @@ func TestStopInterrupts(t *testing.T) {
 		start      slowOperation
 	}{
 		{"restore", "memory", slowInstall}, {"restore", "Durable", slowInstall},
-		{"restore of a lost state", "SoleKeeper", slowStateRestore},
-		{"replay", "SoleKeeper", slowReplay(1000)},
+		{"restore of a lost state", "OnDemandSnapshotter", slowStateRestore},
+		{"replay", "OnDemandSnapshotter", slowReplay(1000)},
 		{"snapshot", "Durable", slowSnapshot}, {"backup", "memory", slowBackup},
-		{"outgoing snapshot", "SoleKeeper", slowOutgoing},
+		{"outgoing snapshot", "OnDemandSnapshotter", slowOutgoing},
 	} {
 		for _, way := range stops {
 			t.Run(op.name+"/"+op.kind+"/"+way.name, func(t *testing.T) {
@@ -588,7 +588,7 @@ func TestCloseBesideSlowSnapshots(t *testing.T) {
 		m.write(1)
 		for id := range balsa.GroupID(16) {
 			other := &slowCounter{t: m.t}
-			n, err := balsa.Join(m.t.Context(), m.host, balsa.GroupConfig{ID: id + 2, Members: servers(1)}, other)
+			n, err := balsa.StartGroup(m.t.Context(), m.host, balsa.GroupConfig{ID: id + 2, Members: servers(1)}, other)
 			m.must(err)
 			_, err = n.Propose(m.t.Context(), 1)
 			m.must(err)

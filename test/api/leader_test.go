@@ -20,7 +20,7 @@ func withAdders(t *testing.T, test func(*testing.T, *adders)) {
 
 func mustLead(t *testing.T, n *balsa.Node[int, int]) context.Context {
 	t.Helper()
-	leading, term, err := n.Lead(t.Context())
+	leading, term, err := n.WaitLeadership(t.Context())
 	if s := n.Status(); err != nil || s.Term != term || s.Leader != s.ID {
 		t.Fatalf("term %d, error %v, status %+v", term, err, s)
 	}
@@ -36,7 +36,7 @@ func TestLeadFencesProposals(t *testing.T) {
 			t.Fatal(err, failed)
 		}
 		for _, to := range []balsa.NodeID{second.ID, first.ID} { // a later term of the same member does not count
-			if err := c.Leader().Node().Transfer(t.Context(), to); err != nil {
+			if err := c.Leader().Node().TransferLeadership(t.Context(), to); err != nil {
 				t.Fatal(err)
 			}
 			if context.Cause(leading) != balsa.ErrNotLeader {
@@ -83,7 +83,7 @@ func TestLeadEndsWithTheNode(t *testing.T) {
 	withAdders(t, func(t *testing.T, c *adders) {
 		leading, follower := mustLead(t, c.Leader().Node()), c.Follower().Node()
 		time.AfterFunc(time.Second, func() { follower.Close() })
-		if _, _, err := follower.Lead(t.Context()); !errors.Is(err, balsa.ErrClosed) || leading.Err() != nil {
+		if _, _, err := follower.WaitLeadership(t.Context()); !errors.Is(err, balsa.ErrClosed) || leading.Err() != nil {
 			t.Errorf("the follower: %v; the leader: %v", err, leading.Err())
 		}
 		if c.Leader().Node().Abort(); leading.Err() == nil {

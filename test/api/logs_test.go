@@ -54,7 +54,7 @@ func TestLogsNameMembers(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for _, n := range c.nodes {
-		message += fmt.Sprint(" ", n.Status().MembersPending, n.Transfer(t.Context(), first+9))
+		message += fmt.Sprint(" ", n.Status().MembersPending, n.TransferLeadership(t.Context(), first+9))
 	}
 	for i := range slices.Backward(c.members) { // which writes the queued lines
 		c.stop(i)
@@ -118,7 +118,7 @@ func TestBlockedLoggerDelaysNoWrite(t *testing.T) {
 		f.startHosts(0, 1, 2)
 		var n *balsa.Node[[]byte, int]
 		for _, h := range f.hosts {
-			n = orFatal(balsa.Join(t.Context(), h, balsa.GroupConfig{ID: 1, Members: f.members}, &discarder{}))(t)
+			n = orFatal(balsa.StartGroup(t.Context(), h, balsa.GroupConfig{ID: 1, Members: f.members}, &discarder{}))(t)
 		}
 		f.g.must(f.hosts[0].Close())
 		orFatal(n.Propose(simulatedMinute(t), []byte("x")))(t)

@@ -79,7 +79,7 @@ func checkOldLog[C any](t *testing.T, stored string, decoded, lossy C, field str
 	}
 }
 
-// TestRetryReturnsTheFirstResult: a retry returns an equal value, or ErrAnswerLost with the field's name.
+// TestRetryReturnsTheFirstResult: a retry returns an equal value, or ErrResultUnavailable with the field's name.
 func TestRetryReturnsTheFirstResult(t *testing.T) {
 	type outcome struct{ Value any }
 	checkRetries(t, "", outcome{"a"}, outcome{map[string]any{"a": 1.5}}, outcome{})
@@ -90,7 +90,7 @@ func TestRetryReturnsTheFirstResult(t *testing.T) {
 	checkRetries(t, "panic", nilTime{})
 }
 
-// checkRetries expects ErrAnswerLost with lost in its message, unless lost is empty.
+// checkRetries expects ErrResultUnavailable with lost in its message, unless lost is empty.
 func checkRetries[R any](t *testing.T, lost string, results ...R) {
 	t.Helper()
 	n, err := openOne(t, t.TempDir(), &echo[R]{func(c string) (R, bool) { return results[len(c)], true }})
@@ -119,7 +119,7 @@ func checkRetries[R any](t *testing.T, lost string, results ...R) {
 		}
 		switch r, err := ticket.Propose(t.Context()); {
 		case lost == "" && err == nil && reflect.DeepEqual(r.Value, want):
-		case lost != "" && errors.Is(err, balsa.ErrAnswerLost) && strings.Contains(err.Error(), lost):
+		case lost != "" && errors.Is(err, balsa.ErrResultUnavailable) && strings.Contains(err.Error(), lost):
 		default:
 			t.Errorf("the retry returns %#v, %v; the first attempt returned %#v", r.Value, err, want)
 		}

@@ -54,7 +54,7 @@ func TestMemberNamesSurvive(t *testing.T) {
 		_, err = balsa.Restore(restored, &file)
 		c.check(err)
 		restored.Members = nil
-		folder, err := balsa.ReadFolder(restored)
+		folder, err := balsa.InspectDataDir(restored)
 		c.check(err)
 		expectMembers(t, folder.Members, want)
 
@@ -63,7 +63,7 @@ func TestMemberNamesSurvive(t *testing.T) {
 		}
 		_, err = balsa.ForceNewCluster(c.ctx, c.configs[0], true)
 		c.check(err)
-		folder, err = balsa.ReadFolder(c.configs[0])
+		folder, err = balsa.InspectDataDir(c.configs[0])
 		c.check(err)
 		expectMembers(t, folder.Members, want[:1])
 	})
@@ -78,7 +78,7 @@ func TestMemberNamesInGroups(t *testing.T) {
 		for _, config := range configs {
 			h := started(balsa.OpenHost(ctx, config))(t)
 			expectMembers(t, h.Status().Hosts, all)
-			nodes = append(nodes, started(balsa.Join(ctx, h, group, &adder{}))(t))
+			nodes = append(nodes, started(balsa.StartGroup(ctx, h, group, &adder{}))(t))
 			group.Members, group.Join = nil, group.Cluster()
 		}
 		if err := nodes[0].AddMember(ctx, balsa.Member{ID: 2}); err != nil {

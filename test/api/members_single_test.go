@@ -111,7 +111,7 @@ func TestAddMemberConcurrently(t *testing.T) {
 		}
 		for i := range 9 {
 			time.Sleep(2 * time.Millisecond)
-			c.nodes[i%3].Transfer(c.ctx, c.all[(i+1)%3].ID) // fails on a follower
+			c.nodes[i%3].TransferLeadership(c.ctx, c.all[(i+1)%3].ID) // fails on a follower
 		}
 		calls.Wait()
 		t.Logf("joined in %v of simulated time", time.Since(start))

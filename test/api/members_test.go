@@ -160,7 +160,7 @@ func TestM10_WipedMember(t *testing.T) {
 			t.Errorf("the wiped member says %v", err)
 		}
 	}
-	expectStop(balsa.ErrReplaced, "remove this member and add a new one")
+	expectStop(balsa.ErrDataDirLost, "remove this member and add a new one")
 	fresh := c.newMember()
 	i := c.join(fresh)
 	members := slices.Clone(c.members)
@@ -298,13 +298,13 @@ func TestFindPlace(t *testing.T) {
 	c := newCluster(t, 3)
 	four := c.newMember()
 	c.mustChange(0, append(slices.Clone(c.members), balsa.Member{ID: four.ID, Address: four.Address, Learner: true})...)
-	place, err := (balsa.Config{}).FindPlace(t.Context(), c.members[c.leader()].Address, four.Address)
+	place, err := (balsa.Config{}).FindMemberByAddress(t.Context(), c.members[c.leader()].Address, four.Address)
 	if err != nil || place.Cluster != c.nodes[0].Status().Cluster || place.Member != four.ID ||
 		place.Incarnation != 0 || place.Version == 0 {
 		t.Errorf("%+v, %v", place, err)
 	}
 	for about, want := range map[string]balsa.NodeID{c.members[0].Address: c.members[0].ID, "127.0.0.1:1": 0} {
-		got, err := balsa.Config{}.FindPlace(t.Context(), c.members[2].Address, about)
+		got, err := balsa.Config{}.FindMemberByAddress(t.Context(), c.members[2].Address, about)
 		if err != nil || got.Member != want || got.Member == 0 && got.Incarnation != 0 {
 			t.Errorf("%s: %+v, %v", about, got, err)
 		}
@@ -313,15 +313,16 @@ func TestFindPlace(t *testing.T) {
 	old := c.members[2]
 	five := balsa.Member{ID: 9, Address: old.Address}
 	c.mustRequest(0, balsa.Change{Members: append(slices.Clone(c.members[:2]), five), Begin: true})
-	if got, err := (balsa.Config{}).FindPlace(t.Context(), c.members[c.leader()].Address, old.Address); err != nil ||
+	peer := c.members[c.leader()].Address
+	if got, err := (balsa.Config{}).FindMemberByAddress(t.Context(), peer, old.Address); err != nil ||
 		got.Member != five.ID || got.Incarnation != 0 {
 		t.Errorf("the new one: %+v, %v", got, err)
 	}
-	if cluster, member, err := balsa.FolderOwner(c.config(1).Dir); err != nil || cluster != place.Cluster ||
+	if cluster, member, err := balsa.DataDirOwner(c.config(1).Dir); err != nil || cluster != place.Cluster ||
 		member != c.members[1].ID {
 		t.Errorf("the directory belongs to cluster %x, member %d, %v", cluster, member, err)
 	}
-	if _, _, err := balsa.FolderOwner(t.TempDir()); !errors.Is(err, os.ErrNotExist) {
+	if _, _, err := balsa.DataDirOwner(t.TempDir()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("not a data directory: %v", err)
 	}
 }

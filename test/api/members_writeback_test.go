@@ -45,7 +45,7 @@ func withChangers(t *testing.T, test func(t *testing.T, all []balsa.Member, at c
 					}
 					h := started(balsa.OpenHost(t.Context(), config))(t)
 					if kind == "group" {
-						return changerOf(started(balsa.Join(t.Context(), h, group, &adder{}))(t))
+						return changerOf(started(balsa.StartGroup(t.Context(), h, group, &adder{}))(t))
 					}
 					return changer{func() ([]balsa.Member, uint64) {
 						s := h.Status()

@@ -37,7 +37,7 @@ func testMonotonic(t *testing.T, c *cluster) {
 		!errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("alone: as of %d, %v", i, err)
 	}
-	if err := c.nodes[0].Behind(); !errors.Is(err, balsa.ErrNoLeader) {
+	if err := c.nodes[0].CheckCaughtUp(); !errors.Is(err, balsa.ErrNoLeader) {
 		t.Errorf("alone: behind: %v", err)
 	}
 
@@ -45,7 +45,7 @@ func testMonotonic(t *testing.T, c *cluster) {
 	if i, err := c.nodes[0].Read(ctx, balsa.Monotonic); err != nil || i < shown || c.machines[0].value() != 1 {
 		t.Errorf("with another one: %d as of %d, %v", c.machines[0].value(), i, err)
 	}
-	if err := c.nodes[0].Behind(); err != nil {
+	if err := c.nodes[0].CheckCaughtUp(); err != nil {
 		t.Errorf("with another one: behind: %v", err)
 	}
 }

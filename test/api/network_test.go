@@ -51,7 +51,7 @@ func simulatedMinute(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestNetworkWithTLS: version checks, FindPlace and the guard of ForceNewCluster dial as the members do.
+// TestNetworkWithTLS: version checks, FindMemberByAddress and the guard of ForceNewCluster dial as the members do.
 func TestNetworkWithTLS(t *testing.T) {
 	for _, manyGroups := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestNetworkWithTLS(t *testing.T) {
 				if manyGroups {
 					h := started(balsa.OpenHost(ctx, configs[i]))(t)
 					group := balsa.GroupConfig{ID: 7, Members: configs[i].Members}
-					nodes = append(nodes, started(balsa.Join(ctx, h, group, newNewerTab()))(t))
+					nodes = append(nodes, started(balsa.StartGroup(ctx, h, group, newNewerTab()))(t))
 				} else {
 					nodes = append(nodes, started(balsa.Open(ctx, configs[i], newNewerTab()))(t))
 				}
@@ -73,13 +73,13 @@ func TestNetworkWithTLS(t *testing.T) {
 				t.Errorf("many groups %v: propose a command of version 2: %v", manyGroups, err)
 			}
 			members, joining := configs[0].Members, balsa.Config{Network: configs[0].Network, TLS: secure}
-			place, err := joining.FindPlace(ctx, members[0].Address, members[1].Address)
+			place, err := joining.FindMemberByAddress(ctx, members[0].Address, members[1].Address)
 			if err != nil || place.Member != 2 || place.Cluster != configs[0].Cluster() {
-				t.Errorf("many groups %v: FindPlace returns %+v, %v", manyGroups, place, err)
+				t.Errorf("many groups %v: FindMemberByAddress returns %+v, %v", manyGroups, place, err)
 			}
 			joining.TLS = nil
-			if place, err := joining.FindPlace(ctx, members[0].Address, ""); err == nil {
-				t.Errorf("many groups %v: FindPlace without TLS returns %+v", manyGroups, place)
+			if place, err := joining.FindMemberByAddress(ctx, members[0].Address, ""); err == nil {
+				t.Errorf("many groups %v: FindMemberByAddress without TLS returns %+v", manyGroups, place)
 			}
 			if manyGroups {
 				return

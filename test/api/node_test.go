@@ -517,7 +517,7 @@ func TestTheLeadIsHandedOver(t *testing.T) {
 	for moved := 0; moved < 5; {
 		leader := c.leader()
 		to := (leader + 1) % 3
-		if err := c.nodes[leader].Transfer(ctx, balsa.NodeID(to+1)); err != nil {
+		if err := c.nodes[leader].TransferLeadership(ctx, balsa.NodeID(to+1)); err != nil {
 			if ctx.Err() != nil {
 				t.Error(err)
 				break
@@ -528,7 +528,7 @@ func TestTheLeadIsHandedOver(t *testing.T) {
 		}
 		moved++
 		term := c.nodes[to].Status().Term
-		if err := c.nodes[leader].Transfer(ctx, 0); err == nil && c.nodes[leader].Status().Term == term {
+		if err := c.nodes[leader].TransferLeadership(ctx, 0); err == nil && c.nodes[leader].Status().Term == term {
 			t.Error("a member that does not lead handed over")
 		}
 	}

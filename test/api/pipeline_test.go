@@ -82,7 +82,7 @@ func testPipeline(t *testing.T, c *cluster) {
 	var callers sync.WaitGroup
 	for member, n := range c.nodes {
 		callers.Go(func() {
-			pipeline, all := n.Pipeline(), []*balsa.Pending[int]{}
+			pipeline, all := n.Pipeline(), []*balsa.Future[int]{}
 			for i := range each {
 				all = append(all, pipeline.Propose(ctx, (i+1)*10+member))
 			}
@@ -165,7 +165,7 @@ func testPipelineWithoutLeader(t *testing.T, c *cluster) {
 	c.stop(2)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	var all []*balsa.Pending[int]
+	var all []*balsa.Future[int]
 	for pipeline := c.nodes[0].Pipeline(); ctx.Err() == nil; {
 		all = append(all, pipeline.Propose(ctx, 1))
 	}
@@ -211,7 +211,7 @@ func BenchmarkPropose(b *testing.B) {
 	}
 	pipeline := n.Pipeline()
 	one := func(total int) {
-		under := make([]*balsa.Pending[int], *pipelineCallers)
+		under := make([]*balsa.Future[int], *pipelineCallers)
 		for i := range total + len(under) {
 			at := &under[i%len(under)]
 			if *at != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// volatileSum is a SoleKeeper that keeps its state only in memory, so a new instance has lost its state.
+// volatileSum is an OnDemandSnapshotter that keeps its state only in memory, so a new instance has lost its state.
 type volatileSum struct {
 	applyTime, restoreTime time.Duration
 	restoreErr             error

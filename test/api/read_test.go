@@ -30,8 +30,8 @@ func testLevels(t *testing.T, c *cluster) {
 			t.Fatal(err)
 		}
 		reader := (sum / 3) % 3
-		for _, level := range []balsa.Level{balsa.AtLeast(r.Index), balsa.Lease, balsa.Linearizable,
-			balsa.AtMostOld(0)} {
+		for _, level := range []balsa.ReadConsistency{balsa.MinIndex(r.Index), balsa.Lease, balsa.Linearizable,
+			balsa.MaxStaleness(0)} {
 			i, err := c.nodes[reader].Read(ctx, level)
 			if got := c.machines[reader].value(); err != nil || i < r.Index || got < sum {
 				t.Fatalf("member %d, %v: %v as of %d, %v; want %d as of %d", reader, level, got, i, err, sum, r.Index)
@@ -39,24 +39,25 @@ func testLevels(t *testing.T, c *cluster) {
 		}
 	}
 	last := c.nodes[0].Status().AppliedIndex
-	if _, err := c.nodes[0].Read(ctx, balsa.AtMostOld(time.Hour)); err != nil {
+	if _, err := c.nodes[0].Read(ctx, balsa.MaxStaleness(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 
 	c.stop(1)
 	c.stop(2)
-	for _, level := range []balsa.Level{balsa.Local, balsa.AtLeast(last), balsa.AtMostOld(time.Hour)} {
+	for _, level := range []balsa.ReadConsistency{balsa.Local, balsa.MinIndex(last), balsa.MaxStaleness(time.Hour)} {
 		if i, err := c.nodes[0].Read(ctx, level); err != nil || i < last {
 			t.Errorf("alone, %v: as of %d, %v", level, i, err)
 		}
 	}
 	c.awaitNoLeader(0)
 	for _, test := range []struct {
-		level balsa.Level
+		level balsa.ReadConsistency
 		want  string
 	}{
-		{balsa.Linearizable, "no leader"}, {balsa.Lease, "no leader"}, {balsa.AtMostOld(time.Nanosecond), "no leader"},
-		{balsa.AtLeast(last + 1000), "not yet entry"},
+		{balsa.Linearizable, "no leader"}, {balsa.Lease, "no leader"},
+		{balsa.MaxStaleness(time.Nanosecond), "no leader"},
+		{balsa.MinIndex(last + 1000), "not yet entry"},
 	} {
 		short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 		_, err := c.nodes[0].Read(short, test.level)

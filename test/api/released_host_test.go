@@ -48,7 +48,7 @@ func fillBank(t *testing.T, b bankNode, amount int, compact bool) (want bankCont
 	for i, account := range []string{"early", "late"} {
 		orFatal(b.Propose(ctx, booking{"cash", amount}))(t)
 		s, c := orFatal(b.NewSession(ctx))(t), booking{account, amount + i}
-		ticket := orFatal(s.Ticket(c))(t)
+		ticket := orFatal(s.NewRequest(c))(t)
 		before := s.State()
 		want.Open = append(want.Open, openCommand{before, ticket.Serial(), c, orFatal(ticket.Propose(ctx))(t)})
 		if compact && i == 0 {
@@ -96,7 +96,7 @@ func recordOrCheck(t *testing.T, first string, record func(), check func(*testin
 func joinBank(t *testing.T, h *balsa.Host, config balsa.GroupConfig) bankNode {
 	t.Helper()
 	b := emptyBank()
-	return bankNode{orFatal(balsa.Join(t.Context(), h, config, b))(t), b}
+	return bankNode{orFatal(balsa.StartGroup(t.Context(), h, config, b))(t), b}
 }
 
 // TestReleasedHost: a host's directory has all its groups, with and without a snapshot, and not the one that was
@@ -209,7 +209,7 @@ func (f *fileBank) Applied() (balsa.Index, balsa.Term, error) { return f.index, 
 func (f *fileBank) KeepsAlone() (int64, bool)                 { return 0, f.alone }
 
 // TestReleasedDurable: a Durable state machine continues from its own file and the log after it, with a full snapshot
-// and with the small one of a SoleKeeper.
+// and with the small one of an OnDemandSnapshotter.
 func TestReleasedDurable(t *testing.T) {
 	kinds := map[string]bool{"durable": false, "solekeeper": true}
 	recordOrCheck(t, "0.2.0", func() {

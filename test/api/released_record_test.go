@@ -43,7 +43,7 @@ func recordBank(t *testing.T) {
 	var want bankContent
 	propose := func(s *balsa.Session[booking, int], c booking) {
 		t.Helper()
-		ticket, err := s.Ticket(c)
+		ticket, err := s.NewRequest(c)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -205,7 +205,7 @@ func TestCorruptLastCopyIsNotChanged(t *testing.T) {
 		c.flipCommand(0, 1111111)
 		before := c.disk(0).String()
 		_, err := balsa.Open(t.Context(), c.configs[0], &adder{})
-		if !errors.Is(err, balsa.ErrCorrupt) || errors.Is(err, balsa.ErrReplaced) || c.disk(0).String() != before {
+		if !errors.Is(err, balsa.ErrCorrupt) || errors.Is(err, balsa.ErrDataDirLost) || c.disk(0).String() != before {
 			t.Errorf("Open: %v; the files were\n%s\nand are\n%s", err, before, c.disk(0))
 		}
 	})
@@ -245,10 +245,10 @@ func TestRepairMeetsOtherFeatures(t *testing.T) {
 		c.flipCommand(0, marked)
 		c.start(0)
 		c.stop(0)
-		_, loaded := balsa.LoadFolder(c.configs[0], &adder{})
+		_, loaded := balsa.LoadDataDir(c.configs[0], &adder{})
 		_, forced := balsa.ForceNewCluster(t.Context(), c.configs[0], true)
 		if !errors.Is(loaded, balsa.ErrCorrupt) || !errors.Is(forced, balsa.ErrCorrupt) {
-			t.Errorf("LoadFolder: %v; ForceNewCluster: %v", loaded, forced)
+			t.Errorf("LoadDataDir: %v; ForceNewCluster: %v", loaded, forced)
 		}
 	})
 }

@@ -86,7 +86,7 @@ func TestAutoReplace(t *testing.T) {
 			}
 			for i, id := range []balsa.NodeID{1, 2, 3, 1} {
 				if leader := w.nodes[id].Status().Leader; leader != id {
-					w.must(w.nodes[leader].Transfer(t.Context(), id))
+					w.must(w.nodes[leader].TransferLeadership(t.Context(), id))
 				}
 				w.wipe(id)
 				w.start(id)
@@ -191,7 +191,7 @@ func TestEmptyMajorityStops(t *testing.T) {
 		for _, id := range []balsa.NodeID{2, 3} {
 			w.expectStop(w.nodes[id])
 			w.nodes[id].Abort()
-			if _, err := balsa.Open(t.Context(), w.config(id), &adder{}); !errors.Is(err, balsa.ErrBegunTwice) {
+			if _, err := balsa.Open(t.Context(), w.config(id), &adder{}); !errors.Is(err, balsa.ErrDuplicateBootstrap) {
 				t.Fatalf("the next start: %v", err)
 			}
 		}
@@ -225,7 +225,7 @@ func TestReplaceKeepsData(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 			defer cancel()
 			err := balsa.Replace(ctx, configs[0])
-			kept, _ := balsa.ReadFolder(configs[0])
+			kept, _ := balsa.InspectDataDir(configs[0])
 			if err == nil || !strings.Contains(err.Error(), advice) || kept.LastIndex == 0 {
 				t.Fatalf("Replace returns %v, and leaves %+v", err, kept)
 			}
@@ -242,7 +242,7 @@ func TestReplaceKeepsData(t *testing.T) {
 		revoked.Store(false)
 
 		configs[0].FS.Create("data/discarding") // as after an interrupted Replace
-		if _, err := balsa.Open(t.Context(), configs[0], &adder{}); !errors.Is(err, balsa.ErrReplaced) {
+		if _, err := balsa.Open(t.Context(), configs[0], &adder{}); !errors.Is(err, balsa.ErrDataDirLost) {
 			t.Fatalf("without AutoReplace: %v", err)
 		}
 		configs[0].AutoReplace = true

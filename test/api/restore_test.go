@@ -15,8 +15,8 @@ import (
 )
 
 // sumState returns the state of an adder with that sum.
-func sumState(sum string) balsa.State {
-	return balsa.State{Write: func(w io.Writer) error { _, err := io.WriteString(w, sum); return err }}
+func sumState(sum string) balsa.InitialState {
+	return balsa.InitialState{Write: func(w io.Writer) error { _, err := io.WriteString(w, sum); return err }}
 }
 
 // unstarted returns a cluster whose members have no data directories yet.
@@ -33,9 +33,9 @@ func unstarted(t *testing.T, n int) *cluster {
 	return c
 }
 
-func (c *cluster) restore(i int, s balsa.State) {
+func (c *cluster) restore(i int, s balsa.InitialState) {
 	c.t.Helper()
-	if err := balsa.RestoreFolder(c.config(i), s); err != nil {
+	if err := balsa.InitDataDir(c.config(i), s); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -53,7 +53,7 @@ func TestRestoreDataDir(t *testing.T) {
 		old.stop(i)
 	}
 	machine := &adder{}
-	folder, err := balsa.LoadFolder(old.config(1), machine)
+	folder, err := balsa.LoadDataDir(old.config(1), machine)
 	if err != nil || machine.value() != 55 {
 		t.Fatalf("the directory holds %d, %v; want 55", machine.value(), err)
 	}
@@ -107,10 +107,10 @@ func TestRestoreDataDirForOne(t *testing.T) {
 func TestRestoredApart(t *testing.T) {
 	for _, test := range []struct {
 		name, want string
-		state      balsa.State
+		state      balsa.InitialState
 	}{
 		{"another", "they used different backups", sumState("8")},
-		{"none", "was forced into a new cluster", balsa.State{}},
+		{"none", "was forced into a new cluster", balsa.InitialState{}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -174,14 +174,14 @@ func TestRestoreDataDirRejects(t *testing.T) {
 			c.Members = []balsa.Member{{ID: 1, Address: ":7001"}}
 		},
 		"the directory is not empty":           func(c *balsa.Config) { c.Dir = filepath.Dir(c.Dir) },
-		"is the data directory of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, sumState("1")) },
+		"is the data directory of member 1 of": func(c *balsa.Config) { balsa.InitDataDir(*c, sumState("1")) },
 	} {
 		c := unstarted(t, 1)
 		config := c.config(0)
-		balsa.RestoreFolder(balsa.Config{Dir: filepath.Join(c.dir, "other"), ID: 1, Members: c.members}, sumState("1"))
+		balsa.InitDataDir(balsa.Config{Dir: filepath.Join(c.dir, "other"), ID: 1, Members: c.members}, sumState("1"))
 		change(&config)
 		var writeErr error
-		err := balsa.RestoreFolder(config, balsa.State{Write: func(w io.Writer) error {
+		err := balsa.InitDataDir(config, balsa.InitialState{Write: func(w io.Writer) error {
 			_, writeErr = w.Write([]byte("1"))
 			return writeErr
 		}})
@@ -189,7 +189,7 @@ func TestRestoreDataDirRejects(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 		if writeErr == nil || !errors.Is(err, writeErr) {
-			t.Errorf("%s: State.Write got %v", want, writeErr)
+			t.Errorf("%s: InitialState.Write got %v", want, writeErr)
 		}
 	}
 }

@@ -73,14 +73,14 @@ func (c *revertible) expectStopped(i int, want, other error, text string) {
 
 func (c *revertible) expectReverted(i int) {
 	c.t.Helper()
-	c.expectStopped(i, balsa.ErrReplaced, balsa.ErrLostWrite, "went back in time")
+	c.expectStopped(i, balsa.ErrDataDirLost, balsa.ErrLostWrite, "went back in time")
 }
 
 // expectForced checks that a stopped member's directory can still be read, and can become a new cluster.
 func (c *revertible) expectForced(i, sum int) {
 	c.t.Helper()
 	c.stop(0, 1, 2)
-	orFatal(balsa.LoadFolder(c.configs[i], &adder{}))(c.t)
+	orFatal(balsa.LoadDataDir(c.configs[i], &adder{}))(c.t)
 	orFatal(balsa.ForceNewCluster(c.t.Context(), c.configs[i], true))(c.t)
 	c.start(i)
 	c.members[i].add(c.t, 0, sum)
@@ -176,7 +176,7 @@ func TestLostWrite(t *testing.T) {
 			c.start(0)
 			c.expectReverted(1)
 			c.start(2)
-			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrReplaced, "Keep the data directory")
+			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrDataDirLost, "Keep the data directory")
 			c.expectForced(0, 11)
 		})
 	}
@@ -216,7 +216,7 @@ func TestLostWriteInRepeatedTerm(t *testing.T) {
 			c.start(0)
 			time.Sleep(time.Second)
 			c.members[2].Propose(shortCtx(t), 20)
-			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrReplaced, "Keep the data directory")
+			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrDataDirLost, "Keep the data directory")
 		})
 	}
 }

@@ -36,7 +36,7 @@ func (c *cluster) resume(i int, s balsa.SessionState) *balsa.Session[int, int] {
 	return again
 }
 
-func ticketOf(t *testing.T, ticket *balsa.Ticket[int, int], err error) *balsa.Ticket[int, int] {
+func ticketOf(t *testing.T, ticket *balsa.Request[int, int], err error) *balsa.Request[int, int] {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func ticketOf(t *testing.T, ticket *balsa.Ticket[int, int], err error) *balsa.Ti
 }
 
 // expectResult proposes a ticket, with enough time for a result.
-func (c *cluster) expectResult(ticket *balsa.Ticket[int, int], want int) balsa.Result[int] {
+func (c *cluster) expectResult(ticket *balsa.Request[int, int], want int) balsa.Result[int] {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), waitMax)
 	defer cancel()
@@ -62,13 +62,13 @@ func TestSessionGoesOnElsewhere(t *testing.T) { simulated(t, 3, testSessionGoesO
 
 func testSessionGoesOnElsewhere(t *testing.T, c *cluster) {
 	s := c.session(0)
-	first, err := s.Ticket(5)
+	first, err := s.NewRequest(5)
 	r := c.expectResult(ticketOf(t, first, err), 5)
 	if again := c.expectResult(first, 5); again != r {
 		t.Errorf("a ticket that has a result: %+v, then %+v", r, again)
 	}
 
-	open, err := s.Ticket(6)
+	open, err := s.NewRequest(6)
 	ticketOf(t, open, err)
 	state := s.State() // what a client persists before it proposes
 	if state.Next != 3 || state.Wanted != 2 {
@@ -100,11 +100,11 @@ func testSessionGoesOnElsewhere(t *testing.T, c *cluster) {
 
 // loseMajority stops all members but the leader, and proposes 7 there for 50 ms.
 func (c *cluster) loseMajority(s *balsa.Session[int, int]) (
-	leader int, ticket *balsa.Ticket[int, int], ctx context.Context, failed error,
+	leader int, ticket *balsa.Request[int, int], ctx context.Context, failed error,
 ) {
 	c.t.Helper()
 	leader = c.leader()
-	ticket, err := c.resume(leader, s.State()).Ticket(7)
+	ticket, err := c.resume(leader, s.State()).NewRequest(7)
 	ticketOf(c.t, ticket, err)
 	c.stop((leader + 1) % 3)
 	c.stop((leader + 2) % 3)
@@ -160,7 +160,7 @@ func testSessionsCountOnce(t *testing.T, c *cluster) {
 		s := c.session(0)
 		wait.Go(func() {
 			for n := range commands {
-				ticket, err := s.Ticket(1)
+				ticket, err := s.NewRequest(1)
 				for try := 0; ; try++ {
 					if err != nil {
 						t.Error(err)
@@ -212,7 +212,7 @@ func TestSessionEnds(t *testing.T) {
 	if n := c.nodes[0].Status().Sessions; n != 1 {
 		t.Errorf("%d sessions", n)
 	}
-	open, err := s.Ticket(2)
+	open, err := s.NewRequest(2)
 	ticketOf(t, open, err)
 	doubtful, err := c.resume(0, s.State()).Retry(open.Serial(), 2)
 	ticketOf(t, doubtful, err)
@@ -238,9 +238,9 @@ func TestSessionEnds(t *testing.T) {
 func TestSessionWindow(t *testing.T) {
 	c := newCluster(t, 1)
 	s := c.session(0)
-	var tickets []*balsa.Ticket[int, int]
+	var tickets []*balsa.Request[int, int]
 	for {
-		ticket, err := s.Ticket(1)
+		ticket, err := s.NewRequest(1)
 		if err != nil {
 			if !errors.Is(err, balsa.ErrOverloaded) || !errors.Is(err, balsa.ErrNotCommitted) {
 				t.Error(err)
@@ -254,7 +254,7 @@ func TestSessionWindow(t *testing.T) {
 	}
 	c.expectResult(tickets[1023], 1)
 	c.expectResult(tickets[1], 2)
-	if _, err := s.Ticket(1); err == nil {
+	if _, err := s.NewRequest(1); err == nil {
 		t.Error("one more, although the first is open")
 	}
 	c.expectResult(tickets[0], 3)
@@ -326,7 +326,7 @@ func checkReply[R any](t *testing.T, reply func(string) (R, bool), want string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := s.Ticket("a")
+	first, err := s.NewRequest("a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -345,7 +345,7 @@ func checkReply[R any](t *testing.T, reply func(string) (R, bool), want string) 
 	r, err := ticket.Propose(t.Context())
 	switch got := fmt.Sprint(r.Value); {
 	case want == "lost":
-		if !errors.Is(err, balsa.ErrAnswerLost) || r.Index == 0 {
+		if !errors.Is(err, balsa.ErrResultUnavailable) || r.Index == 0 {
 			t.Errorf("%T: %+v, %v", r.Value, r, err)
 		}
 	case err != nil || got != want && !(want == "" && strings.HasPrefix(got, "{a 0x")):

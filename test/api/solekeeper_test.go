@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
-// soleJournal is a fileJournal that is a SoleKeeper: it needs no full snapshots.
+// soleJournal is a fileJournal that is an OnDemandSnapshotter: it needs no full snapshots.
 type soleJournal struct {
 	*fileJournal
 }
@@ -204,8 +204,8 @@ func TestSoleKeeperAlone(t *testing.T) {
 	}
 }
 
-// TestSoleKeeperDataDir: ReadFolder and LoadFolder report that the state is not in the data directory, and LoadFolder
-// continues from a copy of the state machine's files.
+// TestSoleKeeperDataDir: InspectDataDir and LoadDataDir report that the state is not in the data directory, and
+// LoadDataDir continues from a copy of the state machine's files.
 func TestSoleKeeperDataDir(t *testing.T) {
 	t.Parallel()
 	c := newSoleCluster(t)
@@ -214,20 +214,20 @@ func TestSoleKeeperDataDir(t *testing.T) {
 	c.close(1)
 	f := c.folder(1)
 	if !f.StateElsewhere || f.SnapshotIndex < 100 {
-		t.Errorf("ReadFolder returned %+v", f)
+		t.Errorf("InspectDataDir returned %+v", f)
 	}
 	config := c.config(1)
-	if _, err := balsa.LoadFolder(config, &journal{}); !errors.Is(err, balsa.ErrStateElsewhere) {
+	if _, err := balsa.LoadDataDir(config, &journal{}); !errors.Is(err, balsa.ErrExternalState) {
 		t.Errorf("into a machine that keeps nothing: %v", err)
 	}
-	if _, err := balsa.LoadFolder(config, soleJournal{&fileJournal{}}); !errors.Is(err, balsa.ErrStateElsewhere) {
+	if _, err := balsa.LoadDataDir(config, soleJournal{&fileJournal{}}); !errors.Is(err, balsa.ErrExternalState) {
 		t.Errorf("into an empty machine: %v", err)
 	}
 	d := openJournal(t, c.file(1))
 	if d.snapshot().index() == 0 {
 		t.Fatal("the machine was never synced")
 	}
-	if _, err := balsa.LoadFolder(config, soleJournal{d}); err != nil {
+	if _, err := balsa.LoadDataDir(config, soleJournal{d}); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(d.snapshot().Commands); n != 200 || d.restores > 0 {

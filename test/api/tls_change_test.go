@@ -254,7 +254,8 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	t.Logf("%d connections", dialled)
 	late := testcerts.New(t, old)
 	late.Trust(old, next)
-	if place, err := (balsa.Config{TLS: withTLS(late)}).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
+	client := balsa.Config{TLS: withTLS(late)}
+	if place, err := client.FindMemberByAddress(t.Context(), u.members[0].Address, ""); err == nil {
 		t.Errorf("a certificate of the old CA is still accepted: %+v", place)
 	}
 	u.finish()

@@ -41,17 +41,18 @@ func TestMembersSpeakTLS(t *testing.T) {
 	}
 	c.start(0)
 	peer := c.members[0].Address
-	place, err := (balsa.Config{TLS: withTLS(testcerts.New(t, ca))}).FindPlace(t.Context(), peer, c.members[1].Address)
+	client := balsa.Config{TLS: withTLS(testcerts.New(t, ca))}
+	place, err := client.FindMemberByAddress(t.Context(), peer, c.members[1].Address)
 	if err != nil || place.Member != 2 {
 		t.Errorf("a server with a certificate got %+v, %v", place, err)
 	}
-	if place, err := (balsa.Config{}).FindPlace(t.Context(), peer, ""); err == nil {
+	if place, err := (balsa.Config{}).FindMemberByAddress(t.Context(), peer, ""); err == nil {
 		t.Errorf("a server without TLS got %+v", place)
 	} else {
 		t.Log(err)
 	}
 	otherCA := balsa.Config{TLS: withTLS(testcerts.New(t, testcerts.NewCA(t)))}
-	if place, err := otherCA.FindPlace(t.Context(), peer, ""); err == nil {
+	if place, err := otherCA.FindMemberByAddress(t.Context(), peer, ""); err == nil {
 		t.Errorf("a server of another cluster got %+v", place)
 	} else {
 		t.Log(err)

@@ -195,7 +195,7 @@ func TestRollingChange(t *testing.T) {
 			}
 			break
 		}
-		if !errors.Is(err, balsa.ErrNotUnderstood) || !errors.Is(err, balsa.ErrNotCommitted) ||
+		if !errors.Is(err, balsa.ErrUnsupportedVersion) || !errors.Is(err, balsa.ErrNotCommitted) ||
 			!strings.Contains(err.Error(), "start member 3 with the newer binary") {
 			t.Errorf("after %d members are new, a new command ends with: %v", i+1, err)
 		}
@@ -259,7 +259,7 @@ func TestRejectionIsOfOneVersion(t *testing.T) {
 		defer n.Close()
 		nodes = append(nodes, n)
 	}
-	if _, err := nodes[0].Propose(ctx, newOrder{Tip: -1}); !errors.Is(err, balsa.ErrNotUnderstood) {
+	if _, err := nodes[0].Propose(ctx, newOrder{Tip: -1}); !errors.Is(err, balsa.ErrUnsupportedVersion) {
 		t.Fatalf("version 3: %v", err)
 	}
 	if _, err := nodes[0].Propose(ctx, newOrder{Tip: 1}); err != nil {

@@ -59,7 +59,7 @@ func TestWaitingServer(t *testing.T) {
 		first, second := g.startWith(1, unbound, archived), g.startWith(2, unbound, archived)
 		g.change(first.ChangeMembers, 1, 2)
 		second.expectVoter(t, 5)
-		g.must(first.Transfer(t.Context(), 2))
+		g.must(first.TransferLeadership(t.Context(), 2))
 		second.add(t, 1, 6)
 		time.Sleep(30 * time.Second)
 		a, b := first.Status(), second.Status()
@@ -91,7 +91,7 @@ func TestWaitingCalls(t *testing.T) {
 			"NewSession":    errOf(m.NewSession(simulatedMinute(t))),
 			"Dial":          errOf(m.Dial(simulatedMinute(t), 2)),
 			"Backup":        errOf(m.Backup(simulatedMinute(t), io.Discard, balsa.Local)),
-			"Transfer":      m.Transfer(simulatedMinute(t), 0),
+			"Transfer":      m.TransferLeadership(simulatedMinute(t), 0),
 			"ChangeMembers": m.ChangeMembers(simulatedMinute(t), balsa.Change{Members: servers(1), Force: true}),
 			"a second Open": errOf(balsa.Open(t.Context(), g.config(1, false), &adder{})),
 		} {
@@ -219,7 +219,7 @@ func TestWaitingHost(t *testing.T) {
 		c, group := g.config(2, false), balsa.GroupConfig{ID: 7, Members: servers(2)}
 		unbound(&c)
 		second := started(balsa.OpenHost(t.Context(), c))(t)
-		_, errJoin := balsa.Join(simulatedMinute(t), second, group, &adder{})
+		_, errJoin := balsa.StartGroup(simulatedMinute(t), second, group, &adder{})
 		_, errRestore := second.Restore(8, strings.NewReader(""))
 		if text := fmt.Sprint(errJoin, errRestore); strings.Count(text, "in no cluster yet") != 2 {
 			t.Fatal(text)
@@ -228,7 +228,7 @@ func TestWaitingHost(t *testing.T) {
 		go first.ChangeHosts(t.Context(), balsa.Change{Members: servers(1, 2), Force: true})
 		for sum := 1; sum <= 2; sum++ {
 			machine := &adder{}
-			member{started(balsa.Join(simulatedMinute(t), second, group, machine))(t), machine}.add(t, 1, sum)
+			member{started(balsa.StartGroup(simulatedMinute(t), second, group, machine))(t), machine}.add(t, 1, sum)
 			c.FS = c.FS.(*memfs.FS).Crash(memfs.CrashConfig{})
 			second.Abort()
 			second = started(balsa.OpenHost(t.Context(), c))(t)

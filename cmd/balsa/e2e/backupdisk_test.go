@@ -100,7 +100,7 @@ func TestBackupOnDisk(t *testing.T) {
 			t.Errorf("restored is %+v, %v, with %d disks; want %+v", got, err, opened, want)
 		}
 		// The store can be closed also if nothing was restored.
-		if _, err := backup.Restore(alone(third), onDisk, o); !errors.Is(err, balsa.ErrFolderInUse) {
+		if _, err := backup.Restore(alone(third), onDisk, o); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
 			t.Errorf("restore into a data directory in use: %v", err)
 		}
 		closeStore(onDisk)

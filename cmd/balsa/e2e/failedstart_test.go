@@ -361,7 +361,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 		Dir: s.dir, ID: 1, Members: self, Logger: slog.New(slog.DiscardHandler),
 	})
 	noError(t, err)
-	n, err := balsa.Join[kv.Command, kv.Response](t.Context(), h, balsa.GroupConfig{ID: 42, Members: self}, kv.New())
+	n, err := balsa.StartGroup(t.Context(), h, balsa.GroupConfig{ID: 42, Members: self}, kv.New())
 	noError(t, err)
 	_, err = n.Read(t.Context(), balsa.Linearizable)
 	noError(t, errors.Join(err, h.Close()))

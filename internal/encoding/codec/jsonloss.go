@@ -17,7 +17,7 @@ import (
 
 // LossAdvice is the next step in an error about data that an encoding would lose.
 const LossAdvice = "use exported, named fields of concrete types, or tag the field json:\"-\" if it may be lost, " +
-	"or give the type marshalers of its own, or the state machine a codec (balsa.Coded)"
+	"or give the type marshalers of its own, or the state machine a codec (balsa.CodecProvider)"
 
 // TypeLoss describes the data that a default codec loses from every value, or returns "". If silent is set, it ignores
 // anything that makes encoding fail.

@@ -15,7 +15,7 @@ import (
 
 func TestMayCommit(t *testing.T) {
 	at := func(state peerState, cluster uint64) peer {
-		return peer{state: state, Place: balsa.Place{Cluster: cluster}}
+		return peer{state: state, MemberLookup: balsa.MemberLookup{Cluster: cluster}}
 	}
 	for name, c := range map[string]struct {
 		staged, reported uint64
@@ -50,8 +50,8 @@ func TestCheckListed(t *testing.T) {
 }
 
 func restoreEmpty(dir string) error {
-	return balsa.RestoreFolder(balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}}},
-		balsa.State{Write: func(io.Writer) error { return nil }})
+	return balsa.InitDataDir(balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}}},
+		balsa.InitialState{Write: func(io.Writer) error { return nil }})
 }
 
 func check(t *testing.T, err error) {
@@ -80,7 +80,7 @@ func TestInterruptedCommit(t *testing.T) {
 		}
 		check(t, s.install().Finish())
 		got, _ := vfs.OS().List(dir)
-		if cluster, _, err := balsa.FolderOwner(dir); cluster != want || !slices.Equal(got, names) {
+		if cluster, _, err := balsa.DataDirOwner(dir); cluster != want || !slices.Equal(got, names) {
 			t.Errorf("after %d renames: %q, %v", moved, got, err)
 		}
 	}

@@ -40,7 +40,7 @@ func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
 }
 
 func hasNoIdentity(dir string) bool {
-	_, _, err := balsa.FolderOwner(dir)
+	_, _, err := balsa.DataDirOwner(dir)
 	return errors.Is(err, fs.ErrNotExist)
 }
 

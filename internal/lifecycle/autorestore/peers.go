@@ -28,11 +28,11 @@ const (
 	running               // it has a data directory
 )
 
-// peer is the result of a query. The Place of a running peer is its view of this member.
+// peer is the result of a query. The MemberLookup of a running peer is its view of this member.
 type peer struct {
 	address string
 	state   peerState
-	balsa.Place
+	balsa.MemberLookup
 	err error
 }
 
@@ -93,9 +93,9 @@ func (r *restorer) queryAll(ctx context.Context) []peer {
 
 func (r *restorer) query(ctx context.Context, address string) peer {
 	p, dial := peer{address: address, state: empty}, balsa.Config{TLS: r.Start.Server.PeerTLS}
-	if p.Place, p.err = dial.FindPlace(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
+	if p.MemberLookup, p.err = dial.FindMemberByAddress(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
 		p.state = running
-		p.Place, p.err = dial.FindPlace(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
+		p.MemberLookup, p.err = dial.FindMemberByAddress(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
 	}
 	if p.err != nil {
 		p.state = unreachable

@@ -43,7 +43,7 @@ func (s staging) prepared() string {
 
 // cluster returns the ID of the prepared cluster, or 0.
 func (s staging) cluster() uint64 {
-	if cluster, _, err := balsa.FolderOwner(s.path(s.prepared())); err == nil {
+	if cluster, _, err := balsa.DataDirOwner(s.path(s.prepared())); err == nil {
 		return cluster
 	}
 	return 0

@@ -133,7 +133,7 @@ func (l LostWrite) Err(dir string) error {
 	return condition.New(condition.LostWrite,
 		errorf("%w, probably because another member's disk was reverted (%w)", ErrLostWrite, violation),
 		"Keep the data directory "+dir+", and do not replace this member: it may have the only copy of these writes. "+
-			`Compare the members' histories with "balsa recover plan", or export this one with LoadFolder`)
+			`Compare the members' histories with "balsa recover plan", or export this one with LoadDataDir`)
 }
 
 // Err describes the divergence.

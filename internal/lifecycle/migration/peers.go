@@ -34,8 +34,8 @@ type peer struct {
 }
 
 type poll struct {
-	swapped *status      // it waits as this member does
-	running *balsa.Place // it is already a Balsa member; this is its view of this member
+	swapped *status             // it waits as this member does
+	running *balsa.MemberLookup // it is already a Balsa member; this is its view of this member
 	origin  datadir.Origin
 	at      string // the address at which it responded
 	err     error  // set if it is neither swapped nor running

@@ -297,7 +297,8 @@ func TestApplyToHost(t *testing.T) {
 	put := func() (revision int64) {
 		h := must(balsa.OpenHost(t.Context(), config))
 		defer h.Close()
-		node := must(balsa.Join(t.Context(), h, balsa.GroupConfig{ID: 5, Members: []balsa.Member{{ID: 1}}}, kv.New()))
+		group := balsa.GroupConfig{ID: 5, Members: []balsa.Member{{ID: 1}}}
+		node := must(balsa.StartGroup(t.Context(), h, group, kv.New()))
 		return must(node.Propose(t.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})).Value.Put.Revision
 	}
 	put()

@@ -58,7 +58,7 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 	}
 	if !checked.Server {
 		return nil, fmt.Errorf("%s has no readable keys of a server. If it belongs to an application that embeds "+
-			"Balsa, only that application can read it: see balsa.LoadFolder", d.path)
+			"Balsa, only that application can read it: see balsa.LoadDataDir", d.path)
 	}
 	log, err := d.readLog()
 	if err != nil {
@@ -182,7 +182,7 @@ func (d *Dir) fromCheckpoint() (*Salvaged, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
-	f, err := balsa.LoadFolder(balsa.Config{Dir: d.path, FS: readOnly}, s)
+	f, err := balsa.LoadDataDir(balsa.Config{Dir: d.path, FS: readOnly}, s)
 	if err != nil {
 		s.Close()
 		return nil, unusable(err)

@@ -15,7 +15,7 @@ import (
 func FromArchive(
 	ctx context.Context, config balsa.Config, a *balsa.Archive, t balsa.ArchiveTarget, o Options,
 ) (Result, error) {
-	var from balsa.Replayed
+	var from balsa.ReplayResult
 	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
 		store, from, err = w.replay(a, t)
 		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))
@@ -33,10 +33,10 @@ func Addresses(config balsa.Config) (all []string) {
 	return all
 }
 
-func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableStore, balsa.Replayed, error) {
+func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableStore, balsa.ReplayResult, error) {
 	store, err := w.open()
 	if err != nil {
-		return store, balsa.Replayed{}, err
+		return store, balsa.ReplayResult{}, err
 	}
 	from, err := balsa.ReplayArchive(w.ctx, a, t, store, nil)
 	if err != nil {
@@ -48,7 +48,7 @@ func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableS
 // Trial is a point of an archive in a temporary store, with its original revisions. The caller closes the store.
 type Trial struct {
 	Store kv.DurableStore
-	From  balsa.Replayed
+	From  balsa.ReplayResult
 	detach.Content
 }
 

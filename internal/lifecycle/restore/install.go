@@ -87,13 +87,13 @@ func checkEmpty(in datadir.Install) error {
 	if committed, err := in.IsCommitted(); err != nil || committed || hasPartial(in) {
 		return err
 	}
-	if cluster, member, err := balsa.FolderOwner(in.Dir); err == nil {
+	if cluster, member, err := balsa.DataDirOwner(in.Dir); err == nil {
 		return fmt.Errorf("%s is the data directory of member %s of cluster %x, and was not changed: %w",
-			in.Dir, member.Hex(), cluster, balsa.ErrFolderInUse)
+			in.Dir, member.Hex(), cluster, balsa.ErrDataDirNotEmpty)
 	}
 	names, err := datadir.List(in.FS, in.Dir)
 	if name := datadir.FirstStray(names, in.Work); name != "" {
-		return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrFolderInUse)
+		return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrDataDirNotEmpty)
 	}
 	return err
 }

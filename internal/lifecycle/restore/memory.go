@@ -17,7 +17,7 @@ func ForMemory(ctx context.Context, dir string) error {
 	if _, err := os.Stat(w.path(storeDir)); err != nil {
 		return nil
 	}
-	if f, err := balsa.ReadFolder(balsa.Config{Dir: dir}); err != nil || !f.StateElsewhere {
+	if f, err := balsa.InspectDataDir(balsa.Config{Dir: dir}); err != nil || !f.StateElsewhere {
 		return nil // the start repairs or reports an error
 	}
 	filled, err := host.FillSnapshot(vfs.OS(), dir, func(to io.Writer) error {

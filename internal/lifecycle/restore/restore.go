@@ -57,8 +57,8 @@ type Options struct {
 type Result struct {
 	Cluster uint64
 	detach.Content
-	Raised int64          // the amount that was added to the revision
-	From   balsa.Replayed // set by FromArchive
+	Raised int64              // the amount that was added to the revision
+	From   balsa.ReplayResult // set by FromArchive
 }
 
 // portableBytesMax is the size up to which the directory gets a full snapshot even without Options.Memory. That takes
@@ -88,7 +88,7 @@ func Bump(revision, above int64) int64 {
 func build(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
 	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
 	var rejected error
-	err := balsa.RestoreFolder(config, balsa.State{Write: j.readBack, Install: func() (bool, error) {
+	err := balsa.InitDataDir(config, balsa.InitialState{Write: j.readBack, Install: func() (bool, error) {
 		rejected = j.fill(load)
 		return j.soleCopy, rejected
 	}})
@@ -101,7 +101,7 @@ func build(ctx context.Context, config balsa.Config, o Options, load source) (Re
 // identify records the new cluster's ID and origin.
 func (j *job) identify() (err error) {
 	r := &j.result
-	if r.Cluster, _, err = balsa.FolderOwner(j.dir); err != nil {
+	if r.Cluster, _, err = balsa.DataDirOwner(j.dir); err != nil {
 		return err
 	}
 	if j.Drill {
@@ -160,7 +160,7 @@ func (j *job) detach(store kv.DurableStore) (detach.Summary, error) {
 
 // readBack writes the store as a snapshot, and closes it.
 func (j *job) readBack(w io.Writer) error {
-	if j.store.Store == nil { // RestoreFolder also calls it after an error
+	if j.store.Store == nil { // InitDataDir also calls it after an error
 		return nil
 	}
 	r := j.snapshot(j.store.Store, j.Verifying)

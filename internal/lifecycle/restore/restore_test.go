@@ -67,12 +67,12 @@ func TestSameStateAsInMemory(t *testing.T) {
 		first := member(t, 1)
 		_, err = backup.Restore(first, store, backup.RestoreOptions{Raise: o.Raise, KeepRevisions: o.KeepRevisions})
 		check(t, err)
-		want, _, _ := balsa.FolderOwner(first.Dir)
+		want, _, _ := balsa.DataDirOwner(first.Dir)
 		for _, path := range []string{etcd, inStore.Dir} {
 			second := member(t, 2)
 			got, err := FromSnapshot(t.Context(), second, Snapshot{Path: path}, o)
 			check(t, err)
-			f, err := balsa.ReadFolder(second)
+			f, err := balsa.InspectDataDir(second)
 			if err != nil || got.Cluster != want || seen[want] || f.StateElsewhere != (o.soleCopy && !o.Memory) {
 				t.Errorf("%+v: got %+v, %v, %v; want cluster %x", o, got, f, err, want)
 			}
@@ -135,7 +135,7 @@ func TestInterruptedRestore(t *testing.T) {
 	if err != nil || r.Revision != 2+backup.RaiseDefault {
 		t.Fatalf("the rerun: %+v, %v", r, err)
 	}
-	if _, err := run(t.Context(), config, o, applying()); !errors.Is(err, balsa.ErrFolderInUse) {
+	if _, err := run(t.Context(), config, o, applying()); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
 		t.Errorf("a restore into a complete directory: %v", err)
 	}
 	_, err = FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: config.Dir}, o)
@@ -180,7 +180,7 @@ func TestCorruptStoreFailsVerification(t *testing.T) {
 		check(t, err, os.WriteFile(blobs[0], b, 0o600))
 		return s, nil
 	})
-	if _, _, unusable := balsa.FolderOwner(config.Dir); !errors.Is(err, balsa.ErrCorrupt) || unusable == nil {
+	if _, _, unusable := balsa.DataDirOwner(config.Dir); !errors.Is(err, balsa.ErrCorrupt) || unusable == nil {
 		t.Errorf("the restore: %v; the directory: %v", err, unusable)
 	}
 }

@@ -103,6 +103,7 @@ func (m member) do(line string) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		//lint:ignore SA1019 This program is also compiled against the releases, which lack NewRequest.
 		ticket, err := s.Ticket(n)
 		if err != nil {
 			return "", err

@@ -59,7 +59,7 @@ func (s *service) survey(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 
 // isAdmin is false until this member has caught up: it may not know yet that authentication is on.
 func (s *service) isAdmin(ctx context.Context) bool {
-	if s.Node.Behind() != nil {
+	if s.Node.CheckCaughtUp() != nil {
 		return false
 	}
 	a, who := s.Store.Auth(), authn.IdentityOf(ctx)

@@ -53,7 +53,7 @@ func (o *Observer) Observe(e balsa.Event, status balsa.Status) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch e.Kind {
-	case balsa.EventNow, balsa.EventLeader:
+	case balsa.EventResync, balsa.EventLeader:
 		o.observeLeader(e)
 	case balsa.EventDisk:
 		o.observeDisk(e)

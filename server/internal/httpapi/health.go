@@ -41,7 +41,7 @@ func (s *endpoints) livez() healthChecks {
 func (s *endpoints) readyz() healthChecks {
 	return healthChecks{
 		{"data_corruption", s.checkCorrupt},
-		{"serializable_read", func(context.Context) error { return cmp.Or(s.Node.Err(), s.Node.Behind()) }},
+		{"serializable_read", func(context.Context) error { return cmp.Or(s.Node.Err(), s.Node.CheckCaughtUp()) }},
 		{"linearizable_read", s.checkRead},
 		{"non_learner", s.checkVoter},
 	}
@@ -60,7 +60,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 		return fmt.Errorf("this member is stalled (%s): run \"balsa doctor\"", v.Self.Stalled)
 	}
 	if s.Node.Status().Repair != "" {
-		if err := s.Node.Behind(); err != nil { // the read would wait for the repair
+		if err := s.Node.CheckCaughtUp(); err != nil { // the read would wait for the repair
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (s *endpoints) reachesLeader(v *health.View) bool {
 
 // read does a linearizable read, unless a healthy peer serves those of this member's clients.
 func (s *endpoints) read(ctx context.Context, v *health.View) error {
-	if v.Proxy != 0 && s.Node.Behind() == nil {
+	if v.Proxy != 0 && s.Node.CheckCaughtUp() == nil {
 		return nil
 	}
 	_, err := s.Node.Read(ctx, balsa.Linearizable)

@@ -10,7 +10,7 @@ import (
 // partitioned is a node that is partitioned from the quorum: it can read only what it has applied.
 type partitioned struct{ *lagging }
 
-func (n partitioned) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
+func (n partitioned) Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error) {
 	if level == balsa.Linearizable {
 		return 0, balsa.ErrNoLeader
 	}

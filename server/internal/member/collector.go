@@ -262,7 +262,7 @@ var collected = []gaugeSpec{
 	gauge("balsa_level", "The feature level that a member must support to read the store.",
 		func(s *state) float64 { return float64(s.Store.Level()) }),
 	gauge("balsa_catching_up", "1 if this member has not yet caught up since it started, 0 otherwise.",
-		func(s *state) float64 { return metrics.BoolValue(s.Member.Node.Behind() != nil) }),
+		func(s *state) float64 { return metrics.BoolValue(s.Member.Node.CheckCaughtUp() != nil) }),
 	gauge("balsa_disk_trouble", "1 if this member's disk is full or stalled, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.hasDiskTrouble()) }),
 	gauge("balsa_writes_stalled", "1 if stalled WALs leave no quorum that can commit a write, 0 otherwise.",

@@ -284,7 +284,7 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 			return fmt.Errorf("%w (%s, at revision %d), so it does not serve clients: its disk or memory may be "+
 				"faulty. If the others are correct, stop it and use \"balsa members replace\" to replace it with a "+
 				"member that has an empty data directory", ErrCorrupt, others, c.revision)
-		case err == nil && len(c.Same) > 1 && s.Node.Behind() == nil:
+		case err == nil && len(c.Same) > 1 && s.Node.CheckCaughtUp() == nil:
 			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
 			return nil
 		case err == nil && !c.anyResponded():

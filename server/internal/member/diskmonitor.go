@@ -106,7 +106,7 @@ func (k *quotaMonitor) transferLeadership(ctx context.Context) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, k.Timeout)
-		err := k.Node.Transfer(ctx, p.ID)
+		err := k.Node.TransferLeadership(ctx, p.ID)
 		cancel()
 		if err == nil {
 			k.Config.Logger.Info("transferred leadership because the disk is nearly full",

@@ -15,7 +15,7 @@ type divergedNode struct{ raftnode.Node }
 
 func (divergedNode) Status() balsa.Status { return balsa.Status{Divergence: "entry 5"} }
 
-func (divergedNode) Read(context.Context, balsa.Level) (balsa.Index, error) { return 0, nil }
+func (divergedNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 0, nil }
 
 // alarmRecorder records the requests of SetAlarm, which then proposes nothing.
 type alarmRecorder struct {

@@ -101,7 +101,7 @@ func (s *Member) capLevels(ctx context.Context, capped bool) error {
 		}
 		notified.Go(func() {
 			err := raftnode.CallLevels(ctx, s.Node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
-			if err != nil && !errors.Is(err, balsa.ErrNoConversation) {
+			if err != nil && !errors.Is(err, balsa.ErrStreamsUnsupported) {
 				s.Config.Logger.Warn("failed to send downgrade state to member",
 					"member-id", etcdapi.HexID(uint64(m.ID)), "enabled", capped, "error", err)
 			}

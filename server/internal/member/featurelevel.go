@@ -233,7 +233,7 @@ func (s *Member) checkSurvey(members survey, level int) error {
 		switch {
 		case m.downgrades():
 			return errDowngradeEnabled
-		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrNoConversation):
+		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrStreamsUnsupported):
 			todo = append(todo, "upgrade member "+m.ID.Hex())
 		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
 			todo = append(todo, fmt.Sprintf("start member %x, which does not respond (%v)", m.ID, m.err))

@@ -23,7 +23,7 @@ import (
 func TestSurveyAdmitsLevel(t *testing.T) {
 	started := balsa.Member{ID: 2, Incarnation: 1}
 	yes := support{Member: started, level: kv.LevelMax}
-	old := support{Member: started, err: balsa.ErrNoConversation}
+	old := support{Member: started, err: balsa.ErrStreamsUnsupported}
 	held := support{Member: started, level: 1}
 	down := support{Member: started, err: context.DeadlineExceeded}
 	unstarted := support{Member: balsa.Member{ID: 3}, err: context.DeadlineExceeded}
@@ -62,16 +62,16 @@ type oldPeer struct {
 	dialled   atomic.Int64
 }
 
-func (o *oldPeer) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
-func (o *oldPeer) Level() int                                             { return 1 }
-func (o *oldPeer) Members() []kv.MemberAttributes                         { return o.published }
+func (o *oldPeer) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
+func (o *oldPeer) Level() int                                                       { return 1 }
+func (o *oldPeer) Members() []kv.MemberAttributes                                   { return o.published }
 func (o *oldPeer) Status() balsa.Status {
 	return balsa.Status{ID: 1, Members: []balsa.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
 }
 
 func (o *oldPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 	o.dialled.Add(1)
-	return nil, fmt.Errorf("no peer streams: %w", balsa.ErrNoConversation)
+	return nil, fmt.Errorf("no peer streams: %w", balsa.ErrStreamsUnsupported)
 }
 
 // silentPeer is oldPeer with another member that does not respond.

@@ -206,7 +206,7 @@ func (l *lessor) read(ctx context.Context) confirmer {
 	awaitApplied := sync.OnceValue(func() bool {
 		waiting, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		_, err := l.node.Read(waiting, balsa.AtLeast(index))
+		_, err := l.node.Read(waiting, balsa.MinIndex(index))
 		return err == nil
 	})
 	return func(result renewal.Result, id int64) bool {

@@ -61,7 +61,7 @@ type catchUpNode struct {
 	store *staleStore
 }
 
-func (n *catchUpNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
+func (n *catchUpNode) Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error) {
 	n.store.caughtUp = true
 	return n.Node.Read(ctx, level)
 }

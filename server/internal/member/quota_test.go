@@ -35,12 +35,12 @@ type localNode struct {
 	closed        atomic.Bool
 }
 
-func (n *localNode) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
-func (n *localNode) Status() balsa.Status                                   { return *n.status.Load() }
-func (n *localNode) CompactSoon()                                           { n.compacted.Add(1) }
-func (n *localNode) Connections() []balsa.Connection                        { return *n.connected.Load() }
+func (n *localNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
+func (n *localNode) Status() balsa.Status                                             { return *n.status.Load() }
+func (n *localNode) CompactSoon()                                                     { n.compacted.Add(1) }
+func (n *localNode) Connections() []balsa.Connection                                  { return *n.connected.Load() }
 
-func (n *localNode) Transfer(_ context.Context, to balsa.NodeID) error {
+func (n *localNode) TransferLeadership(_ context.Context, to balsa.NodeID) error {
 	n.transferredTo.Store(uint64(to))
 	st := n.Status()
 	st.Leader = to

@@ -100,7 +100,7 @@ func (s *Member) AwaitStart(ctx context.Context) error {
 		_ = s.catchUp(ctx, s.Config.ElectionTimeout/2) // Status responds without a quorum too
 	}
 	remaining := time.Until(s.Metrics.Start.Add(StatusWait))
-	if remaining <= 0 || s.Node.Behind() == nil {
+	if remaining <= 0 || s.Node.CheckCaughtUp() == nil {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, remaining)
@@ -116,7 +116,7 @@ func (s *Member) AwaitStart(ctx context.Context) error {
 // long, it returns the reason before the client's deadline. Otherwise the user would see only "context deadline
 // exceeded".
 func (s *Member) AwaitCaughtUp(ctx context.Context) error {
-	if s.Node.Behind() == nil {
+	if s.Node.CheckCaughtUp() == nil {
 		return nil
 	}
 	timeout, code := s.catchUpTimeout(ctx)
@@ -126,7 +126,7 @@ func (s *Member) AwaitCaughtUp(ctx context.Context) error {
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
 		return etcdapi.ReadError(ctx, err)
 	}
-	if reason := s.Node.Behind(); err != nil && reason != nil { // otherwise it has caught up at the last moment
+	if reason := s.Node.CheckCaughtUp(); err != nil && reason != nil { // otherwise it has caught up at the last moment
 		return status.Error(code, reason.Error())
 	}
 	return nil

@@ -41,7 +41,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.Config.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Config.Listeners, Settings: s.Config.Shared,
 	}
-	if err := s.Node.Behind(); err != nil {
+	if err := s.Node.CheckCaughtUp(); err != nil {
 		r.Behind = err.Error()
 	}
 	if n.Leader == 0 && n.LastIndex == 0 && s.Config.Dir != "" {

@@ -39,7 +39,7 @@ func (s *Member) sampleRevisions(ctx context.Context, ready <-chan struct{}) {
 
 // isCurrent keeps a member that was partitioned or suspended from recording that the cluster was idle meanwhile.
 func (s *Member) isCurrent(ctx context.Context, gap time.Duration) bool {
-	if !s.View.HasLeader() || s.Node.Behind() != nil {
+	if !s.View.HasLeader() || s.Node.CheckCaughtUp() != nil {
 		return false
 	}
 	if gap <= revisionSampleGapMax {

@@ -13,7 +13,7 @@ import (
 
 // StateService reports this member's state to other members.
 func StateService(m *Member) *grpc.ServiceDesc {
-	const name = "balsa.State"
+	const name = "balsa.InitialState"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.UnaryMethod(name, "Own", func(context.Context, *emptypb.Empty) (*usagepb.MemberState, error) {
 			return m.LocalState(), nil
@@ -62,7 +62,7 @@ func (s *Member) problems(n balsa.Status) (all []string) {
 	if n.Archive.Error != "" {
 		all = append(all, "the backup archive is failing: "+n.Archive.Error)
 	}
-	if err := s.Node.Behind(); err != nil {
+	if err := s.Node.CheckCaughtUp(); err != nil {
 		all = append(all, err.Error())
 	}
 	if r := s.Quota.Disk.Status(); r.IsInsufficient() {

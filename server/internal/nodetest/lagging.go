@@ -41,7 +41,7 @@ func (l *Lagging) cluster() *Cluster {
 	return &l.Before
 }
 
-func (l *Lagging) Read(_ context.Context, level balsa.Level) (balsa.Index, error) {
+func (l *Lagging) Read(_ context.Context, level balsa.ReadConsistency) (balsa.Index, error) {
 	l.CaughtUp = l.CaughtUp || level == balsa.Linearizable
 	return 1, nil
 }

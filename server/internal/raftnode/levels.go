@@ -43,7 +43,7 @@ func (r LevelReporter) FeatureLevelOf(
 	ctx, cancel := context.WithTimeout(ctx, LevelTimeout)
 	defer cancel()
 	switch level, err := LevelOf(ctx, n, id); {
-	case errors.Is(err, balsa.ErrNoConversation):
+	case errors.Is(err, balsa.ErrStreamsUnsupported):
 		return 1
 	case err == nil && IsPublished(r.Store.Members(), id):
 		return uint32(level)

@@ -18,10 +18,10 @@ import (
 // Node is what the services need of a *balsa.Node[kv.Command, kv.Response].
 type Node interface {
 	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
-	Read(ctx context.Context, level balsa.Level) (balsa.Index, error)
-	Behind() error
+	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
+	CheckCaughtUp() error
 	ChangeMembers(ctx context.Context, change balsa.Change) error
-	Transfer(ctx context.Context, to balsa.NodeID) error
+	TransferLeadership(ctx context.Context, to balsa.NodeID) error
 	Status() balsa.Status
 	CompactSoon()
 	ArchiveNow(ctx context.Context) error

@@ -106,7 +106,7 @@ func statusOf(
 	if unsafe := s.Unsafe(st); unsafe != "" {
 		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
 	}
-	if err := s.Node.Behind(); err != nil { // then the revision may be lower than one that this member has served
+	if err := s.Node.CheckCaughtUp(); err != nil { // then the revision may be lower than one served before
 		response.Errors = append(response.Errors, err.Error())
 	}
 	return response
@@ -132,7 +132,7 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 	}
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
-	if err := s.Node.Transfer(waiting, to); err != nil {
+	if err := s.Node.TransferLeadership(waiting, to); err != nil {
 		return etcdapi.TransferError(ctx, err)
 	}
 	if leader := s.Node.Status().Leader; leader != to {

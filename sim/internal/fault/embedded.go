@@ -27,7 +27,8 @@ var embeddedFaults = cluster.NewNote[embeddedFault]()
 //
 // The operator frees space, and wipes the disk if the state machine reports corruption. The state is rebuilt from the
 // member's own snapshot and log. That needs no other member, so any state machine may be hit, whatever state the others
-// are in. A balsa.SoleKeeper may have no other copy on its member, so it is hit only if the other members have theirs.
+// are in. An balsa.OnDemandSnapshotter may have no other copy on its member, so it is hit only if the other members
+// have theirs.
 func BeginEmbedder(w *cluster.World) {
 	can := plan.Faults(0)
 	if w.Embedder != nil {

@@ -37,12 +37,12 @@ succeeds, so it can run before each start of a server.`,
 }
 
 func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir string) error {
-	cluster, id, err := balsa.FolderOwner(dir)
+	cluster, id, err := balsa.DataDirOwner(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		fmt.Fprintf(a.Stdout, "Nothing to archive: %s is not a data directory.\n", dir)
 		return nil
 	}
-	if errors.Is(err, balsa.ErrCorrupt) || errors.Is(err, balsa.ErrReplaced) { // the server repairs or replaces it
+	if errors.Is(err, balsa.ErrCorrupt) || errors.Is(err, balsa.ErrDataDirLost) { // the server repairs or replaces it
 		fmt.Fprintf(a.Stdout, "Kept %s: %v\n", dir, err)
 		return nil
 	}

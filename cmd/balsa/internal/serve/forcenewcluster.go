@@ -56,7 +56,7 @@ func dryRun(ctx context.Context, c *settings.Server) (err error) {
 	if err != nil || !stage.Changed() {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
-	if f, err := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir}); err == nil && f.Groups != nil {
+	if f, err := balsa.InspectDataDir(balsa.Config{Dir: c.Config.Dir}); err == nil && f.Groups != nil {
 		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
 			"--data-dir", c.Config.Dir)
 	}

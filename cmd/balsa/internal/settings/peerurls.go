@@ -88,7 +88,7 @@ func (c *Server) isSoleMember() bool {
 	if len(c.Cluster) > 1 || c.state == "existing" || c.join != nil {
 		return false
 	}
-	dir, err := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	dir, err := balsa.InspectDataDir(balsa.Config{Dir: c.Config.Dir})
 	return err == nil && len(dir.Members) == 1
 }
 

@@ -26,7 +26,7 @@ func (c *Server) LogStartup() {
 
 // knownID returns this member's ID, or zero if the cluster has yet to assign it.
 func (c *Server) knownID() uint64 {
-	if _, id, err := balsa.FolderOwner(c.Config.Dir); err == nil {
+	if _, id, err := balsa.DataDirOwner(c.Config.Dir); err == nil {
 		return uint64(id)
 	}
 	start := c.Bootstrap()

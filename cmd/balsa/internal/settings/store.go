@@ -69,7 +69,7 @@ func (c *Server) ExplainStore(err error) error {
 	if c.store != "memory" {
 		return err
 	}
-	dataDir, readErr := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	dataDir, readErr := balsa.InspectDataDir(balsa.Config{Dir: c.Config.Dir})
 	if readErr != nil || !dataDir.StateElsewhere {
 		return err
 	}

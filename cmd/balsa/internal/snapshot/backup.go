@@ -153,6 +153,6 @@ func replayProgress(p *byteProgress) func(balsa.Progress) {
 // formatTime has the archive's precision: --time would reject a rounded end of a range.
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
 
-func describePoint(r balsa.Replayed) string {
+func describePoint(r balsa.ReplayResult) string {
 	return fmt.Sprintf("revision %d at %s (history %s, index %d)", r.Revision, formatTime(r.Time), r.History, r.Index)
 }

@@ -31,7 +31,7 @@ After a permanent loss of quorum, use "balsa recover". To verify all files, use
 	return cmd
 }
 
-// DataDirJSON describes a data directory (balsa.Folder) in JSON. Its field names follow etcd's responses.
+// DataDirJSON describes a data directory (balsa.DataDirInfo) in JSON. Its field names follow etcd's responses.
 type DataDirJSON struct {
 	Dir            string          `json:"dir"`
 	Cluster        uint64          `json:"cluster_id"`
@@ -55,7 +55,7 @@ type dataDirMember struct {
 }
 
 func showDataDir(a *cli.App, dir string, asJSON bool) error {
-	f, err := balsa.ReadFolder(balsa.Config{Dir: dir})
+	f, err := balsa.InspectDataDir(balsa.Config{Dir: dir})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return cli.InputError("%s is not the data directory of a server: pass the server's --data-dir", dir)
@@ -74,7 +74,7 @@ func showDataDir(a *cli.App, dir string, asJSON bool) error {
 	return (&client.Printer{W: a.Stdout}).JSON(newDataDirJSON(f))
 }
 
-func newDataDirJSON(f balsa.Folder) DataDirJSON {
+func newDataDirJSON(f balsa.DataDirInfo) DataDirJSON {
 	out := DataDirJSON{
 		Dir: f.Dir, Cluster: f.Cluster, FormerClusters: f.Former, Member: uint64(f.Member), Members: []dataDirMember{},
 		LastTerm: uint64(f.LastTerm), LastIndex: uint64(f.LastIndex), SnapshotTerm: uint64(f.SnapshotTerm),

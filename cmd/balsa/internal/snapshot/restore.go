@@ -198,7 +198,7 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 		result, err = run(o)
 		return err
 	})
-	if errors.Is(err, balsa.ErrFolderInUse) {
+	if errors.Is(err, balsa.ErrDataDirNotEmpty) {
 		err = dirInUse(err)
 	}
 	if err != nil {

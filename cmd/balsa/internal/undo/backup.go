@@ -67,7 +67,7 @@ func (u *undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store
 	}
 	switch {
 	case info.Kind == backup.BalsaFolder:
-		dir, _ := balsa.ReadFolder(balsa.Config{Dir: path}) // without an ID, checkOrigin relies on the keys
+		dir, _ := balsa.InspectDataDir(balsa.Config{Dir: path}) // without an ID, checkOrigin relies on the keys
 		b.cluster = dir.Cluster
 	case info.Kind == backup.EtcdFile && !info.Verified:
 		u.warn("%s has no checksum: unless it is a copy of etcd's db file, it is truncated", path)

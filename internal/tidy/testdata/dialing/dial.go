@@ -26,6 +26,7 @@ func (n *node) dial(l net.Listener) {
 	n.config.TLS.FindPlace(ctx, peer, "")       // want "FindPlace"
 	n.config.TLS.FindMember(ctx, peer, 1)       // want "FindMember"
 	Config{}.FindPlace(ctx, peer, "")           // want "FindPlace"
+	Config{}.FindMemberByAddress(ctx, peer, "") // want "FindMemberByAddress"
 	transport.Ask(ctx, peer, "")                // want "transport.Ask"
 	n.config.TLS.transport().Ask(ctx, peer, "") // want "Ask"
 }

@@ -10,11 +10,11 @@ func TestDeprecatedLookups(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	for name, find := range map[string]func() (Place, error){
-		"FindPlace":      func() (Place, error) { return FindPlace(ctx, n.Address(), "") },
-		"FindMember":     func() (Place, error) { return FindMember(ctx, n.Address(), 26) },
-		"TLS.FindPlace":  func() (Place, error) { return (*TLS)(nil).FindPlace(ctx, n.Address(), "") },
-		"TLS.FindMember": func() (Place, error) { return (*TLS)(nil).FindMember(ctx, n.Address(), 26) },
+	for name, find := range map[string]func() (MemberLookup, error){
+		"FindPlace":      func() (MemberLookup, error) { return FindPlace(ctx, n.Address(), "") },
+		"FindMember":     func() (MemberLookup, error) { return FindMember(ctx, n.Address(), 26) },
+		"TLS.FindPlace":  func() (MemberLookup, error) { return (*TLS)(nil).FindPlace(ctx, n.Address(), "") },
+		"TLS.FindMember": func() (MemberLookup, error) { return (*TLS)(nil).FindMember(ctx, n.Address(), 26) },
 	} {
 		if p, err := find(); err != nil || p.Member != 26 || p.Cluster != n.Status().Cluster {
 			t.Errorf("%s returns %+v, %v", name, p, err)
